@@ -1,7 +1,7 @@
 //! Builders for the desired state of files and mounts.
 
 use arcus_contract::actions::{MayReplace, Mount};
-use arcus_contract::files::{Content, File, Part, Piece};
+use arcus_contract::files::{Content, EncodedSecret, Encoding, File, Part, Piece};
 use arcus_contract::types::Node;
 
 /// A piece of [`text!`](crate::text): a string or a [`secret`].
@@ -28,6 +28,25 @@ impl IntoPiece for Piece {
 /// Inserts the value of a secret, by its name in the manifest. The host inserts it; the plugin never sees it.
 pub fn secret(name: impl Into<String>) -> Piece {
     Piece::Secret(name.into())
+}
+
+/// Inserts a secret as a string with double quotes, for JSON, YAML or TOML. The secret may have any characters.
+pub fn quoted_secret(name: impl Into<String>) -> Piece {
+    encoded(String::new(), name.into(), Encoding::Quoted)
+}
+
+/// Inserts `prefix` and a secret, together in Base64. With the prefix `USER:`, this is a login for HTTP.
+pub fn base64_secret(prefix: impl Into<String>, name: impl Into<String>) -> Piece {
+    encoded(prefix.into(), name.into(), Encoding::Base64)
+}
+
+fn encoded(prefix: String, name: String, encoding: Encoding) -> Piece {
+    Piece::EncodedSecret(EncodedSecret {
+        name,
+        prefix,
+        encoding,
+        fallback: None,
+    })
 }
 
 /// Content of a file or of a command's standard input. The pieces are joined without a separator:

@@ -107,10 +107,13 @@ mod system;
 pub mod worlds;
 
 pub use arcus_contract as contract;
+pub use arcus_contract::text::{quoted, secret_password};
 pub use ask::{Ask, Batch, Got, Observed, PerNode, Probes, Ticket};
 pub use checks::{Checking, Checks, Finding, failed, passed, pending, unknown, warned};
 pub use cluster::Cluster;
-pub use content::{FileSpec, IntoPiece, MountSpec, bind, file, mount, secret};
+pub use content::{
+    FileSpec, IntoPiece, MountSpec, base64_secret, bind, file, mount, quoted_secret, secret,
+};
 pub use drill::{DrillBuilder, connect, ping, post, responds, write};
 pub use fact::{FactType, FileText, Interfaces, JobText, Mounts, OsKind, OutputText, Sockets};
 pub use goal::{Case, GoalResult, Goals, met, unmet, will_fail};

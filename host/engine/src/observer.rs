@@ -96,10 +96,10 @@ impl Observer {
         let declared = &manifest.permissions.secrets;
         let mut names = Vec::new();
         for piece in pieces {
-            if let Piece::Secret(name) = piece
+            if let Some(name) = piece.secret()
                 && declared.get(name).is_some_and(is_generated)
             {
-                names.push(name.as_str());
+                names.push(name);
             }
         }
         let mut secrets = self.secrets.lock().expect("no panic while held");

@@ -55,7 +55,7 @@ pub struct ServiceProbe {
     pub newer_than: Vec<String>,
 }
 
-/// A read-only command.
+/// A command that is meant to only read.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(
     feature = "serde",
@@ -160,7 +160,7 @@ pub enum Probe {
     /// Processes with open files below this directory or mount point.
     #[cfg_attr(feature = "host", component(name = "open-files"))]
     OpenFiles(String),
-    /// Runs a read-only command of the manifest. The operator approved its arguments.
+    /// Runs a query of the manifest as root. The operator approved its arguments. The plugin must not use it for changes.
     #[cfg_attr(feature = "host", component(name = "query"))]
     Query(crate::facts::Query),
 }

@@ -46,6 +46,88 @@ impl Part {
     }
 }
 
+/// How a secret is written.
+#[derive(Debug, Clone, Copy, PartialOrd, Ord, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(enum)
+)]
+#[repr(u8)]
+pub enum Encoding {
+    /// A string with its double quotes, valid in JSON, YAML and TOML. The secret must be UTF-8.
+    #[cfg_attr(feature = "host", component(name = "quoted"))]
+    Quoted,
+    /// Base64 with padding, on one line.
+    #[cfg_attr(feature = "host", component(name = "base64"))]
+    Base64,
+}
+
+impl Encoding {
+    /// Its name in the contract.
+    pub fn word(&self) -> &'static str {
+        match self {
+            Self::Quoted => "quoted",
+            Self::Base64 => "base64",
+        }
+    }
+
+    /// Lifts a guest's value.
+    ///
+    /// # Safety
+    /// The canonical ABI has checked the range.
+    #[doc(hidden)]
+    #[allow(unsafe_code, reason = "wit-bindgen expects an unsafe function")]
+    pub unsafe fn _lift(value: u8) -> Self {
+        match value {
+            0 => Self::Quoted,
+            1 => Self::Base64,
+            _ => panic!("invalid enum discriminant"),
+        }
+    }
+}
+
+/// A secret that the host encodes when it inserts it. The host also redacts the encoded form.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(record)
+)]
+pub struct EncodedSecret {
+    /// Its name in the manifest, or in the login of a registry.
+    #[cfg_attr(feature = "host", component(name = "name"))]
+    pub name: String,
+    /// Text that is encoded with the secret, before it. For example `USER:` of a login.
+    #[cfg_attr(feature = "host", component(name = "prefix"))]
+    pub prefix: String,
+    /// How both are written.
+    #[cfg_attr(feature = "host", component(name = "encoding"))]
+    pub encoding: crate::files::Encoding,
+    /// A value that the cluster already uses for a generated secret of this plugin. If a file step names one and no node stores
+    /// a value, all plugins get this one, and the host generates none. Not allowed in standard input.
+    #[cfg_attr(feature = "host", component(name = "fallback"))]
+    pub fallback: Option<String>,
+}
+
 /// Part of a text. Pieces are joined without separator.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 #[cfg_attr(
@@ -70,6 +152,9 @@ pub enum Piece {
     /// The host inserts it when it writes the file, and redacts it in all output. The plugin never sees it.
     #[cfg_attr(feature = "host", component(name = "secret"))]
     Secret(String),
+    /// A secret like `secret`, encoded for the format of the file. So the secret may have any characters.
+    #[cfg_attr(feature = "host", component(name = "encoded-secret"))]
+    EncodedSecret(crate::files::EncodedSecret),
 }
 
 impl Piece {
@@ -78,6 +163,7 @@ impl Piece {
         match self {
             Self::Text(_) => "text",
             Self::Secret(_) => "secret",
+            Self::EncodedSecret(_) => "encoded-secret",
         }
     }
 }

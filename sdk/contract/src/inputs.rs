@@ -401,7 +401,9 @@ pub struct Registry {
     /// URLs to download from, the preferred first, for example `https://registry.example.com`.
     #[cfg_attr(feature = "host", component(name = "urls"))]
     pub urls: Vec<String>,
-    /// User name and password, if the registry asks for them. They are stored on every node and are no secret.
+    /// User name and password, if the registry asks for them. They are stored on every node. The password `<secret:NAME>`
+    /// refers to a secret of the requiring plugin. Other plugins get it as `<secret:PLUGIN/NAME>`. A Kubernetes plugin with
+    /// the permission `registry-passwords` writes it as the secret `PLUGIN/NAME`. Any other password is plain text.
     #[cfg_attr(feature = "host", component(name = "login"))]
     pub login: Option<(String, String)>,
     /// False: accept any certificate, because the registry made its own.

@@ -11,6 +11,7 @@ pub mod types;
 
 mod problem;
 mod roles;
+pub mod text;
 
 /// Everything in one place.
 pub mod prelude {

@@ -1,7 +1,9 @@
 //! Renders the desired content of whole files, marked blocks and lines, and compares it with the file on the node.
 
 use arcus_contract::facts::{FileFact, FileMatch};
-use arcus_contract::files::{Content, File, Part, Piece};
+use arcus_contract::files::{Content, EncodedSecret, Encoding, File, Part, Piece};
+use arcus_contract::text::quoted;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use sha2::{Digest, Sha256};
 
 /// Resolves content that a plugin only names: secrets, artifacts, files of nodes.
@@ -59,6 +61,9 @@ pub enum Missing {
     /// The file does not exist on the other node.
     #[error("`{1}` does not exist on node {0}")]
     NodeFile(String, String),
+    /// The secret cannot be quoted.
+    #[error("the value of the secret `{0}` is not UTF-8 text")]
+    Text(String),
 }
 
 /// SHA-256 in lower-case hex.
@@ -108,15 +113,33 @@ pub fn pieces_body(pieces: &[Piece], contents: &dyn Contents) -> Result<Vec<u8>,
                         .ok_or_else(|| Missing::Secret(name.clone()))?,
                 );
             }
+            Piece::EncodedSecret(secret) => out.extend(encoded(secret, contents)?.into_bytes()),
         }
     }
     Ok(out)
 }
 
+fn encoded(secret: &EncodedSecret, contents: &dyn Contents) -> Result<String, Missing> {
+    let value = contents
+        .secret(&secret.name)
+        .or_else(|| secret.fallback.clone().map(String::into_bytes))
+        .ok_or_else(|| Missing::Secret(secret.name.clone()))?;
+    let whole = [secret.prefix.as_bytes(), &value].concat();
+    encode(secret.encoding, &whole).ok_or_else(|| Missing::Text(secret.name.clone()))
+}
+
+/// The value in this encoding. `None`: the encoding needs UTF-8, and the value is something else.
+pub fn encode(encoding: Encoding, value: &[u8]) -> Option<String> {
+    match encoding {
+        Encoding::Quoted => std::str::from_utf8(value).ok().map(quoted),
+        Encoding::Base64 => Some(BASE64_STANDARD.encode(value)),
+    }
+}
+
 /// Whether the content must never be shown.
 pub fn is_secret(file: &File) -> bool {
     match &file.content {
-        Content::Pieces(pieces) => pieces.iter().any(|piece| matches!(piece, Piece::Secret(_))),
+        Content::Pieces(pieces) => pieces.iter().any(|piece| piece.secret().is_some()),
         Content::Artifact(_) => false,
         Content::NodeFile(_) => true,
     }

@@ -155,10 +155,13 @@ pub struct Permissions {
     pub artifacts: Vec<String>,
     /// Commands that change a node.
     pub command: Vec<Command>,
-    /// Read-only commands.
+    /// Commands that are meant to only read. They run as root, also in `arcus plan`.
     pub query: Vec<Query>,
     /// Secrets it may use, by name.
     pub secrets: BTreeMap<String, Secret>,
+    /// It may write the secret passwords of the registries in the requirements. Only for Kubernetes plugins.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub registry_passwords: bool,
 }
 
 /// A command that steps may run.
@@ -175,7 +178,8 @@ pub struct Command {
     pub stdin: Option<String>,
 }
 
-/// A read-only command. Arcus cannot check that it changes nothing; the operator approves it.
+/// A command that is meant to only read. It runs as root on any node, also in `arcus plan`. Arcus cannot check that it
+/// changes nothing; the operator approves it.
 /// Other queries can run at the same time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]

@@ -294,6 +294,10 @@ fn file_status(
             let message = Missing::Artifact(name).to_string();
             refused(step, "artifact.missing", message, &help)
         }
+        Err(missing @ Missing::Text(_)) => {
+            let help = "give the secret as UTF-8 text";
+            refused(step, "secret.unusable", missing.to_string(), help)
+        }
         Err(missing @ Missing::NodeFile(..)) => StepStatus::Deferred(missing.to_string()),
     }
 }

@@ -12,7 +12,7 @@ use arcus_contract::files::{Content, File, Part, Piece};
 use arcus_contract::types::{Node, Problem};
 
 use crate::manifest::{Concern, Manifest, Permissions};
-use crate::pattern;
+use crate::{file_match, pattern};
 
 pub use checks::checks;
 pub use drill::{drill, drill_steps};
@@ -224,12 +224,11 @@ fn missing_for_comparison(manifest: &Manifest, file: &File) -> Option<String> {
         Content::Artifact(name) if !permissions.artifacts.contains(name) => {
             Some(format!("permissions.artifacts = [{name:?}]"))
         }
-        Content::Pieces(pieces) => pieces.iter().find_map(|piece| match piece {
-            Piece::Secret(name) if !permissions.secrets.contains_key(name) => {
-                Some(format!("permissions.secrets.{name}"))
-            }
-            _ => None,
-        }),
+        Content::Pieces(pieces) => pieces
+            .iter()
+            .filter_map(Piece::secret)
+            .find(|name| !permissions.secrets.contains_key(*name))
+            .map(|name| format!("permissions.secrets.{name}")),
         _ => None,
     }
 }
@@ -486,7 +485,7 @@ fn private_below(folder: &str) -> Option<&'static str> {
 
 fn secrets(manifest: &Manifest, pieces: &[Piece], deny: &mut impl FnMut(Option<String>, String)) {
     for piece in pieces {
-        if let Piece::Secret(name) = piece
+        if let Some(name) = piece.secret()
             && !manifest.permissions.secrets.contains_key(name)
         {
             deny(
@@ -499,10 +498,18 @@ fn secrets(manifest: &Manifest, pieces: &[Piece], deny: &mut impl FnMut(Option<S
 
 fn allows_command(manifest: &Manifest, command: &Command) -> bool {
     let text = command.stdin.iter().map(|piece| match piece {
-        Piece::Text(text) => text.clone(),
-        Piece::Secret(name) => format!("secret-{name}"),
+        Piece::Text(text) => Some(text.clone()),
+        Piece::Secret(name) => Some(format!("secret-{name}")),
+        // A fallback is text of the plugin that the template would not restrict.
+        Piece::EncodedSecret(secret) if secret.fallback.is_some() => None,
+        Piece::EncodedSecret(secret) => {
+            let example = format!("{}secret-{}", secret.prefix, secret.name);
+            file_match::encode(secret.encoding, example.as_bytes())
+        }
     });
-    let stdin: String = text.collect();
+    let Some(stdin) = text.collect::<Option<String>>() else {
+        return false;
+    };
     manifest.permissions.command.iter().any(|known| {
         pattern::matches(&known.argv, &known.options, &command.argv)
             && match &known.stdin {

@@ -219,7 +219,7 @@ pub fn text(steps: &[Step], id: &str) -> String {
     };
     let piece = |piece: &Piece| match piece {
         Piece::Text(text) => text.clone(),
-        Piece::Secret(name) => format!("<{name}>"),
+        secret => format!("<{}>", secret.secret().unwrap()),
     };
     pieces.iter().map(piece).collect()
 }

@@ -36,7 +36,7 @@ fn files_of(fixture: Fixture, ids: &[&str]) -> String {
         for piece in pieces {
             match piece {
                 Piece::Text(piece) => text += piece,
-                Piece::Secret(name) => text += &format!("<{name}>"),
+                secret => text += &format!("<{}>", secret.secret().unwrap()),
             }
         }
     }

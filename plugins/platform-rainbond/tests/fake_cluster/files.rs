@@ -19,7 +19,7 @@ fn written(config: &str, id: &str) -> String {
     };
     let piece = |piece: &Piece| match piece {
         Piece::Text(text) => text.clone(),
-        Piece::Secret(name) => format!("SECRET {name}"),
+        secret => format!("\"SECRET {}\"", secret.secret().unwrap()),
     };
     format!(
         "mode {:o}\n{}",

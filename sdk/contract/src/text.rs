@@ -1,0 +1,55 @@
+//! Text in files: how it is quoted, and how it refers to secrets. Written by hand, unlike the generated modules.
+
+use crate::files::Piece;
+use crate::inputs::Registry;
+
+/// The text as a string with double quotes. JSON, YAML and TOML all read it back unchanged.
+pub fn quoted(text: &str) -> String {
+    let mut quoted = String::from('"');
+    for character in text.chars() {
+        match character {
+            '"' => quoted.push_str("\\\""),
+            '\\' => quoted.push_str("\\\\"),
+            '\n' => quoted.push_str("\\n"),
+            '\r' => quoted.push_str("\\r"),
+            '\t' => quoted.push_str("\\t"),
+            '\u{8}' => quoted.push_str("\\b"),
+            '\u{c}' => quoted.push_str("\\f"),
+            // YAML forbids these, or reads them as line breaks.
+            '\0'..='\u{1f}'
+            | '\u{7f}'..='\u{9f}'
+            | '\u{2028}'
+            | '\u{2029}'
+            | '\u{feff}'
+            | '\u{fffe}'
+            | '\u{ffff}' => quoted.push_str(&format!("\\u{:04x}", u32::from(character))),
+            _ => quoted.push(character),
+        }
+    }
+    quoted.push('"');
+    quoted
+}
+
+/// The password for the login of a [`Registry`] that refers to this secret.
+pub fn secret_password(name: &str) -> String {
+    format!("<secret:{name}>")
+}
+
+impl Registry {
+    /// The name of the secret that its password refers to. `None`: it has no login, or a password in plain text.
+    pub fn secret(&self) -> Option<&str> {
+        let (_, password) = self.login.as_ref()?;
+        password.strip_prefix("<secret:")?.strip_suffix('>')
+    }
+}
+
+impl Piece {
+    /// The name of the secret that it inserts.
+    pub fn secret(&self) -> Option<&str> {
+        match self {
+            Self::Text(_) => None,
+            Self::Secret(name) => Some(name),
+            Self::EncodedSecret(secret) => Some(&secret.name),
+        }
+    }
+}
