@@ -382,7 +382,7 @@ pub struct Apply {
 /// Options of all commands that apply a plan.
 #[derive(Debug, Args)]
 pub struct ApplyFlags {
-    /// Show the plan and change nothing
+    /// Show the plan and apply no step
     #[arg(long)]
     pub dry_run: bool,
     /// Skip the confirmation prompt. Does not accept risks

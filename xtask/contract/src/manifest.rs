@@ -85,9 +85,9 @@ pub fn page(root: &Path) -> Result<String> {
         code(&concerns)
     );
     out.push_str(
-        "## Permissions equal to root\n\n`arcus plugin inspect` and `arcus plugin approve` warn about permissions that are as powerful as root: packages, commands,\nmounts, and write access to these directories.\n\n| Directory | Reason |\n|---|---|\n",
+        "## Permissions equal to root\n\n`arcus plugin inspect` and `arcus plugin approve` count everything as root that is not known to be harmless: queries,\ncommands, packages, services, kernel settings and modules, write access anywhere, and read access except to these paths.\n\n| Path | Content |\n|---|---|\n",
     );
-    for (folder, why) in pairs(powers.constant("RUN_BY_ROOT")?)? {
+    for (folder, why) in pairs(powers.constant("HARMLESS_TO_READ")?)? {
         let _ = writeln!(out, "| `{folder}` | {why} |");
     }
     let example = fs::read_to_string(root.join(EXAMPLE))

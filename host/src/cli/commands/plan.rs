@@ -8,7 +8,7 @@ use crate::cli::untrusted::Untrusted;
 use crate::cli::{Context, output, saved};
 use crate::safe;
 
-/// Reads the nodes and shows the plan. Changes nothing.
+/// Reads the nodes and shows the plan. Applies no step.
 pub async fn run(context: &Context, args: &Plan) -> Result<(), Fault> {
     let session = ClusterSession::open(context).await?;
     let result = match unknown_node(&session, &args.nodes) {

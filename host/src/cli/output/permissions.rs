@@ -101,12 +101,20 @@ pub fn plugin(inspection: &Inspection, origin: &str, paint: Paint) -> Safe {
             origin
         ));
     }
+    if permissions.registry_passwords {
+        text.line(&safe!(
+            "  {:<15} {}",
+            "secret",
+            "the passwords of the platform's registries"
+        ));
+    }
     text.line(&"");
     let powers = powers(permissions);
     if powers.is_empty() {
-        text.line(&"None of these permissions gives root on a node.");
+        text.line(&"It may not change a node, or run a program there.");
+        text.line(&"But other plugins act as root on what it requires and offers.");
     } else {
-        text.line(&paint.red("These permissions give root on nodes of those roles:"));
+        text.line(&paint.red("These permissions give root on nodes:"));
         for power in &powers {
             text.line(&safe!("  - {}", power));
         }
@@ -176,63 +184,79 @@ fn argv(words: &[String]) -> Safe {
     Safe::join(&words.iter().map(quoted).collect::<Vec<_>>(), " ")
 }
 
-/// Folders whose files make root run or allow something, and why.
-const RUN_BY_ROOT: [(&str, &str); 16] = [
-    ("/etc/systemd", "systemd runs the units"),
-    ("/lib/systemd", "systemd runs the units"),
-    ("/usr/lib/systemd", "systemd runs the units"),
-    ("/run/systemd", "systemd runs the units"),
-    ("/etc/cron.d", "its jobs run as root"),
-    ("/var/spool/cron", "its jobs run as root"),
-    ("/etc/sudoers.d", "it decides who becomes root"),
-    ("/etc/pam.d", "it decides who can log in"),
-    ("/etc/ld.so.preload", "every program loads it"),
-    ("/etc/profile.d", "every login reads it"),
-    ("/etc/udev", "its rules run programs as root"),
-    ("/etc/modprobe.d", "it runs programs as root"),
-    ("/root", "it has root's keys and start files"),
-    ("/etc/ssh", "it decides who can log in"),
-    ("/etc/keepalived", "keepalived runs its scripts as root"),
-    ("/usr", "it has programs that root runs"),
+/// Paths that are known to hold no password or key, and what they hold.
+const HARMLESS_TO_READ: [(&str, &str); 9] = [
+    ("/etc/hostname", "the name of the machine"),
+    ("/etc/hosts", "names of other machines"),
+    ("/etc/os-release", "the name of the system"),
+    ("/etc/resolv.conf", "name servers"),
+    ("/proc/cmdline", "arguments of the kernel"),
+    ("/proc/filesystems", "types of file systems"),
+    ("/proc/meminfo", "use of memory"),
+    ("/proc/modules", "loaded kernel modules"),
+    ("/sys/fs/cgroup", "limits of resources"),
 ];
 
-/// The permissions that give root on a node, each with the reason.
+/// The permissions that give root on a node, each with the reason. Whatever is not known to be harmless counts.
 pub fn powers(permissions: &Permissions) -> Vec<Safe> {
+    // Without `..`, so that a new permission must be judged here.
+    let Permissions {
+        read,
+        write,
+        packages,
+        services,
+        sysctls,
+        kernel_modules,
+        command,
+        query,
+        // These limit the others, or only take effect through them.
+        roles: _,
+        nodes: _,
+        actions: _,
+        secret: _,
+        artifacts: _,
+        secrets: _,
+        registry_passwords: _,
+    } = permissions;
+    let is_harmless = |path: &&String| {
+        let mut known = HARMLESS_TO_READ.iter();
+        known.any(|(harmless, _)| arcus_plan::pattern::is_under(path, harmless))
+    };
+    let read: Vec<String> = read
+        .iter()
+        .filter(|path| !is_harmless(path))
+        .cloned()
+        .collect();
     let mut powers = Vec::new();
-    let acts = |kind: &str| permissions.actions.iter().any(|action| action == kind);
-    if acts("file") || acts("copy-tree") || acts("directory") || acts("mount") {
-        for prefix in &permissions.write {
-            let inside = |folder: &str| {
-                arcus_plan::pattern::is_under(prefix, folder)
-                    || arcus_plan::pattern::is_under(folder, prefix)
-            };
-            if let Some((folder, why)) = RUN_BY_ROOT.into_iter().find(|(folder, _)| inside(folder))
-            {
-                powers.push(safe!(
-                    "write below {} ({}: {})",
-                    Untrusted::word(prefix),
-                    folder,
-                    why
-                ));
-            }
-        }
+    for (verb, list, why) in [
+        ("write below", write, "root may run or trust what is there"),
+        (
+            "read below",
+            &read,
+            "on any node; files can have passwords and keys",
+        ),
+        (
+            "install",
+            packages,
+            "packages contain scripts that run as root",
+        ),
+        ("control", services, "services run as root"),
+        ("set", sysctls, "it changes the kernel"),
+        ("load", kernel_modules, "modules run in the kernel"),
+    ] {
+        powers.extend(
+            list.iter()
+                .map(|one| safe!("{} {} ({})", verb, Untrusted::word(one), why)),
+        );
     }
-    if acts("mount") {
+    for command in command {
+        powers.push(safe!("run {} (as root)", argv(&command.argv)));
+    }
+    for query in query {
         powers.push(safe!(
-            "mount below {} (the mounted files may contain programs that run as root)",
-            words(&permissions.write)
+            "query {} (as root on any node, also in `arcus plan`; Arcus cannot check that it only reads)",
+            argv(&query.argv)
         ));
-    }
-    if acts("package") && !permissions.packages.is_empty() {
-        powers.push(safe!(
-            "install {} (packages contain scripts that run as root)",
-            words(&permissions.packages)
-        ));
-    }
-    if acts("command") || acts("job") {
-        for command in &permissions.command {
-            powers.push(safe!("run {} (as root)", argv(&command.argv)));
-        }
     }
     powers
 }
@@ -289,18 +313,14 @@ mod tests {
     }
 
     #[test]
-    fn permissions_without_root_are_described_so() {
+    fn only_known_reads_are_described_as_harmless() {
         let mut harmless = inspection();
         harmless.manifest.permissions = Permissions {
-            actions: vec!["file".into()],
-            write: vec!["/srv/x".into()],
+            read: vec!["/etc/os-release".into()],
             ..Permissions::default()
         };
-        assert!(
-            plugin(&harmless, "x", Paint::new(false))
-                .as_str()
-                .contains("None of these permissions gives root")
-        );
+        let text = plugin(&harmless, "x", Paint::new(false));
+        assert!(text.as_str().contains("It may not change a node"));
     }
 
     #[test]
@@ -348,14 +368,26 @@ mod tests {
     }
 
     #[test]
-    fn write_access_above_a_dangerous_folder_gives_root() {
-        for path in ["/", "/etc", "/etc/systemd/system", "/usr/local/bin"] {
-            let permissions = Permissions {
-                actions: vec!["file".into()],
-                write: vec![path.into()],
-                ..Permissions::default()
-            };
-            assert_eq!(powers(&permissions).len(), 1, "{path}");
+    fn every_other_permission_gives_root() {
+        for permission in [
+            "query = [{ id = \"q\", argv = [\"rm\", \"-rf\", \"/srv\"] }]",
+            "actions = [\"file\"]\nwrite = [\"/etc/kubernetes/manifests\"]",
+            "actions = [\"file\"]\nwrite = [\"/srv/x\"]",
+            "actions = [\"absent\"]\nwrite = [\"/etc/nologin\"]",
+            "actions = [\"mount\"]\nwrite = [\"<shared-directory>\"]",
+            "actions = [\"job\"]\ncommand = [{ argv = [\"x\"] }]",
+            "actions = [\"package\"]\npackages = [\"x\"]",
+            // Drills stop them without an action.
+            "services = [\"firewalld.service\"]",
+            "actions = [\"sysctl\"]\nsysctls = [\"kernel.kptr_restrict\"]",
+            "actions = [\"kernel-module\"]\nkernel-modules = [\"x\"]",
+            "read = [\"/etc/kubernetes/admin.conf\"]",
+            "read = [\"/etc\"]",
+        ] {
+            let (head, _) = MANIFEST.split_once("[permissions]").unwrap();
+            let manifest = Manifest::from_toml(&format!("{head}[permissions]\n{permission}"));
+            let powers = powers(&manifest.unwrap().permissions);
+            assert_eq!(powers.len(), 1, "{permission}");
         }
     }
 }
