@@ -10,10 +10,11 @@ mod missing;
 mod rainbond;
 mod running;
 mod source;
+mod yaml;
 
 pub use file::{Wishes, is_folder, is_virtual_address};
 pub use running::{RunningCluster, read};
-pub use source::{Machine, machine, machines};
+pub use source::{Machine, machine, machines, unusable_logins};
 
 #[cfg(test)]
 mod tests {
@@ -99,7 +100,7 @@ mod tests {
         ),
         (
             "get rainbondclusters",
-            "k1|k2|10.0.0.9|3306|rainbond|goodrain.me||admin",
+            "k1\tk2\t10.0.0.9\t3306\trainbond\tgoodrain.me\t\tadmin",
         ),
     ];
 
@@ -146,7 +147,10 @@ mod tests {
     }
 
     /// Reads a simulated node. Also returns the number of round trips.
-    async fn read_node(output: &'static [(&str, &str)]) -> (Result<RunningCluster, Fault>, usize) {
+    async fn read_node(
+        output: &[(&'static str, &'static str)],
+    ) -> (Result<RunningCluster, Fault>, usize) {
+        let output = output.to_vec();
         let trips = Arc::new(Mutex::new(0));
         let counted = trips.clone();
         let transport = Simulated::new(move |_, batch| {
@@ -156,7 +160,7 @@ mod tests {
                 answers: batch
                     .looks
                     .iter()
-                    .map(|look| answer(look, output))
+                    .map(|look| answer(look, &output))
                     .collect(),
                 ..Report::default()
             })
@@ -236,6 +240,57 @@ mod tests {
         insta::assert_snapshot!(nodes);
         // Its snapshots are elsewhere, and its volumes are replicated.
         assert_eq!(missing(&cluster).len(), 2);
+    }
+
+    #[tokio::test]
+    async fn users_and_names_stay_text() {
+        const NODES: &str = r#"{"items": [{"kind": "Node", "metadata": {"name": "123", "labels": {"node-role.kubernetes.io/master": ""},
+            "annotations": {"rke2.io/node-args": "[\"--cluster-cidr\",\"10.50.0.0/16,fd00::/56\",\"--disable\",\"rke2-ingress-nginx,x\"]"}},
+            "status": {"addresses": [{"type": "InternalIP", "address": "10.0.0.11"}], "nodeInfo": {"kubeletVersion": "v1.34.3+rke2r1"}}}]}"#;
+        for (fields, admin, namespace, user) in [
+            (
+                "\t\tdb\t3306\tme@example.org\tr.example\tapps\trobot$ci",
+                "me@example.org",
+                "apps",
+                "robot$ci",
+            ),
+            (
+                "\t\tdb\t3306\tnull\tr.example\t123\ttrue",
+                "null",
+                "123",
+                "true",
+            ),
+            ("\t\tdb\t\ta|b\tgoodrain.me.example\t\t", "a|b", "", ""),
+        ] {
+            let answers = [(RKE2[0].0, NODES), (RKE2[1].0, fields)];
+            let cluster = read_node(&answers).await.0.unwrap();
+            let text = written(&cluster, "true@10.0.0.11", &Wishes::default());
+            check_settings(&text);
+            let file = arcus_cluster::File::parse("cluster.yaml", &text).unwrap();
+            for (pointer, wanted) in [
+                ("/platform/rainbond/database/user", admin),
+                ("/platform/rainbond/registry/namespace", namespace),
+                ("/platform/rainbond/registry/user", user),
+                ("/nodes/0/name", "123"),
+                ("/ssh/user", "true"),
+                ("/kubernetes/rke2/pods", "10.50.0.0/16"),
+            ] {
+                let found = file.value().pointer(pointer);
+                assert_eq!(found, Some(&wanted.into()), "{pointer}\n{text}");
+            }
+            assert!(!text.contains("ingress-controller"), "{text}");
+            assert!(
+                text.contains("#   - the address range \"fd00::/56\""),
+                "{text}"
+            );
+        }
+    }
+
+    #[tokio::test]
+    async fn settings_of_rainbond_that_cannot_be_read_are_reported() {
+        let answers = [RKE2[0], (RKE2[1].0, "k1\tk2")];
+        let cluster = read_node(&answers).await.0.unwrap();
+        assert!(cluster.left_out[0].contains("Rainbond"), "{cluster:?}");
     }
 
     #[tokio::test]

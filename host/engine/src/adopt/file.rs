@@ -2,12 +2,14 @@
 
 use std::fmt::Write as _;
 
+use arcus_contract::text::quoted;
 use ipnet::IpNet;
 use uuid::Uuid;
 
 use crate::adopt::rainbond::Rainbond;
 use crate::adopt::running::{RunningCluster, RunningNode, is_plain};
 use crate::adopt::source::Machine;
+use crate::adopt::yaml::string;
 
 /// What only the operator knows.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -24,7 +26,7 @@ pub fn is_virtual_address(text: &str) -> bool {
     net.is_ok_and(|net| net.addr() != net.network() && net.prefix_len() < net.max_prefix_len())
 }
 
-/// Whether the text is an absolute path that needs no quotes in YAML.
+/// Whether the text is an absolute path without special characters.
 pub fn is_folder(text: &str) -> bool {
     text.strip_prefix('/').is_some_and(is_plain)
 }
@@ -72,11 +74,15 @@ impl RunningCluster {
         machines: &[Machine],
         wishes: &Wishes,
     ) -> String {
+        let name = string(name);
         let mut text = format!(
             "{HEAD}cluster:\n  name: {name}\n  # Identifies the cluster's state on the nodes. Never change it, and never copy it to another cluster.\n  id: {id}\n"
         );
         let login = [
-            asked.user.as_ref().map(|user| format!("  user: {user}\n")),
+            asked
+                .user
+                .as_ref()
+                .map(|user| format!("  user: {}\n", string(user))),
             asked.port.map(|port| format!("  port: {port}\n")),
         ];
         let login: String = login.into_iter().flatten().collect();
@@ -94,6 +100,12 @@ impl RunningCluster {
         text += &self.kubernetes(wishes);
         text += &self.platform();
         text += &self.storage(wishes);
+        if !self.left_out.is_empty() {
+            text += "\n# Found, but left out of this file:\n";
+            for setting in &self.left_out {
+                let _ = writeln!(text, "#   - {setting}");
+            }
+        }
         text
     }
 
@@ -148,7 +160,8 @@ impl RunningCluster {
         if let (None, Some(api)) = (address, &self.kubernetes.api) {
             let _ = writeln!(
                 text,
-                "# Now, clients reach the API at {api}, which something else provides."
+                "# Now, clients reach the API at {}, which something else provides.",
+                string(api)
             );
         }
         let (net, prefix) = match self.subnet.as_ref().and_then(|net| net.split_once('/')) {
@@ -185,7 +198,7 @@ impl RunningCluster {
         }
         if installer.is_managed() {
             if let Some(mount) = &self.storage {
-                let _ = writeln!(text, "    shared-directory: {}", mount.target);
+                let _ = writeln!(text, "    shared-directory: {}", string(&mount.target));
             }
             text += "    # Volumes in the storage, which pods on all nodes can write to at the same time.\n";
             text += &unless(
@@ -225,10 +238,12 @@ impl RunningCluster {
         if let Some(mount) = &self.storage {
             return format!(
                 "\n# Another machine serves {}. Arcus checks the mount and changes nothing.\nstorage:\n  use: existing\n  existing:\n    source: {}\n    type: {}\n",
-                mount.target, mount.source, mount.fstype
+                string(&mount.target),
+                string(&mount.source),
+                mount.fstype
             );
         }
-        let brick = wishes.brick.as_deref().unwrap_or("/data/brick");
+        let brick = string(wishes.brick.as_deref().unwrap_or("/data/brick"));
         let section = format!(
             "storage:\n  use: glusterfs\n  glusterfs:\n    volume: data\n    brick: {brick}\n"
         );
@@ -246,28 +261,28 @@ fn node_line(
     let mut login = Vec::new();
     if let Some(machine) = machine {
         let differs = machine.address != node.address;
-        login.extend(differs.then(|| format!("address: {}", quoted(&machine.address))));
+        login.extend(differs.then(|| format!("address: {}", address(&machine.address))));
         let port = machine.port.filter(|_| machine.port != asked.port);
         login.extend(port.map(|port| format!("port: {port}")));
         let user = machine.user.as_ref().filter(|_| machine.user != asked.user);
-        login.extend(user.map(|user| format!("user: {user}")));
+        login.extend(user.map(|user| format!("user: {}", string(user))));
     }
     let login = match login.is_empty() {
         true => String::new(),
         false => format!(", ssh: {{ {} }}", login.join(", ")),
     };
-    let address = quoted(&node.address);
+    let address = address(&node.address);
     format!(
         "  - {{ name: {}, address: {address}, roles: [{roles}]{login} }}\n",
-        node.name
+        string(&node.name)
     )
 }
 
 /// An IPv6 address needs quotes in YAML.
-fn quoted(address: &str) -> String {
-    match address.contains(':') {
-        true => format!("\"{address}\""),
-        false => address.to_owned(),
+fn address(text: &str) -> String {
+    match text.contains(':') {
+        true => quoted(text),
+        false => string(text),
     }
 }
 

@@ -1,10 +1,12 @@
 //! Recognises how Kubernetes was installed, and finds the settings that its plugin needs.
 
+use arcus_contract::text::quoted;
 use ipnet::Ipv4Net;
 use serde_json::Value;
 
 use crate::adopt::running::{RunningNode, is_plain, objects};
 use crate::adopt::source::split_port;
+use crate::adopt::yaml::string;
 use crate::error::{Fault, Kind};
 
 /// What installed Kubernetes.
@@ -71,11 +73,17 @@ const FIXED: [&str; 5] = [
     "egress-selector-mode",
 ];
 
-/// Describes the Kubernetes whose API has these objects. The first node is a control plane.
+/// Describes the Kubernetes whose API has these objects. The first node is a control plane. Adds what its settings
+/// cannot hold to `left_out`.
 ///
 /// # Errors
 /// If the API lists no version.
-pub fn describe(all: &[Value], nodes: &[RunningNode], facts: Facts) -> Result<Kubernetes, Fault> {
+pub fn describe(
+    all: &[Value],
+    nodes: &[RunningNode],
+    facts: Facts,
+    left_out: &mut Vec<String>,
+) -> Result<Kubernetes, Fault> {
     let first = objects(all, "Node").find(|node| node["metadata"]["name"] == nodes[0].name);
     let first = first.unwrap_or(&Value::Null);
     let kubelet = first["status"]["nodeInfo"]["kubeletVersion"].as_str();
@@ -90,7 +98,7 @@ pub fn describe(all: &[Value], nodes: &[RunningNode], facts: Facts) -> Result<Ku
             .help("check the output of `kubectl get nodes` on this node"));
     }
     if facts.kubeadm.is_object() {
-        return Ok(kubeadm(version, nodes, facts));
+        return Ok(kubeadm(version, nodes, facts, left_out));
     }
     let arguments = ARGUMENTS.iter().find_map(|key| {
         let text = first["metadata"]["annotations"][key].as_str()?;
@@ -99,8 +107,8 @@ pub fn describe(all: &[Value], nodes: &[RunningNode], facts: Facts) -> Result<Ku
     let Some(arguments) = arguments.map(Arguments) else {
         return Ok(other(version, all, nodes, first));
     };
-    let pods = arguments.range("cluster-cidr", "10.42.0.0/16");
-    let services = arguments.range("service-cidr", "10.43.0.0/16");
+    let pods = arguments.range("cluster-cidr", "10.42.0.0/16", left_out);
+    let services = arguments.range("service-cidr", "10.43.0.0/16", left_out);
     let has_remote_snapshots = arguments.value("etcd-s3").is_some();
     let kubernetes = match version.contains("+rke2") {
         true => rke2(version, &arguments, pods, services, facts),
@@ -120,18 +128,25 @@ pub fn describe(all: &[Value], nodes: &[RunningNode], facts: Facts) -> Result<Ku
     })
 }
 
-fn kubeadm(version: String, nodes: &[RunningNode], facts: Facts) -> Kubernetes {
+fn kubeadm(
+    version: String,
+    nodes: &[RunningNode],
+    facts: Facts,
+    left_out: &mut Vec<String>,
+) -> Kubernetes {
     let stored = &facts.kubeadm;
-    let word = |value: &Value| Some(value.as_str()?.to_owned()).filter(|text| is_plain(text));
-    let range = |key: &str| range(stored["networking"][key].as_str()?);
-    let endpoint = word(&stored["controlPlaneEndpoint"]);
-    let endpoint = endpoint.map(|text| split_port(&text).0.to_owned());
+    let word = |value: &Value| value.as_str().filter(|text| !text.is_empty()).map(string);
+    let mut range = |key: &str| range(stored["networking"][key].as_str()?, left_out);
+    let endpoint = stored["controlPlaneEndpoint"]
+        .as_str()
+        .filter(|text| !text.is_empty());
+    let endpoint = endpoint.map(|text| split_port(text).0.to_owned());
     let is_node = |host: &String| {
         let mut nodes = nodes.iter();
         nodes.any(|node| node.address == *host || node.name == *host)
     };
     let api = endpoint.filter(|host| !is_node(host));
-    let mut settings = vec![("version", version)];
+    let mut settings = vec![("version", string(&version))];
     let mut add = |key, value: Option<String>, usual: &str| {
         settings.extend(
             value
@@ -140,7 +155,7 @@ fn kubeadm(version: String, nodes: &[RunningNode], facts: Facts) -> Kubernetes {
         );
     };
     match facts.package {
-        Some(Some(package)) => add("package-version", Some(package), ""),
+        Some(Some(package)) => add("package-version", Some(string(&package)), ""),
         // The operator gives Arcus the same files.
         Some(None) => add("artifacts", Some("true".into()), ""),
         None => {}
@@ -157,14 +172,19 @@ fn kubeadm(version: String, nodes: &[RunningNode], facts: Facts) -> Kubernetes {
         word(&stored["imageRepository"]),
         "registry.k8s.io",
     );
-    add("cgroup-driver", facts.cgroup_driver, "systemd");
+    add(
+        "cgroup-driver",
+        facts.cgroup_driver.as_deref().map(string),
+        "systemd",
+    );
     // Clients can stay at a name, because it can point to another address.
     let name = api
         .as_ref()
         .filter(|host| host.parse::<std::net::IpAddr>().is_err());
-    add("names", name.map(|name| format!("[{name}]")), "");
+    add("names", name.map(|name| format!("[{}]", string(name))), "");
     let mirror = |(registry, urls): &(String, Vec<String>)| {
-        format!("{registry}: [\"{}\"]", urls.join("\", \""))
+        let urls: Vec<String> = urls.iter().map(|url| quoted(url)).collect();
+        format!("{}: [{}]", string(registry), urls.join(", "))
     };
     let mirrors: Vec<String> = facts.mirrors.iter().map(mirror).collect();
     let mirrors = format!("{{ {} }}", mirrors.join(", "));
@@ -186,7 +206,7 @@ fn rke2(
 ) -> Kubernetes {
     let mut further: Vec<String> = FIXED
         .iter()
-        .filter_map(|key| Some(format!("{key}: \"{}\"", arguments.value(key)?)))
+        .filter_map(|key| Some(format!("{key}: {}", quoted(&arguments.value(key)?))))
         .collect();
     // Arcus would remove the ingress controller, which applications need. Later releases have two.
     let disabled = arguments.value("disable").unwrap_or_default();
@@ -200,15 +220,15 @@ fn rke2(
     if let Some(ingress) = arguments.value("ingress-controller").or(usual)
         && !disabled.contains("ingress")
     {
-        further.push(format!("ingress-controller: {ingress}"));
+        further.push(format!("ingress-controller: {}", string(&ingress)));
     }
-    let cni = arguments.value("cni").unwrap_or_else(|| "canal".into());
-    let mut settings = vec![("version", version)];
+    let cni = string(arguments.value("cni").as_deref().unwrap_or("canal"));
+    let mut settings = vec![("version", string(&version))];
     settings.extend(
         facts
             .package
             .flatten()
-            .map(|package| ("package-version", package)),
+            .map(|package| ("package-version", string(&package))),
     );
     settings.extend([("cni", cni), ("pods", pods), ("services", services)]);
     if !further.is_empty() {
@@ -247,7 +267,7 @@ fn existing(
     let version = version.split(['+', '-']).next().unwrap_or_default();
     let api = format!("https://{}:6443", nodes[0].address);
     vec![
-        ("version", version.to_owned()),
+        ("version", string(version)),
         ("api", api),
         ("pods", pods),
         ("services", services),
@@ -266,18 +286,27 @@ impl Arguments {
             Some(value) if !value.starts_with("--") => value.clone(),
             _ => "true".to_owned(),
         };
-        let values: Vec<String> = places.map(value).filter(|value| is_plain(value)).collect();
+        let values: Vec<String> = places.map(value).collect();
         (!values.is_empty()).then(|| values.join(","))
     }
 
-    fn range(&self, key: &str, usual: &str) -> String {
-        let own = self.value(key).and_then(|text| range(&text));
+    fn range(&self, key: &str, usual: &str, left_out: &mut Vec<String>) -> String {
+        let own = self.value(key).and_then(|text| range(&text, left_out));
         own.unwrap_or_else(|| usual.to_owned())
     }
 }
 
 /// An IPv4 range. Clusters with two families list both.
-fn range(text: &str) -> Option<String> {
-    let mut all = text.split(',');
-    all.find_map(|one| Some(one.trim().parse::<Ipv4Net>().ok()?.to_string()))
+fn range(text: &str, left_out: &mut Vec<String>) -> Option<String> {
+    let mut found = None;
+    for one in text.split(',').map(str::trim).filter(|one| !one.is_empty()) {
+        match one.parse::<Ipv4Net>() {
+            Ok(net) if found.is_none() => found = Some(net.to_string()),
+            _ => left_out.push(format!(
+                "the address range {}: the setting takes one range of IPv4",
+                quoted(one)
+            )),
+        }
+    }
+    found
 }

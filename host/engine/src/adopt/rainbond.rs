@@ -1,6 +1,7 @@
 //! Finds a Rainbond 6 that others have installed, and the settings that its plugin needs.
 
-use crate::adopt::running::{RunningNode, is_plain};
+use crate::adopt::running::RunningNode;
+use crate::adopt::yaml::string;
 
 /// A running Rainbond.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
@@ -13,14 +14,14 @@ pub struct Rainbond {
     pub settings: Vec<(&'static str, String)>,
 }
 
-/// The fields for [`describe`]. Passwords are next to them.
-pub const FIELDS: &str = "--output=jsonpath={.spec.nodesForGateway[*].name}|{.spec.nodesForChaos[*].name}|{.spec.regionDatabase.host}|{.spec.regionDatabase.port}|{.spec.regionDatabase.username}|{.spec.imageHub.domain}|{.spec.imageHub.namespace}|{.spec.imageHub.username}";
+/// The fields for [`describe`], separated by tabs. Passwords are next to them.
+pub const FIELDS: &str = r#"--output=jsonpath={.spec.nodesForGateway[*].name}{"\t"}{.spec.nodesForChaos[*].name}{"\t"}{.spec.regionDatabase.host}{"\t"}{.spec.regionDatabase.port}{"\t"}{.spec.regionDatabase.username}{"\t"}{.spec.imageHub.domain}{"\t"}{.spec.imageHub.namespace}{"\t"}{.spec.imageHub.username}"#;
 /// The registry that Rainbond brings.
 pub const REGISTRY: &str = "goodrain.me";
 
 /// Describes the Rainbond whose object has these fields.
 pub fn describe(fields: &str, nodes: &[RunningNode]) -> Option<Rainbond> {
-    let fields: Vec<&str> = fields.trim().split('|').collect();
+    let fields: Vec<&str> = fields.trim_end_matches('\n').split('\t').collect();
     let [
         gateways,
         builders,
@@ -32,11 +33,18 @@ pub fn describe(fields: &str, nodes: &[RunningNode]) -> Option<Rainbond> {
         user,
     ] = <[&str; 8]>::try_from(fields).ok()?;
     let mut settings = vec![("existing", "true".to_owned())];
-    let database = mapping([("host", host), ("port", port), ("user", admin)]);
-    settings.extend(database.map(|database| ("database", database)));
-    if !domain.starts_with(REGISTRY) {
-        let registry = mapping([("host", domain), ("namespace", namespace), ("user", user)]);
-        settings.extend(registry.map(|registry| ("registry", registry)));
+    if !host.is_empty() {
+        let port = port.parse::<u16>().map(|port| format!(" port: {port},"));
+        let (host, port, admin) = (string(host), port.unwrap_or_default(), string(admin));
+        settings.push((
+            "database",
+            format!("{{ host: {host},{port} user: {admin} }}"),
+        ));
+    }
+    if !domain.is_empty() && domain.split(':').next() != Some(REGISTRY) {
+        let [host, namespace, user] = [domain, namespace, user].map(string);
+        let registry = format!("{{ host: {host}, namespace: {namespace}, user: {user} }}");
+        settings.push(("registry", registry));
     }
     Some(Rainbond {
         gateways: unless_usual(gateways, nodes, |node| node.is_control_plane),
@@ -57,11 +65,4 @@ fn unless_usual(
     }
     let listed = nodes.iter().filter(|node| is_listed(node));
     listed.map(|node| node.name.clone()).collect()
-}
-
-/// A mapping in YAML. `None`: a value is missing.
-fn mapping(entries: [(&str, &str); 3]) -> Option<String> {
-    let is_complete = entries.iter().all(|(_, value)| is_plain(value));
-    let entries = entries.map(|(key, value)| format!("{key}: {value}"));
-    is_complete.then(|| format!("{{ {} }}", entries.join(", ")))
 }

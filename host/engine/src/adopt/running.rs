@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use arcus_cluster::File;
 use arcus_contract::facts::{Fact, Mounted, NetworkInterface, Probe};
+use arcus_contract::text::quoted;
 use arcus_node::{Answer, Endpoint, Look, Seen, Transport};
 use ipnet::IpNet;
 use serde_json::Value;
@@ -40,6 +41,8 @@ pub struct RunningCluster {
     pub rainbond: Option<Rainbond>,
     /// Id of the cluster, if Arcus has changed it before.
     pub id: Option<Uuid>,
+    /// Settings that the cluster file does not have, each on one line with the reason.
+    pub left_out: Vec<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
@@ -204,7 +207,7 @@ impl Answers {
     /// Version of a package. `Some(None)`: it is not installed.
     fn package(&mut self) -> Option<Option<String>> {
         match self.fact()? {
-            Fact::Package(version) => Some(version.filter(|version| is_plain(version))),
+            Fact::Package(version) => Some(version),
             _ => None,
         }
     }
@@ -271,6 +274,15 @@ fn parse(mut answers: Answers, node: &str) -> Result<RunningCluster, Fault> {
         .find(|node| interface_with(&interfaces, &node.address).is_some());
     let subnet = asked.and_then(|node| subnet(&interfaces, &node.address));
     let driver = |line: &String| Some(line.split_once(':')?.1.trim().to_owned());
+    let mut left_out = Vec::new();
+    let rainbond = api
+        .rainbond
+        .as_ref()
+        .and_then(|fields| rainbond::describe(fields, &nodes));
+    if api.rainbond.is_some() && rainbond.is_none() {
+        left_out
+            .push("Rainbond: Arcus cannot read its settings; write the section `platform`".into());
+    }
     let facts = Facts {
         kubeadm: api.kubeadm,
         package: rke2.filter(Option::is_some).or(kubelet),
@@ -278,10 +290,10 @@ fn parse(mut answers: Answers, node: &str) -> Result<RunningCluster, Fault> {
             .iter()
             .find_map(driver)
             .filter(|name| is_name(name)),
-        mirrors: registry_mirrors(&mirrors),
+        mirrors: registry_mirrors(&mirrors, &mut left_out),
     };
     Ok(RunningCluster {
-        kubernetes: kubernetes::describe(&api.objects, &nodes, facts)?,
+        kubernetes: kubernetes::describe(&api.objects, &nodes, facts, &mut left_out)?,
         asked: asked.map(|node| node.name.clone()),
         virtual_address: virtual_address(&keepalived, subnet),
         subnet: subnet.map(|subnet| subnet.trunc().to_string()),
@@ -293,11 +305,10 @@ fn parse(mut answers: Answers, node: &str) -> Result<RunningCluster, Fault> {
             .flat_map(|line| fixed_names(line, &nodes))
             .collect(),
         expires: api.expires,
-        rainbond: api
-            .rainbond
-            .and_then(|fields| rainbond::describe(&fields, &nodes)),
+        rainbond,
         id: ids.iter().find_map(|name| name.parse().ok()),
         nodes,
+        left_out,
     })
 }
 
@@ -362,7 +373,7 @@ fn nodes(all: &[Value]) -> Result<Vec<RunningNode>, Fault> {
     }
 }
 
-/// Whether a word needs no quotes in YAML, wherever it stands.
+/// Whether the text is one word, such as a version or a host name.
 pub fn is_plain(text: &str) -> bool {
     text.starts_with(|first: char| first.is_ascii_alphanumeric())
         && text.len() <= 253
@@ -429,9 +440,7 @@ fn shared_mount(mount: &Mounted) -> Option<SharedMount> {
     let is_shared = mount.live
         && NETWORK_FILE_SYSTEMS.contains(&mount.fstype.as_str())
         && !mount.target.starts_with("/var/lib/")
-        && !mount.target.starts_with("/run/")
-        && is_plain(&mount.source)
-        && is_plain(mount.target.trim_start_matches('/'));
+        && !mount.target.starts_with("/run/");
     let fstype = mount.fstype.trim_start_matches("fuse.");
     is_shared.then(|| SharedMount {
         source: mount.source.clone(),
@@ -463,7 +472,7 @@ fn fixed_names(line: &str, nodes: &[RunningNode]) -> Vec<(String, String)> {
 
 /// Registries with their mirrors, from lines such as `/etc/containerd/certs.d/docker.io/hosts.toml:[host."https://…"]`.
 /// Registries with further settings are left out, because Arcus would not write these.
-fn registry_mirrors(lines: &[String]) -> Vec<(String, Vec<String>)> {
+fn registry_mirrors(lines: &[String], left_out: &mut Vec<String>) -> Vec<(String, Vec<String>)> {
     let mut found: BTreeMap<&str, Option<Vec<String>>> = BTreeMap::new();
     for line in lines {
         let Some((path, setting)) = line.split_once("/hosts.toml:") else {
@@ -473,15 +482,20 @@ fn registry_mirrors(lines: &[String]) -> Vec<(String, Vec<String>)> {
         let url = setting.trim().strip_prefix("[host.\"");
         let url = url.and_then(|rest| rest.strip_suffix("\"]"));
         let urls = found.entry(registry).or_insert_with(|| Some(Vec::new()));
-        match url.filter(|url| url.starts_with("http") && is_plain(url)) {
+        match url.filter(|url| url.starts_with("http")) {
             Some(url) => urls.iter_mut().for_each(|urls| urls.push(url.to_owned())),
             None => *urls = None,
         }
     }
-    let is_registry = |name: &str| is_plain(name.trim_start_matches('_'));
-    found
-        .into_iter()
-        .filter_map(|(registry, urls)| Some((registry.to_owned(), urls?)))
-        .filter(|(registry, urls)| is_registry(registry) && !urls.is_empty())
-        .collect()
+    let mut mirrors = Vec::new();
+    for (registry, urls) in found {
+        match urls {
+            Some(urls) => mirrors.push((registry.to_owned(), urls)),
+            None => left_out.push(format!(
+                "the registry {}: its hosts.toml has settings that `mirrors` lacks; copy this file to new nodes",
+                quoted(registry)
+            )),
+        }
+    }
+    mirrors
 }

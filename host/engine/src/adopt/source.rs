@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use arcus_cluster::File;
+use arcus_contract::text::quoted;
 use serde_json::Value;
 
 use crate::error::{Fault, Kind};
@@ -103,6 +104,40 @@ pub fn split_port(host: &str) -> (&str, Option<u16>) {
 /// # Errors
 /// If the file is none of these, or lists no machine.
 pub fn machines(name: &str, text: &str) -> Result<Vec<Machine>, Fault> {
+    let mut found: Vec<Machine> = listed(name, text)?.into_iter().filter(is_usable).collect();
+    if found.iter().all(|one| !one.is_control_plane) {
+        found.iter_mut().for_each(|one| one.is_control_plane = true);
+    }
+    if !found.is_empty() {
+        return Ok(found);
+    }
+    let message = format!("{name} lists no machines that Arcus can read");
+    Err(Fault::new(Kind::Input, "adopt.unknown-file", message).help(
+        "name a kubeconfig, an Ansible inventory or Rainbond's installer file; or a control plane, such as root@10.0.0.11",
+    ))
+}
+
+/// The logins in a file that [`machines`] leaves out, each on one line with the reason.
+pub fn unusable_logins(name: &str, text: &str) -> Vec<String> {
+    let all = listed(name, text).unwrap_or_default();
+    let describe = |one: &Machine| {
+        format!(
+            "the login of {}: its address or user has characters that Arcus cannot use; add `ssh` to this node",
+            quoted(&one.name)
+        )
+    };
+    all.iter()
+        .filter(|one| !is_usable(one))
+        .map(describe)
+        .collect()
+}
+
+fn is_usable(one: &Machine) -> bool {
+    is_host(&one.address) && one.user.as_deref().is_none_or(is_user)
+}
+
+/// All machines in a file.
+fn listed(name: &str, text: &str) -> Result<Vec<Machine>, Fault> {
     let value = File::parse(name, text).map(|file| file.value().clone());
     let found = match value.as_ref() {
         Ok(Value::Object(keys)) if keys.contains_key("clusters") => kubeconfig(keys)?,
@@ -115,19 +150,7 @@ pub fn machines(name: &str, text: &str) -> Result<Vec<Machine>, Fault> {
         Ok(Value::Object(groups)) => Inventory::of_yaml(groups).machines(),
         _ => Inventory::of_ini(text).machines(),
     };
-    let is_usable =
-        |one: &Machine| is_host(&one.address) && one.user.as_deref().is_none_or(is_user);
-    let mut found: Vec<Machine> = found.into_iter().filter(is_usable).collect();
-    if found.iter().all(|one| !one.is_control_plane) {
-        found.iter_mut().for_each(|one| one.is_control_plane = true);
-    }
-    if !found.is_empty() {
-        return Ok(found);
-    }
-    let message = format!("{name} lists no machines that Arcus can read");
-    Err(Fault::new(Kind::Input, "adopt.unknown-file", message).help(
-        "name a kubeconfig, an Ansible inventory or Rainbond's installer file; or a control plane, such as root@10.0.0.11",
-    ))
+    Ok(found)
 }
 
 fn text(value: &Value, key: &str) -> Option<String> {
@@ -355,6 +378,17 @@ mod tests {
         };
         let planes = machines.iter().filter(|one| one.is_control_plane);
         planes.map(show).collect()
+    }
+
+    #[test]
+    fn logins_that_cannot_be_used_are_reported() {
+        let text = "k1 ansible_user=ops\nk2 ansible_user={{admin}}\n";
+        assert_eq!(shown(&machines("hosts", text).unwrap()), ["k1 ops@k1:-"]);
+        let left_out = unusable_logins("hosts", text);
+        assert!(
+            left_out.len() == 1 && left_out[0].contains("k2"),
+            "{left_out:?}"
+        );
     }
 
     #[test]

@@ -22,12 +22,13 @@ const MAX_BYTES: u64 = 1 << 20;
 
 /// Asks a control plane about its cluster, and the operator about the rest. Changes nothing on the nodes.
 pub async fn run(context: &Context, args: &Adopt) -> Result<(), Fault> {
-    let machines = machines(&args.source)?;
+    let (machines, unusable) = machines(&args.source)?;
     let path = args.out.as_ref().unwrap_or(&context.global.file);
     let folder = Folder::open(path)?;
     let shown = path.display().to_string();
     may_write(context, &folder, &shown)?;
-    let (asked, running) = ask(context, args, &folder, &machines).await?;
+    let (asked, mut running) = ask(context, args, &folder, &machines).await?;
+    running.left_out.extend(unusable);
     let wishes = wishes(context, &running);
     let name = folder_name(&folder.path);
     let id = running.id.unwrap_or_else(Uuid::new_v4);
@@ -46,6 +47,9 @@ pub async fn run(context: &Context, args: &Adopt) -> Result<(), Fault> {
     console
         .report_all(&serde_json::json!({ "file": shown, "running": running, "missing": missing }));
     console.data(adopted::missing(&missing, context.out()));
+    for setting in &running.left_out {
+        console.note(safe!("left out of the file: {}", Untrusted::line(setting)));
+    }
     console.note(safe!(
         "{} written; nothing has changed on the nodes. Next:",
         Untrusted::line(&shown)
@@ -56,11 +60,11 @@ pub async fn run(context: &Context, args: &Adopt) -> Result<(), Fault> {
     Ok(())
 }
 
-/// The machines that the source names: a file, or the address of one.
-fn machines(source: &str) -> Result<Vec<Machine>, Fault> {
+/// The machines that the source names: a file, or the address of one. Also the logins that are left out.
+fn machines(source: &str) -> Result<(Vec<Machine>, Vec<String>), Fault> {
     let path = Path::new(source);
     if !path.exists() {
-        return Ok(vec![adopt::machine(source)?]);
+        return Ok((vec![adopt::machine(source)?], vec![]));
     }
     let unreadable = |reason: String| {
         Fault::new(
@@ -75,7 +79,10 @@ fn machines(source: &str) -> Result<Vec<Machine>, Fault> {
         return Err(unreadable("it is no file of up to 1 MiB".into()));
     }
     let text = std::fs::read_to_string(path).map_err(|error| unreadable(error.to_string()))?;
-    adopt::machines(source, &text)
+    Ok((
+        adopt::machines(source, &text)?,
+        adopt::unusable_logins(source, &text),
+    ))
 }
 
 /// Asks before a file is replaced.
