@@ -76,7 +76,8 @@
 //!   [`milestone`]). A node runs one step at a time, but only `after` guarantees that a file is written before its service starts.
 //! - **Nodes that do not answer**: [`Observed::Unknown`] is different from `None` (does not exist). Steps on such a node become
 //!   `deferred` automatically. A step that needs a fact of another node uses [`Planned::known`].
-//! - **Secrets** never reach a plugin: [`text!`] refers to them by name.
+//! - **Secrets** never reach a plugin: [`text!`] refers to them by name. For JSON, YAML and TOML, use
+//!   [`quoted_secret`] and [`quoted`] instead of restricting characters.
 //! - **Mistakes** such as a command without a goal, a goal without a function or a duplicate id are reported as problems
 //!   `plugin.*` when the plan is complete. Tests with [`fake`] find them.
 //! - **Determinism**: the same input and answers give the same result, byte for byte. Use no clock, no random numbers

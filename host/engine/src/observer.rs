@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-use arcus_contract::facts::{Answer, Fact, FileProbe, Probe, Request};
+use arcus_contract::facts::{Answer, Fact, FileMatch, FileProbe, Probe, Request};
 use arcus_contract::files::{Content, Piece};
 use arcus_contract::types::Problem;
 use arcus_node::{Look, Seen};
-use arcus_plan::file_match;
+use arcus_plan::file_match::{self, Missing};
 use arcus_plan::manifest::{Manifest, Query, Secret};
 use arcus_plan::status::CONTENT_LIMIT;
 use arcus_plugin::{Fetch, Wanted};
@@ -17,7 +17,7 @@ use crate::nodes::Fleet;
 use crate::plan::evaluated::has_conflict;
 use crate::plan::vrrp::VrrpCache;
 use crate::secrets::redact::Redactor;
-use crate::secrets::store::{NodeFiles, SecretStore};
+use crate::secrets::store::{Known, NodeFiles, SecretStore};
 
 /// Probes nodes for one plan. Requested secrets and node files are read in the next round trip.
 pub struct Observer {
@@ -188,12 +188,23 @@ impl Observer {
                     return Err(shape());
                 };
                 let files = self.node_files();
-                file_match::file_match(file, fact.as_ref(), &self.store.contents(manifest, &files))
-                    .map(Fact::FileIs)
-                    .map_err(|missing| {
+                let contents = self.store.contents(manifest, &files);
+                let is_new = |name: &str| {
+                    let key = SecretStore::key(&manifest.name, name);
+                    matches!(self.store.known(&key), Known::None)
+                };
+                match file_match::file_match(file, fact.as_ref(), &contents) {
+                    Ok(found) => Ok(Fact::FileIs(found)),
+                    // No file has a value that is not generated yet.
+                    Err(Missing::Secret(name)) if is_new(&name) => Ok(Fact::FileIs(match fact {
+                        Some(_) => FileMatch::Differs,
+                        None => FileMatch::Absent,
+                    })),
+                    Err(missing) => {
                         let message = missing.to_string();
-                        wanted.request.problem("file.content-unknown", message)
-                    })
+                        Err(wanted.request.problem("file.content-unknown", message))
+                    }
+                }
             }
             (Probe::Query(query), Fact::Query(mut output)) => {
                 if let Some(known) = self

@@ -17,6 +17,7 @@ use futures::future::join_all;
 
 use crate::admission::{Admission, refused};
 use crate::error::{ErrorDetail, Fault, Kind};
+use crate::secrets::lending::LentSecrets;
 
 /// The plugin that checks machines. Cluster files do not name it.
 const PREFLIGHT: &str = "preflight";
@@ -118,7 +119,7 @@ impl PluginSet {
             preflight: preflight
                 .map(|plugin| instance(plugin, &serde_json::json!({}), "/preflight")),
         };
-        let mut requirements = set.requirements(file).await?;
+        let (mut requirements, lent) = set.requirements(file).await?;
         file.check_requirements(cluster, &requirements)
             .map_err(Fault::file)?;
         if cluster.network.is_some() && requirements.pods.is_none() {
@@ -140,11 +141,12 @@ impl PluginSet {
             shared.attach = false;
         }
         for instance in set.instances.iter_mut().chain(&mut set.preflight) {
-            let manifest = placeholders::resolve(
+            let mut manifest = placeholders::resolve(
                 instance.plugin.manifest(),
                 &requirements,
                 &cluster.lock_nodes,
             );
+            lent.lend(&mut manifest)?;
             instance.plugin = instance.plugin.with_manifest(manifest);
             instance.input.requirements = requirements.clone();
         }
@@ -198,9 +200,10 @@ impl PluginSet {
     }
 
     /// What all plugins need, merged. Pointers lead into the cluster file.
-    async fn requirements(&self, file: &File) -> Result<RequirementSet, Fault> {
+    async fn requirements(&self, file: &File) -> Result<(RequirementSet, LentSecrets), Fault> {
         let mut findings = Findings::new(file);
         let mut all = RequirementSet::default();
+        let mut lent = LentSecrets::default();
         let calls = self
             .instances
             .iter()
@@ -215,6 +218,7 @@ impl PluginSet {
             };
             let vetted = vet::requirements(instance.plugin.manifest(), &instance.input.nodes, &one);
             findings.deny(Export::Requirements, vetted);
+            lent.collect(instance.plugin.manifest(), &mut one.registries);
             for pointer in one
                 .ranges
                 .iter_mut()
@@ -234,7 +238,7 @@ impl PluginSet {
             all.shared = shared.unwrap_or_default();
             all.pods = all.pods.or(one.pods);
         }
-        findings.fault.into_result().map(|()| all)
+        findings.fault.into_result().map(|()| (all, lent))
     }
 
     /// What storage, gateway, network and Kubernetes plugins offer. Kubernetes comes last, because its offer depends on the others.

@@ -5,31 +5,36 @@ use crate::paths;
 use crate::version::Version;
 use arcus_kubernetes::registry::{LOGIN, authority};
 use arcus_sdk::prelude::*;
+use arcus_sdk::{base64_secret, quoted};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
 /// How files that Arcus writes begin.
 pub const HEADER: &str = "# Written by Arcus.";
 
 /// The configuration file. containerd 2 converts this version of the format.
 pub fn text(config: &Config, version: Version) -> String {
-    let (repository, pause) = (&config.image_repository, version.pause());
-    let (programs, cni, mirrors) = (&config.cni_programs, paths::CNI, paths::MIRRORS);
+    let pause = quoted(&format!(
+        "{}/pause:{}",
+        config.image_repository,
+        version.pause()
+    ));
+    let [programs, cni, mirrors] =
+        [config.cni_programs.as_str(), paths::CNI, paths::MIRRORS].map(quoted);
     let systemd = config.cgroup_driver == CgroupDriver::Systemd;
     format!(
         r#"{HEADER} It overwrites manual changes. The original file is {path}.arcus-original.
 version = 2
 
 [plugins."io.containerd.grpc.v1.cri"]
-  sandbox_image = "{repository}/pause:{pause}"
+  sandbox_image = {pause}
 
 [plugins."io.containerd.grpc.v1.cri".cni]
-  bin_dir = "{programs}"
-  conf_dir = "{cni}"
+  bin_dir = {programs}
+  conf_dir = {cni}
 
 [plugins."io.containerd.grpc.v1.cri".registry]
-  config_path = "{mirrors}"
+  config_path = {mirrors}
 
 [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
   runtime_type = "io.containerd.runc.v2"
@@ -43,7 +48,7 @@ version = 2
 
 /// Settings of registries, by name: the private one and the mirrors of the operator, and those that a platform brings.
 /// containerd reads these files at each download.
-pub fn registries(config: &Config, brought: &[Registry]) -> BTreeMap<String, String> {
+pub fn registries(config: &Config, brought: &[Registry]) -> BTreeMap<String, Vec<Piece>> {
     let private = config.private_registry.as_deref();
     let own = private.map(|name| {
         let url = format!("https://{name}");
@@ -63,27 +68,30 @@ pub fn registries(config: &Config, brought: &[Registry]) -> BTreeMap<String, Str
 
 /// The URLs to download from, with the login and certificate of the registry. `private`: the host that gets the
 /// operator's login.
-fn hosts(urls: &[String], registry: Option<&Registry>, private: Option<&str>) -> String {
-    let mut text = format!("{HEADER} It overwrites manual changes.\n");
+fn hosts(urls: &[String], registry: Option<&Registry>, private: Option<&str>) -> Vec<Piece> {
+    let mut pieces = text![HEADER, " It overwrites manual changes.\n"];
     for url in urls {
-        let url = url.trim_end_matches('/');
-        let _ = write!(
-            text,
-            "\n[host.\"{url}\"]\n  capabilities = [\"pull\", \"resolve\"]\n"
-        );
+        let host = quoted(url.trim_end_matches('/'));
+        pieces.extend(text![format!(
+            "\n[host.{host}]\n  capabilities = [\"pull\", \"resolve\"]\n"
+        )]);
         if registry.is_some_and(|registry| !registry.verify_certificate) {
-            text.push_str("  skip_verify = true\n");
+            pieces.extend(text!["  skip_verify = true\n"]);
         }
-        let login = match registry.and_then(|registry| registry.login.as_ref()) {
-            Some((user, password)) => Some(BASE64_STANDARD.encode(format!("{user}:{password}"))),
-            None => (private == Some(authority(url))).then(|| LOGIN.to_owned()),
-        };
-        if let Some(login) = login {
-            let _ = write!(
-                text,
-                "\n[host.\"{url}\".header]\n  Authorization = \"Basic {login}\"\n"
-            );
+        let own = (private == Some(authority(url))).then(|| secret(LOGIN));
+        if let Some(login) = registry.and_then(login).or(own) {
+            let header = format!("\n[host.{host}.header]\n  Authorization = \"Basic ");
+            pieces.extend(text![header, login, "\"\n"]);
         }
     }
-    text
+    pieces
+}
+
+/// `USER:PASSWORD` of a platform's registry, in Base64.
+fn login(registry: &Registry) -> Option<Piece> {
+    let (user, password) = registry.login.as_ref()?;
+    Some(match registry.secret() {
+        Some(name) => base64_secret(format!("{user}:"), name),
+        None => Piece::Text(BASE64_STANDARD.encode(format!("{user}:{password}"))),
+    })
 }

@@ -14,12 +14,6 @@ pub const TOKEN_ID: &str = "arcus0";
 /// How long the token is valid. kubeadm itself limits the uploaded certificates to two hours.
 const TOKEN_TTL: &str = "2h0m0s";
 
-/// Marks in the text that [`pieces`] replaces by secrets.
-const SECRETS: [(&str, &str); 2] = [
-    ("<join-token>", "join-token"),
-    ("<certificate-key>", "certificate-key"),
-];
-
 /// Preflight errors that an interrupted `kubeadm init` causes for the next one, which then continues.
 const LEFT_BY_INIT: [&str; 11] = [
     "DirAvailable--var-lib-etcd",
@@ -74,11 +68,11 @@ pub fn invitation(
 ) -> Vec<Piece> {
     let mut init = init_configuration(cluster, version, node, &[]);
     init["bootstrapTokens"] = json!([{
-        "token": format!("{TOKEN_ID}.<join-token>"),
+        "token": token(),
         "ttl": TOKEN_TTL,
         "description": "Arcus adds nodes with it",
     }]);
-    init["certificateKey"] = json!("<certificate-key>");
+    init["certificateKey"] = yaml::secret("certificate-key");
     pieces(&[init, cluster_configuration(cluster, version, endpoint)])
 }
 
@@ -110,13 +104,13 @@ pub fn join(cluster: &Cluster<Config>, version: Version, node: &Node) -> Vec<Pie
         "kind": "JoinConfiguration",
         "discovery": {
             "file": { "kubeConfigPath": paths::DISCOVERY },
-            "tlsBootstrapToken": format!("{TOKEN_ID}.<join-token>"),
+            "tlsBootstrapToken": token(),
         },
         "nodeRegistration": registration(cluster, version, node, &[]),
     });
     if layout::is_control_plane(node) {
         join["controlPlane"] = json!({
-            "certificateKey": "<certificate-key>",
+            "certificateKey": yaml::secret("certificate-key"),
             "localAPIEndpoint": { "advertiseAddress": node.address, "bindPort": PORT },
         });
     }
@@ -256,23 +250,13 @@ fn component(version: &str, kind: &str, mut own: Value, fields: &Map<String, Val
     own
 }
 
-/// The text of these documents, with secrets in place of their marks.
+/// The token with which nodes join.
+fn token() -> Value {
+    yaml::secret_after(&format!("{TOKEN_ID}."), "join-token")
+}
+
+/// The content of a file with these documents.
 fn pieces(documents: &[Value]) -> Vec<Piece> {
-    let documents: Vec<String> = documents.iter().map(yaml::document).collect();
-    let text = documents.join("---\n");
-    let mut rest = text.as_str();
-    let mut all = Vec::new();
-    let next = |rest: &str| {
-        SECRETS
-            .iter()
-            .filter_map(|(mark, name)| Some((rest.find(mark)?, *mark, *name)))
-            .min()
-    };
-    while let Some((at, mark, name)) = next(rest) {
-        all.push(Piece::Text(rest[..at].to_owned()));
-        all.push(secret(name));
-        rest = &rest[at + mark.len()..];
-    }
-    all.push(Piece::Text(rest.to_owned()));
-    all
+    let documents: Vec<Vec<Piece>> = documents.iter().map(yaml::pieces).collect();
+    documents.join(&Piece::Text("---\n".into()))
 }

@@ -3,7 +3,7 @@
 use crate::config::Config;
 use crate::version::Version;
 use crate::{containerd, paths};
-use arcus_kubernetes::{mark, registry};
+use arcus_kubernetes::mark;
 use arcus_sdk::prelude::*;
 
 /// Kernel parameters that let pods reach each other and services.
@@ -368,9 +368,7 @@ fn runtime(
                 .directory("mirror-folder", node, &path, 0o755)
                 .of(&subject)
                 .after([&parent]);
-            let hosts = file(format!("{path}/hosts.toml"))
-                .content(registry::with_login(&text))
-                .mode(0o600);
+            let hosts = file(format!("{path}/hosts.toml")).content(text).mode(0o600);
             before.push(
                 plan.file("mirror", node, hosts)
                     .of(&subject)

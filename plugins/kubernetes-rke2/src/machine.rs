@@ -4,7 +4,7 @@ use crate::config::Config;
 use crate::release::Release;
 use crate::state::State;
 use crate::{paths, settings};
-use arcus_kubernetes::{layout, mark, registry};
+use arcus_kubernetes::{layout, mark};
 use arcus_sdk::prelude::*;
 
 /// Verbs and paths of the folders that RKE2 also uses.
@@ -176,9 +176,7 @@ fn files(
     let settings = file(paths::SETTINGS).content(text).mode(0o600);
     let mut done = vec![plan.file("configure", node, settings).after([folder])];
     if let Some(text) = settings::registries(cluster) {
-        let registries = file(paths::REGISTRIES)
-            .content(registry::with_login(&text))
-            .mode(0o600);
+        let registries = file(paths::REGISTRIES).content(text).mode(0o600);
         let registries = plan
             .file("registries", node, registries.keep_original())
             .after([folder]);

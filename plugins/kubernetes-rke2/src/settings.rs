@@ -62,17 +62,15 @@ pub fn has_server(text: &str) -> bool {
 
 /// `registries.yaml`: the private registry and the mirrors of the operator, and the registries of the platform. `None`:
 /// there are none.
-pub fn registries(cluster: &Cluster<Config>) -> Option<String> {
+pub fn registries(cluster: &Cluster<Config>) -> Option<Vec<Piece>> {
     let (mut mirrors, mut logins) = (Map::new(), Map::new());
     for registry in &cluster.requirements.registries {
         mirrors.insert(registry.name.clone(), json!({ "endpoint": registry.urls }));
         let mut access = Map::new();
-        // A platform must not get the operator's login.
-        let is_plain = |login: &&(String, String)| {
-            let (username, password) = login;
-            !username.contains(LOGIN) && !password.contains(LOGIN)
-        };
-        if let Some((username, password)) = registry.login.as_ref().filter(is_plain) {
+        if let Some((username, password)) = &registry.login {
+            let password = registry
+                .secret()
+                .map_or_else(|| json!(password), yaml::secret);
             let login = json!({ "username": username, "password": password });
             access.insert("auth".into(), login);
         }
@@ -89,7 +87,7 @@ pub fn registries(cluster: &Cluster<Config>) -> Option<String> {
         }
     }
     if let Some(name) = &cluster.config.private_registry {
-        let login = json!({ "auth": { "auth": LOGIN } });
+        let login = json!({ "auth": { "auth": yaml::secret(LOGIN) } });
         logins.insert(name.clone(), login);
     }
     for (registry, urls) in &cluster.config.mirrors {
@@ -106,5 +104,5 @@ pub fn registries(cluster: &Cluster<Config>) -> Option<String> {
             all.insert(key.into(), Value::Object(part));
         }
     }
-    (!all.is_empty()).then(|| HEADER.to_owned() + &yaml::document(&Value::Object(all)))
+    (!all.is_empty()).then(|| [text![HEADER], yaml::pieces(&Value::Object(all))].concat())
 }

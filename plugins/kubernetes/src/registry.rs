@@ -9,20 +9,8 @@ use std::collections::BTreeMap;
 /// URLs of mirrors, by registry.
 type Mirrors = BTreeMap<String, Vec<String>>;
 
-/// Stands for the login in a text: the secret `registry-login`, which is `USER:PASSWORD` in Base64.
-pub const LOGIN: &str = "<registry-login>";
-
-/// The text with the secret instead of each [`LOGIN`]. The caller makes sure that only the operator can write that.
-pub fn with_login(text: &str) -> Vec<Piece> {
-    let mut pieces = Vec::new();
-    for part in text.split(LOGIN) {
-        if !pieces.is_empty() {
-            pieces.push(secret("registry-login"));
-        }
-        pieces.push(Piece::Text(part.to_owned()));
-    }
-    pieces
-}
+/// The secret with the operator's login: `USER:PASSWORD` in Base64.
+pub const LOGIN: &str = "registry-login";
 
 /// Host and port of a URL.
 pub fn authority(url: &str) -> &str {

@@ -1,9 +1,51 @@
 //! Writes values as YAML, with sorted keys.
 
-use serde_json::Value;
+use arcus_sdk::contract::files::{EncodedSecret, Encoding, Piece};
+use arcus_sdk::quoted;
+use serde_json::{Value, json};
 
-/// The text of a YAML document.
+/// Key of the object that stands for a secret. A cluster file cannot have this character.
+const SECRET: &str = "\0secret";
+
+/// A string that is the secret of this name. See [`pieces`].
+pub fn secret(name: &str) -> Value {
+    secret_after("", name)
+}
+
+/// A string that has `prefix`, and then the secret of this name.
+pub fn secret_after(prefix: &str, name: &str) -> Value {
+    json!({ SECRET: [prefix, name] })
+}
+
+/// The content of a YAML document with secrets. The host quotes them.
+pub fn pieces(value: &Value) -> Vec<Piece> {
+    let piece = |(place, part): (usize, &str)| match place % 2 {
+        0 => Piece::Text(part.to_owned()),
+        _ => {
+            let (prefix, name) = serde_json::from_str(part).unwrap_or_default();
+            Piece::EncodedSecret(EncodedSecret {
+                name,
+                prefix,
+                encoding: Encoding::Quoted,
+                fallback: None,
+            })
+        }
+    };
+    marked(value).split('\0').enumerate().map(piece).collect()
+}
+
+/// The text of a YAML document. It has `<NAME>` instead of each secret.
 pub fn document(value: &Value) -> String {
+    let text = |piece| match piece {
+        Piece::Text(text) => text,
+        Piece::Secret(name) => format!("<{name}>"),
+        Piece::EncodedSecret(secret) => quoted(&format!("{}<{}>", secret.prefix, secret.name)),
+    };
+    pieces(value).into_iter().map(text).collect()
+}
+
+/// The text, with each secret between two null characters. No string has one, because it would be escaped.
+fn marked(value: &Value) -> String {
     let mut text = String::new();
     match value {
         Value::Object(_) | Value::Array(_) if !is_empty(value) => write(value, 0, &mut text),
@@ -22,13 +64,19 @@ fn is_empty(value: &Value) -> bool {
 
 /// JSON texts are valid in YAML.
 fn scalar(value: &Value) -> String {
-    value.to_string()
+    match value {
+        Value::String(text) => quoted(text),
+        _ => value.to_string(),
+    }
 }
 
 /// Each line begins with a line break.
 fn write(value: &Value, indent: usize, text: &mut String) {
     let start = format!("\n{}", " ".repeat(indent));
     match value {
+        Value::Object(map) if map.contains_key(SECRET) => {
+            text.push_str(&format!(" \0{}\0", map[SECRET]));
+        }
         Value::Object(map) if !map.is_empty() => {
             let mut keys: Vec<&String> = map.keys().collect();
             keys.sort();
@@ -65,14 +113,26 @@ fn name(key: &str) -> String {
         && !RESERVED.contains(&key.to_lowercase().as_str());
     match is_plain {
         true => key.to_owned(),
-        false => Value::from(key).to_string(),
+        false => quoted(key),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+
+    #[test]
+    fn no_text_can_pass_for_a_secret() {
+        let value = json!({ "a": "<x> \0[\"\",\"x\"]\0", "b": [secret_after("id.", "x")] });
+        let pieces = pieces(&value);
+        let secrets: Vec<&str> = pieces.iter().filter_map(Piece::secret).collect();
+        assert_eq!(secrets, ["x"]);
+        let wanted = r#"a: "<x> \u0000[\"\",\"x\"]\u0000"
+b:
+  - "id.<x>"
+"#;
+        assert_eq!(document(&value), wanted);
+    }
 
     #[test]
     fn values_are_written_as_yaml() {

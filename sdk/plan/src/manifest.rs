@@ -430,7 +430,20 @@ impl Manifest {
                 );
             }
         }
+        if self.permissions.registry_passwords && self.concern != Concern::Kubernetes {
+            return wrong(
+                "permissions.registry-passwords",
+                "only a Kubernetes plugin can have this permission".into(),
+            );
+        }
         for (name, secret) in &self.permissions.secrets {
+            // `PLUGIN/NAME` is a secret of another plugin.
+            if name.contains(|c: char| c == '/' || c.is_control()) {
+                return wrong(
+                    "permissions.secrets",
+                    format!("{name:?} has a slash or a control character"),
+                );
+            }
             if let Secret::Operator {
                 pattern: Some(pattern),
                 ..

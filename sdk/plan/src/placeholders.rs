@@ -12,9 +12,9 @@
 //!
 //! Without a shared directory or pods, permissions that name them do not exist.
 
-use arcus_contract::inputs::{PodNodes, RequirementSet, SharedDirectory};
+use arcus_contract::inputs::{PodNodes, Registry, RequirementSet, SharedDirectory};
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, Secret};
 
 const SHARED_DIRECTORY: &str = "<shared-directory>";
 const SHARED_USERS: &str = "<shared-users>";
@@ -78,6 +78,16 @@ pub fn resolve(
         }
     }
     permissions.nodes = named;
+    if permissions.registry_passwords {
+        for name in requirements.registries.iter().filter_map(Registry::secret) {
+            // The host knows the plugin that declares it, and so its real origin.
+            let given = Secret::Operator {
+                pattern: None,
+                expected: None,
+            };
+            permissions.secrets.insert(name.to_owned(), given);
+        }
+    }
     manifest
 }
 

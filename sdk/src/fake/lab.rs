@@ -116,6 +116,12 @@ impl Fixture {
         self
     }
 
+    /// The secret has no value: the operator gives none, or no node stores one. The fake cluster generates none.
+    pub fn without_secret(mut self, name: &str) -> Self {
+        self.secrets.remove(name);
+        self
+    }
+
     /// Sets the content of an artifact. The default is its name.
     pub fn artifact(mut self, name: &str, content: &[u8]) -> Self {
         self.artifacts.insert(name.into(), content.into());

@@ -26,6 +26,7 @@ use crate::plan::evaluated::EvaluatedPlan;
 use crate::plan::preview::action_digest;
 use crate::plan::refresh::{evaluate_goal, goal_requests};
 use crate::plugins::PluginInstance;
+use crate::secrets::lending;
 use crate::secrets::store::{Known, NodeFiles, SecretStore};
 use crate::state::journal::{Entry, Journal, now};
 use crate::state::lock::HeldLock;
@@ -206,10 +207,18 @@ impl<'a> Executor<'a> {
                 continue;
             }
             let key = SecretStore::key(plugin, name);
+            let (owner, name_there) = lending::owner(plugin, name);
+            let owner_uses_it = evaluated
+                .secrets
+                .contains_key(&(owner.to_owned(), name_there.to_owned()));
             let (value, nodes) = match self.engine.store.known(&key) {
                 Known::One(value, mut without) => {
                     without.retain(|node| users.contains(node));
                     (value, without)
+                }
+                // The cluster has a value. Or it may have one, which only the plan of the secret's owner would name.
+                Known::None if self.engine.store.fallback(&key).is_some() || !owner_uses_it => {
+                    continue;
                 }
                 Known::None => {
                     let manifests = self.engine.plugins.manifests();
@@ -229,7 +238,7 @@ impl<'a> Executor<'a> {
                     name: key.clone(),
                     value: value.clone(),
                 };
-                let id = format!("secret:{name}");
+                let id = format!("secret:{name_there}");
                 let fence = self.held.fence();
                 if self.engine.fenced(&node, &id, keep, &fence).await.is_err() {
                     let message = format!("cannot store the secret `{name}` of {plugin} on {node}");

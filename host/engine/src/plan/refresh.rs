@@ -130,6 +130,12 @@ impl Engine {
         let _ = arcus_plugin::Fetch::fetch(&*observer, Vec::new()).await;
         let node_files = observer.node_files();
         self.refuse_conflicts(&secrets)?;
+        let of_plugins = self.plugins.instances.iter().zip(&plans);
+        self.store
+            .set_fallbacks(of_plugins.flat_map(|(instance, desired)| {
+                let steps = desired.steps.iter();
+                steps.map(move |step| (instance.plugin.name(), step))
+            }));
 
         let (mut asked, mut count) = (Vec::new(), 0);
         let mut unanswered = BTreeMap::new();

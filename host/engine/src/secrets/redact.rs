@@ -3,7 +3,9 @@
 use std::borrow::Cow;
 
 use arcus_contract::facts::{Answer, Fact};
+use arcus_contract::files::Encoding;
 use arcus_node::Hidden;
+use arcus_plan::file_match::encode;
 use memchr::memmem;
 
 /// Shorter values are not redacted: they occur in ordinary text.
@@ -12,12 +14,12 @@ const SHORTEST: usize = 6;
 const LINE: usize = 16;
 const REPLACEMENT: &[u8] = b"(secret)";
 
-/// The secret values, longest first.
+/// The secret values, longest first. With each, whether it looks like a word or is an encoding of one.
 #[derive(Default)]
-pub struct Redactor(Vec<Hidden>);
+pub struct Redactor(Vec<(Hidden, bool)>);
 
 impl Redactor {
-    /// Redacts these values.
+    /// Redacts these values, also in the encodings in which Arcus writes them.
     pub fn new<'a>(values: impl IntoIterator<Item = &'a Hidden>) -> Self {
         let mut all = Vec::new();
         for value in values {
@@ -30,25 +32,29 @@ impl Redactor {
                 std::iter::once(value_bytes)
                     .chain(lines)
                     .filter(|word| word.len() >= SHORTEST)
-                    .map(Hidden::new),
+                    .map(|text| (Hidden::new(text), is_word(text))),
             );
+            if value_bytes.len() >= SHORTEST {
+                let forms = encoded_forms(value_bytes).into_iter();
+                all.extend(forms.map(|form| (Hidden::from(form), is_word(value_bytes))));
+            }
         }
-        all.sort_by_key(|value| std::cmp::Reverse(value.len()));
+        all.sort_by_key(|(value, _)| std::cmp::Reverse(value.len()));
         Self(all)
     }
 
     /// Redacts text for people.
     pub fn bytes<'b>(&self, text: &'b [u8]) -> Cow<'b, [u8]> {
-        self.redact(text, |_| true)
+        self.redact(text, true)
     }
 
-    fn redact<'b>(&self, text: &'b [u8], counts: impl Fn(&[u8]) -> bool) -> Cow<'b, [u8]> {
+    fn redact<'b>(&self, text: &'b [u8], words_too: bool) -> Cow<'b, [u8]> {
         let mut shown = Cow::Borrowed(text);
         for value in self
             .0
             .iter()
-            .map(Hidden::reveal)
-            .filter(|value| counts(value))
+            .filter(|(_, is_word)| words_too || !is_word)
+            .map(|(value, _)| value.reveal())
         {
             if memmem::find(&shown, value).is_some() {
                 let mut rest = &*shown;
@@ -94,7 +100,7 @@ impl Redactor {
             return answer;
         }
         let redact_bytes = |bytes: &mut Vec<u8>| {
-            if let Cow::Owned(shown) = self.redact(bytes, |value| !is_word(value)) {
+            if let Cow::Owned(shown) = self.redact(bytes, false) {
                 *bytes = shown;
             }
         };
@@ -110,6 +116,22 @@ impl Redactor {
         }
         answer
     }
+}
+
+/// What a text contains if it has this value quoted, or in Base64 with any bytes around it.
+fn encoded_forms(value: &[u8]) -> Vec<String> {
+    let quoted = encode(Encoding::Quoted, value).map(|text| text[1..text.len() - 1].to_owned());
+    let mut forms: Vec<String> = quoted
+        .filter(|text| text.as_bytes() != value)
+        .into_iter()
+        .collect();
+    for before in 0..3 {
+        let shifted = [&[0; 2][..before], value].concat();
+        let text = encode(Encoding::Base64, &shifted).unwrap_or_default();
+        // A character has six bits. Those at the ends also depend on the bytes around the value.
+        forms.push(text[(before * 8).div_ceil(6)..shifted.len() * 8 / 6].to_owned());
+    }
+    forms
 }
 
 fn is_word(value: &[u8]) -> bool {
@@ -159,6 +181,23 @@ mod tests {
             Redactor::default().bytes(b"hush-hush"),
             Cow::Borrowed(_)
         ));
+    }
+
+    #[test]
+    fn encoded_secrets_are_redacted() {
+        const SECRET: &str = "a\"b\\c$d&密码/e";
+        let redactor = redactor(&[SECRET]);
+        let encoded = |encoding, text: &str| encode(encoding, text.as_bytes()).unwrap();
+        assert_eq!(
+            redactor.text(encoded(Encoding::Quoted, SECRET)),
+            "\"(secret)\""
+        );
+        for prefix in ["", "a:", "ab:", "abc:", "admin:"] {
+            let shown = redactor.text(encoded(Encoding::Base64, &format!("{prefix}{SECRET}")));
+            let (before, after) = shown.split_once("(secret)").expect(&shown);
+            assert_eq!(before.len(), (prefix.len() * 8).div_ceil(6), "{shown}");
+            assert!(after.trim_end_matches('=').len() <= 1, "{shown}");
+        }
     }
 
     #[test]

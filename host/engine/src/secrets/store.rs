@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
+use arcus_contract::actions::{Action, Step};
+use arcus_contract::files::{Content, Piece};
 use arcus_node::{Hidden, Source};
 use arcus_plan::file_match::{Contents, Kept};
 use arcus_plan::manifest::{Manifest, Secret};
@@ -11,6 +13,7 @@ use cap_std::fs::Dir;
 
 use crate::error::{Fault, Kind};
 use crate::secrets::artifacts::Artifacts;
+use crate::secrets::lending::owner;
 use crate::secrets::redact::Redactor;
 
 /// The operator's secrets and artifacts. They are never part of the cluster file.
@@ -28,6 +31,8 @@ pub struct SecretStore {
     secrets: BTreeMap<String, Hidden>,
     pub artifacts: Artifacts,
     generated: Mutex<HashMap<String, Generated>>,
+    /// Values that the cluster already uses for generated secrets, by key. They are never stored.
+    fallbacks: Mutex<HashMap<String, Hidden>>,
     kept: Mutex<HashMap<(String, String), Kept>>,
     /// All values read from nodes, and the redactor for all known values.
     redaction: Mutex<(Vec<Hidden>, Arc<Redactor>)>,
@@ -66,13 +71,15 @@ impl SecretStore {
             secrets: bindings.secrets,
             artifacts: Artifacts::new(bindings.artifacts, folder),
             generated: Mutex::default(),
+            fallbacks: Mutex::default(),
             kept: Mutex::default(),
             redaction,
         }
     }
 
-    /// Name under which nodes store a plugin's secret.
+    /// Name under which nodes store a secret that a plugin uses.
     pub fn key(plugin: &str, name: &str) -> String {
+        let (plugin, name) = owner(plugin, name);
         format!("{plugin}.{name}")
     }
 
@@ -143,6 +150,36 @@ impl SecretStore {
         }
     }
 
+    /// Takes the fallbacks from the file steps of a new plan, each with its plugin. Forgets those of earlier plans.
+    pub fn set_fallbacks<'a>(&self, steps: impl IntoIterator<Item = (&'a str, &'a Step)>) {
+        let mut fallbacks = HashMap::new();
+        for (plugin, step) in steps {
+            let Action::File(file) = &step.action else {
+                continue;
+            };
+            let Content::Pieces(pieces) = &file.content else {
+                continue;
+            };
+            for piece in pieces {
+                if let Piece::EncodedSecret(secret) = piece
+                    && let Some(value) = &secret.fallback
+                    && owner(plugin, &secret.name).0 == plugin
+                {
+                    let value = Hidden::from(value.as_str());
+                    self.add_value(&value);
+                    fallbacks.insert(Self::key(plugin, &secret.name), value);
+                }
+            }
+        }
+        *self.fallbacks.lock().expect("no panic while held") = fallbacks;
+    }
+
+    /// The value to use while no node stores one.
+    pub fn fallback(&self, key: &str) -> Option<Hidden> {
+        let fallbacks = self.fallbacks.lock().expect("no panic while held");
+        fallbacks.get(key).cloned()
+    }
+
     /// Generates a value. The caller must store it on the nodes before use.
     ///
     /// # Errors
@@ -188,6 +225,7 @@ impl SecretStore {
 
     /// The operator's value of a secret. A value for this plugin takes precedence.
     fn bound(&self, plugin: &str, name: &str) -> Option<Hidden> {
+        let (plugin, name) = owner(plugin, name);
         self.secrets
             .get(&format!("{plugin}/{name}"))
             .or_else(|| self.secrets.get(name))
@@ -256,13 +294,13 @@ impl Contents for PluginContents<'_> {
                 .bound(&self.manifest.name, name)
                 .map(|value| value.reveal().to_vec()),
             Secret::Generated { .. } => {
-                match self
-                    .store
-                    .known(&SecretStore::key(&self.manifest.name, name))
-                {
-                    Known::One(value, _) => Some(value.reveal().to_vec()),
-                    _ => None,
-                }
+                let key = SecretStore::key(&self.manifest.name, name);
+                let value = match self.store.known(&key) {
+                    Known::One(value, _) => Some(value),
+                    Known::None | Known::Unknown => self.store.fallback(&key),
+                    Known::Conflict(_) => None,
+                };
+                value.map(|value| value.reveal().to_vec())
             }
         }
     }
@@ -287,6 +325,8 @@ impl Contents for PluginContents<'_> {
 
 #[cfg(test)]
 mod tests {
+    use arcus_contract::files::{EncodedSecret, Encoding, File, Part};
+
     use super::*;
 
     #[test]
@@ -310,5 +350,58 @@ mod tests {
         let fault = check_value("BAD").unwrap_err();
         assert!(!format!("{fault:?}").contains("BAD"), "{fault:?}");
         assert!(check(Bindings::default()).is_ok());
+    }
+
+    #[test]
+    fn all_plugins_get_a_fallback_until_a_node_stores_a_value() {
+        const LENT: &str = "platform-x/hub";
+        let mut kubernetes = Manifest::from_toml(
+            "name = \"kubernetes-x\"\nversion = \"0.1.0\"\nconcern = \"kubernetes\"\ncontract = \"0.1\"\nsummary = \"x\"",
+        )
+        .unwrap();
+        let generated = Secret::Generated {
+            length: 32,
+            alphabet: None,
+        };
+        kubernetes
+            .permissions
+            .secrets
+            .insert(LENT.into(), generated);
+        let folder = Dir::open_ambient_dir(".", cap_std::ambient_authority()).unwrap();
+        let (store, files) = (
+            SecretStore::new(Bindings::default(), folder),
+            NodeFiles::new(),
+        );
+        let value = || store.contents(&kubernetes, &files).secret(LENT);
+        let write = |name: &str| {
+            let piece = Piece::EncodedSecret(EncodedSecret {
+                name: name.into(),
+                prefix: String::new(),
+                encoding: Encoding::Quoted,
+                fallback: Some("In-use-1".into()),
+            });
+            let file = File {
+                path: "/etc/x".into(),
+                part: Part::Whole,
+                content: Content::Pieces(vec![piece]),
+                mode: 0o600,
+                owner: "root".into(),
+                group: "root".into(),
+                keep_original: false,
+            };
+            crate::simulated::step("write", "m1", Action::File(file))
+        };
+        store.note("platform-x.hub", "m1", Ok(None));
+        // Only the plugin that declares the secret can name one.
+        store.set_fallbacks([("kubernetes-x", &write(LENT))]);
+        assert_eq!(value(), None);
+        store.set_fallbacks([("platform-x", &write("hub"))]);
+        assert_eq!(value().unwrap(), b"In-use-1");
+        assert_eq!(store.redactor().text("In-use-1".into()), "(secret)");
+        store.set_fallbacks([]);
+        assert_eq!(value(), None);
+        store.set_fallbacks([("platform-x", &write("hub"))]);
+        store.note("platform-x.hub", "m2", Ok(Some(Hidden::from("stored"))));
+        assert_eq!(value().unwrap(), b"stored");
     }
 }

@@ -36,7 +36,10 @@ fn files_of(fixture: Fixture, ids: &[&str]) -> String {
         for piece in pieces {
             match piece {
                 Piece::Text(piece) => text += piece,
-                secret => text += &format!("<{}>", secret.secret().unwrap()),
+                Piece::Secret(name) => text += &format!("<{name}>"),
+                Piece::EncodedSecret(secret) => {
+                    text += &format!("\"{}<{}>\"", secret.prefix, secret.name);
+                }
             }
         }
     }
@@ -152,4 +155,27 @@ fn containerd_knows_the_registry_of_a_platform() {
     let fixture = with(CONFIG, world(&NODES));
     let fixture = fixture.given(|given| given.requirements.registries.push(registry()));
     insta::assert_snapshot!(files_of(fixture, &["mirror:apps.example.com@w1"]));
+}
+
+/// So a registry keeps its files, and its nodes keep running, when its password becomes a secret.
+#[test]
+fn a_secret_password_of_a_registry_gives_the_same_file_as_plain_text() {
+    const PASSWORD: &str = "a$b&c/d\"e'f\\g<h> 密码";
+    let written = |password: &str| {
+        let mut registry = registry();
+        registry.login = Some(("robot$ci".into(), password.into()));
+        let fixture = with(CONFIG, world(&NODES)).secret("platform-x/hub", PASSWORD);
+        let mut lab = Lab::<Kubeadm>::new(
+            fixture.given(|given| given.requirements.registries.push(registry)),
+        );
+        lab.apply();
+        let path = "/etc/containerd/certs.d/apps.example.com/hosts.toml";
+        lab.world().text("w1", path).unwrap()
+    };
+    let text = written("<secret:platform-x/hub>");
+    assert!(
+        text.contains("\"Basic cm9ib3QkY2k6YSRiJmMvZCJlJ2ZcZzxoPiDlr4bnoIE=\"\n"),
+        "{text}"
+    );
+    assert_eq!(text, written(PASSWORD));
 }

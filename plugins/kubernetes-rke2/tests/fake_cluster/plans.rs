@@ -72,6 +72,24 @@ fn the_login_of_a_private_registry_is_only_in_a_file_for_root() {
 }
 
 #[test]
+fn a_password_of_a_registry_becomes_a_secret_without_a_restart() {
+    const PASSWORD: &str = "a$b&c/d\"e'f\\g<h> 密码";
+    let with_password = |password: &str| {
+        let mut registry = registry();
+        registry.login = Some(("robot$ci".into(), password.into()));
+        let fixture = bare().secret("platform-x/hub", PASSWORD);
+        fixture.given(|given| given.requirements.registries.push(registry))
+    };
+    let mut lab = Lab::<Rke2>::new(with_password(PASSWORD));
+    lab.apply();
+    *lab.fixture() = with_password("<secret:platform-x/hub>");
+    assert_eq!(lab.apply().performed(), [""; 0]);
+    let text = lab.world().text("w1", REGISTRIES).unwrap();
+    let login = r#"password: "a$b&c/d\"e'f\\g<h> 密码""#;
+    assert!(text.contains(login), "{text}");
+}
+
+#[test]
 fn a_new_mirror_restarts_one_node_after_the_other() {
     let mut lab = installed();
     let config =

@@ -191,6 +191,15 @@ pub fn requirements(
             field(&registry.name) && !registry.name.contains('/'),
             format!("{:?} is not the name of a registry", registry.name),
         );
+        if let Some(secret) = registry.secret() {
+            told.is(
+                manifest.permissions.secrets.contains_key(secret),
+                format!(
+                    "the login of {} refers to the secret {secret:?}, which is not in the manifest",
+                    registry.name
+                ),
+            );
+        }
         for url in &registry.urls {
             // They need no path.
             told.is(
