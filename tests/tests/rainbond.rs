@@ -1,12 +1,13 @@
 //! Rainbond 6 on three bare machines, with a stand-in for its chart: every node reaches its image registry, also after
-//! somebody has added wrong lines to `/etc/hosts`.
+//! somebody has added wrong lines to `/etc/hosts`. The password of the registry is a secret, and can be replaced.
 
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use arcus_lab::{KUBECTL, World, nodes_of, rainbond_chart};
 use arcus_tests::{Checkout, Scenes, registry_is_at, root};
+use uuid::Uuid;
 
 /// Longest time for an apply, on a busy machine.
 const APPLY: Duration = Duration::from_secs(900);
@@ -34,6 +35,9 @@ fn rainbond_6_keeps_its_registry_on_every_node() {
         rainbond.checkout.converged(&[], APPLY)?;
         registry_is_at(&world, ADDRESS)
     });
+    scenes.play("the registry accepts only a generated password", || {
+        rainbond.is_generated()
+    });
     scenes.play("verify finds a wrong line, and apply corrects it", || {
         rainbond.is_corrected()
     });
@@ -41,6 +45,13 @@ fn rainbond_6_keeps_its_registry_on_every_node() {
         rainbond.push()?;
         rainbond.pull()
     });
+    scenes.play(
+        "a derived password stays until a setting replaces it",
+        || {
+            rainbond.is_rotated()?;
+            rainbond.pull()
+        },
+    );
     scenes.end();
     world.stop().expect("the end of the lab");
 }
@@ -51,6 +62,84 @@ struct Rainbond<'w> {
 }
 
 impl Rainbond<'_> {
+    /// A field of an object of Rainbond.
+    fn field(&self, object: &str, path: &str) -> Result<String> {
+        let get = format!("{KUBECTL} -n rbd-system get {object} -o jsonpath='{{{path}}}'");
+        Ok(self.world.nodes()[0].sh(&get)?.trim().to_owned())
+    }
+
+    /// The password that Rainbond has for its registry.
+    fn password(&self) -> Result<String> {
+        self.field("rainbondcluster rainbondcluster", ".spec.imageHub.password")
+    }
+
+    /// The password that follows from the cluster file.
+    fn derived(&self) -> Result<String> {
+        let text = self.checkout.text()?;
+        let id = text
+            .lines()
+            .find_map(|line| line.trim().strip_prefix("id: "));
+        let id: Uuid = id.context("the cluster file has no id")?.parse()?;
+        Ok(Uuid::new_v5(&id, b"goodrain.me").to_string())
+    }
+
+    /// The registry's status code for a login with this password.
+    fn login(&self, password: &str) -> Result<String> {
+        let code = self.world.nodes()[0].sh(&format!(
+            "curl --silent --insecure --noproxy '*' --max-time 30 --output /dev/null --write-out '%{{http_code}}' \
+             --user 'admin:{password}' https://goodrain.me/v2/"
+        ))?;
+        Ok(code.trim().to_owned())
+    }
+
+    fn is_generated(&self) -> Result<()> {
+        let password = self.password()?;
+        ensure!(password.len() == 32, "the password has another length");
+        ensure!(self.login(&password)? == "200", "the password is refused");
+        for known in [self.derived()?.as_str(), "admin1234"] {
+            ensure!(self.login(known)? == "401", "{known} is not refused");
+        }
+        let variable = r#".spec.template.spec.containers[0].env[?(@.name=="DISABLE_LOG")].value"#;
+        let is_disabled = self.field("deployment rainbond-operator", variable)? == "true";
+        ensure!(is_disabled, "the operator sends reports");
+        let plan = self.checkout.run(&["-o", "json", "plan"], SOON)?.code(0)?;
+        plan.never_says(&password)?
+            .never_says("rainbond.derived-password")
+            .map(drop)
+    }
+
+    /// Gives the cluster the derived password and no stored one, as release 2 did. Then replaces it.
+    fn is_rotated(&self) -> Result<()> {
+        let (first, derived, original) = (self.password()?, self.derived()?, self.checkout.text()?);
+        let choose = |origin: &str| {
+            let setting = format!("  use: rainbond\n  rainbond: {{ hub-password: {origin} }}\n");
+            self.checkout.write(&original)?;
+            self.checkout.replace("  use: rainbond\n", &setting)?;
+            self.checkout.converged(&[], APPLY)
+        };
+        choose("derived")?;
+        for node in self.world.nodes() {
+            node.sh("rm /var/lib/arcus/*/secrets/platform-rainbond.hub-password")?;
+        }
+        self.checkout.write(&original)?;
+        let plan = self.checkout.run(&["-o", "json", "plan"], SOON)?.code(0)?;
+        plan.says("rainbond.derived-password")?;
+        let (steps, _) = self.checkout.planned(SOON)?;
+        ensure!(
+            !steps.iter().any(|step| step.contains("of kubernetes-")),
+            "the nodes would get another login: {steps:?}"
+        );
+        self.checkout.converged(&[], APPLY)?;
+        ensure!(self.password()? == derived, "the password has changed");
+        ensure!(
+            self.login(&derived)? == "200",
+            "the derived password is refused"
+        );
+        choose("generated")?;
+        ensure!(self.password()? != first, "the password is the first one");
+        self.is_generated()
+    }
+
     /// Rainbond's operator leaves such a line if the first gateway has changed.
     fn is_corrected(&self) -> Result<()> {
         let nodes = self.world.nodes();
@@ -95,7 +184,8 @@ impl Rainbond<'_> {
             let (name, begun) = (node.name(), Instant::now());
             let pod = format!("{IMAGE}-{name}");
             node.sh(&format!(
-                r#"{KUBECTL} apply -f - << 'END'
+                r#"{KUBECTL} delete pod/{pod} --ignore-not-found || exit
+{KUBECTL} apply -f - << 'END'
 apiVersion: v1
 kind: Pod
 metadata: {{ name: {pod} }}

@@ -15,7 +15,7 @@ const HUB: &str = "rbd-hub";
 const MAX_NAMED: usize = 5;
 
 /// Waits until Rainbond runs.
-pub fn wait(kubernetes: Kubernetes<'_>, installed: &Planned, plan: &mut Plan) {
+pub fn wait(kubernetes: Kubernetes<'_>, installed: &Planned, plan: &mut Plan) -> Planned {
     let leader = kubernetes.leader;
     plan.wait(
         "ready",
@@ -24,7 +24,7 @@ pub fn wait(kubernetes: Kubernetes<'_>, installed: &Planned, plan: &mut Plan) {
         "all components of Rainbond run",
         READY_S,
     )
-    .after([installed]);
+    .after([installed])
 }
 
 /// Evaluates `ready`.

@@ -13,6 +13,10 @@ pub struct Config {
     pub database: Option<Database>,
     /// None: Rainbond's own registry, in the cluster.
     pub registry: Option<Registry>,
+    /// None: generated, unless the nodes have the derived one.
+    pub hub_password: Option<HubPassword>,
+    /// None: no, but a running operator is not restarted for it.
+    pub vendor_reports: Option<bool>,
     /// Where Rainbond's own images come from.
     #[serde(default = "default_images")]
     pub images: String,
@@ -27,6 +31,21 @@ impl Config {
     pub fn has_volumes(&self) -> bool {
         self.storage_class.is_none() && !self.existing
     }
+
+    /// Whether Arcus installs Rainbond's own registry, and so chooses its password.
+    pub fn has_hub(&self) -> bool {
+        self.registry.is_none() && !self.existing
+    }
+}
+
+/// Where the password of Rainbond's own registry comes from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum HubPassword {
+    /// The host generates a secret.
+    Generated,
+    /// It follows from the id of the cluster.
+    Derived,
 }
 
 /// An external MySQL.

@@ -1,8 +1,10 @@
 //! Installs Rainbond 6 on Kubernetes with its Helm chart, and prepares the nodes for it.
 
+mod compat;
 mod components;
 mod config;
 mod existing;
+mod hub;
 mod layout;
 mod names;
 mod paths;
@@ -29,7 +31,9 @@ impl Plugin for Rainbond {
         let mut batch = cluster.batch();
         let hosts = batch.each(nodes.iter().copied(), probe::file_change(paths::HOSTS));
         let observed = batch.one(kubernetes.leader, Observations::ask(cluster, kubernetes));
+        let derived = batch.each(compat::searched(cluster), compat::search(cluster));
         let mut got = batch.send();
+        let fallback = compat::fallback(cluster, &got.take(derived), plan);
         let (hosts, observed) = (got.take(hosts), Observations::of(got.take(observed)));
 
         let config = &cluster.config;
@@ -42,12 +46,10 @@ impl Plugin for Rainbond {
                 storage::prepare(cluster, node, plan);
             }
         }
-        let installed = match config.existing {
-            true => existing::plan(cluster, kubernetes, &observed, plan),
-            false => Some(release::plan(cluster, kubernetes, &observed, plan)),
-        };
-        if let Some(installed) = installed {
-            components::wait(kubernetes, &installed, plan);
+        if !config.existing {
+            release::plan(cluster, kubernetes, &observed, fallback.as_deref(), plan);
+        } else if let Some(pointed) = existing::plan(cluster, kubernetes, &observed, plan) {
+            components::wait(kubernetes, &pointed, plan);
         }
         if config.database.is_none() {
             let message = "Rainbond's database runs in the cluster, without a copy: if its files are damaged, users, settings and applications of Rainbond are lost";
@@ -67,6 +69,7 @@ impl Plugin for Rainbond {
             .on("install", release::is_installed)
             .on("point", existing::is_pointed)
             .on("ready", components::are_ready)
+            .on("login", hub::is_accepted)
     }
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {

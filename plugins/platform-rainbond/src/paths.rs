@@ -1,11 +1,13 @@
 //! Paths on the nodes.
 
-/// Arcus's own files for Rainbond, on one node.
+/// Arcus's own files for Rainbond. One control plane has all of them.
 pub const FOLDER: &str = "/var/lib/arcus-rainbond";
 pub const HELM: &str = "/var/lib/arcus-rainbond/helm";
 pub const CHART: &str = "/var/lib/arcus-rainbond/rainbond-chart.tgz";
 /// Settings of the chart. It can have passwords.
 pub const VALUES: &str = "/var/lib/arcus-rainbond/values.yaml";
+/// Options of `curl` with the login of Rainbond's own registry.
+pub const HUB_LOGIN: &str = "/var/lib/arcus-rainbond/hub-login";
 /// Address and nodes of a Rainbond that others have installed, for `kubectl apply`.
 pub const EXISTING: &str = "/var/lib/arcus-rainbond/existing.yaml";
 /// The storage class and its provisioner, for `kubectl apply`.

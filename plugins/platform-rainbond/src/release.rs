@@ -2,7 +2,7 @@
 
 use crate::config::Config;
 use crate::layout::{self, Kubernetes};
-use crate::{components, existing, paths, storage, values};
+use crate::{compat, components, existing, hub, paths, storage, values};
 use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
 
@@ -16,6 +16,8 @@ pub struct Observations {
     chart: Observed<Option<FileFact>>,
     /// Compares the chart with the operator's. Empty: the operator gives none.
     new_chart: Vec<Observed<FileMatch>>,
+    /// Compares the settings with those of [`compat::values`]. Empty: there are none.
+    old_values: Vec<Observed<FileMatch>>,
     job: Observed<Option<JobFact>>,
     releases: Observed<Output>,
     /// Images, nodes and addresses in Rainbond's settings.
@@ -28,7 +30,7 @@ pub struct Observations {
 
 type Probes = (
     (Ask<Option<FileFact>>, Ask<Option<FileFact>>),
-    Vec<Ask<FileMatch>>,
+    (Vec<Ask<FileMatch>>, Vec<Ask<FileMatch>>),
     Ask<Option<JobFact>>,
     (Ask<Output>, Ask<Output>, Ask<Output>, Ask<Output>),
 );
@@ -50,9 +52,13 @@ fn is_given(cluster: &Cluster<Config>, name: &str) -> bool {
 impl Observations {
     pub fn ask(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>) -> Probes {
         let new_chart = is_given(cluster, CHART).then(|| probe::file_is(chart()));
+        let old_values = compat::values(cluster).filter(|_| !cluster.config.existing);
         (
             (probe::file(paths::HELM), probe::file(paths::CHART)),
-            new_chart.into_iter().collect(),
+            (
+                new_chart.into_iter().collect(),
+                old_values.into_iter().map(probe::file_is).collect(),
+            ),
             probe::job(format!("install:{}", kubernetes.leader.name)),
             (
                 kubernetes.query("releases"),
@@ -64,11 +70,13 @@ impl Observations {
     }
 
     pub fn of(answers: <Probes as arcus_sdk::Probes>::Answers) -> Self {
-        let ((helm, chart), new_chart, job, (releases, settings, operator, class)) = answers;
+        let ((helm, chart), (new_chart, old_values), job, (releases, settings, operator, class)) =
+            answers;
         Observations {
             helm,
             chart,
             new_chart,
+            old_values,
             job,
             releases,
             settings,
@@ -114,11 +122,30 @@ fn status(output: &Output) -> Option<String> {
     releases.max().map(|(_, status)| status)
 }
 
-/// Adds the steps, and returns the last one.
+/// Adds the steps until Rainbond runs. `fallback`: the password that its own registry already has.
 pub fn plan(
     cluster: &Cluster<Config>,
     kubernetes: Kubernetes<'_>,
     observed: &Observations,
+    fallback: Option<&str>,
+    plan: &mut Plan,
+) {
+    let is_old = observed.old_values.contains(&Known(FileMatch::Same));
+    let old = compat::values(cluster).filter(|_| is_old);
+    let values = old.unwrap_or_else(|| values::file(cluster, fallback));
+    let installed = install(cluster, kubernetes, observed, values, plan);
+    let ready = components::wait(kubernetes, &installed, plan);
+    if cluster.config.has_hub() && !is_old {
+        hub::wait(cluster, kubernetes, fallback, &ready, plan);
+    }
+}
+
+/// Adds the steps that install the chart with these settings, and returns the last one.
+fn install(
+    cluster: &Cluster<Config>,
+    kubernetes: Kubernetes<'_>,
+    observed: &Observations,
+    values: FileSpec,
     plan: &mut Plan,
 ) -> Planned {
     let leader = kubernetes.leader;
@@ -141,7 +168,6 @@ pub fn plan(
         let class = &observed.class;
         before.push(storage::plan(cluster, kubernetes, class, &folder, plan));
     }
-    let values = values::file(cluster);
     let mut compared = vec![probe::file_is(values.clone()).on(leader)];
     if is_given(cluster, HELM) || !observed.helm.is_known_and(Option::is_some) {
         let program = file(paths::HELM).artifact(HELM).mode(0o755);

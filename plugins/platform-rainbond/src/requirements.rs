@@ -1,8 +1,8 @@
 //! What Rainbond needs from machines and from other plugins, and mistakes in the cluster file.
 
 use crate::config::Config;
+use crate::hub;
 use crate::layout::{self, BUILD, GATEWAY, Kubernetes};
-use crate::{names, values};
 use arcus_sdk::prelude::*;
 
 /// Ports of Rainbond's gateway: applications, events, console and API.
@@ -23,12 +23,6 @@ pub fn all(cluster: &Cluster<Config>) -> RequirementSet {
     };
     let config = &cluster.config;
     let nodes = layout::all(cluster).into_iter();
-    let registry = Registry {
-        name: names::REGISTRY.into(),
-        urls: vec![format!("https://{}", names::REGISTRY)],
-        login: Some(values::login(cluster)),
-        verify_certificate: false,
-    };
     RequirementSet {
         counts: vec![
             count(
@@ -54,8 +48,9 @@ pub fn all(cluster: &Cluster<Config>) -> RequirementSet {
             unit: None,
         }],
         // Others have told containerd about the registry that they have installed.
-        registries: (config.registry.is_none() && !config.existing)
-            .then_some(registry)
+        registries: config
+            .has_hub()
+            .then(|| hub::registry(cluster))
             .into_iter()
             .collect(),
         ..RequirementSet::default()

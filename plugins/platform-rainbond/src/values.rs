@@ -1,30 +1,24 @@
 //! Settings of Rainbond's Helm chart.
 
 use crate::config::{Config, Database, Registry};
-use crate::{layout, names, paths, storage};
+use crate::{hub, layout, names, paths, storage};
 use arcus_kubernetes::yaml;
 use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
 
-/// User of Rainbond's own registry.
-const USER: &str = "admin";
-
-/// The file with these settings.
-pub fn file(cluster: &Cluster<Config>) -> FileSpec {
-    // Secrets are written as `<name>`. No setting has these characters.
-    let text = yaml::document(&values(cluster));
-    let piece = |(place, part): (usize, &str)| match place % 2 {
-        0 => Piece::Text(part.to_owned()),
-        _ => secret(part),
-    };
-    let pieces: Vec<Piece> = text.split(['<', '>']).enumerate().map(piece).collect();
-    arcus_sdk::file(paths::VALUES).content(pieces).mode(0o600)
-}
-
-/// User and password of Rainbond's own registry. The chart's default password is the same everywhere.
-pub fn login(cluster: &Cluster<Config>) -> (String, String) {
-    (USER.into(), cluster.stable_uuid(names::REGISTRY))
+/// The file with these settings. `fallback`: the password that Rainbond's own registry already has.
+pub fn file(cluster: &Cluster<Config>, fallback: Option<&str>) -> FileSpec {
+    // The operator reads `RBD_HUB_PASSWORD` only once. This also changes the password of a registry that runs.
+    let hub = json!({
+        "enable": true,
+        "domain": names::REGISTRY,
+        "namespace": "",
+        "username": hub::USER,
+        "password": hub::password(cluster),
+    });
+    let reports = cluster.config.vendor_reports == Some(true);
+    file_of(cluster, &own(cluster, hub), reports, fallback)
 }
 
 /// The nodes of the gateway, as Rainbond's settings have them.
@@ -42,7 +36,8 @@ pub fn builders(cluster: &Cluster<Config>) -> Value {
     layout::builders(cluster).into_iter().map(builder).collect()
 }
 
-fn values(cluster: &Cluster<Config>) -> Value {
+/// The values below `Cluster`. `hub`: `imageHub` for Rainbond's own registry.
+pub fn own(cluster: &Cluster<Config>, hub: Value) -> Value {
     let config = &cluster.config;
     let mut own = json!({
         "gatewayIngressIPs": layout::address(cluster),
@@ -57,9 +52,20 @@ fn values(cluster: &Cluster<Config>) -> Value {
         let used = config.database.as_ref();
         own[key] = used.map_or_else(off, |used| database(used, name));
     }
-    own["imageHub"] = config.registry.as_ref().map_or_else(off, registry);
+    own["imageHub"] = config.registry.as_ref().map_or(hub, registry);
+    own
+}
+
+/// The file with these values below `Cluster`, and with those of the operator. `reports`: it may send reports.
+pub fn file_of(
+    cluster: &Cluster<Config>,
+    own: &Value,
+    reports: bool,
+    fallback: Option<&str>,
+) -> FileSpec {
+    let config = &cluster.config;
     // The operator updates all components only when it starts. So it must restart after each change.
-    let id = cluster.stable_uuid(&yaml::document(&own));
+    let id = cluster.stable_uuid(&yaml::document(own));
     let class = config.storage_class.as_deref().unwrap_or(storage::CLASS);
     let mut environment = vec![
         json!({ "name": "ARCUS_SETTINGS", "value": id }),
@@ -67,9 +73,15 @@ fn values(cluster: &Cluster<Config>) -> Value {
         json!({ "name": "STORAGE_CLASS_NAME", "value": class }),
     ];
     if config.registry.is_none() {
-        environment.push(json!({ "name": "RBD_HUB_PASSWORD", "value": login(cluster).1 }));
+        // A new password also restarts it.
+        environment.push(json!({ "name": "RBD_HUB_PASSWORD", "value": hub::password(cluster) }));
     }
-    json!({ "Cluster": own, "operator": { "env": environment } })
+    if !reports {
+        environment.push(json!({ "name": "DISABLE_LOG", "value": "true" }));
+    }
+    let pieces = yaml::pieces(&json!({ "Cluster": own, "operator": { "env": environment } }));
+    let content = hub::with_fallback(pieces, fallback);
+    arcus_sdk::file(paths::VALUES).content(content).mode(0o600)
 }
 
 /// Copies of the components that can have several. The registry's copies need the same volume on two nodes.
@@ -86,7 +98,7 @@ fn registry(registry: &Registry) -> Value {
         "domain": registry.host,
         "namespace": registry.namespace,
         "username": registry.user,
-        "password": "<registry-password>",
+        "password": yaml::secret("registry-password"),
     })
 }
 
@@ -97,6 +109,6 @@ fn database(database: &Database, name: &str) -> Value {
         "port": database.port,
         "name": name,
         "username": database.user,
-        "password": "<database-password>",
+        "password": yaml::secret("database-password"),
     })
 }

@@ -3,7 +3,7 @@
 use crate::config::Config;
 use crate::layout::{self, Kubernetes};
 use crate::requirements::PORTS;
-use crate::{components, names, paths, release, storage};
+use crate::{compat, components, names, paths, release, storage};
 use arcus_kubernetes::api;
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
@@ -30,6 +30,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         all(has_registry && !names::is_managed(cluster)),
         probe::content(paths::HOSTS, HOSTS_BYTES),
     );
+    let derived = batch.each(all(cluster.config.has_hub()), compat::search(cluster));
     let links = batch.each(all(cluster.config.has_volumes()), probe::query("link", []));
     let gateways = batch.each(
         layout::gateways(cluster),
@@ -43,6 +44,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     let (registry, links) = (got.take(registry), got.take(links));
     let (registries, hosts) = (got.take(registries), got.take(hosts));
     let (gateways, answers) = (got.take(gateways), got.take(answers));
+    let derived = got.take(derived);
 
     for node in &nodes {
         if let Some((hosts, answer)) = registry.get(&node.name) {
@@ -54,6 +56,11 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         }
         if let Some(files) = registries.get(&node.name) {
             checks.on(node, "registries").evaluate(files, containerd);
+        }
+        if let Some(files) = derived.get(&node.name) {
+            checks
+                .on(node, "hub-password")
+                .evaluate(files, compat::finding);
         }
         if let Some(link) = links.get(&node.name) {
             let check = checks.on(node, "volumes");

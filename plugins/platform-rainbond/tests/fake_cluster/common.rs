@@ -5,6 +5,7 @@ use arcus_platform_rainbond::Rainbond;
 use arcus_sdk::contract::facts::Output;
 use arcus_sdk::contract::inputs::{GatewayOffer, KubernetesOffer, SharedDirectory, StorageOffer};
 use arcus_sdk::fake::{Fixture, Invocation, Lab, World};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 pub const MANIFEST: &str = include_str!("../../manifest.toml");
 pub const VALUES: &str = "/var/lib/arcus-rainbond/values.yaml";
@@ -53,6 +54,17 @@ pub fn world() -> World {
                 let changed = |path: &&str| Some(world.read(&run.node, path)?.changed);
                 let times = paths.iter().filter_map(changed);
                 run.prints(times.map(|time| format!("{time}\n")).collect::<String>())
+            }
+            ["grep", "--file=-", .., certs, rancher, VALUES] => {
+                grep(world, run, &[*certs, *rancher, VALUES])
+            }
+            ["curl", "--config", options, ..] => {
+                let sent = world.text(&run.node, options).unwrap_or_default();
+                let password = world.memory.get("hub password");
+                let login = password.map(|password| login(password));
+                let is_right =
+                    login.is_some_and(|login| sent.contains(&format!("Basic {login}\"")));
+                run.prints(if is_right { "200" } else { "401" })
             }
             ["curl", .., url] => {
                 let key = if url.contains("7080") {
@@ -105,6 +117,37 @@ pub fn foreign() -> World {
     world
 }
 
+/// The login of Rainbond's registry with this password, in Base64.
+pub fn login(password: &str) -> String {
+    BASE64_STANDARD.encode(format!("admin:{password}"))
+}
+
+/// Names the files below these paths that have a line of the input.
+fn grep(world: &World, run: &Invocation, paths: &[&str]) -> Output {
+    let wanted = String::from_utf8_lossy(&run.stdin);
+    let mut found = String::new();
+    for (path, file) in &world.at(&run.node).files {
+        let text = String::from_utf8_lossy(&file.content);
+        if paths.iter().any(|folder| path.starts_with(folder))
+            && wanted.lines().any(|line| text.contains(line))
+        {
+            found += &format!("{path}\n");
+        }
+    }
+    run.prints(found)
+}
+
+/// Sets the password of the registry, as Rainbond's operator does. It reads its variable only if there is none yet.
+fn set_hub_password(world: &mut World, values: &str) {
+    let password = listed(values, "imageHub:", "password: ");
+    if !password.is_empty() {
+        world.memory.insert("hub password".into(), password);
+    } else if !world.memory.contains_key("hub password") {
+        let first = listed(values, "RBD_HUB_PASSWORD", "value: ");
+        world.memory.insert("hub password".into(), first);
+    }
+}
+
 /// The values of a field in a list of a YAML file.
 fn listed(text: &str, list: &str, field: &str) -> String {
     let items = text.split(list).nth(1).unwrap_or_default();
@@ -135,6 +178,7 @@ fn helm(world: &mut World, run: &Invocation) -> Output {
             .insert("release".into(), "pending-install".into());
         return run.fails(137, error);
     }
+    set_hub_password(world, &values);
     let runs = world.memory.entry("runs".into()).or_default();
     *runs = format!("{}", runs.parse::<u32>().unwrap_or_default() + 1);
     let names = listed(&values, "nodesForGateway:", "name: ");

@@ -2,6 +2,7 @@
 
 mod common;
 mod files;
+mod passwords;
 mod plans;
 mod properties;
 mod verify;

@@ -213,18 +213,12 @@ fn nodes_learn_the_registry_and_gateways_their_ports() {
     let [registry] = requirements.registries.as_slice() else {
         panic!("{:?}", requirements.registries);
     };
-    let (user, password) = registry.login.clone().unwrap();
+    let (user, _) = registry.login.clone().unwrap();
     assert_eq!(
         (registry.name.as_str(), user.as_str()),
         ("goodrain.me", "admin")
     );
-    let mut lab = Lab::<Rainbond>::new(bare());
-    lab.apply();
-    let values = lab.world().text("k1", VALUES).unwrap();
-    assert!(
-        values.contains(&password),
-        "the registry has another password"
-    );
+    assert_eq!(registry.secret(), Some("hub-password"));
     assert_eq!(requirements.health[0].purpose, AddressPurpose::Users);
     let gateway = requirements
         .machines

@@ -3,6 +3,12 @@
 {{- range .Values.operator.env }}
 {{- if eq .name "RBD_HUB_PASSWORD" }}{{ $password = .value }}{{ end }}
 {{- end }}
+{{- /* It reads this variable only while its object has no `imageHub`. */}}
+{{- if .Release.IsUpgrade }}
+{{- $object := lookup "rainbond.io/v1alpha1" "RainbondCluster" .Release.Namespace "rainbondcluster" }}
+{{- $password = dig "spec" "imageHub" "password" $password $object }}
+{{- end }}
+{{- if .Values.Cluster.imageHub.enable }}{{ $password = .Values.Cluster.imageHub.password }}{{ end }}
 {{- $certificate := genSelfSignedCert "goodrain.me" nil (list "goodrain.me") 3650 }}
 apiVersion: v1
 kind: Secret
