@@ -90,6 +90,11 @@ impl<'w> Checkout<'w> {
         self
     }
 
+    /// Runs the next commands with another binary, such as that of an earlier release.
+    pub fn use_binary(&mut self, arcus: PathBuf) {
+        self.arcus = arcus;
+    }
+
     /// Adds a file for the artifact `name` of a plugin.
     #[must_use]
     pub fn with_artifact(mut self, name: &str, file: &Path) -> Self {

@@ -10,6 +10,7 @@ mod power;
 mod program;
 mod registry;
 mod relaxed;
+pub mod releases;
 mod scenes;
 mod sshd;
 mod stages;
