@@ -109,6 +109,12 @@ impl<'w> Checkout<'w> {
         self.folder.path()
     }
 
+    /// The operator's `XDG_STATE_HOME`, with approvals and accepted host keys.
+    #[must_use]
+    pub fn state_home(&self) -> &Path {
+        self.side.path()
+    }
+
     /// The cluster file.
     #[must_use]
     pub fn file(&self) -> PathBuf {
