@@ -24,6 +24,8 @@ mod policy;
 mod progress;
 mod prompts;
 mod registries;
+#[cfg(test)]
+mod released;
 mod safe;
 mod saved;
 mod session;

@@ -1,0 +1,231 @@
+//! Tests that every name of release 2 still exists: commands, flags, settings, check ids and problem codes.
+//!
+//! The stored lists are in `tests/fixtures/release-2/names`. Additions need no entry there.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use arcus_plan::manifest::Manifest;
+use serde_json::Value;
+
+type Names = BTreeSet<String>;
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+}
+
+/// Fails with the lines of a stored list that no longer hold.
+fn require(list: &str, exists: impl Fn(&str) -> bool) {
+    let path = root().join("tests/fixtures/release-2/names").join(list);
+    let stored = fs::read_to_string(path).unwrap();
+    assert!(!stored.is_empty(), "{list} is empty");
+    let lost: Vec<&str> = stored.lines().filter(|line| !exists(line)).collect();
+    assert!(
+        lost.is_empty(),
+        "users rely on these {list} of release 2; keep them beside the new ones:\n{}",
+        lost.join("\n")
+    );
+}
+
+/// As [`require`]. With `ARCUS_RECORD_NAMES=FOLDER`, also writes today's list there, for the next release.
+fn require_among(list: &str, today: &Names) {
+    if let Some(folder) = std::env::var_os("ARCUS_RECORD_NAMES") {
+        let lines: Vec<&str> = today.iter().map(String::as_str).collect();
+        fs::write(Path::new(&folder).join(list), lines.join("\n") + "\n").unwrap();
+    }
+    require(list, |line| today.contains(line));
+}
+
+fn commands(command: &clap::Command, path: &str, names: &mut Names) {
+    names.insert(path.to_owned());
+    let positionals = command.get_positionals().enumerate();
+    let mut all: Vec<(String, &clap::Arg)> = positionals
+        .map(|(place, argument)| (format!("<{}>", place + 1), argument))
+        .collect();
+    for argument in command.get_arguments() {
+        let aliases = argument.get_all_aliases().unwrap_or_default();
+        let longs = argument.get_long().into_iter().chain(aliases);
+        all.extend(longs.map(|long| (format!("--{long}"), argument)));
+        let aliases = argument.get_all_short_aliases().unwrap_or_default();
+        let shorts = argument.get_short().into_iter().chain(aliases);
+        all.extend(shorts.map(|short| (format!("-{short}"), argument)));
+    }
+    for (name, argument) in all {
+        let action = argument.get_action();
+        let name = match action.takes_values() {
+            true => format!("{path} {name} VALUE"),
+            false => format!("{path} {name}"),
+        };
+        let properties = [
+            (!argument.is_required_set(), "optional"),
+            (argument.is_global_set(), "global"),
+            (matches!(action, clap::ArgAction::Append), "repeatable"),
+            (argument.get_value_delimiter() == Some(','), "commas"),
+        ];
+        let properties = properties.iter().filter(|(holds, _)| *holds);
+        names.extend(properties.map(|(_, word)| format!("{name}: {word}")));
+        if action.takes_values() {
+            for value in argument.get_possible_values() {
+                let words = value.get_name_and_aliases();
+                names.extend(words.map(|word| format!("{name} = {word}")));
+            }
+        }
+        names.insert(name);
+    }
+    for sub in command.get_subcommands() {
+        for name in sub.get_all_aliases().chain([sub.get_name()]) {
+            commands(sub, &format!("{path} {name}"), names);
+        }
+    }
+}
+
+#[test]
+fn commands_and_flags_remain() {
+    let mut names = Names::new();
+    commands(&super::args::command(), "arcus", &mut names);
+    require_among("commands", &names);
+}
+
+/// Adds each key below `schema` with its types and values. `top` has the definitions that `$ref` names.
+fn settings(top: &Value, schema: &Value, path: &str, names: &mut Names) {
+    let list = |key: &str| match &schema[key] {
+        Value::Array(items) => items.as_slice(),
+        Value::Null => &[],
+        one => std::slice::from_ref(one),
+    };
+    let target = schema["$ref"].as_str();
+    let target = target.and_then(|target| top.pointer(target.strip_prefix('#')?));
+    for part in list("anyOf").iter().chain(list("oneOf")).chain(target) {
+        settings(top, part, path, names);
+    }
+    let types = list("type").iter().filter_map(Value::as_str);
+    names.extend(types.map(|kind| format!("{path}: {kind}")));
+    names.extend(list("enum").iter().map(|value| format!("{path} = {value}")));
+    for (key, inner) in schema["properties"].as_object().into_iter().flatten() {
+        let path = format!("{path}.{key}");
+        if !list("required").iter().any(|required| required == key) {
+            names.insert(format!("{path}: optional"));
+        }
+        settings(top, inner, &path, names);
+    }
+    for (key, suffix) in [("items", "[]"), ("additionalProperties", ".*")] {
+        if schema[key].is_object() {
+            settings(top, &schema[key], &format!("{path}{suffix}"), names);
+        }
+    }
+}
+
+/// The manifests of the built-in plugins.
+fn manifests() -> Vec<Manifest> {
+    let folders = fs::read_dir(root().join("plugins")).unwrap();
+    let paths = folders.map(|folder| folder.unwrap().path().join("manifest.toml"));
+    paths
+        .filter(|path| path.exists())
+        .map(|path| Manifest::from_toml(&fs::read_to_string(path).unwrap()).unwrap())
+        .collect()
+}
+
+#[test]
+fn settings_remain() {
+    let mut names = Names::new();
+    let schema = arcus_cluster::schema();
+    settings(&schema, &schema, "file", &mut names);
+    for manifest in manifests() {
+        let (plugin, permissions) = (&manifest.name, &manifest.permissions);
+        settings(&manifest.schema, &manifest.schema, plugin, &mut names);
+        let roles = manifest.roles.keys().map(|name| ("role", name));
+        let artifacts = permissions.artifacts.iter().map(|name| ("artifact", name));
+        let secrets = permissions.secrets.keys().map(|name| ("secret", name));
+        let all = roles.chain(artifacts).chain(secrets);
+        names.extend(all.map(|(kind, name)| format!("{plugin} {kind} {name}")));
+    }
+    require_among("settings", &names);
+}
+
+/// A plugin can report only the checks of its manifest.
+#[test]
+fn check_ids_remain() {
+    let mut names = Names::new();
+    for manifest in manifests() {
+        let plugin = &manifest.name;
+        names.extend(manifest.checks.keys().map(|id| format!("{plugin} {id}")));
+        let relaxable = manifest.relaxable();
+        names.extend(relaxable.map(|id| format!("{plugin} {id}: relaxable")));
+    }
+    require_among("checks", &names);
+}
+
+/// The Rust and shell code in a file or folder, without tests, simulations and comments.
+fn source(path: &Path) -> String {
+    const ONLY_FOR_TESTS: [&str; 6] = ["tests", "fake", "fuzz", "hostile", "samples", "simulated"];
+    let name = path.file_stem().unwrap_or_default();
+    if name == "target" || ONLY_FOR_TESTS.iter().any(|other| name == *other) {
+        return String::new();
+    }
+    if path.is_dir() {
+        let entries = fs::read_dir(path).unwrap();
+        return entries
+            .map(|entry| source(&entry.unwrap().path()))
+            .collect();
+    }
+    if path
+        .extension()
+        .is_none_or(|end| end != "rs" && end != "sh")
+    {
+        return String::new();
+    }
+    let text = fs::read_to_string(path).unwrap_or_default();
+    let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+    let is_comment = |line: &str| line.starts_with("//") || line.starts_with("# ");
+    let lines = code.split_inclusive('\n').map(str::trim_start);
+    lines.filter(|line| !is_comment(line)).collect()
+}
+
+/// Whether the code produces this text: as a string that is not merely compared, or as the result of a task on a node.
+fn produces(source: &str, text: &str) -> bool {
+    let quoted = format!("\"{text}\"");
+    let is_value = |(at, _): (usize, &str)| {
+        let (before, after) = (&source[..at], &source[at + quoted.len()..]);
+        !["== ", "!= ", "| "].iter().any(|end| before.ends_with(end))
+            && ![" =>", " | "].iter().any(|start| after.starts_with(start))
+    };
+    let in_shell = |verb: &&str| source.contains(&format!("{verb} {text} "));
+    source.match_indices(&quoted).any(is_value) || ["failed", "refused"].iter().any(in_shell)
+}
+
+/// A line is `NAME`, or `NAME PATH PART...` if the code in `PATH` joins the name from parts.
+fn require_in_source(list: &str) {
+    let everything = ["host", "plugins", "sdk"].map(|folder| source(&root().join(folder)));
+    let everything = everything.concat();
+    require(list, |line| match line.split(' ').collect::<Vec<_>>()[..] {
+        [_, path, ref parts @ ..] => {
+            let source = source(&root().join(path));
+            parts.iter().all(|part| produces(&source, part))
+        }
+        _ => produces(&everything, line),
+    });
+}
+
+#[test]
+fn problem_codes_remain() {
+    require_in_source("codes");
+}
+
+#[test]
+fn json_keys_of_adopt_remain() {
+    let running = serde_json::to_value(arcus_engine::adopt::RunningCluster::default()).unwrap();
+    let mut names = Names::new();
+    for (key, value) in running.as_object().unwrap() {
+        names.insert(format!("running.{key}"));
+        let inner = value.as_object().into_iter().flatten();
+        names.extend(inner.map(|(inner, _)| format!("running.{key}.{inner}")));
+    }
+    require_among("adopt", &names);
+}
+
+/// The lab test `release_2_output` compares the real output of the other commands.
+#[test]
+fn json_keys_of_commands_outside_the_lab_scene_remain() {
+    require_in_source("keys");
+}
