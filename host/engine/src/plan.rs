@@ -11,4 +11,5 @@ pub mod mode;
 pub mod prefetch;
 pub mod preview;
 pub mod refresh;
+pub mod restarts;
 pub mod vrrp;

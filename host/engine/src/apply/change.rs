@@ -160,7 +160,8 @@ fn change(
     })
 }
 
-fn service_change(service: &Service, seen: &[Answer], touched: &HashSet<String>) -> Change {
+/// What a service needs. `touched` has the paths that the run changes on its node.
+pub fn service_change(service: &Service, seen: &[Answer], touched: &HashSet<String>) -> Change {
     let fact = match seen.first() {
         Some(Ok(Fact::Service(fact))) => fact.as_ref(),
         _ => None,

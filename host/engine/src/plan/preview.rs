@@ -20,6 +20,7 @@ use crate::error::{ErrorDetail, Fault, Kind};
 use crate::plan::evaluated::{EvaluatedPlan, has_conflict};
 use crate::plan::mode::PlanMode;
 use crate::plan::refresh::plugin_by_name;
+use crate::plan::restarts;
 use crate::plugins::PluginInstance;
 use crate::state::journal::{Entry, Journal, existing_state_folder};
 
@@ -324,6 +325,9 @@ impl Engine {
             .map(|(plugin, warning)| ErrorDetail::of(Some(plugin), warning.clone()))
             .collect();
         warnings.extend(outside);
+        let items = evaluated.sequence.items();
+        let selected = items.iter().filter(|item| self.within_limit(item));
+        warnings.extend(selected.filter_map(|item| restarts::possible(items, item)));
         warnings.extend(self.plugins.instances.iter().filter_map(unsigned_warning));
         warnings.extend(self.cluster.notes.iter().map(|note| ErrorDetail {
             code: note.code.clone(),
@@ -390,7 +394,7 @@ impl Engine {
             plugin: item.plugin.clone(),
             node: step.node.clone(),
             about: step.about.clone(),
-            title: step.title.clone(),
+            title: restarts::title(evaluated, index),
             action: step.action.word().into(),
             what: describe_action(&step.action),
             why: reason(item, past),
@@ -745,6 +749,59 @@ mod tests {
             .iter()
             .map(|step| (step.id.as_str(), step.why.as_str()))
             .collect()
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn every_restart_is_in_the_plan() {
+        use arcus_contract::actions::Service;
+        use arcus_contract::facts::ServiceFact;
+        let engine = engine(&[]).await;
+        // The service runs and is in sync. `first` comes before it.
+        let plan = async |first: Step, reload: bool| {
+            let service = Action::Service(Service {
+                name: "a.service".into(),
+                running: true,
+                enabled: true,
+                blocked: false,
+                newer_than: vec!["/conf".into()],
+                reload,
+            });
+            let run = Step {
+                title: "run a".into(),
+                action: service,
+                ..step("run", "c1", &[&first.id])
+            };
+            let steps = vec![(first, open()), (run, StepStatus::InSync)];
+            let mut evaluated = evaluated(vec![("p".into(), steps)]);
+            let fact = ServiceFact {
+                active: true,
+                enabled: true,
+                masked: false,
+                blocked: false,
+                failed: false,
+                since_s: 9,
+                stale: false,
+            };
+            evaluated.seen[1] = vec![Ok(Fact::Service(Some(fact)))];
+            let plan = engine.preview(&evaluated, PlanMode::Plan).await;
+            let titles = plan.steps.into_iter().skip(1).map(|step| step.title);
+            let warnings = plan.warnings.into_iter().map(|warning| warning.code);
+            titles.chain(warnings).collect::<Vec<_>>()
+        };
+        let conf = || step("conf", "c1", &[]);
+        assert_eq!(plan(conf(), false).await, ["run a (restarts a.service)"]);
+        assert_eq!(plan(conf(), true).await, ["run a (reloads a.service)"]);
+        assert!(plan(step("other", "c1", &[]), false).await.is_empty());
+        assert!(plan(step("conf", "c2", &[]), false).await.is_empty());
+        let drop_in = step("etc/systemd/system/a.service.d/x.conf", "c1", &[]);
+        assert_eq!(plan(drop_in, false).await, ["plan.may-restart"]);
+        let command = Action::Command(arcus_contract::actions::Command {
+            argv: vec!["configure".into()],
+            stdin: vec![],
+            ignore_exit_status: false,
+        });
+        let command = simulated::step("configure", "c1", command);
+        assert_eq!(plan(command, false).await, ["plan.may-restart"]);
     }
 
     #[tokio::test(flavor = "multi_thread")]
