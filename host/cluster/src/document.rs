@@ -9,6 +9,8 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 use serde_json::Value;
 
+/// Newest version of the format of the cluster file.
+pub const FORMAT: u32 = 1;
 /// Key under `storage` with the name of the old storage.
 pub const MIGRATING_FROM: &str = "migrating-from";
 /// Key under `storage` with the settings of the migration.
@@ -19,6 +21,10 @@ pub const MIGRATION: &str = "migration";
 #[serde(deny_unknown_fields)]
 #[schemars(title = "cluster.yaml of Arcus")]
 pub struct Document {
+    /// Version of this file's format; default: 1.
+    #[schemars(range(min = 1, max = FORMAT))]
+    #[expect(dead_code, reason = "it is checked before the file is converted")]
+    pub format: Option<u32>,
     /// Name and id of the cluster.
     pub cluster: Identity,
     /// SSH settings for all nodes. A node can override them.

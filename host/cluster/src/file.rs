@@ -8,7 +8,7 @@ use serde_json::Value;
 use uuid::Uuid;
 
 use crate::diagnostic::{Diagnostic, Severity, in_order};
-use crate::document::{Document, MIGRATING_FROM, MIGRATION, Section};
+use crate::document::{Document, FORMAT, MIGRATING_FROM, MIGRATION, Section};
 use crate::folder::leads_out;
 use crate::model::{Cluster, Concern, Jump, Member, Migrating, Relaxation, Ssh, Use};
 use crate::positioned_text::PositionedText;
@@ -217,6 +217,16 @@ impl File {
 
     /// The model, or all findings, if at least one is an error.
     pub fn cluster(&self) -> Result<Cluster, Vec<Diagnostic>> {
+        // The other keys of a newer file may mean anything.
+        if let Some(found) = self.value["format"].as_u64()
+            && found > u64::from(FORMAT)
+        {
+            let message = format!(
+                "this file has format {found}, and this Arcus reads formats up to {FORMAT}"
+            );
+            let newer = self.diagnose("cluster.newer", "/format", message);
+            return Err(vec![newer.help("install a newer Arcus")]);
+        }
         let mut value = self.value.clone();
         let written = |at: &str| self.text.written(at);
         let findings = schema::check(schema::of_document(), "", &mut value, &written);
@@ -253,6 +263,7 @@ impl File {
         notes: Vec<Diagnostic>,
     ) -> Result<Cluster, Vec<Diagnostic>> {
         let Document {
+            format: _,
             cluster,
             ssh,
             nodes,

@@ -31,6 +31,7 @@ mod wording;
 mod yaml;
 
 pub use diagnostic::{Diagnostic, Related, Severity};
+pub use document::FORMAT;
 pub use file::File;
 pub use folder::check_folder;
 pub use model::{Cluster, Concern, Jump, Member, Migrating, Relaxation, Ssh, Use};

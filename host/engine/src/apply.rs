@@ -145,6 +145,12 @@ impl Engine {
             Ok(done) => done
                 .into_iter()
                 .for_each(|done| self.emit(Event::Note(format!("restored: {done}")))),
+            // An unreadable record may describe a fault that still exists.
+            Err(fault) if fault.kind == Kind::Input => {
+                journal.end("blocked");
+                held.release().await;
+                return Err(fault);
+            }
             Err(fault) => self.emit(Event::Note(fault.to_string())),
         }
         let result = match self.rounds(approved, &held, &journal).await {

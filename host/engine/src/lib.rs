@@ -47,4 +47,5 @@ pub use state::applied::last_applied;
 pub use state::journal::{Entry, Journal, existing_state_folder, now, state_folder};
 pub use state::lock::Holder;
 pub use state::status::{LastRun, NodeStatus, Status};
+pub use state::stored;
 pub use verify::{CheckReport, NodeFacts, Verified};

@@ -6,5 +6,7 @@ pub mod fetch;
 pub mod fetched;
 pub mod journal;
 pub mod lock;
+pub mod on_nodes;
 pub mod status;
+pub mod stored;
 pub mod verification;

@@ -32,7 +32,8 @@ pub enum Kind {
     Answer,
     /// The node asks for the content of a task.
     Want,
-    /// A newer run has taken over.
+    /// The script stops. Index 0: a newer run has taken over; 1: the state cannot be written; 2: it is newer; 3: its
+    /// version is damaged.
     Fenced,
     /// The last frame.
     End,

@@ -1,6 +1,14 @@
 //! Paths that Arcus uses on a node.
 use sha2::{Digest, Sha256};
 
+/// Version of everything that Arcus and its built-in plugins store on a node. It is in the file `format` of the
+/// cluster's folder, and each script checks it first.
+pub const FORMAT: u32 = 1;
+/// Code of the problem that a newer Arcus has written the state on a node.
+pub const NEWER_STATE: &str = "node.newer-state";
+/// Code of the problem that the state on a node is damaged.
+pub const UNREADABLE_STATE: &str = "node.unreadable-state";
+
 /// Paths on the node. Only tests change them.
 #[derive(Debug, Clone)]
 pub struct Layout {

@@ -63,7 +63,7 @@ pub use change::{
 };
 pub use endpoint::{AgentChoice, Endpoint, SshOptions};
 pub use known_hosts::{HostKey, KnownHosts, KnownHostsError, SkippedLine, Verdict};
-pub use layout::Layout;
+pub use layout::{Layout, NEWER_STATE, UNREADABLE_STATE};
 pub use link::{
     Batch, ConnectError, Event, Fence, HostKeyTrouble, Link, Lost, Quiet, Report, Sink, Task,
     Transport,

@@ -132,7 +132,7 @@ pub struct Lost {
     /// The node.
     pub node: String,
     /// Stable: `node.lost`, `node.timeout`, `node.nonsense`, `node.no-sudo`, `node.sudo-refused`, `node.no-shell`,
-    /// `node.no-state`.
+    /// `node.no-state`, `node.newer-state`, `node.unreadable-state`.
     pub code: &'static str,
     /// What happened.
     pub reason: String,
@@ -348,6 +348,12 @@ impl Lost {
             "node.no-state" => {
                 "free disk space for /var/lib/arcus on the node, and check that root can write there"
             }
+            crate::NEWER_STATE => {
+                "a newer Arcus has changed this node: install that version, or a later one"
+            }
+            crate::UNREADABLE_STATE => {
+                "copy this file from another node of the cluster; if no node has it, delete it"
+            }
             "node.no-sudo" | "node.sudo-refused" => {
                 "allow this user to run all commands with sudo, enter the correct password, or log in as root"
             }
@@ -358,8 +364,9 @@ impl Lost {
     /// The error for plugins: the answer to each of their probes of this node.
     pub fn to_problem(&self) -> Problem {
         Problem {
-            // A login shell that ends does so every time.
-            retryable: self.code != "node.no-shell",
+            // A login shell that ends does so every time, and stored state stays as it is.
+            retryable: !["node.no-shell", crate::NEWER_STATE, crate::UNREADABLE_STATE]
+                .contains(&self.code),
             ..Problem::new(self.code, self.to_string())
                 .help(self.help())
                 .on(&self.node)

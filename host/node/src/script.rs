@@ -10,6 +10,7 @@ use std::time::Duration;
 use arcus_contract::types::Problem;
 use zeroize::Zeroizing;
 
+use crate::layout::FORMAT;
 use crate::library::{PATH, PIECES, Piece};
 use crate::looks::{self, ProbeScript};
 use crate::{Batch, Layout, Source, quote, tasks};
@@ -76,7 +77,7 @@ pub fn render(batch: &Batch, layout: &Layout, nonce: &str) -> Result<Script, (us
     text.extend_from_slice(&functions);
     text.extend_from_slice(b"arcus() {\n");
     text.extend_from_slice(variables(batch, layout, nonce).as_bytes());
-    text.extend_from_slice(b"[ \"${1-}\" = \"$NONCE\" ] || exit 64\nstart\n");
+    text.extend_from_slice(b"[ \"${1-}\" = \"$NONCE\" ] || exit 64\nstart\ncheck_format\n");
     text.extend_from_slice(calls.as_bytes());
     text.extend_from_slice(format!("finish\n}}\narcus '{nonce}'\n}}\n").as_bytes());
 
@@ -102,7 +103,7 @@ fn variables(batch: &Batch, layout: &Layout, nonce: &str) -> String {
         None => (0, "-".into()),
     };
     format!(
-        "NONCE={nonce} STATE={} RUNTIME_DIR={} FSTAB={} TOKEN={token} RUN={}\n\
+        "NONCE={nonce} STATE={} FORMAT={FORMAT} RUNTIME_DIR={} FSTAB={} TOKEN={token} RUN={}\n\
          PATH={PATH} LC_ALL=C LANGUAGE=C\nexport PATH LC_ALL LANGUAGE\n",
         quote::word(&layout.state),
         quote::word(&layout.run),

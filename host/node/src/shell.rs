@@ -11,6 +11,7 @@ use tokio_util::task::AbortOnDropHandle;
 use zeroize::Zeroizing;
 
 use crate::frames::{Frame, Kind, Parser};
+use crate::layout::{NEWER_STATE, UNREADABLE_STATE};
 use crate::looks::{Part, Parts};
 use crate::script::{self, Script};
 use crate::{
@@ -336,6 +337,18 @@ impl RunningBatch<'_> {
                     .and_then(|text| text.trim().parse().ok());
                 self.fenced = Some(epoch.ok_or_else(|| self.unexpected())?);
                 return Ok(true);
+            }
+            Kind::Fenced if matches!(index, 2 | 3) => {
+                let code = if index == 2 {
+                    NEWER_STATE
+                } else {
+                    UNREADABLE_STATE
+                };
+                let reason = String::from_utf8_lossy(&bytes);
+                return Err(Lost {
+                    untouched: self.outcomes.is_empty() && self.open.is_none(),
+                    ..self.lost(code, reason.chars().take(300).collect::<String>())
+                });
             }
             Kind::Fenced => {
                 let why = String::from_utf8_lossy(&bytes);

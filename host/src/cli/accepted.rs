@@ -8,6 +8,7 @@ use std::io::Read as _;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::sync::Arc;
 
+use arcus_engine::stored::{self, Unreadable};
 use arcus_engine::{ErrorDetail, Fault, Kind};
 use arcus_node::{Endpoint, KnownHosts};
 use arcus_plugin::{exposed, replace_file};
@@ -19,6 +20,8 @@ use sha2::{Digest as _, Sha256};
 use crate::cli::environment::Environment;
 use crate::cli::folder::{Folder, KNOWN_HOSTS};
 
+/// Version of the file format.
+const FORMAT: u32 = 1;
 /// Largest file that is read, in bytes.
 const LARGEST: u64 = 4 << 20;
 
@@ -34,6 +37,7 @@ pub struct AcceptedHostKeys {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Record {
+    #[serde(default = "stored::oldest")]
     format: u32,
     /// Path of the cluster's folder, only for people who read the file.
     folder: String,
@@ -81,7 +85,10 @@ impl AcceptedHostKeys {
         check_private(&dir.dir_metadata().map_err(unusable)?).map_err(unusable)?;
         let path = project.display().to_string();
         let name = format!("{}.json", hex::encode(Sha256::digest(&path)));
-        let record = read(&dir, &name).map_err(unusable)?;
+        let text = read(&dir, &name).map_err(unusable)?;
+        let record = text
+            .map(|text| parse(&store.join(&name), &text))
+            .transpose()?;
         Ok(Some(Self {
             dir,
             name,
@@ -127,7 +134,7 @@ impl AcceptedHostKeys {
     /// Accepts keys, given by their fingerprints, and saves the file.
     pub fn add(&mut self, keys: impl Iterator<Item = String>) -> Result<(), Fault> {
         let mut record = self.record.take().unwrap_or_else(|| Record {
-            format: 1,
+            format: FORMAT,
             folder: self.path.clone(),
             keys: BTreeSet::new(),
         });
@@ -167,7 +174,7 @@ fn check_private(meta: &cap_std::fs::Metadata) -> std::io::Result<()> {
     exposed(meta.uid(), meta.mode()).map_or(Ok(()), |why| Err(std::io::Error::other(why)))
 }
 
-fn read(dir: &Dir, name: &str) -> std::io::Result<Option<Record>> {
+fn read(dir: &Dir, name: &str) -> std::io::Result<Option<Vec<u8>>> {
     let mut options = OpenOptions::new();
     // NONBLOCK: opening a named pipe must not wait for a writer.
     options.read(true).custom_flags(
@@ -183,13 +190,14 @@ fn read(dir: &Dir, name: &str) -> std::io::Result<Option<Record>> {
     check_private(&file.metadata()?)?;
     let mut text = Vec::new();
     file.take(LARGEST).read_to_end(&mut text)?;
-    let record: Record = serde_json::from_slice(&text)?;
-    if record.format == 1 {
-        Ok(Some(record))
-    } else {
-        Err(std::io::Error::other(format!(
-            "format {} is not supported, only 1",
-            record.format
-        )))
-    }
+    Ok(Some(text))
+}
+
+fn parse(path: &std::path::Path, text: &[u8]) -> Result<Record, Fault> {
+    stored::parse(text, FORMAT).map_err(|why| {
+        unusable(&path.display().to_string(), &why.to_string()).help(match why {
+            Unreadable::Newer { .. } => stored::NEWER_HELP,
+            Unreadable::Damaged(_) => "restore the file from a backup; or check known_hosts and delete the file, which accepts all keys that known_hosts pins",
+        })
+    })
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use arcus_cluster::Cluster;
+use arcus_engine::stored::{self, Unreadable};
 use arcus_engine::{Fault, Kind, PlanPreview};
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +21,6 @@ const MAX_SIZE: u64 = 64 << 20;
 /// The parts of a saved plan that are compared.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Saved {
-    format: u32,
     cluster_id: String,
     /// Time of saving, in UTC (RFC 3339).
     saved_at: String,
@@ -102,14 +102,10 @@ pub fn read(path: &Path, cluster: &Cluster) -> Result<Saved, Fault> {
         return Err(unreadable("not a saved plan".into()));
     }
     let bytes = std::fs::read(path).map_err(|error| unreadable(error.to_string()))?;
-    let saved: Saved = serde_json::from_slice(&bytes)
-        .map_err(|error| unreadable(format!("not a saved plan: {error}")))?;
-    if saved.format != FORMAT {
-        return Err(unreadable(format!(
-            "format {} is not supported, only {FORMAT}",
-            saved.format
-        )));
-    }
+    let saved: Saved = stored::parse(&bytes, FORMAT).map_err(|why| match why {
+        Unreadable::Newer { .. } => unreadable(why.to_string()).help(stored::NEWER_HELP),
+        Unreadable::Damaged(why) => unreadable(format!("not a saved plan: {why}")),
+    })?;
     if saved.cluster_id != cluster.id.to_string() {
         return Err(Fault::new(
             Kind::Input,
@@ -310,6 +306,39 @@ mod tests {
             let (same, shown) = edited(edit);
             assert!(!same && shown.contains(words), "{words}: {shown}");
         }
+    }
+
+    #[test]
+    fn a_plan_of_release_2_opens_and_a_newer_one_is_refused() {
+        let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures/release-2");
+        let path = fixtures.join("small/plan.json");
+        let mut cluster = cluster();
+        cluster.id = "5d1f7c32-9b64-4e0a-8c27-3a6e1f0b9d44".parse().unwrap();
+        let saved = read(&path, &cluster).unwrap();
+        let stored: serde_json::Value =
+            serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+        assert_eq!(stored["digest"], saved.digest);
+        assert_eq!(stored["steps"].as_array().unwrap().len(), saved.steps.len());
+        assert_eq!(stored["later"].as_array().unwrap().len(), saved.later.len());
+        let first = &saved.steps[0];
+        assert_eq!(
+            [&first.plugin, &first.id, &first.node, &first.what],
+            [
+                "storage-glusterfs",
+                "install:one",
+                "one",
+                "install glusterfs-server"
+            ]
+        );
+        assert!(saved.steps.iter().any(|step| step.diff.is_some()));
+        assert!(saved.plugins.contains_key("gateway-keepalived"));
+
+        let temp = tempfile::tempdir().unwrap();
+        let path = temp.path().join("plan.json");
+        std::fs::write(&path, r#"{"format":2}"#).unwrap();
+        let error = read(&path, &cluster).unwrap_err().troubles.remove(0);
+        assert!(error.message.contains("it has format 2"), "{error:?}");
+        assert_eq!(error.help.as_deref(), Some(stored::NEWER_HELP));
     }
 
     #[test]

@@ -74,6 +74,7 @@ impl ClusterSession {
         };
         let opened = async {
             let engine = Engine::open(setup).await?;
+            engine.check_stored()?;
             tokio::select! {
                 trusted = ssh::require_trust(&transport, &unpinned) => trusted?,
                 () = stop.cancelled() => return Err(interrupted()),

@@ -14,6 +14,7 @@ use crate::error::{ErrorDetail, Fault, Kind};
 use crate::event::Event;
 use crate::state::journal::{Entry, Journal, now, run_id};
 use crate::state::lock::HeldLock;
+use crate::state::on_nodes::refuse_unreadable_in;
 
 /// A drill that is running or was left open.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
@@ -144,15 +145,17 @@ impl Engine {
     }
 
     /// Notes about open drills that the managers store, without duplicates.
-    async fn notes(&self) -> Vec<DrillNote> {
+    async fn notes(&self) -> Result<Vec<DrillNote>, Fault> {
         let managers = &self.cluster.lock_nodes;
         let mut notes = BTreeMap::new();
-        for answer in self.fleet.look_on_each(managers, &Look::Drill).await {
+        let answers = self.fleet.look_on_each(managers, &Look::Drill).await;
+        refuse_unreadable_in(&answers)?;
+        for answer in answers {
             if let Ok(Seen::Drill(Some(note))) = answer {
                 notes.insert((note.run.clone(), note.drill.clone()), note);
             }
         }
-        notes.into_values().collect()
+        Ok(notes.into_values().collect())
     }
 
     /// Restores drills that an earlier run left open.
@@ -171,7 +174,7 @@ impl Engine {
     /// # Errors
     /// Same as [`Engine::restore_drills`].
     pub async fn finish_drills(&self) -> Result<Vec<String>, Fault> {
-        if self.notes().await.is_empty() {
+        if self.notes().await?.is_empty() {
             Ok(vec![])
         } else {
             self.restore_drills(None).await
@@ -189,7 +192,7 @@ impl Engine {
         let mut done = Vec::new();
         for note in self
             .notes()
-            .await
+            .await?
             .into_iter()
             .filter(|note| note.run != fence.run)
         {

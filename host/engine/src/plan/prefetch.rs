@@ -10,7 +10,7 @@ use cap_std::fs::Dir;
 
 use crate::state::journal::{read_cache, write_cache};
 
-const NAME: &str = "asked.json";
+pub const NAME: &str = "asked.json";
 
 /// Probes of the last plan.
 #[derive(Default)]
@@ -59,4 +59,28 @@ fn write(folder: &Dir, probes: &[Wanted]) {
         )
     });
     let _ = write_cache(folder, NAME, &all);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::simulated::{TestEngine, answering, not_simulated};
+
+    #[tokio::test]
+    async fn the_list_of_release_2_is_read_and_a_damaged_one_is_rebuilt() {
+        let stored =
+            include_str!("../../../../tests/fixtures/release-2/small/dot-arcus/asked.json");
+        let engine = TestEngine::new(answering(|_, _| Err(not_simulated()))).await;
+        let state = engine.state().unwrap();
+        state.write(NAME, stored).unwrap();
+        let known = read(&engine.folder);
+        let listed: Vec<serde_json::Value> = serde_json::from_str(stored).unwrap();
+        assert_eq!(known.len(), listed.len());
+        assert!(known.iter().any(|wanted| wanted.request.node == "two"));
+
+        state.write(NAME, "[[").unwrap();
+        assert!(read(&engine.folder).is_empty());
+        write(&engine.folder, &known);
+        assert_eq!(read(&engine.folder).len(), known.len());
+    }
 }

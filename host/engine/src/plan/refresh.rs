@@ -53,7 +53,9 @@ impl Engine {
     ) -> Result<EvaluatedPlan, Fault> {
         let mut conflicts = Conflicts::default();
         loop {
-            if let Some(evaluated) = self.evaluate(mode, prefetch, &mut conflicts).await? {
+            let evaluated = self.evaluate(mode, prefetch, &mut conflicts).await;
+            crate::state::on_nodes::refuse_unreadable(self.fleet.missing().await.values())?;
+            if let Some(evaluated) = evaluated? {
                 return Ok(evaluated);
             }
         }
@@ -75,7 +77,7 @@ impl Engine {
             let known: Vec<Wanted> = known.into_iter().filter(of_cluster).collect();
             probes.fetch(&known).await;
         }
-        crate::state::fetched::load_index(&self.folder, &self.store);
+        crate::state::fetched::load_index(&self.folder, &self.store)?;
         migrate::refuse(self, mode)?;
         let plans = self.plans(mode, &probes).await;
         // If no plugin needed a probe, the files and secrets requested above are not read yet.

@@ -15,7 +15,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::state::journal::{read_cache, write_cache};
 
-const NAME: &str = "artifacts.json";
+pub const NAME: &str = "artifacts.json";
 
 /// The operator's artifacts, by name.
 pub struct Artifacts {
@@ -140,6 +140,15 @@ fn hash(mut file: File) -> io::Result<String> {
 mod tests {
     use super::*;
     use crate::state::journal::state_folder;
+
+    #[test]
+    fn the_digests_of_release_2_are_read() {
+        let stored =
+            include_str!("../../../../tests/fixtures/release-2/migration/dot-arcus/artifacts.json");
+        let known: BTreeMap<String, Known> = serde_json::from_str(stored).unwrap();
+        assert_eq!(known["grctl"].sha256.len(), 64);
+        assert_eq!(serde_json::to_string(&known).unwrap(), stored);
+    }
 
     #[test]
     fn an_artifact_is_read_again_only_after_a_change() {

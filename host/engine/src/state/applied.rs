@@ -1,15 +1,17 @@
 //! Keeps a copy of the last applied cluster file, to find the nodes whose lines the operator has deleted or added since.
 
-use arcus_cluster::{Cluster, File};
+use arcus_cluster::{Cluster, Diagnostic, File, Severity};
 use arcus_contract::types::{Node, Problem};
 use arcus_node::{Answer, Look, Seen};
 use arcus_plugin::replace_file;
 use cap_std::fs::Dir;
 
 use crate::engine::Engine;
+use crate::error::Fault;
 use crate::event::Event;
 use crate::plan::mode::PlanMode;
 use crate::state::journal::{Entry, Journal, existing_state_folder, state_folder};
+use crate::state::stored::{self, Unreadable};
 
 /// Name of the copy in `.arcus`. Several clusters can share this folder.
 fn name(cluster: &Cluster) -> String {
@@ -22,6 +24,28 @@ pub fn last_applied(folder: &Dir, cluster: &Cluster) -> Option<(String, Cluster)
     let path = format!(".arcus/{}", name(cluster));
     let last = File::read(folder, &path).ok()?.cluster().ok()?;
     Some((path, last))
+}
+
+/// Fails if the copy is newer or damaged. The files that it names need not exist anymore.
+pub fn check(state: &Dir, cluster: &Cluster) -> Result<(), Fault> {
+    let name = name(cluster);
+    let damaged = |mistakes: Vec<Diagnostic>| {
+        let first = mistakes.iter().find(|one| one.severity == Severity::Error);
+        Unreadable::Damaged(first.map_or_else(String::new, |one| match one.span {
+            Some(span) => format!("line {}: {}", span.line, one.message),
+            None => one.message.clone(),
+        }))
+    };
+    let read = || {
+        let Some(bytes) = stored::content(state, &name)? else {
+            return Ok(());
+        };
+        let file = File::from_bytes(&name, &bytes).map_err(damaged)?;
+        stored::check_version(file.value(), arcus_cluster::FORMAT)?;
+        file.cluster().map(drop).map_err(damaged)
+    };
+    let loss = "the next apply does not remove nodes whose lines you have deleted";
+    read().map_err(|why| why.fault(&name, loss))
 }
 
 impl Engine {

@@ -1,21 +1,27 @@
 //! Files fetched from nodes, in `.arcus/kept/` on the local machine. Each fetch creates a new file. The index maps
 //! files to nodes and names.
 
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::Write as _;
 
 use arcus_plan::file_match::Kept;
 use cap_std::fs::{Dir, OpenOptions, OpenOptionsExt as _};
 use serde::{Deserialize, Serialize};
 
+use crate::error::Fault;
 use crate::secrets::store::SecretStore;
 use crate::state::journal::{existing_state_folder, now};
+use crate::state::stored;
 
 const FOLDER: &str = "kept";
 const INDEX: &str = "kept/index.jsonl";
+/// Version of the format of a line.
+const FORMAT: u32 = 1;
 
 /// One line of the index.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Line {
+    #[serde(default = "stored::oldest")]
+    format: u32,
     node: String,
     name: String,
     file: String,
@@ -24,17 +30,26 @@ struct Line {
     at: String,
 }
 
-/// Tells the secret store which files were fetched so far.
-pub fn load_index(folder: &Dir, store: &SecretStore) {
-    let Some(state) = existing_state_folder(folder) else {
-        return;
+fn read_index(state: &Dir) -> Result<Vec<Line>, Fault> {
+    let read = || {
+        let bytes = stored::content(state, INDEX)?.unwrap_or_default();
+        stored::parse_lines(&bytes, FORMAT, serde_json::from_value)
     };
-    let Ok(index) = state.open(INDEX) else { return };
-    for line in BufReader::new(index).lines().map_while(Result::ok) {
-        // Skip lines that were not written completely, and files that were deleted.
-        let Ok(line) = serde_json::from_str::<Line>(&line) else {
-            continue;
-        };
+    read().map_err(|why| why.fault(INDEX, "files are fetched again when a step needs them"))
+}
+
+/// Fails if the index is newer or damaged.
+pub fn check(state: &Dir) -> Result<(), Fault> {
+    read_index(state).map(drop)
+}
+
+/// Tells the secret store which files were fetched so far.
+pub fn load_index(folder: &Dir, store: &SecretStore) -> Result<(), Fault> {
+    let Some(state) = existing_state_folder(folder) else {
+        return Ok(());
+    };
+    for line in read_index(&state)? {
+        // Skip files that were deleted.
         if state
             .metadata(format!("{FOLDER}/{}", line.file))
             .is_ok_and(|meta| meta.len() == line.size)
@@ -49,6 +64,7 @@ pub fn load_index(folder: &Dir, store: &SecretStore) {
             );
         }
     }
+    Ok(())
 }
 
 /// A file that is being fetched.
@@ -85,6 +101,7 @@ impl FetchedFiles {
             ) {
                 Ok(opened) => {
                     let line = Line {
+                        format: FORMAT,
                         node: node.into(),
                         name: name.into(),
                         file,
@@ -144,5 +161,34 @@ impl FetchedFiles {
         let _ = self
             .state
             .remove_file(format!("{FOLDER}/{}", self.line.file));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::simulated::{TestEngine, answering, not_simulated};
+
+    const RELEASE_2: &str =
+        include_str!("../../../../tests/fixtures/release-2/migration/dot-arcus/kept/index.jsonl");
+
+    #[tokio::test]
+    async fn the_index_of_release_2_opens_and_is_continued() {
+        let engine = TestEngine::new(answering(|_, _| Err(not_simulated()))).await;
+        let state = engine.state().unwrap();
+        let mut file = FetchedFiles::begin(&state, "r1", "m1", "new.db").unwrap();
+        state.write(INDEX, RELEASE_2).unwrap();
+        file.write(b"data").unwrap();
+        file.end("ab".into()).unwrap();
+
+        let mut lines = read_index(&state).unwrap();
+        let new = lines.pop().unwrap();
+        assert_eq!((new.file.as_str(), new.size), ("r1-m1-new.db", 4));
+        assert_eq!(lines.len(), RELEASE_2.lines().count());
+        for (line, text) in lines.iter().zip(RELEASE_2.lines()) {
+            let mut stored: serde_json::Value = serde_json::from_str(text).unwrap();
+            stored["format"] = 1.into();
+            assert_eq!(serde_json::to_value(line).unwrap(), stored);
+        }
     }
 }

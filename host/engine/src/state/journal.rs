@@ -1,7 +1,7 @@
 //! Records what a run intended and what happened, as JSON lines in `.arcus/runs/`. The journal is only a history: the
 //! next run reads the current state from the nodes.
 
-use std::io::{BufRead, Write};
+use std::io::Write;
 use std::sync::Mutex;
 
 use cap_std::fs::{Dir, File, OpenOptions};
@@ -12,6 +12,7 @@ use crate::drill::{DrillResult, Timeline};
 use crate::engine::Engine;
 use crate::error::{Fault, Kind};
 use crate::state::lock::HeldLock;
+use crate::state::stored;
 
 /// Version of the journal format.
 pub const FORMAT: u32 = 1;
@@ -22,6 +23,7 @@ pub const FORMAT: u32 = 1;
 pub enum Entry {
     /// A run began.
     Run {
+        #[serde(default = "stored::oldest")]
         format: u32,
         /// Id of the run.
         run: String,
@@ -164,27 +166,17 @@ impl Journal {
         });
     }
 
-    /// Reads the journal of a run. Ignores an incomplete last line, which a crash can leave.
+    /// Reads the journal of a run. Ignores an incomplete line, which a crash can leave.
     ///
     /// # Errors
-    /// If the file cannot be read, or another line is invalid.
-    pub fn read(state: &Dir, run: &str) -> std::io::Result<Vec<Entry>> {
-        let file = state.open(format!("runs/{run}.jsonl"))?;
-        let lines: Vec<String> = std::io::BufReader::new(file)
-            .lines()
-            .collect::<Result<_, _>>()?;
-        let last = lines.len().saturating_sub(1);
-        let mut entries = Vec::with_capacity(lines.len());
-        for (index, line) in lines.iter().enumerate() {
-            match serde_json::from_str(line) {
-                Ok(entry) => entries.push(entry),
-                Err(_) if index == last => break,
-                Err(error) => {
-                    return Err(std::io::Error::new(std::io::ErrorKind::InvalidData, error));
-                }
-            }
-        }
-        Ok(entries)
+    /// If the file cannot be read, is newer, or another line is invalid.
+    pub fn read(state: &Dir, run: &str) -> Result<Vec<Entry>, Fault> {
+        let name = format!("runs/{run}.jsonl");
+        let read = || {
+            let bytes = stored::content(state, &name)?.unwrap_or_default();
+            stored::parse_lines(&bytes, FORMAT, serde_json::from_value)
+        };
+        read().map_err(|why| why.fault(&name, "the history lacks this run"))
     }
 
     /// Ids of all runs, oldest first.
@@ -317,7 +309,7 @@ pub fn existing_state_folder(folder: &Dir) -> Option<Dir> {
     state_folder(folder).ok()
 }
 
-/// Reads a JSON file of `.arcus`. None: there is none, or it has another format.
+/// Reads a cache in `.arcus`. None: there is none, or it is damaged.
 pub fn read_cache<T: DeserializeOwned>(folder: &Dir, name: &str) -> Option<T> {
     serde_json::from_slice(&existing_state_folder(folder)?.read(name).ok()?).ok()
 }

@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use crate::engine::Engine;
 use crate::error::{ErrorDetail, Fault, Kind};
 use crate::nodes::Fleet;
+use crate::state::on_nodes::refuse_unreadable_in;
 
 /// A lock without a heartbeat for this long is stale.
 const STALE_AFTER_S: u32 = 60;
@@ -125,6 +126,7 @@ impl Engine {
     async fn read_lock(&self) -> Result<(u64, Option<Holder>, usize), Fault> {
         let managers = &self.cluster.lock_nodes;
         let answers = self.fleet.look_on_each(managers, &Look::Lock).await;
+        refuse_unreadable_in(&answers)?;
         let (mut epoch, mut holder, mut answered): (u64, Option<Holder>, usize) = (0, None, 0);
         for (node, answer) in managers.iter().zip(answers) {
             let Ok(Seen::Lock(fact)) = answer else {

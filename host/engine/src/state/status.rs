@@ -10,11 +10,12 @@ use futures::future::join_all;
 
 use crate::drill::OpenDrill;
 use crate::engine::Engine;
-use crate::error::{ErrorDetail, Fault};
+use crate::error::{ErrorDetail, Fault, Kind};
 use crate::migrate;
 use crate::nodes::interface_with;
 use crate::state::journal::{Entry, Journal, existing_state_folder};
 use crate::state::lock::Holder;
+use crate::state::on_nodes::refuse_unreadable_in;
 use crate::verify::system;
 
 /// State of the cluster in brief.
@@ -66,7 +67,7 @@ impl Engine {
     /// Probes every node, and plans, to find what is left to do.
     ///
     /// # Errors
-    /// None for nodes that are down; the result lists them.
+    /// If a node has newer or damaged state. None for nodes that are down; the result lists them.
     pub async fn status(&self) -> Result<Status, Fault> {
         let names: Vec<String> = self
             .cluster
@@ -83,11 +84,16 @@ impl Engine {
             ]
             .map(|look| (node.clone(), look))
         });
-        let mut answers = self
+        let answers = self
             .fleet
             .look(of_all.chain(migrate::progress_probes(self)).collect())
-            .await
-            .into_iter();
+            .await;
+        refuse_unreadable_in(&answers)?;
+        let mut answers = answers.into_iter();
+        let holder = match self.holder().await {
+            Err(fault) if fault.kind == Kind::Unreachable => None,
+            holder => holder?,
+        };
         let gateway = self.gateway();
         let (mut nodes, mut address_holders) = (BTreeMap::new(), Vec::new());
         let (mut notes, mut timers) = (BTreeMap::new(), BTreeMap::<String, Vec<TimerFact>>::new());
@@ -138,7 +144,7 @@ impl Engine {
             cluster: self.cluster.name.clone(),
             open: vec![],
             drills: drills.collect(),
-            holder: self.holder().await.unwrap_or_default(),
+            holder,
             managers: (reached, managers.len()),
             nodes,
             address_holders,

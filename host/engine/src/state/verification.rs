@@ -2,11 +2,14 @@
 
 use arcus_plan::file_match::digest;
 use arcus_plugin::replace_file;
+use cap_std::fs::Dir;
 use serde::{Deserialize, Serialize};
 
 use crate::engine::Engine;
+use crate::error::Fault;
 use crate::event::Event;
-use crate::state::journal::{now, read_cache, state_folder};
+use crate::state::journal::{existing_state_folder, now, state_folder};
+use crate::state::stored;
 use crate::verify::Verified;
 
 const NAME: &str = "verified.json";
@@ -16,6 +19,7 @@ const FORMAT: u32 = 1;
 /// The last verification.
 #[derive(Serialize, Deserialize)]
 pub struct LastVerification {
+    #[serde(default = "stored::oldest")]
     format: u32,
     /// Time, RFC 3339.
     pub at: String,
@@ -24,6 +28,15 @@ pub struct LastVerification {
     /// SHA-256 of the cluster file.
     pub file_sha256: String,
     pub result: Verified,
+}
+
+/// The stored result. None: there is none.
+pub fn read(state: &Dir) -> Result<Option<LastVerification>, Fault> {
+    let read = || {
+        let bytes = stored::content(state, NAME)?;
+        bytes.map(|bytes| stored::parse(&bytes, FORMAT)).transpose()
+    };
+    read().map_err(|why| why.fault(NAME, "run `arcus verify`, which writes a new one"))
 }
 
 impl Engine {
@@ -50,10 +63,9 @@ impl Engine {
         }
     }
 
-    /// The stored result. None: there is none, or another version of Arcus wrote it.
+    /// The stored result. [`Engine::check_stored`] reports one that cannot be read.
     pub(crate) fn last_verification(&self) -> Option<LastVerification> {
-        let saved: LastVerification = read_cache(&self.folder, NAME)?;
-        (saved.format == FORMAT).then_some(saved)
+        read(&existing_state_folder(&self.folder)?).ok()?
     }
 
     /// SHA-256 of the cluster file.

@@ -8,13 +8,17 @@ use super::{
 use crate::library::Piece;
 use crate::tasks::{job_folder, secret_file, watch_folder};
 use crate::watch::{DrillNote, TimerFact, Watched};
-use crate::{Hidden, Layout, LockFact, Seen, quote};
+use crate::{Hidden, Layout, LockFact, Seen, UNREADABLE_STATE, quote};
 
 pub fn render(all: &mut ProbeScript, sorted: &Sorted, layout: &Layout) {
     let indexes = sorted.locks.clone();
-    all.ask(indexes, Piece::StateLook, &["lock_fact"], |parts, id| {
-        lock(parts, id).map(Seen::Lock)
-    });
+    let state = layout.state.clone();
+    all.ask(
+        indexes,
+        Piece::StateLook,
+        &["lock_fact"],
+        move |parts, id| lock(parts, id, &state).map(Seen::Lock),
+    );
     for (at, name) in &sorted.secrets {
         let path = secret_file(layout, name);
         all.ask(vec![*at], Piece::Paths, &["kept", &path], |parts, id| {
@@ -30,9 +34,12 @@ pub fn render(all: &mut ProbeScript, sorted: &Sorted, layout: &Layout) {
         });
     }
     let (indexes, path) = (sorted.drills.clone(), format!("{}/drill", layout.state));
-    all.ask(indexes, Piece::Paths, &["kept", &path], |parts, id| {
-        drill(parts, id).map(Seen::Drill)
-    });
+    all.ask(
+        indexes,
+        Piece::Paths,
+        &["kept", &path.clone()],
+        move |parts, id| drill(parts, id, &path).map(Seen::Drill),
+    );
     let indexes = sorted.timers.clone();
     all.ask(indexes, Piece::DrillLook, &["timers"], |parts, id| {
         timers(&parts.text(id)?).map(Seen::Timers)
@@ -66,18 +73,24 @@ fn stored_file(parts: &Parts, id: u32) -> Result<Option<Vec<u8>>, Problem> {
     }
 }
 
-fn lock(parts: &Parts, id: u32) -> Result<LockFact, Problem> {
+/// The problem of a file in the state folder that cannot be parsed.
+fn damaged(path: &str, help: &str) -> Problem {
+    problem(UNREADABLE_STATE, format!("cannot parse {path}"), false).help(help)
+}
+
+fn lock(parts: &Parts, id: u32, state: &str) -> Result<LockFact, Problem> {
     let part = parts.get(id)?;
     if part.status != 0 {
         return Err(denied("the state folder of Arcus"));
     }
-    let nonsense = || problem("node.nonsense", "cannot parse the lock on this node", false);
+    let help = "make sure that no other run is active, then delete this file on the node";
+    let nonsense = || damaged(&format!("{state}/lock"), help);
     let text = part.text();
     let mut lines = text.lines();
     let epoch = lines
         .next()
         .and_then(|line| line.trim().parse().ok())
-        .ok_or_else(nonsense)?;
+        .ok_or_else(|| damaged(&format!("{state}/epoch"), help))?;
     let Some(times) = lines.next() else {
         return Ok(LockFact {
             epoch,
@@ -113,17 +126,16 @@ fn lock(parts: &Parts, id: u32) -> Result<LockFact, Problem> {
     })
 }
 
-fn drill(parts: &Parts, id: u32) -> Result<Option<DrillNote>, Problem> {
+fn drill(parts: &Parts, id: u32, path: &str) -> Result<Option<DrillNote>, Problem> {
     let Some(bytes) = stored_file(parts, id)? else {
         return Ok(None);
     };
-    let nonsense = || {
-        problem(
-            "node.nonsense",
-            "cannot parse the record of a drill on this node",
-            false,
-        )
-    };
+    // A power failure, as in a drill, can leave a new file without its content.
+    if bytes.iter().all(|byte| *byte == 0) {
+        return Ok(None);
+    }
+    let help = "it records a drill that may be open: move it away on the node, then run `arcus drill restore` and `arcus verify`";
+    let nonsense = || damaged(path, help);
     let text = String::from_utf8(bytes).map_err(|_| nonsense())?;
     serde_json::from_str(text.lines().nth(1).unwrap_or_default())
         .map(Some)

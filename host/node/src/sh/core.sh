@@ -7,6 +7,7 @@
 # Set by script.rs, once:
 #   NONCE          random number of this script; each frame begins with it
 #   STATE          the cluster's folder on this node: lock, fencing token, jobs, secrets
+#   FORMAT         newest format of the state on a node that this Arcus knows
 #   RUNTIME_DIR    where TEMP_DIR is made: /run
 #   FSTAB          /etc/fstab
 #   TOKEN          fencing token of this run; 0: none
@@ -66,6 +67,23 @@ start() {
   # The first frame starts on a line of its own, whatever a login shell has printed.
   printf '\n' >&3
   frame h 0 0 ''
+}
+
+# check_format: ends the script if the state on this node is newer or has no valid version. No version means 1.
+check_format() {
+  read_line "$STATE/format"
+  case $REPLY in
+    "$FORMAT") return 0 ;;
+    '') [ -s "$STATE/format" ] || return 0 ;;
+    0* | *[!0-9]* | ??????????*) ;;
+    *)
+      [ "$REPLY" -gt "$FORMAT" ] || return 0
+      frame f 2 0 "$STATE has format $REPLY, and this Arcus reads formats up to $FORMAT"
+      exit 0
+      ;;
+  esac
+  frame f 3 0 "$STATE/format does not contain a version"
+  exit 0
 }
 
 # finish: the last frame, and the end.

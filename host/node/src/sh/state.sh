@@ -30,7 +30,7 @@ lock_take() {
     refused lock.epoch "this node has already seen the fencing token $REPLY"
     return
   fi
-  if ! replace_file "$STATE/epoch" .new printf '%s\n' "$token" ||
+  if ! replace_file "$STATE/epoch" .new printf '%s\n' "$token" || ! mark_format ||
     ! replace_file "$STATE/lock" .new print_lock "$run" "$feed"; then
     failed state.failed "$STATE cannot be written"
     return

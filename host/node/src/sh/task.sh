@@ -70,8 +70,12 @@ fence() {
   if [ "$REPLY" != "$TOKEN" ] && ! replace_file "$STATE/epoch" .new printf '%s\n' "$TOKEN" 2>"$OUTPUT"; then
     stop_unable "$(cat "$OUTPUT")"
   fi
+  mark_format 2>"$OUTPUT" || stop_unable "$(cat "$OUTPUT")"
   exec 9>&-
 }
+
+# mark_format: stores the version of the state, unless it has one.
+mark_format() { [ -s "$STATE/format" ] || replace_file "$STATE/format" .new printf '%s\n' "$FORMAT"; }
 
 # watch SECONDS FEED COMMAND...: runs COMMAND, at most for SECONDS, and reports its last line once a second. FEED is a
 # function that prints its input, or `-`. Returns the exit status, also in STATUS; after a timeout, RESULT is

@@ -6,8 +6,6 @@ use crate::cli::Context;
 use crate::cli::args::Log;
 use crate::cli::folder::Folder;
 use crate::cli::output::{runs, table::table};
-use crate::cli::untrusted::Untrusted;
-use crate::safe;
 
 pub fn run(context: &Context, args: &Log) -> Result<(), Fault> {
     let folder = Folder::open(&context.global.file)?;
@@ -38,13 +36,13 @@ pub fn run(context: &Context, args: &Log) -> Result<(), Fault> {
             )
             .help("to list the runs: arcus log"));
         };
-        let entries = Journal::read(&state, run).map_err(|error| unreadable(run, error))?;
+        let entries = Journal::read(&state, run).map_err(of_log)?;
         console.report("run", run);
         console.report("entries", &entries);
         console.data(runs::run(&entries, console.terminal().out));
         return Ok(());
     }
-    let (mut rows, mut report) = (vec![], vec![]);
+    let (mut rows, mut report, mut troubles) = (vec![], vec![], vec![]);
     for run in &known {
         let Some(state) = &state else { break };
         match Journal::read(state, run) {
@@ -52,20 +50,26 @@ pub fn run(context: &Context, args: &Log) -> Result<(), Fault> {
                 rows.push(runs::line(run, &entries, console.terminal().out));
                 report.push(summary(run, &entries));
             }
-            Err(error) => console.say(safe!(
-                "{}: {}",
-                Untrusted::word(run),
-                Untrusted::line(&error.to_string())
-            )),
+            Err(fault) => troubles.extend(of_log(fault).troubles),
         }
     }
     console.report("runs", &report);
-    if rows.is_empty() {
+    if known.is_empty() {
         console.note("no runs in this folder");
-    } else {
+    } else if !rows.is_empty() {
         console.data(table(&rows));
     }
-    Ok(())
+    Fault::many(Kind::Input, troubles).into_result()
+}
+
+/// This command has a code of its own for a damaged journal.
+fn of_log(mut fault: Fault) -> Fault {
+    for trouble in &mut fault.troubles {
+        if trouble.code == "state.unreadable" {
+            trouble.code = "log.unreadable".into();
+        }
+    }
+    fault
 }
 
 fn summary(run: &str, entries: &[Entry]) -> serde_json::Value {

@@ -16,6 +16,7 @@ use crate::safe;
 /// Writes the report, or prints its data with `-o json`. Connects to no node.
 pub async fn run(context: &Context, args: &Report) -> Result<(), Fault> {
     let engine = open_offline(context, Folder::open(&context.global.file)?).await?;
+    engine.check_stored()?;
     let report = if args.redact {
         engine.redacted_report(VERSION)
     } else {

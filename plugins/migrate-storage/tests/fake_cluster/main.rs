@@ -3,3 +3,4 @@
 mod common;
 mod plans;
 mod properties;
+mod release_2;

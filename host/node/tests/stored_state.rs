@@ -1,0 +1,169 @@
+//! The state that release 2 left on nodes opens. Newer or damaged state stops a script before it changes anything.
+
+mod common;
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use arcus_contract::facts::{Fact, Probe};
+use arcus_node::{Batch, Change, Fence, LockOwner, Look, Quiet, Seen};
+use common::{Node, SHELLS, node, task};
+
+const SMALL: &str = include_str!("../../../tests/fixtures/release-2/small/nodes/one.json");
+const MIGRATION: &str = include_str!("../../../tests/fixtures/release-2/migration/nodes/one.json");
+
+/// A node with the cluster's folder of a fixture, and these files by their path in it.
+async fn restored(shell: &[&str], fixture: &str) -> (Node, BTreeMap<String, String>) {
+    let node = node(shell).await;
+    let all: BTreeMap<String, String> = serde_json::from_str(fixture).unwrap();
+    let mut files = BTreeMap::new();
+    for (path, text) in all {
+        let Some(path) = path.strip_prefix("/var/lib/arcus/") else {
+            continue;
+        };
+        let (_, name) = path.split_once('/').unwrap();
+        let path = node.path(&format!("state/{name}"));
+        fs::create_dir_all(Path::new(&path).parent().unwrap()).unwrap();
+        fs::write(path, &text).unwrap();
+        files.insert(name.to_owned(), text);
+    }
+    (node, files)
+}
+
+fn take(epoch: u64, over: Option<String>) -> Change {
+    Change::LockTake {
+        owner: LockOwner {
+            run: "today".into(),
+            epoch,
+            user: "eva".into(),
+            host: "desk".into(),
+            pid: 1,
+            since: 0,
+            verb: "apply".into(),
+        },
+        stale_after_s: 3600,
+        over,
+    }
+}
+
+#[tokio::test]
+async fn the_open_drill_lock_and_secret_of_release_2_are_found() {
+    for shell in SHELLS {
+        let (node, files) = restored(shell, SMALL).await;
+        let Ok(Seen::Lock(lock)) = node.look(Look::Lock).await else {
+            panic!("{shell:?}: no lock")
+        };
+        let owner = lock.owner.unwrap();
+        assert_eq!((lock.epoch, owner.epoch, &*owner.verb), (3, 3, "drill"));
+
+        let Ok(Seen::Drill(Some(note))) = node.look(Look::Drill).await else {
+            panic!("{shell:?}: no drill")
+        };
+        assert_eq!(
+            [&note.run, &note.drill, &note.fault, &note.node],
+            [&owner.run, "vip-stop", "stop", "one"]
+        );
+        assert_eq!(note.what.as_deref(), Some("keepalived.service"));
+        let Ok(Seen::Timers(timers)) = node.look(Look::Timers).await else {
+            panic!("{shell:?}: no timers")
+        };
+        assert!(
+            matches!(&timers[..], [timer] if timer.unit.ends_with(&note.timer.unwrap())),
+            "{timers:?}"
+        );
+
+        let secret = Look::Secret("gateway-keepalived.vrrp".into());
+        let Ok(Seen::Secret(Some(secret))) = node.look(secret).await else {
+            panic!("{shell:?}: no secret")
+        };
+        assert_eq!(secret.reveal(), b"xxxxxxxx");
+
+        let apply = files.keys().find_map(|name| name.strip_prefix("steps/"));
+        let Ok(Seen::Record(steps)) = node.look(Look::Record(apply.unwrap().into())).await else {
+            panic!("{shell:?}: no record")
+        };
+        assert!(steps.contains(&"storage-glusterfs.create:data".to_owned()));
+
+        // The old lock holds until it is taken over. Then the state gets its version.
+        assert!(!node.change(take(4, None)).await.is_done());
+        assert!(!fs::exists(node.path("state/format")).unwrap());
+        assert!(node.change(take(4, Some(owner.run))).await.is_done());
+        assert_eq!(fs::read(node.path("state/format")).unwrap(), b"1\n");
+    }
+}
+
+#[tokio::test]
+async fn the_jobs_of_release_2_are_found() {
+    let (node, _) = restored(&["sh"], MIGRATION).await;
+    let init = Look::Probe(Probe::Job("platform-rainbond-5.init:one".into()));
+    let Ok(Seen::Fact(Fact::Job(Some(job)))) = node.look(init).await else {
+        panic!("no job")
+    };
+    assert_eq!((job.running, job.status), (false, Some(0)));
+    assert!(job.started_s > 0);
+}
+
+#[tokio::test]
+async fn a_newer_or_damaged_version_stops_probes_and_changes() {
+    for shell in SHELLS {
+        let node = node(shell).await;
+        let (marker, ran) = (node.path("state/format"), node.path("ran"));
+        let touch = Change::Command {
+            argv: vec!["touch".into(), ran.clone()],
+            stdin: "".into(),
+            ignore_exit_status: false,
+        };
+        let batch = Batch {
+            fence: Some(Fence {
+                epoch: 1,
+                run: "a".into(),
+            }),
+            tasks: vec![task("touch", touch)],
+            ..Batch::default()
+        };
+        fs::create_dir(node.path("state")).unwrap();
+        for (text, code) in [
+            ("2\n", "node.newer-state"),
+            ("10", "node.newer-state"),
+            ("two\n", "node.unreadable-state"),
+            ("0\n", "node.unreadable-state"),
+            ("\n1\n", "node.unreadable-state"),
+            ("99999999999999999999\n", "node.unreadable-state"),
+        ] {
+            fs::write(&marker, text).unwrap();
+            let lost = node.link.run(&batch, &mut Quiet).await.unwrap_err();
+            assert_eq!(
+                (lost.code, lost.untouched),
+                (code, true),
+                "{shell:?} {text:?}"
+            );
+            assert!(lost.reason.contains(&node.path("state")), "{lost:?}");
+            let lost = node.link.look(vec![Look::Lock]).await.unwrap_err();
+            assert_eq!(lost.code, code);
+            assert_eq!(fs::read_to_string(&marker).unwrap(), text);
+            assert_eq!(fs::read_dir(node.path("state")).unwrap().count(), 1);
+            assert!(!fs::exists(&ran).unwrap());
+        }
+        // A power failure can leave the new file empty.
+        fs::write(&marker, "").unwrap();
+        assert!(node.run(&batch).await.outcomes[0].is_done());
+        assert_eq!(fs::read(&marker).unwrap(), b"1\n");
+    }
+}
+
+#[tokio::test]
+async fn damaged_records_are_reported_with_their_path() {
+    for (name, look) in [
+        ("drill", Look::Drill),
+        ("lock", Look::Lock),
+        ("epoch", Look::Lock),
+    ] {
+        let (node, _) = restored(&["sh"], SMALL).await;
+        let path = node.path(&format!("state/{name}"));
+        fs::write(&path, "run\n{\"other\":1}\n").unwrap();
+        let problem = node.look(look).await.unwrap_err();
+        assert_eq!(problem.code, "node.unreadable-state");
+        assert!(problem.message.contains(&path) && problem.help.is_some());
+    }
+}

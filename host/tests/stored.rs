@@ -1,0 +1,274 @@
+//! The files that release 2 stored open whole. Newer or damaged files are errors, and stay as they are.
+
+mod common;
+
+use std::fs;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+
+use common::{Folder, Ran};
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+
+const APPLIED: &str = ".arcus/applied-5d1f7c32-9b64-4e0a-8c27-3a6e1f0b9d44.yaml";
+
+fn fixture(name: &str) -> PathBuf {
+    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures/release-2");
+    fixtures.join(name)
+}
+
+fn text(name: &str) -> String {
+    fs::read_to_string(fixture(name)).unwrap()
+}
+
+/// What release 2 printed.
+fn printed(name: &str) -> Value {
+    serde_json::from_str(&text(&format!("output/{name}.json"))).unwrap()
+}
+
+fn private_folder(path: &Path) {
+    let mut builder = fs::DirBuilder::new();
+    builder.recursive(true).mode(0o700).create(path).unwrap();
+}
+
+fn copy(from: &Path, to: &Path) {
+    private_folder(to);
+    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
+        let to = to.join(entry.file_name());
+        if entry.path().is_dir() {
+            copy(&entry.path(), &to);
+        } else {
+            fs::write(to, fs::read(entry.path()).unwrap()).unwrap();
+        }
+    }
+}
+
+/// The operator's folder as release 2 left it.
+fn small() -> Folder {
+    let folder = Folder::with(&text("small/cluster.yaml"));
+    for from in ["small/dot-arcus", "migration/dot-arcus"] {
+        copy(&fixture(from), &folder.path().join(".arcus"));
+    }
+    folder
+}
+
+/// As [`small`], with nodes at closed ports of this machine.
+fn without_nodes() -> Folder {
+    let folder = small();
+    let mut file = folder.read("cluster.yaml");
+    for last in [11, 12] {
+        let address = format!("address: 10.94.0.{last},");
+        let closed = format!("{address} ssh: {{ address: 127.99.0.{last}, port: 9 }},");
+        file = file.replace(&address, &closed);
+    }
+    folder.write("cluster.yaml", &file);
+    folder
+}
+
+fn json(folder: &Folder, words: &[&str]) -> Ran {
+    folder.run(&[words, &["-o", "json"]].concat())
+}
+
+/// Path of the journal of the apply.
+fn journal() -> String {
+    let run = &printed("log")["runs"][0]["run"];
+    format!(".arcus/runs/{}.jsonl", run.as_str().unwrap())
+}
+
+/// Checks that `now` has all values of `then`. It may have more keys.
+#[track_caller]
+fn assert_has(now: &Value, then: &Value, path: &str) {
+    match then {
+        Value::Object(fields) => {
+            for (key, then) in fields {
+                let now = now.get(key).unwrap_or_else(|| panic!("no {path}.{key}"));
+                assert_has(now, then, &format!("{path}.{key}"));
+            }
+        }
+        Value::Array(items) => {
+            assert_eq!(now.as_array().map(Vec::len), Some(items.len()), "{path}");
+            for (at, then) in items.iter().enumerate() {
+                assert_has(&now[at], then, &format!("{path}[{at}]"));
+            }
+        }
+        _ => assert_eq!(now, then, "{path}"),
+    }
+}
+
+#[test]
+fn cluster_files_of_release_2_are_valid() {
+    let examples = fs::read_dir(fixture("examples")).unwrap();
+    let mut paths: Vec<PathBuf> = examples.map(|entry| entry.unwrap().path()).collect();
+    assert_eq!(paths.len(), 12);
+    let others = [
+        "init/cluster.yaml",
+        "migration/cluster.yaml",
+        "migration/migrating.yaml",
+    ];
+    paths.extend(others.map(fixture));
+    for path in paths {
+        let file = fs::read_to_string(&path).unwrap();
+        let ran = json(&Folder::with(&file), &["validate"]);
+        assert_eq!(ran.code, 0, "{}: {ran:?}", path.display());
+        let lines = file.lines().map(str::trim_start);
+        let nodes = lines.filter(|line| line.starts_with("- { name:")).count();
+        assert_eq!(ran.json()["cluster"]["nodes"], nodes, "{}", path.display());
+    }
+    let now = json(&small(), &["validate"]).json();
+    assert_has(&now["cluster"], &printed("validate")["cluster"], "cluster");
+}
+
+#[test]
+fn journals_of_release_2_open_whole() {
+    let folder = small();
+    assert_has(&json(&folder, &["log"]).json(), &printed("log"), "log");
+    for name in ["log-apply", "log-drill"] {
+        let then = printed(name);
+        assert!(then["entries"].as_array().unwrap().len() > 4);
+        let now = json(&folder, &["log", then["run"].as_str().unwrap()]);
+        assert_has(&now.json(), &then, name);
+    }
+}
+
+#[test]
+fn the_report_has_the_verification_runs_and_drills_of_release_2() {
+    let (now, then) = (json(&small(), &["report"]).json(), printed("report"));
+    assert!(then["verification"].is_object() && then["drills"][0].is_object());
+    for key in [
+        "cluster",
+        "nodes",
+        "addresses",
+        "verification",
+        "runs",
+        "drills",
+    ] {
+        assert_has(&now[key], &then[key], key);
+    }
+}
+
+#[test]
+fn the_last_applied_file_of_release_2_describes_its_nodes() {
+    let folder = small();
+    let dir = cap_std::fs::Dir::open_ambient_dir(folder.path(), cap_std::ambient_authority());
+    let dir = dir.unwrap();
+    let file = arcus_cluster::File::read(&dir, "cluster.yaml").unwrap();
+    let (path, last) = arcus_engine::last_applied(&dir, &file.cluster().unwrap()).unwrap();
+    assert_eq!(path, APPLIED);
+    assert_eq!(last.node("two").unwrap().node.address, "10.94.0.12");
+}
+
+/// `known_hosts` pins the recorded keys for the closed ports, and `accepted` is the operator's record.
+fn status_with_keys(accepted: &str) -> Ran {
+    let folder = without_nodes();
+    let mut pins = text("small/known_hosts");
+    for last in [11, 12] {
+        pins = pins.replace(&format!("10.94.0.{last}"), &format!("[127.99.0.{last}]:9"));
+    }
+    folder.write("known_hosts", &pins);
+    let home = Folder::new();
+    private_folder(&home.path().join("arcus/accepted-host-keys"));
+    let project = folder.path().canonicalize().unwrap();
+    let name = hex::encode(Sha256::digest(project.to_str().unwrap()));
+    let name = format!("arcus/accepted-host-keys/{name}.json");
+    home.write(&name, accepted);
+    let environment = [("XDG_STATE_HOME", home.path().to_str().unwrap())];
+    let ran = folder.run_with(&["status", "-o", "json"], &environment, "");
+    assert_eq!(home.read(&name), accepted);
+    ran
+}
+
+#[test]
+fn host_keys_that_release_2_accepted_stay_accepted() {
+    let stored = text("small/accepted-host-keys.json");
+    let ran = status_with_keys(&stored);
+    assert_eq!(
+        ran.json()["nodes"]["one"]["trouble"]["code"],
+        "node.refused",
+        "{ran:?}"
+    );
+
+    let mut record: Value = serde_json::from_str(&stored).unwrap();
+    record["keys"].as_array_mut().unwrap().pop();
+    status_with_keys(&record.to_string()).must_fail(3, "trust.not-accepted");
+
+    let ran = status_with_keys(r#"{"format":2,"hosts":[]}"#);
+    ran.must_fail(3, "trust.unusable-record");
+    assert!(ran.err.contains("newer Arcus"), "{ran:?}");
+}
+
+#[test]
+fn newer_and_damaged_files_stop_commands_and_stay() {
+    let newer = "{\"format\":2,\"other\":[]}\n";
+    let journal = journal();
+    let unknown_end = small().read(&journal) + "{\"event\":\"unknown\"}\n";
+    for (name, content, code) in [
+        (&*journal, newer, "state.newer"),
+        (&*journal, &*unknown_end, "state.unreadable"),
+        (".arcus/verified.json", newer, "state.newer"),
+        (".arcus/verified.json", "{\"format\":1,", "state.unreadable"),
+        (APPLIED, "format: 2\nmachines: []\n", "state.newer"),
+        (APPLIED, "nodes: [", "state.unreadable"),
+        (".arcus/kept/index.jsonl", newer, "state.newer"),
+        (".arcus/kept/index.jsonl", "text\n", "state.unreadable"),
+        (".arcus/asked.json", newer, "state.newer"),
+        (".arcus/artifacts.json", newer, "state.newer"),
+    ] {
+        let folder = without_nodes();
+        folder.write(name, content);
+        for words in [&["report"][..], &["verify"], &["apply", "--yes"]] {
+            let ran = json(&folder, words);
+            ran.must_fail(3, code);
+            let error = &ran.json()["error"]["troubles"][0];
+            assert!(error["message"].as_str().unwrap().contains(name), "{ran:?}");
+            assert!(error["help"].is_string(), "{ran:?}");
+        }
+        assert_eq!(folder.read(name), content);
+        // The next step of the message works.
+        fs::remove_file(folder.path().join(name)).unwrap();
+        assert_eq!(json(&folder, &["report"]).code, 0, "{name}");
+    }
+}
+
+#[test]
+fn the_log_lists_readable_runs_and_reports_the_others() {
+    for (content, code) in [
+        ("{\"format\":2}\n", "state.newer"),
+        ("text\n", "log.unreadable"),
+    ] {
+        let folder = small();
+        folder.write(".arcus/runs/other.jsonl", content);
+        let ran = json(&folder, &["log"]);
+        ran.must_fail(3, code);
+        assert_has(&ran.json()["runs"], &printed("log")["runs"], "runs");
+        json(&folder, &["log", "other"]).must_fail(3, code);
+    }
+}
+
+#[test]
+fn cut_journals_damaged_caches_and_files_without_a_version_open() {
+    let folder = small();
+    for name in [&*journal(), ".arcus/verified.json"] {
+        let content = folder.read(name);
+        assert!(content.contains("\"format\":1,"));
+        folder.write(name, &content.replace("\"format\":1,", ""));
+    }
+    folder.write(&journal(), &(folder.read(&journal()) + "{\"event\":\"int"));
+    folder.write(".arcus/asked.json", "[[");
+    folder.write(".arcus/artifacts.json", "text");
+    let (now, then) = (json(&folder, &["report"]).json(), printed("report"));
+    for key in ["verification", "runs"] {
+        assert_has(&now[key], &then[key], key);
+    }
+}
+
+#[test]
+fn a_newer_cluster_file_has_one_error_at_its_version() {
+    let file = text("small/cluster.yaml");
+    let validate = |first: &str| json(&Folder::with(&format!("{first}\n{file}")), &["validate"]);
+    assert_eq!(validate("format: 1").code, 0);
+    validate("format: 0").must_fail(3, "cluster.out-of-range");
+    let ran = validate("format: 2\nregions: []");
+    ran.must_fail(3, "cluster.newer");
+    let found = &ran.json()["error"]["diagnostics"];
+    assert_has(found, &json!([{ "pointer": "/format" }]), "diagnostics");
+}
