@@ -42,6 +42,7 @@ pub struct Cache {
     dir: Dir,
     path: PathBuf,
     on_ignored: Box<dyn Fn(&Ignored) + Send + Sync>,
+    on_compiling: Box<dyn Fn() + Send + Sync>,
 }
 
 /// An entry that cannot be used. The plugin is compiled again and the entry replaced.
@@ -136,6 +137,7 @@ impl Cache {
             dir,
             path: path.to_owned(),
             on_ignored: Box::new(|_| {}),
+            on_compiling: Box::new(|| {}),
         })
     }
 
@@ -146,6 +148,20 @@ impl Cache {
             on_ignored: Box::new(on_ignored),
             ..self
         }
+    }
+
+    /// Sets a function that is called before a built-in plugin is compiled, because there is no machine code for it.
+    #[must_use]
+    pub fn announcing(self, on_compiling: impl Fn() + Send + Sync + 'static) -> Self {
+        Self {
+            on_compiling: Box::new(on_compiling),
+            ..self
+        }
+    }
+
+    /// Reports that a built-in plugin is compiled now.
+    pub(crate) fn compiling(&self) {
+        (self.on_compiling)();
     }
 
     /// Reports an entry that cannot be used.

@@ -237,6 +237,7 @@ struct Unloaded {
     inspection: Inspection,
     /// Machine code from the cache.
     code: Option<Compiled>,
+    built_in: bool,
 }
 
 enum Content {
@@ -294,6 +295,7 @@ fn read(path: &Path) -> Result<Vec<u8>, Fault> {
 impl Inner {
     /// Reads a plugin, with machine code and inspection from the cache if possible.
     fn read(&self, content: Content) -> Result<Unloaded, Fault> {
+        let built_in = matches!(content, Content::Embedded(_));
         let embedded = match &content {
             Content::Embedded(plugin) => plugin.compiled,
             _ => &[],
@@ -313,6 +315,7 @@ impl Inner {
             anatomy,
             inspection,
             code,
+            built_in,
         })
     }
 
@@ -364,6 +367,11 @@ impl Inner {
                     }
                 }
             }
+        }
+        if read.built_in
+            && let Some(cache) = &self.runtime.options.cache
+        {
+            cache.compiling();
         }
         check_complexity(&read.bytes)?;
         let component = Component::from_binary(&self.runtime.engine, &read.bytes).map_err(|error| {

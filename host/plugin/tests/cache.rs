@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use arcus_plugin::{Cache, Ignored, Plugin, Source, code_of, inspect};
+use arcus_plugin::{Cache, Embedded, Ignored, Plugin, Source, code_of, digest, inspect};
 use support::{Bench, Guest, Parrot, echo, input};
 
 /// Loads the plugin in a new sandbox, like another run of Arcus.
@@ -101,6 +101,30 @@ async fn damaged_entry_is_compiled_again() {
         // The entry was replaced.
         assert!(fs::read(&path).unwrap() != bad, "{what}");
         assert!(load(folder.path(), &guest).await.is_cached(), "{what}");
+    }
+}
+
+#[tokio::test]
+async fn built_in_plugin_without_machine_code_is_compiled_once_and_announced() {
+    let folder = tempfile::tempdir().unwrap();
+    let bytes = Guest::new(&echo()).build().leak();
+    let plugin = Embedded {
+        name: "tried",
+        digest: digest(bytes).leak(),
+        bytes,
+        compiled: &[],
+    };
+    for (cached, announcements) in [(false, 1), (true, 0)] {
+        let (tell, told) = std::sync::mpsc::channel();
+        let cache = Cache::open(&folder.path().join("cache"))
+            .unwrap()
+            .announcing(move || tell.send(()).unwrap());
+        let sandbox = Bench::new().with_cache(cache).sandbox();
+        let loaded = sandbox.load(Source::Embedded(plugin)).await.unwrap();
+        assert_eq!(
+            (loaded.is_cached(), told.try_iter().count()),
+            (cached, announcements)
+        );
     }
 }
 

@@ -259,6 +259,12 @@ pub fn cache(context: &Context) -> Option<Arc<Cache>> {
     let path = context.environment.cache()?;
     match Cache::open(&path) {
         Ok(cache) => {
+            let (console, once) = (context.console.clone(), std::sync::Once::new());
+            let cache = cache.announcing(move || {
+                once.call_once(|| {
+                    console.note("compiling built-in plugins for this machine; later runs take them from the cache");
+                });
+            });
             let console = context.console.clone();
             Some(Arc::new(cache.telling(move |ignored| {
                 let message = format!(
