@@ -57,6 +57,7 @@ impl Author {
         command
             .env("PATH", path)
             .env("SDK", root().join("sdk"))
+            .env("CARGO_NET_OFFLINE", "true")
             .stdin(Stdio::null())
             .env("NO_COLOR", "1");
         command
@@ -181,8 +182,12 @@ fn edited_template_can_be_applied_to_nodes() {
 fn on_nodes() -> Result<()> {
     let page = fs::read_to_string(root().join("docs/first-plugin.md"))?;
     let as_network = |block: &String| {
+        // With the repository's SDK, which the other tests have compiled.
         block
-            .replace("--concern storage shelf", "--concern network site")
+            .replace(
+                "--concern storage shelf",
+                "--concern network site --sdk \"$SDK\"",
+            )
             .replace("storage-shelf", "network-site")
     };
     let blocks: Vec<String> = fenced(&page, "sh").iter().map(as_network).collect();

@@ -537,9 +537,7 @@ pub enum Plugin {
         plugin: String,
     },
     /// Create the crate of a new plugin
-    #[command(
-        after_help = "Example:\n  arcus plugin new storage-site --concern storage --sdk ../arcus/sdk"
-    )]
+    #[command(after_help = "Example:\n  arcus plugin new storage-site --concern storage")]
     New(PluginNew),
     /// Compile a plugin's crate to a component that contains its manifest
     #[command(after_help = "Example:\n  arcus plugin build storage-site")]
@@ -602,9 +600,9 @@ pub struct PluginNew {
     /// Name of the plugin
     #[arg(value_name = "NAME")]
     pub name: String,
-    /// Folder of the SDK in Arcus's sources, or the URL of their git repository
+    /// Folder of the SDK in Arcus's sources, or the URL of their git repository. Default: a copy in the new crate
     #[arg(long, value_name = "PATH|URL", value_hint = ValueHint::DirPath)]
-    pub sdk: String,
+    pub sdk: Option<String>,
 }
 
 /// What a plugin provides.

@@ -1,10 +1,12 @@
 //! Builds plugins: compiles crates to WebAssembly components, and components to machine code for the `arcus` binary.
 //!
-//! `cargo xtask plugins` runs this for the crates in `plugins/` and writes `target/plugins/NAME.wasm` and
-//! `NAME.TARGET`. Builds are reproducible: the same sources and toolchain give the same bytes in every folder.
+//! `cargo xtask plugins` runs this for the crates in `plugins/` and writes `target/plugins/NAME.wasm`,
+//! `NAME.TARGET` and `NAME.sources`. In `cargo install`, the build script of `host/plugin/embedded` runs it. Builds are
+//! reproducible: the same sources and toolchain give the same bytes in every folder.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    fmt::Write as _,
     fs,
     path::{Path, PathBuf},
     process::Command,
@@ -13,7 +15,6 @@ use std::{
 use anyhow::{Context, Result, bail};
 use arcus_component::Fault;
 use arcus_component::compile::{self, Recipe, Source, TARGET, source};
-use arcus_plugin::precompile;
 use clap::{Parser, Subcommand};
 
 #[derive(Parser)]
@@ -33,6 +34,13 @@ enum What {
         /// Only these plugins
         names: Vec<String>,
     },
+    /// Build the plugins of Arcus without machine code; change neither the sources nor the toolchain
+    Portable {
+        /// Root of the repository
+        root: PathBuf,
+        /// Folder to use instead of target/
+        folder: PathBuf,
+    },
     /// Build a plugin that is not embedded
     Component {
         /// Folder with its Cargo.toml and manifest.toml
@@ -42,25 +50,55 @@ enum What {
     },
 }
 
+/// Where and how crates are compiled.
+struct Workspace {
+    root: PathBuf,
+    /// Gets the folders `guest`, for cargo, and `plugins`, for the results.
+    folder: PathBuf,
+    /// Whether `Cargo.lock` must stay as it is.
+    locked: bool,
+}
+
+impl Workspace {
+    /// The developer's repository. Adds the target for plugins to their toolchain.
+    fn own() -> Result<Self> {
+        ensure_target()?;
+        let root = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("../..")
+            .canonicalize()?;
+        Ok(Self {
+            folder: root.join("target"),
+            root,
+            locked: false,
+        })
+    }
+}
+
 fn main() -> Result<()> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../..")
-        .canonicalize()?;
     match Args::parse().what {
-        What::Embedded { target, names } => build(&root, &target, &names),
-        What::Component { folder, out } => component(&root, &folder, &out),
+        What::Embedded { target, names } => build(&Workspace::own()?, Some(&target), &names),
+        What::Portable { root, folder } => {
+            let workspace = Workspace {
+                root,
+                folder,
+                locked: true,
+            };
+            build(&workspace, None, &[])
+        }
+        What::Component { folder, out } => component(&Workspace::own()?, &folder, &out),
     }
 }
 
 /// Builds the named plugins, or all. Also removes the files of plugins whose crate no longer exists.
-fn build(root: &Path, target: &str, only: &[String]) -> Result<()> {
+fn build(workspace: &Workspace, target: Option<&str>, only: &[String]) -> Result<()> {
+    let root = &workspace.root;
     let mut sources = sources(root)?;
     let known: BTreeSet<String> = sources.iter().map(|source| source.name.clone()).collect();
     if let Some(name) = only.iter().find(|name| !known.contains(*name)) {
         let known = known.into_iter().collect::<Vec<_>>().join(", ");
         bail!("there is no plugin `{name}`; there are: {known}");
     }
-    let out = root.join("target/plugins");
+    let out = workspace.folder.join("plugins");
     fs::create_dir_all(&out).with_context(|| out.display().to_string())?;
     for path in files(&out)? {
         let stem = path.file_stem().unwrap_or_default().to_string_lossy();
@@ -71,12 +109,11 @@ fn build(root: &Path, target: &str, only: &[String]) -> Result<()> {
     if !only.is_empty() {
         sources.retain(|source| only.contains(&source.name));
     }
-    ensure_target()?;
-    let modules = compile(root, &sources)?;
+    let modules = compile(workspace, &sources)?;
     std::thread::scope(|scope| {
         let threads: Vec<_> = sources
             .iter()
-            .map(|source| scope.spawn(|| embeddable(source, &modules, &out, target)))
+            .map(|source| scope.spawn(|| embeddable(root, source, &modules, &out, target)))
             .collect();
         threads
             .into_iter()
@@ -84,29 +121,65 @@ fn build(root: &Path, target: &str, only: &[String]) -> Result<()> {
     })
 }
 
-/// Writes a plugin's component and its machine code.
+/// Writes a plugin's component, the list of its sources, and its machine code for a target.
 fn embeddable(
+    root: &Path,
     source: &Source,
     modules: &BTreeMap<PathBuf, PathBuf>,
     out: &Path,
-    target: &str,
+    target: Option<&str>,
 ) -> Result<()> {
     let path = out.join(&source.name).with_extension("wasm");
     let bytes = encode(source, modules)?;
     write(&path, &bytes)?;
-    let compiled = path.with_extension(target);
-    let old = fs::read(&compiled).unwrap_or_default();
-    let code = precompile(&bytes, target, old).map_err(error)?;
-    write(&compiled, &code)?;
+    if let Some(target) = target {
+        machine_code(&bytes, target, &path.with_extension(target))?;
+    }
+    let list = source_list(root, source, &modules[&source.folder])?;
+    write(&path.with_extension("sources"), list.as_bytes())?;
     println!("{}: {} KB", source.name, bytes.len().div_ceil(1000));
     Ok(())
 }
 
+#[cfg(feature = "machine-code")]
+fn machine_code(component: &[u8], target: &str, path: &Path) -> Result<()> {
+    let old = fs::read(path).unwrap_or_default();
+    let code = arcus_plugin::precompile(component, target, old).map_err(error)?;
+    write(path, &code)
+}
+
+#[cfg(not(feature = "machine-code"))]
+fn machine_code(_: &[u8], target: &str, _: &Path) -> Result<()> {
+    bail!("cannot compile for {target}; build this program with the feature `machine-code`")
+}
+
+/// The digests of the files that a plugin was built from, as `sha256sum` prints them. With them, the build of `arcus`
+/// notices a plugin that is out of date.
+fn source_list(root: &Path, source: &Source, module: &Path) -> Result<String> {
+    // Cargo writes a rule for make beside the module: `MODULE: FILE FILE`.
+    let rule = module.with_extension("d");
+    let rule = fs::read_to_string(&rule).with_context(|| rule.display().to_string())?;
+    let mut paths: BTreeSet<PathBuf> = rule
+        .replace("\\ ", "\0")
+        .split_whitespace()
+        .skip(1)
+        .filter_map(|word| root.join(word.replace('\0', " ")).canonicalize().ok())
+        .collect();
+    paths.extend(["Cargo.toml", "manifest.toml"].map(|name| source.folder.join(name)));
+    paths.insert(root.join("Cargo.lock"));
+    let mut list = String::new();
+    for path in paths.iter().filter(|path| path.is_file()) {
+        let bytes = fs::read(path).with_context(|| path.display().to_string())?;
+        let name = path.strip_prefix(root).unwrap_or(path).display();
+        writeln!(list, "{}  {name}", arcus_component::digest(&bytes))?;
+    }
+    Ok(list)
+}
+
 /// Builds the plugin in a folder into one file.
-fn component(root: &Path, folder: &Path, out: &Path) -> Result<()> {
-    ensure_target()?;
+fn component(workspace: &Workspace, folder: &Path, out: &Path) -> Result<()> {
     let source = source(folder).map_err(error)?;
-    let modules = compile(root, std::slice::from_ref(&source))?;
+    let modules = compile(workspace, std::slice::from_ref(&source))?;
     write(out, &encode(&source, &modules)?)
 }
 
@@ -186,7 +259,8 @@ fn ensure_target() -> Result<()> {
 }
 
 /// Compiles all crates with one run of cargo. Returns the WebAssembly modules by folder.
-fn compile(root: &Path, sources: &[Source]) -> Result<BTreeMap<PathBuf, PathBuf>> {
+fn compile(workspace: &Workspace, sources: &[Source]) -> Result<BTreeMap<PathBuf, PathBuf>> {
+    let root = &workspace.root;
     let registry = std::env::var_os("CARGO_HOME")
         .map(PathBuf::from)
         .or_else(|| std::env::home_dir().map(|home| home.join(".cargo")))
@@ -195,11 +269,13 @@ fn compile(root: &Path, sources: &[Source]) -> Result<BTreeMap<PathBuf, PathBuf>
         (registry, "/cargo".to_owned()),
         (root.to_owned(), "/arcus".to_owned()),
     ];
-    let target = root.join("target/guest");
+    let target = workspace.folder.join("guest");
+    let mut arguments = vec!["--profile", "guest"];
+    arguments.extend(workspace.locked.then_some("--locked"));
     let recipe = Recipe {
         root,
         target: Some(&target),
-        arguments: &["--profile", "guest"],
+        arguments: &arguments,
         called: &path_names,
     };
     compile::compile(&recipe, sources).map_err(error)

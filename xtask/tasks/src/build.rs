@@ -19,6 +19,15 @@ pub fn cargo(root: &Path) -> Command {
     cargo
 }
 
+/// `cargo build --release` with the plugins in `target/plugins`. Call [`plugins`] first.
+pub fn release_build(root: &Path) -> Command {
+    let mut cargo = cargo(root);
+    cargo
+        .args(["build", "--release"])
+        .env("ARCUS_PREBUILT_PLUGINS", "release");
+    cargo
+}
+
 /// Cargo's target folder.
 pub fn target(root: &Path) -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), PathBuf::from)
@@ -29,7 +38,7 @@ pub fn build(root: &Path, release: bool) -> Result<PathBuf> {
     plugins(root, HOST, &[])?;
     if release {
         eprintln!("xtask: building arcus for release (about 10 minutes the first time)");
-        run(cargo(root).args(["build", "--release", "--package", "arcus"]))?;
+        run(release_build(root).args(["--package", "arcus"]))?;
     } else {
         eprintln!("xtask: building arcus (about 4 minutes the first time)");
         program(root, "arcus")?;

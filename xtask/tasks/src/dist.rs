@@ -7,7 +7,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-use crate::build::{cargo, run, target};
+use crate::build::{release_build, run, target};
 
 struct Architecture {
     name: &'static str,
@@ -127,8 +127,8 @@ fn binary(root: &Path, version: &str, architecture: &Architecture) -> Result<Pat
     crate::test::ensure_target(triple)?;
     crate::build::plugins(root, triple, &[])?;
     let variable = triple.replace('-', "_");
-    run(cargo(root)
-        .args(["build", "--release", "--package", "arcus"])
+    run(release_build(root)
+        .args(["--package", "arcus"])
         .args(["--target", triple])
         .env("ARCUS_VERSION", version)
         .env(format!("CC_{variable}"), compiler)

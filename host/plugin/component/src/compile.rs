@@ -122,8 +122,7 @@ pub fn manifest(folder: &Path) -> Result<Manifest, Fault> {
 /// # Errors
 /// If there is no toolchain.
 pub fn has_target(target: &str) -> Result<bool, Fault> {
-    let libraries =
-        output(Command::new("rustc").args(["--print", "target-libdir", "--target", target]))?;
+    let libraries = output(tool("rustc").args(["--print", "target-libdir", "--target", target]))?;
     Ok(Path::new(libraries.trim()).is_dir())
 }
 
@@ -136,7 +135,7 @@ pub fn compile(
     recipe: &Recipe<'_>,
     sources: &[Source],
 ) -> Result<BTreeMap<PathBuf, PathBuf>, Fault> {
-    let mut cargo = Command::new("cargo");
+    let mut cargo = tool("cargo");
     cargo
         .current_dir(recipe.root)
         .args([
@@ -225,7 +224,7 @@ pub fn module(modules: &BTreeMap<PathBuf, PathBuf>, source: &Source) -> Result<V
 /// # Errors
 /// If `cargo metadata` fails.
 pub fn local_crates(folder: &Path, offline: bool) -> Result<Vec<(PathBuf, String)>, Fault> {
-    let mut cargo = Command::new("cargo");
+    let mut cargo = tool("cargo");
     cargo
         .current_dir(folder)
         .args([
@@ -267,12 +266,12 @@ pub fn local_crates(folder: &Path, offline: bool) -> Result<Vec<(PathBuf, String
 
 /// Removes local paths from panic messages. Otherwise the bytes and the digest would differ between machines.
 fn flags(called: &[(PathBuf, String)]) -> Result<OsString, Fault> {
-    let version = output(Command::new("rustc").arg("-vV"))?;
+    let version = output(tool("rustc").arg("-vV"))?;
     let commit = version
         .lines()
         .find_map(|line| line.strip_prefix("commit-hash: "))
         .unwrap_or("unknown");
-    let sysroot = output(Command::new("rustc").args(["--print", "sysroot"]))?;
+    let sysroot = output(tool("rustc").args(["--print", "sysroot"]))?;
     let library = (
         Path::new(sysroot.trim()).join("lib/rustlib/src/rust"),
         format!("/rustc/{commit}"),
@@ -288,6 +287,11 @@ fn flags(called: &[(PathBuf, String)]) -> Result<OsString, Fault> {
         flags.push(to);
     }
     Ok(flags)
+}
+
+/// The program that `CARGO` or `RUSTC` names, as in a build script. Without the variable, the one in `PATH`.
+fn tool(name: &str) -> Command {
+    Command::new(std::env::var_os(name.to_uppercase()).unwrap_or_else(|| name.into()))
 }
 
 fn output(command: &mut Command) -> Result<String, Fault> {

@@ -1,13 +1,19 @@
-//! The plugins that are part of the `arcus` binary.
+//! The plugins and the sources of the SDK that are part of the `arcus` binary.
 
 use arcus_plugin::Embedded;
 
 /// A `static`, because a constant would be copied into every crate that uses it.
 static EMBEDDED: &[Embedded] = include!(concat!(env!("OUT_DIR"), "/embedded.rs"));
+static SDK: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/sdk.rs"));
 
-/// All plugins that `cargo xtask plugins` built before the binary, sorted by name.
+/// The built-in plugins, sorted by name.
 pub fn embedded() -> &'static [Embedded] {
     EMBEDDED
+}
+
+/// The files that are needed to compile the SDK: the path in the repository, and the content.
+pub fn sdk_files() -> &'static [(&'static str, &'static str)] {
+    SDK
 }
 
 #[cfg(test)]

@@ -18,8 +18,12 @@ pub fn plugins(root: &Path, release: bool) -> Result<()> {
     let component = folder.join("storage-bench.wasm");
     crate::build::component(root, &root.join("tests/bench-plugin"), &component)?;
     let mut cargo = crate::build::cargo(root);
+    if release {
+        cargo = crate::build::release_build(root);
+    } else {
+        cargo.arg("build");
+    }
     cargo.args([
-        "build",
         "--package",
         "arcus",
         "--package",
@@ -27,9 +31,6 @@ pub fn plugins(root: &Path, release: bool) -> Result<()> {
         "--bin",
         "arcus-figures",
     ]);
-    if release {
-        cargo.arg("--release");
-    }
     run(&mut cargo)?;
     println!(
         "{}{}\n",

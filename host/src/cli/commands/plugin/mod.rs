@@ -9,6 +9,7 @@ mod new;
 mod pack;
 mod publish;
 mod remove;
+mod sdk;
 mod signed;
 mod source;
 mod test;

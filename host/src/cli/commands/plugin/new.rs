@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use arcus_engine::{Fault, Kind};
 use arcus_plan::manifest::{Concern, Manifest};
 
-use super::add;
+use super::{add, sdk};
 use crate::cli::Context;
 use crate::cli::args::{NewConcern, PluginNew};
 use crate::cli::untrusted::Untrusted;
@@ -79,7 +79,7 @@ pub fn run(context: &Context, args: &PluginNew) -> Result<(), Fault> {
         NewConcern::Preflight => (Concern::Preflight, template!("preflight")),
     };
     let names = Names::of(concern, &args.name);
-    let sdk = sdk(&args.sdk)?;
+    let sdk = args.sdk.as_deref().map_or(Ok(Sdk::Copy), given_sdk)?;
     let manifest = files
         .iter()
         .find(|(path, _)| *path == "manifest.toml")
@@ -94,11 +94,14 @@ pub fn run(context: &Context, args: &PluginNew) -> Result<(), Fault> {
         .help("use lower-case letters, digits and dashes, e.g. `moosefs`")
     })?;
     let usage = names.usage(&manifest);
-    let filled: Vec<(&str, String)> = COMMON
+    let mut filled: Vec<(String, String)> = COMMON
         .iter()
         .chain(&files)
-        .map(|(path, text)| (*path, names.fill(text, &sdk, &usage)))
+        .map(|(path, text)| ((*path).to_owned(), names.fill(text, &sdk, &usage)))
         .collect();
+    if matches!(sdk, Sdk::Copy) {
+        filled.extend(sdk::files());
+    }
     let folder = PathBuf::from(&names.krate);
     let failed = |path: &Path, error: &std::io::Error| {
         Fault::new(
@@ -144,17 +147,19 @@ pub fn run(context: &Context, args: &PluginNew) -> Result<(), Fault> {
 }
 
 enum Sdk {
+    /// The SDK of this binary, in a folder of the new crate.
+    Copy,
     Path(PathBuf),
     Git(String),
 }
 
-fn sdk(given: &str) -> Result<Sdk, Fault> {
+fn given_sdk(given: &str) -> Result<Sdk, Fault> {
     if given.contains("://") {
         return Ok(Sdk::Git(given.to_owned()));
     }
     let not_found = |message: String| {
         Fault::new(Kind::Input, "plugin.no-sdk", message).help(
-            "--sdk needs the folder `sdk` of Arcus's sources, or the URL of their git repository",
+            "leave out --sdk, or give the folder `sdk` of Arcus's sources, or the URL of their git repository",
         )
     };
     let path = Path::new(given)
@@ -209,6 +214,7 @@ impl Names {
     /// Replaces the `@…@` marks of a template.
     fn fill(&self, text: &str, sdk: &Sdk, usage: &str) -> String {
         let source = match sdk {
+            Sdk::Copy => format!("path = \"{}/sdk\"", sdk::FOLDER),
             Sdk::Path(path) => format!("path = {:?}", path.display().to_string()),
             Sdk::Git(url) => format!("git = {url:?}"),
         };

@@ -1,0 +1,170 @@
+//! Embeds the plugins and the sources of the SDK.
+//!
+//! The repository's own builds take the plugins that `cargo xtask plugins` wrote to `target/plugins/`, with their
+//! machine code. All other builds, such as `cargo install`, build the plugins here and write only to `OUT_DIR`.
+
+mod nested;
+mod stale;
+
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+use std::{env, fs};
+
+use sha2::{Digest as _, Sha256};
+
+/// Names the profile, `debug` or `release`, whose builds take `target/plugins/`. `.cargo/config.toml` and xtask set it.
+const PREBUILT: &str = "ARCUS_PREBUILT_PLUGINS";
+
+/// What the plugins and their builder are made of.
+const PLUGIN_SOURCES: [&str; 7] = [
+    "Cargo.lock",
+    "Cargo.toml",
+    "host/plugin/component",
+    "plugins",
+    "sdk",
+    "wit",
+    "xtask/plugins",
+];
+
+/// What a plugin's crate needs of this repository, besides `wit/*.wit`.
+const SDK_SOURCES: [&str; 10] = [
+    "Cargo.lock",
+    "Cargo.toml",
+    "LICENSE",
+    "sdk/Cargo.toml",
+    "sdk/src",
+    "sdk/contract/Cargo.toml",
+    "sdk/contract/src",
+    "sdk/plan/Cargo.toml",
+    "sdk/plan/src",
+    // A test module of `sdk/plan`. `cargo fmt --all` fails without it.
+    "tests/odd_lines.rs",
+];
+
+fn main() {
+    if let Err(message) = embed() {
+        for line in message.lines() {
+            println!("cargo::error={line}");
+        }
+    }
+}
+
+fn embed() -> Result<(), String> {
+    let own = PathBuf::from(variable("CARGO_MANIFEST_DIR"));
+    // With a watched path in this crate, cargo runs the script again when the crate is in another folder.
+    watch(&own.join("build"));
+    let root = own
+        .join("../../..")
+        .canonicalize()
+        .expect("this crate is part of the repository");
+    let out = PathBuf::from(variable("OUT_DIR"));
+    stale::require_same_checkout(&root, &out)?;
+    println!("cargo::rerun-if-env-changed={PREBUILT}");
+    let plugins = if env::var(PREBUILT).is_ok_and(|profile| profile == variable("PROFILE")) {
+        prebuilt(&root)
+    } else {
+        for path in PLUGIN_SOURCES {
+            watch(&root.join(path));
+        }
+        nested::build(&root, &out, &env::vars_os().collect())?
+    };
+    fs::write(out.join("embedded.rs"), plugin_list(&plugins)).expect("OUT_DIR can be written");
+    fs::write(out.join("sdk.rs"), sdk_list(&root)).expect("OUT_DIR can be written");
+    Ok(())
+}
+
+/// The folder `target/plugins`. Warns if plugins are missing there, or differ from their sources.
+fn prebuilt(root: &Path) -> PathBuf {
+    let folder = root.join("target/plugins");
+    // If a watched path is missing, cargo runs this script at every build.
+    fs::create_dir_all(&folder).expect("target/ can be written");
+    watch(&folder);
+    let state = stale::compare(root, &folder);
+    for path in &state.sources {
+        watch(path);
+    }
+    for (problem, names) in [("missing", state.missing), ("out of date", state.outdated)] {
+        if !names.is_empty() {
+            let names = names.join(", ");
+            println!(
+                "cargo::warning=built-in plugins are {problem}: {names}; run `cargo xtask build`"
+            );
+        }
+    }
+    folder
+}
+
+/// Rust source that includes the plugins of a folder, with their machine code for this target if there is any.
+fn plugin_list(folder: &Path) -> String {
+    let target = variable("TARGET");
+    let mut source = String::from("&[\n");
+    for path in with_extension(folder, "wasm") {
+        let name = path
+            .file_stem()
+            .expect("it has an extension")
+            .to_string_lossy();
+        // Computed at build time instead of at every start.
+        let digest = Sha256::digest(fs::read(&path).expect("the plugin can be read"));
+        let compiled = path.with_extension(&target);
+        let compiled = if compiled.exists() {
+            format!("include_bytes!({compiled:?})")
+        } else {
+            "&[]".to_owned()
+        };
+        let _ = writeln!(
+            source,
+            "    Embedded {{ name: {name:?}, bytes: include_bytes!({path:?}), digest: \"{digest:x}\", compiled: {compiled} }},"
+        );
+    }
+    source + "]\n"
+}
+
+/// Rust source that includes the files of the SDK, each with its path in the repository.
+fn sdk_list(root: &Path) -> String {
+    watch(&root.join("wit"));
+    let mut files = with_extension(&root.join("wit"), "wit");
+    for path in SDK_SOURCES.map(|path| root.join(path)) {
+        watch(&path);
+        files.extend(rust_files(path));
+    }
+    let mut source = String::from("&[\n");
+    for path in files {
+        let name = path.strip_prefix(root).expect("it was found there");
+        let _ = writeln!(source, "    ({name:?}, include_str!({path:?})),");
+    }
+    source + "]\n"
+}
+
+/// The Rust files in a folder and below it. For a file: that file.
+fn rust_files(path: PathBuf) -> Vec<PathBuf> {
+    if !path.is_dir() {
+        return vec![path];
+    }
+    let mut files = with_extension(&path, "rs");
+    for folder in entries(&path).into_iter().filter(|path| path.is_dir()) {
+        files.extend(rust_files(folder));
+    }
+    files
+}
+
+fn with_extension(folder: &Path, extension: &str) -> Vec<PathBuf> {
+    let mut paths = entries(folder);
+    paths.retain(|path| path.extension().is_some_and(|own| own == extension));
+    paths
+}
+
+fn entries(folder: &Path) -> Vec<PathBuf> {
+    let mut paths: Vec<_> = fs::read_dir(folder)
+        .and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect())
+        .unwrap_or_else(|error| panic!("cannot read {}: {error}", folder.display()));
+    paths.sort();
+    paths
+}
+
+fn watch(path: &Path) {
+    println!("cargo::rerun-if-changed={}", path.display());
+}
+
+fn variable(name: &str) -> String {
+    env::var(name).expect("set by cargo")
+}
