@@ -16,7 +16,7 @@
 //!         world.memory.insert(format!("volume {volume}"), "started".into());
 //!         Some(run.prints("volume start: success\n"))
 //!     });
-//!     # let manifest = "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.1\"\nsummary = \"x\"";
+//!     # let manifest = "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.2\"\nsummary = \"x\"";
 //!     Fixture::new(manifest /* include_str!("../manifest.toml") */, r#"{"volume": "data"}"#, world)
 //! }
 //! # let _ = bare();

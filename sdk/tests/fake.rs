@@ -233,7 +233,7 @@ const MANIFEST: &str = r#"
 name = "storage-echo"
 version = "0.1.0"
 concern = "storage"
-contract = "0.1"
+contract = "0.2"
 summary = "For the harness's tests."
 [checks]
 members = { en = "members", zh = "成员" }

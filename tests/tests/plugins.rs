@@ -830,8 +830,8 @@ fn embedded_plugins_import_only_log_and_observe() {
             .collect();
         assert!(
             imports.iter().all(|import| [
-                "arcus:plugin/log@0.1.0#emit",
-                "arcus:plugin/observe@0.1.0#ask"
+                "arcus:plugin/log@0.2.0#emit",
+                "arcus:plugin/observe@0.2.0#ask"
             ]
             .contains(import)),
             "{name}: {imports:?}"

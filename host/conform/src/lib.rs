@@ -10,6 +10,7 @@
 //! This crate never prints and never reads the environment.
 
 mod bad_answers;
+mod compat;
 mod component;
 mod trials;
 mod world;

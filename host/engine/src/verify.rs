@@ -489,7 +489,7 @@ fn titled(
     result: &str,
     detail: String,
 ) -> CheckReport {
-    let title = instance.plugin.manifest().checks.get(id).cloned();
+    let title = instance.plugin.title(id, node.as_deref());
     let (title, title_zh) = title.map(|title| (title.en, title.zh)).unwrap_or_default();
     CheckReport {
         id: id.to_owned(),

@@ -7,6 +7,8 @@ use arcus_component::Inspection;
 use arcus_plan::manifest::Permissions;
 use serde::{Deserialize, Serialize};
 
+use crate::compat;
+use crate::format::{self, FORMAT, Unreadable};
 use crate::permissions::permissions_digest;
 
 /// The approval of a plugin in a cluster.
@@ -49,6 +51,32 @@ impl Approval {
         }
     }
 
+    /// Parses a stored or signed approval.
+    pub(crate) fn parse(text: &[u8]) -> Result<Self, Unreadable> {
+        let invalid = |error: serde_json::Error| Unreadable::Invalid(error.to_string());
+        let mut document: serde_json::Map<_, _> = serde_json::from_slice(text).map_err(invalid)?;
+        format::check(document.remove(format::KEY).map(|format| format.as_i64()))?;
+        compat::files::approval(&mut document);
+        serde_json::from_value(document.into()).map_err(invalid)
+    }
+
+    /// The text of its file.
+    pub(crate) fn to_text(&self) -> String {
+        #[derive(Serialize)]
+        struct Document<'a> {
+            format: i64,
+            #[serde(flatten)]
+            approval: &'a Approval,
+        }
+        let document = Document {
+            format: FORMAT,
+            approval: self,
+        };
+        serde_json::to_string_pretty(&document)
+            .expect("an approval is plain data with text as keys")
+            + "\n"
+    }
+
     /// Whether it is for exactly this file with exactly these permissions in this cluster.
     pub(crate) fn is_for(&self, inspection: &Inspection, cluster: &str) -> bool {
         let wanted = Self {
@@ -72,6 +100,20 @@ pub enum ApprovalError {
         path: PathBuf,
         source: std::io::Error,
     },
+    /// A newer version of Arcus wrote an approval.
+    #[error("cannot use the approval {place}: {reason}")]
+    #[diagnostic(
+        code("approvals.newer"),
+        help("install the version of Arcus that wrote it, or a later one")
+    )]
+    Newer { place: String, reason: String },
+    /// One of the operator's approvals is damaged.
+    #[error("the approval {place} is damaged: {reason}")]
+    #[diagnostic(
+        code("approvals.unusable"),
+        help("remove that file, then run `arcus plugin approve NAME`")
+    )]
+    Damaged { place: String, reason: String },
     /// Another user could add approvals.
     #[error("the folder of your approvals, {path}, is not private: {reason}")]
     #[diagnostic(

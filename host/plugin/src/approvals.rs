@@ -11,6 +11,7 @@ use cap_std::fs::{Dir, DirBuilder, DirBuilderExt as _, MetadataExt as _};
 use rustix::fs::OFlags;
 
 use crate::approval::{Approval, ApprovalError};
+use crate::format::Unreadable;
 use crate::private::{exposed, open_file, open_folder, replace_file};
 use crate::signature::Policy;
 use crate::statement::Statements;
@@ -88,7 +89,8 @@ impl Approvals {
         let Some(folder) = self.folder(cluster, &inspection.manifest.name)? else {
             return Ok(None);
         };
-        let found = self.read(&folder, &format!("{}.json", inspection.digest))?;
+        let place = Path::new(cluster).join(&inspection.manifest.name);
+        let found = self.read(&folder, &place, &format!("{}.json", inspection.digest))?;
         Ok(found.filter(|found| found.is_for(inspection, cluster)))
     }
 
@@ -107,7 +109,7 @@ impl Approvals {
                 continue;
             };
             all.extend(
-                self.read(&folder, name)?
+                self.read(&folder, &Path::new(cluster).join(plugin), name)?
                     .filter(|found| found.cluster == cluster && found.plugin == plugin),
             );
         }
@@ -133,8 +135,10 @@ impl Approvals {
         let Some(folder) = self.folder(&approval.cluster, &approval.plugin)? else {
             return Err(self.io(std::io::ErrorKind::NotFound.into()));
         };
-        let text = serde_json::to_string_pretty(approval).map_err(|error| self.io(error.into()))?;
         let name = format!("{}.json", approval.digest);
+        // Never replace a file that this version cannot read.
+        self.read(&folder, &place, &name)?;
+        let text = approval.to_text();
         replace_file(&folder, &name, 0o600, text.as_bytes()).map_err(|error| self.io(error))
     }
 
@@ -170,7 +174,13 @@ impl Approvals {
         Ok(Some(folder))
     }
 
-    fn read(&self, folder: &Dir, name: &str) -> Result<Option<Approval>, ApprovalError> {
+    /// `place` is the path of `folder` below the folder of all approvals.
+    fn read(
+        &self,
+        folder: &Dir,
+        place: &Path,
+        name: &str,
+    ) -> Result<Option<Approval>, ApprovalError> {
         let file = open_file(folder, name, OFlags::NOFOLLOW).map_err(|error| self.io(error))?;
         let Some(file) = file else {
             return Ok(None);
@@ -186,9 +196,14 @@ impl Approvals {
         file.take(MAX_SIZE)
             .read_to_end(&mut text)
             .map_err(|error| self.io(error))?;
-        serde_json::from_slice(&text)
-            .map(Some)
-            .map_err(|error| self.io(std::io::Error::other(format!("{name}: {error}"))))
+        Approval::parse(&text).map(Some).map_err(|error| {
+            let place = self.path.join(place).join(name).display().to_string();
+            let reason = error.to_string();
+            match error {
+                Unreadable::Newer(_) => ApprovalError::Newer { place, reason },
+                Unreadable::Invalid(_) => ApprovalError::Damaged { place, reason },
+            }
+        })
     }
 
     fn check_private(&self, meta: &cap_std::fs::Metadata) -> Result<(), ApprovalError> {

@@ -7,11 +7,22 @@ use wasmtime::{
     component::{Linker, WasmStr},
 };
 
-use crate::{ask, failure::Stop, guest::Guest, log::Level};
+use crate::{CONTRACT_VERSION, ask, failure::Stop, guest::Guest, log::Level};
 
 /// Adds the functions of the contract, and nothing else.
 pub(crate) fn link(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
-    linker.instance("arcus:plugin/log@0.1.0")?.func_wrap(
+    link_log(linker, CONTRACT_VERSION)?;
+    linker
+        .instance(&format!("arcus:plugin/observe@{CONTRACT_VERSION}"))?
+        .func_wrap_async("ask", |store, (requests,): (Vec<Request>,)| {
+            Box::new(async move { Ok((answer(store, requests).await?,)) })
+        })
+}
+
+/// Adds `log.emit`, which is the same in all versions of the contract.
+pub(crate) fn link_log(linker: &mut Linker<Guest>, version: &str) -> wasmtime::Result<()> {
+    let log = format!("arcus:plugin/log@{version}");
+    linker.instance(&log)?.func_wrap(
         "emit",
         |mut store: StoreContextMut<'_, Guest>, (level, message): (Level, WasmStr)| {
             // Copy only the part that is kept. `message` borrows the store, so copy before using the store again.
@@ -27,15 +38,10 @@ pub(crate) fn link(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
             store.data_mut().log_line(level, text);
             Ok(())
         },
-    )?;
-    linker
-        .instance("arcus:plugin/observe@0.1.0")?
-        .func_wrap_async("ask", |store, (requests,): (Vec<Request>,)| {
-            Box::new(async move { Ok((answer(store, requests).await?,)) })
-        })
+    )
 }
 
-async fn answer(
+pub(crate) async fn answer(
     mut store: StoreContextMut<'_, Guest>,
     requests: Vec<Request>,
 ) -> wasmtime::Result<Vec<Answer>> {

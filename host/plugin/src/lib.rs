@@ -17,8 +17,10 @@ mod approval;
 mod approvals;
 mod ask;
 mod cache;
+mod compat;
 mod export;
 mod failure;
+mod format;
 #[cfg(test)]
 mod fuzz;
 mod guest;
@@ -58,4 +60,4 @@ pub use probe_batch::{BatchHandle, Fetch, ProbeBatch, Wanted};
 pub use runtime::Options;
 pub use sandbox::{Embedded, LoadError, Read, Sandbox, Source, precompile};
 pub use signature::{Policy, SignatureError, Signer};
-pub use statement::{place as statement_place, text as statement_text};
+pub use statement::{parse as parse_statement, place as statement_place, text as statement_text};

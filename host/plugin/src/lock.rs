@@ -10,14 +10,13 @@ use cap_std::fs::Dir;
 use rustix::fs::OFlags;
 use serde::{Deserialize, Serialize};
 
+use crate::compat;
+use crate::format::{self, FORMAT, Unreadable};
 use crate::permissions::without_empty_fields;
 use crate::private::{open_file, replace_file};
 
 /// File name, in the folder of the cluster file.
 pub const LOCK: &str = "arcus.lock";
-
-/// Version of the file format.
-const FORMAT: u32 = 1;
 
 /// Maximum size that is read, in bytes.
 const MAX_SIZE: u64 = 4 << 20;
@@ -61,7 +60,14 @@ pub enum LockError {
         help("check its permissions; it is in the folder of the cluster file")
     )]
     Io(#[from] std::io::Error),
-    /// The file was edited by hand, or written by another version of Arcus.
+    /// A newer version of Arcus wrote the file.
+    #[error("cannot use arcus.lock: {0}")]
+    #[diagnostic(
+        code("lock-file.newer"),
+        help("install the version of Arcus that wrote it, or a later one")
+    )]
+    Newer(String),
+    /// The file is damaged, or was edited by hand.
     #[error("invalid arcus.lock: {0}")]
     #[diagnostic(
         code("lock-file.damaged"),
@@ -72,10 +78,9 @@ pub enum LockError {
     Shape(String),
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Document {
-    format: u32,
     #[serde(default)]
     plugin: BTreeMap<String, Pin>,
 }
@@ -105,6 +110,12 @@ impl Lock {
         if !file.metadata()?.is_file() {
             return Err(std::io::Error::other("it is not a regular file").into());
         }
+        // The start of a longer file can be valid, and the next write would lose the rest.
+        if file.metadata()?.len() > MAX_SIZE {
+            return Err(LockError::Shape(format!(
+                "it has more than {MAX_SIZE} bytes"
+            )));
+        }
         let mut text = String::new();
         file.take(MAX_SIZE).read_to_string(&mut text)?;
         Self::parse(&text)
@@ -113,16 +124,17 @@ impl Lock {
     /// Parses the text of a lock file.
     ///
     /// # Errors
-    /// If it is invalid or has another format.
+    /// If it is invalid or has a newer format.
     pub fn parse(text: &str) -> Result<Self, LockError> {
-        let document: Document =
-            toml::from_str(text).map_err(|error| LockError::Shape(error.message().to_owned()))?;
-        if document.format != FORMAT {
-            return Err(LockError::Shape(format!(
-                "its format is {}, but this version of Arcus supports {FORMAT}",
-                document.format
-            )));
+        // No release wrote an empty file.
+        if text.is_empty() {
+            return Err(LockError::Shape("it is empty".into()));
         }
+        let document: Document =
+            format::from_toml(text, compat::files::lock).map_err(|error| match error {
+                Unreadable::Newer(_) => LockError::Newer(error.to_string()),
+                Unreadable::Invalid(reason) => LockError::Shape(reason),
+            })?;
         Ok(Self {
             pins: document.plugin,
         })
@@ -169,7 +181,7 @@ mod tests {
 
     fn lock() -> Lock {
         let manifest = arcus_plan::manifest::Manifest::from_toml(
-            "name = \"storage-x\"\nversion = \"1.2.0\"\nconcern = \"storage\"\ncontract = \"0.1\"\nsummary = \"x\"\n[permissions]\nactions = [\"command\"]\n[[permissions.command]]\nargv = [\"x\", \"<uint>\"]\n[permissions.secrets.s]\norigin = \"operator\"\n",
+            "name = \"storage-x\"\nversion = \"1.2.0\"\nconcern = \"storage\"\ncontract = \"0.2\"\nsummary = \"x\"\n[permissions]\nactions = [\"command\"]\n[[permissions.command]]\nargv = [\"x\", \"<uint>\"]\n[permissions.secrets.s]\norigin = \"operator\"\n",
         )
         .unwrap();
         let pin = Pin {
@@ -211,7 +223,8 @@ mod tests {
     fn invalid_lock_files_are_refused() {
         for bad in [
             "",
-            "format = 2",
+            "format = 0",
+            "format = \"1\"",
             "format = 1\nother = 1",
             "format = 1\n[plugin.x]\nversion = \"1\"",
             "\u{0}",
@@ -221,6 +234,14 @@ mod tests {
                 "{bad:?}"
             );
         }
+    }
+
+    #[test]
+    fn the_format_is_checked_before_the_keys() {
+        let newer = Lock::parse("format = 2\nother = 1");
+        assert!(matches!(newer, Err(LockError::Newer(_))), "{newer:?}");
+        let without = lock().to_text().replace("format = 1", "");
+        assert_eq!(Lock::parse(&without).unwrap(), lock());
     }
 
     #[test]

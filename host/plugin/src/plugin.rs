@@ -1,6 +1,10 @@
 //! A loaded plugin, and calls of its functions.
 
-use std::{collections::HashMap, fmt, sync::Arc};
+use std::{
+    collections::HashMap,
+    fmt,
+    sync::{Arc, Mutex, PoisonError},
+};
 
 use arcus_component::Inspection;
 use arcus_contract::{
@@ -9,7 +13,8 @@ use arcus_contract::{
     inputs::{GatewayOffer, Input, KubernetesOffer, NetworkOffer, RequirementSet, StorageOffer},
     types::Problem,
 };
-use arcus_plan::manifest::Manifest;
+use arcus_plan::manifest::{Manifest, Title};
+use serde::{Serialize, de::DeserializeOwned};
 use wasmtime::{
     Store,
     component::{ComponentExportIndex, ComponentNamedList, InstancePre, Lift, Lower},
@@ -17,6 +22,7 @@ use wasmtime::{
 
 use crate::{
     ask::Asker,
+    compat::{Release, Titles},
     export::Export,
     failure::{CallError, Failure, Kind, Stop},
     guest::{self, Guest},
@@ -37,6 +43,10 @@ pub(crate) struct Loaded {
     pub cached: bool,
     pub pre: InstancePre<Guest>,
     pub exports: HashMap<Export, ComponentExportIndex>,
+    /// The adapter, if the plugin was built for an earlier contract.
+    pub release: Option<&'static Release>,
+    /// Titles that came with the last checks, by function.
+    pub titles: Mutex<HashMap<Export, Titles>>,
 }
 
 impl fmt::Debug for Plugin {
@@ -80,6 +90,26 @@ impl Plugin {
     /// Name, settings and permissions.
     pub fn manifest(&self) -> &Arc<Manifest> {
         &self.manifest
+    }
+
+    /// The title of one of its checks on a node.
+    pub fn title(&self, id: &str, node: Option<&str>) -> Option<Title> {
+        if let Some(title) = self.manifest.checks.get(id) {
+            return Some(title.clone());
+        }
+        let titles = self.loaded.titles.lock();
+        let titles = titles.unwrap_or_else(PoisonError::into_inner);
+        let title = [node, None].into_iter().find_map(|node| {
+            let key = (id.to_owned(), node.map(str::to_owned));
+            [Export::Verify, Export::Inspect]
+                .iter()
+                .find_map(|export| titles.get(export)?.get(&key))
+        })?;
+        Some(Title {
+            en: title.clone(),
+            zh: title.clone(),
+            preflight: false,
+        })
     }
 
     /// SHA-256 of its file, lower-case hex.
@@ -285,7 +315,7 @@ impl Plugin {
 
     async fn call_offline<T>(&self, export: Export, input: &Input) -> Result<T, Failure>
     where
-        Given<T>: ComponentNamedList + Lift + Send + Sync + 'static,
+        Given<T>: ComponentNamedList + Lift + DeserializeOwned + Send + Sync + 'static,
     {
         let (given,): Given<T> = self.call(export, None, (input,)).await?;
         self.settle(export, given)
@@ -298,7 +328,7 @@ impl Plugin {
         input: &Input,
     ) -> Result<T, Failure>
     where
-        Given<T>: ComponentNamedList + Lift + Send + Sync + 'static,
+        Given<T>: ComponentNamedList + Lift + DeserializeOwned + Send + Sync + 'static,
     {
         let (given,): Given<T> = self.call(export, Some(Arc::new(asker)), (input,)).await?;
         self.settle(export, given)
@@ -316,7 +346,12 @@ impl Plugin {
         }
     }
 
-    fn failed(&self, export: Export, kind: Kind, message: impl Into<String>) -> Box<CallError> {
+    pub(crate) fn failed(
+        &self,
+        export: Export,
+        kind: Kind,
+        message: impl Into<String>,
+    ) -> Box<CallError> {
         Box::new(CallError {
             plugin: self.name().to_owned(),
             export,
@@ -327,8 +362,34 @@ impl Plugin {
         })
     }
 
-    /// Calls a function in a new instance. Dropping the future ends the call.
+    pub(crate) fn missing(&self, export: Export) -> Box<CallError> {
+        let message = "the plugin does not export this function";
+        self.failed(export, Kind::Missing, message)
+    }
+
+    /// Calls a function with the types of today's contract.
     async fn call<P, R>(
+        &self,
+        export: Export,
+        asker: Option<Arc<dyn Asker>>,
+        params: P,
+    ) -> Result<R, Box<CallError>>
+    where
+        P: ComponentNamedList + Lower + Serialize + Send + Sync,
+        R: ComponentNamedList + Lift + DeserializeOwned + Send + Sync + 'static,
+    {
+        let Some(release) = self.loaded.release else {
+            return self.run(export, asker, params).await;
+        };
+        let (result, titles) = release.call(self, export, asker, params).await?;
+        let all = self.loaded.titles.lock();
+        all.unwrap_or_else(PoisonError::into_inner)
+            .insert(export, titles);
+        Ok(result)
+    }
+
+    /// Runs a function in a new instance, with the types of the plugin's contract. Dropping the future ends the call.
+    pub(crate) async fn run<P, R>(
         &self,
         export: Export,
         asker: Option<Arc<dyn Asker>>,
@@ -341,8 +402,7 @@ impl Plugin {
         let loaded = &*self.loaded;
         let options = &loaded.runtime.options;
         let Some(index) = loaded.exports.get(&export) else {
-            let message = "the plugin does not export this function";
-            return Err(self.failed(export, Kind::Missing, message));
+            return Err(self.missing(export));
         };
         let limits = &options.limits;
         let guest = Guest::new(export, Arc::clone(&self.manifest), asker, options);

@@ -8,12 +8,12 @@ use std::{
     io::Read as _,
     num::NonZero,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, Mutex},
     thread,
 };
 
 use arcus_component::{
-    Anatomy, Fault, Inspection, MAX_SIZE, check_complexity, check_header, digest,
+    Anatomy, Contract, Fault, Inspection, MAX_SIZE, check_complexity, check_header, digest,
 };
 use arcus_contract::{
     actions::Desired,
@@ -25,11 +25,15 @@ use sha2::{Digest as _, Sha256};
 use tokio::sync::{Semaphore, oneshot};
 use wasmtime::{
     Engine,
-    component::{Component, ComponentExportIndex, InstancePre, types::ComponentItem},
+    component::{
+        Component, ComponentExportIndex, InstancePre,
+        types::{ComponentFunc, ComponentItem},
+    },
 };
 
 use crate::{
     cache::{Compiled, MAGIC, entry, is_whole},
+    compat::Release,
     export::Export,
     guest::Guest,
     limits::Limits,
@@ -323,6 +327,17 @@ impl Inner {
         let (component, cached) = self.compile(&read)?;
         let inspection = read.inspection;
         let mut linker = self.runtime.linker.clone();
+        let contract = inspection.contract();
+        let release = Release::of(contract);
+        if let Some(release) = release {
+            release.link(&mut linker).map_err(|error| {
+                Fault::new(
+                    "plugin.engine",
+                    format!("its contract cannot be served: {}", chain(&error)),
+                    "Report this with the plugin's file.",
+                )
+            })?;
+        }
         if !inspection.withheld.is_empty() {
             // Language libraries import some interfaces of WASI. A call of these functions ends the plugin's call.
             linker
@@ -346,13 +361,15 @@ impl Inner {
                 "Build it against the contract's own `wit/`, with the version of the SDK that belongs to this Arcus.",
             )
         })?;
-        let exports = exports(&component, &pre)?;
+        let exports = exports(&component, &pre, contract)?;
         Ok(Plugin::new(Loaded {
             runtime: Arc::clone(&self.runtime),
             inspection,
             cached,
             pre,
             exports,
+            release,
+            titles: Mutex::default(),
         }))
     }
 
@@ -397,13 +414,16 @@ impl Inner {
 fn exports(
     component: &Component,
     pre: &InstancePre<Guest>,
+    contract: Contract,
 ) -> Result<HashMap<Export, ComponentExportIndex>, Fault> {
-    type Problems = Vec<Problem>;
     let mut found = HashMap::new();
-    let types = pre.instance_type();
     for export in Export::ALL {
-        let (interface, function) = export.names();
-        let name = format!("arcus:plugin/{interface}@{}", crate::CONTRACT_VERSION);
+        let old = match Release::of(contract).map(|release| release.function(export)) {
+            Some(None) => continue,
+            old => old.flatten(),
+        };
+        let (interface, function) = old.as_ref().map_or(export.names(), |old| old.names);
+        let name = format!("arcus:plugin/{interface}@{}", contract.version());
         let Some((_, instance)) = component.get_export(None, name.as_str()) else {
             continue;
         };
@@ -412,36 +432,9 @@ fn exports(
         else {
             continue;
         };
-        let checked = match export {
-            Export::Plan | Export::Repair | Export::Rollback | Export::Confirm => {
-                ty.typecheck::<(&Input,), (Result<Desired, Problems>,)>(&types)
-            }
-            Export::RemoveNode => {
-                ty.typecheck::<(&Input, &str), (Result<Desired, Problems>,)>(&types)
-            }
-            Export::Pending => ty.typecheck::<(&Input,), (Result<Vec<Problem>, Problems>,)>(&types),
-            Export::EvaluateGoals => {
-                ty.typecheck::<(&Input, &[GoalInput], &[Observation]), (Vec<Verdict>,)>(&types)
-            }
-            Export::Verify => ty.typecheck::<(&Input,), (Result<Verified, Problems>,)>(&types),
-            Export::Drills => ty.typecheck::<(&Input,), (Result<Vec<Drill>, Problems>,)>(&types),
-            Export::Requirements => {
-                ty.typecheck::<(&Input,), (Result<RequirementSet, Problems>,)>(&types)
-            }
-            Export::CheckOffers => ty.typecheck::<(&Input,), (Problems,)>(&types),
-            Export::OfferStorage => {
-                ty.typecheck::<(&Input,), (Result<StorageOffer, Problems>,)>(&types)
-            }
-            Export::OfferNetwork => {
-                ty.typecheck::<(&Input,), (Result<NetworkOffer, Problems>,)>(&types)
-            }
-            Export::OfferGateway => {
-                ty.typecheck::<(&Input,), (Result<GatewayOffer, Problems>,)>(&types)
-            }
-            Export::OfferKubernetes => {
-                ty.typecheck::<(&Input,), (Result<KubernetesOffer, Problems>,)>(&types)
-            }
-            Export::Inspect => ty.typecheck::<(&Input,), (Result<Vec<Check>, Problems>,)>(&types),
+        let checked = match old {
+            Some(old) => (old.typecheck)(&ty, pre),
+            None => typecheck(export, &ty, pre),
         };
         if let Err(error) = checked {
             return Err(Fault::new(
@@ -456,6 +449,35 @@ fn exports(
         found.insert(export, index);
     }
     Ok(found)
+}
+
+/// Compares the type of a function with today's contract.
+fn typecheck(export: Export, ty: &ComponentFunc, pre: &InstancePre<Guest>) -> wasmtime::Result<()> {
+    type Problems = Vec<Problem>;
+    let types = &pre.instance_type();
+    match export {
+        Export::Plan | Export::Repair | Export::Rollback | Export::Confirm => {
+            ty.typecheck::<(&Input,), (Result<Desired, Problems>,)>(types)
+        }
+        Export::RemoveNode => ty.typecheck::<(&Input, &str), (Result<Desired, Problems>,)>(types),
+        Export::Pending => ty.typecheck::<(&Input,), (Result<Vec<Problem>, Problems>,)>(types),
+        Export::EvaluateGoals => {
+            ty.typecheck::<(&Input, &[GoalInput], &[Observation]), (Vec<Verdict>,)>(types)
+        }
+        Export::Verify => ty.typecheck::<(&Input,), (Result<Verified, Problems>,)>(types),
+        Export::Drills => ty.typecheck::<(&Input,), (Result<Vec<Drill>, Problems>,)>(types),
+        Export::Requirements => {
+            ty.typecheck::<(&Input,), (Result<RequirementSet, Problems>,)>(types)
+        }
+        Export::CheckOffers => ty.typecheck::<(&Input,), (Problems,)>(types),
+        Export::OfferStorage => ty.typecheck::<(&Input,), (Result<StorageOffer, Problems>,)>(types),
+        Export::OfferNetwork => ty.typecheck::<(&Input,), (Result<NetworkOffer, Problems>,)>(types),
+        Export::OfferGateway => ty.typecheck::<(&Input,), (Result<GatewayOffer, Problems>,)>(types),
+        Export::OfferKubernetes => {
+            ty.typecheck::<(&Input,), (Result<KubernetesOffer, Problems>,)>(types)
+        }
+        Export::Inspect => ty.typecheck::<(&Input,), (Result<Vec<Check>, Problems>,)>(types),
+    }
 }
 
 /// The error with all its causes, in one line.

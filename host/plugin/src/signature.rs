@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 use minisign_verify::{Error, PublicKey, Signature};
 use serde::Deserialize;
 
+use crate::compat;
+use crate::format::{self, Unreadable};
+
 /// The operator's policy for all clusters.
 #[derive(Debug, Clone, Default)]
 pub struct Policy {
@@ -40,6 +43,13 @@ pub enum SignatureError {
         )
     )]
     Policy(String),
+    /// The policy is for a newer version of Arcus.
+    #[error("your policy has format {0}; this version of Arcus reads format {format}", format = format::FORMAT)]
+    #[diagnostic(
+        code("policy.newer"),
+        help("install a version of Arcus that reads this format")
+    )]
+    NewerPolicy(i64),
     /// The signature has no valid format.
     #[error("invalid signature: {0}")]
     #[diagnostic(
@@ -87,8 +97,11 @@ impl Policy {
     /// # Errors
     /// If it is invalid, or contains an invalid key.
     pub fn parse(text: &str) -> Result<Self, SignatureError> {
-        let document: Document = toml::from_str(text)
-            .map_err(|error| SignatureError::Policy(error.message().to_owned()))?;
+        let document: Document =
+            format::from_toml(text, compat::files::policy).map_err(|error| match error {
+                Unreadable::Newer(format) => SignatureError::NewerPolicy(format),
+                Unreadable::Invalid(reason) => SignatureError::Policy(reason),
+            })?;
         let keys = |all: BTreeMap<String, String>| -> Result<Vec<Key>, SignatureError> {
             let key = |(name, text): (String, String)| match PublicKey::from_base64(&text) {
                 Ok(key) => Ok((name, text, key)),

@@ -8,6 +8,7 @@ use cap_std::fs::Dir;
 use rustix::fs::OFlags;
 
 use crate::approval::{Approval, ApprovalError};
+use crate::format::Unreadable;
 use crate::private::open_file;
 use crate::signature::Policy;
 
@@ -23,8 +24,21 @@ pub fn place(plugin: &str) -> String {
 
 /// The text to sign.
 pub fn text(approval: &Approval) -> String {
-    serde_json::to_string_pretty(approval).expect("an approval is plain data with text as keys")
-        + "\n"
+    approval.to_text()
+}
+
+/// Parses the text of a signed approval. Does not check its signature.
+///
+/// # Errors
+/// If it is invalid, or has a newer format.
+pub fn parse(place: &str, text: &[u8]) -> Result<Approval, ApprovalError> {
+    Approval::parse(text).map_err(|error| {
+        let (place, reason) = (place.to_owned(), error.to_string());
+        match error {
+            Unreadable::Newer(_) => ApprovalError::Newer { place, reason },
+            Unreadable::Invalid(_) => ApprovalError::Statement { place, reason },
+        }
+    })
 }
 
 /// The signed approvals of a folder, and the keys that may sign them.
@@ -57,8 +71,7 @@ impl Statements {
         let Some(signer) = signer.map_err(|error| wrong(error.to_string()))? else {
             return Ok(None);
         };
-        let found: Approval =
-            serde_json::from_slice(&text).map_err(|error| wrong(error.to_string()))?;
+        let found = parse(&place, &text)?;
         Ok(found.is_for(inspection, cluster).then(|| Approval {
             by: format!("{}, by signature", signer.name),
             ..found

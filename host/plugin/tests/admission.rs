@@ -12,7 +12,7 @@ const OTHER: &str = "9b1f7a52-6c0e-4d8e-9f43-5d2b8c7a1e60";
 
 fn component(version: &str, write: &str) -> Inspection {
     let text = format!(
-        "name = \"storage-x\"\nversion = {version:?}\nconcern = \"storage\"\ncontract = \"0.1\"\nsummary = \"x\"\n[permissions]\nroles = [\"storage\"]\nactions = [\"file\"]\nwrite = [{write:?}]\n"
+        "name = \"storage-x\"\nversion = {version:?}\nconcern = \"storage\"\ncontract = \"0.2\"\nsummary = \"x\"\n[permissions]\nroles = [\"storage\"]\nactions = [\"file\"]\nwrite = [{write:?}]\n"
     );
     let manifest = Manifest::from_toml(&text).unwrap();
     Inspection {
@@ -215,7 +215,7 @@ fn copied_or_edited_approvals_are_invalid() {
     });
     assert!(matches!(
         admit(&lock(&one), Some(&approvals), CLUSTER, &one),
-        Err(Refusal::Unknown(ApprovalError::Io { .. }))
+        Err(Refusal::Unknown(ApprovalError::Damaged { .. }))
     ));
 }
 

@@ -39,16 +39,16 @@ fn inspection_lists_manifest_imports_and_exports() {
     assert_eq!(
         inspection.imports,
         [
-            "arcus:plugin/log@0.1.0#emit",
-            "arcus:plugin/observe@0.1.0#ask"
+            "arcus:plugin/log@0.2.0#emit",
+            "arcus:plugin/observe@0.2.0#ask"
         ]
     );
     assert_eq!(
         inspection.exports,
         [
-            "arcus:plugin/lifecycle@0.1.0#plan",
-            "arcus:plugin/lifecycle@0.1.0#verify",
-            "arcus:plugin/storage@0.1.0#offer"
+            "arcus:plugin/lifecycle@0.2.0#plan",
+            "arcus:plugin/lifecycle@0.2.0#verify",
+            "arcus:plugin/storage@0.2.0#offer"
         ]
     );
 }
@@ -149,26 +149,26 @@ async fn unreadable_files_are_reported() {
 #[tokio::test]
 async fn unsupported_contract_version_is_reported() {
     let sandbox = Bench::new().sandbox();
-    let guest = Guest::new("(unreachable)").wit("arcus:plugin@0.1.0", "arcus:plugin@0.2.0");
+    let guest = Guest::new("(unreachable)").wit("arcus:plugin@0.2.0", "arcus:plugin@0.9.0");
     let fault = refused(&sandbox, &guest.raw(&[&section()])).await;
     assert_eq!(fault.code, "plugin.contract-version");
     assert!(
         fault
             .message
-            .starts_with("it was built for 0.2.0 of the contract"),
+            .starts_with("it was built for 0.9.0 of the contract"),
         "{fault}"
     );
     assert!(
         fault
             .message
-            .ends_with("this version of Arcus supports 0.1.0"),
+            .ends_with("this version of Arcus supports 0.2.0 and all earlier versions"),
         "{fault}"
     );
 }
 
 #[tokio::test]
 async fn other_patch_version_of_the_contract_is_supported() {
-    let guest = Guest::new(&echo()).wit("arcus:plugin@0.1.0", "arcus:plugin@0.1.7");
+    let guest = Guest::new(&echo()).wit("arcus:plugin@0.2.0", "arcus:plugin@0.2.7");
     let plugin = Bench::new().load(&guest).await;
     assert_eq!(
         plugin
@@ -199,8 +199,8 @@ async fn forbidden_imports_are_listed() {
     );
     for (import, named) in [
         (
-            r#"(import "arcus:plugin/log@0.1.0" (instance (export "shout" (func))))"#,
-            "`arcus:plugin/log@0.1.0#shout`",
+            r#"(import "arcus:plugin/log@0.2.0" (instance (export "shout" (func))))"#,
+            "`arcus:plugin/log@0.2.0#shout`",
         ),
         (
             r#"(import "evil:corp/run@1.0.0" (instance (export "sh" (func))))"#,
@@ -443,7 +443,7 @@ mod fuzz {
             &[&good, &other],
             &[
                 "arcus:manifest",
-                "arcus:plugin/observe@0.1.0",
+                "arcus:plugin/observe@0.2.0",
                 "wasi:cli/environment@0.2.6",
                 "\0asm",
                 "\u{d}\0\u{1}\0",

@@ -56,7 +56,10 @@ fn check_private(context: &Context, path: &Path) -> Result<(), Fault> {
 }
 
 pub fn to_fault(error: &SignatureError) -> Fault {
-    let kind = if matches!(error, SignatureError::Policy(_)) {
+    let kind = if matches!(
+        error,
+        SignatureError::Policy(_) | SignatureError::NewerPolicy(_)
+    ) {
         Kind::Input
     } else {
         Kind::Denied

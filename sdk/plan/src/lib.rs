@@ -6,6 +6,7 @@
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
 pub mod boot_file;
+pub mod compat;
 pub mod envelope;
 pub mod file_match;
 #[cfg(test)]

@@ -6,14 +6,15 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::compat;
 use crate::pattern;
 use crate::schema::{self, Schema};
 
 /// Name of the component's custom section.
 pub const SECTION: &str = "arcus:manifest";
 
-/// The contract version that this build supports.
-pub const CONTRACT: &str = "0.1";
+/// The contract version of this build.
+pub const CONTRACT: &str = "0.2";
 
 /// Identity, settings and permissions of a plugin.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -25,7 +26,7 @@ pub struct Manifest {
     pub version: String,
     /// What the plugin is for; decides which functions it exports.
     pub concern: Concern,
-    /// Version of the contract, such as `0.1`.
+    /// Version of the contract, such as `0.2`.
     pub contract: String,
     /// One sentence for `arcus plugin list`.
     pub summary: String,
@@ -47,6 +48,9 @@ pub struct Manifest {
     /// The plugin's permissions.
     #[serde(default)]
     pub permissions: Permissions,
+    /// The manifest as it was written, if it is of a plugin for release 1; see [`crate::compat`].
+    #[serde(skip)]
+    pub release_1: Option<serde_json::Value>,
 }
 
 /// What a check checks, in at most five words: `free space for packages`. Values such as addresses belong in the check's
@@ -288,6 +292,9 @@ pub enum ManifestError {
         /// Why the value is invalid.
         reason: String,
     },
+    /// A plugin of release 1 that runs its own code on nodes.
+    #[error("it needs live steps (the action `call`), which only release 1 of Arcus had")]
+    LiveSteps,
 }
 
 fn wrong(field: &str, reason: String) -> Result<(), ManifestError> {
@@ -303,10 +310,10 @@ impl Manifest {
     /// # Errors
     /// If it is not valid JSON, or has wrong fields or values.
     pub fn parse(section: &[u8]) -> Result<Self, ManifestError> {
-        let manifest: Self = serde_json::from_slice(section)
-            .map_err(|error| ManifestError::Shape(error.to_string()))?;
-        manifest.check()?;
-        Ok(manifest)
+        match serde_json::from_slice::<Self>(section) {
+            Ok(manifest) => manifest.check().map(|()| manifest),
+            Err(error) => compat::manifest(serde_json::from_slice(section).ok(), error.to_string()),
+        }
     }
 
     /// Parses `manifest.toml`.
@@ -314,15 +321,19 @@ impl Manifest {
     /// # Errors
     /// As [`Manifest::parse`].
     pub fn from_toml(text: &str) -> Result<Self, ManifestError> {
-        let manifest: Self =
-            toml::from_str(text).map_err(|error| ManifestError::Shape(error.to_string()))?;
-        manifest.check()?;
-        Ok(manifest)
+        match toml::from_str::<Self>(text) {
+            Ok(manifest) => manifest.check().map(|()| manifest),
+            Err(error) => compat::manifest(toml::from_str(text).ok(), error.to_string()),
+        }
     }
 
     /// The content of the custom section.
     pub fn to_section(&self) -> Vec<u8> {
-        serde_json::to_vec(self).expect("a manifest is plain data")
+        let section = match &self.release_1 {
+            Some(written) => serde_json::to_vec(written),
+            None => serde_json::to_vec(self),
+        };
+        section.expect("a manifest is plain data")
     }
 
     /// Ids of the checks that the cluster file can relax.
@@ -339,7 +350,7 @@ impl Manifest {
         self.permissions.query.iter().find(|query| query.id == id)
     }
 
-    fn check(&self) -> Result<(), ManifestError> {
+    pub(crate) fn check(&self) -> Result<(), ManifestError> {
         let plain = |text: &str| {
             !text.is_empty()
                 && text.len() <= 64
@@ -365,11 +376,11 @@ impl Manifest {
                 format!("{:?} must begin with `{expected}`", self.name),
             );
         }
-        if self.contract != CONTRACT {
+        if self.contract != CONTRACT && !compat::CONTRACTS.contains(&self.contract.as_str()) {
             return wrong(
                 "contract",
                 format!(
-                    "{:?} is not supported; this Arcus supports {CONTRACT}",
+                    "{:?} is not supported; this Arcus supports {CONTRACT} and all earlier versions",
                     self.contract
                 ),
             );
@@ -598,7 +609,7 @@ mod tests {
         name = "storage-x"
         version = "0.1.0"
         concern = "storage"
-        contract = "0.1"
+        contract = "0.2"
         summary = "A storage."
         [permissions]
         roles = ["storage"]
@@ -635,7 +646,7 @@ mod tests {
     fn invalid_values_are_refused() {
         for (from, to, want) in [
             ("storage-x", "Storage X", "name"),
-            ("contract = \"0.1\"", "contract = \"9.9\"", "contract"),
+            ("contract = \"0.2\"", "contract = \"9.9\"", "contract"),
             ("\"package\", ", "\"reboot\", ", "permissions.actions"),
             (
                 "[permissions]",

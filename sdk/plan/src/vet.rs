@@ -549,7 +549,7 @@ mod tests {
     use super::*;
     use arcus_contract::actions::{CopyTree, MayReplace, Mount, Sysctl};
 
-    const MANIFEST: &str = "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.1\"\nsummary = \"x\"\n\
+    const MANIFEST: &str = "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.2\"\nsummary = \"x\"\n\
         [permissions]\nactions = [\"file\"]\nwrite = [\"/srv\"]\nartifacts = [\"mine\"]\n[permissions.secrets.mine]\norigin = \"operator\"\n";
 
     #[test]

@@ -1,10 +1,11 @@
 //! `cargo xtask contract`: generates `sdk/contract/src/*.rs`, `docs/contract.md` and `docs/manifest.md` from `wit/` and
-//! from the code that reads manifests. Fails if the contract breaks plugins for a published version.
+//! from the code that reads manifests. Fails if the contract or the SDK breaks plugins of a release.
 
 mod manifest;
 mod page;
 mod published;
 mod rust;
+mod sdk;
 
 use std::{
     fmt::Write as _,
@@ -24,7 +25,13 @@ fn main() -> Result<()> {
     let check = match std::env::args().nth(1).as_deref() {
         None => false,
         Some("--check") => true,
-        Some(other) => bail!("unknown argument {other}; the only option is --check"),
+        // The list to store with the fixtures of a release.
+        Some("--sdk-items") => {
+            let checkout = std::env::args_os().nth(2).map_or_else(root, PathBuf::from);
+            print!("{}", sdk::list(&checkout)?);
+            return Ok(());
+        }
+        Some(other) => bail!("unknown argument {other}; use --check or --sdk-items [CHECKOUT]"),
     };
     generate(&root(), check)
 }
@@ -37,6 +44,7 @@ fn root() -> PathBuf {
 /// Generates the modules and pages. With `check`, only compares them and fails if one is out of date.
 pub fn generate(root: &Path, check: bool) -> Result<()> {
     published::check(&root.join("wit"))?;
+    sdk::check(root)?;
     let mut resolve = Resolve::default();
     let (package, _) = resolve
         .push_path(root.join("wit"))

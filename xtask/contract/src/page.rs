@@ -200,7 +200,7 @@ fn signature(resolve: &Resolve, function: &Function) -> Result<String> {
     ))
 }
 
-fn wit(resolve: &Resolve, ty: &Type) -> Result<String> {
+pub fn wit(resolve: &Resolve, ty: &Type) -> Result<String> {
     Ok(match ty {
         Type::Bool => "bool".into(),
         Type::U8 => "u8".into(),

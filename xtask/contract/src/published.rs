@@ -1,39 +1,59 @@
-//! Checks that plugins for published versions of the contract, `wit/v*/`, still work.
+//! Checks that the contracts of releases, `wit/v*/`, are unchanged, and that `wit/` only adds to the last one.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, anyhow, bail};
-use wit_parser::{PackageId, Resolve, SourceMap};
+use anyhow::{Context as _, Result, anyhow, ensure};
+use sha2::{Digest as _, Sha256};
+use wit_parser::{Resolve, SourceMap, TypeDefKind};
 
-/// Fails if the current contract breaks a published version.
+use crate::page::wit;
+
+/// The folder of each released contract and the SHA-256 of its files, oldest first.
+const FROZEN: [(&str, &str); 2] = [
+    (
+        "v0.1-release-1",
+        "f49054b760df727bc657b3fec1a3f3fd371d72360a06e6940fa23c87760865b7",
+    ),
+    (
+        "v0.1",
+        "0bb299c02a5f18d2262caa741fa79a84246a86c2c8cff5c9edecd94684482d18",
+    ),
+];
+
+/// WIT files with their text.
+type Files = Vec<(PathBuf, String)>;
+
+/// Fails if a released contract has changed, or if the adapters cannot convert its values by their names.
 pub fn check(wit: &Path) -> Result<()> {
-    for folder in versions(wit)? {
-        serves(wit, &folder).with_context(|| {
-            format!(
-                "this change breaks plugins that were built for {}; add new items instead of changing published ones (docs/versions-of-the-contract.md)",
-                folder.display()
-            )
-        })?;
+    for entry in fs::read_dir(wit).with_context(|| wit.display().to_string())? {
+        let entry = entry?;
+        let name = entry.file_name();
+        ensure!(
+            !entry.file_type()?.is_dir() || FROZEN.iter().any(|(frozen, _)| name == *frozen),
+            "add {} to FROZEN in xtask/contract/src/published.rs",
+            entry.path().display()
+        );
     }
+    for (name, expected) in FROZEN {
+        let found = digest(&read(&wit.join(name))?);
+        ensure!(
+            found == expected,
+            "wit/{name}/ belongs to a release and must not change, but its digest is now {found}; restore it with git, and edit wit/ instead"
+        );
+    }
+    let [.., (last, _)] = FROZEN;
+    let lost = lost(read(&wit.join(last))?, read(wit)?)?;
+    ensure!(
+        lost.is_empty(),
+        "wit/ removes or changes these parts of wit/{last}/, which breaks its plugins; only add (docs/versions-of-the-contract.md):\n{}",
+        lost.join("\n")
+    );
     Ok(())
 }
 
-/// The folders of published versions, sorted.
-fn versions(wit: &Path) -> Result<Vec<PathBuf>> {
-    let mut folders = Vec::new();
-    for entry in fs::read_dir(wit).with_context(|| wit.display().to_string())? {
-        let entry = entry?;
-        if entry.file_type()?.is_dir() && entry.file_name().to_string_lossy().starts_with('v') {
-            folders.push(entry.path());
-        }
-    }
-    folders.sort();
-    Ok(folders)
-}
-
-/// The WIT files of a package, with their text.
-fn read(folder: &Path) -> Result<Vec<(PathBuf, String)>> {
+fn read(folder: &Path) -> Result<Files> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder).with_context(|| folder.display().to_string())? {
         let path = entry?.path();
@@ -46,171 +66,158 @@ fn read(folder: &Path) -> Result<Vec<(PathBuf, String)>> {
     Ok(files)
 }
 
-fn parse(resolve: &mut Resolve, files: Vec<(PathBuf, String)>) -> Result<PackageId> {
+fn digest(files: &Files) -> String {
+    let mut hash = Sha256::new();
+    for (path, text) in files {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        hash.update(format!("{name}\0{text}\0"));
+    }
+    format!("{:x}", hash.finalize())
+}
+
+/// The parts of the old contract that the new one does not have.
+fn lost(old: Files, new: Files) -> Result<Vec<String>> {
+    Ok(parts(old)?.difference(&parts(new)?).cloned().collect())
+}
+
+/// Every function, field, case and alias with its type, one line each.
+fn parts(files: Files) -> Result<BTreeSet<String>> {
     let mut map = SourceMap::default();
     for (path, text) in files {
         map.push(&path, text);
     }
     let group = map.parse().map_err(|(_, error)| anyhow!("{error}"))?;
+    let mut resolve = Resolve::default();
     resolve
         .push_group(group)
-        .map_err(|error| anyhow!("{error}"))
-}
-
-/// Checks that every world of the old contract still exists and accepts its components.
-fn serves(new: &Path, old: &Path) -> Result<()> {
-    fit(read(new)?, read(old)?)
-}
-
-fn fit(mut new: Vec<(PathBuf, String)>, mut old: Vec<(PathBuf, String)>) -> Result<()> {
-    let world = all_exports(&old);
-    new.push(world.clone());
-    old.push(world);
-    // Two packages cannot have the same version in one `Resolve`, so rename the old one. The check compares names only.
-    let old: Vec<_> = old
-        .into_iter()
-        .map(|(path, text)| (path, as_published(&text)))
-        .collect();
-    let mut both = Resolve::default();
-    let before = parse(&mut both, old)?;
-    let now = parse(&mut both, new)?;
-    for (name, world) in both.packages[before].worlds.clone() {
-        let Some(today) = both.packages[now].worlds.get(&name) else {
-            bail!("the world `{name}` does not exist any more")
-        };
-        wit_component::semver_check(both.clone(), world, *today)
-            .map_err(|error| anyhow!("the world `{name}`: {error:#}"))?;
-    }
-    Ok(())
-}
-
-/// A world with every interface that plugins can export. The contract's own world has only those that all plugins need.
-fn all_exports(files: &[(PathBuf, String)]) -> (PathBuf, String) {
-    let mut text = "package arcus:plugin@0.1.0;\nworld all-exports {\n".to_owned();
-    for (path, interface) in files {
-        let name = path.file_stem().unwrap_or_default().to_string_lossy();
-        if interface.contains(": func(") && !matches!(&*name, "log" | "observe") {
-            text += &format!("    export {name};\n");
+        .map_err(|error| anyhow!("{error}"))?;
+    let show = |ty: &Option<_>| {
+        ty.as_ref()
+            .map_or(Ok(String::new()), |ty| wit(&resolve, ty))
+    };
+    let mut parts = BTreeSet::new();
+    for (_, interface) in &resolve.interfaces {
+        let home = interface.name.as_deref().unwrap_or_default();
+        for (name, function) in &interface.functions {
+            let params = function.params.iter().map(|param| wit(&resolve, &param.ty));
+            let params = params.collect::<Result<Vec<_>>>()?.join(", ");
+            let result = show(&function.result)?;
+            parts.insert(format!("{home}.{name}: func({params}) -> {result}"));
+        }
+        for (name, id) in &interface.types {
+            let members: Vec<(&str, Option<_>)> = match &resolve.types[*id].kind {
+                TypeDefKind::Record(record) => {
+                    let fields = record.fields.iter();
+                    fields.map(|one| (&*one.name, Some(one.ty))).collect()
+                }
+                TypeDefKind::Variant(variant) => {
+                    let cases = variant.cases.iter();
+                    cases.map(|one| (&*one.name, one.ty)).collect()
+                }
+                TypeDefKind::Enum(cases) => {
+                    cases.cases.iter().map(|one| (&*one.name, None)).collect()
+                }
+                TypeDefKind::Result(result) => vec![("ok", result.ok), ("err", result.err)],
+                // `use` of another interface's type, which is compared there.
+                TypeDefKind::Type(wit_parser::Type::Id(_)) => Vec::new(),
+                TypeDefKind::Type(ty) => vec![("type", Some(*ty))],
+                other => anyhow::bail!("{name}: {} is not supported", other.as_str()),
+            };
+            for (member, ty) in members {
+                parts.insert(format!("{home}.{name}.{member}: {}", show(&ty)?));
+            }
         }
     }
-    text += "}\n";
-    ("all-exports.wit".into(), text)
-}
-
-/// Gives the package a version of its own. Its interfaces refer to each other without a version.
-fn as_published(text: &str) -> String {
-    let mut text = text.to_owned();
-    if let Some(at) = text.find("package arcus:plugin@")
-        && let Some(end) = text[at..].find(';')
-    {
-        text.insert_str(at + end, "-published");
-    }
-    text
+    Ok(parts)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// What is lost if a text in a file of release 2's contract is replaced.
+    fn lost_by(file: &str, from: &str, to: &str) -> Vec<String> {
+        let old = read(&crate::root().join("wit/v0.1")).unwrap();
+        let mut new = old.clone();
+        let found = new.iter_mut().find(|(path, _)| path.ends_with(file));
+        let (_, text) = found.unwrap();
+        assert!(text.contains(from), "{file} does not have {from:?}");
+        *text = text.replacen(from, to, 1);
+        lost(old, new).unwrap()
+    }
+
     #[test]
-    fn changes_that_break_plugins_are_refused() {
-        let today = read(&crate::root().join("wit")).unwrap();
-        fit(today.clone(), today.clone()).unwrap();
-        let changed = |file: &str, from: &str, to: &str| {
-            let mut files = today.clone();
-            let (_, text) = files
-                .iter_mut()
-                .find(|(path, _)| path.ends_with(file))
-                .unwrap();
-            assert!(text.contains(from), "{file} no longer has {from:?}");
-            *text = text.replacen(from, to, 1);
-            files
-        };
-        for (what, file, from, to) in [
+    fn removed_and_changed_parts_are_found() {
+        for (file, from, to, expected) in [
             (
-                "a new field",
-                "actions.wit",
-                "record %package { name: string,",
-                "record %package { name: string, arch: string,",
-            ),
-            (
-                "a changed type",
                 "types.wit",
                 "retryable: bool",
                 "retryable: u8",
+                "types.problem.retryable: bool",
             ),
             (
-                "a new action",
+                "types.wit",
+                "retryable: bool",
+                "again: bool",
+                "types.problem.retryable: bool",
+            ),
+            (
                 "actions.wit",
-                "        deferred(deferred),\n",
-                "        deferred(deferred),\n        reboot,\n",
+                "        unmount(string),\n",
+                "        umount(string),\n",
+                "actions.action.unmount: string",
             ),
             (
-                "a new probe",
-                "facts.wit",
-                "        open-files(string),\n        /// Runs a read-only",
-                "        open-files(string),\n        uptime,\n        /// Runs a read-only",
-            ),
-            (
-                "a new function that plugins must export",
-                "lifecycle.wit",
-                "    verify: func",
-                "    explain: func(input: input) -> string;\n    verify: func",
-            ),
-            (
-                "a removed function that plugins import",
                 "log.wit",
                 "    emit: func",
                 "    say: func",
-            ),
-            (
-                "a changed result",
-                "storage.wit",
-                "-> result<storage-offer,",
-                "-> result<option<storage-offer>,",
-            ),
-            (
-                "a removed world",
-                "worlds.wit",
-                "world plugin",
-                "world other",
+                "log.emit: func(level, string) -> ",
             ),
         ] {
-            let error = fit(changed(file, from, to), today.clone());
-            assert!(error.is_err(), "{what}: not refused");
+            assert_eq!(lost_by(file, from, to), [expected]);
         }
-        for (what, file, from, to) in [
+    }
+
+    #[test]
+    fn additions_lose_nothing() {
+        for (file, from, to) in [
             (
-                "a new world",
-                "worlds.wit",
-                "world plugin",
-                "world small { import log; }\nworld plugin",
+                "types.wit",
+                "retryable: bool,",
+                "retryable: bool, url: string,",
             ),
             (
-                "a new function that plugins may import",
+                "actions.wit",
+                "deferred(deferred),",
+                "deferred(deferred), reboot,",
+            ),
+            (
                 "log.wit",
                 "    emit: func",
                 "    flush: func();\n    emit: func",
             ),
-            (
-                "a new interface that plugins may import",
-                "worlds.wit",
-                "    import observe;\n    export",
-                "    import observe;\n    import clock;\n    export",
-            ),
-            (
-                "changed documentation",
-                "log.wit",
-                "Diagnostic log.",
-                "Log.",
-            ),
         ] {
-            let mut files = changed(file, from, to);
-            files.push((
-                "clock.wit".into(),
-                "package arcus:plugin@0.1.0;\ninterface clock { now: func() -> u64; }\n".into(),
-            ));
-            fit(files, today.clone()).unwrap_or_else(|error| panic!("{what}: {error:#}"));
+            assert_eq!(lost_by(file, from, to), [""; 0]);
         }
+    }
+
+    #[test]
+    fn a_changed_contract_of_a_release_is_refused() {
+        let copy = tempfile::tempdir().unwrap();
+        for folder in ["", "v0.1", "v0.1-release-1"] {
+            let target = copy.path().join(folder);
+            fs::create_dir_all(&target).unwrap();
+            for (path, text) in read(&crate::root().join("wit").join(folder)).unwrap() {
+                fs::write(target.join(path.file_name().unwrap()), text).unwrap();
+            }
+        }
+        check(copy.path()).unwrap();
+        let log = copy.path().join("v0.1/log.wit");
+        fs::write(&log, fs::read_to_string(&log).unwrap() + "\n").unwrap();
+        let error = check(copy.path()).unwrap_err().to_string();
+        assert!(
+            error.starts_with("wit/v0.1/ belongs to a release"),
+            "{error}"
+        );
     }
 }

@@ -257,7 +257,7 @@ mod tests {
     use crate::secrets::store::NodeFiles;
     use crate::simulated::{TestEngine, not_simulated, step};
 
-    const MANIFEST: &str = "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.1\"\nsummary = \"x\"\n\
+    const MANIFEST: &str = "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.2\"\nsummary = \"x\"\n\
         [permissions]\nactions = [\"file\"]\nwrite = [\"/opt\"]\nartifacts = [\"bundle\"]\n";
 
     /// A node that has at most one file. It reads the stream that it is sent, and then knows its digest.

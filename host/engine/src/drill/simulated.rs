@@ -430,7 +430,7 @@ async fn restore_timer_is_set_before_the_fault() {
     }
 }
 
-const MANIFEST: &str = "name = \"gateway-x\"\nversion = \"0.1.0\"\nconcern = \"gateway\"\ncontract = \"0.1\"\nsummary = \"x\"\n\
+const MANIFEST: &str = "name = \"gateway-x\"\nversion = \"0.1.0\"\nconcern = \"gateway\"\ncontract = \"0.2\"\nsummary = \"x\"\n\
     [permissions]\nactions = [\"file\", \"absent\", \"command\"]\nwrite = [\"/srv/test\"]\n[[permissions.command]]\nargv = [\"test-app\", \"<enum:start|stop>\"]\n";
 
 /// A test application on m1: its page, then its process.

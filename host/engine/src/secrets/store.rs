@@ -332,7 +332,7 @@ mod tests {
     #[test]
     fn unusable_values_are_refused_without_showing_them() {
         let manifest = Manifest::from_toml(
-            "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.1\"\nsummary = \"x\"\n[permissions.secrets.token]\norigin = \"operator\"\npattern = \"^[a-z]+$\"\nexpected = \"small letters\"",
+            "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.2\"\nsummary = \"x\"\n[permissions.secrets.token]\norigin = \"operator\"\npattern = \"^[a-z]+$\"\nexpected = \"small letters\"",
         )
         .unwrap();
         let check = |bindings| {

@@ -7,9 +7,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use arcus_plan::manifest::Manifest;
+use arcus_plan::manifest::{Manifest, ManifestError};
 
-use crate::Fault;
+use crate::{Fault, compat};
 
 /// The compilation target of plugins.
 pub const TARGET: &str = "wasm32-unknown-unknown";
@@ -109,6 +109,9 @@ pub fn manifest(folder: &Path) -> Result<Manifest, Fault> {
         )
     })?;
     Manifest::from_toml(&text).map_err(|error| {
+        if matches!(error, ManifestError::LiveSteps) {
+            return compat::live_steps();
+        }
         Fault::new(
             "plugin.manifest-wrong",
             format!("{}: {error}", path.display()),
@@ -160,10 +163,12 @@ pub fn compile(
         .output()
         .map_err(|error| no_toolchain("cargo", &error))?;
     if !output.status.success() {
+        let mut manifests = sources.iter().map(|source| &source.manifest);
+        let help = manifests.find_map(compat::build_help);
         return Err(Fault::new(
             "plugin.build",
             format!("it does not compile (cargo ended with {})", output.status),
-            "fix the errors that the compiler printed above",
+            help.unwrap_or_else(|| "fix the errors that the compiler printed above".into()),
         ));
     }
     let mut modules = BTreeMap::new();

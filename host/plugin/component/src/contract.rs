@@ -5,14 +5,11 @@ use arcus_plan::manifest::Concern;
 /// The package of all interfaces of the contract.
 pub(crate) const PACKAGE: &str = "arcus:plugin";
 
-/// The version of the contract that this build supports.
-pub const CONTRACT_VERSION: &str = "0.1.0";
+/// The version of this build's contract.
+pub const CONTRACT_VERSION: &str = "0.2.0";
 
 /// The only functions that a plugin may import, as (interface, function).
 pub const EXPECTED_IMPORTS: [(&str, &str); 2] = [("log", "emit"), ("observe", "ask")];
-
-/// The files of the contract, as (name, text).
-pub(crate) const WIT: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/contract.rs"));
 
 /// WASI interfaces that the standard libraries of some languages always import. Plugins may import them, but a call of
 /// their functions ends the plugin's call. Interfaces with a purpose, such as files, sockets and clocks, are not in
@@ -78,7 +75,7 @@ pub(crate) fn concern_of(interface: &str) -> Option<Concern> {
 pub(crate) struct InterfaceName<'a> {
     /// For example `log`.
     pub interface: &'a str,
-    /// For example `0.1.0`. Empty if the name has no version.
+    /// For example `0.2.0`. Empty if the name has no version.
     pub version: &'a str,
 }
 
@@ -90,10 +87,9 @@ impl<'a> InterfaceName<'a> {
         Some(Self { interface, version })
     }
 
-    /// Whether this build supports that version: same major and minor version, because a new minor version 0.x may be
-    /// incompatible.
-    pub fn served(&self) -> bool {
+    /// Whether it has the same major and minor version. A new minor version 0.x may be incompatible.
+    pub fn has_version(&self, version: &str) -> bool {
         let minor = |version: &str| version.rsplit_once('.').map(|(minor, _)| minor.to_owned());
-        minor(self.version).is_some() && minor(self.version) == minor(CONTRACT_VERSION)
+        minor(self.version).is_some() && minor(self.version) == minor(version)
     }
 }

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use arcus_plan::file_match::digest;
-use arcus_plan::manifest::{Manifest, SECTION};
+use arcus_plan::manifest::{Manifest, ManifestError, SECTION};
 
 use crate::{
     Anatomy, Fault,
     anatomy::Item,
+    compat::{self, Contract},
     contract::{
         CONTRACT_VERSION, EXPECTED_IMPORTS, InterfaceName, concern_of, is_of_libraries,
         required_functions,
@@ -28,7 +29,7 @@ pub struct Inspection {
     pub digest: String,
     /// Size of the file, in bytes.
     pub size: usize,
-    /// The contract's functions that it imports, sorted, for example `arcus:plugin/observe@0.1.0#ask`.
+    /// The contract's functions that it imports, sorted, for example `arcus:plugin/observe@0.2.0#ask`.
     pub imports: Vec<String>,
     /// WASI interfaces that its language's standard library imports. A call of their functions ends the plugin's call.
     pub withheld: Vec<String>,
@@ -99,9 +100,12 @@ impl Anatomy {
     /// # Errors
     /// Same as [`inspect`].
     pub fn inspect(&self, digest: String, size: usize) -> Result<Inspection, Fault> {
-        self.check_versions()?;
+        let exports: Vec<String> = self.exports.iter().map(Item::to_string).collect();
+        let contract = Contract::of(self.interfaces.iter().chain(&exports));
+        self.check_versions(contract)?;
+        contract.check_interfaces(&self.interfaces)?;
         self.check_imports()?;
-        let manifest = self.manifest()?;
+        let manifest = self.manifest(contract)?;
         self.check_exports(&manifest)?;
         Ok(Inspection {
             digest,
@@ -118,7 +122,7 @@ impl Anatomy {
                 .filter(|name| is_of_libraries(name))
                 .cloned()
                 .collect(),
-            exports: self.exports.iter().map(Item::to_string).collect(),
+            exports,
             interfaces: self
                 .interfaces
                 .iter()
@@ -130,11 +134,22 @@ impl Anatomy {
     }
 
     /// Checks the contract version first: without a supported version, later errors would be misleading.
-    fn check_versions(&self) -> Result<(), Fault> {
+    fn check_versions(&self, contract: Contract) -> Result<(), Fault> {
         for name in &self.interfaces {
             if let Some(name) = InterfaceName::parse(name)
-                && !name.served()
+                && !name.has_version(contract.version())
             {
+                if name.has_version(CONTRACT_VERSION) {
+                    return Err(Fault::new(
+                        "plugin.contract-version",
+                        format!(
+                            "it mixes the versions {} and {} of the contract",
+                            contract.version(),
+                            name.version
+                        ),
+                        "build all parts of the plugin for one version",
+                    ));
+                }
                 let version = if name.version.is_empty() {
                     "no version"
                 } else {
@@ -143,7 +158,7 @@ impl Anatomy {
                 return Err(Fault::new(
                     "plugin.contract-version",
                     format!(
-                        "it was built for {version} of the contract (interface `{}`), but this version of Arcus supports {CONTRACT_VERSION}",
+                        "it was built for {version} of the contract (interface `{}`), but this version of Arcus supports {CONTRACT_VERSION} and all earlier versions",
                         name.interface
                     ),
                     "use a version of the plugin for this contract, or a version of Arcus that supports the other one",
@@ -193,7 +208,7 @@ impl Anatomy {
         Ok(())
     }
 
-    fn manifest(&self) -> Result<Manifest, Fault> {
+    fn manifest(&self, contract: Contract) -> Result<Manifest, Fault> {
         let section = match self.sections.as_slice() {
             [] => {
                 return Err(Fault::new(
@@ -224,7 +239,10 @@ impl Anatomy {
                 section.len()
             )));
         }
-        Manifest::parse(section).map_err(|error| wrong(error.to_string()))
+        contract.manifest(section).map_err(|error| match error {
+            ManifestError::LiveSteps => compat::live_steps(),
+            ManifestError::Shape(_) | ManifestError::Value { .. } => wrong(error.to_string()),
+        })
     }
 
     fn check_exports(&self, manifest: &Manifest) -> Result<(), Fault> {

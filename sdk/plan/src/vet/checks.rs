@@ -23,7 +23,8 @@ pub fn checks(
     let untitled: BTreeSet<&String> = ids
         .filter(|id| !manifest.checks.contains_key(*id))
         .collect();
-    if untitled.is_empty() {
+    // Plugins of release 1 return the titles with their checks.
+    if untitled.is_empty() || manifest.release_1.is_some() {
         return Ok(());
     }
     let denial = |id: &String| Denial {
@@ -41,7 +42,7 @@ mod tests {
 
     use super::*;
 
-    const MANIFEST: &str = "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.1\"\nsummary = \"x\"\n\
+    const MANIFEST: &str = "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.2\"\nsummary = \"x\"\n\
         [checks]\nmounted = { en = \"mount of the share\", zh = \"共享目录的挂载\" }\n";
 
     #[test]

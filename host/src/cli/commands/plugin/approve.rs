@@ -252,6 +252,12 @@ fn write_draft(
     ));
     let approval = approval(context, cluster, inspection, signer);
     let place = statement_place(name);
+    // Never replace a file that this version cannot read.
+    if let Ok(text) = folder.dir.read(&place) {
+        arcus_plugin::parse_statement(&place, &text).map_err(|error| {
+            Fault::one(Kind::Input, arcus_engine::ErrorDetail::of_error(&error))
+        })?;
+    }
     add::put(folder, &place, statement_text(&approval).as_bytes())?;
     admission.lock.write(&folder.dir)?;
     console.report("statement", &place);

@@ -129,7 +129,7 @@ fn json(inspection: &Inspection, origin: &str) -> serde_json::Value {
         "size": inspection.size,
         "imports": inspection.imports,
         "exports": inspection.exports,
-        "manifest": inspection.manifest,
+        "manifest": arcus_plan::compat::manifest_json(&inspection.manifest),
         "amounts_to_root": powers,
     })
 }

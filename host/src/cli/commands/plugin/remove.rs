@@ -58,5 +58,6 @@ pub fn run(context: &Context, name: &str) -> Result<(), Fault> {
         Untrusted::word(name),
         Untrusted::word(&pin.version)
     ));
+    context.console.report("removed", &name);
     Ok(())
 }
