@@ -15,16 +15,19 @@ struct Rule {
     paths: &'static [&'static str],
 }
 
+/// The contracts of releases, which never change.
+const FROZEN: &str = ":!wit/v*/*";
+
 const RULES: [Rule; 3] = [
     Rule {
         problem: "retired names; use those of docs/glossary.md",
         pattern: r"\b(Outlook|Likeness|Veil|Vault|Cast|Heard|Seat|Performer|Weighing|hatch|mend(s|ed|ing)?|demands|blackout)\b",
-        paths: &[".", ":!docs/glossary.md", ":!CHANGELOG.md", SELF],
+        paths: &[".", ":!docs/glossary.md", ":!CHANGELOG.md", FROZEN, SELF],
     },
     Rule {
         problem: "retired phrases; write plain English",
         pattern: r"[Ii]s so already|is to be so|is told|made good|is looked at|gone along with|yours to|as is wanted|[Ww]hat( [a-z'-]+){1,3} gets",
-        paths: &[".", SELF],
+        paths: &[".", FROZEN, SELF],
     },
     Rule {
         problem: "only plugins/platform-* may know a platform; state it as a requirement",
@@ -39,6 +42,7 @@ const RULES: [Rule; 3] = [
             ":!*/tests/*",
             ":!*.snap",
             ":!*/samples.txt",
+            FROZEN,
         ],
     },
 ];
