@@ -32,6 +32,7 @@
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
 mod change;
+mod compat;
 mod endpoint;
 mod frames;
 #[cfg(test)]

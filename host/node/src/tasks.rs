@@ -421,6 +421,9 @@ impl Rendered {
             .plain(&stdin)
             .plain(&program)
             .flag(again);
+        if let Some(former) = crate::compat::former_job_folder(layout, id) {
+            self.call.word(&former);
+        }
     }
 
     /// state.sh

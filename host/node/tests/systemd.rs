@@ -560,6 +560,41 @@ fn packages_on_red_hat_systems() {
 }
 
 #[test]
+fn jobs_of_release_1_are_found_and_not_started_twice() {
+    with_lab(async |lab| {
+        let job = |id: &str, script: &str| Change::Job {
+            id: id.into(),
+            argv: ["sh", "-c", script].map(Into::into).into(),
+            stdin: Hidden::from(""),
+            again: true,
+        };
+        for (former, id) in [
+            ("install:manage02", "install:manage02"),
+            ("trial:manage02", "disk-test:manage02"),
+        ] {
+            let former = format!("platform-rainbond.{former}");
+            let id = format!("platform-rainbond-5.{id}");
+            let status = async || loop {
+                match lab.job(&id).await.unwrap() {
+                    fact if fact.running => tokio::time::sleep(Duration::from_millis(200)).await,
+                    fact => break fact.status,
+                }
+            };
+            assert_eq!(lab.job(&id).await, None);
+            let fails_later = "until rm /root/go; do sleep 0.1; done; exit 3";
+            done(&lab.change(job(&former, fails_later)).await);
+            assert!(lab.job(&id).await.unwrap().running);
+            assert_eq!(done(&lab.change(job(&id, "true")).await), b"attached\n");
+            lab.sh("touch /root/go");
+            assert_eq!(status().await, Some(3));
+            // A new attempt replaces the failed one.
+            done(&lab.change(job(&id, "true")).await);
+            assert_eq!(status().await, Some(0));
+        }
+    });
+}
+
+#[test]
 fn jobs_continue_without_a_connection_and_run_once() {
     with_lab(async |lab| {
         let job = |again| Change::Job {

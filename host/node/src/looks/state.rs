@@ -51,7 +51,10 @@ pub fn render(all: &mut ProbeScript, sorted: &Sorted, layout: &Layout) {
         });
     }
     for (at, step) in &sorted.jobs {
-        let call = ["job_fact", &job_folder(layout, step)];
+        let folder = job_folder(layout, step);
+        let former = crate::compat::former_job_folder(layout, step);
+        let mut call = vec!["job_fact", &folder];
+        call.extend(former.as_deref());
         all.needs.insert(Piece::JobRuns);
         all.ask(vec![*at], Piece::JobLook, &call, |parts, id| {
             job(parts, id).map(Fact::Job).map(Seen::Fact)

@@ -1,7 +1,9 @@
-# job_fact ID FOLDER: one line each: when the job began, its exit status, the boot that it began in, this boot,
-# `running` or `ended`; then the end of its output, as base64.
+# job_fact ID FOLDER [FORMER]: one line each: when the job began, its exit status, the boot that it began in, this boot,
+# `running` or `ended`; then the end of its output, as base64. FORMER is the job's folder in an earlier release. It
+# counts while its job runs, and until the job is started again.
 job_fact() {
   local file text='' state=ended
+  if [ -n "${3-}" ] && { [ ! -d "$2" ] || job_runs "$3"; }; then set -- "$1" "$3"; fi
   if [ ! -d "$2" ]; then
     if [ -e "$STATE" ] && [ ! -x "$STATE" ]; then say "$1" 13 ''; else say "$1" 20 ''; fi
     return

@@ -1,7 +1,8 @@
-# start_job FOLDER UNIT FEED SCRIPT AGAIN: starts a job as a systemd unit, unless it runs already. FEED prints its
-# input, SCRIPT its program: job-wrapper.sh with the command. With AGAIN 0, a job that has ended is not started again.
+# start_job FOLDER UNIT FEED SCRIPT AGAIN [FORMER]: starts a job as a systemd unit, unless it runs already, here or in
+# FORMER, its folder in an earlier release. FEED prints its input, SCRIPT its program: job-wrapper.sh with the command.
+# With AGAIN 0, a job that has ended in FOLDER is not started again.
 start_job() {
-  local folder="$1" unit="$2" feed="$3" script="$4" again="$5"
+  local folder="$1" unit="$2" feed="$3" script="$4" again="$5" former="${6-}"
   with_systemd || return
   mkdir -p -m 0700 "${folder%/*}" || {
     failed state.failed "cannot create ${folder%/*}"
@@ -19,6 +20,10 @@ start_job() {
 # start_job_locked: the part that one script at a time may run. Reads the variables of `start_job`.
 start_job_locked() {
   local attempts=0
+  if [ -n "$former" ] && job_runs "$former"; then
+    echo attached
+    return
+  fi
   if [ -d "$folder" ]; then
     if job_runs "$folder"; then
       echo attached
