@@ -16,7 +16,7 @@ use crate::requirements::VIRTUAL_ADDRESS;
 use crate::schema::{self, Finding};
 use crate::source::{Source, Span};
 use crate::valid_parts::{self, ValidParts};
-use crate::{characters, pointer, rules, wording, yaml};
+use crate::{characters, compat, pointer, rules, wording, yaml};
 use arcus_contract::types::Node;
 use arcus_plan::schema::Schema;
 
@@ -30,6 +30,7 @@ pub struct File {
     value: Value,
     mistakes: Vec<Diagnostic>,
     broken: Vec<String>,
+    hints: Vec<String>,
     dir: Option<Dir>,
 }
 
@@ -101,12 +102,14 @@ impl File {
             return Err(vec![too_large(&Source::new(name, ""))]);
         }
         let source = Source::new(name, text);
-        let tree = yaml::read(&source).map_err(in_order)?;
+        let mut tree = yaml::read(&source).map_err(in_order)?;
+        let hints = compat::rename_keys(&source, &mut tree);
         Ok(Self {
             text: PositionedText::new(source, tree.places),
             value: tree.value,
             mistakes: tree.mistakes,
             broken: tree.broken,
+            hints,
             dir: None,
         })
     }
@@ -254,7 +257,9 @@ impl File {
                 error.to_string(),
             )]
         })?;
-        self.model(document, found)
+        let mut cluster = self.model(document, found)?;
+        self.select_former_plugins(&mut cluster);
+        Ok(cluster)
     }
 
     fn model(
@@ -356,6 +361,7 @@ impl File {
             plugins,
             notes,
             relaxed: Vec::new(),
+            hints: self.hints.clone(),
         })
     }
 

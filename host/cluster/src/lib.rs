@@ -14,6 +14,7 @@
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
 mod characters;
+mod compat;
 mod diagnostic;
 mod document;
 mod file;

@@ -39,6 +39,8 @@ pub struct Cluster {
     pub notes: Vec<Diagnostic>,
     /// Unmet requirements that `preflight.relax` allows. Set by [`crate::File::check_requirements`].
     pub relaxed: Vec<Diagnostic>,
+    /// What to write instead of names of an earlier release, one line each. Untrusted text.
+    pub hints: Vec<String>,
 }
 
 impl Cluster {

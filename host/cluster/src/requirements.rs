@@ -59,7 +59,8 @@ impl File {
         }
         self.add(cluster, std::mem::take(&mut found))?;
         for (name, role) in declared {
-            let Some(fallback) = &role.fallback else {
+            let fallback = role.fallback.as_deref();
+            let Some(fallback) = fallback.or_else(|| crate::compat::fallback(cluster, name)) else {
                 continue;
             };
             if cluster.with(name).next().is_some() || cluster.with(fallback).next().is_none() {
