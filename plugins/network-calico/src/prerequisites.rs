@@ -2,7 +2,7 @@
 
 use crate::{Config, SHARE};
 use arcus_network::module::{self, Module};
-use arcus_network::{forward, other_networks};
+use arcus_network::{compat, forward, other_networks};
 use arcus_sdk::prelude::*;
 
 /// TCP port of BGP.
@@ -26,8 +26,10 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) {
             IPIP.ask(),
         ),
     );
+    let former = batch.each(members.iter().copied(), compat::ask_boot_files("calico"));
     let search = other_networks::search(cluster, &members, &mut batch);
     let mut got = batch.send();
+    let former = got.take(former);
     let seen = got.take(seen);
     for problem in other_networks::find(cluster, &members, "calico", search, &mut got) {
         plan.problem(problem);
@@ -57,13 +59,14 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) {
             );
         }
 
-        forward(node, plan);
+        let mut settings = vec![forward(node, plan)];
         if module::exists(tunnels) == Known(false) {
             without.push(node);
         } else {
-            plan.kernel_module("load-ipip", node, IPIP.name)
-                .provides(milestone::NETWORK_READY);
+            let loaded = plan.kernel_module("load-ipip", node, IPIP.name);
+            settings.push(loaded.provides(milestone::NETWORK_READY));
         }
+        compat::remove_boot_files("calico", node, former.of(node), &settings, plan);
     }
     warn_of_no_ipip(&without, plan);
 }

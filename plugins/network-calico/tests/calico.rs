@@ -255,6 +255,32 @@ fn other_pod_network_is_refused() {
 }
 
 #[test]
+fn boot_files_of_release_1_are_replaced() {
+    let mut lab = Lab::<Calico>::new(fixture(bare_world()));
+    let node = MEMBERS[0];
+    let files = [
+        (
+            "/etc/sysctl.d/60-arcus-calico.conf",
+            "/etc/sysctl.d/60-arcus-network-calico-net.ipv4.ip_forward.conf",
+            "net.ipv4.ip_forward = 1\n",
+        ),
+        (
+            "/etc/modules-load.d/arcus-calico.conf",
+            "/etc/modules-load.d/arcus-network-calico-ipip.conf",
+            "ipip\n",
+        ),
+    ];
+    for (former, _, text) in files {
+        lab.world().write(node, former, text);
+    }
+    lab.apply();
+    for (former, today, text) in files {
+        assert_eq!(lab.world().text(node, former), None);
+        assert_eq!(lab.world().text(node, today).unwrap(), text);
+    }
+}
+
+#[test]
 fn only_nodes_with_pods_are_prepared() {
     let mut lab = Lab::<Calico>::new(fixture(bare_world()));
     lab.apply();

@@ -3,7 +3,7 @@
 use crate::segment::{self, Place};
 use crate::{Backend, Config, SHARE, UNIT, subnets};
 use arcus_network::module::{self, Module};
-use arcus_network::{forward, other_networks, peers};
+use arcus_network::{compat, forward, other_networks, peers};
 use arcus_sdk::prelude::*;
 
 /// Applies the firewall rules of services to packets that pass a bridge.
@@ -39,8 +39,10 @@ pub fn plan(cluster: &Cluster<Config>, backend: Backend, plan: &mut Plan) {
             probe::file(subnets::FILE),
         ),
     );
+    let former = batch.each(members.iter().copied(), compat::ask_boot_files("flannel"));
     let search = other_networks::search(cluster, &members, &mut batch);
     let mut got = batch.send();
+    let former = got.take(former);
     let (networks, seen) = (got.take(networks), got.take(seen));
 
     for problem in other_networks::find(cluster, &members, "flannel", search, &mut got) {
@@ -67,7 +69,7 @@ pub fn plan(cluster: &Cluster<Config>, backend: Backend, plan: &mut Plan) {
 
     for node in members {
         let (filter, tunnels, ..) = seen.of(node);
-        forward(node, plan);
+        let mut settings = vec![forward(node, plan)];
         if backend == Backend::Vxlan {
             tunnel(node, tunnels, plan);
         }
@@ -78,9 +80,10 @@ pub fn plan(cluster: &Cluster<Config>, backend: Backend, plan: &mut Plan) {
                     .help("without it, firewall rules of services do not apply to pods on the same node; install a kernel with the module br_netfilter"),
             );
         } else {
-            plan.kernel_module("load-bridge-filter", node, BRIDGE_FILTER.name)
-                .provides(milestone::NETWORK_READY);
+            let loaded = plan.kernel_module("load-bridge-filter", node, BRIDGE_FILTER.name);
+            settings.push(loaded.provides(milestone::NETWORK_READY));
         }
+        compat::remove_boot_files("flannel", node, former.of(node), &settings, plan);
     }
 }
 

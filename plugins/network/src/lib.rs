@@ -1,5 +1,6 @@
 //! Shared code of the network plugins: pod range, other pod networks, kernel settings, and networks on Kubernetes.
 
+pub mod compat;
 pub mod daemon_set;
 #[cfg(not(target_family = "wasm"))]
 pub mod fake;
@@ -22,10 +23,10 @@ pub fn peers<T: Copy>(members: &[T], place: usize) -> Vec<T> {
 }
 
 /// Enables IPv4 forwarding, which every pod network needs on every node.
-pub fn forward(node: &Node, plan: &mut Plan) {
+pub fn forward(node: &Node, plan: &mut Plan) -> Planned {
     plan.sysctl("forward", node, "net.ipv4.ip_forward", "1")
         .title("enable IPv4 forwarding")
-        .provides(milestone::NETWORK_READY);
+        .provides(milestone::NETWORK_READY)
 }
 
 /// Whether a node forwards IPv4 packets, from its kernel setting.
