@@ -66,6 +66,18 @@ pub fn prepare(
     if bootstrap.stage != Stage::Bare {
         return None;
     }
+    // Not a rule of the schema, because installed clusters have such users.
+    if !external.user.starts_with(char::is_alphabetic) {
+        let message = format!(
+            "the database user {} begins with a digit, and the installer could read it as a number",
+            external.user
+        );
+        plan.problem(
+            problem("rainbond.database-user", message)
+                .at("/database/user")
+                .help("create a user whose name begins with a letter"),
+        );
+    }
     let reach = member::managers(cluster)
         .into_iter()
         .map(|manager| probe::reach(external.host.as_str(), external.port).on(manager));

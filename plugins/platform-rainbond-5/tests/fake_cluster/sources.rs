@@ -223,6 +223,18 @@ fn the_password_is_in_no_command_of_the_plan() {
 }
 
 #[test]
+fn a_user_that_begins_with_a_digit_is_refused_only_before_the_installation() {
+    let config = DATABASE.replace(r#""user": ""#, r#""user": "5"#);
+    let problems = lab(with_database(&config)).refusal();
+    assert_eq!(problems[0].code, "rainbond.database-user");
+
+    let mut installed = lab(with_database(DATABASE));
+    done(&mut installed);
+    installed.fixture().config = config;
+    assert!(installed.plan().is_ok());
+}
+
+#[test]
 fn a_database_that_refuses_the_login_stops_the_apply_before_init() {
     let before = |change: &dyn Fn(&mut World)| {
         let mut lab = lab(with_database(DATABASE));
