@@ -47,6 +47,14 @@ const RULES: [Rule; 3] = [
     },
 ];
 const SELF: &str = ":!xtask/tasks/src/check/words.rs";
+/// Files that no rule applies to, because they must know what earlier releases wrote.
+const EARLIER_RELEASES: [&str; 5] = [
+    ":!*/compat.rs",
+    ":!*/compat/*",
+    ":!*/tests/release_1.rs",
+    ":!tests/fixtures",
+    ":!docs/compatibility.md",
+];
 
 /// Returns one line, `FILE:LINE:TEXT`, for each finding, below the rule that it breaks.
 pub fn check(root: &Path) -> Result<Vec<String>> {
@@ -55,6 +63,7 @@ pub fn check(root: &Path) -> Result<Vec<String>> {
         let output = Command::new("git")
             .args(["grep", "-nIE", rule.pattern, "--"])
             .args(rule.paths)
+            .args(EARLIER_RELEASES)
             .current_dir(root)
             .output()
             .context("cannot run git")?;
