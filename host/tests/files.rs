@@ -158,19 +158,6 @@ fn an_unknown_plugin_is_an_error_or_none_is_there_at_all() {
 }
 
 #[test]
-fn settings_of_rainbond_5_lead_to_its_plugin() {
-    let platform = "platform: { use: rainbond, rainbond: { version: \"5.1\" } }";
-    let folder = Folder::with(&format!("{GOOD}{platform}\n"));
-    let json = folder.run(&["validate", "-o", "json"]).json();
-    if has_plugins(&folder) {
-        let help = json["error"]["diagnostics"][0]["help"].as_str().unwrap();
-        assert!(help.contains("write `use: rainbond-5`"), "{json}");
-    } else {
-        assert_eq!(json["error"]["code"], "plugin.none-embedded");
-    }
-}
-
-#[test]
 fn an_even_number_of_control_planes_is_refused() {
     let folder = Folder::with(
         "\

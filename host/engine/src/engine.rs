@@ -152,7 +152,11 @@ impl Engine {
         }
         let store = Arc::new(SecretStore::new(setup.bindings, folder));
         for instance in &plugins.instances {
-            store.check(instance.plugin.manifest())?;
+            if let Err(fault) = store.check(instance.plugin.manifest())
+                && !crate::compat::accepts_any_secret(&setup.folder, instance.plugin.name())
+            {
+                return Err(fault);
+            }
         }
         let endpoints = cluster
             .nodes

@@ -14,6 +14,7 @@
 mod admission;
 pub mod adopt;
 mod apply;
+pub mod compat;
 mod drill;
 mod engine;
 mod error;

@@ -96,6 +96,7 @@ impl PluginSet {
         }
         let (roles, unused) = roles(sandbox, embedded, &used).await;
         let relaxable = relaxable(used.iter().chain(&preflight), &roles);
+        file.rename_relaxations(cluster, &relaxable);
         diagnostics.extend(file.unknown_relaxations(cluster, &relaxable));
         if !diagnostics.is_empty() {
             return Err(Fault::file(diagnostics));

@@ -388,7 +388,7 @@ fn run(id: &str, entries: &[Entry]) -> Option<Run> {
                 run.end = Some(end.clone());
                 run.ended_at = Some(at.clone());
             }
-            Entry::Decided { .. } | Entry::Drill { .. } => {}
+            Entry::Decided { .. } | Entry::Drill { .. } | Entry::Live { .. } => {}
         }
     }
     began.map(|_| run)

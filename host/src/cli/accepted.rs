@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::io::Read as _;
 use std::os::unix::fs::DirBuilderExt as _;
+use std::path::Path;
 use std::sync::Arc;
 
 use arcus_engine::stored::{self, Unreadable};
@@ -17,6 +18,7 @@ use cap_std::fs::{Dir, MetadataExt as _, OpenOptions, OpenOptionsExt as _};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use crate::cli::compat::files::former_accepted_keys;
 use crate::cli::environment::Environment;
 use crate::cli::folder::{Folder, KNOWN_HOSTS};
 
@@ -85,10 +87,10 @@ impl AcceptedHostKeys {
         check_private(&dir.dir_metadata().map_err(unusable)?).map_err(unusable)?;
         let path = project.display().to_string();
         let name = format!("{}.json", hex::encode(Sha256::digest(&path)));
-        let text = read(&dir, &name).map_err(unusable)?;
-        let record = text
-            .map(|text| parse(&store.join(&name), &text))
-            .transpose()?;
+        let record = match read(&dir, &name).map_err(unusable)? {
+            Some(text) => Some(parse(&store.join(&name), &text)?),
+            None => read_former(&former_accepted_keys(&store), &project, &name)?,
+        };
         Ok(Some(Self {
             dir,
             name,
@@ -174,6 +176,21 @@ fn check_private(meta: &cap_std::fs::Metadata) -> std::io::Result<()> {
     exposed(meta.uid(), meta.mode()).map_or(Ok(()), |why| Err(std::io::Error::other(why)))
 }
 
+/// Reads the record in the store of an earlier release, with the same checks as in today's.
+fn read_former(store: &Path, project: &Path, name: &str) -> Result<Option<Record>, Fault> {
+    let text = || {
+        if !store.try_exists()? || store.canonicalize()?.starts_with(project) {
+            return Ok(None);
+        }
+        let dir = Dir::open_ambient_dir(store, ambient_authority())?;
+        check_private(&dir.dir_metadata()?)?;
+        read(&dir, name)
+    };
+    let text =
+        text().map_err(|error| unusable(&store.display().to_string(), &error.to_string()))?;
+    text.map(|text| parse(&store.join(name), &text)).transpose()
+}
+
 fn read(dir: &Dir, name: &str) -> std::io::Result<Option<Vec<u8>>> {
     let mut options = OpenOptions::new();
     // NONBLOCK: opening a named pipe must not wait for a writer.
@@ -193,7 +210,7 @@ fn read(dir: &Dir, name: &str) -> std::io::Result<Option<Vec<u8>>> {
     Ok(Some(text))
 }
 
-fn parse(path: &std::path::Path, text: &[u8]) -> Result<Record, Fault> {
+fn parse(path: &Path, text: &[u8]) -> Result<Record, Fault> {
     stored::parse(text, FORMAT).map_err(|why| {
         unusable(&path.display().to_string(), &why.to_string()).help(match why {
             Unreadable::Newer { .. } => stored::NEWER_HELP,

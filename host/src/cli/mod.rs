@@ -11,6 +11,7 @@ mod archive;
 mod args;
 mod bindings;
 mod commands;
+mod compat;
 mod complete;
 mod console;
 mod environment;
@@ -84,7 +85,7 @@ pub fn main() -> ExitCode {
         .var(commands::completion::VARIABLE)
         .complete();
     let environment = Environment::read();
-    let matches = args::command().try_get_matches();
+    let matches = compat::arguments::with_aliases(args::command()).try_get_matches();
     let mut cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) => return misuse(&error, &environment),
@@ -104,6 +105,8 @@ pub fn main() -> ExitCode {
         environment,
         global: cli.global,
     };
+    let typed: Vec<_> = std::env::args_os().collect();
+    compat::arguments::rename(&context, &mut cli.command, &typed);
     if let Err(fault) = commands::run(&context, cli.command) {
         tell(&context.console, &fault);
     }

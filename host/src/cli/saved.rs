@@ -102,6 +102,7 @@ pub fn read(path: &Path, cluster: &Cluster) -> Result<Saved, Fault> {
         return Err(unreadable("not a saved plan".into()));
     }
     let bytes = std::fs::read(path).map_err(|error| unreadable(error.to_string()))?;
+    let bytes = crate::cli::compat::files::saved_plan(bytes);
     let saved: Saved = stored::parse(&bytes, FORMAT).map_err(|why| match why {
         Unreadable::Newer { .. } => unreadable(why.to_string()).help(stored::NEWER_HELP),
         Unreadable::Damaged(why) => unreadable(format!("not a saved plan: {why}")),

@@ -19,7 +19,7 @@ use crate::cli::folder::Folder;
 use crate::cli::policy::policy;
 use crate::cli::progress::{Progress, RunSummary};
 use crate::cli::untrusted::Untrusted;
-use crate::cli::{bindings, interrupt, ssh};
+use crate::cli::{bindings, compat, interrupt, ssh};
 use crate::safe;
 
 pub struct ClusterSession {
@@ -58,8 +58,9 @@ impl ClusterSession {
         let (transport, unpinned) =
             ssh::transport(context, &folder, &cluster, &settings, notes).await?;
         // Before the progress display starts, because this may prompt for secrets.
-        let bindings =
+        let mut bindings =
             bindings::bindings(&context.global.bind, &context.environment, &context.console)?;
+        compat::arguments::rename_secrets(&context.console, &cluster, &mut bindings);
         let display = Progress::begin(&context.console, context.global.quiet);
         let events = display.events();
         let _ = late_events.set(events.clone());
@@ -74,6 +75,7 @@ impl ClusterSession {
         };
         let opened = async {
             let engine = Engine::open(setup).await?;
+            compat::hints(&context.console, engine.cluster());
             engine.check_stored()?;
             tokio::select! {
                 trusted = ssh::require_trust(&transport, &unpinned) => trusted?,
@@ -210,7 +212,9 @@ pub async fn open_offline(context: &Context, folder: Folder) -> Result<Engine, F
     let cluster = folder.cluster()?;
     require_plugins(&cluster)?;
     let approvals = approvals(context, &folder, &cluster)?;
-    Engine::open(offline(context, folder, approvals)).await
+    let engine = Engine::open(offline(context, folder, approvals)).await?;
+    compat::hints(&context.console, engine.cluster());
+    Ok(engine)
 }
 
 /// What an engine needs to check the cluster file.

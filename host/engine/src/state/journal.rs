@@ -69,6 +69,18 @@ pub enum Entry {
         /// Time, RFC 3339.
         at: String,
     },
+    /// An operation of a live step. Only release 1 had such steps.
+    Live {
+        plugin: String,
+        /// Id of the step.
+        step: String,
+        node: String,
+        what: String,
+        /// Its result in words. Empty: it is about to run.
+        end: String,
+        /// Time, RFC 3339.
+        at: String,
+    },
     /// A drill ended.
     Drill {
         /// The fault in words.
@@ -174,7 +186,7 @@ impl Journal {
         let name = format!("runs/{run}.jsonl");
         let read = || {
             let bytes = stored::content(state, &name)?.unwrap_or_default();
-            stored::parse_lines(&bytes, FORMAT, serde_json::from_value)
+            stored::parse_lines(&bytes, FORMAT, crate::compat::reader(&bytes))
         };
         read().map_err(|why| why.fault(&name, "the history lacks this run"))
     }

@@ -36,7 +36,7 @@ pub async fn before_apply(context: &Context, session: &ClusterSession) -> Result
 }
 
 fn shown(session: &ClusterSession, verified: &Verified, view: View) -> Safe {
-    let relaxed = session.cluster.relax.iter();
+    let relaxed = session.engine.cluster().relax.iter();
     let relaxed: Vec<String> = relaxed.map(|relaxed| relaxed.name.clone()).collect();
     checks::checks(verified, &relaxed, view)
 }

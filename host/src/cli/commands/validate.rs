@@ -39,6 +39,7 @@ pub fn run(context: &Context, path: Option<PathBuf>) -> Result<(), Fault> {
             })?;
         let file = File::from_bytes("standard input", &bytes).map_err(Fault::file)?;
         let cluster = file.cluster().map_err(Fault::file)?;
+        crate::cli::compat::hints(&context.console, &cluster);
         notes(context, &cluster);
         require_plugins(&cluster)?;
         check_sections(&file, &cluster)?;

@@ -121,6 +121,23 @@ fn row(entry: &Entry, paint: Paint) -> Vec<Safe> {
                 Safe::of(&Untrusted::line(detail)),
             ]
         }
+        Entry::Live {
+            plugin,
+            step: id,
+            node,
+            what,
+            end,
+            at,
+        } => vec![
+            word(at),
+            paint.dim("live"),
+            word(node),
+            step(plugin, id),
+            match end.as_str() {
+                "" => Safe::of(&Untrusted::line(what)),
+                end => safe!("{}: {}", Untrusted::line(what), Untrusted::line(end)),
+            },
+        ],
         Entry::Drill { result, at, .. } => {
             let outage = match result.outage_ms {
                 Some(outage) => safe!("outage {} ms", outage),
