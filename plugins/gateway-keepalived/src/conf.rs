@@ -1,8 +1,9 @@
 //! Files of keepalived on one gateway: its configuration, and a password for VRRP version 2.
 
 use crate::config::Config;
-use crate::health;
+use crate::gateways::GatewayState;
 use crate::vrrp::{InterfaceNames, Member, VrrpInstance};
+use crate::{compat, health};
 use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
 
@@ -139,7 +140,8 @@ pub fn text(
 }
 
 /// The files with the configuration. The first write keeps a copy of the original.
-pub fn files(text: String, place: &Place) -> Vec<FileSpec> {
+pub fn files(text: String, place: &Place, gateway: &GatewayState) -> Vec<FileSpec> {
+    let text = compat::desired(gateway, place.path(), text);
     let file = arcus_sdk::file(place.path()).content(text);
     if !place.added {
         return vec![file.keep_original()];
@@ -151,9 +153,9 @@ pub fn files(text: String, place: &Place) -> Vec<FileSpec> {
 }
 
 /// The health check script.
-pub fn program(check: &health::Check) -> FileSpec {
+pub fn program(check: &health::Check, gateway: &GatewayState) -> FileSpec {
     arcus_sdk::file(health::PATH)
-        .content(check.program())
+        .content(compat::desired(gateway, health::PATH, check.program()))
         .mode(0o755)
 }
 

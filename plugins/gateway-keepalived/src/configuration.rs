@@ -46,7 +46,12 @@ impl Configuration {
 
     /// The text of the main file. `None`: it does not exist, or is empty.
     pub fn main(&self) -> Option<&str> {
-        self.files.get(&self.main).map(String::as_str)
+        self.file(&self.main)
+    }
+
+    /// The text of a file in keepalived's folder.
+    pub fn file(&self, path: &str) -> Option<&str> {
+        self.files.get(path).map(String::as_str)
     }
 
     /// Where Arcus's instance belongs. `running`: keepalived runs.

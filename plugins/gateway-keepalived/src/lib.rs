@@ -1,5 +1,6 @@
 //! Gateway plugin for keepalived: a virtual address for the gateways, and optionally a second one for the managers.
 
+mod compat;
 mod conf;
 mod config;
 mod configuration;

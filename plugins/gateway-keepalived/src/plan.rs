@@ -107,11 +107,12 @@ fn prepare<'a>(
     plan: &mut Plan,
 ) -> Prepared<'a> {
     let node = member.node;
+    let state = gateways.at(node);
     let installed = plan.package("install", node, "keepalived");
     let mut steps = vec![installed.clone()];
     if let Some(check) = &instance.check {
         steps.push(
-            plan.file("health", node, conf::program(check))
+            plan.file("health", node, conf::program(check, state))
                 .after([&installed]),
         );
     }
@@ -122,7 +123,6 @@ fn prepare<'a>(
         // Only version 2 reads the password file.
         plan.absent("no-password", node, conf::AUTH)
     });
-    let state = gateways.at(node);
     let place = state.place(&instance.address());
     if let Some(problem) = place.refusal(node) {
         plan.problem(problem);
@@ -131,7 +131,7 @@ fn prepare<'a>(
         .known()
         .map(|names| conf::text(cluster, instance, member, names, vrid, &place))
         .unwrap_or_default();
-    let files = conf::files(text.clone(), &place);
+    let files = conf::files(text.clone(), &place, state);
     for (verb, file) in ["configure", "include"].into_iter().zip(files) {
         let written = plan
             .file(verb, node, file)

@@ -67,11 +67,17 @@ pub fn verify(cluster: &Cluster<Config>, instance: &VrrpInstance, checks: &mut C
                 vip: "unknown".into(),
                 vrrp: "unknown".into(),
             });
-            let place = gateways.at(member.node).place(&address);
+            let state = gateways.at(member.node);
+            let place = state.place(&address);
             let vrid = vrid.as_ref().copied().unwrap_or_default();
             let text = conf::text(cluster, instance, member, &names, vrid, &place);
-            let mut files = conf::files(text, &place);
-            files.extend(instance.check.as_ref().map(conf::program));
+            let mut files = conf::files(text, &place, state);
+            files.extend(
+                instance
+                    .check
+                    .as_ref()
+                    .map(|check| conf::program(check, state)),
+            );
             files.extend((config.version == 2).then(conf::auth));
             let files = files.into_iter().map(File::from);
             let (paths, asks): (Vec<_>, Vec<_>) = files
