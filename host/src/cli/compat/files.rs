@@ -38,3 +38,28 @@ fn items<'a>(object: &'a mut Value, key: &str) -> impl Iterator<Item = &'a mut V
     let list = object.get_mut(key).and_then(Value::as_array_mut);
     list.into_iter().flatten()
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn read(plan: &Value) -> Value {
+        serde_json::from_slice(&saved_plan(plan.to_string().into_bytes())).unwrap()
+    }
+
+    #[test]
+    fn only_plans_of_release_1_are_renamed() {
+        let plan = |plugin: &str, id: &str, risk: &str| {
+            let steps = json!([{ "plugin": plugin, "id": id, "disrupts": [risk] }]);
+            let plugins = json!({ plugin: "ff" });
+            json!({ "format": 1, "plugins": plugins, "steps": steps, "later": steps, "risks": [risk] })
+        };
+        let mut former = plan("platform-rainbond", "trial:one", "blackout");
+        let today = plan("platform-rainbond-5", "disk-test:one", "outage");
+        assert_eq!(read(&former), today);
+        former["leaving"] = json!([]);
+        assert_eq!(read(&former), former);
+    }
+}
