@@ -1,5 +1,7 @@
 //! Verifies the cluster: runs the checks of all plugins and tests shared directories. Unknown is not passed.
 
+mod deadlines;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -15,6 +17,7 @@ use crate::error::{ErrorDetail, Fault, Kind};
 use crate::event::Event;
 use crate::migrate;
 use crate::plugins::PluginInstance;
+use crate::verify::deadlines::{CheckKey, Deadlines};
 
 /// Pause before pending checks are repeated.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
@@ -105,12 +108,12 @@ impl Engine {
     /// Only if checks cannot run. A failed check is a result.
     pub async fn verify(&self) -> Result<Verified, Fault> {
         self.emit(Event::Phase { name: "verify" });
-        let begun = Instant::now();
+        let mut deadlines = Deadlines::default();
         loop {
-            let (verified, settle) = self.verify_once().await?;
-            let left = settle.map(|settle| settle.saturating_sub(begun.elapsed()));
-            match left {
-                Some(left) if !left.is_zero() && !self.stop.is_cancelled() => {
+            let begun = Instant::now();
+            let (verified, waits) = self.verify_once().await?;
+            match deadlines.left(waits, begun, Instant::now()) {
+                Some(left) if !self.stop.is_cancelled() => {
                     let pending: Vec<&CheckReport> = verified
                         .checks
                         .iter()
@@ -146,8 +149,8 @@ impl Engine {
         Ok(verified)
     }
 
-    /// Runs every check once. Also returns the longest time that a pending check asks for.
-    async fn verify_once(&self) -> Result<(Verified, Option<Duration>), Fault> {
+    /// Runs every check once. Also returns the time that each pending check asks for.
+    async fn verify_once(&self) -> Result<(Verified, Vec<(CheckKey, u32)>), Fault> {
         let (observer, probes) = self.probe_batch();
         migrate::request_progress(self, &observer);
         let own = probes.handle();
@@ -162,7 +165,7 @@ impl Engine {
         let mut witnesses = Vec::new();
         let mut assets = Vec::new();
         let mut fault = Fault::many(Kind::Verification, vec![]);
-        let mut settle: Option<Duration> = None;
+        let mut waits = Vec::new();
         for (instance, result) in instances().zip(results) {
             match result {
                 Ok(found) => {
@@ -170,7 +173,8 @@ impl Engine {
                     assets.extend(found.assets.into_iter().map(asset));
                     for check in found.checks {
                         if let CheckOutcome::Pending(seconds) = check.outcome {
-                            settle = settle.max(Some(Duration::from_secs(u64::from(seconds))));
+                            let plugin = instance.plugin.name().to_owned();
+                            waits.push(((plugin, check.id.clone(), check.node.clone()), seconds));
                         }
                         checks.push(report(instance, check, &[]));
                     }
@@ -202,7 +206,7 @@ impl Engine {
                 assets,
                 nodes,
             },
-            settle,
+            waits,
         ))
     }
 
