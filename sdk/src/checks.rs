@@ -2,6 +2,7 @@
 
 use crate::ask::Observed;
 use arcus_contract::checks::{Asset, AssetKind, Check, Outcome, Verified, Witness};
+use arcus_contract::facts::ServiceFact;
 use arcus_contract::types::{Node, Problem};
 
 /// The outcome of one check, with a detail for the operator.
@@ -9,6 +10,27 @@ use arcus_contract::types::{Node, Problem};
 pub struct Finding {
     outcome: Outcome,
     detail: String,
+}
+
+impl Finding {
+    /// For a check that sees a change in progress: a failure is only pending for `seconds`, if there are any. See
+    /// [`startup_time_left`].
+    #[must_use]
+    pub fn pending_for(self, seconds: Option<u32>) -> Self {
+        match (&self.outcome, seconds) {
+            (Outcome::Failed, Some(seconds)) => pending(seconds, self.detail),
+            _ => self,
+        }
+    }
+}
+
+/// Seconds that a running service still has to start, of `within_s`. `None`: the time is over, or it does not run.
+pub fn startup_time_left(service: &Observed<Option<ServiceFact>>, within_s: u64) -> Option<u32> {
+    let unit = service.known()?.as_ref()?;
+    let left = within_s
+        .checked_sub(unit.since_s)
+        .filter(|left| unit.active && *left > 0)?;
+    u32::try_from(left).ok()
 }
 
 fn finding(outcome: Outcome, detail: impl Into<String>) -> Finding {
@@ -168,5 +190,26 @@ impl Checking<'_> {
             _ => format!("{} ({})", problem.message, problem.code),
         };
         self.is(unknown(why));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failure_is_pending_only_while_its_service_starts() {
+        let after = |active: bool, since_s: u64, finding: Finding| {
+            let service = ServiceFact {
+                active,
+                since_s,
+                ..ServiceFact::default()
+            };
+            finding.pending_for(startup_time_left(&Observed::Known(Some(service)), 60))
+        };
+        assert_eq!(after(true, 20, failed("no")), pending(40, "no"));
+        assert_eq!(after(true, 60, failed("no")), failed("no"));
+        assert_eq!(after(false, 0, failed("no")), failed("no"));
+        assert_eq!(after(true, 20, unknown("no")), unknown("no"));
     }
 }

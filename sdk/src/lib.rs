@@ -76,6 +76,8 @@
 //!   [`milestone`]). A node runs one step at a time, but only `after` guarantees that a file is written before its service starts.
 //! - **Nodes that do not answer**: [`Observed::Unknown`] is different from `None` (does not exist). Steps on such a node become
 //!   `deferred` automatically. A step that needs a fact of another node uses [`Planned::known`].
+//! - **Changes in progress**: a goal is met only when what its step started works; or a `wait` follows the step. A check
+//!   that sees something starting is pending ([`Finding::pending_for`]). Messages state only what was observed.
 //! - **Secrets** never reach a plugin: [`text!`] refers to them by name. For JSON, YAML and TOML, use
 //!   [`quoted_secret`] and [`quoted`] instead of restricting characters.
 //! - **Mistakes** such as a command without a goal, a goal without a function or a duplicate id are reported as problems
@@ -110,7 +112,9 @@ pub mod worlds;
 pub use arcus_contract as contract;
 pub use arcus_contract::text::{quoted, secret_password};
 pub use ask::{Ask, Batch, Got, Observed, PerNode, Probes, Ticket};
-pub use checks::{Checking, Checks, Finding, failed, passed, pending, unknown, warned};
+pub use checks::{
+    Checking, Checks, Finding, failed, passed, pending, startup_time_left, unknown, warned,
+};
 pub use cluster::Cluster;
 pub use content::{
     FileSpec, IntoPiece, MountSpec, base64_secret, bind, file, mount, quoted_secret, secret,

@@ -132,7 +132,15 @@ pub fn verify(cluster: &Cluster<Config>, instance: &VrrpInstance, checks: &mut C
                 )
             });
             check.evaluate(&got.take(ticket), |answer| {
-                right_answer(&address, node, answer.as_deref(), mac)
+                // The address can move between the two batches.
+                let is_own = |mac: &&str| {
+                    let all = instance
+                        .nodes()
+                        .filter_map(|node| gateways.interfaces(node));
+                    all.flatten().any(|own| own.mac.eq_ignore_ascii_case(mac))
+                };
+                let moves = answer.as_deref().filter(is_own).map(|_| SETTLE);
+                right_answer(&address, node, answer.as_deref(), mac).pending_for(moves)
             });
         }
     }

@@ -49,7 +49,7 @@ impl<'a> VrrpInstance<'a> {
         };
         if let Some(both) = gateways.nodes().find(|node| node.has_role(role)) {
             let message = format!(
-                "{} is a gateway and a manager, so the managers need no second address",
+                "{} is a gateway and has the role `{role}`, so that role needs no second address",
                 both.name
             );
             return Err(vec![
@@ -62,7 +62,7 @@ impl<'a> VrrpInstance<'a> {
         let managers = Self::group(cluster, VipKind::ControlPlane, cluster.role(role), managers)?;
         if managers.vip.addr() == gateways.vip.addr() {
             let message = format!(
-                "{} is configured for the gateways and for the managers",
+                "{} is configured for the gateways and for the control plane",
                 managers.vip.addr()
             );
             return Err(vec![
@@ -156,7 +156,7 @@ impl<'a> VrrpInstance<'a> {
     pub fn member(&self) -> &'static str {
         match self.kind {
             VipKind::Users => "gateway",
-            VipKind::ControlPlane => "manager",
+            VipKind::ControlPlane => "control plane",
         }
     }
 

@@ -78,7 +78,7 @@ pub fn plan(
 /// What the operator must know before an empty cluster replaces one whose control planes are lost.
 fn lost_cluster(founder: &Node, worker: &Node) -> Problem {
     let message = format!(
-        "{} belongs to a cluster, but no control plane has Kubernetes: they were reinstalled, or disks are missing",
+        "{} belongs to a cluster, but no control plane has Kubernetes; perhaps they were reinstalled, or disks are missing",
         worker.name
     );
     problem("kubernetes.lost", message).on(worker).help(format!(

@@ -335,7 +335,7 @@ fn joins_again(state: &State<'_>, node: &Node) -> Problem {
 pub fn replaced_plane(node: &Node) -> Problem {
     let name = &node.name;
     let message = format!(
-        "{name} is a control plane of the cluster, but the machine has no Kubernetes: it was reinstalled, or a disk is missing"
+        "{name} is a control plane of the cluster, but the machine has no Kubernetes; perhaps it was reinstalled, or a disk is missing"
     );
     problem("kubernetes.replaced", message).on(node).help(format!(
         "`arcus apply --accept data-loss:{name}` removes the old member from etcd and adds the machine as a new one; if a disk is missing, mount it instead"

@@ -24,6 +24,7 @@ mod repair;
 mod requirements;
 mod restore;
 mod state;
+mod system_pods;
 mod upgrade;
 mod verify;
 mod version;
@@ -97,7 +98,9 @@ impl Plugin for Kubeadm {
             membership::snapshot(&state, membership::RECENT, &listed, plan);
         }
         objects::plan(cluster, &state, &listed, plan);
-        name_servers::plan(cluster, &state, plan);
+        let mut started = listed;
+        started.extend(name_servers::plan(cluster, &state, plan));
+        started.extend(address.done.iter().cloned());
         still_there(cluster, &state.listed, plan);
         layout::warn_of_one_address(cluster, state.endpoint.address, plan);
         adopt::warn(cluster, &state, plan);
@@ -107,8 +110,11 @@ impl Plugin for Kubeadm {
         match upgrade.is_done() {
             true => certificates::plan(cluster, &state, plan),
             // kubeadm also renews the certificates.
-            false => upgrade::plan(cluster, version, &state, &upgrade, &prepared, plan),
+            false => started.extend(upgrade::plan(
+                cluster, version, &state, &upgrade, &prepared, plan,
+            )),
         }
+        system_pods::wait(cluster, &state, &started, plan);
         Ok(())
     }
 
@@ -132,6 +138,7 @@ impl Plugin for Kubeadm {
             .on("returned", join::has_returned)
             .on("apply-objects", objects::are_applied)
             .on("spread-name-servers", name_servers::are_spread)
+            .on("system-pods", system_pods::are_ready)
             .on("reach", change_endpoint::is_valid)
             .on("certify", change_endpoint::is_valid)
             .on("announce", change_endpoint::is_announced)

@@ -7,14 +7,15 @@ use crate::{layout, membership};
 use arcus_kubernetes::api;
 use arcus_sdk::prelude::*;
 
-/// Time in seconds until the new name servers run.
+/// Time in seconds until the new name servers have their nodes.
 const SPREAD_S: u32 = 180;
 
-/// Adds the step, if there is another control plane.
-pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
+/// Adds the step, if there is another control plane. [`crate::system_pods`] waits until they are ready: as a part of
+/// this goal, that would restart them whenever one is not.
+pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) -> Option<Planned> {
     let planes = layout::control_planes(cluster);
     if planes.len() < 2 {
-        return;
+        return None;
     }
     let argv = membership::admin(state).kubectl(&[
         "--namespace",
@@ -24,14 +25,22 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
         "deployment",
         "coredns",
     ]);
-    plan.command("spread-name-servers", state.leader, argv)
+    let spread = plan
+        .command("spread-name-servers", state.leader, argv)
         .until(
             [probe::query("name-servers", []).on(state.leader)],
-            "the name servers run on several nodes",
+            "the name servers are on several nodes",
             SPREAD_S,
         )
         .title("spread the name servers over the control planes")
         .needs(milestone::KUBERNETES_JOINED, planes);
+    Some(spread)
+}
+
+/// The wanted number of name servers, from the query `name-servers`.
+pub fn replicas(text: &str) -> u32 {
+    let replicas = text.lines().find_map(|line| line.strip_suffix('/'));
+    replicas.and_then(|count| count.parse().ok()).unwrap_or(0)
 }
 
 /// Evaluates `spread-name-servers`. The query prints `2/` for the deployment, and `/k1` for each of its pods.
@@ -41,11 +50,10 @@ pub fn are_spread(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         return unmet(api::reason(answer));
     }
     let text = answer.text();
-    let replicas = text.lines().find_map(|line| line.strip_suffix('/'));
-    let Some(2..) = replicas.and_then(|replicas| replicas.parse::<u32>().ok()) else {
+    if replicas(&text) < 2 {
         // None or one is the operator's decision.
         return met();
-    };
+    }
     let pods = text.lines().filter_map(|line| line.strip_prefix('/'));
     let mut nodes: Vec<&str> = pods.filter(|node| !node.is_empty()).collect();
     nodes.dedup();

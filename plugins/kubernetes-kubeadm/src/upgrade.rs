@@ -191,7 +191,7 @@ fn not_ready(cluster: &Cluster<Config>, state: &State<'_>, old: Version) -> Opti
     )
 }
 
-/// Adds the steps.
+/// Adds the steps, and returns those that end the upgrade of a node.
 pub fn plan(
     cluster: &Cluster<Config>,
     version: Version,
@@ -199,7 +199,8 @@ pub fn plan(
     upgrade: &Upgrade<'_>,
     prepared: &Prepared,
     plan: &mut Plan,
-) {
+) -> Vec<Planned> {
+    let mut last = Vec::new();
     let mut before: Vec<Planned> = prepared.values().flatten().cloned().collect();
     if upgrade.first.is_some() {
         before.push(membership::snapshot(
@@ -229,8 +230,11 @@ pub fn plan(
                 .title("remove the note about new pods")
                 .rolling(GROUP)
                 .after([&opened]);
+            done.push(opened);
         }
+        last.extend(done);
     }
+    last
 }
 
 /// Upgrades the programs of one node. Returns the last step.

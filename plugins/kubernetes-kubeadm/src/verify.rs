@@ -6,10 +6,13 @@ use crate::layout::{self, Endpoint, PORT};
 use crate::machine::{self, CONTAINERD_UNIT, KUBELET_UNIT};
 use crate::state::State;
 use crate::version::Version;
-use crate::{etcd, paths};
-use arcus_kubernetes::checks::{certificates, check_ready, reached, runs, succeeded, unlisted};
+use crate::{etcd, paths, system_pods};
+use arcus_kubernetes::checks::{
+    API_START_S, certificates, check_ready, reached, runs, succeeded, unlisted,
+};
 use arcus_kubernetes::{api, machines};
 use arcus_sdk::prelude::*;
+use arcus_sdk::startup_time_left;
 
 const DAY_S: u64 = 86_400;
 /// A snapshot that is older, in days, gives a warning.
@@ -52,8 +55,10 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     let (units, images, own) = (got.take(units), got.take(images), got.take(own));
 
     machines::verify(cluster, &all, "run `arcus apply`", checks);
+    let starts = |node: &Node| startup_time_left(&units.of(node).1, API_START_S);
+    let any_starts = planes.iter().filter_map(|node| starts(node)).max();
     for node in &all {
-        check_node(&state, node, units.of(node), checks);
+        check_node(&state, node, units.of(node), any_starts, checks);
         if let Some(unit) = images.get(&node.name) {
             checks
                 .on(node, "images")
@@ -63,13 +68,13 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     for node in &planes {
         let (answer, health) = own.of(node);
         checks.on(node, "api").evaluate(answer, |answer| {
-            succeeded(answer, format!("ready on port {PORT}"))
+            succeeded(answer, format!("ready on port {PORT}")).pending_for(starts(node))
         });
         checks
             .on(node, "etcd")
             .evaluate(health, |health| match etcd::is_healthy(health) {
                 true => passed("healthy"),
-                false => failed("not healthy"),
+                false => failed("not healthy").pending_for(starts(node)),
             });
         checks
             .on(node, "certificates")
@@ -103,6 +108,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
             }
         });
     check_members(cluster, &state, checks);
+    system_pods::verify(cluster, &state, checks);
     checks
         .of_cluster("unlisted")
         .evaluate(&state.listed, |nodes| unlisted(cluster, nodes));
@@ -111,7 +117,14 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     Ok(())
 }
 
-fn check_node(state: &State<'_>, node: &Node, units: &Units, checks: &mut Checks) {
+/// `starts`: seconds that control planes still have to start.
+fn check_node(
+    state: &State<'_>,
+    node: &Node,
+    units: &Units,
+    starts: Option<u32>,
+    checks: &mut Checks,
+) {
     let (containerd, kubelet, answer) = units;
     for (id, unit, service) in [
         ("containerd", CONTAINERD_UNIT, containerd),
@@ -122,9 +135,9 @@ fn check_node(state: &State<'_>, node: &Node, units: &Units, checks: &mut Checks
             .evaluate(service, |service| runs(unit, service.as_ref()));
     }
     let address = state.endpoint.address;
-    checks
-        .on(node, "api-reached")
-        .evaluate(answer, |answer| reached(address, PORT, *answer));
+    checks.on(node, "api-reached").evaluate(answer, |answer| {
+        reached(address, PORT, *answer).pending_for(starts)
+    });
     if let Some(listed) = state
         .listed
         .known()

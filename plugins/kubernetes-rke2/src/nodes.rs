@@ -144,7 +144,7 @@ fn forget(state: &State<'_>, node: &Node, after: &[Planned], plan: &mut Plan) ->
     }
     let name = &node.name;
     let message = format!(
-        "{name} is a server of the cluster, but the machine has no RKE2: it was reinstalled, or a disk is missing"
+        "{name} is a server of the cluster, but the machine has no RKE2; perhaps it was reinstalled, or a disk is missing"
     );
     plan.warn(problem("kubernetes.replaced", message).on(node).help(format!(
         "`arcus apply --accept data-loss:{name}` removes the old member from etcd and adds the machine as a new one; if a disk is missing, mount it instead"

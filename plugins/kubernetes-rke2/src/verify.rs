@@ -7,11 +7,11 @@ use crate::nodes::votes;
 use crate::release::Release;
 use crate::state::{State, unit};
 use arcus_kubernetes::api::{self, Listed};
-use arcus_kubernetes::checks::{check_ready, reached, runs, succeeded, unlisted};
+use arcus_kubernetes::checks::{API_START_S, check_ready, reached, runs, succeeded, unlisted};
 use arcus_kubernetes::layout::{self, Endpoint, PORT};
 use arcus_kubernetes::machines;
-use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
+use arcus_sdk::{Finding, startup_time_left};
 
 /// Runs all checks.
 pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
@@ -40,32 +40,34 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     let (services, own) = (got.take(services), got.take(own));
 
     machines::verify(cluster, &all, "run `arcus apply`", checks);
+    let starts = |node: &Node| startup_time_left(&services.of(node).0, API_START_S);
+    let any_starts = servers.iter().filter_map(|node| starts(node)).max();
     for node in &all {
         let (service, reach) = services.of(node);
         check_node(&state, node, service, checks);
         let address = state.endpoint.address;
-        checks
-            .on(node, "api-reached")
-            .evaluate(reach, |reach| reached(address, PORT, *reach));
+        checks.on(node, "api-reached").evaluate(reach, |reach| {
+            reached(address, PORT, *reach).pending_for(any_starts)
+        });
     }
     for node in &servers {
         let (ready, at_address, snapshots) = own.of(node);
         checks.on(node, "api").evaluate(ready, |answer| {
-            succeeded(answer, format!("ready on port {PORT}"))
+            succeeded(answer, format!("ready on port {PORT}")).pending_for(starts(node))
         });
         checks
             .on(node, "api-address")
             .evaluate(at_address, |answer| {
-                succeeded(answer, state.endpoint.address)
+                succeeded(answer, state.endpoint.address).pending_for(any_starts)
             });
         if let Some(newest) = snapshots.known().and_then(newest) {
             checks.asset(node, "etcd", AssetKind::Snapshot(newest));
         }
     }
     let listed = &state.listed;
-    checks
-        .of_cluster("etcd-members")
-        .evaluate(listed, |nodes| members(&servers, nodes));
+    checks.of_cluster("etcd-members").evaluate(listed, |nodes| {
+        members(&servers, nodes).pending_for(any_starts)
+    });
     checks
         .of_cluster("version")
         .evaluate(listed, |nodes| same_release(release, nodes));

@@ -1,11 +1,14 @@
 //! Checks of nodes and services.
 
 use crate::api::{self, Listed};
-use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
+use arcus_sdk::{Finding, startup_time_left};
 
 /// Time in seconds that a node has to become Ready after its kubelet started.
 const STARTUP_S: u64 = 180;
+
+/// Time in seconds that the API and etcd have to answer after the service that runs them started.
+pub const API_START_S: u64 = 60;
 
 /// With less than this many days left, a certificate should be renewed.
 pub const RENEW_DAYS: u32 = 30;
@@ -31,24 +34,20 @@ pub fn check_ready(
     match kubelet {
         // The API reports a dead node as Ready for 40 seconds.
         Unknown(problem) => check.unanswered(problem),
-        Known(kubelet) => {
-            let since = kubelet.as_ref().map_or(0, |kubelet| kubelet.since_s);
-            check.evaluate(listed, |nodes| ready(nodes, node, since));
+        Known(_) => {
+            let starts = startup_time_left(kubelet, STARTUP_S);
+            check.evaluate(listed, |nodes| ready(nodes, node, starts));
         }
     }
 }
 
-/// Whether the node is Ready. `since`: seconds since its kubelet started.
-fn ready(nodes: &[Listed], node: &Node, since: u64) -> Finding {
+/// Whether the node is Ready. `starts`: seconds that its kubelet still has to start.
+fn ready(nodes: &[Listed], node: &Node, starts: Option<u32>) -> Finding {
     let Some(listed) = api::find(nodes, &node.name) else {
         return failed("the API does not list it");
     };
     match (&listed.not_ready, listed.pressure()) {
-        (Some(why), _) if since < STARTUP_S => pending(
-            u32::try_from(STARTUP_S - since).unwrap_or_default(),
-            why.clone(),
-        ),
-        (Some(why), _) => failed(why.clone()),
+        (Some(why), _) => failed(why.clone()).pending_for(starts),
         (None, Some(why)) => failed(format!("{why}, so Kubernetes stops pods there")),
         (None, None) if listed.cordoned => warned("Ready, but it accepts no new pods"),
         (None, None) => passed(format!("Ready, {}", listed.version)),

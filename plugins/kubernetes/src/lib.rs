@@ -12,6 +12,7 @@ pub mod mark;
 pub mod objects;
 pub mod paths;
 pub mod pending;
+pub mod pods;
 pub mod preflight;
 pub mod registry;
 pub mod requirements;

@@ -39,7 +39,7 @@ fn plan_with(
     match &seen.phase {
         Known(phase) => planner(&route, &seen, *phase, plan),
         Unknown(silent) => {
-            let node = silent.node.as_deref().unwrap_or("a manager");
+            let node = silent.node.as_deref().unwrap_or("a lock node");
             let mut problem = problem(
                 "migrate.phase-unknown",
                 format!("{node} did not answer, but may have the current phase of the migration"),

@@ -112,7 +112,7 @@ impl<'a> Route<'a> {
             problems.push(problem(
                 "migrate.no-manager",
                 format!(
-                    "no manager uses {}, but managers must store the phase of the migration",
+                    "no lock node uses {}, but these nodes must store the phase of the migration",
                     shared.path
                 ),
             ));

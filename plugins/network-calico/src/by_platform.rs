@@ -4,11 +4,10 @@
 use crate::prerequisites::{BGP, IPIP};
 use crate::{Config, SHARE, UNIT};
 use arcus_network::module;
-use arcus_network::{
-    any_answer, not_installed, other_networks, peers, pending_or_failed, runs, startup_time_left,
-};
+use arcus_network::{any_answer, not_installed, other_networks, peers, runs};
 use arcus_sdk::net::IpNet;
 use arcus_sdk::prelude::*;
+use arcus_sdk::startup_time_left;
 
 /// Seconds until all BGP sessions are established after Calico's start.
 const SETTLE: u64 = 90;
@@ -97,7 +96,7 @@ fn of_node(
         let total = others.len();
         match missing.is_empty() {
             true => passed(format!("{total} of {total}, learned by BGP")),
-            false => pending_or_failed(time_left, format!("no route to {}", missing.join(", "))),
+            false => failed(format!("no route to {}", missing.join(", "))).pending_for(time_left),
         }
     });
 
@@ -154,7 +153,7 @@ fn bgp(
             passed(format!("{} of {others} tested, all open", peers.len()))
         }
         true => passed(format!("{others} of {others} open")),
-        false => pending_or_failed(time_left, shut.join(", ")),
+        false => failed(shut.join(", ")).pending_for(time_left),
     });
 }
 
@@ -167,7 +166,7 @@ fn established(said: &str, others: &[&Node], time_left: Option<u32>) -> arcus_sd
             .unwrap_or("no output");
         return match others.is_empty() {
             true => passed("there is no other node"),
-            false => pending_or_failed(time_left, format!("calicoctl shows no peers: {first}")),
+            false => failed(format!("calicoctl shows no peers: {first}")).pending_for(time_left),
         };
     };
     let stands = |node: &&&Node| {
@@ -183,7 +182,7 @@ fn established(said: &str, others: &[&Node], time_left: Option<u32>) -> arcus_sd
         .collect();
     match down.is_empty() {
         true => passed(format!("{} of {} established", others.len(), others.len())),
-        false => pending_or_failed(time_left, format!("no session with {}", down.join(", "))),
+        false => failed(format!("no session with {}", down.join(", "))).pending_for(time_left),
     }
 }
 

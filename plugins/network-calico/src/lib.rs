@@ -48,7 +48,11 @@ impl Plugin for Calico {
     }
 
     fn goals() -> Goals<Config> {
-        Goals::new().on("apply", daemon_set::is_applied)
+        Goals::new()
+            .on("apply", daemon_set::is_applied)
+            .on("running", |cluster, case| {
+                on_kubernetes::CALICO.is_running(cluster, case)
+            })
     }
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {

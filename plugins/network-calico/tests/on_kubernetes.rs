@@ -28,3 +28,13 @@ fn the_manifest_gets_the_range_of_the_cluster_file() {
     let range = r#"{"name":"CALICO_IPV4POOL_CIDR","value":"10.77.0.0/16"}"#;
     assert!(settings.contains(range), "{settings}");
 }
+
+#[test]
+fn apply_is_not_done_before_the_pods_are_ready() {
+    let mut lab = Lab::<Calico>::new(bare());
+    let crashes = ("crashes".to_owned(), String::new());
+    lab.world().machine("w2").memory.extend([crashes]);
+    let trouble = lab.converge().expect_err("a pod crashes").to_string();
+    let says = "w2: its pod of calico-node is not Ready";
+    assert!(trouble.contains(says), "{trouble}");
+}

@@ -4,12 +4,10 @@
 use crate::subnets::{self, Subnet, Subnets};
 use crate::{Config, SHARE, UNIT, store};
 use arcus_network::pods::{self, Host, Reached};
-use arcus_network::{
-    any_answer, cni_file, forwards, not_installed, other_networks, pending_or_failed, runs,
-    startup_time_left,
-};
+use arcus_network::{any_answer, cni_file, forwards, not_installed, other_networks, runs};
 use arcus_sdk::net::IpNet;
 use arcus_sdk::prelude::*;
+use arcus_sdk::startup_time_left;
 
 /// The bridge that flannel's CNI plugin creates.
 const BRIDGE: &str = "cni0";
@@ -125,7 +123,7 @@ fn of_node(
     checks
         .on(node, "subnet")
         .evaluate(file, |file| match subnets::read(file.as_ref()) {
-            Err(why) => pending_or_failed(time_left, why),
+            Err(why) => failed(why).pending_for(time_left),
             Ok(subnet) if subnet.range != *range => failed(format!(
                 "the subnet belongs to {}, not {range}",
                 subnet.range
@@ -153,7 +151,7 @@ fn of_node(
             .collect();
         match (missing.is_empty(), untold.is_empty()) {
             (false, _) => {
-                pending_or_failed(time_left, format!("no route to {}", missing.join(", ")))
+                failed(format!("no route to {}", missing.join(", "))).pending_for(time_left)
             }
             (true, false) => unknown(format!("the subnet of {} is unknown", untold.join(", "))),
             (true, true) => passed(format!("{} of {}, all direct", others.len(), others.len())),
@@ -166,18 +164,14 @@ fn of_node(
         .and_then(|interfaces| interfaces.named(BRIDGE));
     if let (Some(bridge), Some(subnet)) = (bridge, subnet_of(all, node)) {
         let wanted = subnet.gateway.to_string();
-        let has = bridge
-            .addresses
-            .iter()
-            .any(|address| address.split('/').next() == Some(&wanted));
-        checks.on(node, "bridge").is(match (bridge.up, has) {
-            (true, true) => passed(format!("{BRIDGE} has {wanted}")),
-            (false, _) => failed(format!("{BRIDGE} is down")),
-            (true, false) => failed(format!(
-                "{BRIDGE} has {}, not {wanted}: pods still use addresses of an older lease",
-                bridge.addresses.join(", ")
-            )),
-        });
+        let has_address = arcus_network::bridge::has_address(bridge, &wanted);
+        checks
+            .on(node, "bridge")
+            .is(match (has_address, bridge.up) {
+                (Err(finding), _) => finding,
+                (Ok(()), false) => failed(format!("{BRIDGE} is down")),
+                (Ok(()), true) => passed(format!("{BRIDGE} has {wanted}")),
+            });
     }
 }
 

@@ -63,7 +63,11 @@ impl Plugin for Flannel {
     }
 
     fn goals() -> Goals<Config> {
-        Goals::new().on("apply", daemon_set::is_applied)
+        Goals::new()
+            .on("apply", daemon_set::is_applied)
+            .on("running", |cluster, case| {
+                on_kubernetes::FLANNEL.is_running(cluster, case)
+            })
     }
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {

@@ -165,22 +165,16 @@ fn check_node(
         && let Some(bridge) = interfaces.named(BRIDGE)
     {
         let wanted = endpoint.gateway().to_string();
-        let has = bridge
-            .addresses
-            .iter()
-            .any(|address| address.split('/').next() == Some(wanted.as_str()));
+        let has_address = arcus_network::bridge::has_address(bridge, &wanted);
         // Without pods, the bridge is down, and the kernel resets its MTU.
         let fits = !bridge.up || bridge.mtu <= config.mtu;
-        checks.on(node, "bridge").is(match (has, fits) {
-            (false, _) => failed(format!(
-                "{BRIDGE} has {}, not {wanted}; its pods have addresses of another block",
-                bridge.addresses.join(", ")
-            )),
-            (true, false) => failed(format!(
+        checks.on(node, "bridge").is(match (has_address, fits) {
+            (Err(finding), _) => finding,
+            (Ok(()), false) => failed(format!(
                 "{BRIDGE} allows packets of {} bytes, but tunnels only {}",
                 bridge.mtu, config.mtu
             )),
-            (true, true) => passed(format!("{BRIDGE} has {wanted}")),
+            (Ok(()), true) => passed(format!("{BRIDGE} has {wanted}")),
         });
     }
 }

@@ -2,12 +2,14 @@
 
 use crate::{any_answer, other_networks, peers};
 use arcus_kubernetes::api;
-use arcus_sdk::{FileSpec, Finding, prelude::*};
+use arcus_sdk::{FileSpec, prelude::*};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// Seconds in which the pods of a new network may start.
 const SETTLE: u32 = 120;
+/// Seconds until the network runs on all nodes. They download its images first.
+const RUNNING_S: u32 = 600;
 /// Number of pods that are tried on each node.
 const TRIED: usize = 2;
 
@@ -119,7 +121,8 @@ impl DaemonSet {
                     .after([&folder]),
             ];
             if node.name == leader.name {
-                self.apply(kubernetes, node, (&manifest, &settings), &written, plan);
+                let applied = self.apply(kubernetes, node, (&manifest, &settings), &written, plan);
+                self.wait(kubernetes, node, &applied, plan);
             }
         }
     }
@@ -131,7 +134,7 @@ impl DaemonSet {
         (manifest, settings): (&FileSpec, &FileSpec),
         written: &[Planned],
         plan: &mut Plan,
-    ) {
+    ) -> Planned {
         let folder = self.folder();
         let argv = [
             "kubectl",
@@ -157,7 +160,30 @@ impl DaemonSet {
             .title(format!("install {} on Kubernetes", self.network))
             .after(written)
             .needs_anywhere(milestone::KUBERNETES_INITIALISED)
-            .provides(milestone::NETWORK_READY);
+            .provides(milestone::NETWORK_READY)
+    }
+
+    /// Waits for its pods. This is a step of its own, because nodes join only after the objects exist.
+    fn wait(&self, kubernetes: &KubernetesOffer, leader: &Node, after: &Planned, plan: &mut Plan) {
+        let pods = probe::query("all-pods", [kubernetes.kubeconfig.as_str()]).on(leader);
+        let expect = format!("{} runs on all nodes", self.network);
+        plan.wait("running", leader, [pods], &expect, RUNNING_S)
+            .after([after])
+            .needs_anywhere(milestone::KUBERNETES_JOINED);
+    }
+
+    /// Evaluates `running`.
+    pub fn is_running<C>(&self, cluster: &Cluster<C>, case: &Case<'_>) -> GoalResult {
+        let listed = case.get::<Output>(0)?;
+        if !listed.is_ok() {
+            return unmet(api::reason(listed));
+        }
+        let pods = pods(listed);
+        for node in cluster.pod_nodes() {
+            self.runs_on(node, &pods)
+                .map_err(|why| format!("{}: {why}", node.name))?;
+        }
+        met()
     }
 
     /// Verifies that the network runs on every node, and connects pods on different nodes.
@@ -191,7 +217,10 @@ impl DaemonSet {
             checks
                 .on(node, "running")
                 .evaluate(&listed, |listed| match listed {
-                    Ok(pods) => self.runs_on(node, pods),
+                    Ok(pods) => match self.runs_on(node, pods) {
+                        Ok(()) => passed(format!("its pod of {} is Ready", self.name)),
+                        Err(why) => pending(SETTLE, why),
+                    },
                     Err(why) => failed(why),
                 });
         }
@@ -200,12 +229,13 @@ impl DaemonSet {
         }
     }
 
-    fn runs_on(&self, node: &Node, pods: &[Pod]) -> Finding {
+    /// `Err`: why the network does not run on this node.
+    fn runs_on(&self, node: &Node, pods: &[Pod]) -> Result<(), String> {
         let own = |pod: &&Pod| pod.owner == self.name && pod.node == node.name;
         match pods.iter().find(own) {
-            Some(pod) if pod.is_ready => passed(format!("its pod of {} is Ready", self.name)),
-            Some(_) => pending(SETTLE, format!("its pod of {} is not Ready", self.name)),
-            None => pending(SETTLE, format!("it has no pod of {}", self.name)),
+            Some(pod) if pod.is_ready => Ok(()),
+            Some(_) => Err(format!("its pod of {} is not Ready", self.name)),
+            None => Err(format!("it has no pod of {}", self.name)),
         }
     }
 

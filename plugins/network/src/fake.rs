@@ -90,6 +90,7 @@ fn kubectl(world: &mut World, run: &Invocation, daemon_set: &str, words: &[&str]
 pub fn on_kubernetes(manifest: &str, config: &str, world: World) -> Fixture {
     Fixture::new(manifest, config, world)
         .provided(milestone::KUBERNETES_INITIALISED, &["k2"])
+        .provided(milestone::KUBERNETES_JOINED, &NODES.map(|(name, ..)| name))
         .given(|given| {
             given.requirements.pods = Some(PodNodes {
                 nodes: NODES.map(|(name, ..)| name.to_owned()).to_vec(),

@@ -1,5 +1,6 @@
 //! Shared code of the network plugins: pod range, other pod networks, kernel settings, and networks on Kubernetes.
 
+pub mod bridge;
 pub mod compat;
 pub mod daemon_set;
 #[cfg(not(target_family = "wasm"))]
@@ -74,23 +75,6 @@ pub fn any_answer(answers: &PerNode<Observed<Output>>) -> Option<&Observed<Outpu
     succeeded
         .or_else(|| answers.iter().next())
         .map(|(_, answer)| answer)
-}
-
-/// Seconds that a service still has to start, of `within_s`; `None` if the time is over.
-pub fn startup_time_left(service: &Observed<Option<ServiceFact>>, within_s: u64) -> Option<u32> {
-    let unit = service.known()?.as_ref()?;
-    let left = within_s
-        .checked_sub(unit.since_s)
-        .filter(|left| unit.active && *left > 0)?;
-    u32::try_from(left).ok()
-}
-
-/// Pending while the service starts, failed afterwards.
-pub fn pending_or_failed(time_left: Option<u32>, why: impl Into<String>) -> arcus_sdk::Finding {
-    match time_left {
-        Some(left) => pending(left, why),
-        None => failed(why),
-    }
 }
 
 /// Whether the unit of a network runs and starts at boot.

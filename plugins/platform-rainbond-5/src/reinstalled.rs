@@ -47,7 +47,7 @@ pub fn is_reinstalled(
 pub fn problem_of(node: &Node) -> Problem {
     let name = &node.name;
     let message = format!(
-        "{name} belongs to the cluster, but the machine has none of Rainbond's software: it was reinstalled, or a disk is missing"
+        "{name} belongs to the cluster, but the machine has none of Rainbond's software; perhaps it was reinstalled, or a disk is missing"
     );
     problem("rainbond.reinstalled", message).on(node).help(format!(
         "`arcus apply --accept data-loss:{name}` removes the old member and installs the node again; if a disk is missing, mount it instead"

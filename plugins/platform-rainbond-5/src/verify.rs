@@ -177,7 +177,7 @@ impl PortCheck<'_> {
             Reachability::Open => passed(format!("connected to {place}")),
             Reachability::Refused => failed(format!("connection refused: {place}")),
             Reachability::Silent => failed(format!(
-                "no answer: {place}; the node is down, or a firewall drops the packets"
+                "no answer: {place}; check that the node runs, and that no firewall drops the packets"
             )),
         });
     }

@@ -4,6 +4,7 @@ use crate::config::Config;
 use crate::layout::Kubernetes;
 use crate::requirements::PORTS;
 use crate::{release, storage};
+use arcus_kubernetes::pods::{self, Pod};
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 
@@ -11,24 +12,33 @@ use arcus_sdk::prelude::*;
 const READY_S: u32 = 3600;
 /// Component that is not used with an external registry. It never gets ready then.
 const HUB: &str = "rbd-hub";
-/// Number of pods that a message names.
-const MAX_NAMED: usize = 5;
+const NAMESPACES: [&str; 2] = [release::NAMESPACE, storage::NAMESPACE];
+/// Deployments that steps of this plugin start. They are no components.
+const DEPLOYMENTS: [&str; 2] = ["rainbond-operator", storage::NAMESPACE];
 
 /// Waits until Rainbond runs.
 pub fn wait(kubernetes: Kubernetes<'_>, installed: &Planned, plan: &mut Plan) -> Planned {
     let leader = kubernetes.leader;
+    let pods = |namespace| probe::query("pods-of", [kubernetes.kubeconfig, namespace]).on(leader);
+    let mut requests = vec![kubernetes.query("components").on(leader)];
+    requests.extend(NAMESPACES.map(pods));
     plan.wait(
         "ready",
         leader,
-        [kubernetes.query("components").on(leader)],
+        requests,
         "all components of Rainbond run",
         READY_S,
     )
     .after([installed])
 }
 
-/// Evaluates `ready`.
+/// Evaluates `ready`. The requests are the components, then the pods of each namespace.
 pub fn are_ready(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    for (place, deployment) in DEPLOYMENTS.into_iter().enumerate() {
+        let mut own = pods::current(case.get::<Output>(place + 1)?)?;
+        own.retain(|pod| pod.name.starts_with(deployment));
+        pods::are_ready(&own)?;
+    }
     let output = case.get::<Output>(0)?;
     let waiting = waiting(cluster, output);
     match (waiting.is_empty(), output.stdout.is_empty()) {
@@ -61,83 +71,27 @@ pub fn finding(cluster: &Cluster<Config>, output: &Output) -> Finding {
     }
 }
 
-/// A pod, as the query `pods` prints it.
-struct Pod {
-    namespace: String,
-    name: String,
-    node: String,
-    phase: String,
-    is_ready: bool,
-    /// Why its containers do not start, such as `ImagePullBackOff`.
-    reason: String,
-    /// Ports of the node that it uses.
-    ports: Vec<u16>,
+/// The pods of Rainbond and of its volumes, from the query `pods`.
+fn own(output: &Output) -> Vec<Pod> {
+    let mut own = pods::all(output);
+    own.retain(|pod| NAMESPACES.contains(&pod.namespace.as_str()));
+    own
 }
 
-fn pods(output: &Output) -> Vec<Pod> {
-    let pod = |line: &str| {
-        let fields: Vec<&str> = line.split('\t').collect();
-        let [namespace, name, node, phase, ready, reason, ports] = fields.as_slice() else {
-            return None;
-        };
-        let ports = ports.split(' ').filter_map(|port| port.parse().ok());
-        Some(Pod {
-            namespace: (*namespace).to_owned(),
-            name: (*name).to_owned(),
-            node: (*node).to_owned(),
-            phase: (*phase).to_owned(),
-            is_ready: *ready == "True",
-            reason: (*reason).to_owned(),
-            ports: ports.collect(),
-        })
-    };
-    output.text().lines().filter_map(pod).collect()
+/// Seconds that checks wait: pods are not ready, and none of them reports an error.
+pub fn starts(output: &Output) -> Option<u32> {
+    let own = own(output);
+    let is_starting = pods::are_ready(&own).is_err() && own.iter().all(Pod::may_settle);
+    is_starting.then_some(pods::START_S)
 }
 
 /// Pods of Rainbond and of its volumes that do not run.
 pub fn pods_finding(output: &Output) -> Finding {
-    let is_own =
-        |pod: &Pod| [release::NAMESPACE, storage::NAMESPACE].contains(&pod.namespace.as_str());
-    let own: Vec<Pod> = pods(output).into_iter().filter(is_own).collect();
-    let broken = own
-        .iter()
-        .filter(|pod| !pod.is_ready && pod.phase != "Succeeded");
-    let all_may_settle = broken.clone().all(may_settle);
-    let broken: Vec<String> = broken
-        .map(|pod| {
-            let why = if pod.reason.is_empty() {
-                &pod.phase
-            } else {
-                &pod.reason
-            };
-            let node = if pod.node.is_empty() {
-                "no node"
-            } else {
-                &pod.node
-            };
-            format!("{} on {node}: {why}", pod.name)
-        })
-        .collect();
-    match broken.len() {
-        0 => passed(format!("{} run", own.len())),
-        count => {
-            let named = broken[..count.min(MAX_NAMED)].join("; ");
-            let detail = format!("{count} of {} are not ready: {named}", own.len());
-            match all_may_settle {
-                true => pending(POD_START_S, detail),
-                false => failed(detail),
-            }
-        }
+    let own = own(output);
+    match pods::are_ready(&own) {
+        Ok(()) => passed(format!("{} run", own.len())),
+        Err(why) => failed(why).pending_for(starts(output)),
     }
-}
-
-/// Time in seconds that a check waits for new pods, such as the operator after a change of its settings.
-const POD_START_S: u32 = 120;
-
-/// Whether no container reports why it cannot start. The phase does not count: a replaced pod is `Failed` for a moment.
-fn may_settle(pod: &Pod) -> bool {
-    let is_normal = |reason: &str| ["ContainerCreating", "PodInitializing"].contains(&reason);
-    pod.reason.split_whitespace().all(is_normal)
 }
 
 /// What frees the port in [`taken_port`].
@@ -147,10 +101,9 @@ pub const FREE_PORT: &str =
 /// A pod of others that takes a port of the gateway, such as that of another ingress controller.
 pub fn taken_port(output: &Output, gateways: &[&Node]) -> Option<String> {
     let is_gateway = |pod: &Pod| gateways.iter().any(|node| node.name == pod.node);
-    let has_ended = |pod: &Pod| ["Succeeded", "Failed"].contains(&pod.phase.as_str());
-    pods(output)
+    pods::all(output)
         .into_iter()
-        .filter(|pod| pod.namespace != release::NAMESPACE && is_gateway(pod) && !has_ended(pod))
+        .filter(|pod| pod.namespace != release::NAMESPACE && is_gateway(pod) && !pod.has_ended())
         .find_map(|pod| {
             let port = pod.ports.iter().find(|port| PORTS.contains(port))?;
             Some(format!(
@@ -183,7 +136,7 @@ mod tests {
             })
         };
         let detail = |why: &str| format!("1 of 1 are not ready: operator on k2: {why}");
-        assert_eq!(finding(""), pending(POD_START_S, detail("Pending")));
+        assert_eq!(finding(""), pending(pods::START_S, detail("Pending")));
         assert_eq!(finding("ErrImagePull"), failed(detail("ErrImagePull")));
     }
 }

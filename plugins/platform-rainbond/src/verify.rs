@@ -46,13 +46,17 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     let (gateways, answers) = (got.take(gateways), got.take(answers));
     let derived = got.take(derived);
 
+    let listed = answers.iter().filter_map(|(_, all)| all.get(2)?.known());
+    let starts = listed.filter_map(components::starts).max();
     for node in &nodes {
         if let Some((hosts, answer)) = registry.get(&node.name) {
             if names::is_managed(cluster) {
                 let check = checks.on(node, "names");
                 check.evaluate(hosts, |hosts| name(cluster, *hosts));
             }
-            checks.on(node, "registry").evaluate(answer, self::registry);
+            checks
+                .on(node, "registry")
+                .evaluate(answer, |answer| self::registry(answer).pending_for(starts));
         }
         if let Some(files) = registries.get(&node.name) {
             checks.on(node, "registries").evaluate(files, containerd);
@@ -68,19 +72,23 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         }
         if let Some((answer, sockets)) = gateways.get(&node.name) {
             let check = checks.on(node, "gateway");
-            check.evaluate(answer, |answer| gateway(answer, sockets));
+            check.evaluate(answer, |answer| {
+                gateway(answer, sockets).pending_for(starts)
+            });
         }
     }
-    check_cluster(cluster, &answers, &hosts, checks);
+    check_cluster(cluster, &answers, &hosts, starts, checks);
     Ok(())
 }
 
 /// Checks what every node with `kubectl` can tell. `answers`: releases, or the settings of a Rainbond that others have
 /// installed; components, pods, Arcus's storage class, and the names of all classes. `hosts`: see [`check_names`].
+/// `starts`: see [`components::starts`].
 fn check_cluster(
     cluster: &Cluster<Config>,
     answers: &PerNode<Vec<Observed<Output>>>,
     hosts: &PerNode<Observed<Option<FileFact>>>,
+    starts: Option<u32>,
     checks: &mut Checks,
 ) {
     let is_ok = |answer: &Observed<Output>| answer.is_known_and(OutputText::is_ok);
@@ -108,7 +116,7 @@ fn check_cluster(
         check("release", first, &release::finding);
     }
     check("components", running, &|output| {
-        components::finding(cluster, output)
+        components::finding(cluster, output).pending_for(starts)
     });
     check("pods", pods, &components::pods_finding);
     check("ports", pods, &|output| {
@@ -157,7 +165,7 @@ fn registry(output: &Output) -> Finding {
         "200" | "401" => passed("it answers"),
         "000" | "" => failed(api::reason(output)),
         code => failed(format!(
-            "the gateway answers with {code}, so the registry does not run"
+            "the gateway answers with {code} instead of the registry"
         )),
     }
 }

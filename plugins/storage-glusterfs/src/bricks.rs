@@ -96,7 +96,7 @@ impl LostBrick<'_> {
     fn warning(&self, volume: &str) -> Problem {
         let (name, path, brick) = (&self.node.name, &self.brick.path, self.brick.word());
         let message = format!(
-            "{path} on {name} is not a brick of the volume {volume}: its disk is not mounted, broken or new"
+            "{path} on {name} is not a brick of the volume {volume}; its disk may be unmounted, broken or new"
         );
         problem("gluster.brick-lost", message).on(self.node).help(format!(
             "mount the disk, then run `arcus apply`; only if the disk is new, run on another storage node: `gluster volume reset-brick {volume} {brick} {brick} commit force`"

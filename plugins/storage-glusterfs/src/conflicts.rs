@@ -167,7 +167,7 @@ fn reinstalled<'l>(
     let (name, uuid, volume) = (&node.name, &peer.uuid, &config.volume);
     let bricks: Vec<&str> = bricks.map(|brick| brick.path.as_str()).collect();
     let message = format!(
-        "{name} is in the GlusterFS pool, but its own glusterd knows no pool: the machine was reinstalled"
+        "{name} is in the GlusterFS pool, but its own glusterd knows no pool; perhaps the machine was reinstalled"
     );
     problem("gluster.reinstalled", message).on(node).help(format!(
         "restore its place: 1. on {name}, install glusterfs-server, stop glusterd, and write `UUID={uuid}` to {FOLDER}/glusterd.info; \

@@ -8,10 +8,13 @@ use crate::mounting::{self, is_ours};
 use crate::pool;
 use crate::state::UNIT;
 use crate::volume::{self, Volume, VolumeInfo};
-use arcus_sdk::{Finding, prelude::*};
+use arcus_sdk::{Finding, prelude::*, startup_time_left};
 
 /// Its version is that of GlusterFS, on every system.
 const PACKAGE: &str = "glusterfs-server";
+
+/// Time in seconds in which a started glusterd connects to its peers, and starts its bricks.
+const START_S: u64 = 20;
 
 /// The daemon, its peers, the volume, its UUID, and the version of the package.
 type OnServer = (
@@ -65,15 +68,21 @@ pub fn verify(cluster: &Cluster<Config>, layout: &Layout, checks: &mut Checks) {
                 }
                 Some(_) => passed("running and enabled"),
             });
-        checks
-            .on(node, "peers")
-            .evaluate(peers, |output| in_pool(&identity, &servers, node, output));
+        checks.on(node, "peers").evaluate(peers, |output| {
+            in_pool(&identity, &servers, node, output).pending_for(starts(&seen))
+        });
     }
 
     verify_volume(cluster, &identity, layout, &seen, checks);
     verify_mounts(
         cluster, &identity, layout, &clients, &path, &mounted, checks,
     );
+}
+
+/// Seconds that the pool still has to start.
+fn starts(seen: &PerNode<OnServer>) -> Option<u32> {
+    let left = |(_, own): (_, &OnServer)| startup_time_left(&own.0, START_S);
+    seen.iter().filter_map(left).max()
 }
 
 /// Finds out which storage node each name in the pool belongs to.
@@ -163,7 +172,7 @@ fn verify_volume(
                     other => failed(other.join("; ")),
                 },
             );
-            verify_copies(cluster, identity, layout, speaker, checks);
+            verify_copies(cluster, identity, layout, speaker, starts(seen), checks);
         }
     }
 }
@@ -219,6 +228,7 @@ fn verify_copies(
     identity: &Identity,
     layout: &Layout,
     speaker: &Node,
+    starts: Option<u32>,
     checks: &mut Checks,
 ) {
     let name = cluster.config.volume.as_str();
@@ -239,7 +249,8 @@ fn verify_copies(
                 offline => failed(format!(
                     "not online: {}; if the nodes run, use `arcus apply`",
                     offline.join(", ")
-                )),
+                ))
+                .pending_for(starts),
             },
         }
     });
@@ -248,7 +259,7 @@ fn verify_copies(
         .evaluate(&heal, |output| match volume::entries(output) {
             None => unknown(format!("{}: {}", speaker.name, first_line(output))),
             Some((_, silent)) if !silent.is_empty() => {
-                failed(format!("no answer from {}", silent.join(", ")))
+                failed(format!("no answer from {}", silent.join(", "))).pending_for(starts)
             }
             Some((0, _)) => passed("0 files"),
             Some((count, _)) => pending(

@@ -56,7 +56,7 @@ pub fn plan(cluster: &Cluster<Config>, share: &Share, plan: &mut Plan) {
         plan.warn(
             problem("nfs.server-is-node", message)
                 .at("/server")
-                .help("use a separate server, a NAS or GlusterFS to survive the loss of a manager"),
+                .help("use a separate server, a NAS or GlusterFS to survive the loss of this node"),
         );
         plan.wait(
             "serves",

@@ -471,6 +471,7 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
             let nodes = world.memory.get("name servers").cloned();
             run.prints(nodes.unwrap_or_else(|| "2/\n/k1\n/\n".into()))
         }
+        [.., "k8s-app in (kube-dns,kube-proxy)", _, _] => run.prints(system_pods(world)),
         [.., "rollout", "restart", "deployment", "coredns"] => {
             let nodes = names(world, "node").join("\n/");
             world
@@ -539,6 +540,27 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
         words => fake::kubectl(world, run, words)
             .unwrap_or_else(|| panic!("no simulation of kubectl {words:?}")),
     }
+}
+
+/// A name server and kube-proxy on each node. The node's `memory` can say why its name server does not start, and when
+/// that ends.
+fn system_pods(world: &World) -> String {
+    let mut lines = String::new();
+    for node in names(world, "node") {
+        let memory = world.machines.get(node.as_str()).map(|own| &own.memory);
+        let of = |key: &str| memory.and_then(|memory| memory.get(key));
+        let ends = of("name server waits until").map(|time| time.parse::<u64>().unwrap());
+        let state = match of("name server waits") {
+            Some(why) if ends.is_none_or(|ends| world.now < ends) => {
+                format!("Pending\tFalse\t{why}")
+            }
+            _ => "Running\tTrue\t".to_owned(),
+        };
+        lines += &format!("kube-system\tcoredns-{node}\t{node}\t{state}\t\t\n");
+        lines += &format!("kube-system\tkube-proxy-{node}\t{node}\tRunning\tTrue\t\t\t\n");
+    }
+    // One that was replaced.
+    lines + "kube-system\tcoredns-old\tk1\tRunning\tFalse\t\t\t2026-12-22T23:39:00Z\n"
 }
 
 /// Opens the port of the test application on the nodes that it names.

@@ -3,7 +3,7 @@
 use crate::common::bare;
 use arcus_kubernetes::fake::{finds, registry};
 use arcus_kubernetes_kubeadm::Kubeadm;
-use arcus_sdk::fake::Lab;
+use arcus_sdk::fake::{Lab, Trouble, World};
 
 #[test]
 fn missing_registries_full_disks_and_old_certificates() {
@@ -23,4 +23,42 @@ fn missing_registries_full_disks_and_old_certificates() {
         let memory = &mut world.machine("k2").memory;
         memory.insert("days".into(), "20".into());
     });
+}
+
+fn name_server_waits(world: &mut World, why: &str) {
+    let memory = &mut world.machine("k2").memory;
+    memory.insert("name server waits".into(), why.into());
+}
+
+#[test]
+fn apply_ends_when_the_name_servers_are_ready() {
+    let mut plain = Lab::<Kubeadm>::new(bare());
+    plain.apply();
+    let ready = plain.world().now + 100;
+
+    let mut lab = Lab::<Kubeadm>::new(bare());
+    name_server_waits(&mut lab.world(), "ContainerCreating");
+    let until = ("name server waits until".to_owned(), ready.to_string());
+    lab.world().machine("k2").memory.extend([until]);
+    lab.apply();
+    assert!(lab.world().now >= ready);
+}
+
+#[test]
+fn a_name_server_that_does_not_start_is_named_and_not_restarted() {
+    let mut lab = Lab::<Kubeadm>::new(bare());
+    lab.apply();
+    let says = "coredns-k2 on k2: ImagePullBackOff";
+    finds(&lab, ("system-pods", None), says, |world| {
+        name_server_waits(world, "ImagePullBackOff");
+    });
+    match lab.converge() {
+        Err(Trouble::Failed { step, why }) => {
+            assert!(
+                step == "system-pods:k1" && why.contains(says),
+                "{step}: {why}"
+            );
+        }
+        other => panic!("{other:?}"),
+    }
 }

@@ -477,6 +477,19 @@ fn every_failure_is_detected() {
     );
 }
 
+/// The first pod of a node creates the bridge. The kernel gives it an IPv6 address at once.
+#[test]
+fn a_new_bridge_has_time_to_get_its_address() {
+    let mut world = converged_world();
+    let bridge = world.machine("compute01").interfaces.last_mut().unwrap();
+    bridge.addresses = vec!["fe80::1/64".into()];
+    let checks = checks(world);
+    let check = of(&checks, "bridge", Some("compute01"));
+    assert_eq!(check.outcome, Outcome::Pending(20));
+    let says = "cni0 has no IPv4 address, and should have 10.244.21.1";
+    assert_eq!(check.detail, says);
+}
+
 /// The kernel resets the MTU of a bridge when its last pod has ended.
 #[test]
 fn a_bridge_without_pods_may_have_any_mtu() {

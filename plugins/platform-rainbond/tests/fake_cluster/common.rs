@@ -257,6 +257,13 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
             1,
             "error: the server doesn't have a resource type \"rbdcomponents\"\n",
         ),
+        ["--namespace", namespace, "get", "pods", ..] => {
+            let pods = of("pods");
+            let own = pods
+                .split_inclusive('\n')
+                .filter(|pod| pod.starts_with(namespace));
+            run.prints(own.collect::<String>())
+        }
         ["get", "pods", ..] => {
             let own = "rbd-system\trbd-api-x\tk1\tRunning\tTrue\t\t\nrbd-system\thosts-job-x\tk1\tSucceeded\tFalse\t\t\n";
             run.prints(format!("{own}{}", of("pods")))

@@ -157,3 +157,28 @@ fn a_release_that_was_interrupted() {
         memory(world, "release", "pending-upgrade");
     });
 }
+
+#[test]
+fn checks_wait_while_pods_start() {
+    let lab = installed("{}");
+    let pod = "rbd-system\trbd-api-y\tk2\tPending\tFalse\tContainerCreating\t\n";
+    memory(&mut lab.world(), "pods", pod);
+    memory(&mut lab.world(), "broken api", "");
+    let verified = lab.verify().unwrap_or_else(|trouble| panic!("{trouble}"));
+    let check = verified.checks.iter().find(|own| own.id == "components");
+    assert_eq!(check.unwrap().outcome, Outcome::Pending(120));
+}
+
+#[test]
+fn apply_is_not_done_before_the_operator_and_the_provisioner_run() {
+    for pod in [
+        "rbd-system\trainbond-operator-x",
+        "arcus-storage\tarcus-storage-x",
+    ] {
+        let mut lab = installed("{}");
+        let line = format!("{pod}\tk2\tPending\tFalse\tErrImagePull\t\n");
+        memory(&mut lab.world(), "pods", &line);
+        let trouble = lab.converge().expect_err("a pod waits").to_string();
+        assert!(trouble.contains("-x on k2: ErrImagePull"), "{trouble}");
+    }
+}
