@@ -99,13 +99,12 @@ fn in_zone(text: &str, zone: &TimeZone, format: &str) -> String {
     }
 }
 
-/// Milliseconds for people: `780 ms`, `3.3 s`, `2 min 5 s`.
-fn duration(ms: i64) -> String {
+/// Milliseconds for people: `780 ms`, `16.2 s`, `2 min 5 s`.
+pub fn duration(ms: i64) -> String {
     let seconds = ms / 1000;
     match ms {
         -999..1000 => format!("{ms} ms"),
-        ..10_000 => format!("{} s", (ms as f64 / 100.0).round() / 10.0),
-        10_000..60_000 => format!("{seconds} s"),
+        ..60_000 => format!("{} s", (ms as f64 / 100.0).round() / 10.0),
         60_000..3_600_000 if seconds % 60 == 0 => format!("{} min", seconds / 60),
         60_000..3_600_000 => format!("{} min {} s", seconds / 60, seconds % 60),
         _ => format!("{} h {} min", seconds / 3600, seconds / 60 % 60),

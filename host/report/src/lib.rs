@@ -21,6 +21,6 @@ pub use data::{
     Acceptance, Approved, Asset, Check, Cluster, Drill, Monitor, Node, Permission, Plugin, Relaxed,
     Report, Run, SharedDirectory, Step, Title, Verification, VirtualAddress,
 };
-pub use html::Page;
+pub use html::{Page, duration};
 pub use language::Language;
 pub use redact::redact;

@@ -101,7 +101,7 @@ fn unfinished_clusters_get_honest_reports() {
     let failed = html(&common::failed_drill(), Language::English);
     for words in [
         "1 of 62 checks failed",
-        "2410 ms without an answer",
+        "2.4 s without an answer",
         "The node was not restored",
         "no answer until the end",
     ] {

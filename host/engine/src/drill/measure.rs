@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use arcus_contract::checks::{AvailabilityCheck as Kind, Monitor};
 use arcus_node::{Change, Fence, Look, RECORD, Seen, WatchBeat, Watched};
+use arcus_report::duration;
 
 use crate::drill::monitor::{Answer, LocalMonitor, Target, longest_gap};
 use crate::drill::stored::Stored;
@@ -224,8 +225,10 @@ impl WatchResult {
             )),
             None => Some(format!("{}: no answer during the whole fault", self.id)),
             Some(outage) if outage > self.at_most_ms => Some(format!(
-                "{}: outage of {outage} ms, but at most {} ms are allowed",
-                self.id, self.at_most_ms
+                "{}: the outage of {} is above the limit of {}",
+                self.id,
+                duration(outage.cast_signed()),
+                duration(self.at_most_ms.cast_signed())
             )),
             Some(_) => None,
         }

@@ -160,9 +160,9 @@ impl Engine {
             return Err(Fault::new(
                 Kind::Unreachable,
                 "lock.no-manager",
-                "no manager answered, so it is unknown whether another run is active",
+                "no lock node answered, so it is unknown whether another run is active",
             )
-            .help("check this machine's network: try to connect to a manager with ssh"));
+            .help("check this machine's network: try to connect to a lock node with ssh"));
         }
         Ok((epoch, holder, answered))
     }
@@ -174,11 +174,11 @@ impl Engine {
         let majority = managers.len() / 2 + 1;
         if answered < majority {
             let message = format!(
-                "{answered} of {} managers answered; the lock needs {majority}",
+                "{answered} of {} lock nodes answered; the lock needs {majority}",
                 managers.len()
             );
             return Err(Fault::new(Kind::Unreachable, "lock.no-majority", message)
-                .help("check this machine's network, and the managers that did not answer"));
+                .help("check this machine's network, and the lock nodes that did not answer"));
         }
         let mut stale_run = None;
         if let Some(holder) = holder {
@@ -283,9 +283,11 @@ impl Engine {
             return Err(Fault::new(
                 Kind::Unreachable,
                 "lock.not-released",
-                format!("{done} of {} managers released the lock", managers.len()),
+                format!("{done} of {} lock nodes released the lock", managers.len()),
             )
-            .help("restore the connection to the other managers, then run `arcus unlock` again"));
+            .help(
+                "restore the connection to the other lock nodes, then run `arcus unlock` again",
+            ));
         }
         Ok(())
     }
@@ -314,13 +316,13 @@ async fn beat(fleet: Arc<Fleet>, managers: Vec<String>, run: String, fenced: Can
 /// The error if no majority of the managers took the lock, although nobody holds it.
 fn not_taken(managers: &[String], outcomes: Vec<Option<Outcome>>) -> Fault {
     let message = format!(
-        "the lock was taken on {} of {} managers; {} are needed",
+        "the lock was taken on {} of {} lock nodes; {} are needed",
         count_done(&outcomes),
         managers.len(),
         managers.len() / 2 + 1
     );
     let mut fault = Fault::new(Kind::Locked, "lock.not-taken", message).help(
-        "`arcus status` shows who holds it and which managers answer; then run the command again",
+        "`arcus status` shows who holds it and which nodes answer; then run the command again",
     );
     for (node, outcome) in managers.iter().zip(outcomes) {
         let Some(Outcome::Failed(failure) | Outcome::Refused(failure)) = outcome else {
@@ -332,7 +334,7 @@ fn not_taken(managers: &[String], outcomes: Vec<Option<Outcome>>) -> Fault {
         }
         let tail =
             (!failure.tail.is_empty()).then(|| String::from_utf8_lossy(&failure.tail).into_owned());
-        let help = "the lock is stored on the managers: free space on this manager's disk, or mount it writable again";
+        let help = "this node stores the lock: free space on its disk, or mount it writable again";
         fault.troubles.push(ErrorDetail {
             code: failure.code,
             message: failure.message,

@@ -205,7 +205,7 @@ impl Engine {
         }
         let (reached, managers) = status.managers;
         if reached * 2 <= managers {
-            open.push(format!("only {reached} of {managers} managers can be reached, which is no majority, so another run may be active; check this machine's network too"));
+            open.push(format!("only {reached} of {managers} lock nodes can be reached, which is no majority, so another run may be active; check this machine's network too"));
         }
         if status.address_holders.len() > 1 {
             open.push(format!(

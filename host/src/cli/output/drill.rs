@@ -113,10 +113,10 @@ fn measurement(watch: &WatchResult) -> Safe {
         milliseconds(watch.fail_back_ms),
     );
     text.line(&safe!(
-        "  {}: outage {} (limit {} ms), {} while restoring",
+        "  {}: outage {} (limit {}), {} while restoring",
         Untrusted::word(&watch.id),
         outage,
-        watch.at_most_ms,
+        milliseconds(Some(watch.at_most_ms)),
         fail_back
     ));
     text.line(&safe!(
@@ -151,8 +151,12 @@ fn measurement(watch: &WatchResult) -> Safe {
     text
 }
 
-fn milliseconds(time: Option<u64>) -> Safe {
-    time.map_or(safe!("not measured"), |time| safe!("{} ms", time))
+/// A measured time as the report shows it: `212 ms`, `16.2 s`.
+pub fn milliseconds(time: Option<u64>) -> Safe {
+    let words = |time: u64| arcus_report::duration(time.cast_signed());
+    time.map_or(safe!("not measured"), |time| {
+        Safe::of(&Untrusted::line(&words(time)))
+    })
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use arcus_engine::{Entry, Journal};
 
+use crate::cli::output::drill::milliseconds;
 use crate::cli::output::table::table;
 use crate::cli::paint::Paint;
 use crate::cli::safe::Safe;
@@ -140,7 +141,7 @@ fn row(entry: &Entry, paint: Paint) -> Vec<Safe> {
         ],
         Entry::Drill { result, at, .. } => {
             let outage = match result.outage_ms {
-                Some(outage) => safe!("outage {} ms", outage),
+                Some(_) => safe!("outage {}", milliseconds(result.outage_ms)),
                 None => safe!("no outage measured"),
             };
             vec![

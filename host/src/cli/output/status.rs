@@ -29,7 +29,7 @@ pub fn status(status: &Status, paint: Paint) -> Safe {
     let reached = status.nodes.values().filter(|node| node.reached).count();
     let (managers, all) = status.managers;
     text.line(&safe!(
-        "{} of {} nodes reached, {} of {} managers",
+        "{} of {} nodes reached, {} of {} lock nodes",
         reached,
         status.nodes.len(),
         managers,
