@@ -29,6 +29,17 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
         world: &world,
     };
     let mut scenes = Scenes::default();
+    scenes.play(
+        "the first plan fits on a page, and nothing is blocked",
+        || {
+            let plan = cluster.checkout.run(&["plan"], SOON)?.code(0)?.stdout;
+            ensure!(
+                plan.lines().count() < 40 && !plan.contains("blocked"),
+                "{plan}"
+            );
+            Ok(())
+        },
+    );
     scenes.play("killed during `kubeadm init`", || {
         cluster.killed_at("begin   create the cluster with Kubernetes")
     });
@@ -67,12 +78,13 @@ struct Cluster<'w> {
 }
 
 impl Cluster<'_> {
-    /// Kills Arcus two seconds after it reports this step.
+    /// Kills Arcus two seconds after it reports this step. Until then, the run must look healthy.
     fn killed_at(&self, line: &str) -> Result<()> {
         let mut running = self.checkout.start(&["apply", "--yes", "--no-verify"])?;
         running.says(line, APPLY)?;
         std::thread::sleep(Duration::from_secs(2));
-        running.kill().map(drop)
+        let ended = running.kill()?.never_says("has changed since")?;
+        ended.never_says("  skipped ").map(drop)
     }
 
     fn is_ready(&self) -> Result<()> {

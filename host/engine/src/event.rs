@@ -91,6 +91,9 @@ pub enum StepEnd {
     BecameSo,
     /// The file changed after it was compared. Nothing was written; the next round plans it again.
     Stale,
+    /// A package of this round has brought its own version of a file. The next round plans the step for that file, and
+    /// those after it in its batch, again. This is normal.
+    Postponed,
     /// The job continues on the node without this run.
     Detached,
     /// The step was not applied; contains the reason.

@@ -558,7 +558,7 @@ impl Board {
             running.retain(|one| one.key != *key);
         }
         self.nodes.retain(|_, running| !running.is_empty());
-        self.ended += 1;
+        self.ended += usize::from(end != StepEnd::Postponed);
         let paint = self.paint;
         // With rows, the total shows the successful steps.
         let is_shown = !self.live || !matches!(end, StepEnd::Done | StepEnd::BecameSo);
@@ -567,6 +567,7 @@ impl Board {
                 self.summary.performed += 1;
                 (paint.green("done    "), Safe::new())
             }
+            StepEnd::Postponed => return,
             StepEnd::BecameSo => (paint.green("in sync "), Safe::new()),
             StepEnd::Stale => (
                 paint.yellow("changed "),

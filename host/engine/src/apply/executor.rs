@@ -35,6 +35,8 @@ use crate::state::lock::HeldLock;
 pub const OUTSIDE_LIMIT: &str = "it is outside --limit";
 /// Why a step did not start after an interrupt.
 const INTERRUPTED: &str = "interrupted before it started";
+/// See [`StepEnd::Postponed`].
+const POSTPONED: &str = "the next round plans it again, with the files of new packages";
 /// First and longest pause between two probes of a goal or a job.
 const POLL: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
 
@@ -66,6 +68,8 @@ pub struct Executor<'a> {
     held: &'a HeldLock,
     journal: &'a Journal,
     touched: Mutex<HashMap<String, HashSet<String>>>,
+    /// Nodes on which this round has installed a package.
+    installed: Mutex<HashSet<String>>,
 }
 
 /// How one step ended. `index` is its position in the sequence.
@@ -107,6 +111,7 @@ impl<'a> Executor<'a> {
             held,
             journal,
             touched: Mutex::default(),
+            installed: Mutex::default(),
         }
     }
 
@@ -119,6 +124,7 @@ impl<'a> Executor<'a> {
             outside_limit: self.keep_to_limit(evaluated),
             ..RoundEnd::default()
         };
+        self.installed.lock().expect("no panic while held").clear();
         let mut running = FuturesUnordered::new();
         loop {
             let halted =
@@ -156,7 +162,7 @@ impl<'a> Executor<'a> {
                     StepEnd::Done | StepEnd::BecameSo => {
                         end.performed.push((plugin.clone(), step.id.clone()))
                     }
-                    StepEnd::Stale => end.stale = true,
+                    StepEnd::Stale | StepEnd::Postponed => end.stale = true,
                     StepEnd::Detached => end
                         .detached
                         .push(format!("{plugin}: {} on {}", step.title, step.node)),
@@ -390,6 +396,7 @@ impl<'a> Executor<'a> {
             }
             _ => false,
         };
+        let is_postponed = self.is_postponed(node, sent, &outcomes);
         let mut ends = Vec::with_capacity(sent.len());
         for (number, (index, item)) in sent.iter().enumerate() {
             let end = match (outcomes.get(number), &lost) {
@@ -408,6 +415,9 @@ impl<'a> Executor<'a> {
                     } else {
                         self.follow(instance, &item.step).await?
                     }
+                }
+                (Some(Outcome::Stale { .. } | Outcome::NotReached), _) if is_postponed => {
+                    StepEnd::Postponed
                 }
                 (Some(Outcome::Stale { .. }), _) => StepEnd::Stale,
                 (Some(Outcome::NotReached), _) if self.engine.stop.is_cancelled() => {
@@ -431,6 +441,19 @@ impl<'a> Executor<'a> {
             ends.push(self.ended(item, *index, end, starts[number])?);
         }
         Ok(ends)
+    }
+
+    /// Whether a batch ended at a changed file, after this round installed a package on its node.
+    fn is_postponed(&self, node: &str, sent: &[(usize, Item)], outcomes: &[Outcome]) -> bool {
+        let installs = |((_, item), outcome): (&(usize, Item), &Outcome)| {
+            matches!(item.step.action, Action::Package(_)) && outcome.is_done()
+        };
+        let mut installed = self.installed.lock().expect("no panic while held");
+        if sent.iter().zip(outcomes).any(installs) {
+            installed.insert(node.to_owned());
+        }
+        let is_stale = |outcome: &Outcome| matches!(outcome, Outcome::Stale { .. });
+        installed.contains(node) && outcomes.iter().any(is_stale)
     }
 
     /// Waits for an interrupt. Then the node's script ends after its current step, and the rest of the batch does not start.
@@ -783,6 +806,7 @@ impl<'a> Executor<'a> {
             StepEnd::Done => ("done", String::new()),
             StepEnd::BecameSo => ("became-so", String::new()),
             StepEnd::Stale => ("stale", String::new()),
+            StepEnd::Postponed => ("held", POSTPONED.into()),
             StepEnd::Detached => ("detached", String::new()),
             StepEnd::Held(why) => ("held", why.clone()),
             StepEnd::Failed(problem) => {
@@ -853,6 +877,7 @@ fn state_after(end: &StepEnd) -> State {
         StepEnd::Failed(_) => State::Failed,
         StepEnd::Held(why) | StepEnd::Unknown(why) => State::Blocked(why.clone()),
         StepEnd::Stale => State::Blocked("its file changed after it was compared".into()),
+        StepEnd::Postponed => State::Blocked(POSTPONED.into()),
         StepEnd::Detached => State::Blocked("the job continues on its node".into()),
     }
 }

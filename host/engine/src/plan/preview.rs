@@ -83,6 +83,9 @@ pub struct PlannedStep {
     pub why: String,
     /// Difference to the current file.
     pub diff: Option<Diff>,
+    /// Its file or directory does not exist yet.
+    #[serde(skip)]
+    pub is_new: bool,
     /// Risks: loss of data, of the quorum, or an outage.
     pub disrupts: Vec<Disruption>,
     /// Name of the data that may be lost, or of what is adopted.
@@ -300,6 +303,10 @@ impl Engine {
                 (State::Waiting, _) | (State::Blocked(_), StepStatus::OutOfSync(_)) => {
                     steps.push(self.planned(evaluated, index, &past))
                 }
+                // It is in sync, and only probed again after an earlier step.
+                (State::Blocked(_), _) if item.recheck => {
+                    steps.push(self.planned(evaluated, index, &past))
+                }
                 (State::Blocked(why), _) => blocked.push(self.planned_later(item, why)),
                 _ => {}
             }
@@ -399,6 +406,10 @@ impl Engine {
             what: describe_action(&step.action),
             why: reason(item, past),
             diff: self.diff(evaluated, index),
+            is_new: matches!(
+                evaluated.seen[index].first(),
+                Some(Ok(Fact::File(None) | Fact::Directory(None)))
+            ),
             disrupts: step.disrupts.clone(),
             loses: lost(step),
             replaces: self.replaced(evaluated, index),

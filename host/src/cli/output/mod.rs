@@ -14,6 +14,7 @@ pub mod runs;
 pub mod samples;
 pub mod snippet;
 pub mod status;
+pub mod step_lines;
 pub mod steps;
 pub mod table;
 pub mod wrap;

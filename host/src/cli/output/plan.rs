@@ -1,13 +1,14 @@
-//! Shows a plan on one page, by plugin. The same step on several nodes is one line. `-v` shows all details.
+//! Shows a plan on one page, with its totals, warnings and risks. `-v` shows all details.
 
 use std::collections::BTreeMap;
 
-use arcus_engine::{Diff, ErrorDetail, PlanPreview, PlannedLater, PlannedStep};
+use arcus_engine::{ErrorDetail, PlanPreview, PlannedLater};
 
 use crate::cli::console::count;
 use crate::cli::output::View;
 use crate::cli::output::fault::{SimilarProblems, missing};
 use crate::cli::output::name_ranges::names;
+use crate::cli::output::step_lines::{Detail, plugins};
 use crate::cli::output::steps;
 use crate::cli::output::wrap::paragraph;
 use crate::cli::paint::Paint;
@@ -15,13 +16,24 @@ use crate::cli::safe::Safe;
 use crate::cli::untrusted::Untrusted;
 use crate::safe;
 
-/// Column in which the names of nodes begin.
-const NODES_COLUMN: usize = 47;
+/// In a plan with more lines, routine steps share lines.
+const PAGE: usize = 39;
 /// Maximum number of different reasons for blocked steps on the page.
 const MAX_REASONS: usize = 5;
 
 /// Shows a plan: one page, or all details with `-v`. `diff`: the page also has the differences of files.
 pub fn plan(preview: &PlanPreview, diff: bool, view: View) -> Safe {
+    if diff {
+        return with_detail(preview, Detail::Diff, view);
+    }
+    let text = with_detail(preview, Detail::Normal, view);
+    match view.details || text.as_str().lines().count() <= PAGE {
+        true => text,
+        false => with_detail(preview, Detail::Short, view),
+    }
+}
+
+fn with_detail(preview: &PlanPreview, detail: Detail, view: View) -> Safe {
     let paint = view.paint;
     let mut text = Safe::new();
     if view.details {
@@ -29,7 +41,7 @@ pub fn plan(preview: &PlanPreview, diff: bool, view: View) -> Safe {
         text.line(&"");
     } else {
         text.line(&summary(preview, paint));
-        let plugins = plugins(preview, diff, view);
+        let plugins = plugins(preview, detail, view);
         if !plugins.is_empty() {
             text.line(&"");
             text.push(&plugins);
@@ -82,148 +94,6 @@ pub fn summary(preview: &PlanPreview, paint: Paint) -> Safe {
     parts.push(safe!("{} in sync", preview.satisfied));
     let cluster = paint.bold(safe!("{}:", Untrusted::word(&preview.cluster)));
     safe!("{} {}", cluster, Safe::join(&parts, ", "))
-}
-
-/// Steps that differ only in the node that they run on or name.
-struct Group<'a> {
-    first: &'a PlannedStep,
-    /// The parts of the title around the node's name.
-    title: Vec<&'a str>,
-    /// The names between these parts.
-    named: Vec<&'a str>,
-    nodes: Vec<&'a str>,
-    /// Differences of files, and the nodes that have them.
-    diffs: Vec<(&'a Diff, Vec<&'a str>)>,
-}
-
-fn plugins(preview: &PlanPreview, diff: bool, view: View) -> Safe {
-    let mut by_plugin: Vec<(&str, Vec<Group>)> = Vec::new();
-    for step in preview.steps.iter().filter(|step| !only_waits(step)) {
-        let place = by_plugin
-            .iter()
-            .position(|(plugin, _)| *plugin == step.plugin)
-            .unwrap_or_else(|| {
-                by_plugin.push((&step.plugin, vec![]));
-                by_plugin.len() - 1
-            });
-        add(&mut by_plugin[place].1, step);
-    }
-    let mut text = Safe::new();
-    for (plugin, groups) in by_plugin {
-        text.line(&view.paint.bold(Untrusted::word(plugin)));
-        for group in groups {
-            text.push(&group.shown(diff, view));
-        }
-    }
-    text
-}
-
-/// Whether a step only waits for the effect of an earlier one. The page leaves these steps out.
-fn only_waits(step: &PlannedStep) -> bool {
-    step.action == "wait" && step.disrupts.is_empty()
-}
-
-fn add<'a>(groups: &mut Vec<Group<'a>>, step: &'a PlannedStep) {
-    let named = step.about.as_deref().unwrap_or(&step.node);
-    let title = split_at_name(&step.title, named);
-    let is_similar = |group: &Group| {
-        let first = group.first;
-        group.title == title
-            && (
-                &first.action,
-                &first.disrupts,
-                &first.loses,
-                &first.replaces,
-                first.outside_limit,
-            ) == (
-                &step.action,
-                &step.disrupts,
-                &step.loses,
-                &step.replaces,
-                step.outside_limit,
-            )
-    };
-    let place = match groups.iter_mut().position(|group| is_similar(group)) {
-        Some(place) => place,
-        None => {
-            groups.push(Group {
-                first: step,
-                title,
-                named: vec![],
-                nodes: vec![],
-                diffs: vec![],
-            });
-            groups.len() - 1
-        }
-    };
-    let group = &mut groups[place];
-    group.named.push(named);
-    group.nodes.push(&step.node);
-    if let Some(diff) = &step.diff {
-        match group.diffs.iter_mut().find(|(known, _)| *known == diff) {
-            Some((_, nodes)) => nodes.push(&step.node),
-            None => group.diffs.push((diff, vec![&step.node])),
-        }
-    }
-}
-
-/// Splits a title at a node's name. Does not split where the name is a part of a longer word.
-fn split_at_name<'a>(title: &'a str, name: &str) -> Vec<&'a str> {
-    let continues_word = |character: Option<char>| {
-        character.is_some_and(|one| one.is_alphanumeric() || one == '-' || one == '_')
-    };
-    let mut parts = Vec::new();
-    let mut from = 0;
-    for (at, _) in title.match_indices(name).filter(|_| !name.is_empty()) {
-        let end = at + name.len();
-        if !continues_word(title[..at].chars().next_back())
-            && !continues_word(title[end..].chars().next())
-        {
-            parts.push(&title[from..at]);
-            from = end;
-        }
-    }
-    parts.push(&title[from..]);
-    parts
-}
-
-impl Group<'_> {
-    fn shown(&self, diff: bool, view: View) -> Safe {
-        let paint = view.paint;
-        let parts: Vec<Safe> = self
-            .title
-            .iter()
-            .map(|part| Safe::of(&Untrusted::line(part)))
-            .collect();
-        let named = names(&self.named, 32);
-        let mut title = Safe::new();
-        for (place, part) in parts.iter().enumerate() {
-            if place > 0 {
-                title.push(&named);
-            }
-            title.push(part);
-        }
-        if self.first.outside_limit {
-            title.push(&" (outside --limit)");
-        }
-        let nodes = names(&self.nodes, view.width.saturating_sub(NODES_COLUMN));
-        // A long title may use the columns that short node names leave free.
-        let room = view.width.saturating_sub(nodes.width() + 6);
-        let title = title.fit(room.max(20)).pad(NODES_COLUMN - 6);
-        let mut text = Safe::new();
-        text.line(&safe!(
-            "  {} {}  {}",
-            steps::marker(self.first, paint),
-            title,
-            paint.cyan(nodes)
-        ));
-        if diff {
-            for (diff, nodes) in &self.diffs {
-                text.push(&steps::diff(diff, &names(nodes, view.width / 2), paint));
-            }
-        }
-        text
-    }
 }
 
 /// Numbers of deferred and blocked steps, with the reasons for the blocked ones.
@@ -463,6 +333,27 @@ mod tests {
     }
 
     #[test]
+    fn a_long_plan_counts_new_files_and_names_all_others() {
+        let mut preview = samples::preview();
+        let file = preview.steps[2].clone();
+        for number in 0..40 {
+            preview.steps.push(arcus_engine::PlannedStep {
+                title: format!("write /etc/{number}"),
+                what: format!("file /etc/{number}"),
+                is_new: number != 7,
+                replaces: Vec::from_iter((number == 8).then(|| "10.0.0.50".into())),
+                ..file.clone()
+            });
+        }
+        let shown = plan(&preview, false, View::PAGE);
+        for line in ["+ create 38 files ", "~ write /etc/7 ", "! write /etc/8 "] {
+            assert!(shown.as_str().contains(line), "{}", shown.as_str());
+        }
+        assert!(!shown.as_str().contains("/etc/9"));
+        assert!(plan(&preview, true, View::PAGE).as_str().contains("/etc/9"));
+    }
+
+    #[test]
     fn colours_do_not_change_the_text() {
         let painted = plan(&samples::preview(), true, COLOURS);
         assert!(painted.as_str().contains("\u{1b}[32m+"));
@@ -470,19 +361,6 @@ mod tests {
             console::strip_ansi_codes(painted.as_str()),
             plan(&samples::preview(), true, View::PAGE).as_str()
         );
-    }
-
-    #[test]
-    fn a_title_is_split_only_at_whole_names() {
-        assert_eq!(
-            split_at_name("add n1 to n1's pool", "n1"),
-            ["add ", " to ", "'s pool"]
-        );
-        assert_eq!(
-            split_at_name("add n10 and n1-a", "n1"),
-            ["add n10 and n1-a"]
-        );
-        assert_eq!(split_at_name("add", ""), ["add"]);
     }
 
     #[test]

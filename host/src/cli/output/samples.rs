@@ -16,6 +16,7 @@ fn step(plugin: &str, node: &str, id: &str, action: &str, title: &str, what: &st
         what: what.into(),
         why: "first time: it is not there".into(),
         diff: None,
+        is_new: false,
         disrupts: vec![],
         loses: None,
         replaces: vec![],

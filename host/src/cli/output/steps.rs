@@ -207,18 +207,12 @@ pub fn marker(step: &PlannedStep, paint: Paint) -> Safe {
     }
     match step.action.as_str() {
         "package" | "directory" | "mount" => paint.green("+"),
-        "file" if is_new(step) => paint.green("+"),
+        "file" if step.is_new => paint.green("+"),
         "absent" | "unmount" => paint.red("-"),
         "file" => paint.yellow("~"),
         "wait" => paint.dim("."),
         _ => paint.cyan(">"),
     }
-}
-
-/// Whether the step creates its file: the difference has no old lines.
-fn is_new(step: &PlannedStep) -> bool {
-    let diff = step.diff.as_ref().and_then(|diff| diff.text.as_deref());
-    diff.is_some_and(|text| text.contains("\n@@ -0,0 "))
 }
 
 fn disruption(disruption: Disruption, loses: Option<&str>) -> Safe {
