@@ -103,6 +103,8 @@ impl PluginSet {
         }
         file.assign_roles(cluster, &roles, &unused)
             .map_err(Fault::file)?;
+        let manifests: Vec<&Manifest> = used.iter().map(|own| &**own.manifest()).collect();
+        crate::compat::keep_derived_password(&manifests, &mut configs);
 
         let instance = |plugin: Plugin, config: &serde_json::Value, pointer: &str| PluginInstance {
             input: input(cluster, config),
