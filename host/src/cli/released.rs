@@ -160,7 +160,9 @@ fn check_ids_remain() {
 fn source(path: &Path) -> String {
     const ONLY_FOR_TESTS: [&str; 6] = ["tests", "fake", "fuzz", "hostile", "samples", "simulated"];
     let name = path.file_stem().unwrap_or_default();
-    if name == "target" || ONLY_FOR_TESTS.iter().any(|other| name == *other) {
+    // It has today's codes only to look up the former ones.
+    let is_table = path.ends_with("compat/json.rs");
+    if name == "target" || is_table || ONLY_FOR_TESTS.iter().any(|other| name == *other) {
         return String::new();
     }
     if path.is_dir() {
