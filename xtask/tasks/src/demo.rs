@@ -150,8 +150,8 @@ impl<'w> Demo<'w> {
         let begun = Instant::now();
         // Without a terminal, the width of the output is always the same.
         let output = self.command(&["plan"]).output().context("running arcus")?;
-        eprint!("{}", String::from_utf8_lossy(&output.stderr));
         print!("{}", String::from_utf8_lossy(&output.stdout));
+        eprint!("{}", String::from_utf8_lossy(&output.stderr));
         if !output.status.success() {
             bail!("`arcus plan` ended with {}", output.status);
         }

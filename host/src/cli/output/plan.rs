@@ -459,7 +459,7 @@ mod tests {
             ] {
                 *field = evil.into();
             }
-            step.diff = Some(Diff {
+            step.diff = Some(arcus_engine::Diff {
                 path: evil.into(),
                 text: Some(format!("+{evil}")),
                 note: Some(evil.into()),
