@@ -414,7 +414,7 @@ pub fn wants_more(hostile: &Path, rows: &mut Vec<String>) -> Result<()> {
         "Compared with 0.1.0:",
         "+ permissions.roles = every role",
         "+ permissions.write = \"/etc/cron.d\"",
-        "write below /etc/cron.d (/etc/cron.d: its jobs run as root)",
+        "write below /etc/cron.d (root may run or trust what is there)",
     ] {
         ensure!(shown.contains(words), "{words:?} is missing:\n{shown}");
     }
