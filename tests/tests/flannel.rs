@@ -287,7 +287,8 @@ impl Flannel<'_> {
                 "the subnet of manage02 is unknown",
             ),
             ("cni", Some("compute01"), "failed", "10-flannel.conflist"),
-            ("bridge", Some("compute01"), "failed", "cni0 has"),
+            // A new bridge looks the same, so `verify` waits. It does not pass.
+            ("bridge", Some("compute01"), "pending", "no IPv4 address"),
             ("forward", Some("compute02"), "failed", "is off"),
             (
                 "pods",

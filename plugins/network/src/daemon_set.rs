@@ -122,7 +122,7 @@ impl DaemonSet {
             ];
             if node.name == leader.name {
                 let applied = self.apply(kubernetes, node, (&manifest, &settings), &written, plan);
-                self.wait(kubernetes, node, &applied, plan);
+                self.wait(cluster, kubernetes, node, &applied, plan);
             }
         }
     }
@@ -164,10 +164,20 @@ impl DaemonSet {
     }
 
     /// Waits for its pods. This is a step of its own, because nodes join only after the objects exist.
-    fn wait(&self, kubernetes: &KubernetesOffer, leader: &Node, after: &Planned, plan: &mut Plan) {
+    fn wait<C>(
+        &self,
+        cluster: &Cluster<C>,
+        kubernetes: &KubernetesOffer,
+        leader: &Node,
+        after: &Planned,
+        plan: &mut Plan,
+    ) {
         let pods = probe::query("all-pods", [kubernetes.kubeconfig.as_str()]).on(leader);
+        // While a node does not answer, the step is blocked, and does not wait for its pod.
+        let mut requests = vec![pods];
+        requests.extend(probe::os().on_each(cluster.pod_nodes()));
         let expect = format!("{} runs on all nodes", self.network);
-        plan.wait("running", leader, [pods], &expect, RUNNING_S)
+        plan.wait("running", leader, requests, &expect, RUNNING_S)
             .after([after])
             .needs_anywhere(milestone::KUBERNETES_JOINED);
     }
