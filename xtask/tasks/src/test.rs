@@ -73,7 +73,9 @@ pub struct Suite {
 
 /// Builds and runs all tests, or those whose name contains one of `words`. `long` includes slow tests.
 pub fn test(root: &Path, words: &[String], long: bool) -> Result<()> {
-    eprintln!("xtask: running the tests (28 minutes on 2 cores, and 11 more for the first build)");
+    eprintln!(
+        "xtask: running the tests (about 40 minutes on 2 cores, and 11 more for the first build)"
+    );
     if !words.is_empty() {
         eprintln!(
             "xtask: only those with {} in their name",
