@@ -14,7 +14,7 @@ mkdir "$work/disk/up" "$work/disk/work"
 mount -t overlay kubernetes -o "lowerdir=$base,upperdir=$work/disk/up,workdir=$work/disk/work,redirect_dir=off,metacopy=off,index=off" "$root"
 in_root() { chroot "$root" /usr/bin/env -i PATH=/usr/sbin:/usr/bin HOME=/root LC_ALL=C "$@"; }
 
-# --- programs: Kubernetes, CoreDNS and Helm from conda-forge, etcd and a registry from Debian 13 ---
+# --- programs: Kubernetes, CoreDNS, Traefik and Helm from conda-forge; etcd, a registry and promtool from Debian 13 ---
 python3 -m venv "$work/venv"
 "$work/venv/bin/pip" install --quiet --disable-pip-version-check --only-binary :all: --require-hashes --requirement /dev/stdin << 'X'
 py-rattler==0.28.0 --hash=sha256:4f4ab1d34d5394e7ce130a86e59009c95ace4f5757d9c3af04de1351bcea47eb
@@ -45,14 +45,15 @@ conda "$work/disk/1.34.3" \
   'kubernetes-server 1.34.3 631a0431adb3dde7c9599b4dc0f8b8b2c53d2c7bb3b1dc558f66adef0024c907' \
   'kubernetes-client 1.34.3 1d64241b9bc5bd6513094543b98e19ce80918b9df392cee6e001aebaafadcc8e' \
   'coredns 1.8.4 c08a38880c25d4e5ac2be81f308530d3be55a25b7ee6cbeea67552a449273c7e' \
+  'traefik 3.7.1 3b807f754028a8c3df7e3f3abc88c441b33dc6d85601ec14faaca91b106a448a' \
   'kubernetes-helm 4.2.0 3ffe57d53a8e727ac8c896efad0c2cd334bda2aa9d79332a0b63beccbbff693b'
 conda "$work/disk/1.33.4" \
   'kubernetes-node 1.33.4 9b18045f00f969cfd1691a7744bdd536e531c80b01178b73fadfc3fc181cb8aa' \
   'kubernetes-server 1.33.4 a961963d4f91b4763933e3ca79fe67572a9a3a3826b1dfea4e159d0aca2f4cb9' \
   'kubernetes-client 1.33.4 70e226ee1a834aa3d9d7010cdeebc5f51f52b0c370fb34e62a8ff1c8b4af32a1'
-mmdebstrap --quiet --mode=root --variant=extract --include=etcd-server,etcd-client,docker-registry trixie "$work/disk/debian" "$@"
-# For the operator. Nodes do not use it.
-install -D -m 755 "$work/disk/1.34.3/bin/helm" "$root/srv/helm"
+mmdebstrap --quiet --mode=root --variant=extract --include=etcd-server,etcd-client,docker-registry,promtool trixie "$work/disk/debian" "$@"
+# For the operator. Nodes do not use them.
+install -m 755 "$work/disk/1.34.3/bin/helm" "$work/disk/debian/usr/bin/promtool" "$root/srv/"
 
 # --- packages, with the names and files of upstream's ---
 deb() { # name, version, dependencies; files in $work/disk/deb
@@ -182,6 +183,19 @@ chmod 755 "$files/usr/local/bin/local-path-provisioner"
 image 'goodrain/rainbond-operator:v6.9.3-release goodrain/local-path-provisioner:v0.0.30' '"/bin/sh"'
 program "$work/disk/debian/usr/bin/docker-registry"
 image goodrain/registry:2.6.2 ''
+program "$work/disk/1.34.3/bin/traefik"
+image library/traefik:v3.7.1 '"traefik"'
+# Debian's MariaDB, without the start script of the official image.
+shell
+mkdir -p "$files/usr/share"
+cp -r "$root/usr/share/mysql" "$files/usr/share/"
+for name in sbin/mariadbd bin/mariadb bin/mariadb-install-db bin/my_print_defaults bin/resolveip; do
+  install -D -m 755 "$root/usr/$name" "$files/usr/$name"
+done
+for name in $(in_root ldd /usr/sbin/mariadbd /usr/bin/mariadb | awk '$2 == "=>" { print $1 }' | sort -u); do
+  install -D -m 755 "$root$libraries/$name" "$files$libraries/$name"
+done
+image lab/mariadb:10.11 '"/bin/sh"'
 
 for version in 1.33.4 1.34.3; do
   for name in $("$work/disk/$version/bin/kubeadm" config images list --kubernetes-version "v$version"); do

@@ -78,6 +78,7 @@ const REPOSITORY: &[&str] = &[
     "containernetworking-plugins",
     "containerd",
     "iptables",
+    "nftables",
 ];
 
 /// Tools to build and install RPM packages. Only nodes like CentOS 7 have them.
