@@ -91,7 +91,7 @@ pub struct DrillResult {
     pub unit: Option<String>,
     /// All goals were met and the node was restored.
     pub passed: bool,
-    /// Longest time without an answer during the fault.
+    /// Time until no attempt failed any more during the fault. At least the longest time without an answer.
     pub outage_ms: Option<u64>,
     /// Maximum allowed outage.
     pub at_most_ms: Option<u64>,
@@ -350,6 +350,7 @@ impl Engine {
                 Some(vantage),
                 AvailabilityCheck::Connect(_)
                 | AvailabilityCheck::Ping(_)
+                | AvailabilityCheck::Get(_)
                 | AvailabilityCheck::Post(_),
             ) => Ok(vantage.clone()),
             (Some(vantage), _) if watch.others.contains(vantage) => Ok(vantage.clone()),
@@ -598,6 +599,15 @@ impl Engine {
             Duration::from_millis(2 * u64::from(most.unwrap_or(0))) + Duration::from_secs(5);
         let answers = self.wait_for_answers(monitors, injected, within).await;
         tokio::time::sleep(BASELINE).await;
+        // One answer proves little: a third of the requests can still go to the lost node.
+        for monitor in monitors {
+            while injected.elapsed() < within
+                && !self.stop.is_cancelled()
+                && monitor.has_failed_within(self, 2 * BASELINE).await
+            {
+                tokio::time::sleep(BASELINE).await;
+            }
+        }
         let answers = answers.map_err(|why| format!("during the fault: {why}"));
         goals.err().into_iter().chain(answers.err()).collect()
     }

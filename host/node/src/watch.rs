@@ -51,6 +51,15 @@ pub enum WatchBeat {
         /// Path of the URL.
         path: String,
     },
+    /// Sends an HTTP GET. Succeeds if the status is 200 within 2 s.
+    Get {
+        /// IP address.
+        address: String,
+        /// Port.
+        port: u16,
+        /// Path of the URL.
+        path: String,
+    },
     /// Runs a command. Succeeds if its exit status is 0 within 5 s.
     Command {
         /// Program and arguments, without a shell.

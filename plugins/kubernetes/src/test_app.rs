@@ -12,7 +12,7 @@ const PATH: &str = "/cgi-bin/numbers";
 /// The application gets the first of these ports that is free on all gateways.
 const PORTS: std::ops::Range<u16> = 8090..8190;
 /// Milliseconds between two requests. Each is a synced write, which slow disks must be able to follow.
-const EVERY: u32 = 20;
+const EVERY: u32 = 100;
 /// Longest time in seconds until the application answers on all gateways, also after a reboot.
 const STARTS: u32 = 180;
 

@@ -7,7 +7,7 @@ use arcus_contract::checks::{AvailabilityCheck as Kind, Monitor};
 use arcus_node::{Change, Fence, Look, RECORD, Seen, WatchBeat, Watched};
 use arcus_report::duration;
 
-use crate::drill::monitor::{Answer, LocalMonitor, Target, longest_gap};
+use crate::drill::monitor::{Answer, LocalMonitor, Target, failures, longest_gap};
 use crate::drill::stored::Stored;
 use crate::engine::Engine;
 use crate::plugins::PluginInstance;
@@ -26,7 +26,7 @@ pub struct WatchResult {
     pub vantage: String,
     /// Description of the measurement.
     pub method: String,
-    /// Longest time without an answer during the fault.
+    /// Time until no attempt failed any more during the fault. At least the longest time without an answer.
     pub outage_ms: Option<u64>,
     /// Maximum allowed outage.
     pub at_most_ms: u64,
@@ -47,6 +47,8 @@ pub struct RunningMonitor {
     pub result: WatchResult,
     source: Source,
     stored: Option<Stored>,
+    /// Every failed attempt prolongs the outage. Not so for a program, which can also fail because its node is busy.
+    counts_failures: bool,
 }
 
 enum Source {
@@ -109,19 +111,27 @@ impl RunningMonitor {
             result,
             source,
             stored,
+            counts_failures: !matches!(watch.check, Kind::Query(_)),
         })
     }
 
     /// Whether an attempt that began after `since` succeeded.
     pub async fn got_through(&self, engine: &Engine, since: Instant) -> bool {
-        let answers = match &self.source {
-            Source::Local(monitor) => monitor.so_far(),
-            Source::Node { node, id } => match read_answers(engine, node, id).await {
-                Ok(answers) => answers,
-                Err(_) => return false,
-            },
-        };
+        let answers = self.so_far(engine).await;
         answers.iter().any(|answer| answer.begun >= since)
+    }
+
+    /// Whether attempts have failed within this time.
+    pub async fn has_failed_within(&self, engine: &Engine, time: Duration) -> bool {
+        let (answers, now) = (self.so_far(engine).await, Instant::now());
+        self.counts_failures && failures(&answers, now - time, now).is_some()
+    }
+
+    async fn so_far(&self, engine: &Engine) -> Vec<Answer> {
+        match &self.source {
+            Source::Local(monitor) => monitor.so_far(),
+            Source::Node { node, id } => read_answers(engine, node, id).await.unwrap_or_default(),
+        }
     }
 
     /// Stops new attempts. Written data stays until the monitor ends.
@@ -151,6 +161,7 @@ impl RunningMonitor {
             mut result,
             source,
             stored,
+            counts_failures,
         } = self;
         let mut troubles = Vec::new();
         let (answers, on_node) = match source {
@@ -184,7 +195,7 @@ impl RunningMonitor {
                 return (result, vec![], troubles);
             }
         };
-        troubles.extend(result.evaluate(&answers, fault, restoring, ended));
+        troubles.extend(result.evaluate(&answers, counts_failures, [fault, restoring, ended]));
         let mut times: Vec<Instant> = answers.iter().map(|answer| answer.ended).collect();
         times.sort();
         (result, times, troubles)
@@ -208,12 +219,13 @@ impl WatchResult {
     fn evaluate(
         &mut self,
         answers: &[Answer],
-        fault: Instant,
-        restoring: Instant,
-        ended: Instant,
+        counts_failures: bool,
+        [fault, restoring, ended]: [Instant; 3],
     ) -> Option<String> {
         let ms = |gap: Option<Duration>| gap.map(|gap| gap.as_millis() as u64);
-        self.outage_ms = ms(longest_gap(answers, fault, restoring));
+        let failing = failures(answers, fault, restoring).filter(|_| counts_failures);
+        let failing = failing.map_or(Duration::ZERO, |(first, last)| last - first);
+        self.outage_ms = ms(longest_gap(answers, fault, restoring).map(|gap| gap.max(failing)));
         self.fail_back_ms = ms(longest_gap(answers, restoring, ended));
         let last = answers.iter().map(|answer| answer.number).max();
         self.attempts = last.map(|last| last + 1);
@@ -250,6 +262,14 @@ fn local_target(beat: &WatchBeat) -> Result<Option<Target>, String> {
             SocketAddr::new(ip(address)?, *port),
             path.clone(),
         )),
+        WatchBeat::Get {
+            address,
+            port,
+            path,
+        } => Some(Target::Get(
+            SocketAddr::new(ip(address)?, *port),
+            path.clone(),
+        )),
         WatchBeat::Write { .. } | WatchBeat::Command { .. } => None,
     })
 }
@@ -275,6 +295,15 @@ fn measurement(
                 address: ip(address)?.to_string(),
             },
             format!("ICMP echo to {address} every {every} ms"),
+            None,
+        ),
+        Kind::Get((address, port, path)) => (
+            WatchBeat::Get {
+                address: ip(address)?.to_string(),
+                port: *port,
+                path: path.clone(),
+            },
+            format!("HTTP GET from {address} port {port} every {every} ms, timeout 2 s"),
             None,
         ),
         Kind::Post((address, port, path)) => {
@@ -395,7 +424,26 @@ mod tests {
         });
         let (fault, end) = (now, now + Duration::from_secs(1));
         let mut result = WatchResult::default();
-        result.evaluate(&answers, fault, end, end);
+        result.evaluate(&answers, true, [fault, end, end]);
         assert_eq!((result.attempts, result.failed), (Some(8), Some(4)));
+    }
+
+    #[test]
+    fn an_outage_lasts_until_no_attempt_fails() {
+        let now = Instant::now();
+        let at = |number: u64| now + Duration::from_millis(100 * number);
+        // From the second 1 to the second 9, every other attempt fails.
+        let numbers = (0..120).filter(|number| !(10..90).contains(number) || number % 2 == 0);
+        let answers = Vec::from_iter(numbers.map(|number| Answer {
+            number,
+            begun: at(number),
+            ended: at(number),
+        }));
+        let outage = |counts_failures| {
+            let mut result = WatchResult::default();
+            result.evaluate(&answers, counts_failures, [at(5), at(110), at(119)]);
+            result.outage_ms
+        };
+        assert_eq!((outage(true), outage(false)), (Some(8000), Some(200)));
     }
 }

@@ -22,6 +22,8 @@ pub enum Target {
     Ping(IpAddr),
     /// HTTP POST of the attempt's number to this path.
     Post(SocketAddr, String),
+    /// HTTP GET of this path.
+    Get(SocketAddr, String),
 }
 
 impl Target {
@@ -31,7 +33,7 @@ impl Target {
             // Longer attempts are useless: the kernel repeats a lost SYN only after a second.
             Target::Connect(_) => 250,
             Target::Ping(_) => 1000,
-            Target::Post(..) => 2000,
+            Target::Post(..) | Target::Get(..) => 2000,
         })
     }
 }
@@ -126,6 +128,11 @@ async fn attempt(target: &Target, number: u64) -> bool {
                 .kill_on_drop(true);
             ping.status().await.is_ok_and(|status| status.success())
         }
+        Target::Get(address, path) => {
+            let head = format!("GET {path} HTTP/1.0\r\nHost: {}\r\n\r\n", address.ip());
+            let answer = request(*address, &head).await;
+            answer.is_ok_and(|answer| body_of(&answer).is_some())
+        }
         Target::Post(address, path) => {
             let body = format!("{number}\n");
             let head = format!(
@@ -153,6 +160,20 @@ pub async fn request(address: SocketAddr, request: &str) -> std::io::Result<Stri
 pub fn body_of(answer: &str) -> Option<&str> {
     let (head, body) = answer.split_once("\r\n\r\n")?;
     (head.split_whitespace().nth(1) == Some("200")).then_some(body)
+}
+
+/// When attempts failed that began from `from` to `to`: the start of the attempt before the first of them, and of the one
+/// after the last. None if all succeeded.
+pub fn failures(answers: &[Answer], from: Instant, to: Instant) -> Option<(Instant, Instant)> {
+    let mut answers = answers.to_vec();
+    answers.sort_by_key(|answer| answer.number);
+    let mut holes = answers
+        .windows(2)
+        .filter(|pair| pair[1].number > pair[0].number + 1)
+        .map(|pair| (pair[0].begun, pair[1].begun))
+        .filter(|(before, after)| *after > from && *before < to);
+    let first = holes.next()?;
+    Some((first.0, holes.next_back().unwrap_or(first).1.min(to)))
 }
 
 /// The longest time between two answers from `from` to `to`. None if there was no answer.

@@ -1,10 +1,10 @@
 # Measures availability, until it is stopped or its time is over. $1 is its folder. A line of the log is one attempt
 # that succeeded: "NUMBER BEGAN ENDED", by the machine's uptime. tasks/programs.rs sets before this text:
-#   KIND             connect, ping, post, write or command
+#   KIND             connect, ping, get, post, write or command
 #   INTERVAL         seconds between two attempts
 #   DURATION         seconds until it ends by itself
 #   HOST PORT        where to connect, or what to ping
-#   URL_PATH         where to post the numbers of attempts
+#   URL_PATH         what to get, or where to post the numbers of attempts
 #   MAX_PENDING      attempts that may begin before a pending one is killed
 #   RECORDS TAG      the file to write to, and the first field of each record
 #   run_command      a function that runs the command
@@ -41,11 +41,11 @@ succeeded() {
   printf '%s %s %s\n' "$1" "$2" "$uptime" >>"$folder/log"
 }
 
-# post NUMBER: lets an application store it.
-post() {
+# request METHOD BODY
+request() {
   local status
   exec 9<>"/dev/tcp/$HOST/$PORT" || return
-  printf 'POST %s HTTP/1.0\r\nHost: %s\r\nContent-Length: %s\r\n\r\n%s\n' "$URL_PATH" "$HOST" "$((${#1} + 1))" "$1" >&9
+  printf '%s %s HTTP/1.0\r\nHost: %s\r\nContent-Length: %s\r\n\r\n%s' "$1" "$URL_PATH" "$HOST" "${#2}" "$2" >&9
   read -r _ status _ <&9
   [ "$status" = 200 ]
 }
@@ -56,7 +56,8 @@ attempt() {
   case $KIND in
     connect) exec 9<>"/dev/tcp/$HOST/$PORT" ;;
     ping) ping -n -c 1 -W 1 "$HOST" >/dev/null ;;
-    post) post "$1" ;;
+    get) request GET '' ;;
+    post) request POST "$1"$'\n' ;;
   esac || exit 1
   succeeded "$1" "$began"
 }
@@ -80,7 +81,7 @@ attempt_in_parallel() {
 
 : >"$folder/began.new"
 case $KIND in
-  connect | ping | post)
+  connect | ping | get | post)
     mv "$folder/began.new" "$folder/began"
     attempt_in_parallel
     ;;

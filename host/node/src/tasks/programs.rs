@@ -83,8 +83,17 @@ pub fn observer(watch: &Watch) -> Result<String, Problem> {
             address: host,
             port,
             path,
+        }
+        | WatchBeat::Get {
+            address: host,
+            port,
+            path,
         } => format!(
-            "KIND=post HOST={} PORT={port} URL_PATH={} MAX_PENDING={}",
+            "KIND={} HOST={} PORT={port} URL_PATH={} MAX_PENDING={}",
+            match watch.beat {
+                WatchBeat::Get { .. } => "get",
+                _ => "post",
+            },
             address(host)?,
             quote::word(path),
             pending(2000)
