@@ -127,13 +127,24 @@ reach() {
     done' _ "$TEMP_DIR" "$@" 2>/dev/null
 }
 
-# holders FOLDER PATTERN: "pid writes cgroup command" for each file that a process has open below FOLDER. PATTERN is
-# FOLDER as `find` needs it. Reads `id` of `beside`.
+# holders FOLDER PATTERN: "pid writes cgroup command" for each file that a process has open below FOLDER, and for
+# each process of a container that has a folder below it as a volume. PATTERN is FOLDER as `find` needs it. Reads `id`
+# of `beside`.
 holders() {
   local list="$TEMP_DIR/$id.holders" link pid writes command cgroup key value line
   find /proc/[0-9]*/fd /proc/[0-9]*/cwd /proc/[0-9]*/root /proc/[0-9]*/exe -maxdepth 1 -type l \
     \( -lname "$2" -o -lname "$2/*" \) 2>/dev/null >"$list"
   grep -sl -F " ${1%/}/" /proc/[0-9]*/maps >>"$list"
+  # Containers see other paths. Their mounts name the device, and the folder from the root of its file system.
+  value=$(findmnt -nr -o MAJ:MIN,FSROOT,TARGET -T "$1" 2>/dev/null | tail -n 1)
+  if [ -n "$value" ]; then
+    key=${value% *} line=${value##* }
+    key=${key%/}${1#"${line%/}"}
+    grep -sl -e " ${key%/}/[^ ]" /proc/[0-9]*/mountinfo | while IFS= read -r link; do
+      # shellcheck disable=SC3013 # dash, bash and BusyBox have it.
+      [ "${link%/*}/root" -ef / ] || echo "$link"
+    done >>"$list"
+  fi
   sort -t / -k 3,3n "$list" | while IFS= read -r link; do
     pid=${link#/proc/}
     pid=${pid%%/*}
