@@ -22,10 +22,11 @@ fn main() -> ExitCode {
     let tasks = target.join("debug/arcus-tasks");
 
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    // Select all packages, so that shared dependencies have the same features as in every other build.
+    // Select all packages but the agent, so that shared dependencies have the same features as in every other build.
     cargo
         .current_dir(&root)
-        .args(["build", "--workspace", "--bin", "arcus-tasks"]);
+        .args(["build", "--workspace", "--exclude", "arcus-agent"])
+        .args(["--bin", "arcus-tasks"]);
     if tasks.exists() {
         cargo.arg("--quiet");
         std::thread::spawn(|| {

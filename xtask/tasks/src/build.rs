@@ -12,6 +12,9 @@ pub const HOST: &str = if cfg!(target_arch = "aarch64") {
     "x86_64-unknown-linux-gnu"
 };
 
+/// Selects all packages but the agent. With fewer, cargo would build shared dependencies again with other features.
+pub const WORKSPACE: [&str; 3] = ["--workspace", "--exclude", "arcus-agent"];
+
 /// A command of the cargo that started this task, in the workspace.
 pub fn cargo(root: &Path) -> Command {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
@@ -33,9 +36,18 @@ pub fn target(root: &Path) -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), PathBuf::from)
 }
 
-/// Builds the plugins and `arcus`. Returns the path of `arcus`.
+/// Builds what `arcus` embeds: the plugins and the agent. Together, because each leaves a processor idle at times.
+pub fn embedded(root: &Path) -> Result<()> {
+    std::thread::scope(|scope| {
+        let agent = scope.spawn(|| crate::agent::build(root, HOST, |_| {}));
+        plugins(root, HOST, &[])?;
+        agent.join().expect("building does not panic")
+    })
+}
+
+/// Builds the plugins, the agent and `arcus`. Returns the path of `arcus`.
 pub fn build(root: &Path, release: bool) -> Result<PathBuf> {
-    plugins(root, HOST, &[])?;
+    embedded(root)?;
     if release {
         eprintln!("xtask: building arcus for release (about 10 minutes the first time)");
         run(release_build(root).args(["--package", "arcus"]))?;
@@ -76,8 +88,10 @@ pub fn contract(root: &Path, check: bool) -> Result<()> {
 
 /// Builds a program of the workspace and returns its path.
 pub fn program(root: &Path, name: &str) -> Result<PathBuf> {
-    // Select all packages: otherwise cargo would build shared dependencies again with other features.
-    run(cargo(root).args(["build", "--workspace", "--bin", name]))?;
+    run(cargo(root)
+        .arg("build")
+        .args(WORKSPACE)
+        .args(["--bin", name]))?;
     Ok(target(root).join("debug").join(name))
 }
 

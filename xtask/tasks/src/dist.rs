@@ -42,6 +42,13 @@ pub fn dist(root: &Path, only: Option<&str>) -> Result<()> {
     fs::create_dir_all(&dist).with_context(|| dist.display().to_string())?;
 
     let texts = texts(root, &dist)?;
+    // Each archive has both agents: the nodes need not have the operator's architecture.
+    for architecture in &ARCHITECTURES {
+        architecture.prepare()?;
+        crate::agent::build(root, architecture.target, |it| {
+            architecture.use_compiler(it)
+        })?;
+    }
     let architectures = ARCHITECTURES
         .iter()
         .filter(|architecture| only.is_none_or(|only| only == architecture.name));
@@ -114,27 +121,36 @@ fn texts(root: &Path, dist: &Path) -> Result<PathBuf> {
     Ok(folder)
 }
 
-fn binary(root: &Path, version: &str, architecture: &Architecture) -> Result<PathBuf> {
-    let Architecture {
-        target: triple,
-        compiler,
-        packages,
-        ..
-    } = architecture;
-    if Command::new(compiler).arg("--version").output().is_err() {
-        arcus_lab::install(packages, &mut |line| eprintln!("{line}"))?;
+impl Architecture {
+    /// Installs its compilers.
+    fn prepare(&self) -> Result<()> {
+        if Command::new(self.compiler)
+            .arg("--version")
+            .output()
+            .is_err()
+        {
+            arcus_lab::install(&self.packages, &mut |line| eprintln!("{line}"))?;
+        }
+        crate::test::ensure_target(self.target)
     }
-    crate::test::ensure_target(triple)?;
+
+    /// Lets a command of cargo use its C compiler.
+    fn use_compiler(&self, cargo: &mut Command) {
+        let variable = self.target.replace('-', "_");
+        let linker = format!("CARGO_TARGET_{}_LINKER", variable.to_uppercase());
+        cargo
+            .env(format!("CC_{variable}"), self.compiler)
+            .env(linker, self.compiler);
+    }
+}
+
+fn binary(root: &Path, version: &str, architecture: &Architecture) -> Result<PathBuf> {
+    let triple = architecture.target;
     crate::build::plugins(root, triple, &[])?;
-    let variable = triple.replace('-', "_");
-    run(release_build(root)
-        .args(["--package", "arcus"])
-        .args(["--target", triple])
-        .env("ARCUS_VERSION", version)
-        .env(format!("CC_{variable}"), compiler)
-        .env(
-            format!("CARGO_TARGET_{}_LINKER", variable.to_uppercase()),
-            compiler,
-        ))?;
+    let mut cargo = release_build(root);
+    architecture.use_compiler(&mut cargo);
+    run(cargo
+        .args(["--package", "arcus", "--target", triple])
+        .env("ARCUS_VERSION", version))?;
     Ok(target(root).join(triple).join("release/arcus"))
 }

@@ -228,9 +228,7 @@ fn soak(root: &Path, files: u32, minutes: u64) -> Result<()> {
     Base::ensure(say)?;
     crate::build::build(root, false)?;
     let mut cargo = crate::build::cargo(root);
-    cargo.args([
-        "test",
-        "--workspace",
+    cargo.arg("test").args(crate::build::WORKSPACE).args([
         "--test",
         "migrate",
         "--",

@@ -1,5 +1,6 @@
 //! All tasks of `cargo xtask` for developers and CI. Each task does its own setup.
 
+mod agent;
 mod bench;
 mod build;
 mod check;

@@ -11,14 +11,16 @@ use anyhow::{Context, Result, bail};
 use arcus_lab::{Base, CleanMachine, System};
 use serde_json::Value;
 
-use crate::build::{HOST, cargo, run};
+use crate::build::{HOST, WORKSPACE, cargo, run};
 
 /// Packages whose tests run nodes of the lab. Each of their suites runs one test at a time.
 const LAB: [&str; 2] = ["arcus-lab", "arcus-tests"];
 /// Suites that need exact timing. They run beside each other, because they mostly wait.
 const EXACT: [&str; 2] = ["interruptions", "drills"];
 /// Suites that use all processors for minutes. Only the background runs beside them.
-const RUN_ALONE: [&str; 10] = [
+const RUN_ALONE: [&str; 12] = [
+    "fencing",
+    "kubernetes_applications",
     "release_2",
     "install",
     "kubernetes",
@@ -166,20 +168,31 @@ pub fn ensure_target(target: &str) -> Result<()> {
 
 /// Builds the plugins, `arcus` and the tests.
 pub fn build(root: &Path, words: &[String]) -> Result<Vec<Suite>> {
-    crate::build::plugins(root, HOST, &[])?;
+    crate::build::embedded(root)?;
     eprintln!("xtask: building the tests (about 4 minutes the first time)");
     let mut cargo = cargo(root);
-    cargo
-        .args(["test", "--workspace", "--no-run"])
-        .args(["--message-format", "json-render-diagnostics"])
-        .stdout(Stdio::piped());
+    cargo.args(["test", "--no-run"]).args(WORKSPACE);
     let named = named(root, words)?;
     if !named.is_empty() {
         cargo.args(["--bin", "arcus"]);
     }
-    for name in named {
-        cargo.args(["--test", &name]);
+    for name in &named {
+        cargo.args(["--test", name]);
     }
+    let mut suites = compile(cargo)?;
+    if named.is_empty() {
+        let (mut agent, _) = crate::agent::command(root, "test", HOST);
+        agent.arg("--no-run");
+        suites.extend(compile(agent)?);
+    }
+    Ok(suites)
+}
+
+/// Runs `cargo test --no-run`, and returns what it has built.
+fn compile(mut cargo: Command) -> Result<Vec<Suite>> {
+    cargo
+        .args(["--message-format", "json-render-diagnostics"])
+        .stdout(Stdio::piped());
     let mut child = cargo.spawn().context("running cargo")?;
     let mut suites = Vec::new();
     for line in BufReader::new(child.stdout.take().expect("it is piped")).lines() {
@@ -189,7 +202,7 @@ pub fn build(root: &Path, words: &[String]) -> Result<Vec<Suite>> {
     }
     let status = child.wait()?;
     if !status.success() {
-        bail!("`cargo test --workspace --no-run` ended with {status}");
+        bail!("`cargo test --no-run` ended with {status}");
     }
     if suites.is_empty() {
         bail!("cargo built no tests");
@@ -418,7 +431,9 @@ impl std::fmt::Display for Suite {
 fn documentation(root: &Path) -> End {
     eprintln!("\n== examples in the documentation");
     let begun = Instant::now();
-    let ended = run(cargo(root).args(["test", "--workspace", "--doc", "--quiet"]));
+    let ended = run(cargo(root)
+        .args(["test", "--doc", "--quiet"])
+        .args(WORKSPACE));
     End {
         name: "examples in the documentation".into(),
         took: begun.elapsed(),

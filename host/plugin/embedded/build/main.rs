@@ -1,8 +1,10 @@
-//! Embeds the plugins and the sources of the SDK.
+//! Embeds the plugins, the agent and the sources of the SDK.
 //!
 //! The repository's own builds take the plugins that `cargo xtask plugins` wrote to `target/plugins/`, with their
-//! machine code. All other builds, such as `cargo install`, build the plugins here and write only to `OUT_DIR`.
+//! machine code. All other builds, such as `cargo install`, build the plugins here and write only to `OUT_DIR`. The
+//! agent comes the same way, from `target/agents/`.
 
+mod agent;
 mod nested;
 mod stale;
 
@@ -15,10 +17,11 @@ use sha2::{Digest as _, Sha256};
 /// Names the profile, `debug` or `release`, whose builds take `target/plugins/`. `.cargo/config.toml` and xtask set it.
 const PREBUILT: &str = "ARCUS_PREBUILT_PLUGINS";
 
-/// What the plugins and their builder are made of.
-const PLUGIN_SOURCES: [&str; 7] = [
+/// What the agent, the plugins and their builder are made of.
+const PLUGIN_SOURCES: [&str; 8] = [
     "Cargo.lock",
     "Cargo.toml",
+    "host/agent",
     "host/plugin/component",
     "plugins",
     "sdk",
@@ -60,14 +63,19 @@ fn embed() -> Result<(), String> {
     let out = PathBuf::from(variable("OUT_DIR"));
     stale::require_same_checkout(&root, &out)?;
     println!("cargo::rerun-if-env-changed={PREBUILT}");
-    let plugins = if env::var(PREBUILT).is_ok_and(|profile| profile == variable("PROFILE")) {
-        prebuilt(&root)
+    let (plugins, agents) = if env::var(PREBUILT).is_ok_and(|it| it == variable("PROFILE")) {
+        (prebuilt(&root), prebuilt_agents(&root))
     } else {
         for path in PLUGIN_SOURCES {
             watch(&root.join(path));
         }
-        nested::build(&root, &out, &env::vars_os().collect())?
+        let outer = env::vars_os().collect();
+        (
+            nested::build(&root, &out, &outer)?,
+            Vec::from_iter(nested::agent(&root, &out, &outer)?),
+        )
     };
+    fs::write(out.join("agents.rs"), agent_list(&agents)).expect("OUT_DIR can be written");
     fs::write(out.join("embedded.rs"), plugin_list(&plugins)).expect("OUT_DIR can be written");
     fs::write(out.join("sdk.rs"), sdk_list(&root)).expect("OUT_DIR can be written");
     Ok(())
@@ -92,6 +100,28 @@ fn prebuilt(root: &Path) -> PathBuf {
         }
     }
     folder
+}
+
+/// The programs in `target/agents`, each with the name of its artifact.
+fn prebuilt_agents(root: &Path) -> Vec<(String, PathBuf)> {
+    let folder = root.join("target/agents");
+    fs::create_dir_all(&folder).expect("target/ can be written");
+    watch(&folder);
+    let named = |path: PathBuf| Some((path.file_name()?.to_str()?.to_owned(), path));
+    entries(&folder).into_iter().filter_map(named).collect()
+}
+
+/// Rust source that includes the programs, with their names and digests.
+fn agent_list(agents: &[(String, PathBuf)]) -> String {
+    let mut source = String::from("&[\n");
+    for (name, path) in agents {
+        let digest = Sha256::digest(fs::read(path).expect("the agent can be read"));
+        let _ = writeln!(
+            source,
+            "    ({name:?}, \"{digest:x}\", include_bytes!({path:?})),"
+        );
+    }
+    source + "]\n"
 }
 
 /// Rust source that includes the plugins of a folder, with their machine code for this target if there is any.

@@ -57,6 +57,30 @@ pub fn build(root: &Path, out: &Path, outer: &Environment) -> Result<PathBuf, St
     Ok(out.join("plugins"))
 }
 
+/// Builds the agent for the target of the outer build. Returns the name of its artifact, and its path. `None`: it does
+/// not run on this target, so the operator provides it.
+///
+/// # Errors
+/// As [`build`].
+pub fn agent(
+    root: &Path,
+    out: &Path,
+    outer: &Environment,
+) -> Result<Option<(String, PathBuf)>, String> {
+    let variable = |name: &str| outer.get(OsStr::new(name)).expect("set by cargo");
+    let target = variable("TARGET").to_string_lossy();
+    let Some(name) = crate::agent::artifact(&target) else {
+        return Ok(None);
+    };
+    let work = out.join("cargo");
+    let mut cargo = command(variable("CARGO"), &work, outer);
+    cargo
+        .current_dir(root)
+        .args(["build", "--quiet", "--locked"]);
+    let program = crate::agent::configure(&mut cargo, &target, &work);
+    run(&mut cargo).map(|()| Some((name.to_owned(), program)))
+}
+
 /// Checks that this compiler has the standard library for plugins. `toolchain` is its name in rustup.
 ///
 /// # Errors

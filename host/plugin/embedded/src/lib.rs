@@ -1,14 +1,20 @@
-//! The plugins and the sources of the SDK that are part of the `arcus` binary.
+//! The plugins, the agent and the sources of the SDK that are part of the `arcus` binary.
 
 use arcus_plugin::Embedded;
 
 /// A `static`, because a constant would be copied into every crate that uses it.
 static EMBEDDED: &[Embedded] = include!(concat!(env!("OUT_DIR"), "/embedded.rs"));
+static AGENTS: &[(&str, &str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/agents.rs"));
 static SDK: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/sdk.rs"));
 
 /// The built-in plugins, sorted by name.
 pub fn embedded() -> &'static [Embedded] {
     EMBEDDED
+}
+
+/// The built-in artifacts, which are the agent for one or more architectures: name, SHA-256 and content.
+pub fn artifacts() -> &'static [(&'static str, &'static str, &'static [u8])] {
+    AGENTS
 }
 
 /// The files that are needed to compile the SDK: the path in the repository, and the content.

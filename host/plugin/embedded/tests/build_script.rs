@@ -1,5 +1,7 @@
 //! Tests of the build script. `tests/tests/install.rs` runs all of it, in `cargo install`.
 
+#[path = "../build/agent.rs"]
+mod agent;
 #[path = "../build/nested.rs"]
 mod nested;
 #[path = "../build/stale.rs"]
@@ -120,4 +122,21 @@ fn build_folder_of_another_commit_is_refused() {
     assert_eq!(build(&first), Ok(()));
     // In a developer's folder, cargo notices changes itself.
     assert_eq!(build(&moved), Ok(()));
+}
+
+#[test]
+fn only_linux_on_two_processors_gets_an_agent() {
+    assert_eq!(
+        agent::artifact("aarch64-unknown-linux-musl"),
+        Some("agent-arm64")
+    );
+    assert_eq!(
+        agent::artifact("x86_64-unknown-linux-gnu"),
+        Some("agent-amd64")
+    );
+    let outer = environment(&[("TARGET", "aarch64-apple-darwin")]);
+    assert_eq!(
+        nested::agent(Path::new("/"), Path::new("/"), &outer),
+        Ok(None)
+    );
 }

@@ -1,0 +1,20 @@
+# For `promtool test rules`.
+rule_files: [alerts.yaml]
+tests:
+  - name: a lost node raises one alert, and pods that wait raise another
+    input_series:
+      - { series: 'arcus_controller_leads{instance="k1"}', values: "1x10" }
+      - { series: 'arcus_controller_leads{instance="k2"}', values: "0x10" }
+      - { series: 'arcus_node_lost{instance="k1",node="k3"}', values: "0 1x9" }
+      - { series: 'arcus_node_lost{instance="k2",node="k3"}', values: "0 1x9" }
+      - { series: 'arcus_node_blocks_pods{instance="k1",node="k3"}', values: "0 1x9" }
+      - { series: 'arcus_quorum_spare{instance="k1",group="storage-1"}', values: "1 0x9" }
+      - { series: 'arcus_quorum_spare{instance="k1",group="control-plane"}', values: "0x10" }
+    promql_expr_test:
+      - { expr: 'count(ALERTS)', eval_time: 0m, exp_samples: [] }
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 8m
+        exp_samples:
+          - { labels: '{alertname="ArcusNodeLost"}', value: 1 }
+          - { labels: '{alertname="ArcusPodsWaitForFence"}', value: 1 }
+          - { labels: '{alertname="ArcusQuorumAtRisk"}', value: 1 }

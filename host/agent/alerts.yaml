@@ -1,0 +1,46 @@
+# Alert rules for Prometheus. Scrape port 9471 of the control planes, and port 9472 of all nodes.
+# A fast failover hides the first failure from users. These rules show it to you before the second one.
+groups:
+  - name: arcus
+    rules:
+      - alert: ArcusNodeLost
+        expr: arcus_node_lost == 1 and on (instance) arcus_controller_leads == 1
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.node }} is lost; `arcus status` says what it waits for" }
+      - alert: ArcusNodeFenced
+        expr: arcus_node_fenced == 1 and on (instance) arcus_controller_leads == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.node }} is still fenced, and cannot use the storage" }
+      - alert: ArcusPodsWaitForFence
+        expr: arcus_node_blocks_pods == 1 and on (instance) arcus_controller_leads == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "pods of {{ $labels.node }} wait; if it is off, run `arcus node fence {{ $labels.node }}`" }
+      - alert: ArcusQuorumAtRisk
+        # Only for groups that once had a machine to spare.
+        expr: max by (group) (arcus_quorum_spare) < 1 and max by (group) (max_over_time(arcus_quorum_spare[1d])) >= 1
+        for: 5m
+        labels: { severity: critical }
+        annotations: { summary: "{{ $labels.group }} does not survive the loss of another machine" }
+      - alert: ArcusNoController
+        expr: absent(arcus_controller_leads == 1)
+        for: 2m
+        labels: { severity: critical }
+        annotations: { summary: "no controller leads, so there are no new volumes and no fast failover" }
+      - alert: ArcusSharedDirectoryFails
+        expr: arcus_shared_directory_works == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations: { summary: "{{ $labels.instance }} cannot use the shared directory" }
+      - alert: ArcusStorageDown
+        expr: arcus_storage_serves == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations: { summary: "a part of the storage on {{ $labels.instance }} serves no client" }
+      - alert: ArcusHealingStuck
+        # Files that are being written count for a moment, too.
+        expr: arcus_storage_files_to_heal > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations: { summary: "files on {{ $labels.instance }} have lacked a copy for 30 minutes" }

@@ -1,0 +1,116 @@
+//! The agent's settings. `arcus apply` writes the same file to all nodes.
+
+use std::net::IpAddr;
+use std::path::PathBuf;
+
+use anyhow::{Context, Result};
+use serde::Deserialize;
+
+const PATH: &str = "/etc/arcus-agent/config.json";
+
+/// Settings of the cluster.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct Config {
+    /// Name of this node.
+    #[serde(skip)]
+    pub own: String,
+    /// URL of the API.
+    pub api: String,
+    /// Notice lost nodes, and move their pods. Otherwise only the operator declares a node lost.
+    pub fast_failover: bool,
+    pub nodes: Vec<Member>,
+    /// Mount point of the shared directory.
+    pub shared: Option<PathBuf>,
+    pub load_balancer: Option<LoadBalancer>,
+    /// `None`: the storage cannot shut a node out.
+    pub fence: Option<Fence>,
+}
+
+/// A node that runs the agent.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct Member {
+    pub name: String,
+    pub address: IpAddr,
+    pub runs_pods: bool,
+    pub control_plane: bool,
+    /// It can hold the virtual address.
+    pub gateway: bool,
+    /// It has the shared directory on its own disk, and mounts nothing.
+    pub stores_directory: bool,
+}
+
+/// Where Services of type LoadBalancer answer.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct LoadBalancer {
+    pub address: IpAddr,
+    /// TCP ports that no Service gets, even while nothing listens there.
+    pub reserved: Vec<u16>,
+}
+
+/// How servers of the storage shut a node out. The contract describes it in `wit/inputs.wit`.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct Fence {
+    /// Names the storage that it belongs to.
+    pub storage: String,
+    /// First and last port of each range.
+    pub ports: Vec<(u16, u16)>,
+    pub groups: Vec<Group>,
+}
+
+/// Servers with the same data. A client cannot write once `needed` of them refuse it.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Group {
+    pub nodes: Vec<String>,
+    pub needed: usize,
+}
+
+impl Config {
+    /// Reads the settings for the node with this name. They live as long as the program.
+    pub fn read(own: &str) -> Result<&'static Self> {
+        let bytes = std::fs::read(PATH).with_context(|| format!("cannot read {PATH}"))?;
+        let mut config: Self = serde_json::from_slice(&bytes)
+            .with_context(|| format!("{PATH} does not fit this program; run `arcus apply`"))?;
+        own.clone_into(&mut config.own);
+        config
+            .member(own)
+            .with_context(|| format!("{PATH} has no node {own}; run `arcus apply`"))?;
+        Ok(Box::leak(Box::new(config)))
+    }
+
+    pub fn member(&self, name: &str) -> Option<&Member> {
+        self.nodes.iter().find(|member| member.name == name)
+    }
+
+    /// This node.
+    pub fn me(&self) -> &Member {
+        self.member(&self.own).expect("`read` has checked it")
+    }
+
+    /// The nodes of Kubernetes.
+    pub fn pod_nodes(&self) -> impl Iterator<Item = &Member> {
+        self.nodes.iter().filter(|member| member.runs_pods)
+    }
+
+    /// Whether this node is a server of the storage that enforces fences.
+    pub fn is_server(&self, name: &str) -> bool {
+        let mut groups = self.fence.iter().flat_map(|fence| &fence.groups);
+        groups.any(|group| group.nodes.iter().any(|node| node == name))
+    }
+}
+
+#[cfg(test)]
+impl Config {
+    /// What the plugin writes for three nodes with every role. Its tests compare with the same file.
+    pub fn example(own: &str) -> Self {
+        let config = serde_json::from_str(include_str!("../example.json")).unwrap();
+        Self {
+            own: own.into(),
+            ..config
+        }
+    }
+}

@@ -1,0 +1,249 @@
+//! Moves the pods of lost nodes, and those that a migration stops. [`super::phases`] has the rules.
+//!
+//! Each round lists the pods first, then stores its decisions, and deletes last. Storing fails if another controller has
+//! decided in between. So a controller that was paused deletes only pods that were behind a fence.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{ConfigMap, Node};
+use kube::Api;
+use kube::api::PostParams;
+
+use super::detector::ROUNDS;
+use super::nodes::{self, Marks};
+use super::phases::{self, Facts};
+use super::pods::{self, Leaves, Placed};
+use super::{Controller, attachments};
+use crate::client::answer;
+use crate::config::Member;
+use crate::state::{FORMAT, Lost, Phase, Report, STATE, State};
+
+/// After an outage of the API, nodes get this time to report again.
+const SETTLE: Duration = Duration::from_secs(3);
+
+/// One node in one round.
+struct Round<'a> {
+    member: &'a Member,
+    node: Option<Arc<Node>>,
+    report: Report,
+    facts: Facts,
+    /// Listed only if it is lost or paused.
+    pods: Vec<Placed>,
+    lost: Option<Lost>,
+}
+
+pub async fn reconcile(own: &Controller) -> Result<()> {
+    let maps = Api::<ConfigMap>::default_namespaced(own.client.clone());
+    let mut map = answer(maps.get(STATE)).await?;
+    let before = State::of(&map)?.lost;
+    let mut rounds = Vec::new();
+    for member in own.config.pod_nodes() {
+        let mut round = Round::observe(own, member, before.get(&member.name)).await?;
+        round.decide(own);
+        rounds.push(round);
+    }
+    let named = |round: &Round<'_>| Some((round.member.name.clone(), round.lost.clone()?));
+    let after: BTreeMap<String, Lost> = rounds.iter().filter_map(named).collect();
+    if !(before.is_empty() && after.is_empty()) {
+        let data = map.data.get_or_insert_default();
+        data.insert("format".into(), FORMAT.to_string());
+        data.insert("lost".into(), serde_json::to_string(&after)?);
+        answer(maps.replace(STATE, &PostParams::default(), &map)).await?;
+    }
+    let mut result = Ok(());
+    for round in &rounds {
+        let name = &round.member.name;
+        round.announce(own, before.get(name));
+        result = result.and(round.act(own).await.context(name.clone()));
+    }
+    result
+}
+
+/// Why a node counts as lost.
+fn loss(own: &Controller, name: &str, node: Option<&Node>) -> Option<String> {
+    let fast = own.config.fast_failover;
+    match node {
+        None => Some("Kubernetes does not list it".into()),
+        // Without a report, the agent has never run there.
+        Some(_) if fast && own.detector.is_silent(name) && own.cache.report(name).is_some() => {
+            Some(format!("no connection and no report for {ROUNDS} s"))
+        }
+        Some(node) if nodes::readiness(node) == Some("Unknown") => {
+            Some("its kubelet does not report".into())
+        }
+        Some(_) => None,
+    }
+}
+
+/// Whether a node may be declared lost now. Not while most seem lost: then the fault is probably elsewhere.
+fn may_declare(own: &Controller) -> bool {
+    let (mut all, mut lost) = (0, 0);
+    for Member { name, .. } in own.config.pod_nodes() {
+        if let Some(node) = own.cache.node(name) {
+            all += 1;
+            lost += usize::from(loss(own, name, Some(&node)).is_some());
+        }
+    }
+    own.config.fast_failover && own.election.api_works_for() >= SETTLE && 2 * lost <= all
+}
+
+impl<'a> Round<'a> {
+    async fn observe(own: &Controller, member: &'a Member, lost: Option<&Lost>) -> Result<Self> {
+        let name = &member.name;
+        let node = own.cache.node(name);
+        let report = own.cache.report(name).unwrap_or_default();
+        let has_volumes = attachments::exist_on(own, name);
+        let loss = loss(own, name, node.as_deref());
+        let declared_off = node.as_deref().is_some_and(nodes::is_declared_off);
+        let matters = node.is_some() || has_volumes;
+        let begins = declared_off || loss.is_some() && matters && may_declare(own);
+        let lost = lost.cloned().or_else(|| begins.then(Lost::default));
+        let pods = match lost.is_some() || report.paused {
+            true => pods::on(own, name).await?,
+            false => Vec::new(),
+        };
+        let has = |leaves| pods.iter().any(|pod| pod.leaves == leaves);
+        let enforces = |server: &&Member| {
+            let both = own.cache.report(&server.name).zip(lost.as_ref());
+            both.is_some_and(|(report, lost)| report.fences.contains(&lost.id(name)))
+        };
+        let servers = own.config.nodes.iter().filter(enforces);
+        let is_ready = node.as_deref().and_then(nodes::readiness) == Some("True");
+        let facts = Facts {
+            loss,
+            declared_off,
+            needs_fence: has_volumes || has(Leaves::AfterFence),
+            has_foreign_volumes: has(Leaves::AfterOperator),
+            enforced_by: servers.map(|server| server.name.clone()).collect(),
+            has_pods: pods.iter().any(|pod| is_released(pod, declared_off)),
+            is_clean: (lost.as_ref()).is_some_and(|it| report.cleaned == Some(it.cleanup_id())),
+            works: is_ready && report.mounted && own.detector.reports(name),
+        };
+        Ok(Self {
+            member,
+            node,
+            report,
+            facts,
+            pods,
+            lost,
+        })
+    }
+
+    fn decide(&mut self, own: &Controller) {
+        let Some(mut lost) = self.lost.take() else {
+            return;
+        };
+        let (name, facts) = (&self.member.name, &self.facts);
+        let fence = own.config.fence.as_ref().filter(|_| !self.report.migrated);
+        // The operator's taint of the last time is still there.
+        let is_stale = lost.phase == Phase::Rejoining && lost.declared && facts.declared_off;
+        let next = phases::next(lost.phase, facts, fence);
+        let Some(phase) = (if is_stale { Some(lost.phase) } else { next }) else {
+            return;
+        };
+        if lost.since.is_empty() || (lost.phase, phase) == (Phase::Rejoining, Phase::Lost) {
+            let declared = || "the operator has declared that it is off".into();
+            lost = Lost {
+                since: format!("{:.0}", Timestamp::now()),
+                reason: facts.loss.clone().unwrap_or_else(declared),
+                addresses: self.report.addresses.clone(),
+                ..Lost::default()
+            };
+            lost.addresses.insert(self.member.address);
+        }
+        lost.phase = phase;
+        lost.declared = facts.declared_off;
+        lost.avoid = own.config.is_server(name) && !facts.enforced_by.contains(name);
+        if phase == Phase::Fenced {
+            lost.pods.extend(self.released().map(|pod| pod.uid.clone()));
+        }
+        lost.blocks_pods = match phase {
+            Phase::Lost | Phase::Fencing => facts.needs_fence || facts.has_foreign_volumes,
+            Phase::Fenced => facts.has_foreign_volumes && !facts.declared_off,
+            Phase::Rejoining => false,
+        };
+        lost.waits = phases::waits(name, &lost, facts, fence);
+        self.lost = Some(lost);
+    }
+
+    /// The pods that leave once the node is fenced.
+    fn released(&self) -> impl Iterator<Item = &Placed> {
+        (self.pods.iter()).filter(|pod| is_released(pod, self.facts.declared_off))
+    }
+
+    /// Records an event if the phase has changed.
+    fn announce(&self, own: &Controller, before: Option<&Lost>) {
+        let Some(node) = self.node.as_deref() else {
+            return;
+        };
+        let record = |kind, reason, message: &str| own.events.record(node, kind, reason, message);
+        let Some(lost) = &self.lost else {
+            if before.is_some() {
+                record("Normal", "NodeRejoined", "it is back, and accepts pods");
+            }
+            return;
+        };
+        if before.is_none_or(|before| before.since != lost.since) {
+            record("Warning", "NodeLost", &format!("lost: {}", lost.reason));
+        }
+        match lost.phase {
+            phase if before.is_some_and(|before| before.phase == phase) => {}
+            Phase::Fenced => record(
+                "Warning",
+                "NodeFenced",
+                "fenced, so its pods with state move",
+            ),
+            Phase::Rejoining => {
+                record("Normal", "FenceLifted", "its old pods and mount have ended")
+            }
+            Phase::Lost | Phase::Fencing => {}
+        }
+    }
+
+    async fn act(&self, own: &Controller) -> Result<()> {
+        let phase = self.lost.as_ref().map(|lost| lost.phase);
+        let is_fenced = phase == Some(Phase::Fenced);
+        let is_lost = phase.is_some() && self.facts.loss.is_some();
+        let leaves = |pod: &&Placed| match pod.leaves {
+            _ if is_fenced => is_released(pod, self.facts.declared_off),
+            Leaves::Never => false,
+            _ if is_lost => pod.leaves == Leaves::AtOnce,
+            _ => self.report.paused && pod.uses_shared,
+        };
+        let leaving: Vec<&Placed> = self.pods.iter().filter(leaves).collect();
+        let marks = Marks {
+            unavailable: match phase {
+                Some(_) => Some("lost"),
+                None => self.report.paused.then_some("migration"),
+            },
+            // The taint would also release the volumes of other drivers.
+            out_of_service: is_fenced && !self.facts.has_foreign_volumes,
+            has_returned: (self.lost.as_ref())
+                .is_some_and(|lost| lost.phase == Phase::Rejoining && lost.declared),
+        };
+        // First the requests that users wait for. One that fails must not keep the others back.
+        let unready = match is_lost {
+            true => pods::mark_unready(own, &self.pods).await,
+            false => Ok(()),
+        };
+        if let Some(node) = &self.node {
+            nodes::mark(own, node, &marks).await?;
+            if leaving.iter().any(|pod| pod.tolerates_all) {
+                nodes::occupy(own, &self.member.name).await?;
+            }
+        }
+        pods::delete(own, &leaving, is_fenced).await.and(unready)
+    }
+}
+
+fn is_released(pod: &Placed, declared_off: bool) -> bool {
+    match pod.leaves {
+        Leaves::Never => false,
+        Leaves::AfterOperator => declared_off,
+        Leaves::AtOnce | Leaves::WithMount | Leaves::AfterFence => true,
+    }
+}

@@ -1,0 +1,82 @@
+//! The controller: runs without privileges on each control plane. The elected one decides.
+
+mod addresses;
+mod attachments;
+mod cache;
+mod detector;
+mod election;
+mod events;
+mod failover;
+mod gauges;
+mod nodes;
+mod phases;
+mod pods;
+mod volumes;
+
+use std::time::Duration;
+
+use anyhow::Result;
+use kube::Client;
+
+use crate::config::Config;
+use crate::{client, metrics, repeat};
+use cache::Cache;
+use detector::Detector;
+use election::Election;
+use events::Events;
+
+const PORT: u16 = 9471;
+/// Pause between two comparisons of the cached objects with what they need.
+const TICK: Duration = Duration::from_millis(250);
+
+/// What all parts of the controller share.
+pub struct Controller {
+    config: &'static Config,
+    client: Client,
+    cache: Cache,
+    election: Election,
+    detector: Detector,
+    events: Events,
+}
+
+pub async fn run(config: &'static Config) -> Result<()> {
+    let client = client::connect(&config.api).await?;
+    let own: &'static Controller = Box::leak(Box::new(Controller {
+        config,
+        cache: Cache::watch(&client),
+        election: Election::default(),
+        detector: Detector::default(),
+        events: Events::new(&client),
+        client,
+    }));
+    let health = || match own.election.api_works_for().is_zero() {
+        true => Err("the API does not answer"),
+        false => Ok(()),
+    };
+    let work = async {
+        own.cache.filled().await;
+        tokio::join!(
+            own.election.run(&own.client, &config.own),
+            own.detector.run(config, &own.cache),
+            own.lead("failover", 4 * TICK, failover::reconcile),
+            own.lead("attachments", TICK, attachments::reconcile),
+            own.lead("volumes", 2 * TICK, volumes::reconcile),
+            own.lead("addresses", 2 * TICK, addresses::reconcile),
+        )
+    };
+    tokio::select! {
+        ended = metrics::serve(config.me().address, PORT, || gauges::page(own), health) => ended.map(drop),
+        _ = work => Ok(()),
+    }
+}
+
+impl Controller {
+    /// Repeats the work while this controller leads.
+    async fn lead(&self, what: &str, pause: Duration, work: impl AsyncFn(&Self) -> Result<()>) {
+        repeat(what, pause, async || match self.election.leads() {
+            true => work(self).await,
+            false => Ok(()),
+        })
+        .await
+    }
+}

@@ -1,0 +1,261 @@
+//! The pods of one node: when each may leave it, and the requests that make it leave.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::Result;
+use futures::{StreamExt as _, TryStreamExt as _};
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{PersistentVolume, Pod, Volume};
+use kube::api::{DeleteParams, ListParams, Patch, PatchParams, Preconditions};
+use kube::runtime::reflector::ObjectRef;
+use kube::{Api, ResourceExt as _};
+use serde_json::json;
+
+use super::Controller;
+use crate::client::{answer, done};
+use crate::state::{DRIVER, NAMESPACE};
+
+/// Requests at the same time.
+const PARALLEL: usize = 8;
+
+/// When a pod of a lost node is deleted, so that its controller replaces it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Leaves {
+    /// Nothing would replace it elsewhere.
+    Never,
+    /// A second copy does no harm.
+    AtOnce,
+    /// It belongs to this node, but a fence ends its mount. It needs no fence itself.
+    WithMount,
+    AfterFence,
+    /// It has a volume that no fence of Arcus covers.
+    AfterOperator,
+}
+
+/// Where a volume of a pod is, and whether a second node may write to it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Storage {
+    Shared {
+        exclusive: bool,
+    },
+    /// On the node's own disk.
+    Local,
+    /// Of another driver, for one node.
+    Foreign,
+}
+
+/// What the controller needs of a pod.
+pub struct Placed {
+    namespace: String,
+    name: String,
+    pub uid: String,
+    pub leaves: Leaves,
+    pub uses_shared: bool,
+    /// No taint keeps its replacement away.
+    pub tolerates_all: bool,
+    pub is_ready: bool,
+    pub is_deleted: bool,
+}
+
+/// The pods of a node that have not ended.
+pub async fn on(own: &Controller, node: &str) -> Result<Vec<Placed>> {
+    let selector = format!(
+        "spec.nodeName={node},status.phase!=Succeeded,status.phase!=Failed,metadata.namespace!={NAMESPACE}"
+    );
+    let pods = Api::<Pod>::all(own.client.clone());
+    let pods = answer(pods.list(&ListParams::default().fields(&selector))).await?;
+    let placed = |pod: &Pod| {
+        let volumes = pod
+            .spec
+            .iter()
+            .flat_map(|spec| spec.volumes.iter().flatten());
+        let storage: Vec<_> = volumes.filter_map(|it| storage(own, pod, it)).collect();
+        place(pod, &storage)
+    };
+    Ok(pods.iter().map(placed).collect())
+}
+
+fn place(pod: &Pod, storage: &[Storage]) -> Placed {
+    let uses_shared = storage
+        .iter()
+        .any(|it| matches!(it, Storage::Shared { .. }));
+    let mut owners = pod.owner_references().iter();
+    let owner = owners.find(|owner| owner.controller == Some(true));
+    let leaves = match owner.map(|owner| owner.kind.as_str()) {
+        Some("DaemonSet") if uses_shared => Leaves::WithMount,
+        None | Some("DaemonSet" | "Node") => Leaves::Never,
+        _ if storage.contains(&Storage::Foreign) => Leaves::AfterOperator,
+        _ if storage.contains(&Storage::Local) && uses_shared => Leaves::WithMount,
+        _ if storage.contains(&Storage::Local) => Leaves::Never,
+        _ if storage.contains(&Storage::Shared { exclusive: true }) => Leaves::AfterFence,
+        Some("StatefulSet") => Leaves::AfterFence,
+        Some(_) => Leaves::AtOnce,
+    };
+    let mut tolerations = pod
+        .spec
+        .iter()
+        .flat_map(|it| it.tolerations.iter().flatten());
+    let mut conditions = pod
+        .status
+        .iter()
+        .flat_map(|it| it.conditions.iter().flatten());
+    Placed {
+        namespace: pod.namespace().unwrap_or_default(),
+        name: pod.name_any(),
+        uid: pod.uid().unwrap_or_default(),
+        leaves,
+        uses_shared,
+        tolerates_all: tolerations.any(|it| it.key.as_deref().is_none_or(str::is_empty)),
+        is_ready: conditions.any(|it| it.type_ == "Ready" && it.status == "True"),
+        is_deleted: pod.metadata.deletion_timestamp.is_some(),
+    }
+}
+
+/// `None`: the volume does not matter for a failover.
+fn storage(own: &Controller, pod: &Pod, volume: &Volume) -> Option<Storage> {
+    let is_shared = |path: &str| {
+        let shared = own.config.shared.as_deref();
+        shared.is_some_and(|shared| leads_into(Path::new(path), shared))
+    };
+    if let Some(host) = &volume.host_path {
+        return is_shared(&host.path).then_some(Storage::Shared { exclusive: true });
+    }
+    let name = match (&volume.persistent_volume_claim, &volume.ephemeral) {
+        (Some(claim), _) => claim.claim_name.clone(),
+        (None, Some(_)) => format!("{}-{}", pod.name_any(), volume.name),
+        (None, None) => return None,
+    };
+    let claim = ObjectRef::new(&name).within(&pod.namespace().unwrap_or_default());
+    let spec = own.cache.claims.get(&claim).and_then(|it| it.spec.clone());
+    let bound = spec.as_ref().and_then(|spec| spec.volume_name.as_deref());
+    let Some(bound) = bound.and_then(|name| own.cache.volumes.get(&ObjectRef::new(name))) else {
+        // Unknown, so it waits.
+        return Some(Storage::Foreign);
+    };
+    let mut modes = spec.iter().flat_map(|it| it.access_modes.iter().flatten());
+    let exclusive = !modes.any(|mode| mode == "ReadWriteMany");
+    match path_of(&bound) {
+        _ if is_ours(&bound) => Some(Storage::Shared { exclusive }),
+        Some(path) if is_shared(path) => Some(Storage::Shared { exclusive }),
+        Some(_) => Some(Storage::Local),
+        None => exclusive.then_some(Storage::Foreign),
+    }
+}
+
+/// Whether the agent mounts this volume.
+pub fn is_ours(volume: &PersistentVolume) -> bool {
+    let csi = volume.spec.as_ref().and_then(|spec| spec.csi.as_ref());
+    csi.is_some_and(|csi| csi.driver == DRIVER)
+}
+
+fn path_of(volume: &PersistentVolume) -> Option<&str> {
+    let spec = volume.spec.as_ref()?;
+    let local = spec.local.as_ref().map(|local| local.path.as_str());
+    local.or_else(|| Some(&spec.host_path.as_ref()?.path))
+}
+
+/// Whether a path is in the shared directory, also through a link that all nodes have. Never enters that directory,
+/// because it may hang.
+fn leads_into(path: &Path, shared: &Path) -> bool {
+    let mut walked = PathBuf::new();
+    path.components().any(|part| {
+        walked.push(part);
+        walked == shared || walked.read_link().is_ok_and(|it| it.starts_with(shared))
+    })
+}
+
+/// Takes pods out of their Services. Their kubelet corrects this when it returns.
+pub async fn mark_unready(own: &Controller, pods: &[Placed]) -> Result<()> {
+    let condition = json!({
+        "type": "Ready",
+        "status": "False",
+        "reason": "NodeLost",
+        "lastTransitionTime": Timestamp::now(),
+    });
+    let mark = async |pod: &Placed| {
+        let patch =
+            json!({ "metadata": { "uid": pod.uid }, "status": { "conditions": [condition] } });
+        let (api, patch) = (pod.api(own), Patch::Strategic(patch));
+        done(api.patch_status(&pod.name, &PatchParams::default(), &patch)).await
+    };
+    each(pods.iter().filter(|pod| pod.is_ready), mark).await
+}
+
+/// Deletes pods. `force`: without waiting for their kubelet.
+pub async fn delete(own: &Controller, pods: &[&Placed], force: bool) -> Result<()> {
+    let delete = async |pod: &Placed| {
+        let options = DeleteParams {
+            grace_period_seconds: force.then_some(0),
+            // The replacement of a StatefulSet's pod has the same name.
+            preconditions: Some(Preconditions {
+                uid: Some(pod.uid.clone()),
+                resource_version: None,
+            }),
+            ..DeleteParams::default()
+        };
+        done(pod.api(own).delete(&pod.name, &options)).await
+    };
+    let pods = pods.iter().copied();
+    each(pods.filter(|pod| force || !pod.is_deleted), delete).await
+}
+
+/// Tries all, and returns the first error.
+async fn each<'a>(
+    pods: impl Iterator<Item = &'a Placed>,
+    request: impl AsyncFn(&'a Placed) -> Result<()>,
+) -> Result<()> {
+    let requests = futures::stream::iter(pods).map(|pod| request(pod));
+    let results: Vec<_> = requests.buffer_unordered(PARALLEL).collect().await;
+    futures::stream::iter(results).try_collect().await
+}
+
+impl Placed {
+    fn api(&self, own: &Controller) -> Api<Pod> {
+        Api::namespaced(own.client.clone(), &self.namespace)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_pods_without_exclusive_state_leave_before_a_fence() {
+        let [once, many] = [true, false].map(|exclusive| Storage::Shared { exclusive });
+        for (owner, storage, wanted) in [
+            (Some("ReplicaSet"), vec![], Leaves::AtOnce),
+            (Some("ReplicaSet"), vec![many], Leaves::AtOnce),
+            (Some("ReplicaSet"), vec![many, once], Leaves::AfterFence),
+            (Some("Job"), vec![once], Leaves::AfterFence),
+            (Some("StatefulSet"), vec![], Leaves::AfterFence),
+            (
+                Some("StatefulSet"),
+                vec![once, Storage::Foreign],
+                Leaves::AfterOperator,
+            ),
+            (Some("StatefulSet"), vec![Storage::Local], Leaves::Never),
+            (Some("DaemonSet"), vec![], Leaves::Never),
+            (Some("DaemonSet"), vec![many], Leaves::WithMount),
+            (Some("Node"), vec![once], Leaves::Never),
+            (None, vec![once], Leaves::Never),
+        ] {
+            let owners = owner.map(|kind| {
+                json!([{ "apiVersion": "v1", "kind": kind, "name": "a", "uid": "b", "controller": true }])
+            });
+            let pod = json!({ "metadata": { "name": "a", "ownerReferences": owners } });
+            let placed = place(&serde_json::from_value(pod).unwrap(), &storage);
+            assert_eq!(placed.leaves, wanted, "{owner:?} {storage:?}");
+        }
+    }
+
+    #[test]
+    fn links_lead_into_the_shared_directory() {
+        let folder = tempfile::tempdir().unwrap();
+        let (link, shared) = (folder.path().join("volumes"), Path::new("/srv/shared"));
+        std::os::unix::fs::symlink("/srv/shared/platform", &link).unwrap();
+        assert!(leads_into(&link.join("one"), shared));
+        assert!(leads_into(Path::new("/srv/shared/one"), shared));
+        assert!(!leads_into(Path::new("/srv/shared-2/one"), shared));
+        assert!(!leads_into(Path::new("/srv"), shared));
+    }
+}

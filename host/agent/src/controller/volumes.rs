@@ -1,0 +1,164 @@
+//! Creates a volume for each claim of the agent's storage classes. When it is deleted, a node moves its files away.
+
+use std::collections::BTreeMap;
+
+use anyhow::Result;
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolume, PersistentVolumeClaim};
+use k8s_openapi::api::storage::v1::StorageClass;
+use kube::api::{DeleteParams, Patch, PatchParams, PostParams};
+use kube::runtime::reflector::ObjectRef;
+use kube::{Api, Resource as _, ResourceExt as _};
+use serde_json::json;
+
+use super::{Controller, attachments, pods};
+use crate::client::{answer, done};
+use crate::state::{DRIVER, STATE};
+
+/// Characters of a claim's name in that of its folder. File names have at most 255.
+const NAME_LIMIT: usize = 120;
+
+pub async fn reconcile(own: &Controller) -> Result<()> {
+    let mut result = Ok(());
+    for claim in own.cache.claims.state() {
+        result = result.and(create(own, &claim).await);
+    }
+    result.and(delete_released(own).await)
+}
+
+async fn create(own: &Controller, claim: &PersistentVolumeClaim) -> Result<()> {
+    let spec = claim.spec.as_ref().filter(|it| it.volume_name.is_none());
+    let class = spec.and_then(|spec| spec.storage_class_name.as_deref());
+    let class = class.and_then(|name| own.cache.classes.get(&ObjectRef::new(name)));
+    // Kubernetes sets this if no existing volume fits.
+    let asked = claim
+        .annotations()
+        .get("volume.kubernetes.io/storage-provisioner");
+    let Some(class) = class.filter(|_| asked.is_some_and(|name| name == DRIVER)) else {
+        return Ok(());
+    };
+    if let Some(why) = refusal(claim) {
+        own.events.complain(claim, "ProvisioningFailed", why);
+        return Ok(());
+    }
+    let volume = volume_for(claim, &class)?;
+    let exists = own.cache.volumes.get(&ObjectRef::from_obj(&volume));
+    if exists.is_some() || claim.metadata.deletion_timestamp.is_some() {
+        return Ok(());
+    }
+    done(Api::all(own.client.clone()).create(&PostParams::default(), &volume)).await
+}
+
+/// What the claim asks for and a folder cannot give.
+fn refusal(claim: &PersistentVolumeClaim) -> Option<&'static str> {
+    let spec = claim.spec.as_ref()?;
+    if spec.volume_mode.as_deref() == Some("Block") {
+        Some("volumes of this class are folders; remove `volumeMode: Block`")
+    } else if spec.data_source.is_some() || spec.data_source_ref.is_some() {
+        Some("this class copies no volumes or snapshots; remove `dataSource`")
+    } else if spec.selector.is_some() {
+        Some("new volumes have no labels; remove `selector`")
+    } else {
+        None
+    }
+}
+
+fn volume_for(claim: &PersistentVolumeClaim, class: &StorageClass) -> Result<PersistentVolume> {
+    let (spec, uid) = (claim.spec.clone().unwrap_or_default(), claim.uid());
+    let uid = uid.unwrap_or_default();
+    let name: String = claim.name_any().chars().take(NAME_LIMIT).collect();
+    let folder = format!("{}_{name}_{uid}", claim.namespace().unwrap_or_default());
+    Ok(serde_json::from_value(json!({
+        "metadata": {
+            "name": format!("pvc-{uid}"),
+            "annotations": { "pv.kubernetes.io/provisioned-by": DRIVER },
+        },
+        "spec": {
+            "accessModes": spec.access_modes,
+            "capacity": spec.resources.and_then(|resources| resources.requests),
+            "claimRef": claim.object_ref(&()),
+            "storageClassName": class.name_any(),
+            "persistentVolumeReclaimPolicy": class.reclaim_policy,
+            "csi": { "driver": DRIVER, "volumeHandle": folder },
+        },
+    }))?)
+}
+
+/// The folder of a volume whose claim is deleted, unless the volume must be kept.
+fn released(volume: &PersistentVolume) -> Option<&str> {
+    let (spec, status) = (volume.spec.as_ref()?, volume.status.as_ref()?);
+    let is_over = pods::is_ours(volume)
+        && status.phase.as_deref() == Some("Released")
+        && spec.persistent_volume_reclaim_policy.as_deref() == Some("Delete");
+    is_over.then_some(&spec.csi.as_ref()?.volume_handle)
+}
+
+/// Asks one node to move the folders away, and deletes each volume when that is done.
+async fn delete_released(own: &Controller) -> Result<()> {
+    let state = own.cache.state()?;
+    let volumes = own.cache.volumes.state_filter(|it| released(it).is_some());
+    let mut wanted = BTreeMap::new();
+    let usable = own.config.pod_nodes().filter(|_| !volumes.is_empty());
+    let node = usable.map(|member| &member.name).find_map(|name| {
+        let report = own.cache.report(name)?;
+        let works = report.mounted && !report.paused && own.detector.reports(name);
+        (works && !state.lost.contains_key(name)).then_some((name, report))
+    });
+    for volume in &volumes {
+        let (Some(folder), Some((node, report))) = (released(volume), &node) else {
+            continue;
+        };
+        let name = volume.name_any();
+        if attachments::exist_of(own, &name) {
+            continue;
+        }
+        if report.archived.contains(folder) {
+            let api = Api::<PersistentVolume>::all(own.client.clone());
+            done(api.delete(&name, &DeleteParams::default())).await?;
+        }
+        wanted.insert(folder.to_owned(), (*node).clone());
+    }
+    if wanted != state.deleted {
+        let patch = Patch::Merge(json!({ "data": { "deleted": serde_json::to_string(&wanted)? } }));
+        let maps = Api::<ConfigMap>::default_namespaced(own.client.clone());
+        answer(maps.patch(STATE, &PatchParams::default(), &patch)).await?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn claim(name: &str, spec: serde_json::Value) -> PersistentVolumeClaim {
+        let uid = "0a1b2c3d-0000-4000-8000-000000000001";
+        let metadata = json!({ "name": name, "namespace": "n".repeat(63), "uid": uid });
+        serde_json::from_value(json!({ "metadata": metadata, "spec": spec })).unwrap()
+    }
+
+    #[test]
+    fn the_longest_name_gives_a_valid_folder_that_is_kept_if_the_class_says_so() {
+        let claim = claim(
+            &"c".repeat(253),
+            json!({ "accessModes": ["ReadWriteOnce"] }),
+        );
+        for (policy, is_deleted) in [("Delete", true), ("Retain", false)] {
+            let class = StorageClass {
+                reclaim_policy: Some(policy.into()),
+                ..StorageClass::default()
+            };
+            let mut volume = volume_for(&claim, &class).unwrap();
+            assert_eq!(released(&volume), None);
+            volume.status = serde_json::from_value(json!({ "phase": "Released" })).unwrap();
+            let folder = released(&volume);
+            assert_eq!(folder.is_some_and(|it| it.len() <= 255), is_deleted);
+        }
+    }
+
+    #[test]
+    fn a_copy_is_refused_instead_of_being_empty() {
+        let source = json!({ "kind": "PersistentVolumeClaim", "name": "a" });
+        assert!(refusal(&claim("a", json!({ "dataSource": source }))).is_some());
+        assert!(refusal(&claim("a", json!({ "volumeMode": "Block" }))).is_some());
+        assert!(refusal(&claim("a", json!({ "volumeMode": "Filesystem" }))).is_none());
+    }
+}

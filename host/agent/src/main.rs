@@ -1,0 +1,63 @@
+//! The agent: does on the nodes what Kubernetes cannot do between two runs of Arcus. README.md describes its parts.
+
+mod client;
+mod config;
+mod controller;
+mod credentials;
+mod metrics;
+mod node;
+mod state;
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+
+use crate::config::Config;
+
+const USAGE: &str = "usage: arcus-agent controller NODE | node NODE | pause | resume | credentials write|check KUBECONFIG";
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> ExitCode {
+    // Otherwise the program would go on without one of its threads. systemd starts it again.
+    std::panic::set_hook(Box::new(|panic| {
+        eprintln!("{panic}");
+        std::process::abort();
+    }));
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    match run(&arguments).await {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("error: {error:#}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+async fn run(arguments: &[&str]) -> Result<()> {
+    match *arguments {
+        ["controller", name] => controller::run(Config::read(name)?).await,
+        ["node", name] => node::run(Config::read(name)?).await,
+        ["pause"] => node::pause::begin(),
+        ["resume"] => node::pause::end(),
+        ["credentials", "write", kubeconfig] => credentials::write(kubeconfig).await,
+        ["credentials", "check", kubeconfig] => credentials::check(kubeconfig).await,
+        _ => bail!(USAGE),
+    }
+}
+
+/// Runs `work` again and again, with a pause. Logs an error once, however often it repeats.
+async fn repeat(what: &str, pause: Duration, mut work: impl AsyncFnMut() -> Result<()>) -> ! {
+    let mut last = None;
+    loop {
+        let error = work().await.err().map(|error| format!("{error:#}"));
+        match &error {
+            _ if error == last => {}
+            Some(error) => eprintln!("{what}: {error}"),
+            None => eprintln!("{what}: works again"),
+        }
+        last = error;
+        tokio::time::sleep(pause).await;
+    }
+}

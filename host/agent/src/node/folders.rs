@@ -1,0 +1,104 @@
+//! The folders of volumes in the shared directory.
+
+use std::fs::{self, DirBuilder, Permissions};
+use std::io::ErrorKind;
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, ensure};
+use jiff::Timestamp;
+
+/// Only root can enter these two. Pods get their own folder as a mount.
+const CLAIMS: &str = "claims";
+const DELETED: &str = "deleted-claims";
+/// How the folders of `arcus drill` begin. They have only test data.
+const OF_DRILLS: &str = "arcus-drill_";
+
+/// Anybody who may create a volume chooses its name.
+fn path(shared: &Path, name: &str) -> Result<PathBuf> {
+    let is_plain = !name.is_empty() && !name.starts_with('.') && !name.contains('/');
+    ensure!(is_plain, "{name:?} is not the name of a folder");
+    Ok(shared.join(CLAIMS).join(name))
+}
+
+/// Does not create the shared directory itself.
+fn private(path: &Path) -> Result<()> {
+    match DirBuilder::new().mode(0o700).create(path) {
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
+        created => created.with_context(|| format!("cannot create {}", path.display())),
+    }
+}
+
+/// The folder of a volume. A new one is open to all, because pods run as any user. An existing one keeps its mode.
+pub fn open(shared: &Path, name: &str) -> Result<PathBuf> {
+    let path = path(shared, name)?;
+    if !path.is_dir() {
+        private(&shared.join(CLAIMS))?;
+        // Under another name first, so that no interruption leaves a folder that pods cannot write to.
+        let new = path.with_file_name(format!(".{name}"));
+        private(&new)?;
+        fs::set_permissions(&new, Permissions::from_mode(0o777))?;
+        let renamed = fs::rename(&new, &path);
+        // Another node may have been faster.
+        if !path.is_dir() {
+            renamed.with_context(|| format!("cannot create {}", path.display()))?;
+        }
+    }
+    Ok(path)
+}
+
+/// Moves the folder of a deleted volume to a folder with today's date. A volume that no pod has used has none.
+pub fn archive(shared: &Path, name: &str) -> Result<()> {
+    let path = path(shared, name)?;
+    if !path.try_exists()? {
+        return Ok(());
+    }
+    if name.starts_with(OF_DRILLS) {
+        return fs::remove_dir_all(&path)
+            .with_context(|| format!("cannot remove {}", path.display()));
+    }
+    let day = shared
+        .join(DELETED)
+        .join(Timestamp::now().strftime("%F").to_string());
+    private(&shared.join(DELETED))?;
+    private(&day)?;
+    fs::rename(&path, day.join(name)).with_context(|| format!("cannot move {}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_of_a_deleted_volume_are_kept() {
+        let shared = tempfile::tempdir().unwrap();
+        let shared = shared.path();
+        let folder = open(shared, "shop").unwrap();
+        let mode = || folder.metadata().unwrap().permissions().mode() & 0o777;
+        assert_eq!(mode(), 0o777);
+        fs::write(folder.join("order"), "1").unwrap();
+        fs::set_permissions(&folder, Permissions::from_mode(0o750)).unwrap();
+        open(shared, "shop").unwrap();
+        assert_eq!(mode(), 0o750);
+
+        archive(shared, "shop").unwrap();
+        archive(shared, "shop").unwrap();
+        let day = shared.join(DELETED).read_dir().unwrap().next().unwrap();
+        assert_eq!(
+            fs::read(day.unwrap().path().join("shop/order")).unwrap(),
+            b"1"
+        );
+        assert!(!folder.exists());
+    }
+
+    #[test]
+    fn nothing_is_created_outside_the_shared_directory() {
+        let folder = tempfile::tempdir().unwrap();
+        for name in ["", ".", "..", "../etc", "/etc", "a/b"] {
+            assert!(open(folder.path(), name).is_err(), "{name}");
+            assert!(archive(folder.path(), name).is_err(), "{name}");
+        }
+        assert!(open(&folder.path().join("missing"), "shop").is_err());
+        assert_eq!(folder.path().read_dir().unwrap().count(), 0);
+    }
+}

@@ -1,0 +1,137 @@
+//! Reads sockets, mounts and processes from `/proc`. Nothing here touches the shared directory, so nothing hangs.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, BufRead as _, BufReader};
+use std::net::{IpAddr, Ipv4Addr};
+use std::path::{Path, PathBuf};
+
+/// The state of a TCP socket that listens, and of a UDP socket without a peer.
+const LISTEN: &str = "0A";
+const UNCONNECTED: &str = "07";
+/// UDP ports from here on belong to clients.
+const EPHEMERAL: u16 = 32768;
+
+/// Address, in the kernel's hexadecimal form, and port of the sockets of a protocol that are in this state.
+fn sockets(protocol: &str, state: &str) -> io::Result<Vec<(String, u16)>> {
+    let mut found = Vec::new();
+    for version in ["", "6"] {
+        let file = match File::open(format!("/proc/net/{protocol}{version}")) {
+            Err(_) if version == "6" => continue,
+            file => file?,
+        };
+        for line in BufReader::new(file).lines().skip(1) {
+            match socket(&line?, state) {
+                Some(socket) => found.push(socket),
+                // Listening sockets come first, and a gateway can have very many others.
+                None if state == LISTEN => break,
+                None => {}
+            }
+        }
+    }
+    Ok(found)
+}
+
+fn socket(line: &str, state: &str) -> Option<(String, u16)> {
+    let mut fields = line.split_whitespace();
+    let (address, port) = fields.nth(1)?.split_once(':')?;
+    let port = u16::from_str_radix(port, 16).ok()?;
+    (fields.nth(1)? == state).then(|| (address.to_owned(), port))
+}
+
+/// The TCP ports on which programs listen.
+pub fn listening() -> io::Result<BTreeSet<u16>> {
+    Ok(sockets("tcp", LISTEN)?.into_iter().map(|it| it.1).collect())
+}
+
+/// The ports on which programs listen at this address or at all addresses, such as `22/TCP`.
+pub fn ports_at(address: IpAddr) -> BTreeSet<String> {
+    let is_there = |own: &str| {
+        let v4 = u32::from_str_radix(own, 16).map(|it| Ipv4Addr::from(it.to_ne_bytes()));
+        own.bytes().all(|digit| digit == b'0') || v4.is_ok_and(|own| own == address)
+    };
+    let mut ports = BTreeSet::new();
+    for (protocol, state, last) in [
+        ("tcp", LISTEN, u16::MAX),
+        ("udp", UNCONNECTED, EPHEMERAL - 1),
+    ] {
+        for (own, port) in sockets(protocol, state).unwrap_or_default() {
+            if is_there(&own) && port <= last {
+                ports.insert(format!("{port}/{}", protocol.to_uppercase()));
+            }
+        }
+    }
+    ports
+}
+
+/// A mounted file system.
+pub struct Mounted {
+    /// Its type and source.
+    pub origin: String,
+    pub target: PathBuf,
+    pub is_fuse: bool,
+}
+
+fn mounts() -> Vec<Mounted> {
+    let text = fs::read("/proc/self/mountinfo").unwrap_or_default();
+    let mounted = |line: &str| {
+        let (own, of_source) = line.split_once(" - ")?;
+        Some(Mounted {
+            origin: of_source.rsplit_once(' ')?.0.to_owned(),
+            target: own.split(' ').nth(4)?.into(),
+            is_fuse: of_source.starts_with("fuse"),
+        })
+    };
+    String::from_utf8_lossy(&text)
+        .lines()
+        .filter_map(mounted)
+        .collect()
+}
+
+/// The mount at this path.
+pub fn mount_at(path: &Path) -> Option<Mounted> {
+    mounts().into_iter().rfind(|it| it.target == path)
+}
+
+/// The ids of all processes.
+fn processes() -> impl Iterator<Item = i32> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
+
+/// The programs that serve a FUSE mount at this path: they have the device open, and the path as an argument.
+pub fn fuse_clients(path: &Path) -> Vec<i32> {
+    let is_client = |id: &i32| {
+        let line = fs::read(format!("/proc/{id}/cmdline")).unwrap_or_default();
+        let mut words = line.split(|byte| b"\0 ".contains(byte));
+        let mut files = fs::read_dir(format!("/proc/{id}/fd"))
+            .into_iter()
+            .flatten()
+            .flatten();
+        words.any(|word| word == path.as_os_str().as_encoded_bytes())
+            && files.any(|file| {
+                file.path()
+                    .read_link()
+                    .is_ok_and(|it| it == Path::new("/dev/fuse"))
+            })
+    };
+    processes().filter(is_client).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_listening_sockets_count() {
+        let line = "   0: 0B00630A:C350 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1";
+        assert_eq!(socket(line, LISTEN), Some(("0B00630A".into(), 50000)));
+        assert_eq!(socket(&line.replace(" 0A ", " 01 "), LISTEN), None);
+    }
+
+    #[test]
+    fn mounts_of_this_machine_are_found() {
+        assert!(mount_at(Path::new("/proc")).is_some_and(|it| !it.is_fuse));
+        assert!(mount_at(Path::new("/proc/self")).is_none());
+    }
+}

@@ -1,0 +1,168 @@
+//! The part that needs root, on each node: fences, the mount of the shared directory, and volumes for the kubelet.
+
+mod csi;
+mod fence;
+mod folders;
+mod kernel;
+mod mount;
+pub mod pause;
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, UdpSocket};
+use std::os::unix::net::UnixDatagram;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use jiff::Timestamp;
+use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::ConfigMap;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
+use kube::api::{Patch, PatchParams};
+use kube::{Api, Client};
+use serde_json::json;
+
+use crate::client::{self, answer};
+use crate::config::Config;
+use crate::metrics::{self, Page};
+use crate::repeat;
+use crate::state::{self, Phase, REPORT, Report, STATE, State};
+use fence::Fences;
+use mount::Mount;
+
+const PORT: u16 = 9472;
+/// What the agent must remember after a reboot.
+const FOLDER: &str = "/var/lib/arcus-agent";
+const KUBELET: &str = "/var/lib/kubelet";
+/// Files `*.prom` of other programs, such as those of the storage. The agent serves them with its own metrics.
+const METRICS: &str = "/run/arcus-metrics";
+const TICK: Duration = Duration::from_millis(700);
+/// A report without changes is repeated after this time.
+const HEARTBEAT: Duration = Duration::from_secs(1);
+
+/// What the agent of one node works with.
+struct Agent {
+    config: &'static Config,
+    client: Client,
+    fences: &'static Fences,
+    mount: &'static Mount,
+    /// The last report that the API has, and its time.
+    sent: Option<(Report, Instant)>,
+}
+
+pub async fn run(config: &'static Config) -> Result<()> {
+    let fences: &Fences = Box::leak(Box::new(Fences::restore(config)?));
+    let mount: &Mount = Box::leak(Box::new(Mount::new(config, fences)));
+    let mut agent = Agent {
+        config,
+        client: client::connect(&config.api).await?,
+        fences,
+        mount,
+        sent: None,
+    };
+    notify_systemd()?;
+    // These have threads of their own, because the storage and `nft` can hang.
+    std::thread::spawn(|| fences.guard());
+    std::thread::spawn(|| mount.keep());
+    std::thread::spawn(|| mount.watch());
+    tokio::select! {
+        ended = metrics::serve(config.me().address, PORT, || page(mount), || mount.health()) => ended.map(drop),
+        () = csi::serve(config, mount) => Ok(()),
+        _ = repeat("report", TICK, async || agent.exchange().await) => Ok(()),
+    }
+}
+
+/// Tells systemd that the fences are in place, so the storage may start.
+fn notify_systemd() -> Result<()> {
+    if let Some(socket) = std::env::var_os("NOTIFY_SOCKET") {
+        UnixDatagram::unbound()?.send_to(b"READY=1", socket)?;
+    }
+    Ok(())
+}
+
+impl Agent {
+    /// Reads the controller's decisions, follows them, and reports. Without the API, everything stays as it is.
+    async fn exchange(&mut self) -> Result<()> {
+        let maps = Api::<ConfigMap>::default_namespaced(self.client.clone());
+        let state = State::of(&answer(maps.get(STATE)).await?)?;
+        let (fences, lost) = (self.fences, state.lost.clone());
+        let enforced = tokio::task::spawn_blocking(move || fences.set(lost)).await?;
+        let own = &self.config.own;
+        let deleted = state.deleted.iter().filter(|(_, node)| *node == own);
+        self.mount
+            .archive(deleted.map(|(name, _)| name.clone()).collect());
+
+        let report = self.report(&state);
+        let is_known = |(sent, at): &(Report, Instant)| *sent == report && at.elapsed() < HEARTBEAT;
+        if !self.sent.as_ref().is_some_and(is_known) {
+            let begun = Instant::now();
+            let patch = Patch::Merge(json!({
+                "metadata": { "annotations": { REPORT: serde_json::to_string(&report)? } },
+                "spec": { "holderIdentity": own, "renewTime": MicroTime(Timestamp::now()) },
+            }));
+            let leases = Api::<Lease>::default_namespaced(self.client.clone());
+            answer(leases.patch(&state::lease_name(own), &PatchParams::default(), &patch)).await?;
+            self.sent = Some((report, begun));
+        }
+        enforced
+    }
+
+    fn report(&self, state: &State) -> Report {
+        let config = self.config;
+        let fenced = state
+            .lost
+            .get(&config.own)
+            .filter(|lost| lost.phase == Phase::Fenced);
+        // Until then the kubelet may not know that they are deleted, and would start them again with the new mount.
+        let has_ended = |uid: &String| !Path::new(KUBELET).join("pods").join(uid).exists();
+        let cleaned = fenced.filter(|lost| {
+            self.mount.has_ended_for(&lost.since) && lost.pods.iter().all(has_ended)
+        });
+        let balancer = config
+            .load_balancer
+            .as_ref()
+            .filter(|_| config.me().gateway);
+        Report {
+            addresses: source_addresses(config),
+            fences: self.fences.enforced(),
+            cleaned: cleaned.map(state::Lost::cleanup_id),
+            mounted: self.mount.health().is_ok(),
+            registered: csi::is_registered(),
+            paused: pause::is_paused(),
+            migrated: pause::has_migrated(config),
+            archived: self.mount.archived(),
+            ports: balancer
+                .map(|it| kernel::ports_at(it.address))
+                .unwrap_or_default(),
+            ipvs: Path::new("/sys/class/net/kube-ipvs0").exists(),
+        }
+    }
+}
+
+/// The addresses that the kernel chooses for connections to the servers of the storage. Nothing is sent.
+fn source_addresses(config: &Config) -> BTreeSet<IpAddr> {
+    let source = |server: IpAddr| {
+        let socket = UdpSocket::bind("0.0.0.0:0").ok()?;
+        socket.connect((server, 1)).ok()?;
+        Some(socket.local_addr().ok()?.ip())
+    };
+    let servers = config.nodes.iter().filter(|it| config.is_server(&it.name));
+    servers
+        .filter_map(|server| source(server.address))
+        .collect()
+}
+
+fn page(mount: &Mount) -> Page {
+    let mut page = Page::default();
+    page.gauge(
+        "arcus_shared_directory_works",
+        "1 unless this node needs the shared directory and cannot use it.",
+        [(String::new(), u8::from(mount.health().is_ok()))],
+    );
+    for entry in std::fs::read_dir(METRICS).into_iter().flatten().flatten() {
+        if entry.path().extension().is_some_and(|it| it == "prom") {
+            page.0 += &std::fs::read_to_string(entry.path()).unwrap_or_default();
+        }
+    }
+    page
+}

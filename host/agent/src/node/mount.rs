@@ -1,0 +1,201 @@
+//! Keeps the shared directory mounted, and ends its mount when this node is fenced.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::process::Command;
+use std::sync::{Mutex, MutexGuard};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+use rustix::io::Errno;
+use rustix::mount::{UnmountFlags, unmount};
+use rustix::process::{Pid, Signal, kill_process};
+
+use super::fence::Fences;
+use super::{folders, kernel, pause};
+use crate::config::Config;
+
+const TICK: Duration = Duration::from_millis(500);
+/// Pause after a mount has failed. systemd refuses a unit that starts more often.
+const RETRY: Duration = Duration::from_secs(3);
+/// The directory may hang for this long and still count as working. It does while the storage loses another node.
+const PATIENCE: Duration = Duration::from_secs(25);
+
+pub struct Mount {
+    /// `None`: this node does not need the directory.
+    path: Option<&'static Path>,
+    /// It is a folder of this node's own disk.
+    is_local: bool,
+    fences: &'static Fences,
+    seen: Mutex<Seen>,
+}
+
+#[derive(Default)]
+struct Seen {
+    /// When the directory last answered. `None`: it is not mounted.
+    answered: Option<Instant>,
+    /// The loss for which the mount was ended.
+    ended_for: Option<String>,
+    /// Folders to move away, and those of them that are done.
+    deleted: BTreeSet<String>,
+    archived: BTreeSet<String>,
+}
+
+impl Mount {
+    pub fn new(config: &'static Config, fences: &'static Fences) -> Self {
+        let me = config.me();
+        Self {
+            path: config.shared.as_deref().filter(|_| me.runs_pods),
+            is_local: me.stores_directory,
+            fences,
+            seen: Mutex::default(),
+        }
+    }
+
+    /// Whether applications can use the directory here.
+    pub fn health(&self) -> Result<(), &'static str> {
+        match self.seen().answered {
+            _ if self.fences.own().is_some() => Err("this node is fenced"),
+            // During a migration all gateways are alike.
+            _ if self.path.is_none() || pause::is_paused() => Ok(()),
+            None => Err("the shared directory is not mounted"),
+            Some(time) if time.elapsed() > PATIENCE => Err("the shared directory does not answer"),
+            Some(_) => Ok(()),
+        }
+    }
+
+    /// The directory, if pods may get volumes in it now. Never the bare mount point.
+    pub fn usable(&self) -> Result<&'static Path> {
+        let path = self.path.context("this cluster has no shared directory")?;
+        ensure!(self.fences.own().is_none(), "this node is fenced");
+        ensure!(
+            !pause::is_paused(),
+            "the shared directory moves to another storage"
+        );
+        let is_there = self.is_local || kernel::mount_at(path).is_some();
+        ensure!(is_there, "{} is not mounted", path.display());
+        Ok(path)
+    }
+
+    /// Whether nothing of the mount is left that existed before this loss of the node.
+    pub fn has_ended_for(&self, loss: &str) -> bool {
+        self.seen().ended_for.as_deref() == Some(loss)
+    }
+
+    /// Sets the folders of deleted volumes that this node moves away.
+    pub fn archive(&self, folders: BTreeSet<String>) {
+        let mut seen = self.seen();
+        seen.archived.retain(|name| folders.contains(name));
+        seen.deleted = folders;
+    }
+
+    pub fn archived(&self) -> BTreeSet<String> {
+        self.seen().archived.clone()
+    }
+
+    /// Mounts and unmounts, for ever. It does not use the directory, so a storage that hangs cannot stop it.
+    pub fn keep(&self) {
+        let mut last = String::new();
+        loop {
+            let result = self.converge();
+            let error = result.as_ref().err().map(|error| format!("{error:#}"));
+            if let Some(error) = error.filter(|error| *error != last) {
+                eprintln!("{error}");
+                last = error;
+            }
+            std::thread::sleep(if result.is_ok() { TICK } else { RETRY });
+        }
+    }
+
+    fn converge(&self) -> Result<()> {
+        let path = self.path.filter(|_| !self.is_local);
+        if let Some(loss) = self.fences.own() {
+            if !self.has_ended_for(&loss) {
+                path.map(end).transpose()?;
+                eprintln!("this node is fenced, and has ended its mount");
+                let mut seen = self.seen();
+                (seen.answered, seen.ended_for) = (None, Some(loss));
+            }
+        } else if let Some(path) =
+            path.filter(|it| !pause::is_paused() && kernel::mount_at(it).is_none())
+        {
+            start(path)?;
+            eprintln!("mounted {}", path.display());
+        }
+        Ok(())
+    }
+
+    /// Asks the directory for ever, and moves the folders of deleted volumes.
+    pub fn watch(&self) {
+        loop {
+            std::thread::sleep(2 * TICK);
+            let Ok(path) = self.usable() else {
+                self.seen().answered = None;
+                continue;
+            };
+            match rustix::fs::statfs(path) {
+                Ok(_) => self.seen().answered = Some(Instant::now()),
+                // Its program has died. Without the mount, `keep` starts a new one.
+                Err(Errno::NOTCONN) if is_abandoned(path) => drop(end(path)),
+                Err(_) => continue,
+            }
+            let waiting = {
+                let seen = self.seen();
+                &seen.deleted - &seen.archived
+            };
+            for name in waiting {
+                match folders::archive(path, &name) {
+                    Ok(()) => drop(self.seen().archived.insert(name)),
+                    Err(error) => eprintln!("{error:#}"),
+                }
+            }
+        }
+    }
+
+    fn seen(&self) -> MutexGuard<'_, Seen> {
+        self.seen.lock().expect("a panic ends the program")
+    }
+}
+
+fn is_abandoned(path: &Path) -> bool {
+    kernel::mount_at(path).is_some_and(|it| it.is_fuse) && kernel::fuse_clients(path).is_empty()
+}
+
+/// Mounts as at boot. Through systemd, so that the storage's client does not end with the agent.
+fn start(path: &Path) -> Result<()> {
+    let mut command = Command::new("timeout");
+    command.env_remove("NOTIFY_SOCKET");
+    let output = command
+        .args(["120", "systemctl", "start", "--"])
+        .arg(path)
+        .output()?;
+    let printed = String::from_utf8_lossy(&output.stderr);
+    ensure!(
+        output.status.success(),
+        "cannot mount {}: {}",
+        path.display(),
+        printed.trim()
+    );
+    Ok(())
+}
+
+/// Ends the mount for good. The mounts of pods stay, and every access to them fails: without them, an old pod could
+/// write to the node's own disk.
+fn end(path: &Path) -> Result<()> {
+    // A client would open its files again after the fence, and send what it has buffered.
+    let clients = kernel::fuse_clients(path);
+    for client in clients.iter().filter_map(|id| Pid::from_raw(*id)) {
+        let _ = kill_process(client, Signal::KILL);
+    }
+    while kernel::mount_at(path).is_some() {
+        unmount(path, UnmountFlags::FORCE | UnmountFlags::DETACH)
+            .with_context(|| format!("cannot unmount {}", path.display()))?;
+    }
+    for _ in 0..20 {
+        if kernel::fuse_clients(path).is_empty() {
+            return Ok(());
+        }
+        std::thread::sleep(TICK);
+    }
+    bail!("the client of {} does not end", path.display())
+}
