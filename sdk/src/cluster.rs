@@ -27,6 +27,8 @@ pub struct Cluster<C> {
     pub requirements: RequirementSet,
     /// What the other plugins offer.
     pub offers: Offers,
+    /// The cluster file has `failover: fast`.
+    pub fast_failover: bool,
     /// Nodes that have not answered, with the host's error. Their steps become deferred.
     silent: RefCell<BTreeMap<String, Problem>>,
 }
@@ -43,6 +45,7 @@ impl<C: DeserializeOwned> Cluster<C> {
             artifacts: input.artifacts,
             requirements: input.requirements,
             offers: input.offers,
+            fast_failover: input.fast_failover,
             silent: RefCell::default(),
         })
     }
@@ -226,6 +229,7 @@ mod tests {
             artifacts: vec![],
             requirements: RequirementSet::default(),
             offers: Offers::default(),
+            fast_failover: false,
             silent: RefCell::default(),
         };
         let one = of("4f1c2f0e-0000-4000-8000-000000000001");

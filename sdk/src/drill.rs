@@ -176,6 +176,10 @@ pub fn write(directory: impl Into<String>) -> AvailabilityCheck {
 pub fn post(address: impl Into<String>, port: u16, path: impl Into<String>) -> AvailabilityCheck {
     AvailabilityCheck::Post((address.into(), port, path.into()))
 }
+/// Requests this path with HTTP GET; available means status 200.
+pub fn get(address: impl Into<String>, port: u16, path: impl Into<String>) -> AvailabilityCheck {
+    AvailabilityCheck::Get((address.into(), port, path.into()))
+}
 /// Runs this query of the manifest; available means exit status 0.
 pub fn responds<'a>(id: &str, args: impl IntoIterator<Item = &'a str>) -> AvailabilityCheck {
     AvailabilityCheck::Query(Query {

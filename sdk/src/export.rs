@@ -3,8 +3,8 @@
 /// Makes a type the exports of this component.
 ///
 /// `arcus_sdk::export!(storage + drills + membership: Gluster);` begins with the concern that the type implements: `storage`,
-/// `gateway`, `kubernetes`, `network`, `platform` or `migration`. Then follow the optional interfaces that it implements: `requirements`,
-/// `membership`, `pending`, `drills`, `preflight`. A plugin that only inspects machines is `export!(preflight: Inspection)`.
+/// `gateway`, `kubernetes`, `network`, `ingress`, `platform` or `migration`. Then follow the optional interfaces that it implements:
+/// `requirements`, `membership`, `fencing`, `pending`, `drills`, `preflight`. A plugin that only inspects machines is `export!(preflight: Inspection)`.
 ///
 /// Once per crate. Does nothing natively, so that tests can link several plugins.
 #[macro_export]
@@ -44,7 +44,13 @@ macro_rules! __export_interface {
         $crate::__export_interface!(platform, $exports);
         $crate::worlds::migration::__export_migration!($exports with_types_in $crate::worlds::migration);
     };
-    // A platform has no interface of its own.
+    // These have no interface of their own.
+    (ingress, $exports:ident) => {
+        $crate::__export_interface!(platform, $exports);
+    };
+    (agent, $exports:ident) => {
+        $crate::__export_interface!(platform, $exports);
+    };
     (platform, $exports:ident) => {
         $crate::worlds::plugin::__export_plugin!($exports with_types_in $crate::worlds::plugin);
         $crate::worlds::goals::__export_goals!($exports with_types_in $crate::worlds::goals);
@@ -54,6 +60,9 @@ macro_rules! __export_interface {
     };
     (membership, $exports:ident) => {
         $crate::worlds::membership::__export_membership!($exports with_types_in $crate::worlds::membership);
+    };
+    (fencing, $exports:ident) => {
+        $crate::worlds::fencing::__export_fencing!($exports with_types_in $crate::worlds::fencing);
     };
     (pending, $exports:ident) => {
         $crate::worlds::pending::__export_pending!($exports with_types_in $crate::worlds::pending);

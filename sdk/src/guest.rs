@@ -9,9 +9,9 @@ use crate::{
 use arcus_contract::actions::Desired;
 use arcus_contract::checks::{Check, Drill, GoalInput, Observation, Verdict, Verified};
 use arcus_contract::inputs::{
-    GatewayOffer, Input, KubernetesOffer, NetworkOffer, RequirementSet, StorageOffer,
+    FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, RequirementSet, StorageOffer,
 };
-use arcus_contract::types::Problem;
+use arcus_contract::types::{Node, Problem};
 use std::marker::PhantomData;
 
 /// A plugin's type as the component's exports; made by `export!`.
@@ -54,8 +54,27 @@ pub fn repair<P: Plugin>(input: Input) -> Result<Desired, Problems> {
 
 /// `membership.remove-node`.
 pub fn remove_node<P: Plugin>(input: Input, node: String) -> Result<Desired, Problems> {
-    let find = |cluster: &Cluster<P::Config>, plan: &mut Plan| match cluster.node(&node) {
-        Some(node) => P::remove_node(cluster, node, plan),
+    planned_for::<P>(input, &node, P::remove_node)
+}
+
+/// `fencing.fence-node`.
+pub fn fence_node<P: Plugin>(input: Input, node: String) -> Result<Desired, Problems> {
+    planned_for::<P>(input, &node, P::fence_node)
+}
+
+/// `fencing.offer`.
+pub fn fence_offer<P: Plugin>(input: Input) -> Result<Option<FenceOffer>, Problems> {
+    P::fence(&open(input)?)
+}
+
+/// A plan for the node with this name.
+fn planned_for<P: Plugin>(
+    input: Input,
+    node: &str,
+    make: impl FnOnce(&Cluster<P::Config>, &Node, &mut Plan) -> Result<(), Problems>,
+) -> Result<Desired, Problems> {
+    let find = |cluster: &Cluster<P::Config>, plan: &mut Plan| match cluster.node(node) {
+        Some(node) => make(cluster, node, plan),
         None => {
             let message = format!("the cluster has no node {node}");
             Err(problem("node.unknown", message).into())
@@ -232,6 +251,14 @@ export!(Preflight: preflight::preflight {
     inspect(input: Input) -> Result<Vec<Check>, Problems>;
 });
 
+impl<P: Plugin> crate::worlds::fencing::exports::arcus::plugin::fencing::Guest for Exports<P> {
+    fn offer(input: Input) -> Result<Option<FenceOffer>, Problems> {
+        fence_offer::<P>(input)
+    }
+    fn fence_node(input: Input, node: String) -> Result<Desired, Problems> {
+        fence_node::<P>(input, node)
+    }
+}
 impl<P: Storage> crate::worlds::storage::exports::arcus::plugin::storage::Guest for Exports<P> {
     fn offer(input: Input) -> Result<StorageOffer, Problems> {
         storage_offer::<P>(input)

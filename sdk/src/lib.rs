@@ -119,7 +119,7 @@ pub use cluster::Cluster;
 pub use content::{
     FileSpec, IntoPiece, MountSpec, base64_secret, bind, file, mount, quoted_secret, secret,
 };
-pub use drill::{DrillBuilder, connect, ping, post, responds, write};
+pub use drill::{DrillBuilder, connect, get, ping, post, responds, write};
 pub use fact::{FactType, FileText, Interfaces, JobText, Mounts, OsKind, OutputText, Sockets};
 pub use goal::{Case, GoalResult, Goals, met, unmet, will_fail};
 pub use plan::{CommandStep, Plan, Planned};
@@ -151,9 +151,9 @@ pub mod prelude {
     };
     pub use arcus_contract::files::{Content, File, Part, Piece};
     pub use arcus_contract::inputs::{
-        AddressPurpose, AddressRange, Connection, Disk, DiskKind, GatewayOffer, HealthCheck,
-        KubernetesOffer, Machine, NetworkOffer, NodeCount, PodNodes, Registry, RequirementSet,
-        SharedDirectory, StorageOffer,
+        AddressPurpose, AddressRange, Connection, Disk, DiskKind, FenceGroup, FenceOffer,
+        GatewayOffer, HealthCheck, KubernetesOffer, Machine, NetworkOffer, NodeCount, PodNodes,
+        Registry, RequirementSet, SharedDirectory, StorageOffer,
     };
     pub use arcus_contract::types::{Node, Problem};
 }

@@ -1,9 +1,9 @@
-//! The traits that a plugin implements: [`Plugin`], and the one of its concern. A platform has none.
+//! The traits that a plugin implements: [`Plugin`], and the one of its concern. A platform and an ingress have none.
 
 use crate::{Checks, Cluster, Goals, Plan};
 use arcus_contract::checks::Drill;
 use arcus_contract::inputs::{
-    GatewayOffer, KubernetesOffer, NetworkOffer, RequirementSet, StorageOffer,
+    FenceOffer, GatewayOffer, KubernetesOffer, NetworkOffer, RequirementSet, StorageOffer,
 };
 use arcus_contract::types::{Node, Problem};
 use serde::de::DeserializeOwned;
@@ -50,6 +50,22 @@ pub trait Plugin: Sized + 'static {
 
     /// `+ membership`: adds the steps that remove this node from the cluster. `Err`: it cannot be removed, or only by hand.
     fn remove_node(
+        cluster: &Cluster<Self::Config>,
+        node: &Node,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        let _ = (cluster, node, plan);
+        Ok(())
+    }
+
+    /// `+ fencing`, for storage plugins: how the storage shuts a lost node out. As [`Storage::offer`].
+    fn fence(cluster: &Cluster<Self::Config>) -> Result<Option<FenceOffer>, Vec<Problem>> {
+        let _ = cluster;
+        Ok(None)
+    }
+
+    /// `+ fencing`: adds the steps that release the work of a node, because the operator declares that it is off.
+    fn fence_node(
         cluster: &Cluster<Self::Config>,
         node: &Node,
         plan: &mut Plan,

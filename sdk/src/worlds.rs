@@ -70,6 +70,15 @@ exported!(
     "arcus:plugin/actions@0.2.0": actions
 );
 exported!(
+    fencing,
+    "package arcus:sdk-fencing; world fencing { export arcus:plugin/fencing@0.2.0; }",
+    "__export_fencing",
+    "arcus_sdk::worlds::fencing",
+    "arcus:plugin/files@0.2.0": files,
+    "arcus:plugin/facts@0.2.0": facts,
+    "arcus:plugin/actions@0.2.0": actions
+);
+exported!(
     pending,
     "package arcus:sdk-pending; world pending { export arcus:plugin/pending@0.2.0; }",
     "__export_pending",

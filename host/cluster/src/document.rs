@@ -33,6 +33,9 @@ pub struct Document {
     /// Machines of the cluster.
     #[schemars(length(min = 1))]
     pub nodes: Vec<NodeEntry>,
+    /// `fast`: applications of a lost node run elsewhere within seconds, not minutes. Needs Kubernetes.
+    #[serde(default)]
+    pub failover: Failover,
     /// Plugin for the shared storage.
     pub storage: Option<Section>,
     /// Plugin for the virtual address.
@@ -41,6 +44,10 @@ pub struct Document {
     pub kubernetes: Option<Section>,
     /// Plugin for the container network.
     pub network: Option<Section>,
+    /// Plugin that brings HTTP requests to applications.
+    pub ingress: Option<Section>,
+    /// What the agent gives to applications on Kubernetes: `volumes: true`, `load-balancer: true`.
+    pub agent: Option<BTreeMap<String, Value>>,
     /// Plugin for the platform.
     pub platform: Option<Section>,
     /// Settings of `arcus preflight`.
@@ -54,7 +61,7 @@ pub struct Document {
 
 // Patterns, each with its description in error messages.
 const LABEL: &str = "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$";
-const PLUGIN_NAME: &str = "^(storage|gateway|kubernetes|network|platform|preflight|migrate)-[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$";
+const PLUGIN_NAME: &str = "^(storage|gateway|kubernetes|network|ingress|platform|preflight|migrate)-[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$";
 const HOST: &str = r"^([0-9A-Za-z]([0-9A-Za-z_-]*[0-9A-Za-z])?(\.[0-9A-Za-z]([0-9A-Za-z_-]*[0-9A-Za-z])?)*\.?|[0-9a-fA-F:.]*:[0-9a-fA-F:.]*)$";
 const USER: &str = r"^[a-zA-Z_][a-zA-Z0-9_.-]{0,31}$";
 const UUID: &str = "^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$";
@@ -63,6 +70,15 @@ const LABEL_EXPECTED: &str =
 const HOST_EXPECTED: &str = "an IP address or a host name";
 const USER_EXPECTED: &str = "the name of a user, such as `root`";
 const UUID_EXPECTED: &str = "a UUID, such as `4f1c2f0e-7d3a-4c56-9b1e-2a8f0c6d5e41`";
+
+#[derive(Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub enum Failover {
+    #[default]
+    Default,
+    Fast,
+}
 
 /// Name and id of the cluster.
 #[derive(Debug, Deserialize, JsonSchema)]

@@ -8,7 +8,7 @@ use serde_json::Value;
 use uuid::Uuid;
 
 use crate::diagnostic::{Diagnostic, Severity, in_order};
-use crate::document::{Document, FORMAT, MIGRATING_FROM, MIGRATION, Section};
+use crate::document::{Document, FORMAT, Failover, MIGRATING_FROM, MIGRATION, Section};
 use crate::folder::leads_out;
 use crate::model::{Cluster, Concern, Jump, Member, Migrating, Relaxation, Ssh, Use};
 use crate::positioned_text::PositionedText;
@@ -272,10 +272,13 @@ impl File {
             cluster,
             ssh,
             nodes,
+            failover,
             storage,
             gateway,
             kubernetes,
             network,
+            ingress,
+            agent,
             platform,
             preflight,
             plugins,
@@ -338,6 +341,8 @@ impl File {
         let selected = |concern, section: Option<Section>| {
             section.map(|section| used(concern, &section.name, &section))
         };
+        let fast_failover = failover == Failover::Fast;
+        let agent = agent.or_else(|| fast_failover.then(Default::default));
         Ok(Cluster {
             name: cluster.name,
             id,
@@ -348,6 +353,15 @@ impl File {
             gateway: selected(Concern::Gateway, gateway),
             kubernetes: selected(Concern::Kubernetes, kubernetes),
             network: selected(Concern::Network, network),
+            ingress: selected(Concern::Ingress, ingress),
+            agent: agent.map(|settings| Use {
+                concern: Concern::Agent,
+                name: Concern::Agent.to_string(),
+                plugin: Concern::Agent.to_string(),
+                config: Value::from_iter(settings),
+                pointer: format!("/{}", Concern::Agent),
+            }),
+            fast_failover,
             platform: selected(Concern::Platform, platform),
             relax: preflight
                 .relax

@@ -29,6 +29,12 @@ pub struct Cluster {
     pub kubernetes: Option<Use>,
     /// Plugin for the container network.
     pub network: Option<Use>,
+    /// Plugin for HTTP requests to applications.
+    pub ingress: Option<Use>,
+    /// Plugin that installs the agent. Fast failover needs it, too.
+    pub agent: Option<Use>,
+    /// The file has `failover: fast`.
+    pub fast_failover: bool,
     /// Plugin for the platform.
     pub platform: Option<Use>,
     /// Requirements that are not enforced. Every plan lists them.
@@ -55,6 +61,8 @@ impl Cluster {
             &self.gateway,
             &self.kubernetes,
             &self.network,
+            &self.agent,
+            &self.ingress,
             &self.platform,
         ];
         self.storage
@@ -129,6 +137,10 @@ pub enum Concern {
     Kubernetes,
     /// The network between containers.
     Network,
+    /// How HTTP requests reach applications.
+    Ingress,
+    /// The program that runs on the nodes. Its section has only settings.
+    Agent,
     /// The platform.
     Platform,
     /// Moving data from one storage to another. Has no section of its own.
@@ -136,12 +148,13 @@ pub enum Concern {
 }
 
 impl Concern {
-    /// Concerns with a section, in the order of the file.
-    pub const ALL: [Self; 5] = [
+    /// Concerns whose section selects a plugin, in the order of the file.
+    pub const ALL: [Self; 6] = [
         Self::Storage,
         Self::Gateway,
         Self::Kubernetes,
         Self::Network,
+        Self::Ingress,
         Self::Platform,
     ];
 
@@ -152,6 +165,8 @@ impl Concern {
             Self::Gateway => "gateway",
             Self::Kubernetes => "kubernetes",
             Self::Network => "network",
+            Self::Ingress => "ingress",
+            Self::Agent => "agent",
             Self::Platform => "platform",
             Self::Migration => "migrate",
         }

@@ -33,6 +33,9 @@ nodes:
   - { name: node2, address: 192.0.2.12, roles: [control-plane, worker, gateway, storage] }
   - { name: node3, address: 192.0.2.13, roles: [control-plane, worker, gateway, storage] }
 
+# Applications of a lost machine run elsewhere within seconds. Pods with a volume move when the storage has shut it out.
+failover: fast
+
 # Each of the next sections selects a plugin and has its settings. `arcus plugin list` shows all plugins.
 
 # Storage that all nodes of Kubernetes mount, with three copies of every file.
@@ -58,15 +61,23 @@ kubernetes:
     version: 1.34.3
     # The version of the packages, as the nodes' package manager shows it.
     package-version: 1.34.3-1.1
-    # Volumes in the storage, which pods on all nodes can write to at the same time.
-    volumes:
-      uploads: 10Gi
 
 # Network of the pods. Each node gets a /24 of this range, which nothing else may use.
 network:
   use: routes
   routes:
     pods: 10.244.0.0/16
+
+# Brings HTTP and HTTPS at the virtual address to applications that have an Ingress.
+ingress:
+  use: traefik
+
+# A small program on each node. It needs no registry.
+agent:
+  # A default storage class, whose volumes are folders in the storage.
+  volumes: true
+  # Services of type LoadBalancer get the virtual address.
+  load-balancer: true
 
 # Requirements that are not enforced. `arcus preflight` shows their names, and every plan lists them.
 preflight:

@@ -567,7 +567,7 @@ impl Engine {
     /// Stops if many nodes cannot be reached: the local machine may have lost its network.
     async fn check_reach(&self, mode: &PlanMode, options: &ApplyOptions) -> Result<(), Fault> {
         let mut missing = self.fleet.missing().await;
-        if let PlanMode::Leave(node) = mode {
+        if let PlanMode::Leave(node) | PlanMode::Fence(node) = mode {
             missing.remove(node);
         }
         if missing.is_empty() || options.despite_unreachable {

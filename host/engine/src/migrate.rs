@@ -105,7 +105,8 @@ pub fn refuse(engine: &Engine, mode: &PlanMode) -> Result<(), Fault> {
     let migrating = engine.cluster.migrating.as_ref();
     match (mode, migrating) {
         (PlanMode::Migrate(_), Some(_))
-        | (PlanMode::Plan | PlanMode::Repair | PlanMode::Leave(_), None) => Ok(()),
+        | (PlanMode::Plan | PlanMode::Repair | PlanMode::Leave(_), None)
+        | (PlanMode::Fence(_), _) => Ok(()),
         (PlanMode::Migrate(_), None) => {
             let help = "under `storage`, set `use` to the new storage and `migrating-from` to the mounted one, and keep the sections of both";
             Err(Fault::new(

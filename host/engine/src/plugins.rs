@@ -43,7 +43,7 @@ pub struct Outside {
 
 /// All plugins of a cluster.
 pub struct PluginSet {
-    /// Those that the cluster file uses, in the order of their plans: storage, gateway, Kubernetes, network, platform.
+    /// Those that the cluster file uses, in the order of their plans: storage, gateway, Kubernetes, network, agent, ingress, platform.
     pub instances: Vec<PluginInstance>,
     /// The plugin that checks machines.
     pub preflight: Option<PluginInstance>,
@@ -164,17 +164,19 @@ impl PluginSet {
     /// The plugins in the order in which they let go of a node: first it gets no more traffic, then its applications move,
     /// and in the end nothing uses the storage.
     pub fn leaving(&self) -> Vec<&str> {
-        use manifest::Concern::{Gateway, Kubernetes, Network, Platform, Storage};
+        use manifest::Concern::{Agent, Gateway, Ingress, Kubernetes, Network, Platform, Storage};
         let of = |concern| {
             let all = self.instances.iter();
             all.map(|instance| instance.plugin.manifest())
                 .filter(move |manifest| manifest.concern == concern)
                 .map(|manifest| manifest.name.as_str())
         };
-        [Gateway, Platform, Kubernetes, Network, Storage]
-            .into_iter()
-            .flat_map(of)
-            .collect()
+        [
+            Gateway, Platform, Ingress, Kubernetes, Agent, Network, Storage,
+        ]
+        .into_iter()
+        .flat_map(of)
+        .collect()
     }
 
     /// Manifests by plugin name, including the preflight plugin.
@@ -263,7 +265,16 @@ impl PluginSet {
                         let name = plugin.name();
                         let name = name.strip_prefix("storage-").unwrap_or(name);
                         offers.storage.push((name.to_owned(), offer));
-                        continue;
+                        match plugin.offer_fence(input).await {
+                            Ok(Some(fence)) if offers.storage.len() == 1 => {
+                                let vetted = vet::fence(manifest, &input.nodes, &fence);
+                                findings.deny(Export::OfferFence, vetted);
+                                offers.fence = Some(fence);
+                                continue;
+                            }
+                            Ok(_) => continue,
+                            Err(failure) => failure,
+                        }
                     }
                     Err(failure) => failure,
                 },
@@ -299,6 +310,8 @@ impl PluginSet {
                     }
                 }
                 manifest::Concern::Platform
+                | manifest::Concern::Ingress
+                | manifest::Concern::Agent
                 | manifest::Concern::Migration
                 | manifest::Concern::Preflight => continue,
             };
@@ -484,6 +497,7 @@ fn input(cluster: &Cluster, config: &serde_json::Value) -> Input {
         artifacts: Vec::new(),
         requirements: RequirementSet::default(),
         offers: Offers::default(),
+        fast_failover: cluster.fast_failover,
     }
 }
 
@@ -572,6 +586,8 @@ fn expect_concern(plugin: &Plugin, used: &Use) -> Result<(), Fault> {
         Concern::Gateway => manifest::Concern::Gateway,
         Concern::Kubernetes => manifest::Concern::Kubernetes,
         Concern::Network => manifest::Concern::Network,
+        Concern::Ingress => manifest::Concern::Ingress,
+        Concern::Agent => manifest::Concern::Agent,
         Concern::Platform => manifest::Concern::Platform,
         Concern::Migration => manifest::Concern::Migration,
     };

@@ -19,10 +19,12 @@ pub enum Export {
     Rollback,
     Confirm,
     Inspect,
+    OfferFence,
+    FenceNode,
 }
 
 impl Export {
-    pub(crate) const ALL: [Self; 16] = [
+    pub(crate) const ALL: [Self; 18] = [
         Self::Plan,
         Self::EvaluateGoals,
         Self::Pending,
@@ -39,6 +41,8 @@ impl Export {
         Self::Rollback,
         Self::Confirm,
         Self::Inspect,
+        Self::OfferFence,
+        Self::FenceNode,
     ];
 
     /// Interface and function, as in the contract.
@@ -60,6 +64,8 @@ impl Export {
             Self::Rollback => ("migration", "rollback"),
             Self::Confirm => ("migration", "confirm"),
             Self::Inspect => ("preflight", "inspect"),
+            Self::OfferFence => ("fencing", "offer"),
+            Self::FenceNode => ("fencing", "fence-node"),
         }
     }
 }

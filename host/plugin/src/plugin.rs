@@ -10,7 +10,10 @@ use arcus_component::Inspection;
 use arcus_contract::{
     actions::Desired,
     checks::{Check, Drill, GoalInput, Observation, Verdict, Verified},
-    inputs::{GatewayOffer, Input, KubernetesOffer, NetworkOffer, RequirementSet, StorageOffer},
+    inputs::{
+        FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, RequirementSet,
+        StorageOffer,
+    },
     types::Problem,
 };
 use arcus_plan::manifest::{Manifest, Title};
@@ -157,6 +160,14 @@ impl Plugin {
         self.call_offline(Export::OfferStorage, input).await
     }
 
+    /// Storage plugins: how the storage shuts a node out, if it can.
+    pub async fn offer_fence(&self, input: &Input) -> Result<Option<FenceOffer>, Failure> {
+        if !self.exports(Export::OfferFence) {
+            return Ok(None);
+        }
+        self.call_offline(Export::OfferFence, input).await
+    }
+
     /// Network plugins: kind and address range.
     pub async fn offer_network(&self, input: &Input) -> Result<NetworkOffer, Failure> {
         self.call_offline(Export::OfferNetwork, input).await
@@ -212,14 +223,34 @@ impl Plugin {
         input: &Input,
         node: &str,
     ) -> Result<Desired, Failure> {
-        if !self.exports(Export::RemoveNode) {
+        self.for_node(Export::RemoveNode, asker, input, node).await
+    }
+
+    /// Steps that release the work of a node that is off.
+    pub async fn fence_node(
+        &self,
+        asker: impl Asker + 'static,
+        input: &Input,
+        node: &str,
+    ) -> Result<Desired, Failure> {
+        self.for_node(Export::FenceNode, asker, input, node).await
+    }
+
+    async fn for_node(
+        &self,
+        export: Export,
+        asker: impl Asker + 'static,
+        input: &Input,
+        node: &str,
+    ) -> Result<Desired, Failure> {
+        if !self.exports(export) {
             return Ok(Desired::default());
         }
         let (given,): Given<Desired> = self
-            .call(Export::RemoveNode, Some(Arc::new(asker)), (input, node))
+            .call(export, Some(Arc::new(asker)), (input, node))
             .await?;
-        let desired = self.settle(Export::RemoveNode, given)?;
-        self.at_most(Export::RemoveNode, desired)
+        let desired = self.settle(export, given)?;
+        self.at_most(export, desired)
     }
 
     /// Migration plugins: steps back to the old storage.

@@ -18,7 +18,10 @@ use arcus_component::{
 use arcus_contract::{
     actions::Desired,
     checks::{Check, Drill, GoalInput, Observation, Verdict, Verified},
-    inputs::{GatewayOffer, Input, KubernetesOffer, NetworkOffer, RequirementSet, StorageOffer},
+    inputs::{
+        FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, RequirementSet,
+        StorageOffer,
+    },
     types::Problem,
 };
 use sha2::{Digest as _, Sha256};
@@ -459,7 +462,9 @@ fn typecheck(export: Export, ty: &ComponentFunc, pre: &InstancePre<Guest>) -> wa
         Export::Plan | Export::Repair | Export::Rollback | Export::Confirm => {
             ty.typecheck::<(&Input,), (Result<Desired, Problems>,)>(types)
         }
-        Export::RemoveNode => ty.typecheck::<(&Input, &str), (Result<Desired, Problems>,)>(types),
+        Export::RemoveNode | Export::FenceNode => {
+            ty.typecheck::<(&Input, &str), (Result<Desired, Problems>,)>(types)
+        }
         Export::Pending => ty.typecheck::<(&Input,), (Result<Vec<Problem>, Problems>,)>(types),
         Export::EvaluateGoals => {
             ty.typecheck::<(&Input, &[GoalInput], &[Observation]), (Vec<Verdict>,)>(types)
@@ -475,6 +480,9 @@ fn typecheck(export: Export, ty: &ComponentFunc, pre: &InstancePre<Guest>) -> wa
         Export::OfferGateway => ty.typecheck::<(&Input,), (Result<GatewayOffer, Problems>,)>(types),
         Export::OfferKubernetes => {
             ty.typecheck::<(&Input,), (Result<KubernetesOffer, Problems>,)>(types)
+        }
+        Export::OfferFence => {
+            ty.typecheck::<(&Input,), (Result<Option<FenceOffer>, Problems>,)>(types)
         }
         Export::Inspect => ty.typecheck::<(&Input,), (Result<Vec<Check>, Problems>,)>(types),
     }

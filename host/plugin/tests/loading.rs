@@ -356,6 +356,8 @@ async fn rust_types_match_the_contract() {
         Concern::Kubernetes,
         Concern::Platform,
         Concern::Migration,
+        Concern::Ingress,
+        Concern::Agent,
     ] {
         let plugin = Bench::new()
             .load(&Guest::of(concern, "(i32.const 1024)"))
@@ -368,6 +370,9 @@ async fn rust_types_match_the_contract() {
             Concern::Gateway => plugin.offer_gateway(&input).await.map(drop),
             Concern::Kubernetes => plugin.offer_kubernetes(&input).await.map(drop),
             Concern::Platform => plugin.requirements(&input).await.map(drop),
+            Concern::Ingress | Concern::Agent => {
+                plugin.plan(support::Parrot, &input).await.map(drop)
+            }
             Concern::Migration => plugin.rollback(support::Parrot, &input).await.map(drop),
         };
         answered.unwrap();

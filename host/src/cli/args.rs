@@ -201,13 +201,17 @@ pub struct Pace {
         hide = true,
         value_name = "SECTION",
         value_delimiter = ',',
-        value_parser = PossibleValuesParser::new(Concern::ALL.map(Concern::as_str)).map(concern)
+        value_parser = PossibleValuesParser::new(selectable().map(Concern::as_str)).map(concern)
     )]
     pub only: Vec<Concern>,
 }
 
+fn selectable() -> impl Iterator<Item = Concern> {
+    Concern::ALL.into_iter().chain([Concern::Agent])
+}
+
 fn concern(name: String) -> Concern {
-    let mut all = Concern::ALL.into_iter();
+    let mut all = selectable();
     all.find(|concern| concern.as_str() == name)
         .expect("clap allows no other names")
 }
@@ -431,6 +435,17 @@ pub enum Node {
     /// Remove a node from the cluster, or show how to do it by hand if Arcus cannot
     #[command(after_help = "Example:\n  arcus node remove compute02")]
     Remove {
+        /// Name in the cluster file
+        #[arg(value_name = "NODE", add = ArgValueCompleter::new(complete::nodes))]
+        node: String,
+        #[command(flatten)]
+        flags: ApplyFlags,
+    },
+    /// Declare that a lost node is off, so that its pods with state start elsewhere
+    #[command(
+        after_help = "Switch the machine off first. If it still runs, two pods can write to the same files.\n\nExample:\n  arcus node fence k3 --accept data-loss:k3"
+    )]
+    Fence {
         /// Name in the cluster file
         #[arg(value_name = "NODE", add = ArgValueCompleter::new(complete::nodes))]
         node: String,

@@ -21,7 +21,10 @@ pub fn bindings(
     environment: &Environment,
     console: &Console,
 ) -> Result<Bindings, Fault> {
-    let mut bindings = Bindings::default();
+    let mut bindings = Bindings {
+        built_in: arcus_embedded::artifacts(),
+        ..Bindings::default()
+    };
     for (name, path) in environment.with_prefix("ARCUS_ARTIFACT_") {
         bindings.artifacts.insert(
             binding_name(name),

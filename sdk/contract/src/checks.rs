@@ -389,6 +389,9 @@ pub enum AvailabilityCheck {
     /// line. So any application can prove that it loses nothing, wherever it stores its data.
     #[cfg_attr(feature = "host", component(name = "post"))]
     Post((String, u16, String)),
+    /// HTTP GET of this IP address, port and path answers with status 200.
+    #[cfg_attr(feature = "host", component(name = "get"))]
+    Get((String, u16, String)),
 }
 
 impl AvailabilityCheck {
@@ -400,11 +403,13 @@ impl AvailabilityCheck {
             Self::Write(_) => "write",
             Self::Query(_) => "query",
             Self::Post(_) => "post",
+            Self::Get(_) => "get",
         }
     }
 }
 
-/// Measures availability. The outage is the longest time between two successful checks.
+/// Measures availability. The outage lasts from the first failed check to the last, or is the longest time between two successful
+/// ones. For a `query`, only the latter counts.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 #[cfg_attr(
     feature = "serde",
@@ -424,8 +429,8 @@ pub struct Monitor {
     /// Unique in the drill.
     #[cfg_attr(feature = "host", component(name = "id"))]
     pub id: String,
-    /// A node, or `local` for the local machine (only `ping`, `connect` and `post`). The operator may choose another: any node
-    /// for these three, one of `others` for the rest.
+    /// A node, or `local` for the local machine (only `ping`, `connect`, `get` and `post`). The operator may choose another: any node
+    /// for these four, one of `others` for the rest.
     #[cfg_attr(feature = "host", component(name = "observer"))]
     pub observer: crate::types::NodeName,
     /// Nodes that can replace the observer. For `write`, each of them reads the written records afterwards, so list at least one.

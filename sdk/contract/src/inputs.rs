@@ -321,6 +321,10 @@ pub enum AddressPurpose {
     /// Requests to the cluster's API.
     #[cfg_attr(feature = "host", component(name = "control-plane"))]
     ControlPlane,
+    /// Not another address: a further check for that of users. Among nodes that are equal in the first check for `users`, one
+    /// that passes all of these gets the address. So a fault of the ingress never takes the address from a working API.
+    #[cfg_attr(feature = "host", component(name = "applications"))]
+    Applications,
 }
 
 impl AddressPurpose {
@@ -329,6 +333,7 @@ impl AddressPurpose {
         match self {
             Self::Users => "users",
             Self::ControlPlane => "control-plane",
+            Self::Applications => "applications",
         }
     }
 
@@ -342,6 +347,7 @@ impl AddressPurpose {
         match value {
             0 => Self::Users,
             1 => Self::ControlPlane,
+            2 => Self::Applications,
             _ => panic!("invalid enum discriminant"),
         }
     }
@@ -485,6 +491,60 @@ pub struct StorageOffer {
     pub local: Vec<crate::types::NodeName>,
 }
 
+/// Servers with the same data.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(record)
+)]
+pub struct FenceGroup {
+    /// Nodes of the cluster file.
+    #[cfg_attr(feature = "host", component(name = "nodes"))]
+    pub nodes: Vec<crate::types::NodeName>,
+    /// So many of them must refuse a client, until it cannot write. With three copies and a quorum of two: 2.
+    #[cfg_attr(feature = "host", component(name = "needed"))]
+    pub needed: u32,
+}
+
+/// How the servers of a storage shut a node out: they refuse its TCP connections to these ports, also open ones. Only offer it if
+/// a client then cannot change any data, whatever it has cached.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(record)
+)]
+pub struct FenceOffer {
+    /// First and last port of each range on which servers accept writes.
+    #[cfg_attr(feature = "host", component(name = "ports"))]
+    pub ports: Vec<(u16, u16)>,
+    /// The fence holds when it holds in every group. At least one.
+    #[cfg_attr(feature = "host", component(name = "groups"))]
+    pub groups: Vec<crate::inputs::FenceGroup>,
+    /// Units of the servers. After a reboot, they start when the fences are back.
+    #[cfg_attr(feature = "host", component(name = "units"))]
+    pub units: Vec<String>,
+}
+
 /// Offer of a network plugin.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(
@@ -608,6 +668,9 @@ pub struct Offers {
     /// None: the cluster has no Kubernetes plugin.
     #[cfg_attr(feature = "host", component(name = "kubernetes"))]
     pub kubernetes: Option<crate::inputs::KubernetesOffer>,
+    /// Of the first storage. None: it has no fence.
+    #[cfg_attr(feature = "host", component(name = "fence"))]
+    pub fence: Option<crate::inputs::FenceOffer>,
 }
 
 /// Input of every function.
@@ -651,4 +714,8 @@ pub struct Input {
     /// What the other plugins offer.
     #[cfg_attr(feature = "host", component(name = "offers"))]
     pub offers: crate::inputs::Offers,
+    /// The cluster file has `failover: fast`. Choose timeouts that notice a lost node within about five seconds, and survive a
+    /// network pause of three.
+    #[cfg_attr(feature = "host", component(name = "fast-failover"))]
+    pub fast_failover: bool,
 }

@@ -80,7 +80,11 @@ fn roles(concern: Concern) -> Vec<(String, Role)> {
             role("compute", "Runs applications"),
             gateway,
         ],
-        Concern::Preflight | Concern::Kubernetes | Concern::Migration => Vec::new(),
+        Concern::Preflight
+        | Concern::Kubernetes
+        | Concern::Migration
+        | Concern::Ingress
+        | Concern::Agent => Vec::new(),
     }
 }
 

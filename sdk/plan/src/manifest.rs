@@ -113,6 +113,8 @@ pub enum Concern {
     Network,
     Platform,
     Migration,
+    Ingress,
+    Agent,
 }
 
 impl Concern {
@@ -126,6 +128,8 @@ impl Concern {
             Self::Network => "network",
             Self::Platform => "platform",
             Self::Migration => "migration",
+            Self::Ingress => "ingress",
+            Self::Agent => "agent",
         }
     }
 }
@@ -369,7 +373,10 @@ impl Manifest {
             );
         }
         let expected = format!("{}-", self.concern.as_str());
-        let built_in = matches!(self.concern, Concern::Preflight | Concern::Migration);
+        let built_in = matches!(
+            self.concern,
+            Concern::Preflight | Concern::Migration | Concern::Agent
+        );
         if !built_in && !self.name.starts_with(&expected) {
             return wrong(
                 "name",

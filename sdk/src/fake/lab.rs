@@ -9,8 +9,8 @@ use arcus_contract::actions::{Action, Desired, Step};
 use arcus_contract::checks::{Check, Drill, GoalInput, Observation, Outcome, Verdict, Verified};
 use arcus_contract::facts::{Answer, Request};
 use arcus_contract::inputs::{
-    GatewayOffer, Input, KubernetesOffer, NetworkOffer, Offers, PodNodes, RequirementSet,
-    StorageOffer,
+    FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, Offers, PodNodes,
+    RequirementSet, StorageOffer,
 };
 use arcus_contract::types::Problem;
 use arcus_plan::envelope::Envelope;
@@ -41,6 +41,8 @@ pub struct Given {
     pub requirements: RequirementSet,
     /// Offers of the other plugins.
     pub offers: Offers,
+    /// The cluster file has `failover: fast`.
+    pub fast_failover: bool,
 }
 
 /// The start of a test: the machines, the plugin's settings and manifest, and what other plugins require and offer.
@@ -341,6 +343,7 @@ impl<P> Lab<P> {
             artifacts: self.fixture.given.artifacts.clone(),
             requirements: self.all_requirements(),
             offers: self.fixture.given.offers.clone(),
+            fast_failover: self.fixture.given.fast_failover,
         }
     }
 
@@ -923,6 +926,12 @@ impl<P: Plugin> Lab<P> {
         let node = node.to_owned();
         self.plan = Rc::new(move |input| guest::remove_node::<P>(input, node.clone()));
     }
+
+    /// From now on, plans come from [`Plugin::fence_node`] for this node.
+    pub fn fencing(&mut self, node: &str) {
+        let node = node.to_owned();
+        self.plan = Rc::new(move |input| guest::fence_node::<P>(input, node.clone()));
+    }
 }
 
 impl<P: Storage> Lab<P> {
@@ -934,6 +943,19 @@ impl<P: Storage> Lab<P> {
         let offer = guest::storage_offer::<P>(self.input()).map_err(Trouble::Refused)?;
         vet::offers::storage(&self.manifest(), &self.world.borrow().nodes, &offer)
             .map_err(denied)?;
+        Ok(offer)
+    }
+
+    /// The plugin's fence, checked as the host does.
+    ///
+    /// # Errors
+    /// As [`Lab::storage_offer`].
+    pub fn fence_offer(&self) -> Result<Option<FenceOffer>, Trouble> {
+        let offer = guest::fence_offer::<P>(self.input()).map_err(Trouble::Refused)?;
+        if let Some(offer) = &offer {
+            vet::offers::fence(&self.manifest(), &self.world.borrow().nodes, offer)
+                .map_err(denied)?;
+        }
         Ok(offer)
     }
 }

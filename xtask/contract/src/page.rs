@@ -9,7 +9,7 @@ use wit_parser::{
 };
 
 /// Reading order. Interfaces that are not listed follow.
-const ORDER: [&str; 20] = [
+const ORDER: [&str; 21] = [
     "lifecycle",
     "observe",
     "log",
@@ -21,6 +21,7 @@ const ORDER: [&str; 20] = [
     "requirements",
     "goals",
     "membership",
+    "fencing",
     "pending",
     "drills",
     "preflight",

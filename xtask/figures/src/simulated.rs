@@ -48,6 +48,7 @@ pub fn input(count: usize, config: &str) -> Input {
         cluster: "figures".into(),
         config: config.into(),
         artifacts: vec![],
+        fast_failover: false,
         lock_nodes: nodes.iter().take(3).map(|node| node.name.clone()).collect(),
         requirements: RequirementSet {
             shared: Some(SharedDirectory {
@@ -59,6 +60,7 @@ pub fn input(count: usize, config: &str) -> Input {
             ..RequirementSet::default()
         },
         offers: Offers {
+            fence: None,
             storage: vec![(
                 "glusterfs".into(),
                 StorageOffer {

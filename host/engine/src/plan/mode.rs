@@ -9,6 +9,8 @@ pub enum PlanMode {
     Repair,
     /// Removes this node from the cluster.
     Leave(String),
+    /// Releases the work of this node, which the operator declares to be off.
+    Fence(String),
     /// Migrates the shared directory to the storage in the cluster file, or back.
     Migrate(Direction),
 }
@@ -31,6 +33,7 @@ impl PlanMode {
             Self::Plan => "apply".into(),
             Self::Repair => "repair".into(),
             Self::Leave(node) => format!("node remove {node}"),
+            Self::Fence(node) => format!("node fence {node}"),
             Self::Migrate(Direction::Forward) => "migrate start".into(),
             Self::Migrate(Direction::Back) => "migrate rollback".into(),
             Self::Migrate(Direction::Confirm) => "migrate confirm".into(),

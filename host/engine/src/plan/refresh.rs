@@ -176,9 +176,9 @@ impl Engine {
         }))
     }
 
-    /// The node that leaves the cluster, if it cannot be reached. Nothing can clean it, but the others must forget it.
+    /// The node that leaves the cluster or is fenced, if it cannot be reached. The others must continue without it.
     async fn lost_machine<'m>(&self, mode: &'m PlanMode) -> Option<&'m String> {
-        let PlanMode::Leave(node) = mode else {
+        let (PlanMode::Leave(node) | PlanMode::Fence(node)) = mode else {
             return None;
         };
         let missing = self.fleet.missing().await;
@@ -262,6 +262,7 @@ impl Engine {
                     PlanMode::Plan => plugin.plan(handle, input).await,
                     PlanMode::Repair => plugin.repair(handle, input).await,
                     PlanMode::Leave(node) => plugin.remove_node(handle, input, node).await,
+                    PlanMode::Fence(node) => plugin.fence_node(handle, input, node).await,
                 }
             }
         });

@@ -17,9 +17,13 @@ use crate::state::journal::{read_cache, write_cache};
 
 pub const NAME: &str = "artifacts.json";
 
+/// An artifact that is part of Arcus: its name, its SHA-256 in lower-case hex, and its content.
+pub type BuiltIn = (&'static str, &'static str, &'static [u8]);
+
 /// The operator's artifacts, by name.
 pub struct Artifacts {
     paths: BTreeMap<String, PathBuf>,
+    built_in: &'static [BuiltIn],
     /// Folder of the cluster file.
     folder: Dir,
     digests: Mutex<Digests>,
@@ -68,24 +72,44 @@ impl Artifacts {
         };
         Self {
             paths,
+            built_in: &[],
             folder,
             digests: Mutex::new(digests),
         }
     }
 
+    /// Also has these, unless the operator gave a file with the same name.
+    pub fn with(self, built_in: &'static [BuiltIn]) -> Self {
+        Self { built_in, ..self }
+    }
+
+    fn built_in(&self, name: &str) -> Option<BuiltIn> {
+        let found = self.built_in.iter().find(|(own, ..)| *own == name);
+        found.copied().filter(|_| !self.paths.contains_key(name))
+    }
+
     /// The whole content.
     pub fn content(&self, name: &str) -> Option<Vec<u8>> {
-        std::fs::read(self.paths.get(name)?).ok()
+        let own = self.built_in(name).map(|(.., content)| content.to_vec());
+        own.or_else(|| std::fs::read(self.paths.get(name)?).ok())
     }
 
     /// SHA-256 in lower-case hex. Reads the file if it has changed since the last time, which can take a minute: call this
     /// first from a thread that may block. `None`: it was not provided, or cannot be read.
     pub fn digest(&self, name: &str) -> Option<String> {
-        self.known(name).map(|known| known.sha256)
+        let own = self.built_in(name).map(|(_, sha256, _)| sha256.to_owned());
+        own.or_else(|| self.known(name).map(|known| known.sha256))
     }
 
     /// The content as a stream.
     pub fn stream(&self, name: &str) -> Option<Source> {
+        if let Some((_, sha256, content)) = self.built_in(name) {
+            return Some(Source::Stream {
+                size: content.len() as u64,
+                sha256: sha256.to_owned(),
+                open: Arc::new(move || Ok(Box::new(content) as Box<dyn Read + Send>)),
+            });
+        }
         let (path, known) = (self.paths.get(name)?.clone(), self.known(name)?);
         let open = move || {
             let file = File::open(&path)?;
@@ -148,6 +172,17 @@ mod tests {
         let known: BTreeMap<String, Known> = serde_json::from_str(stored).unwrap();
         assert_eq!(known["grctl"].sha256.len(), 64);
         assert_eq!(serde_json::to_string(&known).unwrap(), stored);
+    }
+
+    #[test]
+    fn a_file_of_the_operator_replaces_a_built_in_artifact() {
+        let own = std::env::current_exe().unwrap();
+        let dir = Dir::open_ambient_dir("/", cap_std::ambient_authority()).unwrap();
+        let artifacts = Artifacts::new(BTreeMap::from([("one".into(), own)]), dir)
+            .with(&[("one", "1", b"first"), ("two", "2", b"second")]);
+        assert_eq!(artifacts.digest("two").as_deref(), Some("2"));
+        assert_eq!(artifacts.content("two").unwrap(), b"second");
+        assert_ne!(artifacts.content("one").unwrap(), b"first");
     }
 
     #[test]

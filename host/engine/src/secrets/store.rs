@@ -12,7 +12,7 @@ use arcus_plan::manifest::{Manifest, Secret};
 use cap_std::fs::Dir;
 
 use crate::error::{Fault, Kind};
-use crate::secrets::artifacts::Artifacts;
+use crate::secrets::artifacts::{Artifacts, BuiltIn};
 use crate::secrets::lending::owner;
 use crate::secrets::redact::Redactor;
 
@@ -21,6 +21,8 @@ use crate::secrets::redact::Redactor;
 pub struct Bindings {
     /// Files to copy to nodes, by artifact name.
     pub artifacts: BTreeMap<String, PathBuf>,
+    /// Artifacts that are part of Arcus. A file with the same name replaces one.
+    pub built_in: &'static [BuiltIn],
     /// Values of secrets, by `plugin/name` or by `name`.
     pub secrets: BTreeMap<String, Hidden>,
 }
@@ -69,7 +71,7 @@ impl SecretStore {
         ));
         Self {
             secrets: bindings.secrets,
-            artifacts: Artifacts::new(bindings.artifacts, folder),
+            artifacts: Artifacts::new(bindings.artifacts, folder).with(bindings.built_in),
             generated: Mutex::default(),
             fallbacks: Mutex::default(),
             kept: Mutex::default(),

@@ -64,11 +64,18 @@ fn function(export: Export) -> Option<Function> {
         Export::OfferGateway => returning::<inputs::GatewayOffer>(names),
         Export::OfferKubernetes => returning::<inputs::KubernetesOffer>(names),
         Export::Inspect => returning::<Vec<checks::Check>>(names),
+        Export::OfferFence | Export::FenceNode => return None,
     })
 }
 
-/// Refuses input that the plugin would misunderstand.
+/// Leaves out what the plugin does not need, and refuses input that it would misunderstand.
 fn for_plugin(record: &str, value: &mut Value, conversion: &Conversion) -> Result<(), Error> {
+    if record == "RequirementSet" {
+        // An older gateway follows only the first check.
+        let mut health = value.take("health").items().to_vec();
+        health.retain(|check| check.get("purpose").word() != Some("applications"));
+        value.set("health", Value::List(health));
+    }
     // It would write the reference to the nodes as the password. Its other functions do not need the login.
     let uses_logins = conversion.concern == Concern::Kubernetes
         && matches!(conversion.export, Export::Plan | Export::Verify);

@@ -300,6 +300,7 @@ pub fn input() -> Input {
             roles: vec!["storage".into()],
             labels: vec![],
         }],
+        fast_failover: false,
         lock_nodes: vec![],
         artifacts: vec![],
         requirements: RequirementSet::default(),

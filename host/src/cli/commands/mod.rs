@@ -48,6 +48,7 @@ pub fn run(context: &Context, command: Command) -> Result<(), Fault> {
         Command::Node(Node::Remove { node, flags }) => {
             block_on(node::remove(context, &node, &flags))
         }
+        Command::Node(Node::Fence { node, flags }) => block_on(node::fence(context, &node, &flags)),
         Command::Unlock(args) => block_on(unlock::run(context, &args)),
         Command::Log(args) => log::run(context, &args),
         Command::Report(args) => block_on(report::run(context, &args)),

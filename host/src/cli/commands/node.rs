@@ -1,6 +1,6 @@
-//! `arcus node remove`: removes a node from the cluster.
+//! `arcus node`: removes a node from the cluster, or declares that it is off.
 
-use arcus_engine::{Fault, PlanMode};
+use arcus_engine::{Fault, Kind, PlanMode};
 
 use crate::cli::args::ApplyFlags;
 use crate::cli::commands::plan::unknown_node;
@@ -16,6 +16,31 @@ pub async fn remove(context: &Context, node: &str, flags: &ApplyFlags) -> Result
     let result = leave(context, flags, &session, node).await;
     commands::apply::end(context, &session).await;
     result
+}
+
+pub async fn fence(context: &Context, node: &str, flags: &ApplyFlags) -> Result<(), Fault> {
+    prompts::check_risks(&flags.accept)?;
+    let session = ClusterSession::open(context).await?;
+    let without_agent = session.cluster.agent.is_none().then(|| {
+        let message = "this cluster has no agent, which moves the pods of a lost node";
+        Fault::new(Kind::Input, "fence.no-agent", message).help(
+            "set the taint `node.kubernetes.io/out-of-service` with `kubectl`; for the next time, add `failover: fast` to the cluster file",
+        )
+    });
+    let result = match unknown_node(&session, &[node.to_owned()]).or(without_agent) {
+        Some(fault) => Err(fault),
+        None => run_plan(context, flags, &session, PlanMode::Fence(node.to_owned())).await,
+    };
+    commands::apply::end(context, &session).await;
+    if result? != Ran::DryRun {
+        let name = Untrusted::word(node);
+        let text = safe!(
+            "{} is fenced; it rejoins by itself when it runs again",
+            name
+        );
+        context.console.data(text);
+    }
+    Ok(())
 }
 
 /// Shows the plan, asks, and applies it. If the operator has deleted the line of the node, the last applied cluster file

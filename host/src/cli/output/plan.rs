@@ -26,11 +26,11 @@ pub fn plan(preview: &PlanPreview, diff: bool, view: View) -> Safe {
     if diff {
         return with_detail(preview, Detail::Diff, view);
     }
-    let text = with_detail(preview, Detail::Normal, view);
-    match view.details || text.as_str().lines().count() <= PAGE {
-        true => text,
-        false => with_detail(preview, Detail::Short, view),
-    }
+    [Detail::Normal, Detail::Short]
+        .into_iter()
+        .map(|detail| with_detail(preview, detail, view))
+        .find(|text| view.details || text.as_str().lines().count() <= PAGE)
+        .unwrap_or_else(|| with_detail(preview, Detail::Shortest, view))
 }
 
 fn with_detail(preview: &PlanPreview, detail: Detail, view: View) -> Safe {

@@ -32,6 +32,8 @@ struct Group<'a> {
 /// How much the lines show.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Detail {
+    /// All routine steps of a plugin share a line, also the first start of services.
+    Shortest,
     /// Routine steps of one kind share a line.
     Short,
     Normal,
@@ -46,6 +48,8 @@ enum Routine {
     Kernel,
     /// Files and directories that do not exist yet.
     Paths,
+    /// Services that do not run yet.
+    Services,
 }
 
 /// The lines of all plugins.
@@ -67,6 +71,7 @@ pub fn plugins(preview: &PlanPreview, detail: Detail, view: View) -> Safe {
         for line in lines(&groups, detail) {
             text.push(&match line.as_slice() {
                 [group] => group.shown(detail == Detail::Diff, view),
+                several if detail == Detail::Shortest => setup_line(several, view),
                 several => shared_line(several, view),
             });
         }
@@ -76,7 +81,11 @@ pub fn plugins(preview: &PlanPreview, detail: Detail, view: View) -> Safe {
 
 /// The groups of each line.
 fn lines<'g, 'a>(groups: &'g [Group<'a>], detail: Detail) -> Vec<Vec<&'g Group<'a>>> {
-    let routine = |group: &Group| group.routine().filter(|_| detail == Detail::Short);
+    let routine = |group: &Group| match detail {
+        Detail::Shortest => group.routine().map(|_| Routine::Paths),
+        Detail::Short => group.routine().filter(|kind| *kind != Routine::Services),
+        Detail::Normal | Detail::Diff => None,
+    };
     let mut lines: Vec<Vec<&Group>> = Vec::new();
     for group in groups {
         let kind = routine(group);
@@ -109,7 +118,7 @@ fn shared_line(groups: &[&Group<'_>], view: View) -> Safe {
             ("+", safe!("install {}", Safe::join(&packages, ", ")))
         }
         Some(Routine::Kernel) => (">", safe!("change {} kernel settings", groups.len())),
-        Some(Routine::Paths) | None => {
+        Some(Routine::Paths | Routine::Services) | None => {
             let kinds = [("file", "files"), ("directory", "directories")];
             let counted = kinds.into_iter().filter(|(one, _)| number(one) > 0);
             let counted: Vec<Safe> = counted
@@ -127,6 +136,26 @@ fn shared_line(groups: &[&Group<'_>], view: View) -> Safe {
         .flat_map(|group| group.nodes.clone())
         .collect();
     line(marker, title, &nodes, view)
+}
+
+/// One line for all routine steps of a plugin.
+fn setup_line(groups: &[&Group<'_>], view: View) -> Safe {
+    let kinds = [
+        (Routine::Packages, "package", "packages"),
+        (Routine::Kernel, "kernel setting", "kernel settings"),
+        (Routine::Paths, "file", "files"),
+        (Routine::Services, "service", "services"),
+    ];
+    let counted = kinds.into_iter().filter_map(|(kind, one, many)| {
+        let number = groups
+            .iter()
+            .filter(|it| it.routine() == Some(kind))
+            .count();
+        (number > 0).then(|| count(number, one, many))
+    });
+    let title = safe!("set up {}", Safe::join(&Vec::from_iter(counted), ", "));
+    let nodes = groups.iter().flat_map(|group| group.nodes.clone());
+    line(view.paint.green("+"), title, &Vec::from_iter(nodes), view)
 }
 
 fn line(marker: Safe, title: Safe, nodes: &[&str], view: View) -> Safe {
@@ -223,6 +252,10 @@ impl Group<'_> {
             "package" => Some(Routine::Packages),
             "sysctl" | "kernel-module" => Some(Routine::Kernel),
             "file" | "directory" if self.is_new => Some(Routine::Paths),
+            // A restart or a reload would follow the unit's name.
+            "service" if step.title.starts_with("run ") && step.title.ends_with(".service") => {
+                Some(Routine::Services)
+            }
             _ => None,
         }
     }

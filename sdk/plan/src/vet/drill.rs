@@ -164,7 +164,10 @@ fn monitor(
 ) {
     let anywhere = matches!(
         monitor.check,
-        AvailabilityCheck::Connect(_) | AvailabilityCheck::Ping(_) | AvailabilityCheck::Post(_)
+        AvailabilityCheck::Connect(_)
+            | AvailabilityCheck::Ping(_)
+            | AvailabilityCheck::Get(_)
+            | AvailabilityCheck::Post(_)
     );
     for node in std::iter::once(&monitor.observer).chain(&monitor.others) {
         if node == LOCAL && anywhere {
@@ -219,6 +222,7 @@ fn monitor(
         },
         AvailabilityCheck::Connect((address, _))
         | AvailabilityCheck::Ping(address)
+        | AvailabilityCheck::Get((address, _, _))
         | AvailabilityCheck::Post((address, _, _)) => {
             if address.parse::<std::net::IpAddr>().is_err() {
                 deny(
@@ -228,7 +232,8 @@ fn monitor(
             }
         }
     }
-    if let AvailabilityCheck::Post((address, port, path)) = &monitor.check
+    if let AvailabilityCheck::Get((address, port, path))
+    | AvailabilityCheck::Post((address, port, path)) = &monitor.check
         && !pattern::is_url(&format!("http://{address}:{port}{path}"))
     {
         deny(None, format!("{}: {path:?} is not a path", monitor.id));

@@ -1,10 +1,11 @@
 //! Checks what a plugin passes to other plugins against its own permissions: they act on it, and may have more
 //! permissions.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use arcus_contract::inputs::{
-    GatewayOffer, KubernetesOffer, NetworkOffer, RequirementSet, StorageOffer,
+    FenceOffer, GatewayOffer, KubernetesOffer, NetworkOffer, RequirementSet, StorageOffer,
 };
 use arcus_contract::types::Node;
 
@@ -54,6 +55,36 @@ pub fn storage(
             permission: Some(format!("permissions.write = {place:?}")),
             ..told.denial(reason)
         });
+    }
+    told.result()
+}
+
+/// Checks a fence: the agent closes its ports on its nodes, and then trusts that nobody else writes.
+///
+/// # Errors
+/// All denials.
+pub fn fence(manifest: &Manifest, nodes: &[Node], offer: &FenceOffer) -> Result<(), Vec<Denial>> {
+    let mut told = Checker::by(manifest);
+    told.is(
+        !offer.ports.is_empty() && !offer.groups.is_empty(),
+        "a fence without ports or groups stops nobody".into(),
+    );
+    for (first, last) in &offer.ports {
+        told.is(
+            0 < *first && first <= last,
+            format!("{first} to {last} is not a range of ports"),
+        );
+    }
+    for group in &offer.groups {
+        told.nodes(nodes, &group.nodes);
+        let count = group.nodes.iter().collect::<BTreeSet<_>>().len();
+        told.is(
+            count == group.nodes.len() && (1..=count).contains(&(group.needed as usize)),
+            format!("a group of {:?} cannot need {}", group.nodes, group.needed),
+        );
+    }
+    for unit in offer.units.iter().filter(|unit| !name(unit)) {
+        told.is(false, format!("{unit:?} is not the name of a unit"));
     }
     told.result()
 }
@@ -291,7 +322,7 @@ fn name(text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use arcus_contract::inputs::{AddressPurpose, HealthCheck, SharedDirectory};
+    use arcus_contract::inputs::{AddressPurpose, FenceGroup, HealthCheck, SharedDirectory};
 
     use super::*;
 
@@ -306,6 +337,31 @@ mod tests {
             .flatten()
             .map(|denial| denial.reason)
             .collect()
+    }
+
+    #[test]
+    fn a_fence_must_be_able_to_stop_a_node() {
+        let nodes = ["a", "b"].map(|name| Node {
+            name: name.into(),
+            ..Node::default()
+        });
+        let is_valid = |ports: (u16, u16), group: &[&str], needed| {
+            let group = FenceGroup {
+                nodes: group.iter().map(ToString::to_string).collect(),
+                needed,
+            };
+            let offer = FenceOffer {
+                ports: vec![ports],
+                groups: vec![group],
+                units: vec![],
+            };
+            fence(&manifest(), &nodes, &offer).is_ok()
+        };
+        assert!(is_valid((2049, 2049), &["a", "b"], 2));
+        assert!(!is_valid((2, 1), &["a", "b"], 2));
+        assert!(!is_valid((1, 2), &["a", "b"], 0));
+        assert!(!is_valid((1, 2), &["a", "a"], 2));
+        assert!(!is_valid((1, 2), &["a", "c"], 2));
     }
 
     #[test]

@@ -153,6 +153,7 @@ fn section(manifest: &Manifest) -> Option<(&'static str, &str)> {
             | Concern::Gateway
             | Concern::Kubernetes
             | Concern::Network
+            | Concern::Ingress
             | Concern::Platform
     )
     .then_some((section, short))
