@@ -2,6 +2,7 @@
 //! on the order of nodes in it.
 
 use crate::config::{self, Config};
+use crate::failover;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
@@ -33,6 +34,8 @@ pub struct Layout {
     pub replica: usize,
     /// Whether the last brick of every set is an arbiter.
     pub arbiter: bool,
+    /// Whether the cluster file asks for a fast failover.
+    pub fast: bool,
 }
 
 /// The layout, or every mistake that the cluster file shows.
@@ -107,6 +110,7 @@ impl Layout {
                 bricks,
                 replica,
                 arbiter: false,
+                fast: cluster.fast_failover,
             });
         };
         let (arbiter, data): (&Node, Vec<&Node>) = {
@@ -137,6 +141,7 @@ impl Layout {
             bricks,
             replica: 3,
             arbiter: true,
+            fast: cluster.fast_failover,
         })
     }
 
@@ -155,10 +160,12 @@ impl Layout {
             .options
             .iter()
             .map(|(name, value)| (name.clone(), value.word()));
-        let own = config::own_options(config, self.has_majority())
+        let own = config::own_options(config, self.has_majority(), self.fast)
             .into_iter()
             .map(|(name, value, _)| (name.to_owned(), value));
-        std::iter::once(usual).chain(given).chain(own).collect()
+        let timeouts = failover::TIMEOUTS.into_iter().filter(|_| self.fast);
+        let timeouts = timeouts.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        timeouts.chain([usual]).chain(given).chain(own).collect()
     }
 
     /// The type in the output of `gluster volume info`.

@@ -6,6 +6,7 @@ mod clones;
 mod config;
 mod conflicts;
 mod drills;
+mod failover;
 mod identity;
 mod layout;
 mod marks;
@@ -22,6 +23,7 @@ mod volume;
 
 use arcus_sdk::prelude::*;
 pub use config::Config;
+use layout::Layout;
 
 pub struct Gluster;
 
@@ -65,6 +67,11 @@ impl Plugin for Gluster {
         Ok(requirements::all(cluster))
     }
 
+    fn fence(cluster: &Cluster<Config>) -> Result<Option<FenceOffer>, Vec<Problem>> {
+        // `offer` reports the mistakes.
+        Ok(Layout::of(cluster).ok().as_ref().and_then(failover::fence))
+    }
+
     fn drills(cluster: &Cluster<Config>) -> Result<Vec<Drill>, Vec<Problem>> {
         Ok(drills::list(cluster, &layout::read(cluster)?))
     }
@@ -88,4 +95,4 @@ impl Storage for Gluster {
     }
 }
 
-arcus_sdk::export!(storage + requirements + membership + drills + preflight: Gluster);
+arcus_sdk::export!(storage + requirements + membership + fencing + drills + preflight: Gluster);

@@ -5,7 +5,7 @@ use crate::config::Config;
 use crate::conflicts::{self, covering};
 use crate::layout::Layout;
 use crate::state::{Existence, Server, State, UNIT};
-use crate::{bricks, clones, marks, mounting, pool, volume};
+use crate::{bricks, clones, failover, marks, mounting, pool, volume};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeSet;
 
@@ -28,6 +28,9 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout, plan: &mut Plan) {
     }
     let ready = run_volume(cluster, layout, &state, &members, plan);
     bricks::plan(cluster, layout, &state, &ready, plan);
+    if cluster.fast_failover {
+        failover::plan(cluster, layout, &ready, plan);
+    }
     mount_clients(cluster, layout, &state, &ready, &mut repositories, plan);
 }
 

@@ -5,9 +5,9 @@ use crate::conflicts::unlisted;
 use crate::identity::{self, Identity};
 use crate::layout::{Layout, storage};
 use crate::mounting::{self, is_ours};
-use crate::pool;
 use crate::state::UNIT;
 use crate::volume::{self, Volume, VolumeInfo};
+use crate::{failover, pool};
 use arcus_sdk::{Finding, prelude::*, startup_time_left};
 
 /// Its version is that of GlusterFS, on every system.
@@ -74,6 +74,9 @@ pub fn verify(cluster: &Cluster<Config>, layout: &Layout, checks: &mut Checks) {
     }
 
     verify_volume(cluster, &identity, layout, &seen, checks);
+    if cluster.fast_failover {
+        failover::verify(cluster, checks);
+    }
     verify_mounts(
         cluster, &identity, layout, &clients, &path, &mounted, checks,
     );
@@ -245,7 +248,10 @@ fn verify_copies(
             // Another command can hold the pool's lock for a moment.
             None => pending(15, format!("{}: {}", speaker.name, first_line(output))),
             Some(online) => match volume::offline(identity, layout, &online).as_slice() {
-                [] => passed(format!("{} of {}", online.len(), layout.bricks.len())),
+                [] => match wrong_port(cluster, output) {
+                    Some(why) => failed(why).pending_for(starts),
+                    None => passed(format!("{} of {}", online.len(), layout.bricks.len())),
+                },
                 offline => failed(format!(
                     "not online: {}; if the nodes run, use `arcus apply`",
                     offline.join(", ")
@@ -277,6 +283,20 @@ fn verify_copies(
                 "{count} files: see `gluster volume heal {name} info split-brain`"
             )),
         });
+}
+
+/// A brick that runs, but that clients cannot find, or that no fence would close.
+fn wrong_port(cluster: &Cluster<Config>, status: &Output) -> Option<String> {
+    let (first, last) = failover::PORTS;
+    volume::ports(status).into_iter().find_map(|(brick, port)| match port {
+        None => Some(format!(
+            "{brick} runs without a port; kill its process, which `gluster volume status` shows, then use `arcus apply`"
+        )),
+        Some(port) if cluster.fast_failover && !(first..=last).contains(&port) => Some(format!(
+            "{brick} has port {port}, and a fence closes only {first} to {last}; correct `base-port` and `max-port` in /etc/glusterfs/glusterd.vol"
+        )),
+        Some(_) => None,
+    })
 }
 
 fn first_line(output: &Output) -> String {

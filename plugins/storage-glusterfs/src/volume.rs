@@ -286,6 +286,22 @@ pub fn stopped(output: &Output) -> Option<Vec<Brick>> {
     with_status(output, "0")
 }
 
+/// The bricks that are online, each with its port. `None`: glusterd has lost the port, so no client finds the brick.
+pub fn ports(output: &Output) -> Vec<(String, Option<u16>)> {
+    let brick = |node: &str| {
+        let path = element(node, "path").filter(|path| path.starts_with('/'))?;
+        let name = format!("{}:{path}", element(node, "hostname")?);
+        let port = element(node, "port")?.parse().ok().filter(|port| *port > 0);
+        (element(node, "status") == Some("1")).then_some((name, port))
+    };
+    output
+        .text()
+        .split("<node>")
+        .skip(1)
+        .filter_map(brick)
+        .collect()
+}
+
 fn with_status(output: &Output, status: &str) -> Option<Vec<Brick>> {
     let text = output.text();
     if !text.contains("<opRet>0</opRet>") {

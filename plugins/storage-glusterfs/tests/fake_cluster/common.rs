@@ -645,9 +645,11 @@ fn status(world: &World, run: &Invocation, name: &str) -> Output {
         }
         let online = u8::from(!world.at(&node).memory.contains_key("brick-dead"));
         let uuid = uuid_of(world, &node);
+        let port = world.at(&node).memory.get("port");
+        let port = port.map_or("54008", String::as_str);
         text.push_str(&format!(
             "        <node>\n          <hostname>{address}</hostname>\n          <path>{path}</path>\n          <peerid>{uuid}</peerid>\n          <status>{online}</status>\n          \
-             <ports>\n            <tcp>54008</tcp>\n          </ports>\n        </node>\n"
+             <port>{port}</port>\n          <ports>\n            <tcp>{port}</tcp>\n          </ports>\n        </node>\n"
         ));
     }
     text.push_str("        <node>\n          <hostname>Self-heal Daemon</hostname>\n          <path>localhost</path>\n          <status>1</status>\n        </node>\n  </volStatus>\n</cliOutput>\n");

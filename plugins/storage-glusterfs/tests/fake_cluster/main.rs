@@ -2,6 +2,7 @@
 
 mod common;
 mod drills;
+mod failover;
 mod plans;
 mod properties;
 mod remove_node;

@@ -1,0 +1,80 @@
+//! What the volume does for a fast failover: short timeouts, a fence, and bricks that recover without a person.
+
+use crate::config::Config;
+use crate::layout::{Layout, storage};
+use crate::state::UNIT;
+use arcus_sdk::prelude::*;
+
+/// The ports that glusterd gives to bricks, unless `glusterd.vol` has others.
+pub const PORTS: (u16, u16) = (49152, 60999);
+
+/// Timeouts in seconds. TCP repeats a packet after about 3.3 s and 6.6 s, so 5 is the least that survives a pause of 3.
+/// An idle connection ends when the timeout passes without an answer, so its probes must begin early. Servers wait
+/// longer, because they then release the client's locks.
+pub const TIMEOUTS: [(&str, &str); 6] = [
+    ("client.keepalive-interval", "1"),
+    ("client.keepalive-time", "1"),
+    ("client.tcp-user-timeout", "5"),
+    ("server.keepalive-interval", "1"),
+    ("server.keepalive-time", "2"),
+    ("server.tcp-user-timeout", "8"),
+];
+
+const WATCHDOG: &str = "arcus-bricks.service";
+const PROGRAM: &str = "/usr/local/sbin/arcus-bricks";
+
+/// A client needs two bricks of a set, so two that refuse it leave it none. Without a quorum, one brick is enough.
+pub fn fence(layout: &Layout) -> Option<FenceOffer> {
+    let group = |set: &[crate::layout::Brick]| FenceGroup {
+        nodes: set.iter().map(|brick| brick.node.clone()).collect(),
+        needed: 2,
+    };
+    layout.has_majority().then(|| FenceOffer {
+        ports: vec![PORTS],
+        groups: layout.bricks.chunks(layout.replica).map(group).collect(),
+        units: vec![UNIT.into()],
+    })
+}
+
+/// Runs the watchdog on each storage node, once the volume is started.
+pub fn plan(cluster: &Cluster<Config>, layout: &Layout, started: &Planned, plan: &mut Plan) {
+    for node in storage(cluster) {
+        let bricks: Vec<&str> = layout.on(node).map(|brick| brick.path.as_str()).collect();
+        let unit = format!(
+            "# Written by Arcus.\n\
+             [Unit]\n\
+             Description=Watch the bricks of GlusterFS\n\
+             After={UNIT}\n\
+             \n\
+             [Service]\n\
+             ExecStart={PROGRAM} {} {}\n\
+             RuntimeDirectory=arcus-metrics\n\
+             Restart=always\n\
+             \n\
+             [Install]\n\
+             WantedBy=multi-user.target\n",
+            cluster.config.volume,
+            bricks.join(" ")
+        );
+        let program = file(PROGRAM).content(include_str!("watchdog.sh"));
+        let program = plan.file("watchdog-program", node, program.mode(0o755));
+        let unit = file(format!("/etc/systemd/system/{WATCHDOG}")).content(unit);
+        let unit = plan.file("watchdog-unit", node, unit);
+        plan.service("watchdog", node, WATCHDOG)
+            .newer_than([PROGRAM])
+            .after([&program, &unit, started]);
+    }
+}
+
+pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
+    let services = cluster.ask_each(storage(cluster), probe::service_with(WATCHDOG, [PROGRAM]));
+    for node in storage(cluster) {
+        (checks.on(node, "watchdog")).evaluate(services.of(node), |found| match found {
+            Some(service) if service.stale => failed("runs an old program; run `arcus apply`"),
+            Some(service) if service.active && service.enabled => passed("running and enabled"),
+            _ => failed(format!(
+                "{WATCHDOG} is not running and enabled; run `arcus apply`"
+            )),
+        });
+    }
+}

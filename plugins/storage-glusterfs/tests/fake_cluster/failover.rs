@@ -1,0 +1,66 @@
+//! `failover: fast`: the fence, the options of the volume, and the watchdog.
+
+use crate::common::{self, converged, volume_of};
+use arcus_sdk::fake::{Fixture, Lab};
+use arcus_storage_glusterfs::Gluster;
+
+fn fast() -> Fixture {
+    common::ha().given(|given| given.fast_failover = true)
+}
+
+arcus_sdk::properties!(Gluster, fast);
+
+#[test]
+fn each_set_with_a_quorum_is_fenced_by_two_of_its_nodes() {
+    let groups = |count, config| {
+        let lab = Lab::<Gluster>::new(common::fixture(count, config));
+        let groups = lab
+            .fence_offer()
+            .unwrap()
+            .into_iter()
+            .flat_map(|it| it.groups);
+        Vec::from_iter(groups.map(|it| format!("{} of {}", it.needed, it.nodes.join(" "))))
+    };
+    assert_eq!(
+        groups(6, "{}"),
+        [
+            "2 of storage01 storage02 storage03",
+            "2 of storage04 storage05 storage06"
+        ]
+    );
+    assert!(groups(2, r#"{"accept-split-brain-risk": true}"#).is_empty());
+}
+
+#[test]
+fn a_running_volume_gets_the_options_and_keeps_the_quorum_of_its_clients() {
+    let mut fixture = fast();
+    fixture.world = converged().world().clone();
+    let mut lab = Lab::<Gluster>::new(fixture);
+    lab.apply();
+    let options = volume_of(&lab.world(), "storage01", "data")
+        .unwrap()
+        .options;
+    for (name, value) in [
+        ("client.tcp-user-timeout", "5"),
+        ("cluster.quorum-type", "auto"),
+        ("cluster.server-quorum-type", "none"),
+    ] {
+        assert!(
+            options.contains(&(name.into(), value.into())),
+            "{options:?}"
+        );
+    }
+}
+
+#[test]
+fn verify_names_a_brick_that_clients_cannot_find_or_that_no_fence_closes() {
+    let mut lab = Lab::<Gluster>::new(fast());
+    lab.apply();
+    for (port, says) in [("N/A", "runs without a port"), ("30000", "has port 30000")] {
+        (lab.world().machine("storage02").memory).insert("port".into(), port.into());
+        let [(name, check)] = &lab.bad_checks()[..] else {
+            panic!("{:#?}", lab.bad_checks())
+        };
+        assert!(name == "bricks" && check.detail.contains(says), "{check:?}");
+    }
+}
