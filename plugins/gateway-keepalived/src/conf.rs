@@ -83,17 +83,16 @@ pub fn text(
         );
     }
     out.push_str("}\n");
-    if instance.check.is_some() {
+    let scripts = scripts(instance);
+    for (name, path, weight) in &scripts {
         let crate::config::Health {
             interval,
             fall,
             rise,
         } = &config.health;
         out.push_str(&format!(
-            "\nvrrp_script {prefix}gateway {{\n    script \"{}\"\n{user}    interval {interval}\n    timeout {interval}\n    fall {fall}\n    rise {rise}\n    \
-             # A failed check lowers the priority below that of every healthy gateway. If all fail, their order stays the same.\n    weight -{}\n    init_fail\n}}\n",
-            health::PATH,
-            instance.penalty
+            "\nvrrp_script {prefix}{name} {{\n    script \"{path}\"\n{user}    interval {interval}\n    timeout {interval}\n    fall {fall}\n    rise {rise}\n    \
+             # A failed check lowers the priority below that of every healthy gateway. If all fail, their order stays the same.\n    weight -{weight}\n    init_fail\n}}\n"
         ));
     }
     out.push_str(&format!(
@@ -130,13 +129,25 @@ pub fn text(
             interfaces.vip
         ));
     }
-    if instance.check.is_some() {
-        out.push_str(&format!(
-            "    track_script {{\n        {prefix}gateway\n    }}\n"
-        ));
+    if !scripts.is_empty() {
+        out.push_str("    track_script {\n");
+        for (name, ..) in &scripts {
+            out.push_str(&format!("        {prefix}{name}\n"));
+        }
+        out.push_str("    }\n");
     }
     out.push_str("}\n");
     out
+}
+
+/// The health checks: name, path, and the priority that a failure costs.
+fn scripts(instance: &VrrpInstance) -> Vec<(&'static str, &'static str, u8)> {
+    let has_further = !instance.applications.is_empty();
+    let weight = instance.penalty * if has_further { 2 } else { 1 };
+    let first = instance.check.is_some();
+    let first = first.then_some(("gateway", health::PATH, weight));
+    let further = has_further.then_some(("applications", health::APPLICATIONS, instance.penalty));
+    first.into_iter().chain(further).collect()
 }
 
 /// The files with the configuration. The first write keeps a copy of the original.
@@ -152,11 +163,19 @@ pub fn files(text: String, place: &Place, gateway: &GatewayState) -> Vec<FileSpe
     vec![file, include]
 }
 
-/// The health check script.
-pub fn program(check: &health::Check, gateway: &GatewayState) -> FileSpec {
-    arcus_sdk::file(health::PATH)
-        .content(compat::desired(gateway, health::PATH, check.program()))
-        .mode(0o755)
+/// The scripts of the health checks, each with the verb of its step.
+pub fn programs(instance: &VrrpInstance, gateway: &GatewayState) -> Vec<(&'static str, FileSpec)> {
+    let script = |path: &str, text: String| arcus_sdk::file(path).content(text).mode(0o755);
+    let mut programs = Vec::new();
+    if let Some(check) = &instance.check {
+        let text = compat::desired(gateway, health::PATH, check.program());
+        programs.push(("health", script(health::PATH, text)));
+    }
+    if !instance.applications.is_empty() {
+        let text = health::Check::program_of_all(&instance.applications);
+        programs.push(("applications-health", script(health::APPLICATIONS, text)));
+    }
+    programs
 }
 
 /// The password file.
@@ -172,9 +191,7 @@ pub fn auth() -> FileSpec {
 /// Files that keepalived reads at start. After a change it must reload or restart.
 pub fn read_at_start<'a>(config: &Config, instance: &VrrpInstance, main: &'a str) -> Vec<&'a str> {
     let mut files = vec![main, ADDED];
-    if instance.check.is_some() {
-        files.push(health::PATH);
-    }
+    files.extend(scripts(instance).into_iter().map(|(_, path, _)| path));
     if config.version == 2 {
         files.push(AUTH);
     }

@@ -8,6 +8,11 @@ use crate::vip_kind::VipKind;
 use arcus_sdk::prelude::*;
 
 pub const PATH: &str = "/etc/keepalived/arcus-gateway-check";
+/// The checks of the ingress and of the mount. They count less than the first.
+pub const APPLICATIONS: &str = "/etc/keepalived/arcus-applications-check";
+
+const HEAD: &str = "#!/bin/bash\n\
+    # Written by Arcus. keepalived runs this health check. Exit status 0: this gateway can serve traffic.\n";
 
 /// What the health check tests: a URL, and a systemd unit that must be installed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,8 +32,24 @@ impl Check {
             .health
             .iter()
             .find(|check| check.purpose == kind.purpose())?;
+        Some(Self::read(check))
+    }
+
+    /// The further checks for this address.
+    pub fn of_applications(
+        requirements: &RequirementSet,
+        kind: VipKind,
+    ) -> Result<Vec<Self>, Problem> {
+        let is_further = |check: &&HealthCheck| {
+            kind == VipKind::Users && check.purpose == AddressPurpose::Applications
+        };
+        let checks = requirements.health.iter().filter(is_further);
+        checks.map(Self::read).collect()
+    }
+
+    fn read(check: &HealthCheck) -> Result<Self, Problem> {
         let (url, unit) = (check.url.as_str(), check.unit.clone());
-        Some(match read(url) {
+        match read(url) {
             Some((secure, host, port, path)) if unit.as_deref().is_none_or(is_unit) => Ok(Check {
                 secure,
                 host,
@@ -43,7 +64,7 @@ impl Check {
             None => Err(wrong(format!(
                 "the platform's health URL {url:?} is not valid"
             ))),
-        })
+        }
     }
 
     /// The unit that serves the traffic.
@@ -53,6 +74,16 @@ impl Check {
 
     /// The text of the script.
     pub fn program(&self) -> String {
+        format!("{HEAD}{}", self.commands())
+    }
+
+    /// The text of a script that passes if all of these do.
+    pub fn program_of_all(checks: &[Self]) -> String {
+        let one = |check: &Self| format!("(\n{}) || exit 1\n", check.commands());
+        HEAD.to_owned() + &checks.iter().map(one).collect::<String>()
+    }
+
+    fn commands(&self) -> String {
         let Check {
             secure,
             host,
@@ -60,10 +91,7 @@ impl Check {
             path,
             unit,
         } = self;
-        let mut text = String::from(
-            "#!/bin/bash\n\
-             # Written by Arcus. keepalived runs this health check. Exit status 0: this gateway can serve traffic.\n",
-        );
+        let mut text = String::new();
         if let Some(unit) = unit {
             text.push_str(&format!(
                 "# A gateway without the unit cannot serve traffic, so it must not take the address from one that is starting.\n\

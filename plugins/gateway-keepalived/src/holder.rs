@@ -32,8 +32,8 @@ pub fn is_held(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 pub fn probes(instance: &VrrpInstance) -> Vec<Request> {
     let mut requests = probe::interfaces().on_each(instance.nodes());
     requests.extend(probe::service(conf::UNIT).on_each(instance.nodes()));
-    if instance.check.is_some() {
-        requests.extend(probe::query("healthy", []).on_each(instance.nodes()));
+    for query in instance.health_queries() {
+        requests.extend(query.on_each(instance.nodes()));
     }
     requests
 }
@@ -49,7 +49,7 @@ pub fn is_on_best_gateway(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalRes
     let instance = instance(cluster, case)?;
     let address = instance.address();
     // A drill does not probe the node that it isolates.
-    let (mut holders, mut running, mut unhealthy) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut holders, mut running, mut failures) = (Vec::new(), Vec::new(), Vec::new());
     for place in 0..case.len() {
         let Some((request, _)) = case.raw(place) else {
             continue;
@@ -72,7 +72,7 @@ pub fn is_on_best_gateway(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalRes
             {
                 running.push(node)
             }
-            Probe::Query(_) if case.get::<Output>(place)?.status != 0 => unhealthy.push(node),
+            Probe::Query(_) => failures.push((node, case.get::<Output>(place)?.status != 0)),
             _ => {}
         }
     }
@@ -81,8 +81,10 @@ pub fn is_on_best_gateway(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalRes
         .map(|node| node.name.as_str())
         .filter(|node| running.contains(node))
         .collect();
-    let healthy = members.iter().find(|node| !unhealthy.contains(*node));
-    let best = healthy.or(members.first());
+    let best = members.iter().min_by_key(|node| {
+        let own = failures.iter().filter(|(own, _)| own == *node);
+        Vec::from_iter(own.map(|(_, has_failed)| has_failed))
+    });
     match (holders.as_slice(), best) {
         ([holder], Some(best)) if holder == best => met(),
         ([holder], Some(best)) => {

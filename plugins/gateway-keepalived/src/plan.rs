@@ -110,11 +110,8 @@ fn prepare<'a>(
     let state = gateways.at(node);
     let installed = plan.package("install", node, "keepalived");
     let mut steps = vec![installed.clone()];
-    if let Some(check) = &instance.check {
-        steps.push(
-            plan.file("health", node, conf::program(check, state))
-                .after([&installed]),
-        );
+    for (verb, program) in conf::programs(instance, state) {
+        steps.push(plan.file(verb, node, program).after([&installed]));
     }
     steps.push(if cluster.config.version == 2 {
         plan.file("password", node, conf::auth())

@@ -27,13 +27,10 @@ pub fn verify(cluster: &Cluster<Config>, instance: &VrrpInstance, checks: &mut C
     let gateways = GatewayStates::ask(&mut batch, &cluster.config, instance);
     let outside = batch.each(outsiders.iter().copied(), probe::interfaces());
     let versions = batch.each(instance.nodes(), probe::package(PACKAGE));
-    let healthy = instance
-        .check
-        .as_ref()
-        .map(|_| batch.each(instance.nodes(), probe::query("healthy", [])));
+    let healthy = batch.each(instance.nodes(), instance.health_queries());
     let mut got = batch.send();
     let (gateways, outside) = (GatewayStates::of(&got.take(gateways)), got.take(outside));
-    let healthy = healthy.map(|ticket| got.take(ticket));
+    let healthy = got.take(healthy);
     let versions = got.take(versions);
     for node in instance.nodes() {
         checks.package(node, PACKAGE, versions.of(node));
@@ -72,12 +69,7 @@ pub fn verify(cluster: &Cluster<Config>, instance: &VrrpInstance, checks: &mut C
             let vrid = vrid.as_ref().copied().unwrap_or_default();
             let text = conf::text(cluster, instance, member, &names, vrid, &place);
             let mut files = conf::files(text, &place, state);
-            files.extend(
-                instance
-                    .check
-                    .as_ref()
-                    .map(|check| conf::program(check, state)),
-            );
+            files.extend(conf::programs(instance, state).into_iter().map(|it| it.1));
             files.extend((config.version == 2).then(conf::auth));
             let files = files.into_iter().map(File::from);
             let (paths, asks): (Vec<_>, Vec<_>) = files
@@ -111,7 +103,7 @@ pub fn verify(cluster: &Cluster<Config>, instance: &VrrpInstance, checks: &mut C
         .is(one_holder(&address, &holders, &silent));
     checks
         .of_cluster(instance.id("right-holder"))
-        .is(right_holder(instance, &holders, &silent, healthy.as_ref()));
+        .is(right_holder(instance, &holders, &silent, &healthy));
     if let Ok(vrid) = vrid {
         let check = checks.of_cluster(instance.id("unlisted"));
         check.is(unlisted::finding(
@@ -223,18 +215,20 @@ fn right_holder(
     instance: &VrrpInstance,
     holders: &[&Node],
     silent: &[&str],
-    healthy: Option<&PerNode<Observed<Output>>>,
+    healthy: &PerNode<Vec<Observed<Output>>>,
 ) -> Finding {
     if !silent.is_empty() {
         return unknown(format!("{} did not answer", silent.join(" and ")));
     }
-    let mut healthy_nodes = Vec::new();
+    let mut failures = Vec::new();
     for node in instance.nodes() {
-        match healthy.map(|healthy| healthy.of(node)) {
-            None => healthy_nodes.push(node),
-            Some(Known(output)) if output.status == 0 => healthy_nodes.push(node),
-            Some(Known(_)) => {}
-            Some(Unknown(problem)) => {
+        let answers = healthy.of(node).iter().map(Observed::as_ref);
+        match answers.collect::<Observed<Vec<&Output>>>() {
+            Known(answers) => {
+                let own: Vec<bool> = answers.iter().map(|it| it.status != 0).collect();
+                failures.push((own, node));
+            }
+            Unknown(problem) => {
                 return unknown(format!(
                     "cannot check the health of {}: {}",
                     node.name, problem.message
@@ -243,15 +237,13 @@ fn right_holder(
         }
     }
     let address = instance.address();
-    // If no gateway is healthy, the usual order applies.
-    let best = healthy_nodes
-        .first()
-        .copied()
-        .or_else(|| instance.nodes().next());
+    let healthy_nodes = failures.iter().filter(|(own, _)| !own.contains(&true));
+    // Among equal gateways, the usual order applies.
+    let best = failures.iter().min_by_key(|(own, _)| own).map(|it| it.1);
     match (best, holders) {
         (Some(best), [holder]) if best.name == holder.name => passed(format!(
             "{} of {} are healthy",
-            healthy_nodes.len(),
+            healthy_nodes.count(),
             instance.members.len()
         )),
         (Some(best), [holder]) => pending(

@@ -23,6 +23,8 @@ pub struct VrrpInstance<'a> {
     pub penalty: u8,
     /// The health check, if the platform defines one.
     pub check: Option<Check>,
+    /// Further checks. If there are any, they cost `penalty`, and `check` twice as much.
+    pub applications: Vec<Check>,
 }
 
 /// A node of the instance.
@@ -95,8 +97,11 @@ impl<'a> VrrpInstance<'a> {
         nodes.sort_unstable_by(|one, other| one.name.cmp(&other.name));
         let vip = collect(vip(cluster, kind, address), &mut problems);
         let advert = collect(advert(&cluster.config), &mut problems);
+        let applications = Check::of_applications(&cluster.requirements, kind);
+        let applications = collect(applications, &mut problems).unwrap_or_default();
+        let levels = if applications.is_empty() { 2 } else { 4 };
         let step = collect(
-            priority_step(cluster.config.priority, nodes.len()),
+            priority_step(cluster.config.priority, nodes.len(), levels),
             &mut problems,
         );
         let check = match Check::of(&cluster.requirements, kind) {
@@ -138,6 +143,7 @@ impl<'a> VrrpInstance<'a> {
                     members,
                     penalty,
                     check,
+                    applications,
                 })
             }
             _ => Err(problems),
@@ -166,6 +172,16 @@ impl<'a> VrrpInstance<'a> {
             VipKind::Users => milestone::VIP_ANSWERING,
             VipKind::ControlPlane => milestone::CONTROL_PLANE_ANSWERING,
         }
+    }
+
+    /// The queries that run the health checks, the most important first.
+    pub fn health_queries(&self) -> Vec<Ask<Output>> {
+        let ids = [
+            self.check.is_some().then_some("healthy"),
+            (!self.applications.is_empty()).then_some("serves-applications"),
+        ];
+        let ids = ids.into_iter().flatten();
+        ids.map(|id| probe::query(id, [])).collect()
     }
 
     pub fn address(&self) -> String {
@@ -262,19 +278,20 @@ fn advert(config: &Config) -> Result<u32, Problem> {
     }
 }
 
-/// Difference between two priorities. The last gateway must keep a priority of at least 1 when its health check fails.
-fn priority_step(first: u8, count: usize) -> Result<u8, Problem> {
+/// Difference between two priorities. The last gateway must keep a priority of at least 1 when its health checks fail.
+/// `levels`: the number of their combined results.
+fn priority_step(first: u8, count: usize, levels: usize) -> Result<u8, Problem> {
     if count == 0 {
         return Err(problem("vrrp.no-gateway", "no node has the role `gateway`")
             .help("give it to the nodes that users connect to"));
     }
-    let room = usize::from(first - 1) / (2 * count - 1);
+    let room = usize::from(first - 1) / (levels * count - 1);
     match u8::try_from(room).unwrap_or(u8::MAX).min(MAX_PRIORITY_STEP) {
         0 => {
             let message = format!("a first priority of {first} is too low for {count} gateways");
             Err(problem("vrrp.priority", message)
                 .at("/priority")
-                .help(format!("use at least {}", 2 * count)))
+                .help(format!("use at least {}", levels * count)))
         }
         step => Ok(step),
     }

@@ -18,7 +18,11 @@ pub const ADDED: &str = "/etc/keepalived/arcus.conf";
 /// Configuration of another team, which the main file includes.
 pub const THEIRS: &str = "/etc/keepalived/conf.d/theirs.conf";
 const AUTH: &str = "/etc/keepalived/arcus-auth.conf";
-const CHECK: &str = "/etc/keepalived/arcus-gateway-check";
+/// Each health check, with the key in a machine's memory that makes it fail.
+const CHECKS: [(&str, &str); 2] = [
+    ("/etc/keepalived/arcus-gateway-check", "unhealthy"),
+    ("/etc/keepalived/arcus-applications-check", "no-ingress"),
+];
 
 /// `gateways` gateways, one compute node and one storage node. Nothing is installed.
 pub fn world(gateways: usize) -> World {
@@ -75,9 +79,9 @@ pub fn world(gateways: usize) -> World {
         Some(run.prints("ExecStart={ path=/usr/sbin/keepalived ; argv[]=/usr/sbin/keepalived --dont-fork $DAEMON_ARGS ; pid=0 }\n"))
     });
     world.simulate(|world, run| {
-        run.matches([CHECK])?;
-        world.read(&run.node, CHECK)?;
-        Some(if world.at(&run.node).memory.contains_key("unhealthy") {
+        let (path, fault) = CHECKS.iter().find(|(path, _)| run.argv[0] == *path)?;
+        world.read(&run.node, path)?;
+        Some(if world.at(&run.node).memory.contains_key(*fault) {
             run.fails(1, "")
         } else {
             run.prints("")
@@ -148,8 +152,13 @@ fn group(world: &World, node: &str) -> Option<(String, u32)> {
         String::new()
     };
     let mut priority: i64 = value("priority")?.parse().ok()?;
-    if world.at(node).memory.contains_key("unhealthy") {
-        priority += value("weight").map_or(0, |weight| weight.parse().unwrap());
+    let weights = text
+        .lines()
+        .filter_map(|it| it.trim().strip_prefix("weight "));
+    for ((_, fault), weight) in CHECKS.iter().zip(weights) {
+        if world.at(node).memory.contains_key(*fault) {
+            priority += weight.parse::<i64>().unwrap();
+        }
     }
     assert!((1..=254).contains(&priority), "a priority of {priority}");
     assert!(text.contains("virtual_ipaddress"));
