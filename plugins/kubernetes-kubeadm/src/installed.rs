@@ -1,4 +1,4 @@
-//! Settings that kubeadm stores in the cluster. Arcus changes only the address of the API in them.
+//! Settings that kubeadm stores in the cluster. Arcus changes only the address of the API and the election in them.
 
 use crate::version::Version;
 use arcus_kubernetes::api;
@@ -56,6 +56,68 @@ impl Installed {
         add_names(&mut lines, names);
         lines.join("\n") + "\n"
     }
+
+    /// Whether each of these sections has these arguments.
+    pub fn has_arguments(&self, sections: &[&str], arguments: &[(&str, &str)]) -> bool {
+        let sorted = |text: &str| {
+            let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
+            lines.sort();
+            lines
+        };
+        sorted(&self.with_arguments(sections, arguments)) == sorted(&self.text)
+    }
+
+    /// The settings with these arguments in each of these sections. All others stay.
+    pub fn with_arguments(&self, sections: &[&str], arguments: &[(&str, &str)]) -> String {
+        let mut lines: Vec<String> = self.text.lines().map(str::to_owned).collect();
+        let is_list = !self.format().ends_with("v1beta3");
+        for (section, (name, value)) in sections
+            .iter()
+            .flat_map(|it| arguments.iter().map(move |one| (it, one)))
+        {
+            let start = field(&mut lines, section, "extraArgs") + 1;
+            let is_inside = |line: &&String| line.starts_with("  - ") || line.starts_with("    ");
+            let count = lines[start..].iter().take_while(is_inside).count();
+            let (key, new) = match is_list {
+                true => (
+                    format!("- name: {name}"),
+                    vec![format!("  - name: {name}"), format!("    value: {value}")],
+                ),
+                false => (name.to_string(), vec![format!("    {name}: {value}")]),
+            };
+            let is_old =
+                |line: &String| line.trim() == key || line.trim().starts_with(&format!("{key}:"));
+            match lines[start..][..count].iter().position(is_old) {
+                Some(old) => lines.splice(
+                    start + old..(start + old + new.len()).min(start + count),
+                    new,
+                ),
+                None => lines.splice(start..start, new),
+            };
+        }
+        lines.join("\n") + "\n"
+    }
+}
+
+/// The line of a field in a section. Adds both if they are missing.
+fn field(lines: &mut Vec<String>, section: &str, name: &str) -> usize {
+    let (section, name) = (format!("{section}:"), format!("{name}:"));
+    let is_section = |line: &String| line.starts_with(&section);
+    let start = lines.iter().position(is_section).unwrap_or_else(|| {
+        lines.push(String::new());
+        lines.len() - 1
+    });
+    // Without fields, its value is `{}`.
+    lines[start] = section;
+    let mut fields = lines[start + 1..]
+        .iter()
+        .take_while(|it| it.starts_with(' '));
+    let found = fields.position(|line| line.trim_start().starts_with(&name));
+    let place = start + 1 + found.unwrap_or_default();
+    if found.is_none() {
+        lines.insert(place, format!("  {name}"));
+    }
+    place
 }
 
 /// The value of the first line with this key, without quotes.
@@ -67,24 +129,7 @@ fn value<'a>(text: &'a str, key: &str) -> &'a str {
 
 /// Adds names to the list `apiServer.certSANs`, unless it has them.
 fn add_names(lines: &mut Vec<String>, names: &[&str]) {
-    let is_server = |line: &String| line.starts_with("apiServer:");
-    let server = lines.iter().position(is_server).unwrap_or_else(|| {
-        lines.push(String::new());
-        lines.len() - 1
-    });
-    // Without fields, its value is `{}`.
-    lines[server] = "apiServer:".into();
-    let fields = lines[server + 1..].iter();
-    let count = fields.take_while(|line| line.starts_with(' ')).count();
-    let is_list = |line: &String| line.trim_start().starts_with("certSANs:");
-    let list = lines[server + 1..][..count].iter().position(is_list);
-    let list = match list {
-        Some(place) => server + 1 + place,
-        None => {
-            lines.insert(server + 1, "  certSANs:".into());
-            server + 1
-        }
-    };
+    let list = field(lines, "apiServer", "certSANs");
     let items = lines[list + 1..].iter();
     let items: Vec<&String> = items
         .take_while(|line| line.trim_start().starts_with("- "))
@@ -136,6 +181,30 @@ mod tests {
         );
         assert!(!found.has_external_etcd());
         assert!(installed(&TEXT.replace("local:", "external:")).has_external_etcd());
+    }
+
+    #[test]
+    fn arguments_are_added_or_replaced_and_others_stay() {
+        let (sections, wanted) = (["controllerManager", "scheduler"], [("lease", "8s")]);
+        let listed = |name: &str, value: &str| format!("  - name: {name}\n    value: {value}\n");
+        let mapped = |name: &str, value: &str| format!("    {name}: {value}\n");
+        let entries: [fn(&str, &str) -> String; 2] = [listed, mapped];
+        for (format, entry) in ["v1beta4", "v1beta3"].into_iter().zip(entries) {
+            let start = TEXT.replace("v1beta4", format);
+            let own = |lease| {
+                format!(
+                    "controllerManager:\n  extraArgs:\n{}{}",
+                    entry("lease-x", "2"),
+                    entry("lease", lease)
+                )
+            };
+            let before = installed(&format!("{start}{}scheduler: {{}}\n", own("15s")));
+            assert!(!before.has_arguments(&sections, &wanted));
+            let after = before.with_arguments(&sections, &wanted);
+            let scheduler = format!("scheduler:\n  extraArgs:\n{}", entry("lease", "8s"));
+            assert_eq!(after, format!("{start}{}{scheduler}", own("8s")));
+            assert!(installed(&after).has_arguments(&sections, &wanted));
+        }
     }
 
     #[test]

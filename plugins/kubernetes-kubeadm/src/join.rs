@@ -92,12 +92,16 @@ pub fn plan(
         let mut before: Vec<Planned> = own.into_iter().cloned().collect();
         let changed = address.kubelets.get(&node.name);
         let moves = changed.is_some() || *standing == Standing::Joined && state.has_moved(node);
-        if moves {
-            // If the new address does not work, only one node is affected.
+        let is_tuned = cluster.fast_failover && state.standing(node) == Standing::Joined;
+        if is_tuned {
+            before.extend(prepared[&node.name].iter().cloned());
+        }
+        if moves || is_tuned {
+            // If the new settings do not work, only one node is affected.
             before.extend(changed.into_iter().chain(&restarted).cloned());
         }
         let ready = run(cluster, state, node, moves, &before, plan);
-        if moves {
+        if moves || is_tuned && state.machine(node).facts.os.known().is_some() {
             restarted = Some(ready);
         }
     }
@@ -431,7 +435,7 @@ fn run(
 ) -> Planned {
     let runs = plan
         .service("run-kubelet", node, KUBELET_UNIT)
-        .newer_than(machine::kubelet_files(&cluster.config))
+        .newer_than(machine::kubelet_files(cluster))
         .newer_than(moves.then_some(paths::KUBELET))
         .after(after);
     plan.absent("forget", node, paths::CONFIG)

@@ -4,7 +4,7 @@ use crate::config::Config;
 use crate::installed::Installed;
 use crate::layout::{self, Endpoint, PORT};
 use crate::version::Version;
-use crate::{paths, yaml};
+use crate::{failover, paths, yaml};
 use arcus_sdk::prelude::*;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -83,17 +83,21 @@ pub fn changed_endpoint(
     endpoint: Endpoint<'_>,
     node: &Node,
 ) -> String {
+    // Clients can still use the old address.
+    let names = cluster.config.names.iter().map(String::as_str);
+    let names = names.chain([layout::host_of(&old.endpoint)]);
+    let names: Vec<&str> = names.filter(|name| !name.is_empty()).collect();
+    stored(old, node, &old.with_endpoint(&endpoint.authority(), &names))
+}
+
+/// For phases of `kubeadm init` on this node, with changed settings of an existing cluster.
+pub fn stored(old: &Installed, node: &Node, settings: &str) -> String {
     let init = json!({
         "apiVersion": old.format(),
         "kind": "InitConfiguration",
         "localAPIEndpoint": { "advertiseAddress": node.address, "bindPort": PORT },
         "nodeRegistration": { "name": node.name, "criSocket": paths::SOCKET },
     });
-    // Clients can still use the old address.
-    let names = cluster.config.names.iter().map(String::as_str);
-    let names = names.chain([layout::host_of(&old.endpoint)]);
-    let names: Vec<&str> = names.filter(|name| !name.is_empty()).collect();
-    let settings = old.with_endpoint(&endpoint.authority(), &names);
     format!("{}---\n{settings}", yaml::document(&init))
 }
 
@@ -177,6 +181,13 @@ fn cluster_configuration(
     }
     if !server.is_empty() {
         value["apiServer"] = Value::Object(server);
+    }
+    for component in failover::COMPONENTS
+        .iter()
+        .filter(|_| cluster.fast_failover)
+    {
+        let election = failover::ELECTION.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        value[component] = json!({ "extraArgs": arguments(version, election.into()) });
     }
     let is_official = config.image_repository == "registry.k8s.io";
     if let Some(repository) = version.coredns().filter(|_| is_official) {

@@ -7,6 +7,7 @@ mod config;
 mod containerd;
 mod drills;
 mod etcd;
+mod failover;
 mod init;
 mod installed;
 mod join;
@@ -98,6 +99,7 @@ impl Plugin for Kubeadm {
             membership::snapshot(&state, membership::RECENT, &listed, plan);
         }
         objects::plan(cluster, &state, &listed, plan);
+        let joined = listed.clone();
         let mut started = listed;
         started.extend(name_servers::plan(cluster, &state, plan));
         started.extend(address.done.iter().cloned());
@@ -106,14 +108,27 @@ impl Plugin for Kubeadm {
         adopt::warn(cluster, &state, plan);
         // An upgrade changes the same settings of the cluster.
         let leader = prepared.entry(state.leader.name.clone()).or_default();
-        leader.extend(address.done);
+        leader.extend(address.done.iter().cloned());
+        let mut rewrites = address.done;
         match upgrade.is_done() {
             true => certificates::plan(cluster, &state, plan),
             // kubeadm also renews the certificates.
-            false => started.extend(upgrade::plan(
+            false => rewrites.extend(upgrade::plan(
                 cluster, version, &state, &upgrade, &prepared, plan,
             )),
         }
+        if cluster.fast_failover {
+            let settled = match rewrites.is_empty() {
+                true => Known(()),
+                false => Unknown(problem(
+                    "kubernetes.changes",
+                    "kubeadm has rewritten the settings",
+                )),
+            };
+            let after = [joined, rewrites.clone()].concat();
+            started.extend(failover::plan(cluster, &state, &settled, &after, plan));
+        }
+        started.extend(rewrites);
         system_pods::wait(cluster, &state, &started, plan);
         Ok(())
     }
@@ -142,6 +157,9 @@ impl Plugin for Kubeadm {
             .on("reach", change_endpoint::is_valid)
             .on("certify", change_endpoint::is_valid)
             .on("announce", change_endpoint::is_announced)
+            .on("timeouts", failover::has_timeouts)
+            .on("store-election", failover::is_stored)
+            .on("election", failover::elects_fast)
             .on("renew", certificates::are_valid)
             .on("drain", admin::is_drained)
             .on("upgrade", upgrade::is_upgraded)

@@ -2,7 +2,7 @@
 
 use crate::config::Config;
 use crate::version::Version;
-use crate::{containerd, paths};
+use crate::{containerd, failover, paths};
 use arcus_kubernetes::mark;
 use arcus_sdk::prelude::*;
 
@@ -31,6 +31,9 @@ const KUBELET_PROGRAM: &str = "/usr/local/bin/kubelet";
 pub const IMAGES_UNIT: &str = "arcus-images.service";
 const IMAGES_FILE: &str = "/etc/systemd/system/arcus-images.service";
 
+/// Whether a kernel module is loaded, and whether its parameters exist.
+type Module = (Observed<bool>, Observed<Option<String>>);
+
 /// What [`plan`] reads from each node.
 #[derive(Clone)]
 pub struct Facts {
@@ -38,8 +41,8 @@ pub struct Facts {
     /// Versions of the packages [`CONTAINERD_IO`], `containerd` and `kubelet`.
     packages: [Observed<Option<String>>; 3],
     swaps: Observed<Output>,
-    /// Whether `br_netfilter` is loaded, and whether its parameters exist.
-    bridges: (Observed<bool>, Observed<Option<String>>),
+    bridges: Module,
+    conntrack: Module,
     /// The kubelet's configuration. It exists once the node has joined.
     kubelet: Observed<Option<FileFact>>,
     containerd: (Observed<Option<FileFact>>, Observed<Option<ServiceFact>>),
@@ -54,7 +57,10 @@ pub type Probes = (
         Ask<Option<String>>,
     ),
     Ask<Output>,
-    (Ask<bool>, Ask<Option<String>>),
+    (
+        (Ask<bool>, Ask<Option<String>>),
+        (Ask<bool>, Ask<Option<String>>),
+    ),
     Ask<Option<FileFact>>,
     (Ask<Option<FileFact>>, Ask<Option<ServiceFact>>),
 );
@@ -71,8 +77,14 @@ impl Facts {
             ),
             probe::query("swaps", []),
             (
-                probe::kernel_module("br_netfilter"),
-                probe::sysctl(FILTERS_BRIDGES),
+                (
+                    probe::kernel_module("br_netfilter"),
+                    probe::sysctl(FILTERS_BRIDGES),
+                ),
+                (
+                    probe::kernel_module("nf_conntrack"),
+                    probe::sysctl(failover::UNANSWERED),
+                ),
             ),
             probe::content(paths::KUBELET_CONFIG, CONFIG_LIMIT),
             (
@@ -83,12 +95,13 @@ impl Facts {
     }
 
     pub fn of(answers: &Answers) -> Self {
-        let (os, packages, swaps, bridges, kubelet, containerd) = answers.clone();
+        let (os, packages, swaps, (bridges, conntrack), kubelet, containerd) = answers.clone();
         Facts {
             os,
             packages: packages.into(),
             swaps,
             bridges,
+            conntrack,
             kubelet,
             containerd,
         }
@@ -135,11 +148,11 @@ impl Facts {
     fn has_joined(&self) -> bool {
         self.kubelet.is_known_and(Option::is_some)
     }
+}
 
-    /// The kernel has `br_netfilter` built in, so nothing can load it.
-    fn has_bridge_filter_built_in(&self) -> bool {
-        self.bridges.0 == Known(false) && self.bridges.1.is_known_and(Option::is_some)
-    }
+/// The kernel has the module built in, so nothing can load it.
+fn is_built_in((loaded, parameter): &Module) -> bool {
+    *loaded == Known(false) && parameter.is_known_and(Option::is_some)
 }
 
 /// `/proc/swaps` has a line for each swap area below its header.
@@ -186,6 +199,9 @@ pub fn plan(
 ) -> Vec<Planned> {
     let config = &cluster.config;
     let mut done = kernel(config, node, facts, plan);
+    if cluster.fast_failover {
+        done.extend(failover::machine(node, is_built_in(&facts.conntrack), plan));
+    }
     let mut installed = packages(config, version, node, facts, plan);
     let present = programs == Programs::Present;
     installed.extend(
@@ -231,7 +247,7 @@ pub fn allows_swap(config: &Config) -> bool {
 
 fn kernel(config: &Config, node: &Node, facts: &Facts, plan: &mut Plan) -> Vec<Planned> {
     let mut done = vec![plan.kernel_module("load-overlay", node, "overlay")];
-    if !facts.has_bridge_filter_built_in() {
+    if !is_built_in(&facts.bridges) {
         done.push(plan.kernel_module("load-bridge-filter", node, "br_netfilter"));
     }
     for (verb, key) in SYSCTLS {
@@ -439,11 +455,13 @@ fn kubelet_unit() -> String {
 }
 
 /// Files that the kubelet reads when it starts.
-pub fn kubelet_files(config: &Config) -> Vec<&'static str> {
-    match config.artifacts {
+pub fn kubelet_files(cluster: &Cluster<Config>) -> Vec<&'static str> {
+    let mut files = match cluster.config.artifacts {
         true => vec![KUBELET_FILE, KUBELET_PROGRAM],
         false => vec![],
-    }
+    };
+    files.extend(cluster.fast_failover.then_some(failover::DROP_IN));
+    files
 }
 
 /// Imports the operator's images: once after each change, and at each boot, because the kubelet removes unused ones.

@@ -11,6 +11,9 @@ pub const RENEW: &str = "/var/lib/arcus-kubernetes/renew-certificates";
 /// Settings of the cluster with a new address of the API, and the program that applies them.
 pub const ENDPOINT: &str = "/var/lib/arcus-kubernetes/endpoint.yaml";
 pub const CHANGE_ENDPOINT: &str = "/var/lib/arcus-kubernetes/change-endpoint";
+/// Settings of the cluster with a fast election, and the program that applies them.
+pub const FAILOVER_SETTINGS: &str = "/var/lib/arcus-kubernetes/failover.yaml";
+pub const FAILOVER: &str = "/var/lib/arcus-kubernetes/failover";
 /// Where a new node finds the API, and the certificate that it trusts there.
 pub const DISCOVERY: &str = "/var/lib/arcus-kubernetes/discovery.conf";
 pub const DISCOVERY_CA: &str = "/var/lib/arcus-kubernetes/ca.crt";

@@ -34,7 +34,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         let containerd = machine::containerd_files(&state.machine(node).facts);
         let probes = (
             probe::service_with(CONTAINERD_UNIT, containerd),
-            probe::service_with(KUBELET_UNIT, machine::kubelet_files(&cluster.config)),
+            probe::service_with(KUBELET_UNIT, machine::kubelet_files(cluster)),
             probe::reach(endpoint.address, PORT),
         );
         (*node, probes)
@@ -109,6 +109,9 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         });
     check_members(cluster, &state, checks);
     system_pods::verify(cluster, &state, checks);
+    if cluster.fast_failover {
+        crate::failover::verify(cluster, &state, checks);
+    }
     checks
         .of_cluster("unlisted")
         .evaluate(&state.listed, |nodes| unlisted(cluster, nodes));

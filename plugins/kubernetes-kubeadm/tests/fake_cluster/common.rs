@@ -44,6 +44,7 @@ pub fn world(nodes: &[(&str, &str, &[&str])]) -> World {
     world.offers(Package::new("conntrack", "1.4.7"));
     offer(&mut world, "1.34.3");
     world.simulate(fake::registries);
+    world.simulate(crate::failover::simulate);
     world.simulate(|world, run| {
         let words: Vec<&str> = run.argv.iter().map(String::as_str).collect();
         match words.as_slice() {

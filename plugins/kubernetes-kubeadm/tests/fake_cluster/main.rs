@@ -4,6 +4,7 @@ mod adopt;
 mod common;
 mod drills;
 mod endpoint;
+mod failover;
 mod files;
 mod plans;
 mod preflight;
