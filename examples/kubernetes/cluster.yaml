@@ -12,6 +12,9 @@ nodes:
   - { name: k2, address: 10.99.0.12, roles: [control-plane, worker, gateway, storage] }
   - { name: k3, address: 10.99.0.13, roles: [control-plane, worker, gateway, storage] }
 
+# Applications of a lost machine run elsewhere within seconds.
+failover: fast
+
 # Three copies of every file.
 storage:
   use: glusterfs
@@ -42,6 +45,15 @@ network:
   use: routes
   routes:
     pods: 10.244.0.0/16
+
+# HTTP and HTTPS for applications, at the virtual address.
+ingress:
+  use: traefik
+
+# A default storage class, and addresses for Services of type LoadBalancer.
+agent:
+  volumes: true
+  load-balancer: true
 
 # Only for the test lab, whose nodes are small. Delete this for real machines.
 preflight:

@@ -12,6 +12,9 @@ nodes:
   - { name: k2, address: 10.99.0.12, roles: [control-plane, worker, gateway, build, storage] }
   - { name: k3, address: 10.99.0.13, roles: [control-plane, worker, gateway, build, storage] }
 
+# Rainbond's database and registry, and applications, run elsewhere within a minute after the loss of a machine.
+failover: fast
+
 # Three copies of every file: volumes of applications, their images, and Rainbond's own data.
 storage:
   use: glusterfs

@@ -4,8 +4,9 @@
 use arcus_sdk::Plugin;
 use arcus_sdk::contract::checks::{Check, Outcome};
 use arcus_sdk::contract::facts::Output;
-use arcus_sdk::contract::inputs::Registry;
-use arcus_sdk::fake::{Document, Invocation, Lab, World};
+use arcus_sdk::contract::inputs::{GatewayOffer, KubernetesOffer, Registry};
+use arcus_sdk::fake::{Document, Fixture, Invocation, Lab, World};
+use arcus_sdk::milestone;
 use serde_json::{Value, json};
 
 /// Name, address and roles of a node.
@@ -251,4 +252,45 @@ fn apply(world: &mut World, object: &str) {
         }
         other => panic!("no simulation of {other:?}"),
     }
+}
+
+/// A Kubernetes that runs on [`NODES`] or some of them, for plugins that add objects to it. It compares whole files:
+/// `objects PATH` in the memory has what was applied.
+pub fn running(manifest: &str, config: &str, mut world: World) -> Fixture {
+    world.simulate(|world, run| {
+        let words: Vec<&str> = run.argv.iter().map(String::as_str).collect();
+        let file = words.iter().skip_while(|it| **it != "--filename").nth(1);
+        let file = file.map(|path| (format!("objects {path}"), world.text(&run.node, path)));
+        match (file, words.contains(&"apply")) {
+            (None, _) => words.contains(&"/readyz").then(|| run.prints("ok")),
+            (Some((_, None)), _) => Some(run.fails(2, "error: the path does not exist")),
+            (Some((key, Some(text))), true) => {
+                world.memory.insert(key, text);
+                Some(run.prints(""))
+            }
+            (Some((key, text)), false) => Some(Output {
+                status: i32::from(world.memory.get(&key) != text.as_ref()),
+                ..run.prints("diff -u -N /tmp/LIVE/v1.Namespace..a /tmp/MERGED/v1.Namespace..a\n")
+            }),
+        }
+    });
+    let nodes = world.nodes.clone();
+    let with = |role| nodes.iter().filter(move |node| node.has_role(role));
+    let with = |role| with(role).map(|node| node.name.clone()).collect();
+    let all: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
+    let fixture = Fixture::new(manifest, config, world);
+    (fixture.provided(milestone::KUBERNETES_JOINED, &all)).given(|given| {
+        given.offers.kubernetes = Some(KubernetesOffer {
+            version: "1.34.3".into(),
+            api: "https://10.99.0.100:6443".into(),
+            kubeconfig: "/etc/kubernetes/admin.conf".into(),
+            nodes: with("control-plane"),
+            ..KubernetesOffer::default()
+        });
+        given.offers.gateway = Some(GatewayOffer {
+            address: "10.99.0.100".into(),
+            nodes: with("gateway"),
+            control_plane: None,
+        });
+    })
 }

@@ -1,5 +1,6 @@
 //! Shared code of the Kubernetes plugins.
 
+pub mod addon;
 pub mod admin;
 pub mod api;
 pub mod checks;

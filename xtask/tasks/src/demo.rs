@@ -64,13 +64,12 @@ pub fn demo(root: &Path, rainbond_5: bool) -> Result<()> {
     Ok(())
 }
 
-/// Kubernetes on three machines. An application with a volume gets requests while the machine with the address loses
-/// power.
+/// Kubernetes on three machines. Ordinary applications get requests while the machine with the address loses power.
 fn kubernetes(demo: &Demo<'_>) -> Result<()> {
     demo.build()?;
     demo.drill(
-        "a machine loses power while an application answers",
-        "app-gateway-power",
+        "a machine loses power while ordinary applications get requests",
+        "app-failover-power",
     )
 }
 

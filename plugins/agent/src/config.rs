@@ -1,0 +1,109 @@
+//! Settings of the plugin in the cluster file, what it requires, and what it refuses.
+
+use crate::{settings, units};
+use arcus_kubernetes::addon;
+use arcus_kubernetes::layout::{self, CONTROL_PLANE, WORKER};
+use arcus_sdk::prelude::*;
+
+pub const CONTROLLER_PORT: u16 = 9471;
+pub const NODE_PORT: u16 = 9472;
+/// Oldest minor version of Kubernetes with `ValidatingAdmissionPolicy`.
+const OLDEST: u32 = 30;
+
+/// Settings of the plugin in the cluster file. `manifest.toml` describes them.
+#[derive(Debug, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
+pub struct Config {
+    pub volumes: bool,
+    pub load_balancer: bool,
+    pub shared_directory: String,
+    pub drill_image: String,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            volumes: false,
+            load_balancer: false,
+            shared_directory: "/srv/shared".into(),
+            drill_image: "busybox".into(),
+        }
+    }
+}
+
+pub fn requirements(cluster: &Cluster<Config>) -> RequirementSet {
+    let machine = |role: &str, ports: &[u16]| Machine {
+        role: role.into(),
+        installed_unit: Some(units::AGENT.into()),
+        ports: ports.to_vec(),
+        ..Machine::default()
+    };
+    let users = [CONTROL_PLANE, WORKER].map(|role| (role.to_owned(), units::VOLUMES.to_owned()));
+    RequirementSet {
+        machines: vec![
+            machine(CONTROL_PLANE, &[CONTROLLER_PORT, NODE_PORT]),
+            machine(WORKER, &[NODE_PORT]),
+        ],
+        shared: cluster.config.volumes.then(|| SharedDirectory {
+            path: cluster.config.shared_directory.clone(),
+            nodes: layout::all(cluster)
+                .iter()
+                .map(|it| it.name.clone())
+                .collect(),
+            attach: true,
+            users: users.to_vec(),
+        }),
+        health: vec![HealthCheck {
+            role: "gateway".into(),
+            purpose: AddressPurpose::Applications,
+            url: format!("http://127.0.0.1:{NODE_PORT}/healthz"),
+            unit: None,
+        }],
+        ..RequirementSet::default()
+    }
+}
+
+/// What the other sections lack.
+pub fn mistakes_in_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
+    let what = match cluster.fast_failover {
+        true => "`failover: fast`",
+        false => "the agent",
+    };
+    let offer = match addon::offer(cluster, what) {
+        Ok(offer) => offer,
+        Err(problem) => return vec![problem],
+    };
+    let mut found = Vec::new();
+    let minor = offer.version.split('.').nth(1);
+    if minor
+        .and_then(|it| it.parse::<u32>().ok())
+        .is_some_and(|it| it < OLDEST)
+    {
+        let message = format!(
+            "{what} needs Kubernetes 1.{OLDEST} or later, not {}",
+            offer.version
+        );
+        let help = "upgrade first, without `failover` and `agent` in the cluster file";
+        found.push(problem("agent.kubernetes-version", message).help(help));
+    }
+    if cluster.config.volumes && cluster.offers.storage.is_empty() {
+        let message = "volumes need a shared directory, and the cluster file has no storage";
+        let help =
+            "add a section `storage`, such as `storage: { use: glusterfs, glusterfs: { … } }`";
+        found.push(
+            problem("agent.no-storage", message)
+                .at("/volumes")
+                .help(help),
+        );
+    }
+    if cluster.config.load_balancer && settings::load_balancer(cluster).is_none() {
+        let message = "Services need a virtual address, and the cluster file has none";
+        let help = "add `gateway: { use: keepalived, keepalived: { vip: ADDRESS/PREFIX } }` with a free address";
+        found.push(
+            problem("agent.no-address", message)
+                .at("/load-balancer")
+                .help(help),
+        );
+    }
+    found
+}

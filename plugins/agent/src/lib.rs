@@ -1,0 +1,77 @@
+//! Installs and checks the agent (`host/agent`), which gives applications volumes, addresses and fast failover.
+
+mod config;
+mod drill_app;
+mod drills;
+mod lost;
+mod objects;
+mod plan;
+mod settings;
+mod state;
+mod units;
+mod verify;
+
+use arcus_kubernetes::addon;
+use arcus_sdk::prelude::*;
+pub use config::Config;
+
+/// The plugin.
+pub struct Agent;
+
+impl Plugin for Agent {
+    type Config = Config;
+
+    fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        plan::plan(cluster, plan)
+    }
+
+    fn goals() -> Goals<Config> {
+        Goals::new()
+            .on("apply", addon::is_applied)
+            .on("issue", plan::is_issued)
+            .on("works", plan::works)
+            .on("declare-off", lost::is_declared_off)
+            .on("placed", drills::are_placed)
+            .on("moved", drills::have_moved)
+            .on("rejoined", drills::has_rejoined)
+    }
+
+    fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        verify::verify(cluster, checks)
+    }
+
+    fn requirements(cluster: &Cluster<Config>) -> Result<RequirementSet, Vec<Problem>> {
+        Ok(config::requirements(cluster))
+    }
+
+    fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
+        config::mistakes_in_offers(cluster)
+    }
+
+    fn remove_node(
+        cluster: &Cluster<Config>,
+        node: &Node,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        plan::remove_node(cluster, node, plan);
+        Ok(())
+    }
+
+    fn fence_node(
+        cluster: &Cluster<Config>,
+        node: &Node,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        lost::fence_node(cluster, node, plan)
+    }
+
+    fn pending(cluster: &Cluster<Config>) -> Result<Vec<Problem>, Vec<Problem>> {
+        lost::pending(cluster)
+    }
+
+    fn drills(cluster: &Cluster<Config>) -> Result<Vec<Drill>, Vec<Problem>> {
+        drills::drills(cluster)
+    }
+}
+
+arcus_sdk::export!(agent + requirements + membership + fencing + pending + drills: Agent);

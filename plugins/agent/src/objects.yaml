@@ -1,0 +1,36 @@
+# Written by Arcus.
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: arcus-system
+  labels: { arcus: agent, pod-security.kubernetes.io/enforce: restricted }
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: { name: state, namespace: arcus-system, labels: { arcus: agent } }
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: { name: arcus-controller, labels: { arcus: agent } }
+rules:
+  - { apiGroups: [""], resources: [nodes], verbs: [get, list, watch, patch] }
+  - { apiGroups: [""], resources: [pods], verbs: [list, delete] }
+  - { apiGroups: [""], resources: [pods/status, services/status], verbs: [patch] }
+  - { apiGroups: [""], resources: [persistentvolumeclaims, services], verbs: [list, watch] }
+  - { apiGroups: [""], resources: [persistentvolumes], verbs: [list, watch, create, delete] }
+  - { apiGroups: [""], resources: [events], verbs: [create] }
+  - { apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [list, watch] }
+  - { apiGroups: [storage.k8s.io], resources: [volumeattachments], verbs: [list, watch, patch] }
+  - { apiGroups: [storage.k8s.io], resources: [volumeattachments/status], verbs: [patch] }
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: { name: arcus-controller, labels: { arcus: agent } }
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: arcus-controller }
+subjects: [{ kind: ServiceAccount, name: controller, namespace: arcus-system }]
+---
+apiVersion: storage.k8s.io/v1
+kind: CSIDriver
+metadata: { name: volumes.arcus, labels: { arcus: agent } }
+# A new folder is open to all. Changing the owner of every file at each start would make a failover slow.
+spec: { attachRequired: true, fsGroupPolicy: None }

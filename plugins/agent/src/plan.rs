@@ -1,0 +1,232 @@
+//! Installs the agent on its nodes, and removes it from one.
+
+use crate::config::Config;
+use crate::state::{self, State};
+use crate::units::{self, AGENT, CONTROLLER, FOLDER, PROGRAM, VOLUMES};
+use crate::{objects, settings, verify};
+use arcus_kubernetes::addon::Addon;
+use arcus_kubernetes::{api, layout};
+use arcus_sdk::prelude::*;
+
+const OBJECTS: &str = "/etc/arcus-agent/objects.yaml";
+/// Time in seconds until a new agent reports, and a controller leads.
+const WORKS_S: u32 = 120;
+
+pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+    let addon = Addon::with_file(cluster, OBJECTS)?;
+    let (leader, nodes) = (addon.leader, settings::nodes(cluster));
+    let mut batch = cluster.batch();
+    let systems = batch.each(nodes.iter().copied(), probe::os());
+    let agents = batch.each(nodes.iter().copied(), probe::service(AGENT));
+    let classes = batch.one(leader, addon.query("classes"));
+    let mut got = batch.send();
+    let (systems, agents, classes) = (got.take(systems), got.take(agents), got.take(classes));
+    if let Some(problem) = other_default_class(cluster, &classes) {
+        return Err(vec![problem]);
+    }
+    if let Some(why) = verify::missing_fence(cluster) {
+        plan.warn(problem("agent.no-fence", why).help(verify::WITHOUT_FENCE));
+    }
+
+    let text = settings::text(cluster, &addon.offer.api);
+    let installed: Vec<Planned> = (nodes.iter())
+        .map(|node| install(cluster, node, systems.of(node), &text, plan))
+        .collect();
+    let own = nodes.iter().position(|node| node.name == leader.name);
+    let own = own.map(|place| &installed[place]).ok_or_else(|| {
+        let message = format!(
+            "{} has `kubectl`, but is no node of Kubernetes",
+            leader.name
+        );
+        problem("agent.outside", message).help("give it the role `control-plane`")
+    })?;
+    let objects = (OBJECTS, objects::text(cluster));
+    let applied = addon
+        .apply(cluster, objects, &objects::PRUNE, own, plan)
+        .title("create the accounts and classes of the agent");
+    let kubeconfig = addon.offer.kubeconfig.as_str();
+    let issued = plan
+        .command(
+            "issue",
+            leader,
+            [PROGRAM, "credentials", "write", kubeconfig],
+        )
+        .until(
+            [
+                addon.query("credentials").on(leader),
+                addon.query("difference").on(leader),
+            ],
+            "each account of the agent has its token in a file",
+            30,
+        )
+        .title("save the tokens of the agent")
+        .timeout_s(120)
+        .after([&applied]);
+    for (node, installed) in nodes.iter().zip(&installed) {
+        let is_new = !(agents.of(node)).is_known_and(|it| it.as_ref().is_some_and(|it| it.enabled));
+        let started = run(cluster, leader, node, is_new, [installed, &issued], plan);
+        let requests = state::ask(addon).into_iter().map(|ask| ask.on(leader));
+        plan.wait("works", node, requests, "the agent reports", WORKS_S)
+            .after(&started);
+    }
+    Ok(())
+}
+
+/// Kubernetes would use the newer of two default classes.
+fn other_default_class(cluster: &Cluster<Config>, classes: &Observed<Output>) -> Option<Problem> {
+    let text = classes.known().filter(|_| cluster.config.volumes)?.text();
+    let lines = text.lines();
+    let mut defaults =
+        lines.filter_map(|it| it.strip_prefix("StorageClass ")?.strip_suffix(" true"));
+    let other = defaults.find(|name| *name != objects::CLASS)?;
+    let message = format!("Kubernetes already has the default storage class `{other}`");
+    Some(problem("agent.default-class", message).at("/volumes").help(format!(
+        "remove this line; or run `kubectl annotate storageclass {other} storageclass.kubernetes.io/is-default-class-`"
+    )))
+}
+
+/// Copies the program and the settings. Returns the last step.
+fn install(
+    cluster: &Cluster<Config>,
+    node: &Node,
+    os: &Observed<Os>,
+    settings: &str,
+    plan: &mut Plan,
+) -> Planned {
+    let artifact = match os.known().map(|os| os.arch.as_str()) {
+        Some("aarch64") => "agent-arm64",
+        Some("x86_64") | None => "agent-amd64",
+        Some(other) => {
+            let message = format!(
+                "the agent runs on x86_64 and aarch64, and {} is {other}",
+                node.name
+            );
+            let help = "remove `failover` and `agent` from the cluster file";
+            plan.problem(problem("agent.architecture", message).on(node).help(help));
+            "agent-amd64"
+        }
+    };
+    let program = file(PROGRAM).artifact(artifact).mode(0o755);
+    let mut done = vec![
+        plan.file("program", node, program).known(os).timeout_s(600),
+        plan.directory("folder", node, FOLDER, 0o755),
+    ];
+    if settings::fence(cluster).is_some() {
+        done.push(plan.package("nftables", node, "nftables"));
+    }
+    plan.file("settings", node, file(units::SETTINGS).content(settings))
+        .after(&done)
+}
+
+/// The units of a node.
+pub fn units_of(cluster: &Cluster<Config>, node: &Node) -> Vec<&'static str> {
+    let has_volumes = cluster.config.volumes && layout::runs_pods(node);
+    let units = [
+        Some(AGENT),
+        layout::is_control_plane(node).then_some(CONTROLLER),
+        has_volumes.then_some(VOLUMES),
+    ];
+    units.into_iter().flatten().collect()
+}
+
+/// The part of a unit's name that its steps have as their verb.
+fn verb(unit: &str) -> &str {
+    unit.trim_start_matches("arcus-")
+        .trim_end_matches(".service")
+}
+
+/// Copies the tokens from `leader`, and runs the units.
+fn run(
+    cluster: &Cluster<Config>,
+    leader: &Node,
+    node: &Node,
+    is_new: bool,
+    after: [&Planned; 2],
+    plan: &mut Plan,
+) -> Vec<Planned> {
+    let storage = settings::fence(cluster).map_or(&[][..], |fence| &fence.units);
+    let mut started = Vec::new();
+    for unit in units_of(cluster, node) {
+        let (text, token) = match unit {
+            AGENT => (
+                units::agent(node, storage),
+                Some((units::NODE_TOKEN, objects::account(node))),
+            ),
+            CONTROLLER => (
+                units::controller(node),
+                Some((units::CONTROLLER_TOKEN, objects::CONTROLLER.to_owned())),
+            ),
+            _ => (units::volumes(), None),
+        };
+        let verb = verb(unit);
+        let written = file(units::path(unit)).content(text);
+        let mut before = vec![plan.file(&format!("{verb}-unit"), node, written)];
+        if let Some((path, account)) = token {
+            let token = file(path).from_node(leader, format!("{FOLDER}/issued/{account}.json"));
+            let copied = plan.file(&format!("{verb}-token"), node, token.mode(0o600));
+            before.push(copied.after(after));
+        }
+        let mut runs = plan
+            .service(&format!("run-{verb}"), node, unit)
+            .newer_than(units::files(unit))
+            .after(before.iter().chain(after));
+        // Otherwise both would mount the directory. Later it must not wait: a fenced node needs its agent to mount.
+        if is_new && shared::attached(cluster).is_some_and(|it| it.nodes.contains(&node.name)) {
+            runs = runs.needs(milestone::STORAGE_MOUNTED, [node]);
+        }
+        started.push(runs);
+    }
+    started
+}
+
+/// Evaluates `issue`. The tokens of new accounts do not exist until the objects do.
+pub fn is_issued(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    arcus_kubernetes::addon::is_same(case.get(1)?)?;
+    match case.get::<Output>(0)? {
+        checked if checked.is_ok() => met(),
+        checked => unmet(api::reason(checked)),
+    }
+}
+
+/// Evaluates `works`.
+pub fn works(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let (node, state) = (case.node()?, State::of_goal(case)?);
+    if !state.reports(node) {
+        return unmet(verify::NO_REPORT);
+    }
+    if layout::is_control_plane(node) && state.leader().is_none() {
+        return unmet(verify::NO_LEADER);
+    }
+    match verify::needs_driver(cluster, node) && !state.has_driver(node) {
+        true => unmet(verify::NO_DRIVER),
+        false => met(),
+    }
+}
+
+/// Stops the agent of a node that leaves, before its storage is unmounted. The next apply deletes its account.
+pub fn remove_node(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) {
+    if !settings::nodes(cluster)
+        .iter()
+        .any(|own| own.name == node.name)
+    {
+        return;
+    }
+    let units = units_of(cluster, node);
+    let found = cluster.ask_each(
+        [node],
+        Vec::from_iter(units.iter().map(|it| probe::service(*it))),
+    );
+    let mut stopped = Vec::new();
+    for (unit, found) in units.into_iter().zip(found.of(node)) {
+        if !found.is_known_and(Option::is_none) {
+            let step = plan.service(&format!("stop-{}", verb(unit)), node, unit);
+            stopped.push(step.stopped().disabled());
+        }
+    }
+    for (verb, path) in [
+        ("forget-token", units::NODE_TOKEN),
+        ("forget-controller", units::CONTROLLER_TOKEN),
+    ] {
+        plan.absent(verb, node, path).after(&stopped);
+    }
+}

@@ -1,0 +1,77 @@
+//! The file `config.json` of the agent. From the cluster file alone.
+
+use crate::config::Config;
+use arcus_kubernetes::layout;
+use arcus_sdk::prelude::*;
+use serde_json::json;
+use std::collections::BTreeSet;
+
+const SSH_PORT: u16 = 22;
+
+/// The fence that the agent uses. Without fast failover only the operator declares a node lost, and it still helps.
+pub fn fence(cluster: &Cluster<Config>) -> Option<&FenceOffer> {
+    cluster.requirements.shared.as_ref()?;
+    cluster.offers.fence.as_ref()
+}
+
+/// The nodes that run the agent, by name: those of Kubernetes, and those that enforce fences.
+pub fn nodes(cluster: &Cluster<Config>) -> Vec<&Node> {
+    let groups = || fence(cluster).into_iter().flat_map(|fence| &fence.groups);
+    let is_server = |node: &Node| groups().any(|group| group.nodes.contains(&node.name));
+    let all = cluster.nodes.iter();
+    layout::by_name(
+        all.filter(|node| layout::runs_pods(node) || is_server(node))
+            .collect(),
+    )
+}
+
+fn is_gateway(cluster: &Cluster<Config>, node: &Node) -> bool {
+    let gateway = cluster.offers.gateway.as_ref();
+    gateway.is_some_and(|gateway| gateway.nodes.contains(&node.name))
+}
+
+/// The address of Services, and the TCP ports that plugins need on the gateways.
+pub fn load_balancer(cluster: &Cluster<Config>) -> Option<(&str, Vec<u16>)> {
+    let gateway = cluster.offers.gateway.as_ref();
+    let gateway = gateway.filter(|it| cluster.config.load_balancer && !it.address.is_empty())?;
+    let gateways = cluster.named(&gateway.nodes);
+    let machines = cluster.requirements.machines.iter();
+    let machines = machines.filter(|it| gateways.iter().any(|node| node.has_role(&it.role)));
+    let ports = machines.flat_map(|machine| machine.ports.iter().copied());
+    let ports: BTreeSet<u16> = ports.chain([SSH_PORT]).collect();
+    Some((gateway.address.split('/').next()?, Vec::from_iter(ports)))
+}
+
+/// The content of the file. `host/agent/src/config.rs` reads it.
+pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
+    let storage = cluster.offers.storage.first().map(|(_, offer)| offer);
+    let node = |node: &Node| {
+        json!({
+            "name": node.name,
+            "address": node.address,
+            "runs-pods": layout::runs_pods(node),
+            "control-plane": layout::is_control_plane(node),
+            "gateway": is_gateway(cluster, node),
+            "stores-directory": storage.is_some_and(|offer| offer.local.contains(&node.name)),
+        })
+    };
+    let fence = fence(cluster).map(|fence| {
+        let groups = fence.groups.iter();
+        let groups = groups.map(|group| json!({ "nodes": group.nodes, "needed": group.needed }));
+        json!({
+            "storage": storage.map_or("", |offer| &offer.source),
+            "ports": fence.ports,
+            "groups": Vec::from_iter(groups),
+        })
+    });
+    let balancer = load_balancer(cluster);
+    let all = json!({
+        "api": api,
+        "fast-failover": cluster.fast_failover,
+        "nodes": Vec::from_iter(nodes(cluster).into_iter().map(node)),
+        "shared": cluster.requirements.shared.as_ref().map(|shared| &shared.path),
+        "load-balancer": balancer.map(|(address, ports)| json!({ "address": address, "reserved": ports })),
+        "fence": fence,
+    });
+    format!("{all:#}\n")
+}

@@ -1,0 +1,132 @@
+//! Checks the agent: its services, its reports, lost nodes, and files that deleted claims have left.
+
+use crate::config::Config;
+use crate::state::{self, State};
+use crate::{plan, settings, units};
+use arcus_kubernetes::addon::{self, Addon};
+use arcus_kubernetes::layout;
+use arcus_sdk::prelude::*;
+use arcus_sdk::{Finding, startup_time_left};
+
+pub const NO_REPORT: &str =
+    "no report in the last 20 s; see `journalctl -u arcus-agent` on the node";
+pub const NO_LEADER: &str =
+    "no controller leads; see `journalctl -u arcus-controller` on a control plane";
+pub const NO_DRIVER: &str =
+    "the kubelet does not know the driver; see `journalctl -u arcus-agent` on the node";
+pub const WITHOUT_FENCE: &str = "after a loss, switch the machine off and run `arcus node fence NODE`; GlusterFS with three copies or an arbiter needs no person";
+
+/// Time in seconds in which an agent that has started reports, and in which a node that is back rejoins.
+const START_S: u32 = 120;
+
+pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+    let addon = Addon::find(cluster, None)?;
+    let (leader, nodes) = (addon.leader, settings::nodes(cluster));
+    let deleted = format!("{}/deleted-claims", cluster.config.shared_directory);
+    let mut batch = cluster.batch();
+    let services = batch.each_of(nodes.iter().map(|node| {
+        let units = plan::units_of(cluster, node).into_iter();
+        let services = units.map(|unit| probe::service_with(unit, units::files(unit)));
+        (*node, Vec::from_iter(services))
+    }));
+    let seen = (state::ask(addon), addon.query("difference"));
+    let seen = batch.one(leader, seen);
+    let kept = (cluster.config.volumes).then(|| batch.one(leader, probe::directory(&deleted)));
+    let mut got = batch.send();
+    let (services, (state, difference)) = (got.take(services), got.take(seen));
+    let state = State::of(&state, leader);
+
+    let starting = services.iter().flat_map(|(_, own)| own);
+    let starting = starting
+        .filter_map(|it| startup_time_left(it, START_S.into()))
+        .max();
+    for node in nodes {
+        let own = plan::units_of(cluster, node)
+            .into_iter()
+            .zip(services.of(node));
+        let (agent, controller): (Vec<_>, Vec<_>) = own.partition(|it| it.0 != units::CONTROLLER);
+        let reports = state.known().map(|state| state.reports(node));
+        checks
+            .on(node, "agent")
+            .is(match (trouble(&agent), reports) {
+                (Some(finding), _) => finding,
+                (None, Some(true)) => passed("running, and reports"),
+                (None, Some(false)) => failed(NO_REPORT).pending_for(starting),
+                (None, None) => unknown("running, but the API does not show its report"),
+            });
+        if !controller.is_empty() {
+            let finding = trouble(&controller).unwrap_or_else(|| passed("running and enabled"));
+            checks.on(node, "controller").is(finding);
+        }
+        if needs_driver(cluster, node) {
+            (checks.on(node, "driver")).evaluate(&state, |state| match state.has_driver(node) {
+                true => passed("the kubelet knows it"),
+                false => pending(START_S, NO_DRIVER),
+            });
+        }
+    }
+    (checks.of_cluster("leader")).evaluate(&state, |state| match state.leader() {
+        Some(node) => passed(format!("on {node}")),
+        None => failed(NO_LEADER).pending_for(starting),
+    });
+    (checks.of_cluster("lost")).evaluate(&state, |state| lost(cluster, state));
+    (checks.of_cluster("objects")).evaluate(&difference, |output| match addon::is_same(output) {
+        Ok(()) => passed("as Arcus wrote them"),
+        Err(why) => failed(format!("{why}; run `arcus apply`")),
+    });
+    if cluster.fast_failover {
+        checks.of_cluster("fence").is(match missing_fence(cluster) {
+            Some(why) => warned(format!("{why}; {WITHOUT_FENCE}")),
+            None => passed("the storage can shut a node out"),
+        });
+    }
+    if let Some(kept) = kept {
+        (checks.of_cluster("deleted-claims")).evaluate(&got.take(kept), |found| match found {
+            Some(found) if found.entries > 0 => warned(format!(
+                "{deleted} has a folder for each day with deleted claims: {}; remove those that nobody needs",
+                found.entries
+            )),
+            _ => passed("none"),
+        });
+    }
+    Ok(())
+}
+
+/// What is wrong with the first of these units that does not run as it should.
+fn trouble(units: &[(&str, &Observed<Option<ServiceFact>>)]) -> Option<Finding> {
+    units.iter().find_map(|(unit, found)| {
+        let why = match found {
+            Unknown(problem) => return Some(unknown(problem.message.clone())),
+            Known(None) => "is not installed",
+            // A migration has stopped it.
+            Known(Some(service)) if service.blocked => return None,
+            Known(Some(service)) if !service.active => "does not run",
+            Known(Some(service)) if !service.enabled => "does not start at boot",
+            Known(Some(service)) if service.stale => "runs with old files",
+            Known(Some(_)) => return None,
+        };
+        Some(failed(format!("{unit} {why}; run `arcus apply`")))
+    })
+}
+
+fn lost(cluster: &Cluster<Config>, state: &State) -> Finding {
+    let all = state.lost.iter();
+    let all = all.map(|(node, lost)| lost.describe(node));
+    let is_back = |name: &String| cluster.node(name).is_some_and(|node| state.reports(node));
+    match Vec::from_iter(all).join("; ") {
+        text if text.is_empty() => passed("none"),
+        text if state.lost.keys().all(is_back) => pending(START_S, text),
+        text => failed(text),
+    }
+}
+
+/// Why pods with state will not move by themselves.
+pub fn missing_fence(cluster: &Cluster<Config>) -> Option<&'static str> {
+    (cluster.fast_failover && settings::fence(cluster).is_none()).then_some(
+        "no storage of this cluster can fence a lost node, so its pods with state will wait",
+    )
+}
+
+pub fn needs_driver(cluster: &Cluster<Config>, node: &Node) -> bool {
+    cluster.config.volumes && layout::runs_pods(node)
+}

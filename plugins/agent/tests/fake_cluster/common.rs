@@ -1,0 +1,123 @@
+//! Machines with Kubernetes and a storage. The simulated agent only reports; tests put lost nodes into `lost`.
+
+use arcus_agent_plugin::Agent;
+use arcus_kubernetes::fake::{NODES, machines, running};
+use arcus_sdk::contract::inputs::{FenceGroup, FenceOffer, StorageOffer};
+use arcus_sdk::fake::{Fixture, Invocation, Lab, Package, World};
+use arcus_sdk::prelude::*;
+use serde_json::{Value, json};
+
+pub const ALL: &str = r#"{"volumes": true, "load-balancer": true}"#;
+pub const APPLIED: &str = "objects /etc/arcus-agent/objects.yaml";
+pub const DRILL: &str = "objects /etc/arcus-agent/drill.yaml";
+const NOW: &str = "2026-12-26T10:00:00";
+
+pub fn world(count: usize) -> World {
+    let mut world = machines(&NODES[..count]);
+    world.offers(Package::new("nftables", "1.0.6"));
+    world.simulate(|world, run| Some(run.prints(kubectl(world, run)?)));
+    world.simulate(|world, run| {
+        let verb = run.matches(["/usr/local/bin/arcus-agent", "credentials"])?;
+        let accounts = world.nodes.iter().map(|node| format!("node-{}", node.name));
+        for account in Vec::from_iter(accounts.chain(["controller".into()])) {
+            let path = format!("/etc/arcus-agent/issued/{account}.json");
+            if verb[0] == "write" {
+                world.directory(&run.node, "/etc/arcus-agent/issued");
+                world.write(&run.node, &path, account);
+            } else if world.read(&run.node, &path).is_none() {
+                return Some(run.fails(1, format!("{path} is missing")));
+            }
+        }
+        Some(run.prints(""))
+    });
+    world
+}
+
+fn kubectl(world: &mut World, run: &Invocation) -> Option<String> {
+    let has = |word: &str| run.argv.iter().any(|it| it == word);
+    let kept = |key: &str| world.memory.get(key).cloned().unwrap_or_default();
+    Some(match () {
+        () if has("date") => NOW.into(),
+        () if has("configmaps,leases") => state(world).to_string(),
+        () if has("storageclasses,ingressclasses") => kept("classes"),
+        () if has("services") => kept("node-ports"),
+        () if has("nodes") => nodes(world).to_string(),
+        () if has("pods") => kept("drill-pods"),
+        () if has("delete") => world.memory.remove(DRILL).unwrap_or_default(),
+        () if has("taint") => {
+            let node = &run.argv[run.argv.len() - 2];
+            let lost = json!({ node: { "phase": "fenced" } });
+            world.memory.insert("lost".into(), lost.to_string());
+            world.memory.insert("off".into(), node.clone());
+            String::new()
+        }
+        () => return None,
+    })
+}
+
+fn nodes(world: &World) -> Value {
+    let off = json!({ "key": "node.kubernetes.io/out-of-service", "value": "nodeshutdown", "effect": "NoSchedule" });
+    let node = |node: &Node| {
+        let taints = (world.memory.get("off") == Some(&node.name)).then_some(&off);
+        json!({ "metadata": { "name": node.name }, "spec": { "taints": Vec::from_iter(taints) } })
+    };
+    json!({ "items": Vec::from_iter(world.nodes.iter().map(node)) })
+}
+
+fn state(world: &World) -> Value {
+    let mut items = vec![json!({ "data": { "lost": world.memory.get("lost") } })];
+    for (node, machine) in world.machines.iter().filter(|it| it.1.reachable) {
+        let report = json!({ "registered": !machine.memory.contains_key("no-driver") });
+        let leases = [
+            ("arcus-agent.service", format!("node-{node}")),
+            ("arcus-controller.service", "controller".into()),
+        ];
+        for (_, name) in leases.iter().filter(|(unit, _)| machine.runs(unit)) {
+            items.push(json!({
+                "metadata": { "name": name, "annotations": { "arcus/report": report.to_string() } },
+                "spec": { "holderIdentity": node, "renewTime": format!("{NOW}.5Z") },
+            }));
+        }
+    }
+    json!({ "items": items })
+}
+
+/// With fast failover, and a storage on the control planes that has a fence.
+pub fn with(config: &str, world: World) -> Fixture {
+    let nodes: Vec<String> = world.nodes.iter().map(|node| node.name.clone()).collect();
+    let fixture = running(include_str!("../../manifest.toml"), config, world);
+    let names: Vec<&str> = nodes.iter().map(String::as_str).collect();
+    (fixture.provided(milestone::STORAGE_MOUNTED, &names)).given(|given| {
+        given.fast_failover = true;
+        given.requirements.shared = Some(SharedDirectory {
+            path: "/srv/shared".into(),
+            nodes: nodes.clone(),
+            attach: true,
+            users: Vec::new(),
+        });
+        given.requirements.machines = vec![Machine {
+            role: "control-plane".into(),
+            ports: vec![2379, 2380, 6443, 9471, 9472, 10250],
+            ..Machine::default()
+        }];
+        let storage = StorageOffer {
+            source: "10.99.0.11:/data".into(),
+            ..StorageOffer::default()
+        };
+        given.offers.storage = vec![("any".into(), storage)];
+        given.offers.fence = Some(FenceOffer {
+            ports: vec![(49152, 60999)],
+            groups: vec![FenceGroup {
+                nodes: ["k1", "k2", "k3"].map(Into::into).to_vec(),
+                needed: 2,
+            }],
+            units: vec!["glusterd.service".into()],
+        });
+    })
+}
+
+pub fn installed(count: usize) -> Lab<Agent> {
+    let mut lab = Lab::new(with(ALL, world(count)));
+    lab.apply();
+    lab
+}

@@ -1,0 +1,91 @@
+//! Lost nodes: what the operator sees and decides, and the drills.
+
+use crate::common::{ALL, DRILL, installed, with, world};
+use arcus_agent_plugin::Agent;
+use arcus_sdk::contract::checks::Outcome;
+use arcus_sdk::fake::Lab;
+use serde_json::json;
+
+#[test]
+fn status_and_verify_say_why_pods_wait() {
+    let lab = installed(4);
+    let lost = json!({ "w1": { "since": "10:00", "phase": "lost", "reason": "silent", "waits": "no fence" } });
+    lab.world().memory.insert("lost".into(), lost.to_string());
+    let says = "w1 is lost: no fence (since 10:00: silent)";
+    assert_eq!(lab.pending().unwrap()[0].message, says);
+    let check = || {
+        lab.checks()
+            .into_iter()
+            .find(|it| it.0 == "lost")
+            .unwrap()
+            .1
+    };
+    assert!(matches!(check().outcome, Outcome::Pending(_)));
+    lab.world().machine("w1").reachable = false;
+    assert_eq!((check().outcome, &*check().detail), (Outcome::Failed, says));
+}
+
+#[test]
+fn the_operator_can_declare_only_a_silent_node_off() {
+    let mut lab = installed(4);
+    lab.fencing("k1");
+    assert_eq!(lab.refusal()[0].code, "agent.still-runs");
+    lab.world().machine("k1").reachable = false;
+    assert_eq!(lab.apply().performed().len(), 1);
+    assert_eq!(lab.world().memory["off"], "k1");
+    assert!(lab.apply().performed().is_empty());
+}
+
+#[test]
+fn a_drill_needs_pods_on_the_node_that_fails_and_passes_when_they_have_moved() {
+    let lab = installed(3);
+    let set = |key: &str, value: &str| _ = lab.world().memory.insert(key.into(), value.into());
+    let place = |node: &str| {
+        let many = "many|k1|k1|True\nmany|k1|k2|True\nmany|k1|k3|True\n";
+        let single = format!("single|k1|{node}|True\nstateful|k1|{node}|True\n");
+        set("drill-pods", &(many.to_owned() + &single));
+    };
+    set("classes", "IngressClass traefik true\n");
+    set("node-ports", "30900 30902");
+    let drill = lab.drills().unwrap().remove(1);
+    let monitors = Vec::from_iter(drill.monitors.iter().map(|it| it.id.as_str()));
+    assert_eq!(
+        monitors,
+        [
+            "ingress",
+            "service",
+            "one-replica",
+            "stateful-set",
+            "writes"
+        ]
+    );
+
+    place("k2");
+    let error = lab.begin_drill(&drill).unwrap_err().to_string();
+    assert!(
+        error.contains("`single` has no pod on that node"),
+        "{error}"
+    );
+    place("k1");
+    lab.begin_drill(&drill).unwrap();
+    let objects = lab.world().memory[DRILL].clone();
+    assert!(
+        objects.contains("30901") && !objects.contains("30902"),
+        "{objects}"
+    );
+    assert_eq!(
+        lab.missing(&drill.during_fault),
+        ["`single` is not ready on another node"]
+    );
+    place("k3");
+    assert!(lab.missing(&drill.during_fault).is_empty());
+    lab.end_drill(&drill).unwrap();
+    assert!(!lab.world().memory.contains_key(DRILL));
+}
+
+#[test]
+fn only_the_first_start_of_the_agent_waits_for_the_mount() {
+    let new = Lab::<Agent>::new(with(ALL, world(3)));
+    assert_eq!(new.step("run-agent:k1").needs.len(), 1);
+    assert!(installed(3).step("run-agent:k1").needs.is_empty());
+}

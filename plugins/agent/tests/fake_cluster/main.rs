@@ -1,0 +1,5 @@
+//! Tests the plugin on the fake cluster. `host/agent` has the tests of the program itself.
+
+mod common;
+mod lost;
+mod plans;

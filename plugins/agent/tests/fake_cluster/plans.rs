@@ -1,0 +1,123 @@
+//! Installation, refusals and verification.
+
+use crate::common::{ALL, APPLIED, installed, with, world};
+use arcus_agent_plugin::Agent;
+use arcus_kubernetes::fake::finds;
+use arcus_sdk::contract::inputs::Offers;
+use arcus_sdk::fake::{Fixture, Lab, Trouble};
+use serde_json::Value;
+
+/// With one gateway there are no drills. Their goals are only met after a fault.
+fn bare() -> Fixture {
+    with(ALL, world(4)).given(|given| given.offers.gateway.as_mut().unwrap().nodes.truncate(1))
+}
+
+arcus_sdk::properties!(Agent, bare);
+
+#[test]
+fn the_settings_are_those_that_the_program_is_tested_with() {
+    let written = installed(3)
+        .world()
+        .text("k2", "/etc/arcus-agent/config.json");
+    let example = include_str!("../../../../host/agent/example.json");
+    let parse = |text: &str| serde_json::from_str::<Value>(text).unwrap();
+    assert_eq!(parse(&written.unwrap()), parse(example));
+}
+
+#[test]
+fn a_worker_has_only_its_own_token() {
+    let lab = installed(4);
+    let files = lab.world().below("w1", "/etc/arcus-agent");
+    assert_eq!(files.len(), 2, "{:?}", files.keys());
+    let world = lab.world();
+    let token = world.read("w1", "/etc/arcus-agent/node.json").unwrap();
+    assert_eq!((&token.content[..], token.mode), (&b"node-w1"[..], 0o600));
+}
+
+#[test]
+fn a_new_program_restarts_the_agent_but_no_pods() {
+    let before = installed(3).world().clone();
+    let mut lab = Lab::<Agent>::new(with(ALL, before).artifact("agent-amd64", b"newer"));
+    let report = lab.apply();
+    let mut on_k2 = report.performed();
+    on_k2.retain(|step| step.ends_with(":k2"));
+    assert_eq!(on_k2, ["program:k2", "run-agent:k2", "run-controller:k2"]);
+}
+
+#[test]
+fn each_node_gets_the_program_for_its_processor() {
+    let mut mixed = world(4);
+    mixed.machine("w1").os.arch = "aarch64".into();
+    let mut lab = Lab::<Agent>::new(with(ALL, mixed));
+    lab.apply();
+    let program = |node| lab.world().text(node, "/usr/local/bin/arcus-agent");
+    assert_eq!(program("k1").unwrap(), "artifact agent-amd64");
+    assert_eq!(program("w1").unwrap(), "artifact agent-arm64");
+}
+
+#[test]
+fn what_the_agent_lacks_is_refused() {
+    let refused = |change: fn(&mut Offers)| {
+        let lab = Lab::<Agent>::new(with(ALL, world(3)).given(|it| change(&mut it.offers)));
+        match lab.requirements() {
+            Err(Trouble::Refused(mut problems)) => problems.remove(0).code,
+            other => panic!("{other:?}"),
+        }
+    };
+    assert_eq!(refused(|it| it.storage.clear()), "agent.no-storage");
+    assert_eq!(refused(|it| it.gateway = None), "agent.no-address");
+    assert_eq!(refused(|it| it.kubernetes = None), "kubernetes.missing");
+    assert_eq!(
+        refused(|it| it.kubernetes.as_mut().unwrap().version = "1.29.9".into()),
+        "agent.kubernetes-version"
+    );
+}
+
+#[test]
+fn another_default_class_is_refused_only_with_volumes() {
+    let mut world = world(3);
+    let classes = "StorageClass fast \nStorageClass local-path true\n";
+    world.memory.insert("classes".into(), classes.into());
+    let problem = Lab::<Agent>::new(with(ALL, world.clone()))
+        .refusal()
+        .remove(0);
+    assert!(
+        problem.message.ends_with("class `local-path`"),
+        "{problem:?}"
+    );
+    Lab::<Agent>::new(with("{}", world)).apply();
+}
+
+#[test]
+fn without_a_fence_the_operator_learns_that_pods_will_wait() {
+    let mut lab = Lab::<Agent>::new(with(ALL, world(3)).given(|it| it.offers.fence = None));
+    lab.apply();
+    let [(name, check)] = &lab.bad_checks()[..] else {
+        panic!("{:#?}", lab.bad_checks())
+    };
+    assert!(name == "fence" && check.detail.contains("`arcus node fence NODE`"));
+}
+
+#[test]
+fn verify_finds_each_part_that_does_not_work() {
+    let lab = installed(4);
+    finds(&lab, ("driver", Some("w1")), "does not know", |world| {
+        (world.machine("w1").memory).insert("no-driver".into(), String::new());
+    });
+    finds(&lab, ("objects", None), "v1.Namespace..a", |world| {
+        world.memory.remove(APPLIED);
+    });
+    finds(&lab, ("deleted-claims", None), "claims: 1;", |world| {
+        world.directory("k1", "/srv/shared/deleted-claims/2026-12-26");
+    });
+}
+
+#[test]
+fn a_node_that_leaves_keeps_no_token() {
+    let mut lab = installed(4);
+    lab.removing("k3");
+    lab.apply();
+    let world = lab.world();
+    assert!(!world.at("k3").runs("arcus-controller.service"));
+    assert_eq!(world.below("k3", "/etc/arcus-agent").len(), 1);
+}

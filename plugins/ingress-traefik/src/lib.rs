@@ -1,0 +1,168 @@
+//! Ingress plugin for Traefik: one pod on each gateway brings HTTP requests to applications.
+
+mod conflicts;
+mod objects;
+
+use arcus_kubernetes::addon::{self, Addon};
+use arcus_kubernetes::{api, layout, pods};
+use arcus_sdk::prelude::*;
+
+const FOLDER: &str = "/var/lib/arcus-traefik";
+const OBJECTS: &str = "/var/lib/arcus-traefik/objects.yaml";
+const GATEWAY: &str = "gateway";
+const PORTS: [u16; 2] = [80, 443];
+/// Where Traefik reports its health, on 127.0.0.1. `objects.yaml` has it, too.
+const PING_PORT: u16 = 9473;
+/// Time in seconds until it runs on all gateways. They download its image first.
+const READY_S: u32 = 600;
+
+/// Settings of the plugin in the cluster file. `manifest.toml` describes them.
+#[derive(Debug, serde::Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    image: String,
+    arguments: Vec<String>,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            image: "traefik:v3.7.1".into(),
+            arguments: Vec::new(),
+        }
+    }
+}
+
+/// The plugin.
+pub struct Traefik;
+
+impl Plugin for Traefik {
+    type Config = Config;
+
+    fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        let addon = Addon::with_file(cluster, OBJECTS)?;
+        let conflicts = conflicts::find(cluster, addon);
+        if !conflicts.is_empty() {
+            return Err(conflicts);
+        }
+        let (leader, text) = (addon.leader, objects::text(cluster, &addon.offer.api));
+        let folder = plan.directory("folder", leader, FOLDER, 0o700);
+        let applied = addon
+            .apply(cluster, (OBJECTS, text), &[], &folder, plan)
+            .title("run Traefik on the gateways");
+        for node in gateways(cluster) {
+            let requests = ["pods", "rollout"].map(|id| addon.query(id).on(leader));
+            let requests = requests.into_iter().chain([probe::sockets().on(node)]);
+            plan.wait("ready", node, requests, "Traefik is ready", READY_S)
+                .after([&applied]);
+        }
+        Ok(())
+    }
+
+    fn goals() -> Goals<Config> {
+        Goals::new()
+            .on("apply", addon::is_applied)
+            .on("ready", is_ready)
+    }
+
+    fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        let addon = Addon::find(cluster, None)?;
+        let mut batch = cluster.batch();
+        let listed = batch.one(
+            addon.leader,
+            (addon.query("pods"), addon.query("difference")),
+        );
+        let ports = batch.each(gateways(cluster), probe::sockets());
+        let mut got = batch.send();
+        let ((listed, difference), ports) = (got.take(listed), got.take(ports));
+        checks
+            .of_cluster("objects")
+            .evaluate(&difference, |output| match addon::is_same(output) {
+                Ok(()) => passed("as Arcus wrote them"),
+                Err(why) => failed(format!("{why}; run `arcus apply`")),
+            });
+        for node in gateways(cluster) {
+            checks.on(node, "traefik").evaluate(ports.of(node), |all| {
+                match (listed.known().map(|it| runs_on(node, it)), listens(all)) {
+                    (Some(Err(why)), _) | (_, Err(why)) => pending(pods::START_S, why),
+                    (None, _) => unknown("the API does not list its pod"),
+                    (Some(Ok(())), Ok(())) => passed("ready on ports 80 and 443"),
+                }
+            });
+        }
+        Ok(())
+    }
+
+    fn requirements(_: &Cluster<Config>) -> Result<RequirementSet, Vec<Problem>> {
+        Ok(RequirementSet {
+            machines: vec![Machine {
+                role: GATEWAY.into(),
+                installed_unit: Some("kubelet.service".into()),
+                ports: [&PORTS[..], &[PING_PORT]].concat(),
+                ..Machine::default()
+            }],
+            health: vec![HealthCheck {
+                role: GATEWAY.into(),
+                purpose: AddressPurpose::Applications,
+                url: format!("http://127.0.0.1:{PING_PORT}/ping"),
+                unit: None,
+            }],
+            ..RequirementSet::default()
+        })
+    }
+
+    fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
+        let mut found = Vec::from_iter(addon::offer(cluster, "Traefik").err());
+        let machines = cluster.requirements.machines.iter();
+        let users = machines.filter(|it| it.role == GATEWAY && it.ports.contains(&PORTS[0]));
+        if users.count() > 1 {
+            let message = "the platform has its own gateway on ports 80 and 443";
+            let help = "remove the section `ingress`";
+            found.push(problem("traefik.other-gateway", message).at("").help(help));
+        }
+        if gateways(cluster).is_empty() {
+            let message = format!("no node of Kubernetes has the role `{GATEWAY}`");
+            let help = "give it to the nodes that users connect to";
+            found.push(problem("traefik.no-gateway", message).help(help));
+        }
+        found
+    }
+}
+
+/// The nodes that run Traefik, by name.
+fn gateways(cluster: &Cluster<Config>) -> Vec<&Node> {
+    let mut nodes = layout::by_name(cluster.role(GATEWAY));
+    nodes.retain(|node| layout::runs_pods(node));
+    nodes
+}
+
+/// Reads the query `pods`. `Err`: why Traefik is not ready on this node.
+fn runs_on(node: &Node, listed: &Output) -> Result<(), String> {
+    let mut own = pods::current(listed)?;
+    own.retain(|pod| pod.node == node.name);
+    match own.is_empty() {
+        true => Err(format!("{} has no pod of Traefik", node.name)),
+        false => pods::are_ready(&own),
+    }
+}
+
+fn listens(sockets: &[Socket]) -> Result<(), String> {
+    match PORTS.into_iter().find(|port| sockets.tcp(*port).is_none()) {
+        Some(port) => Err(format!("port {port} is closed")),
+        None => Ok(()),
+    }
+}
+
+/// Evaluates `ready`.
+fn is_ready(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    runs_on(case.node()?, case.get(0)?)?;
+    listens(case.get::<Vec<Socket>>(2)?)?;
+    let rollout = case.get::<Output>(1)?;
+    match rollout.text().split_once('|') {
+        Some((wanted, done)) if wanted == done => met(),
+        Some(_) => unmet("some pods still have the old settings"),
+        None => unmet(api::reason(rollout)),
+    }
+}
+
+arcus_sdk::export!(ingress + requirements: Traefik);

@@ -1,0 +1,67 @@
+//! Traefik's objects in Kubernetes.
+
+use crate::{Config, PING_PORT, gateways};
+use arcus_kubernetes::layout;
+use arcus_sdk::prelude::*;
+use arcus_sdk::quoted;
+
+const OBJECTS: &str = include_str!("objects.yaml");
+
+const ARGUMENTS: [&str; 16] = [
+    "--entryPoints.web.address=:80",
+    "--entryPoints.web.asDefault=true",
+    "--entryPoints.web.http.middlewares=retry@file",
+    "--entryPoints.websecure.address=:443",
+    "--entryPoints.websecure.asDefault=true",
+    "--entryPoints.websecure.http.middlewares=retry@file",
+    "--entryPoints.websecure.http.tls=true",
+    // While it stops, its health check fails first, so the address leaves before the ports close.
+    "--entryPoints.web.transport.lifeCycle.requestAcceptGraceTimeout=10s",
+    "--entryPoints.websecure.transport.lifeCycle.requestAcceptGraceTimeout=10s",
+    "--providers.file.filename=/settings/retry.yaml",
+    "--providers.kubernetesIngress=true",
+    "--providers.providersThrottleDuration=500ms",
+    // A request can get the pod of a lost node several times in a row, so each try is short. An idle connection to that
+    // pod would swallow a request, so none stays long.
+    "--serversTransport.forwardingTimeouts.dialTimeout=100ms",
+    "--serversTransport.forwardingTimeouts.idleConnTimeout=1s",
+    "--global.checkNewVersion=false",
+    "--global.sendAnonymousUsage=false",
+];
+
+/// The file for `kubectl apply`.
+pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
+    let mut arguments = ARGUMENTS.map(str::to_owned).to_vec();
+    arguments.push("--ping.entryPoint=ping".into());
+    arguments.push(format!("--entryPoints.ping.address=127.0.0.1:{PING_PORT}"));
+    if let Some(gateway) = &cluster.offers.gateway {
+        let option = "--providers.kubernetesIngress.ingressEndpoint.ip";
+        arguments.push(format!("{option}={}", gateway.address));
+    }
+    // Kubernetes would replace `$(NAME)`.
+    let own = cluster.config.arguments.iter();
+    arguments.extend(own.map(|argument| argument.replace('$', "$$")));
+    let term = |node: &Node| {
+        let name = quoted(&node.name);
+        format!("{{ matchFields: [{{ key: metadata.name, operator: In, values: [{name}] }}] }}")
+    };
+    let list = |items: Vec<String>| format!("[{}]", items.join(", "));
+    let authority = api.trim_start_matches("https://");
+    let (host, port) = match authority.rsplit_once(':') {
+        Some((_, port)) if port.parse::<u16>().is_ok() => (layout::host_of(authority), port),
+        _ => (authority, "443"),
+    };
+    // The operator's arguments come last, so nothing in them is replaced.
+    OBJECTS
+        .replace(
+            "<gateways>",
+            &list(gateways(cluster).into_iter().map(term).collect()),
+        )
+        .replace("<image>", &quoted(&cluster.config.image))
+        .replace("<api-host>", &quoted(host))
+        .replace("<api-port>", &quoted(port))
+        .replace(
+            "<arguments>",
+            &list(arguments.iter().map(|it| quoted(it)).collect()),
+        )
+}

@@ -1,0 +1,124 @@
+//! For plugins that add objects to any Kubernetes: one file has all of them, and the API must have exactly those.
+//!
+//! The manifest must permit the command of [`Addon::apply`], and the queries `api` and `difference`. Its goals must have
+//! `apply`, with [`is_applied`].
+
+use crate::{api, layout};
+use arcus_sdk::prelude::*;
+
+/// Exit status of `kubectl diff` if the API has something else.
+const DIFFERS: i32 = 1;
+
+/// The Kubernetes of the cluster file, and a node that runs `kubectl`.
+#[derive(Debug, Clone, Copy)]
+pub struct Addon<'a> {
+    pub offer: &'a KubernetesOffer,
+    pub leader: &'a Node,
+}
+
+/// The offer of Kubernetes. `what` needs it, such as `Traefik`.
+pub fn offer<'a, C>(cluster: &'a Cluster<C>, what: &str) -> Result<&'a KubernetesOffer, Problem> {
+    cluster.offers.kubernetes.as_ref().ok_or_else(|| {
+        let message = format!("{what} needs Kubernetes, and the cluster file has no such section");
+        problem("kubernetes.missing", message).help(
+            "add a section such as `kubernetes: { use: kubeadm, kubeadm: { version: 1.34.3 } }`",
+        )
+    })
+}
+
+impl<'a> Addon<'a> {
+    /// Chooses the first node by name on which `kubectl` works. Before the installation: the first one.
+    pub fn find<C>(cluster: &'a Cluster<C>, without: Option<&Node>) -> Result<Self, Problem> {
+        let offer = offer(cluster, "this plugin")?;
+        let mut nodes = layout::by_name(cluster.named(&offer.nodes));
+        nodes.retain(|node| without.is_none_or(|other| other.name != node.name));
+        let ask = probe::query("api", [offer.kubeconfig.as_str()]);
+        let answers = cluster.ask_each(nodes.iter().copied(), ask);
+        let works = |node: &&&Node| answers.of(node).is_known_and(|output| output.is_ok());
+        let leader = nodes.iter().find(works).or(nodes.first());
+        let leader = leader.ok_or_else(|| {
+            problem(
+                "kubernetes.no-control-plane",
+                "no other node can run `kubectl`",
+            )
+            .help("start the control plane first")
+        })?;
+        Ok(Self { offer, leader })
+    }
+
+    /// For a plan: chooses the node that has the file of the objects, if it answers. So all rounds choose the same one,
+    /// also if the API is down for a moment.
+    pub fn with_file<C>(cluster: &'a Cluster<C>, path: &str) -> Result<Self, Problem> {
+        let found = Self::find(cluster, None)?;
+        let nodes = layout::by_name(cluster.named(&found.offer.nodes));
+        let files = cluster.ask_each(nodes.iter().copied(), probe::file(path));
+        let rank = |node: &&Node| match files.of(node) {
+            Known(Some(_)) => 0,
+            Known(None) if node.name == found.leader.name => 1,
+            Known(None) => 2,
+            Unknown(_) => 3,
+        };
+        let leader = nodes.into_iter().min_by_key(rank).unwrap_or(found.leader);
+        Ok(Self { leader, ..found })
+    }
+
+    /// The command with these arguments.
+    pub fn kubectl(self, arguments: &[&str]) -> Vec<String> {
+        let program = ["kubectl", "--kubeconfig", &self.offer.kubeconfig];
+        let words = program.iter().chain(arguments);
+        words.map(ToString::to_string).collect()
+    }
+
+    /// A query of the manifest whose only placeholder is the kubeconfig.
+    pub fn query(self, id: &str) -> Ask<Output> {
+        probe::query(id, [self.offer.kubeconfig.as_str()])
+    }
+
+    /// Writes the objects to `path`, and gives them to the API once all nodes have joined. `options` follow `apply`.
+    pub fn apply<C>(
+        self,
+        cluster: &Cluster<C>,
+        (path, objects): (&str, String),
+        options: &[&str],
+        after: &Planned,
+        plan: &mut Plan,
+    ) -> Planned {
+        let objects = file(path).content(objects);
+        let written = plan.file("objects", self.leader, objects.clone());
+        let argv = self.kubectl(&[&["apply", "--filename", path], options].concat());
+        plan.command("apply", self.leader, argv)
+            .until(
+                [
+                    probe::file_is(objects).on(self.leader),
+                    self.query("difference").on(self.leader),
+                ],
+                format!("the API has the objects of {path}"),
+                30,
+            )
+            .timeout_s(300)
+            .after([&written.after([after])])
+            .needs(milestone::KUBERNETES_JOINED, layout::all(cluster))
+    }
+}
+
+/// Evaluates `apply`. It also notices objects that somebody has changed or deleted.
+pub fn is_applied<C>(_: &Cluster<C>, case: &Case<'_>) -> GoalResult {
+    if *case.get::<FileMatch>(0)? != FileMatch::Same {
+        return unmet("the settings have changed");
+    }
+    Ok(is_same(case.get(1)?)?)
+}
+
+/// Reads the query `difference`. `Err`: what differs.
+pub fn is_same(difference: &Output) -> Result<(), String> {
+    let text = difference.text();
+    // Such as `diff -u -N /tmp/LIVE-1/apps.v1.DaemonSet.ns.name /tmp/MERGED-2/apps.v1.DaemonSet.ns.name`.
+    let objects = text.lines().filter(|line| line.starts_with("diff "));
+    let objects: Vec<&str> = objects.filter_map(|it| it.rsplit('/').next()).collect();
+    match (difference.status, objects.as_slice()) {
+        (0, _) => Ok(()),
+        (DIFFERS, [one]) => Err(format!("the API lacks {one}, or it differs")),
+        (DIFFERS, [one, ..]) => Err(format!("{} objects differ, such as {one}", objects.len())),
+        _ => Err(api::reason(difference)),
+    }
+}
