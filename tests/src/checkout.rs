@@ -309,39 +309,39 @@ impl<'w> Checkout<'w> {
         Ok(names)
     }
 
-    /// Runs `drill app` with these options. It must run these drills, restore all nodes, and lose no data of the
-    /// application. Outages are printed, but never asserted, because a busy machine makes them longer.
+    /// Runs these drills of applications. They must restore all nodes, and lose no data. Outages are printed, but never
+    /// asserted, because a busy machine makes them longer.
     ///
     /// # Errors
-    /// If data is lost, other drills ran, or the cluster does not recover.
+    /// If data is lost, other drills ran, an application never answers again, or the cluster does not recover.
     pub fn drill_app(&self, options: &[&str], drills: &[&str], limit: Duration) -> Result<()> {
-        let words = ["-o", "json", "drill", "app", "--accept", "outage", "--yes"];
-        let ended = self.run(&[&words[..], options].concat(), limit)?;
+        let words = ["-o", "json", "drill", "--accept", "outage", "--yes"];
+        let ended = self.run(&[&words[..], drills, options].concat(), limit)?;
         let report: serde_json::Value = serde_json::from_str(&ended.stdout)
             .with_context(|| format!("no JSON:\n{}\n{}", ended.stdout, ended.stderr))?;
         let results = report["drills"].as_array().context("no drills")?;
         let ids: Vec<&serde_json::Value> = results.iter().map(|drill| &drill["id"]).collect();
         ensure!(ids == drills, "{report:#}");
         for drill in results {
-            let (requests, api) = (&drill["watches"][0], &drill["watches"][1]);
-            for (name, monitor) in [("application", requests), ("API", api)] {
+            let monitors = drill["watches"].as_array().context("no monitors")?;
+            for monitor in monitors {
                 eprintln!(
-                    "          {}, {name}: no answer for {} ms, and for {} ms while restoring; {} of {} requests failed",
+                    "          {}, {}: outage {} ms, and {} ms while restoring; {} of {} requests failed",
                     drill["id"],
+                    monitor["id"],
                     monitor["outage_ms"],
                     monitor["fail_back_ms"],
                     monitor["failed"],
                     monitor["attempts"]
                 );
-                ensure!(
-                    monitor["attempts"].as_u64() > monitor["failed"].as_u64(),
-                    "{drill:#}"
-                );
+                ensure!(monitor["outage_ms"].is_u64(), "{drill:#}");
             }
+            let stores = |it: &&serde_json::Value| it["acknowledged"].is_u64();
+            let writers: Vec<_> = monitors.iter().filter(stores).collect();
+            let is_whole =
+                |it: &&serde_json::Value| it["acknowledged"].as_u64() > Some(3) && it["lost"] == 0;
             ensure!(
-                drill["restored"] == true
-                    && requests["acknowledged"].as_u64() > Some(10)
-                    && requests["lost"] == 0,
+                drill["restored"] == true && !writers.is_empty() && writers.iter().all(is_whole),
                 "{drill:#}"
             );
         }

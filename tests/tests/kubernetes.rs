@@ -1,14 +1,17 @@
-//! A real Kubernetes on three bare machines, each with every role. Arcus is killed while it builds the cluster, and an
-//! application with a volume stays up while a machine fails.
+//! A real Kubernetes on three bare machines, each with every role. Arcus is killed while it builds the cluster.
+//! Ordinary applications run there, and survive the loss of a machine.
+
+#[path = "kubernetes/applications.rs"]
+mod applications;
 
 use std::fs;
-use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use arcus_lab::{App, KUBECTL, World, nodes_of, wait_until};
+use arcus_lab::users::Users;
+use arcus_lab::{KUBECTL, World, nodes_of, wait_until};
 use arcus_tests::{Checkout, Power, Running, Scenes, root};
 
 /// Longest time for an apply, on a busy machine.
@@ -17,7 +20,6 @@ const APPLY: Duration = Duration::from_secs(600);
 const DRILLS: Duration = Duration::from_secs(900);
 /// Longest time for other commands.
 const SOON: Duration = Duration::from_secs(180);
-const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 100);
 
 #[test]
 fn builds_kubernetes_for_an_application_that_stays_up() {
@@ -54,15 +56,30 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
     scenes.play("the operator uses `kubectl` with a kubeconfig file", || {
         cluster.gives_access()
     });
-    scenes.play("users reach an application at the virtual address", || {
-        let control = world.node("k2")?;
-        App::deploy(&world, &control, "uploads", ADDRESS).map(drop)
+    let users = Users::on(&world, "k2").expect("a node");
+    scenes.play("an ordinary application runs unchanged", || {
+        applications::run_unchanged(&users)
+    });
+    scenes.play("its Ingress gets TLS from a Secret", || {
+        applications::get_tls_from_a_secret(&users)
+    });
+    scenes.play("no Service takes a used port", || {
+        applications::never_take_a_used_port(&users)
+    });
+    scenes.play("a claim is mounted on one node during a rollout", || {
+        applications::write_on_one_node_at_a_time(&users)
+    });
+    scenes.play("the files of a deleted claim stay", || {
+        applications::keep_the_files_of_a_deleted_claim(&users, &cluster.checkout)
     });
     let power = Power::new(&world).expect("a power hook");
     power.while_serving(|| {
-        scenes.play("an application stays up while a machine fails", || {
+        scenes.play("applications survive the loss of a machine", || {
             cluster.stays_up(&power.hook())
         });
+    });
+    scenes.play("Prometheus can watch the agent", || {
+        applications::are_watched(&world, &users)
     });
     scenes.play(
         "killed during a drill: `drill restore` removes its application",
@@ -123,11 +140,11 @@ impl Cluster<'_> {
             .map(drop)
     }
 
-    /// The machine with every role is isolated, and then loses power.
+    /// The machine with every role loses power.
     fn stays_up(&self, hook: &Path) -> Result<()> {
         self.checkout.drill_app(
             &["--power-hook", &hook.to_string_lossy()],
-            &["app-gateway-isolate", "app-gateway-power"],
+            &["app-failover-power"],
             DRILLS,
         )
     }

@@ -1,11 +1,13 @@
 //! Rainbond 6 on three bare machines, with a stand-in for its chart: every node reaches its image registry, also after
 //! somebody has added wrong lines to `/etc/hosts`. The password of the registry is a secret, and can be replaced.
+//! Its database and its registry survive the loss of their machine.
 
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use arcus_lab::{KUBECTL, World, nodes_of, rainbond_chart};
+use arcus_lab::users::Users;
+use arcus_lab::{KUBECTL, World, nodes_of, rainbond_chart, wait_until};
 use arcus_tests::{Checkout, Scenes, registry_is_at, root};
 use uuid::Uuid;
 
@@ -13,12 +15,14 @@ use uuid::Uuid;
 const APPLY: Duration = Duration::from_secs(900);
 /// Longest time for other commands.
 const SOON: Duration = Duration::from_secs(180);
+/// Longest outage after the loss of a machine.
+const RECOVERY: Duration = Duration::from_secs(60);
 const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 100);
 /// An image of the lab's registry that no node has, because the cluster runs another version.
 const IMAGE: &str = "kube-scheduler";
 
-#[test]
-fn rainbond_6_keeps_its_registry_on_every_node() {
+/// Installs Rainbond, and plays further scenes.
+fn with_rainbond(play: impl FnOnce(&Rainbond<'_>, &mut Scenes)) {
     let file = root().join("examples/rainbond-6/cluster.yaml");
     let nodes = nodes_of(&file).expect("the example");
     let world = arcus_tests::bare(&nodes, |options| options).expect("a lab");
@@ -35,25 +39,45 @@ fn rainbond_6_keeps_its_registry_on_every_node() {
         rainbond.checkout.converged(&[], APPLY)?;
         registry_is_at(&world, ADDRESS)
     });
-    scenes.play("the registry accepts only a generated password", || {
-        rainbond.is_generated()
-    });
-    scenes.play("verify finds a wrong line, and apply corrects it", || {
-        rainbond.is_corrected()
-    });
-    scenes.play("every node downloads an image from the registry", || {
-        rainbond.push()?;
-        rainbond.pull()
-    });
-    scenes.play(
-        "a derived password stays until a setting replaces it",
-        || {
-            rainbond.is_rotated()?;
-            rainbond.pull()
-        },
-    );
+    play(&rainbond, &mut scenes);
     scenes.end();
     world.stop().expect("the end of the lab");
+}
+
+#[test]
+fn rainbond_6_keeps_its_registry_on_every_node() {
+    with_rainbond(|rainbond, scenes| {
+        scenes.play("the registry accepts only a generated password", || {
+            rainbond.is_generated()
+        });
+        scenes.play("verify finds a wrong line, and apply corrects it", || {
+            rainbond.is_corrected()
+        });
+        scenes.play("every node downloads an image from the registry", || {
+            rainbond.push()?;
+            rainbond.pull()
+        });
+    });
+}
+
+#[test]
+#[ignore = "ten minutes: cargo xtask test --long rainbond"]
+fn rainbond_6_gets_a_new_password_and_survives_the_loss_of_a_machine() {
+    with_rainbond(|rainbond, scenes| {
+        scenes.play(
+            "a derived password stays until a setting replaces it",
+            || {
+                rainbond.push()?;
+                rainbond.is_rotated()?;
+                rainbond.pull()
+            },
+        );
+        for component in ["rbd-db", "rbd-hub"] {
+            scenes.play(&format!("the machine of {component} loses power"), || {
+                rainbond.recovers(component)
+            });
+        }
+    });
 }
 
 struct Rainbond<'w> {
@@ -138,6 +162,36 @@ impl Rainbond<'_> {
         choose("generated")?;
         ensure!(self.password()? != first, "the password is the first one");
         self.is_generated()
+    }
+
+    /// The database answers again with its data, and the registry with its image.
+    fn recovers(&self, component: &str) -> Result<()> {
+        let (password, database) = (
+            self.password()?,
+            self.field("service rbd-db", ".spec.clusterIP")?,
+        );
+        let victim = Users::on(self.world, "k1")?.runs(&format!("name={component}"), "")?;
+        let (users, victim) = (
+            Users::beside(self.world, &victim)?,
+            self.world.node(&victim)?,
+        );
+        let curl = "curl --silent --fail --insecure --noproxy '*' --max-time 2";
+        let both = format!(
+            "{curl} http://{database}:3306 && \
+             {curl} --user 'admin:{password}' https://goodrain.me/v2/test/{IMAGE}/tags/list"
+        );
+        let before = users.node.sh(&both)?;
+        victim.power_off()?;
+        let took = wait_until("the database and the registry", SOON, || {
+            Ok(users.node.sh(&both).is_ok_and(|now| now == before))
+        });
+        victim.power_on()?;
+        let took = took?;
+        eprintln!("          both answer after {:.0} s", took.as_secs_f32());
+        users.all_have_rejoined()?;
+        self.checkout.run(&["verify"], APPLY)?.code(0)?;
+        ensure!(took < RECOVERY, "it took {took:?}");
+        Ok(())
     }
 
     /// Rainbond's operator leaves such a line if the first gateway has changed.

@@ -22,6 +22,7 @@ mod options;
 mod saved;
 mod standins;
 mod system;
+pub mod users;
 mod wait;
 mod world;
 

@@ -171,6 +171,23 @@ impl Node<'_> {
         self.ip(&["link", "set", &self.link(), "up"])
     }
 
+    /// Pauses the machine, as a hypervisor does: it neither runs nor answers, and notices nothing.
+    pub fn pause(&self) -> Result<()> {
+        self.cut()?;
+        self.freeze("1")
+    }
+
+    /// Lets a paused machine continue.
+    pub fn resume(&self) -> Result<()> {
+        self.heal()?;
+        self.freeze("0")
+    }
+
+    fn freeze(&self, state: &str) -> Result<()> {
+        let file = self.group_path().join("cgroup.freeze");
+        fs::write(&file, state).with_context(|| file.display().to_string())
+    }
+
     /// Limits the bandwidth of the node in both directions. The minimum is 8 kbit/s.
     pub fn slow(&self, kbit: u32) -> Result<()> {
         let rate = format!("{}kbit", kbit.max(8));

@@ -258,6 +258,11 @@ impl World {
         Ok(self.saved.base.layer(System::Kubernetes)?.join("srv/helm"))
     }
 
+    /// The program `promtool`, as [`World::helm`].
+    pub fn promtool(&self) -> Result<PathBuf> {
+        Ok(self.helm()?.with_file_name("promtool"))
+    }
+
     /// Connects to a kept world by its folder.
     pub fn attach(dir: &Path) -> Result<Self> {
         let saved = Saved::read(&dir.canonicalize().unwrap_or_else(|_| dir.to_owned()))?;

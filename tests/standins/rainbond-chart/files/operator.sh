@@ -1,7 +1,8 @@
 #!/bin/sh
 # A stand-in for Rainbond's operator. It does what Arcus depends on, with the defects of the original:
 # - `goodrain.me` leads to one gateway, and lines in /etc/hosts are only added, never corrected;
-# - gateways need ports 80 and 443, and the address in the values is not used to choose them.
+# - gateways need ports 80 and 443, and the address in the values is not used to choose them;
+# - the database tolerates all taints, so Kubernetes never takes it from a lost node.
 set -eu
 
 # Each pass is a process, so that an error ends only this pass.
@@ -182,6 +183,33 @@ spec:
 X
 }
 
+# Serves the time of its first start.
+database() {
+  claim rbd-db 21
+  service rbd-db 3306
+  cat << X
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: { name: rbd-db }
+spec:
+  serviceName: rbd-db
+  selector: { matchLabels: { name: rbd-db } }
+  template:
+    metadata: { labels: { name: rbd-db } }
+    spec:
+      terminationGracePeriodSeconds: 0
+      tolerations: [{ operator: Exists }]
+      containers:
+        - name: rbd-db
+          image: $(image rbd-db)
+          command: [sh, -euc, "[ -s /data/index.html ] || date > /data/index.html; exec httpd -f -p 3306 -h /data"]
+          readinessProbe: { httpGet: { path: /, port: 3306 }, periodSeconds: 2 }
+          volumeMounts: [{ name: data, mountPath: /data }]
+      volumes: [{ name: data, persistentVolumeClaim: { claimName: rbd-db } }]
+X
+}
+
 spec=$(api get rainbondcluster rainbondcluster --output 'jsonpath={.spec.imageHub.domain}|{.spec.nodesForGateway[0].internalIP}|{.spec.nodesForGateway[*].name}')
 IFS='|' read -r domain address names << X
 $spec
@@ -199,12 +227,13 @@ if [ "$spec" != "$(cat /tmp/applied 2> /dev/null)" ]; then
     if [ "$domain" = goodrain.me ]; then hub "$address"; fi
     gateway "$names"
     if api get rbdcomponent rbd-app-ui > /dev/null; then console; fi
+    if api get rbdcomponent rbd-db > /dev/null; then database; fi
   } > /tmp/objects.yaml
   api apply --filename /tmp/objects.yaml
   echo "$spec" > /tmp/applied
 fi
 
-state=$(api get deployments --output 'jsonpath={range .items[*]}{.metadata.name} {.spec.replicas} {.status.readyReplicas}{"\n"}{end}')
+state=$(api get deployments,statefulsets --output 'jsonpath={range .items[*]}{.metadata.name} {.spec.replicas} {.status.readyReplicas}{"\n"}{end}')
 if [ "$state" != "$(cat /tmp/state 2> /dev/null)" ]; then
   echo "$state" | grep '^rbd-' | while read -r name replicas ready; do
     if [ "$replicas" = "$ready" ]; then is_ready=True; else is_ready=False; fi

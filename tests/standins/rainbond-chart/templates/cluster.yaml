@@ -25,6 +25,9 @@ spec:
 {{- if .Values.Component.rbd_app_ui.enable }}
 {{- $_ := set $components "rbd-app-ui" (printf "rainbond:%s" $cluster.installVersion) }}
 {{- end }}
+{{- if not $cluster.regionDatabase.enable }}
+{{- $_ := set $components "rbd-db" "alpine:3" }}
+{{- end }}
 {{- range $name, $image := $components }}
 ---
 apiVersion: rainbond.io/v1alpha1
@@ -33,5 +36,5 @@ metadata: { name: {{ $name }}, namespace: {{ $.Release.Namespace }}, labels: { n
 spec:
   image: {{ $cluster.rainbondImageRepository }}/{{ $image }}
   imagePullPolicy: {{ $cluster.imagePullPolicy }}
-  replicas: {{ eq $name "rbd-app-ui" | ternary 1 $cluster.replicas }}
+  replicas: {{ list "rbd-app-ui" "rbd-db" | has $name | ternary 1 $cluster.replicas }}
 {{- end }}

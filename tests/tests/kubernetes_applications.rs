@@ -1,0 +1,117 @@
+//! A running cluster gets the agent and an ingress. Then its volumes move to a third party's storage, which has no fence.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use arcus_lab::users::{Users, without_agent};
+use arcus_lab::{World, nodes_of};
+use arcus_tests::{Checkout, bare, outside, root, stage};
+
+const LIMIT: Duration = Duration::from_secs(900);
+const GLUSTERFS: &str = "  glusterfs:\n    volume: data\n    brick: /data/brick\n";
+
+#[test]
+#[ignore = "ten minutes: cargo xtask test --long kubernetes_applications"]
+fn an_application_keeps_its_volume_through_an_upgrade_a_migration_and_a_loss() -> Result<()> {
+    let file = root().join("examples/kubernetes/cluster.yaml");
+    // These volumes need a shared directory that only root can change, and MooseFS's is open to all.
+    let example =
+        std::fs::read_to_string(&file)?.replace("    volumes:\n      uploads: 10Gi\n", "");
+    let moosefs = outside("storage-moosefs")?;
+    let world = bare(&nodes_of(&file)?, |options| options)?;
+    let checkout = Checkout::from_text(&world, &without_agent(&example))?;
+    let users = Users::on(&world, "k2")?;
+    stage("build a cluster without the agent", || {
+        checkout.converged(&[], LIMIT)
+    })?;
+    stage("add the lines: no application restarts", || {
+        users.apply(include_str!("../cases/failover.yaml"))?;
+        let pods = "get pods -o jsonpath='{range .items[*]}{.metadata.uid} {.status.containerStatuses[*].state}{end}'";
+        let before = users.until(pods, |all| all.matches("running").count() == 5)?;
+        checkout.write(&example)?;
+        checkout.converged(&[], LIMIT)?;
+        ensure!(users.until(pods, |_| true)? == before, "a pod has changed");
+        users
+            .node
+            .kubectl("delete deployment,statefulset --all")
+            .map(drop)
+    })?;
+    stage("an ordinary application stores a file", || {
+        // The master of MooseFS will be on k1, so another node must fail.
+        users.node.kubectl("cordon k1 k2")?;
+        users.apply(include_str!("../cases/ordinary-app.yaml"))?;
+        users.gets(80, "shop.example", "shop")?;
+        users
+            .node
+            .kubectl("exec deployment/shop -- sh -c 'echo kept > /files/order'")
+            .map(drop)
+    })?;
+    stage("migrate to MooseFS: the pod stops and starts again", || {
+        let pod = users.node.kubectl("get pods -l app=shop -o name")?;
+        let plugin = "plugins: { storage-moosefs: ./moosefs.wasm }\n";
+        let moved = example.replace("use: glusterfs", "use: moosefs") + plugin;
+        checkout.write(&moved.replace(
+            GLUSTERFS,
+            &format!("  migrating-from: glusterfs\n{GLUSTERFS}"),
+        ))?;
+        checkout.approve("storage-moosefs", &moosefs)?;
+        checkout
+            .run(&["migrate", "start", "--yes", "--accept", "outage"], LIMIT)?
+            .code(0)?;
+        has_its_file(&users, "", "mfs#")?;
+        ensure!(users.node.kubectl("get pods -l app=shop -o name")? != pod);
+        checkout
+            .run(&["migrate", "confirm", "--yes"], LIMIT)?
+            .code(0)?;
+        checkout.write(&moved.replace(GLUSTERFS, ""))?;
+        checkout.converged(&[], LIMIT)
+    })?;
+    stage("without a fence, the pod waits for the operator", || {
+        waits(&world, &checkout, &users)
+    })?;
+    drop((checkout, users));
+    world.stop()
+}
+
+/// The application runs on another node than `not`, with its file, on this storage.
+fn has_its_file(users: &Users<'_>, not: &str, storage: &str) -> Result<()> {
+    users.runs("app=shop", not)?;
+    users.gets(8080, "any", "shop")?;
+    let words = "exec deployment/shop -- sh -c 'cat /files/order; grep /files /proc/mounts'";
+    let found = users.until(words, |_| true)?;
+    ensure!(
+        found.starts_with("kept\n") && found.contains(storage),
+        "{found}"
+    );
+    Ok(())
+}
+
+fn waits(world: &World, checkout: &Checkout<'_>, users: &Users<'_>) -> Result<()> {
+    let fence = ["node", "fence", "k3", "--yes", "--accept", "data-loss:k3"];
+    ensure!(users.runs("app=shop", "")? == "k3");
+    users.node.kubectl("uncordon k1 k2")?;
+    checkout.run(&fence, LIMIT)?.says("agent.still-runs")?;
+    world.node("k3")?.power_off()?;
+    users.until("get events --field-selector reason=NodeLost", |all| {
+        all.contains("k3")
+    })?;
+    let status = checkout.run(&["status"], LIMIT)?;
+    status.says("k3 is lost")?.says("arcus node fence k3")?;
+    let placed = users
+        .node
+        .kubectl("get pods -l app=shop -o jsonpath='{.items[*].spec.nodeName}'")?;
+    ensure!(
+        placed == "k3",
+        "the pod has moved without a fence: {placed}"
+    );
+    checkout
+        .run(&fence[..4], LIMIT)?
+        .says("data-loss:k3")?
+        .never_says("is fenced;")?;
+    checkout.run(&fence, LIMIT)?.code(0)?;
+    has_its_file(users, "k3", "mfs#")?;
+    world.node("k3")?.power_on()?;
+    users.all_have_rejoined()?;
+    users.until("get node k3 -o jsonpath='{.spec.taints}'", str::is_empty)?;
+    checkout.run(&["verify"], LIMIT)?.code(0).map(drop)
+}
