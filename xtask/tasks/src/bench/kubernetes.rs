@@ -61,25 +61,26 @@ pub fn kubernetes(root: &Path, repeat: u16) -> Result<()> {
 /// The duration of `arcus apply` in seconds.
 fn with_arcus(arcus: &Path, file: &Path, bench: &Path, world: &World) -> Result<f64> {
     // The nodes' host keys are in the same folder, which is removed with them.
-    let own = world.dir().join("cluster.yaml");
-    fs::copy(file, &own)?;
-    let meter = Meter::new(world)?;
-    let run = |words: &[&str]| {
-        let mut command = world.operator(arcus);
-        command
-            .arg("-f")
-            .arg(&own)
-            .arg("--identity")
-            .arg(world.key())
-            .arg("--no-agent")
-            .args(words)
-            .env("XDG_CACHE_HOME", bench.join("cache"))
-            .env("XDG_STATE_HOME", world.dir().join("state"));
-        meter.run(&mut command, &bench.join("kubernetes.log"))
-    };
+    fs::copy(file, world.dir().join("cluster.yaml"))?;
     // This compiles the plugins, once for each version.
-    run(&["validate"])?;
-    Ok(run(&["apply", "--yes", "--no-verify"])?.wall_s)
+    run(arcus, bench, world, &["validate"])?;
+    run(arcus, bench, world, &["apply", "--yes", "--no-verify"])
+}
+
+/// Runs Arcus with the file `cluster.yaml` in the folder of the nodes. Returns the duration in seconds.
+pub fn run(arcus: &Path, bench: &Path, world: &World, words: &[&str]) -> Result<f64> {
+    let mut command = world.operator(arcus);
+    command
+        .arg("-f")
+        .arg(world.dir().join("cluster.yaml"))
+        .arg("--identity")
+        .arg(world.key())
+        .arg("--no-agent")
+        .args(words)
+        .env("XDG_CACHE_HOME", bench.join("cache"))
+        .env("XDG_STATE_HOME", world.dir().join("state"));
+    let log = bench.join("kubernetes.log");
+    Ok(Meter::new(world)?.run(&mut command, &log)?.wall_s)
 }
 
 /// The duration in seconds, if nobody has to type.

@@ -2,6 +2,7 @@
 
 mod contender;
 mod converge;
+mod failover;
 mod kubernetes;
 mod measure;
 mod plugins;
@@ -25,6 +26,12 @@ pub enum Bench {
     /// Create the same Kubernetes with Arcus, and with the commands of kubeadm
     Kubernetes {
         /// Number of measurements of each
+        #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=20))]
+        repeat: u16,
+    },
+    /// Take a machine away from ordinary applications, with `failover: fast` and with the defaults of kubeadm
+    Failover {
+        /// Number of measurements of each; a pair takes 15 minutes
         #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=20))]
         repeat: u16,
     },
@@ -64,6 +71,7 @@ pub fn run(root: &Path, bench: &Bench) -> Result<()> {
     match bench {
         Bench::Converge(options) => converge::converge(root, options),
         Bench::Kubernetes { repeat } => kubernetes::kubernetes(root, *repeat),
+        Bench::Failover { repeat } => failover::failover(root, *repeat),
         Bench::Plugins { debug_build } => plugins::plugins(root, !debug_build),
     }
 }

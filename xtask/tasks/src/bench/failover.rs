@@ -1,0 +1,165 @@
+//! `bench failover`: how long requests to ordinary applications fail after the loss of a machine.
+//!
+//! Each run has a new cluster of `examples/kubernetes`, as it is, or without fast failover, ingress and agent. First k3
+//! is isolated while k2 writes. Then k1 loses power: it has the address, both leaders, and a pod of each application.
+
+use std::fs;
+use std::path::Path;
+use std::sync::Mutex;
+use std::thread::{self, sleep};
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use arcus_lab::users::{Users, get, without_agent};
+use arcus_lab::{Base, Options, World, nodes_of};
+
+use super::kubernetes::run;
+use super::report::{Machine, median};
+
+const ROWS: [&str; 5] = [
+    "three replicas behind an Ingress",
+    "three replicas behind a Service",
+    "one replica",
+    "StatefulSet",
+    "writes to GlusterFS",
+];
+/// The host of the Ingress. The other ports ignore it.
+const HOST: &str = "many.example";
+const EVERY: Duration = Duration::from_millis(100);
+/// An application is back when no request has failed for this time, and not back if that does not begin before the limit.
+const CALM: Duration = Duration::from_secs(30);
+const LIMIT: Duration = Duration::from_secs(420);
+const ISOLATION: Duration = Duration::from_secs(25);
+
+/// Runs the benchmark.
+pub fn failover(root: &Path, repeat: u16) -> Result<()> {
+    let file = root.join("examples/kubernetes/cluster.yaml");
+    let (nodes, example) = (nodes_of(&file)?, fs::read_to_string(&file)?);
+    // The nodes do the work, so the build of `arcus` does not matter.
+    let (arcus, base) = crate::lab::prepare(
+        || crate::build::build(root, false),
+        |say| Base::ensure_for(&nodes, say),
+    )?;
+    let bench = crate::build::target(root).join("bench");
+    fs::create_dir_all(&bench)?;
+    println!("{}", Machine::now().line());
+    let mut columns = Vec::new();
+    for (is_fast, text) in [(true, example.clone()), (false, without_agent(&example))] {
+        let mut runs = Vec::new();
+        for _ in 0..repeat {
+            let world = World::start(&base, &nodes, &Options::default())?;
+            fs::write(world.dir().join("cluster.yaml"), &text)?;
+            run(&arcus, &bench, &world, &["apply", "--yes"])?;
+            let writes = writes(&world)?;
+            run(&arcus, &bench, &world, &["verify"])?;
+            let mut own = requests(&world, is_fast)?;
+            own.push(Some(writes));
+            eprintln!("bench: fast: {is_fast}: {own:.1?} s");
+            runs.push(own);
+            world.stop()?;
+        }
+        let cell = |row| cell(runs.iter().filter_map(|run: &Vec<_>| run[row]).collect());
+        columns.push(Vec::from_iter((0..ROWS.len()).map(cell)));
+    }
+    println!("| Time until no request fails: median and range of {repeat} | Fast | Defaults |");
+    println!("|---|--:|--:|");
+    for (row, name) in ROWS.iter().enumerate() {
+        println!("| {name} | {} | {} |", columns[0][row], columns[1][row]);
+    }
+    Ok(())
+}
+
+fn cell(mut seconds: Vec<f64>) -> String {
+    seconds.sort_by(f64::total_cmp);
+    match (seconds.first().copied(), seconds.last().copied()) {
+        (Some(least), _) if least.is_infinite() => format!("not back after {LIMIT:?}"),
+        (Some(least), Some(most)) => format!("{:.1} s ({least:.1} to {most:.1})", median(seconds)),
+        _ => "none".into(),
+    }
+}
+
+/// The longest time in seconds between two synced writes on k2, while k3 is isolated.
+fn writes(world: &World) -> Result<f64> {
+    let (writer, victim) = (world.node("k2")?, world.node("k3")?);
+    let program = format!(
+        "end=$(($(date +%s) + {})); while [ $(date +%s) -lt $end ]; do \
+         echo line | dd of=/srv/shared/bench oflag=append conv=notrunc,fsync status=none && date +%s.%N; sleep 0.1; done",
+        ISOLATION.as_secs() + 2
+    );
+    let times = thread::scope(|scope| {
+        let times = scope.spawn(|| writer.sh(&program));
+        sleep(Duration::from_secs(2));
+        victim.cut()?;
+        times.join().expect("writing does not panic")
+    })?;
+    victim.heal()?;
+    let times: Vec<f64> = times.lines().map(str::parse).collect::<Result<_, _>>()?;
+    let span = times
+        .last()
+        .zip(times.first())
+        .map(|(last, first)| last - first);
+    if span < Some(ISOLATION.as_secs_f64()) {
+        return Ok(f64::INFINITY);
+    }
+    Ok(times.windows(2).map(|it| it[1] - it[0]).fold(0.0, f64::max))
+}
+
+/// The outages of the first four rows, in seconds. Without the agent there is no ingress, and no claim.
+fn requests(world: &World, is_fast: bool) -> Result<Vec<Option<f64>>> {
+    let users = Users::on(world, "k2")?;
+    users.apply(include_str!("../../../../tests/cases/failover.yaml"))?;
+    let (ports, stateful) = match is_fast {
+        true => ([Some(80), Some(30001), Some(30002), Some(30004)], "claim"),
+        false => ([None, Some(30001), Some(30002), Some(30003)], "stateful"),
+    };
+    if is_fast {
+        users.apply(include_str!("../../../../tests/cases/additions.yaml"))?;
+    }
+    users.until("wait pods --all --for=condition=Ready", |_| true)?;
+    for application in ["single", stateful] {
+        let node = users.runs(&format!("app={application}"), "")?;
+        ensure!(node == "k1", "`{application}` runs on {node}");
+    }
+    for port in ports.iter().flatten() {
+        users.gets(*port, HOST, "")?;
+    }
+    let leaders = "-n kube-system get lease kube-controller-manager kube-scheduler -o jsonpath='{.items[*].spec.holderIdentity}'";
+    eprintln!("bench: leaders: {}", users.node.kubectl(leaders)?);
+    let victim = world.node("k1")?;
+    world.in_network(|| {
+        thread::scope(|scope| {
+            let fault = Instant::now() + Duration::from_secs(5);
+            let watch = |port| scope.spawn(move || outage(port, fault));
+            let outages = ports.map(|port| port.map(watch));
+            sleep(fault.saturating_duration_since(Instant::now()));
+            victim.power_off()?;
+            let end = |it: thread::ScopedJoinHandle<'_, f64>| it.join().expect("no panic");
+            Ok(outages.into_iter().map(|it| it.map(end)).collect())
+        })
+    })?
+}
+
+/// Seconds from the fault until the first answer after which no request fails.
+fn outage(port: u16, fault: Instant) -> f64 {
+    // The start of the last request that has failed. Start and end of the others.
+    let seen = Mutex::new((fault, Vec::new()));
+    let lock = || seen.lock().expect("no panic while held");
+    thread::scope(|scope| {
+        while lock().0.elapsed() < CALM && lock().0 < fault + LIMIT {
+            scope.spawn(|| {
+                let begun = Instant::now();
+                let (page, mut seen) = (get(port, HOST), lock());
+                match page {
+                    Some(_) => seen.1.push((begun, Instant::now())),
+                    None => seen.0 = seen.0.max(begun),
+                }
+            });
+            sleep(EVERY);
+        }
+    });
+    let (failed, answers) = &*lock();
+    let later = answers.iter().filter(|(begun, _)| begun > failed);
+    let first = later.map(|(_, ended)| *ended).min();
+    let first = first.filter(|_| *failed < fault + LIMIT);
+    first.map_or(f64::INFINITY, |ended| (ended - fault).as_secs_f64())
+}
