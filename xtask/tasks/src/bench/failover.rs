@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use arcus_lab::users::{Users, get, without_agent};
-use arcus_lab::{Base, Options, World, nodes_of};
+use arcus_lab::{Base, Options, World, nodes_of, wait_until};
 
 use super::kubernetes::run;
 use super::report::{Machine, median};
@@ -51,7 +51,8 @@ pub fn failover(root: &Path, repeat: u16) -> Result<()> {
             fs::write(world.dir().join("cluster.yaml"), &text)?;
             run(&arcus, &bench, &world, &["apply", "--yes"])?;
             let writes = writes(&world)?;
-            run(&arcus, &bench, &world, &["verify"])?;
+            let is_whole = || Ok(run(&arcus, &bench, &world, &["verify"]).is_ok());
+            wait_until("k3 is back", LIMIT, is_whole)?;
             let mut own = requests(&world, is_fast)?;
             own.push(Some(writes));
             eprintln!("bench: fast: {is_fast}: {own:.1?} s");
@@ -139,7 +140,8 @@ fn requests(world: &World, is_fast: bool) -> Result<Vec<Option<f64>>> {
     })?
 }
 
-/// Seconds from the fault until the first answer after which no request fails.
+/// Seconds from the fault until the first answer after which no request fails. At least the longest gap between two
+/// answers: a request can also be late without failing.
 fn outage(port: u16, fault: Instant) -> f64 {
     // The start of the last request that has failed. Start and end of the others.
     let seen = Mutex::new((fault, Vec::new()));
@@ -161,5 +163,7 @@ fn outage(port: u16, fault: Instant) -> f64 {
     let later = answers.iter().filter(|(begun, _)| begun > failed);
     let first = later.map(|(_, ended)| *ended).min();
     let first = first.filter(|_| *failed < fault + LIMIT);
-    first.map_or(f64::INFINITY, |ended| (ended - fault).as_secs_f64())
+    let gaps = answers.windows(2).map(|it| it[1].1 - it[0].1);
+    let outage = |ended: Instant| gaps.fold(ended - fault, Duration::max).as_secs_f64();
+    first.map_or(f64::INFINITY, outage)
 }
