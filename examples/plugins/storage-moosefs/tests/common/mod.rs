@@ -72,7 +72,7 @@ pub fn bare_world() -> World {
             }
             Some(run.prints(""))
         }
-        ["mfscli", "-H", host, "-p", what] => {
+        ["mfscli", "-H", host, "-np", what] => {
             if !world.at(&run.node).packages.contains_key("moosefs-cli") {
                 return None;
             }
