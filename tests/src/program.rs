@@ -283,8 +283,10 @@ impl Ended {
     pub fn never_says(self, words: &str) -> Result<Self> {
         ensure!(
             !self.stdout.contains(words) && !self.stderr.contains(words),
-            "`{}` printed text that it must not print",
-            self.name
+            "`{}` printed text that it must not print:\n{}",
+            self.name,
+            // The words can be a secret.
+            format!("{}{}", self.stdout, self.stderr).replace(words, "<HERE>")
         );
         Ok(self)
     }

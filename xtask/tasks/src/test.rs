@@ -110,11 +110,14 @@ pub fn test(root: &Path, words: &[String], long: bool) -> Result<()> {
             "\nnot run: tests that take many minutes; run them with `cargo xtask test --long`"
         );
     }
-    let failed: Vec<&str> = ends
-        .iter()
-        .filter(|end| !end.passed)
-        .map(|end| end.name.as_str())
-        .collect();
+    let mut failed = Vec::new();
+    // Last, because a CI system may keep only the end of a log.
+    for End { name, failure, .. } in &ends {
+        if let Some(printed) = failure {
+            eprintln!("\n== failed: {name}\n{}", printed.trim_end());
+            failed.push(name.as_str());
+        }
+    }
     if failed.is_empty() {
         Ok(())
     } else {
@@ -336,7 +339,8 @@ impl Suite {
 struct End {
     name: String,
     took: Duration,
-    passed: bool,
+    /// The output, if it failed.
+    failure: Option<String>,
 }
 
 /// Runs one group after the other, and the background beside them.
@@ -396,7 +400,7 @@ fn run_all(
             let end = End {
                 name: suite.to_string(),
                 took: begun.elapsed(),
-                passed,
+                failure: (!passed).then(|| printed.clone()),
             };
             let mut ends = ends.lock().expect("no lane panics");
             eprintln!(
@@ -437,7 +441,7 @@ fn documentation(root: &Path) -> End {
     End {
         name: "examples in the documentation".into(),
         took: begun.elapsed(),
-        passed: ended.is_ok(),
+        failure: ended.err().map(|error| format!("{error:#}")),
     }
 }
 
