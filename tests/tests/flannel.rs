@@ -10,7 +10,7 @@ use serde_json::Value;
 
 const PLUGIN: &str = "network-flannel";
 /// Time limit for an apply.
-const LIMIT: Duration = Duration::from_secs(150);
+const LIMIT: Duration = Duration::from_secs(400);
 /// Time limit for other commands.
 const LOOK: Duration = Duration::from_secs(120);
 

@@ -69,6 +69,12 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
     scenes.play("a claim is mounted on one node during a rollout", || {
         applications::write_on_one_node_at_a_time(&users)
     });
+    // Kubernetes removes the claim during the next scene.
+    scenes.play("delete the application", || applications::delete(&users));
+    scenes.play(
+        "killed during a drill: `drill restore` removes its application",
+        || cluster.forgets_its_application(),
+    );
     scenes.play("the files of a deleted claim stay", || {
         applications::keep_the_files_of_a_deleted_claim(&users, &cluster.checkout)
     });
@@ -81,10 +87,6 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
     scenes.play("Prometheus can watch the agent", || {
         applications::are_watched(&world, &users)
     });
-    scenes.play(
-        "killed during a drill: `drill restore` removes its application",
-        || cluster.forgets_its_application(),
-    );
     scenes.end();
     world.stop().expect("the end of the lab");
 }

@@ -58,7 +58,7 @@ fn an_application_keeps_its_volume_through_an_upgrade_a_migration_and_a_loss() -
         checkout
             .run(&["migrate", "start", "--yes", "--accept", "outage"], LIMIT)?
             .code(0)?;
-        has_its_file(&users, "", "mfs#")?;
+        has_its_file(&users, "", "fuse.moosefs")?;
         ensure!(users.node.kubectl("get pods -l app=shop -o name")? != pod);
         checkout
             .run(&["migrate", "confirm", "--yes"], LIMIT)?
@@ -109,7 +109,7 @@ fn waits(world: &World, checkout: &Checkout<'_>, users: &Users<'_>) -> Result<()
         .says("data-loss:k3")?
         .never_says("is fenced;")?;
     checkout.run(&fence, LIMIT)?.code(0)?;
-    has_its_file(users, "k3", "mfs#")?;
+    has_its_file(users, "k3", "fuse.moosefs")?;
     world.node("k3")?.power_on()?;
     users.all_have_rejoined()?;
     users.until("get node k3 -o jsonpath='{.spec.taints}'", str::is_empty)?;

@@ -61,8 +61,8 @@ fn rainbond_6_keeps_its_registry_on_every_node() {
 }
 
 #[test]
-#[ignore = "ten minutes: cargo xtask test --long rainbond"]
-fn rainbond_6_gets_a_new_password_and_survives_the_loss_of_a_machine() {
+#[ignore = "seven minutes: cargo xtask test --long rainbond"]
+fn rainbond_6_gets_a_new_password() {
     with_rainbond(|rainbond, scenes| {
         scenes.play(
             "a derived password stays until a setting replaces it",
@@ -72,6 +72,14 @@ fn rainbond_6_gets_a_new_password_and_survives_the_loss_of_a_machine() {
                 rainbond.pull()
             },
         );
+    });
+}
+
+#[test]
+#[ignore = "six minutes: cargo xtask test --long rainbond"]
+fn rainbond_6_survives_the_loss_of_a_machine() {
+    with_rainbond(|rainbond, scenes| {
+        scenes.play("the registry has an image", || rainbond.push());
         for component in ["rbd-db", "rbd-hub"] {
             scenes.play(&format!("the machine of {component} loses power"), || {
                 rainbond.recovers(component)
@@ -190,7 +198,13 @@ impl Rainbond<'_> {
         eprintln!("          both answer after {:.0} s", took.as_secs_f32());
         users.all_have_rejoined()?;
         self.checkout.run(&["verify"], APPLY)?.code(0)?;
-        ensure!(took < RECOVERY, "it took {took:?}");
+        let events = "get events -A --sort-by .metadata.creationTimestamp \
+            -o custom-columns=AT:.metadata.creationTimestamp,OF:.involvedObject.name,WHAT:.message";
+        ensure!(
+            took < RECOVERY,
+            "it took {took:?}:\n{}",
+            users.node.kubectl(events)?
+        );
         Ok(())
     }
 

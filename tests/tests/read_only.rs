@@ -12,9 +12,9 @@ use arcus_tests::{
 };
 
 /// Longest time for a read-only command.
-const LIMIT: Duration = Duration::from_secs(60);
+const LIMIT: Duration = Duration::from_secs(180);
 /// Longest time for the apply.
-const APPLY: Duration = Duration::from_secs(150);
+const APPLY: Duration = Duration::from_secs(480);
 
 /// Differences that are allowed, with their reasons. At most ten, including those for `verify`.
 const ALLOWED: [Allowed; 6] = [

@@ -84,13 +84,17 @@ pub fn write_on_one_node_at_a_time(users: &Users<'_>) -> Result<()> {
     Ok(())
 }
 
-pub fn keep_the_files_of_a_deleted_claim(users: &Users<'_>, checkout: &Checkout<'_>) -> Result<()> {
+pub fn delete(users: &Users<'_>) -> Result<()> {
     users
         .node
         .kubectl("delete deployment/shop pvc/shop --wait=false")?;
     users
         .node
-        .kubectl("delete pods -l app=shop --grace-period=1")?;
+        .kubectl("delete pods -l app=shop --grace-period=1 --wait=false")
+        .map(drop)
+}
+
+pub fn keep_the_files_of_a_deleted_claim(users: &Users<'_>, checkout: &Checkout<'_>) -> Result<()> {
     users.until("get pv -o name", |all| !all.contains("pvc-"))?;
     let kept = users
         .node
