@@ -108,7 +108,8 @@ fn waits(world: &World, checkout: &Checkout<'_>, users: &Users<'_>) -> Result<()
         .run(&fence[..4], LIMIT)?
         .says("data-loss:k3")?
         .never_says("is fenced;")?;
-    checkout.run(&fence, LIMIT)?.code(0)?;
+    let fenced = checkout.run(&fence, LIMIT)?.code(0)?;
+    fenced.never_says("check that the machine is up")?;
     has_its_file(users, "k3", "fuse.moosefs")?;
     world.node("k3")?.power_on()?;
     users.all_have_rejoined()?;

@@ -26,6 +26,8 @@ pub struct ClusterSession {
     pub engine: Engine,
     /// The checked cluster file.
     pub cluster: Cluster,
+    /// A node that the operator has declared to be off.
+    pub off: Option<String>,
     transport: Arc<Ssh>,
     bindings: Bindings,
     events: Events,
@@ -87,6 +89,7 @@ impl ClusterSession {
             Ok(engine) => Ok(Self {
                 engine,
                 cluster,
+                off: None,
                 transport,
                 bindings,
                 events,
@@ -120,6 +123,7 @@ impl ClusterSession {
             ..offline(context, folder, approvals)
         };
         Ok(Some(Self {
+            off: None,
             engine: Engine::open(setup).await?,
             cluster,
             transport: self.transport.clone(),
@@ -174,10 +178,15 @@ impl ClusterSession {
         }
     }
 
+    /// Whether it is no error that this node does not answer.
+    pub fn is_off(&self, node: &str) -> bool {
+        self.off.as_deref() == Some(node)
+    }
+
     /// Closes the connections and the progress display. Returns the totals and records them for the exit code.
     pub async fn end(&self, context: &Context) -> RunSummary {
         let summary = self.close().await;
-        if !summary.missing.is_empty() {
+        if summary.missing.iter().any(|node| !self.is_off(node)) {
             context.console.cause(Kind::Unreachable);
         }
         if summary.performed > 0 {

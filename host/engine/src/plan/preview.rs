@@ -251,7 +251,10 @@ impl Engine {
 
     pub(crate) async fn preview(&self, evaluated: &EvaluatedPlan, mode: PlanMode) -> PlanPreview {
         let past = self.last_applied();
-        let missing = self.fleet.missing().await;
+        let mut missing = self.fleet.missing().await;
+        if let PlanMode::Fence(off) = &mode {
+            missing.remove(off);
+        }
         let (mut steps, mut later, mut blocked, mut satisfied) = (vec![], vec![], vec![], 0);
         let plugins = self.plugins.instances.iter();
         let plugins = plugins.map(|instance| instance.plugin.name());

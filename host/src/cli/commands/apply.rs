@@ -159,20 +159,26 @@ pub async fn apply_plan(
     let applied = session
         .with_progress(session.engine.apply(preview, &options))
         .await?;
-    record_results(context, &applied, preview);
+    record_results(context, session, &applied, preview);
     console.report("applied", &applied);
     console.data(output::applied::applied(&applied, console.terminal().out));
     Ok(())
 }
 
 /// Records the results of the nodes for the exit code.
-fn record_results(context: &Context, applied: &Applied, preview: &PlanPreview) {
+fn record_results(
+    context: &Context,
+    session: &ClusterSession,
+    applied: &Applied,
+    preview: &PlanPreview,
+) {
     let console = &context.console;
     if applied.performed > 0 {
         console.changed();
     }
-    for end in applied.nodes.values() {
+    for (node, end) in &applied.nodes {
         match end {
+            NodeEnd::NotReached if session.is_off(node) => {}
             NodeEnd::Done | NodeEnd::OutsideLimit => {}
             NodeEnd::Failed => console.cause(Kind::Step),
             NodeEnd::NotReached => console.cause(Kind::Unreachable),

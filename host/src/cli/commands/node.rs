@@ -20,7 +20,8 @@ pub async fn remove(context: &Context, node: &str, flags: &ApplyFlags) -> Result
 
 pub async fn fence(context: &Context, node: &str, flags: &ApplyFlags) -> Result<(), Fault> {
     prompts::check_risks(&flags.accept)?;
-    let session = ClusterSession::open(context).await?;
+    let mut session = ClusterSession::open(context).await?;
+    session.off = Some(node.to_owned());
     let without_agent = session.cluster.agent.is_none().then(|| {
         let message = "this cluster has no agent, which moves the pods of a lost node";
         Fault::new(Kind::Input, "fence.no-agent", message).help(
