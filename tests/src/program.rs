@@ -290,6 +290,15 @@ impl Ended {
         );
         Ok(self)
     }
+
+    /// Checks that an apply has neither skipped a step nor planned one again.
+    ///
+    /// # Errors
+    /// If it has.
+    pub fn looks_healthy(self) -> Result<Self> {
+        self.never_says("has changed since")?
+            .never_says("  skipped ")
+    }
 }
 
 /// All errors in the JSON output of a command, about nodes or about the cluster file.

@@ -12,7 +12,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use arcus_lab::users::Users;
 use arcus_lab::{KUBECTL, World, nodes_of, wait_until};
-use arcus_tests::{Checkout, Power, Running, Scenes, root};
+use arcus_tests::{Checkout, Ended, Power, Running, Scenes, root};
 
 /// Longest time for an apply, on a busy machine.
 const APPLY: Duration = Duration::from_secs(600);
@@ -43,10 +43,14 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
         },
     );
     scenes.play("killed during `kubeadm init`", || {
-        cluster.killed_at("begin   create the cluster with Kubernetes")
+        let ended = cluster.killed_at("begin   create the cluster with Kubernetes")?;
+        ended.looks_healthy().map(drop)
     });
     scenes.play("killed while a control plane joins", || {
-        cluster.killed_at("begin   add k2 as control plane")
+        // The work of the killed run continues on the nodes, so they can change after the refresh of this one.
+        cluster
+            .killed_at("begin   add k2 as control plane")
+            .map(drop)
     });
     scenes.play(
         "the next apply continues, and the next plan is empty",
@@ -97,13 +101,12 @@ struct Cluster<'w> {
 }
 
 impl Cluster<'_> {
-    /// Kills Arcus two seconds after it reports this step. Until then, the run must look healthy.
-    fn killed_at(&self, line: &str) -> Result<()> {
+    /// Kills Arcus two seconds after it reports this step.
+    fn killed_at(&self, line: &str) -> Result<Ended> {
         let mut running = self.checkout.start(&["apply", "--yes", "--no-verify"])?;
         running.says(line, APPLY)?;
         std::thread::sleep(Duration::from_secs(2));
-        let ended = running.kill()?.never_says("has changed since")?;
-        ended.never_says("  skipped ").map(drop)
+        running.kill()
     }
 
     fn is_ready(&self) -> Result<()> {

@@ -36,7 +36,9 @@ fn with_rainbond(play: impl FnOnce(&Rainbond<'_>, &mut Scenes)) {
     };
     let mut scenes = Scenes::default();
     scenes.play("apply and verify", || {
-        rainbond.checkout.converged(&[], APPLY)?;
+        let applied = rainbond.checkout.run(&["apply", "--yes"], APPLY)?;
+        applied.code(0)?.looks_healthy()?;
+        rainbond.checkout.nothing_is_left("applied", SOON)?;
         registry_is_at(&world, ADDRESS)
     });
     play(&rainbond, &mut scenes);
