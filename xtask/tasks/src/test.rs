@@ -76,7 +76,7 @@ pub struct Suite {
 /// Builds and runs all tests, or those whose name contains one of `words`. `long` includes slow tests.
 pub fn test(root: &Path, words: &[String], long: bool) -> Result<()> {
     eprintln!(
-        "xtask: running the tests (about 40 minutes on 2 cores, and 11 more for the first build)"
+        "xtask: running the tests (about 40 minutes on 2 cores, and 15 more for the first build)"
     );
     if !words.is_empty() {
         eprintln!(

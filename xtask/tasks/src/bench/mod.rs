@@ -31,7 +31,7 @@ pub enum Bench {
     },
     /// Take a machine away from ordinary applications, with `failover: fast` and with the defaults of kubeadm
     Failover {
-        /// Number of measurements of each; a pair takes 15 minutes
+        /// Number of measurements of each; a pair takes 18 minutes
         #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=20))]
         repeat: u16,
     },
