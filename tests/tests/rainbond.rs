@@ -191,10 +191,12 @@ impl Rainbond<'_> {
              {curl} --user 'admin:{password}' https://goodrain.me/v2/test/{IMAGE}/tags/list"
         );
         let before = users.node.sh(&both)?;
+        let fault = Instant::now();
         victim.power_off()?;
         let took = wait_until("the database and the registry", SOON, || {
             Ok(users.node.sh(&both).is_ok_and(|now| now == before))
-        });
+        })
+        .map(|_| fault.elapsed());
         victim.power_on()?;
         let took = took?;
         eprintln!("          both answer after {:.0} s", took.as_secs_f32());
