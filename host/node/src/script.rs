@@ -5,7 +5,7 @@
 //! the middle of the script, nothing runs. (Functions without a group would not be enough: of
 //! `watch() {`, the first letter alone is the program `w`.)
 //!
-//! If the script reads no further input, the group has a subshell. Then the shell can run the next script.
+//! If the script reads no content of a file, the group has a subshell. Then the shell can run the next script.
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use zeroize::Zeroizing;
 use crate::layout::FORMAT;
 use crate::library::{PATH, PIECES, Piece};
 use crate::looks::{self, ProbeScript};
-use crate::{Batch, Layout, Source, quote, tasks};
+use crate::{Batch, Change, Layout, Source, Task, quote, tasks};
 
 /// A batch as a script, and what is needed to read its output.
 pub struct Script {
@@ -45,7 +45,11 @@ pub fn render(batch: &Batch, layout: &Layout, nonce: &str) -> Result<Script, (us
     let mut patience = Vec::new();
     if !batch.tasks.is_empty() {
         needs.extend([Piece::Replace, Piece::Task]);
-        calls.push_str("private\n");
+        let is_silent = |task: &Task| matches!(task.change, Change::Nothing);
+        calls.push_str(match batch.tasks.iter().all(is_silent) {
+            true => "OUTPUT=/dev/null\n",
+            false => "private\n",
+        });
         if batch.fence.is_some() {
             calls.push_str("fence\n");
         }
@@ -72,8 +76,8 @@ pub fn render(batch: &Batch, layout: &Layout, nonce: &str) -> Result<Script, (us
     let mut text = Zeroizing::new(Vec::with_capacity(
         functions.len() + calls.len() + (64 << 10),
     ));
-    // Input that a script leaves unread would become the next command of the shell.
-    let keeps_shell = streams.iter().all(Option::is_none) && !needs.contains(&Piece::Clock);
+    // Input that a script leaves unread would become the next command of the shell. The clock's newline does no harm.
+    let keeps_shell = streams.iter().all(Option::is_none);
     let (open, close) = if keeps_shell {
         ("{ (\n", ") || exit; }")
     } else {

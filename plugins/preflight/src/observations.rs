@@ -20,7 +20,7 @@ type Rest = (
     Ask<Output>,
     Ask<FileChange>,
     Vec<Ask<Option<ServiceFact>>>,
-    Ask<Output>,
+    Vec<Ask<Output>>,
 );
 /// All probes of a node.
 pub type Probes = (Machine, Rest);
@@ -30,6 +30,7 @@ pub type Answers = <Probes as arcus_sdk::Probes>::Answers;
 /// All probes of a node.
 pub fn probes(cluster: &Cluster<Config>, node: &Node) -> Probes {
     let installed = units(cluster, node).map(probe::service).collect();
+    let has_disks = disks(cluster, node).next().is_some();
     (
         (
             probe::os(),
@@ -45,7 +46,7 @@ pub fn probes(cluster: &Cluster<Config>, node: &Node) -> Probes {
             probe::query("user", []),
             probe::file_change("/etc/hosts"),
             installed,
-            probe::query("resolve", paths(cluster, node)),
+            Vec::from_iter(has_disks.then(|| probe::query("resolve", paths(cluster, node)))),
         ),
     )
 }
@@ -104,7 +105,8 @@ impl<'a> Observations<'a> {
     pub fn new(cluster: &'a Cluster<Config>, node: &'a Node, answers: Answers) -> Self {
         let ((os, hardware, mounts, interfaces, routes, sockets, clock), rest) = answers;
         let (systemd, user, hosts, services, resolved) = rest;
-        let text = resolved.known().map(OutputText::text).unwrap_or_default();
+        let resolved = resolved.first().and_then(Observed::known);
+        let text = resolved.map(OutputText::text).unwrap_or_default();
         let disks: Vec<&Disk> = disks(cluster, node).collect();
         let resolved: Vec<&str> = text.lines().skip(1).collect();
         let place = |(index, disk): (usize, &'a Disk)| {

@@ -157,6 +157,17 @@ impl Journal {
     /// # Errors
     /// Same as [`Journal::write`].
     pub fn write_all(&self, entries: &[Entry]) -> Result<(), Fault> {
+        self.append(entries)?;
+        let file = self.file.lock().expect("no panic while held");
+        file.sync_data().map_err(|error| unwritable(&error))
+    }
+
+    /// Appends entries that reach the disk with the next sync. For outcomes: after a power loss of this machine, the
+    /// next apply reads them from the nodes.
+    ///
+    /// # Errors
+    /// Same as [`Journal::write`].
+    pub fn append(&self, entries: &[Entry]) -> Result<(), Fault> {
         let write = || {
             let mut text = Vec::new();
             for entry in entries {
@@ -164,8 +175,7 @@ impl Journal {
                 text.push(b'\n');
             }
             let mut file = self.file.lock().expect("no panic while held");
-            file.write_all(&text)?;
-            file.sync_data()
+            file.write_all(&text)
         };
         write().map_err(|error| unwritable(&error))
     }

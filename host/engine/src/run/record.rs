@@ -110,9 +110,9 @@ impl Recorder<'_> {
         };
         // A step that was in sync without a change has no intent yet. The history counts it as applied.
         if matches!(end, StepEnd::BecameSo) {
-            self.journal.write(&intent(item))?;
+            self.journal.append(&[intent(item)])?;
         }
-        self.journal.write(&entry)?;
+        self.journal.append(&[entry])?;
         (self.events)(Event::StepEnded {
             plugin: item.plugin.clone(),
             step: item.step.id.clone(),

@@ -1,7 +1,7 @@
 //! What is mounted at the next boot: lines of fstab, and systemd's mount units.
 //!
-//! The node runs systemd's own generator for fstab, because it decides: of several lines for one mount point the first
-//! one counts, `/srv/` is `/srv`, and links are followed.
+//! In case of doubt, the node runs systemd's own generator for fstab, because it decides: of several lines for one mount
+//! point the first one counts, `/srv/` is `/srv`, and links are followed.
 use std::collections::BTreeMap;
 
 use super::mounts::{fields, same_source};
@@ -33,7 +33,7 @@ struct Unit {
     origin: Option<String>,
 }
 
-/// All mounts of fstab and of units. `units` has the output of the shell function `boot_units`.
+/// All mounts of fstab and of units. `units` has the output of the shell function `mounts`.
 pub fn boot_mounts(fstab: &str, units: &str) -> Vec<BootMount> {
     let units = read_units(units);
     let is_own = |file: &str| {

@@ -15,7 +15,6 @@ pub fn render(all: &mut ProbeScript, indexes: &[usize], layout: &Layout) {
         return;
     }
     let fstab = layout.fstab.clone();
-    all.private = true;
     let indexes = indexes.to_vec();
     all.ask(indexes, Piece::Mounts, &["mounts"], move |parts, id| {
         read(parts, id, &fstab).map(Fact::Mounts).map(Seen::Fact)

@@ -3,7 +3,7 @@ clock() {
   local now synchronized='?'
   # Waits for a byte from the local machine first, so that the round trip can be measured.
   frame w 2147483647 0 ''
-  head -c 1 <&4 >/dev/null
+  read -r _ <&4
   now=$(date +%s%N)
   say "$1" $? "$now"
   if [ -e /run/systemd/timesync/synchronized ]; then
@@ -29,9 +29,9 @@ clock() {
 }
 # adjtimex_number: the number of this system call in REPLY.
 adjtimex_number() {
-  case $(uname -m) in x86_64) REPLY=159 ;; aarch64) REPLY=171 ;; *) return 1 ;; esac
+  read_line /proc/sys/kernel/arch || REPLY=$(uname -m)
+  case $REPLY in x86_64) REPLY=159 ;; aarch64) REPLY=171 ;; *) return 1 ;; esac
 }
 has_time_daemon() {
-  cat /proc/[0-9]*/comm 2>/dev/null |
-    grep -Exq 'chronyd|ntpd|ntpsec|openntpd|systemd-timesyn|phc2sys|timemaster|vmtoolsd'
+  grep -Exqs 'chronyd|ntpd|ntpsec|openntpd|systemd-timesyn|phc2sys|timemaster|vmtoolsd' /proc/[0-9]*/comm
 }

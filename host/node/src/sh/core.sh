@@ -16,7 +16,7 @@
 #   TEMP_DIR       temporary folder that only root can read; empty before `private`
 #   OUTPUT         file with the output of the current task
 #   POLICY_FILE    file that keeps packages from starting services; empty if there is none
-#   MY_UID         the user that runs this; empty before `root_only`
+#   MY_UID         the user that runs this; empty until `root_only` needs it
 # The current task (task.sh):
 #   TASK           its index
 #   RESULT         done, failed, refused (nothing was changed), stale (not as expected), timeout, fenced
@@ -108,10 +108,12 @@ frame() { printf '@%s %s %s %s %s\n%s\n' "$NONCE" "$1" "$2" "$3" "${#4}" "$4" >&
 # to find out. Others above 0: a command failed, and TEXT is its error.
 say() { frame a "$1" "$2" "$3"; }
 
-# say_file ID SIZE FILE: sends the first SIZE bytes of FILE as a part of an answer.
+# say_file ID FILE: sends FILE as a part of an answer.
 say_file() {
-  printf '@%s a %s 0 %s\n' "$NONCE" "$1" "$2" >&3
-  if [ "$2" -gt 0 ]; then head -c "$2" "$3" >&3; fi
+  local size=0
+  if [ -s "$2" ]; then size=$(wc -c <"$2"); fi
+  printf '@%s a %s 0 %s\n' "$NONCE" "$1" "$size" >&3
+  if [ "$size" -gt 0 ]; then head -c "$size" "$2" >&3; fi
   printf '\n' >&3
 }
 
@@ -232,14 +234,13 @@ root_only() {
     UNSAFE=$found
     return 1
   }
-  MY_UID=${MY_UID:-$(id -u)}
   each_line "$found" check_folder "$sticky"
   [ -z "$UNSAFE" ]
 }
 # check_folder STICKY "OWNER MODE PATH"
 check_folder() {
   local owner="${2%% *}" rest="${2#* }"
-  case $owner in 0 | "$MY_UID") ;; *) UNSAFE=${rest#* } ;; esac
+  if [ "$owner" != 0 ] && [ "$owner" != "${MY_UID:=$(id -u)}" ]; then UNSAFE=${rest#* }; fi
   case $1${rest%% *} in
     11???) ;;
     *[2367] | *[2367]?) UNSAFE=${rest#* } ;;

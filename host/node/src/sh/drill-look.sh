@@ -19,5 +19,5 @@ watched() {
   fi
   read_line /proc/uptime
   say "$1" 0 "${REPLY%% *}"
-  say_file "$(($1 + 1))" "$(wc -c <"$2/log")" "$2/log"
+  say_file "$(($1 + 1))" "$2/log"
 }

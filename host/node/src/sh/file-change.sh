@@ -29,9 +29,9 @@ $1"
     shift 2
   done
   # One process for all files; it names those that have changed.
-  if [ -n "$own" ]; then
+  if [ -n "$own" ] && ! own=$(printf %s "$own" | sha256sum -c 2>/dev/null); then
     others="$others
-$(printf %s "$own" | sha256sum -c 2>/dev/null | sed -n 's/: FAILED$//p')"
+$(printf '%s\n' "$own" | sed -n 's/: FAILED$//p')"
   fi
   each_line "$others" add_provided
   say "$id" 0 "$answer"

@@ -191,9 +191,12 @@ check_way() {
 # read_mount_point: sets the variables of the mount point, see core.sh. Of several mounts the last one counts, of several
 # lines of FSTAB the first one, as for systemd.
 read_mount_point() {
+  local entry
   MOUNTED_SOURCE='' MOUNTED_TYPE='' MOUNTED_ROOT='' FSTAB_SOURCE='' FSTAB_FIELDS=''
-  each_line "$(cat /proc/self/mountinfo)" find_mounted
-  if [ -e "$FSTAB" ]; then each_line "$(cat "$FSTAB")" find_in_fstab; fi
+  each_line "$(grep -aF -e " $target_field " /proc/self/mountinfo)" find_mounted
+  if [ -e "$FSTAB" ]; then
+    while IFS= read -r entry || [ -n "$entry" ]; do find_in_fstab "$entry"; done <"$FSTAB"
+  fi
 }
 # find_mounted "ID PARENT DEVICE ROOT TARGET OPTIONS [OPTIONAL...] - TYPE SOURCE OPTIONS"
 find_mounted() {

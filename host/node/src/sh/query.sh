@@ -52,8 +52,8 @@ send_answers() {
     else
       # Without a status, the command was killed by SIGPIPE, together with the shell that writes the status.
       say "$id" "${REPLY:-141}" ran
-      say_file $((id + 1)) "$(wc -c <"$answer.out")" "$answer.out"
-      say_file $((id + 2)) "$(wc -c <"$answer.err")" "$answer.err"
+      say_file $((id + 1)) "$answer.out"
+      say_file $((id + 2)) "$answer.err"
     fi
     shift
   done

@@ -31,17 +31,28 @@ services() {
   uptime=${REPLY%% *}
   say "$id" "$status" "$properties"
   each_line "$properties" add_unit_files
-  if [ -n "$UNIT_FILES" ]; then times=$(with_lines "$UNIT_FILES" exec stat -L -c '%.9Y %n' -- 2>/dev/null); fi
-  # `cp -p` and `mv` keep the time of the content, but not that of the inode. The later line counts.
-  if [ -n "$paths" ]; then times="$times
-$(with_lines "$paths" exec stat -L -c '%.9Z %n' -- 2>/dev/null)"; fi
-  say "$((id + 1))" 0 "$now $uptime
-$times"
+  if [ -n "$UNIT_FILES" ]; then
+    each_line "$(with_lines "$UNIT_FILES" exec stat -L -c '%.9Y %.9Z %n' -- 2>/dev/null)" add_time
+  fi
+  say "$((id + 1))" 0 "$now $uptime$times"
   if [ -n "$records" ] && [ -n "$UNIT_FILES" ]; then
     digests=$(with_lines "$UNIT_FILES" exec sha256sum -- 2>/dev/null)
   fi
   say "$((id + 2))" 0 "$records=
 $digests"
+}
+
+# add_time "CONTENT INODE PATH": adds one of these times to `times` of `services`. For its `paths`, that of the inode:
+# `cp -p` and `mv` keep the other.
+add_time() {
+  local time="${1%% *}" rest="${1#* }"
+  case "
+$paths
+" in *"
+${rest#* }
+"*) time=${rest%% *} ;; esac
+  times="$times
+$time ${rest#* }"
 }
 
 # add_unit_files "PROPERTY=PATH...": adds the files that systemd has loaded a unit from to UNIT_FILES.

@@ -59,19 +59,26 @@ stop_unable() {
 
 # fence: ends the script if this node has seen a higher fencing token. Stores ours if it is higher.
 fence() {
-  if ! { [ -d "$STATE/steps" ] || mkdir -p -m 0700 "$STATE/steps" 2>"$OUTPUT"; } ||
-    ! { : >>"$STATE/guard"; } 2>>"$OUTPUT"; then
-    stop_unable "$(cat "$OUTPUT")"
-  fi
-  exec 9>>"$STATE/guard"
-  if ! flock -w 20 9 3>&- 4>&-; then stop_unable "$STATE/guard is locked"; fi
+  local error
+  stored_token
+  if [ "$REPLY" = "$TOKEN" ] && [ -s "$STATE/format" ] && [ -d "$STATE/steps" ] && [ -w "$STATE/steps" ]; then return; fi
+  error=$(store_token 2>&1 3>&- 4>&-) || stop_unable "$error"
   stored_token
   if [ "$REPLY" -gt "$TOKEN" ]; then stop_fenced "$REPLY"; fi
-  if [ "$REPLY" != "$TOKEN" ] && ! replace_file "$STATE/epoch" .new printf '%s\n' "$TOKEN" 2>"$OUTPUT"; then
-    stop_unable "$(cat "$OUTPUT")"
+}
+# store_token: holds the guard until its subshell ends.
+store_token() {
+  [ -d "$STATE/steps" ] || mkdir -p -m 0700 "$STATE/steps" "$STATE/started" "$STATE/written" || return
+  true >>"$STATE/guard" || return
+  exec 9>>"$STATE/guard"
+  if ! flock -w 20 9; then
+    echo "$STATE/guard is locked"
+    return 1
   fi
-  mark_format 2>"$OUTPUT" || stop_unable "$(cat "$OUTPUT")"
-  exec 9>&-
+  stored_token
+  if [ "$REPLY" -gt "$TOKEN" ]; then return 0; fi
+  [ "$REPLY" = "$TOKEN" ] || replace_file "$STATE/epoch" .new printf '%s\n' "$TOKEN" || return
+  mark_format
 }
 
 # mark_format: stores the version of the state, unless it has one.

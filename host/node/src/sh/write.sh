@@ -181,9 +181,16 @@ write_new() {
 
 # set_owner FILE: sets owner and mode.
 set_owner() {
-  if ! chown -- "$owner:$group" "$1" || ! chmod -- "$mode" "$1"; then
+  if ! give_to "$owner:$group" "$1" || ! chmod -- "$mode" "$1"; then
     failed file.failed "cannot change the owner of $path to $owner:$group"
   fi
+}
+
+# give_to OWNER:GROUP PATH: runs `chown`, unless root has the path and keeps it.
+# shellcheck disable=SC3067 # dash, bash and BusyBox have it.
+give_to() {
+  if [ "$1" = root:root ] && [ -O / ] && [ -G / ] && [ -O "$2" ] && [ -G "$2" ]; then return 0; fi
+  chown -- "$1" "$2"
 }
 
 # keep_original: copies the old file to FILE.arcus-original, once. The mark is set even if there was no file to keep,
@@ -279,7 +286,7 @@ make_directory() {
     failed file.failed "another process replaced $path"
     return
   fi
-  if ! chown -- "$owner" . || ! chmod -- "$mode" .; then
+  if ! give_to "$owner" . || ! chmod -- "$mode" .; then
     failed file.failed "cannot change the owner of $path to $owner"
     return
   fi
