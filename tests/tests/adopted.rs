@@ -82,6 +82,48 @@ preflight: { relax: [cpu, memory, disk-size, os, time-sync, cgroups] }
 
 #[test]
 fn cluster_of_others_is_adopted_upgraded_and_restored() -> Result<()> {
+    with_adopted_cluster(|cluster| {
+        staged(
+            cluster,
+            &[
+                // Each control plane takes three minutes, so only the long suite `kubernetes_nodes` upgrades three.
+                ("upgrade", Cluster::is_upgraded),
+                ("save a snapshot between two changes", Cluster::is_saved),
+                ("destroy the data of etcd", |cluster| {
+                    cluster.breaks(&["k1"])
+                }),
+                ("restore the snapshot", Cluster::is_restored),
+                ("compare the data", Cluster::has_the_old_data),
+            ],
+        )
+    })
+}
+
+#[test]
+#[ignore = "a quarter of an hour: cargo xtask test --long adopted"]
+fn adopted_cluster_gets_three_control_planes_and_loses_two() -> Result<()> {
+    with_adopted_cluster(|cluster| {
+        staged(
+            cluster,
+            &[
+                ("add control planes", Cluster::gets_control_planes),
+                ("save a snapshot between two changes", Cluster::is_saved),
+                ("destroy the data of two control planes", |cluster| {
+                    cluster.breaks(&["k1", "k2"])
+                }),
+                ("restore the snapshot", Cluster::is_restored),
+                (
+                    "add the other control planes, and compare the data",
+                    Cluster::has_the_old_data,
+                ),
+                ("lose the first control plane", Cluster::survives),
+            ],
+        )
+    })
+}
+
+/// Creates the cluster, adopts it, and gives it a virtual address.
+fn with_adopted_cluster(test: impl FnOnce(&Cluster<'_>) -> Result<()>) -> Result<()> {
     let nodes = [
         ("k1", 11, "control-plane"),
         ("k2", 12, "worker"),
@@ -106,19 +148,9 @@ fn cluster_of_others_is_adopted_upgraded_and_restored() -> Result<()> {
             ("write the cluster file", Cluster::is_described),
             ("manage the cluster", Cluster::is_managed),
             ("add a virtual address", Cluster::gets_an_address),
-            // Each control plane takes three minutes, so only the long suite `kubernetes_nodes` upgrades three.
-            ("upgrade", Cluster::is_upgraded),
-            ("add control planes", Cluster::gets_control_planes),
-            ("save a snapshot between two changes", Cluster::is_saved),
-            ("destroy the data of two control planes", Cluster::breaks),
-            ("restore the snapshot", Cluster::is_restored),
-            (
-                "add the other control planes, and compare the data",
-                Cluster::has_the_old_data,
-            ),
-            ("lose the first control plane", Cluster::survives),
         ],
     )?;
+    test(&cluster)?;
     drop(cluster);
     world.stop()
 }

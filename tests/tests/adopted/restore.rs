@@ -1,5 +1,5 @@
-//! Two of three control planes lose their data. Arcus names the cause, restores a snapshot of etcd, and adds the other
-//! control planes again.
+//! The majority of the control planes loses its data. Arcus names the cause, restores a snapshot of etcd, and adds the
+//! other control planes again.
 
 use std::fs;
 use std::path::PathBuf;
@@ -36,13 +36,13 @@ impl Cluster<'_> {
         self.kubectl("create configmap after").map(drop)
     }
 
-    pub fn breaks(&self) -> Result<()> {
-        for name in ["k1", "k2"] {
+    pub fn breaks(&self, nodes: &[&str]) -> Result<()> {
+        for name in nodes {
             self.world.node(name)?.sh(DESTROY)?;
         }
         self.checkout
             .run(&["plan", "-v"], APPLY)?
-            .says("etcd does not answer on k1, k2")?
+            .says(&format!("etcd does not answer on {}", nodes.join(", ")))?
             .says("arcus repair --artifact etcd-snapshot=FILE")
             .map(drop)
     }
