@@ -65,6 +65,26 @@ fn applications_survive_a_bad_setting_and_a_killed_client() {
     scenes.play("an API server that does not start is restored", || {
         cluster.rolls_back()
     });
+    scenes.play("a failed check shows the log of its program", || {
+        cluster.sh("k3", "cp /var/lib/kubelet/config.yaml /tmp && echo 'maxPods: many' >> /var/lib/kubelet/config.yaml && systemctl restart kubelet")?;
+        let found = cluster.finds(&["KubeletConfiguration.maxPods"]);
+        cluster.sh("k3", "cp /tmp/config.yaml /var/lib/kubelet && systemctl restart kubelet")?;
+        found
+    });
+    scenes.play("another shared directory is refused", || {
+        let text = cluster.checkout.text()?;
+        cluster.checkout.write(
+            &text
+                .replace(
+                    VERSION,
+                    &format!("{VERSION}    shared-directory: /srv/other\n"),
+                )
+                .replace("agent:\n", "agent:\n  shared-directory: /srv/other\n"),
+        )?;
+        let plan = cluster.arcus("plan");
+        cluster.checkout.write(&text)?;
+        plan?.says("the volume uploads is in /srv/shared").map(drop)
+    });
     scenes.play("a shared directory with mode 0777 gets a volume", || {
         cluster.sh("k1", "chmod 777 /srv/shared")?;
         cluster
@@ -153,6 +173,9 @@ impl Cluster<'_> {
         control.kubectl(&format!("apply -f - <<'END'{READER}END"))?;
         control.kubectl("wait --for=condition=Ready pod/reader --timeout=90s")?;
         control.kubectl("exec reader -- touch /files/kept")?;
+        // A container that the agent does not know.
+        self.sh("k2", "systemd-run --unit=other --setenv=HOSTNAME=other-pod unshare --mount sh -c 'mount --bind /srv/shared/volumes /mnt; exec sleep 600'")?;
+        self.arcus("verify")?.code(0)?;
         self.sh(
             "k2",
             "kill -9 $(grep -lsxz '/srv/share[d]' /proc/[0-9]*/cmdline | cut -d/ -f3)",
@@ -162,7 +185,9 @@ impl Cluster<'_> {
                 .kubectl("exec reader -- sh -c 'ls /files/kept && touch /files/new'")
                 .is_ok())
         };
-        wait_until("the pod reads its file", Duration::from_secs(90), reads).map(drop)
+        wait_until("the pod reads its file", Duration::from_secs(90), reads)?;
+        self.finds(&["other-pod: still has the mount"])?;
+        self.sh("k2", "systemctl stop other").map(drop)
     }
 
     fn takes_settings(&self) -> Result<()> {
@@ -232,12 +257,16 @@ impl Cluster<'_> {
         let text = self.checkout.text()?;
         self.checkout.replace(
             VERSION,
-            &format!("{VERSION}    api-server: {{ no-such-flag: x }}\n"),
+            &format!(
+                "{VERSION}    kubelet: {{ maxPods: 150 }}\n    api-server: {{ no-such-flag: x }}\n"
+            ),
         )?;
         let failed = self.arcus("apply --yes");
         self.checkout.write(&text)?;
         failed?.says("has its old settings again")?;
-        self.checkout.converged(&[], LONG)
+        self.checkout.converged(&[], LONG)?;
+        self.sh("k1", "! grep 'maxPods: 150' /var/lib/kubelet/config.yaml")
+            .map(drop)
     }
 
     fn replaces_a_member(&self) -> Result<()> {

@@ -443,3 +443,15 @@ fn only_the_first_hundred_mistakes_are_reported() {
             .all(|one| one.code == "cluster.unknown-key")
     );
 }
+
+#[test]
+fn the_role_master_leads_to_control_plane() {
+    let found = findings(&edited(&[(
+        "[manage, gateway] }\n  - { name: compute01",
+        "[master] }\n  - { name: compute01",
+    )]));
+    assert!(
+        format!("{found:?}").contains("did you mean `control-plane`"),
+        "{found:?}"
+    );
+}

@@ -25,7 +25,7 @@ const HEAD: &str = "#!/bin/bash\n\
 /// What the health check tests: a URL, and a systemd unit that must be installed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Check {
-    secure: bool,
+    scheme: String,
     host: String,
     port: u16,
     path: String,
@@ -58,8 +58,8 @@ impl Check {
     fn read(check: &HealthCheck) -> Result<Self, Problem> {
         let (url, unit) = (check.url.as_str(), check.unit.clone());
         match read(url) {
-            Some((secure, host, port, path)) if unit.as_deref().is_none_or(is_unit) => Ok(Check {
-                secure,
+            Some((scheme, host, port, path)) if unit.as_deref().is_none_or(is_unit) => Ok(Check {
+                scheme,
                 host,
                 port,
                 path,
@@ -93,7 +93,7 @@ impl Check {
 
     fn commands(&self) -> String {
         let Check {
-            secure,
+            scheme,
             host,
             port,
             path,
@@ -110,7 +110,9 @@ impl Check {
                  [ -n \"$installed\" ] || exit 1\n"
             ));
         }
-        if *secure {
+        if scheme == "tcp" {
+            text.push_str(&format!("exec 3<>'/dev/tcp/{host}/{port}'\n"));
+        } else if scheme == "https" {
             text.push_str(&format!(
                 "# Without curl, HTTPS cannot be checked.\n\
                  [ -x /usr/bin/curl ] || exit 0\n\
@@ -135,30 +137,28 @@ fn wrong(message: String) -> Problem {
     problem("vrrp.health", message).help("this is a bug in the platform plugin")
 }
 
-/// Parses `http[s]://host[:port][/path]`. Only safe characters are allowed.
-fn read(url: &str) -> Option<(bool, String, u16, String)> {
-    let (secure, rest) = match url.strip_prefix("http://") {
-        Some(rest) => (false, rest),
-        None => (true, url.strip_prefix("https://")?),
-    };
+/// Parses `SCHEME://host[:port][/path]` for HTTP, HTTPS and TCP. Only safe characters are allowed.
+fn read(url: &str) -> Option<(String, String, u16, String)> {
+    let (scheme, rest) = url.split_once("://")?;
     let (place, path) = rest
         .find('/')
         .map_or((rest, "/"), |slash| rest.split_at(slash));
     let (host, port) = match place.split_once(':') {
         Some((host, port)) => (host, port.parse::<u16>().ok().filter(|port| *port > 0)?),
-        None => (place, if secure { 443 } else { 80 }),
+        None => (place, if scheme == "https" { 443 } else { 80 }),
     };
     let plain = |text: &str, more: &[u8]| {
         text.bytes()
             .all(|b| b.is_ascii_alphanumeric() || more.contains(&b))
     };
     // `%` is not allowed, because `printf` would interpret it.
-    let good = !host.is_empty()
+    let good = ["http", "https", "tcp"].contains(&scheme)
+        && !host.is_empty()
         && !host.starts_with('-')
         && plain(host, b".-")
         && plain(path, b"/._~?=&-")
         && url.len() <= 200;
-    good.then(|| (secure, host.to_owned(), port, path.to_owned()))
+    good.then(|| (scheme.to_owned(), host.to_owned(), port, path.to_owned()))
 }
 
 fn is_unit(name: &str) -> bool {
@@ -220,5 +220,15 @@ mod tests {
             assert!(check("http://a", Some(unit)).unwrap().is_err(), "{unit}");
         }
         assert!(Check::of(&RequirementSet::default(), VipKind::Users).is_none());
+    }
+
+    #[test]
+    fn a_check_with_tcp_passes_if_the_port_is_open() {
+        let check = check("tcp://127.0.0.1:80/", None).unwrap().unwrap();
+        let program = Check::program_of_all(&[check]);
+        assert!(
+            program.ends_with("(\nexec 3<>'/dev/tcp/127.0.0.1/80'\n) || exit 1\n"),
+            "{program}"
+        );
     }
 }

@@ -32,7 +32,6 @@ mod signs;
 mod state;
 mod system_pods;
 mod taints;
-mod test_pod;
 mod upgrade;
 mod verify;
 mod version;

@@ -4,7 +4,7 @@ use crate::config::Config;
 use crate::signs::Signs;
 use crate::state::State;
 use crate::version::Version;
-use crate::{containerd, failover, paths};
+use crate::{containerd, failover, obstacles, paths};
 use arcus_kubernetes::mark;
 use arcus_sdk::prelude::*;
 
@@ -49,6 +49,8 @@ pub struct Facts {
     /// The kubelet's configuration. It exists once the node has joined.
     kubelet: Observed<Option<FileFact>>,
     containerd: (Observed<Option<FileFact>>, Observed<Option<ServiceFact>>),
+    /// The unit of a kubelet that is no package.
+    own_unit: Observed<Option<FileFact>>,
 }
 
 /// The probes for [`Facts::of`].
@@ -66,6 +68,7 @@ pub type Probes = (
     ),
     Ask<Option<FileFact>>,
     (Ask<Option<FileFact>>, Ask<Option<ServiceFact>>),
+    Ask<Option<FileFact>>,
 );
 type Answers = <Probes as arcus_sdk::Probes>::Answers;
 
@@ -94,11 +97,13 @@ impl Facts {
                 probe::content(paths::CONTAINERD, CONFIG_LIMIT),
                 probe::service(CONTAINERD_UNIT),
             ),
+            probe::content(KUBELET_FILE, CONFIG_LIMIT),
         )
     }
 
     pub fn of(answers: &Answers) -> Self {
-        let (os, packages, swaps, (bridges, conntrack), kubelet, containerd) = answers.clone();
+        let (os, packages, swaps, (bridges, conntrack), kubelet, containerd, own_unit) =
+            answers.clone();
         Facts {
             os,
             packages: packages.into(),
@@ -107,6 +112,7 @@ impl Facts {
             conntrack,
             kubelet,
             containerd,
+            own_unit,
         }
     }
 
@@ -118,6 +124,19 @@ impl Facts {
     fn may_swap(&self, signs: &Signs) -> bool {
         (!self.swaps.is_known_and(|output| !swaps(output)) || signs.first("swap").is_some())
             && self.kubelet_setting("failSwapOn").as_deref() != Some("false")
+    }
+
+    /// The check `swap`: the kubelet does not start with it. `target`: the unit that turns it on at boot.
+    pub fn swap(&self, signs: &Signs, target: Option<&ServiceFact>) -> arcus_sdk::Finding {
+        if !self.may_swap(signs) {
+            passed("none that the kubelet refuses")
+        } else if self.swaps.is_known_and(swaps) {
+            failed("in use, so the kubelet will not start again")
+        } else if target.is_some_and(|unit| unit.masked) {
+            passed("off, also after a reboot")
+        } else {
+            failed("the next boot turns on the swap in /etc/fstab, and the kubelet will not start")
+        }
     }
 
     /// A field of the kubelet's configuration.
@@ -161,6 +180,13 @@ impl Facts {
             SYSCTLS.map(|(_, key)| (key, "1")),
             ["overlay", "br_netfilter"],
         )
+    }
+
+    /// Whether the kubelet is a file of the operator. It would keep running instead of a package.
+    fn has_files(&self) -> bool {
+        let is_ours = |unit: &FileFact| unit.text().starts_with("# Written by Arcus.");
+        self.own_unit
+            .is_known_and(|unit| unit.as_ref().is_some_and(is_ours))
     }
 
     /// Whether others have installed the kubelet, and not as a package.
@@ -284,6 +310,8 @@ pub fn plan(
             plan.problem(has_packages(node));
         }
         done.extend(files(version, node, plan));
+    } else if facts.has_files() {
+        plan.problem(obstacles::fixed("`artifacts`", "true", "false").on(node));
     }
     let folder = plan.directory("folder", node, paths::FOLDER, 0o700);
     done.push(mark::write(cluster, node, adopts, &folder, plan));

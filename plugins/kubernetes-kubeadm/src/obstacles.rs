@@ -1,6 +1,7 @@
 //! Finds what would stop an apply half-way, or lose something, before the first change.
 
 use crate::config::Config;
+use crate::signs::{PARTS, Signs};
 use crate::state::{Standing, State};
 use crate::{etcd, layout, settings};
 use arcus_kubernetes::{api, budgets};
@@ -71,7 +72,7 @@ pub fn of_node(state: &State<'_>, node: &Node) -> Option<Problem> {
 pub fn of_upgrade(cluster: &Cluster<Config>, state: &State<'_>) -> Vec<Problem> {
     let planes = layout::control_planes(cluster);
     let mut found = budgets::blocking(cluster, state.leader);
-    found.extend(manual_edits(cluster, state, &planes));
+    found.extend(manual_edits(cluster, state, &planes, &PARTS));
     for node in planes {
         if let Some(path) = state.signs(node).second_manifest() {
             let message = format!(
@@ -87,8 +88,14 @@ pub fn of_upgrade(cluster: &Cluster<Config>, state: &State<'_>) -> Vec<Problem> 
     found
 }
 
-/// Arguments in the manifests of these control planes that kubeadm would remove when it writes them again.
-pub fn manual_edits(cluster: &Cluster<Config>, state: &State<'_>, nodes: &[&Node]) -> Vec<Problem> {
+/// Arguments in the manifests of these programs that kubeadm would remove when it writes them again. One that a program
+/// has refused as unknown does not count.
+pub fn manual_edits(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    nodes: &[&Node],
+    programs: &[&str],
+) -> Vec<Problem> {
     let Known(installed) = &state.installed else {
         return Vec::new();
     };
@@ -98,21 +105,44 @@ pub fn manual_edits(cluster: &Cluster<Config>, state: &State<'_>, nodes: &[&Node
         probe::query("manual-edits", [version.as_str()]),
     );
     let of = |node: &&Node| {
-        let (text, had) = (
-            answers.of(node).known()?.text(),
+        let (had, parts) = (
             settings::had(state, node).or_problem().ok()?,
+            Signs::seen(state.parts(node)),
         );
-        let with = |sign: char| {
-            text.lines()
-                .filter_map(move |line| line.strip_prefix(sign)?.trim_start().strip_prefix("- --"))
+        let text = match api::text(answers.of(node)) {
+            Ok(text) => text,
+            // kubeadm compares nothing if one manifest is missing.
+            Err(_)
+                if PARTS
+                    .iter()
+                    .any(|name| parts.first(name) == Some("missing")) =>
+            {
+                return None;
+            }
+            Err(why) => {
+                let message = format!(
+                    "cannot find out whether the manifests of {} were edited by hand: {why}",
+                    node.name
+                );
+                let help = format!(
+                    "run `kubeadm upgrade diff {version}` on the node, and correct what it reports"
+                );
+                return Some(problem("kubernetes.manual-edit", message).help(help));
+            }
         };
-        let is_own = |argument: &str| {
+        let may_go = |argument: &String| {
             let name = argument.split('=').next().unwrap_or_default();
-            cluster.config.api_server.contains_key(name) || !had["api-server"][name].is_null()
+            let unknown = format!("unknown flag: --{name}");
+            cluster.config.api_server.contains_key(name)
+                || !had["api-server"][name].is_null()
+                || programs.iter().any(|program| {
+                    parts
+                        .first(program)
+                        .is_some_and(|log| log.ends_with(&unknown))
+                })
         };
-        let lost: Vec<&str> = with('-')
-            .filter(|argument| !is_own(argument) && !with('+').any(|new| new == *argument))
-            .collect();
+        let mut lost = removed_arguments(&text, programs);
+        lost.retain(|argument| !may_go(argument));
         let message = format!(
             "the manifests of {} were edited by hand, and kubeadm would remove --{}",
             node.name,
@@ -122,4 +152,27 @@ pub fn manual_edits(cluster: &Cluster<Config>, state: &State<'_>, nodes: &[&Node
         (!lost.is_empty()).then(|| problem("kubernetes.manual-edit", message).help(help))
     };
     nodes.iter().filter_map(of).collect()
+}
+
+/// Reads the output of `kubeadm upgrade diff`, in which `--- PATH` begins each manifest.
+fn removed_arguments(difference: &str, programs: &[&str]) -> Vec<String> {
+    let mut removed = Vec::new();
+    for manifest in format!("\n{difference}").split("\n--- ") {
+        let path = manifest.lines().next().unwrap_or_default();
+        let with = |sign: char| {
+            let lines = manifest.lines();
+            lines.filter_map(move |line| line.strip_prefix(sign)?.trim_start().strip_prefix("- --"))
+        };
+        if programs
+            .iter()
+            .any(|name| path.contains(&format!("/{name}.yaml")))
+        {
+            removed.extend(
+                with('-')
+                    .filter(|old| !with('+').any(|new| new == *old))
+                    .map(str::to_owned),
+            );
+        }
+    }
+    removed
 }

@@ -5,7 +5,7 @@ use crate::machine::KUBELET_UNIT;
 use crate::signs::{PARTS, Signs};
 use crate::state::State;
 use crate::version::Version;
-use crate::{kubeadm, layout, reconfigure, settings};
+use crate::{kubeadm, layout, obstacles, reconfigure, settings};
 use arcus_kubernetes::api;
 use arcus_sdk::prelude::*;
 
@@ -127,6 +127,12 @@ fn manifests_and_addons(
         .unwrap_or_default();
     let programs = broken(&Signs::seen(state.parts(node)));
     if programs.is_empty() && addons.is_empty() {
+        return None;
+    }
+    if !programs.is_empty()
+        && let Some(problem) = obstacles::manual_edits(cluster, state, &[node], &programs).pop()
+    {
+        plan.problem(problem);
         return None;
     }
     let mut settings = kubeadm::stored(installed, node, &crate::yaml::document(&installed.value()));

@@ -85,15 +85,21 @@ kube_proxy() {
   fail "kube-proxy did not start, and has its old settings again: $why"
 }
 
+# The virtual address can still be moving.
+wait_for_api() { [ ! -e cluster ] || within 60 system get configmap kubeadm-config >/dev/null; }
+
+# Only settings that work are stored, for upgrades and new nodes. The note follows each program, because the next can fail.
 settings() {
   if [ -e kubelet ]; then kubelet; fi
+  wait_for_api
+  if [ -e stored-kubelet ]; then system patch configmap "$(cat kubelet-map)" --patch "$(cat stored-kubelet)"; fi
+  if [ -e note-after-kubelet ]; then put note-after-kubelet "$folder/settings.json"; fi
   if [ -e api-server ]; then api_server; fi
   if [ -e names ]; then certificate; fi
-  # Only settings that work are stored, for upgrades and new nodes. The virtual address can still be moving.
-  if [ -e cluster ]; then within 60 system get configmap kubeadm-config >/dev/null; fi
-  if [ -e kube-proxy ]; then kube_proxy; fi
+  wait_for_api
   if [ -e api-server ] || [ -e names ]; then kubeadm init phase upload-config kubeadm --config cluster; fi
-  if [ -e stored-kubelet ]; then system patch configmap "$(cat kubelet-map)" --patch "$(cat stored-kubelet)"; fi
+  if [ -e note-after-api ]; then put note-after-api "$folder/settings.json"; fi
+  if [ -e kube-proxy ]; then kube_proxy; fi
   put note "$folder/settings.json"
   rm "$folder/reconfigure.settings"
 }

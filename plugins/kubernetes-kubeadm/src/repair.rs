@@ -90,12 +90,12 @@ pub fn half_joined<'a>(cluster: &'a Cluster<Config>, state: &State<'_>) -> Vec<&
         .collect()
 }
 
-/// Whether etcd on this control plane ends at its start, while the others work.
+/// Whether etcd on this control plane ends at its start or has no manifest, while the others work.
 fn is_damaged(state: &State<'_>, node: &Node) -> bool {
     let parts = Signs::seen(state.parts(node));
     let ends = parts
         .first("etcd")
-        .is_some_and(|log| log.contains("panic") || log.contains("fatal"));
+        .is_some_and(|log| log == "missing" || log.contains("panic") || log.contains("fatal"));
     ends && state.standing(node) == Standing::Joined && state.runs_etcd(state.leader)
 }
 

@@ -5,6 +5,7 @@
 use crate::config::Config;
 use crate::installed::Installed;
 use crate::join::Prepared;
+use crate::signs::PARTS;
 use crate::state::State;
 use crate::{kubeadm, layout, membership, obstacles, paths, reconfigure, yaml};
 use arcus_sdk::prelude::*;
@@ -194,7 +195,7 @@ fn refusal(
         );
     }
     (old["api-server"] != new["api-server"])
-        .then(|| obstacles::manual_edits(cluster, state, &[node]).pop())?
+        .then(|| obstacles::manual_edits(cluster, state, &[node], &PARTS).pop())?
 }
 
 fn texts(list: &Value) -> Vec<&str> {
@@ -240,6 +241,13 @@ fn input(
     if !layout::is_control_plane(node) {
         return Ok(input);
     }
+    input.extend([
+        ("note-after-kubelet", partly(old, new, &["kubelet"])),
+        (
+            "note-after-api",
+            partly(old, new, &["kubelet", "names", "api-server"]),
+        ),
+    ]);
     input.push((
         "cluster",
         kubeadm::stored(installed, node, &of_cluster(installed, old, new)),
@@ -275,6 +283,16 @@ fn input(
         input.push(("old-kube-proxy", patch("config.conf", &text)));
     }
     Ok(input)
+}
+
+/// The note of a node that has only these keys of the new settings.
+fn partly(old: &Value, new: &Value, keys: &[&str]) -> String {
+    let fields = |note: &Value| note.as_object().cloned().unwrap_or_default();
+    let (mut note, mut changed) = (fields(old), fields(new));
+    note.retain(|key, _| !keys.contains(&key.as_str()));
+    changed.retain(|key, _| keys.contains(&key.as_str()));
+    note.extend(changed);
+    Value::Object(note).to_string()
 }
 
 /// A text in a ConfigMap. `None`: there is no such ConfigMap.

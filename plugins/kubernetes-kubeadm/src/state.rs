@@ -313,6 +313,7 @@ impl<'a> State<'a> {
     /// Whether a reset of this node would destroy something that works. A restore or repair moves the data aside.
     pub fn has_something_to_lose(&self, node: &Node) -> bool {
         let is_emptied = self.members.iter().any(|member| member.name == node.name)
+            && self.machine(node).signs.is_known_and(OutputText::is_ok)
             && !self.signs(node).has_etcd_file("member");
         !self.failed_to_join(node) && !is_emptied
     }

@@ -94,7 +94,8 @@ impl<'a> Upgrade<'a> {
         let nodes: Vec<&Node> = layout::all(cluster).into_iter().filter(is_old).collect();
         let needs_programs = |node: &&Node| needs_programs(&cluster.config, version, state, node);
         if (first.is_some() || nodes.iter().any(needs_programs)) && !is_pinned(&cluster.config) {
-            let message = format!("an upgrade to {new} needs the version of the packages");
+            let message =
+                format!("an upgrade from {old} to {new} needs the version of the packages");
             let help = format!("write `package-version`, such as {new}-1.1");
             return Err(vec![
                 problem("kubernetes.package-version", message).help(help),

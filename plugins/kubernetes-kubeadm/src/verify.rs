@@ -7,11 +7,11 @@ use crate::machine::{self, CONTAINERD_UNIT, KUBELET_UNIT};
 use crate::signs::{PARTS, Signs};
 use crate::state::State;
 use crate::version::Version;
-use crate::{etcd, parts, paths, preflight, repair, settings, system_pods, test_pod};
+use crate::{etcd, parts, paths, preflight, repair, settings, system_pods};
 use arcus_kubernetes::checks::{
     API_START_S, certificates, check_ready, reached, runs, succeeded, unlisted,
 };
-use arcus_kubernetes::{api, machines};
+use arcus_kubernetes::{api, machines, test_pod};
 use arcus_sdk::prelude::*;
 use arcus_sdk::startup_time_left;
 
@@ -52,7 +52,9 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         );
         (*node, probes)
     }));
+    let swap = batch.each(all.iter().copied(), probe::service("swap.target"));
     let mut got = batch.send();
+    let swap = got.take(swap);
     let (units, images, own) = (got.take(units), got.take(images), got.take(own));
 
     machines::verify(cluster, &all, "run `arcus apply`", checks);
@@ -61,6 +63,12 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     for node in &all {
         check_node(&state, node, units.of(node), any_starts, checks);
         check_signs(cluster, &state, node, checks);
+        checks.on(node, "swap").evaluate(swap.of(node), |target| {
+            state
+                .machine(node)
+                .facts
+                .swap(&state.signs(node), target.as_ref())
+        });
         if let Some(unit) = images.get(&node.name) {
             checks
                 .on(node, "images")
@@ -103,18 +111,11 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     checks
         .of_cluster("version")
         .evaluate(&state.installed, |installed| {
-            match installed.version == wanted {
-                true if wanted.minor == 34 && wanted.patch < 2 => warned(format!("Kubernetes {wanted}, whose etcd cannot restore a snapshot; `arcus repair` must download the image etcd:3.6.5-0 for that")),
-true => passed(format!("Kubernetes {wanted}")),
-                false => failed(format!(
-                    "{}, not {wanted}; `arcus apply` upgrades it",
-                    installed.version
-                )),
-            }
+            version(installed.version, wanted)
         });
     check_members(cluster, &state, checks);
     system_pods::verify(cluster, &state, checks);
-    test_pod::verify(cluster, &state, checks);
+    check_test_pods(cluster, &state, checks);
     arcus_sdk::files::verify(cluster, checks, all.iter().copied(), |node| {
         let mut files = machine::kubelet_files(cluster);
         let containerd = machine::containerd_files(&state.machine(node).facts);
@@ -137,6 +138,20 @@ true => passed(format!("Kubernetes {wanted}")),
     let ages = planes.iter().map(|node| state.snapshot(node));
     check_snapshot(ages.collect(), checks);
     Ok(())
+}
+
+fn version(installed: Version, wanted: Version) -> arcus_sdk::Finding {
+    if installed != wanted {
+        failed(format!(
+            "{installed}, not {wanted}; `arcus apply` upgrades it"
+        ))
+    } else if wanted.minor == 34 && wanted.patch < 2 {
+        warned(format!(
+            "Kubernetes {wanted}, whose etcd cannot restore a snapshot; `arcus repair` must download the image etcd:3.6.5-0 for that"
+        ))
+    } else {
+        passed(format!("Kubernetes {wanted}"))
+    }
 }
 
 /// `starts`: seconds that control planes still have to start.
@@ -224,6 +239,21 @@ fn check_parts(state: &State<'_>, node: &Node, checks: &mut Checks) {
             false => warned(format!("{used:.0} % of its limit, at which it refuses all changes; `arcus repair` frees space")),
         });
     }
+}
+
+fn check_test_pods(cluster: &Cluster<Config>, state: &State<'_>, checks: &mut Checks) {
+    let (Known(listed), Known(installed)) = (&state.listed, &state.installed) else {
+        return;
+    };
+    let (repository, pause) = (&cluster.config.image_repository, installed.version.pause());
+    let image = state.machine(state.leader).facts.pause_image();
+    let test = test_pod::Test {
+        leader: state.leader,
+        listed,
+        image: &image.unwrap_or_else(|| format!("{repository}/pause:{pause}")),
+        has_names: parts::has_addon(state, "coredns"),
+    };
+    test.verify(cluster, |node| state.answers(node), checks);
 }
 
 /// All control planes vote, and no other machine does.

@@ -34,11 +34,11 @@ pub fn plan(
         .partition(|node| layout::is_control_plane(node));
     // New servers join through the others, whose certificates need the address first.
     servers.sort_by_key(|node| (!state.has_started(node), !state.creates(node)));
-    let mut done = Vec::new();
+    let mut done = start_stopped(cluster, state, &servers, plan);
     let is_risky = |node: &Node| state.is_old(node, release) || state.is_replaced(node);
     let mut is_saved = servers.iter().chain(&agents).any(|node| is_risky(node));
     if is_saved {
-        done.push(snapshot::plan(state, snapshot::FRESH, &[], plan));
+        done.push(snapshot::plan(state, snapshot::FRESH, &done, plan));
     }
     for node in servers {
         // A new server becomes a member of etcd.
@@ -66,6 +66,28 @@ pub fn plan(
         snapshot::plan(state, snapshot::RECENT, &done, plan);
     }
     done
+}
+
+/// Without a majority of etcd, no server becomes Ready. So stopped servers start together, before all other steps.
+fn start_stopped(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    servers: &[&Node],
+    plan: &mut Plan,
+) -> Vec<Planned> {
+    let mut members = servers.to_vec();
+    members.retain(|node| state.has_started(node));
+    if state.listed.known().is_some() || members.len() < 2 {
+        return Vec::new();
+    }
+    let units = cluster.ask_each(members.iter().copied(), probe::service(unit(members[0])));
+    members.retain(|node| {
+        units
+            .of(node)
+            .is_known_and(|unit| unit.as_ref().is_some_and(|unit| !unit.active))
+    });
+    let start = |node: &Node| plan.service("start", node, unit(node)).timeout_s(START_S);
+    members.into_iter().map(start).collect()
 }
 
 /// Other plugins can use the API from here on.

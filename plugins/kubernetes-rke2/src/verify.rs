@@ -9,7 +9,7 @@ use crate::{machine, paths, programs};
 use arcus_kubernetes::api::{self, Listed};
 use arcus_kubernetes::checks::{API_START_S, check_ready, reached, runs, succeeded, unlisted};
 use arcus_kubernetes::layout::{self, Endpoint, PORT};
-use arcus_kubernetes::machines;
+use arcus_kubernetes::{machines, test_pod};
 use arcus_sdk::prelude::*;
 use arcus_sdk::{Finding, startup_time_left};
 
@@ -77,6 +77,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     checks
         .of_cluster("unlisted")
         .evaluate(listed, |nodes| unlisted(cluster, nodes));
+    check_test_pods(cluster, &state, checks);
     check_snapshot(servers.iter().map(|node| &own.of(node).2).collect(), checks);
     Ok(())
 }
@@ -110,6 +111,30 @@ fn check_node(
         }
     }
     check_ready(&state.listed, node, service, checks);
+}
+
+fn check_test_pods(cluster: &Cluster<Config>, state: &State<'_>, checks: &mut Checks) {
+    let Known(listed) = &state.listed else {
+        return;
+    };
+    let probes = (
+        probe::query("pause-image", []),
+        probe::query("name-servers", []),
+    );
+    let answers = cluster.ask_each([state.leader], probes);
+    let (line, names) = answers.of(state.leader);
+    let line = api::text(line).unwrap_or_default();
+    let Some(image) = line.split(['"', '\'']).nth(1) else {
+        let why = "the settings of containerd name no image for it";
+        return checks.of_cluster("test-pod").is(unknown(why));
+    };
+    let test = test_pod::Test {
+        leader: state.leader,
+        listed,
+        image,
+        has_names: api::text(names).is_ok_and(|names| !names.is_empty()),
+    };
+    test.verify(cluster, |node| state.answers(node), checks);
 }
 
 fn valid(output: &Output) -> Finding {

@@ -21,6 +21,7 @@ pub fn backend(cluster: &Cluster<Config>) -> Backend {
 pub fn plan(cluster: &Cluster<Config>, kubernetes: &KubernetesOffer, plan: &mut Plan) {
     let backend = backend(cluster);
     prerequisites::plan(cluster, backend, plan);
+    FLANNEL.refuse_old_bridges(cluster, kubernetes, "cni0", plan);
     let backend = match backend {
         Backend::Vxlan => "vxlan",
         Backend::HostGw => "host-gw",

@@ -180,3 +180,24 @@ fn a_file_that_ends_forwarding_at_boot_is_named() {
             .contains("99-hardening.conf")
     );
 }
+
+#[test]
+fn a_bridge_of_an_earlier_cluster_is_refused() {
+    let add_bridge = |world: &mut World| {
+        let interfaces = &mut world.machine("w1").interfaces;
+        let mut bridge = interfaces[1].clone();
+        (bridge.name, bridge.addresses) = ("cni0".into(), vec!["10.244.1.1/24".into()]);
+        interfaces.push(bridge);
+    };
+    let mut used = world();
+    add_bridge(&mut used);
+    assert_eq!(
+        refused(with("{}", used))[0].help.as_deref(),
+        Some("run `ip link delete cni0` on w1")
+    );
+
+    let mut lab = Lab::<Flannel>::new(bare());
+    lab.apply();
+    add_bridge(&mut lab.world());
+    assert!(lab.apply().performed().is_empty());
+}

@@ -2,6 +2,7 @@
 
 use crate::config::Config;
 use crate::layout::{self, Kubernetes};
+use crate::requirements::PORTS;
 use crate::{compat, components, existing, helm, hub, paths, storage, values};
 use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
@@ -172,6 +173,23 @@ pub fn plan(
     }
 }
 
+/// Preflight cannot tell Rainbond's gateway from other programs on a node that runs pods.
+fn refuse_programs_on_ports(cluster: &Cluster<Config>, plan: &mut Plan) {
+    let gateways = layout::gateways(cluster);
+    let sockets = cluster.ask_each(gateways.iter().copied(), probe::sockets());
+    for node in gateways {
+        let on = |port: &u16| sockets.of(node).known()?.tcp(*port);
+        if let Some(Socket { process, port, .. }) = PORTS.iter().find_map(on) {
+            let message = format!(
+                "the program {process} uses port {port} on {}, which Rainbond's gateway needs",
+                node.name
+            );
+            let help = "stop and disable it, or give the role `gateway` to other nodes";
+            plan.problem(problem("rainbond.ports", message).on(node).help(help));
+        }
+    }
+}
+
 /// Adds the steps that install the chart with these settings, and returns the last one.
 fn install(
     cluster: &Cluster<Config>,
@@ -193,6 +211,9 @@ fn install(
     {
         let message = format!("{taken}, which Rainbond's gateway needs");
         plan.problem(problem("rainbond.ports", message).help(components::FREE_PORT));
+    }
+    if observed.is_first() {
+        refuse_programs_on_ports(cluster, plan);
     }
     storage::refuse_other_class(cluster, kubernetes, &observed.used_class, plan);
     let folder = plan.directory("folder", leader, paths::FOLDER, 0o700);

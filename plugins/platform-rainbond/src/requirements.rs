@@ -43,13 +43,22 @@ pub fn all(cluster: &Cluster<Config>) -> RequirementSet {
             attach: true,
             users: vec![],
         }),
-        health: vec![HealthCheck {
-            role: GATEWAY.into(),
-            purpose: AddressPurpose::Users,
-            // This is the ingress controller. The operator names no page of the proxy that answers with 2xx.
-            url: "http://127.0.0.1:7080/healthz".into(),
-            unit: None,
-        }],
+        health: vec![
+            HealthCheck {
+                role: GATEWAY.into(),
+                purpose: AddressPurpose::Users,
+                // This is the ingress controller.
+                url: "http://127.0.0.1:7080/healthz".into(),
+                unit: None,
+            },
+            HealthCheck {
+                role: GATEWAY.into(),
+                purpose: AddressPurpose::Applications,
+                // The proxy has no page that answers with 2xx.
+                url: "tcp://127.0.0.1:80/".into(),
+                unit: None,
+            },
+        ],
         // Others have told containerd about the registry that they have installed.
         registries: config
             .has_hub()

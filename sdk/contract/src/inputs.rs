@@ -376,7 +376,8 @@ pub struct HealthCheck {
     /// What the address is for.
     #[cfg_attr(feature = "host", component(name = "purpose"))]
     pub purpose: crate::inputs::AddressPurpose,
-    /// URL on the node itself that answers with 2xx while the node can serve traffic.
+    /// URL on the node itself that answers with 2xx while the node can serve traffic. For `applications`, it can also be
+    /// `tcp://HOST:PORT/`, which only has to accept a connection.
     #[cfg_attr(feature = "host", component(name = "url"))]
     pub url: String,
     /// Unit that serves the traffic. Until it is installed, a failed check does not move the address.

@@ -184,6 +184,15 @@ pub fn parsed<T>(
     }
 }
 
+/// The output of a query. `Err`: why it has failed, or has no answer.
+pub fn text(answer: &Observed<Output>) -> Result<String, String> {
+    match answer {
+        Known(output) if output.is_ok() => Ok(output.text()),
+        Known(output) => Err(reason(output)),
+        Unknown(problem) => Err(problem.message.clone()),
+    }
+}
+
 /// The reason of an error: its last line. After a reason, curl can print advice.
 pub fn reason(output: &Output) -> String {
     if output.truncated {

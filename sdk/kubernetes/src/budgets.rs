@@ -4,8 +4,20 @@ use arcus_sdk::prelude::*;
 
 /// A problem for each budget that lets no pod leave. The manifest needs the query `budgets`.
 pub fn blocking<C>(cluster: &Cluster<C>, leader: &Node) -> Vec<Problem> {
-    let answer = cluster.ask_one(leader, probe::query("budgets", []));
-    let text = answer.known().map(OutputText::text).unwrap_or_default();
+    let text = match crate::api::text(&cluster.ask_one(leader, probe::query("budgets", []))) {
+        Ok(text) => text,
+        Err(why) => {
+            let message =
+                format!("cannot read the disruption budgets, which could stop the upgrade: {why}");
+            let help = "plan again when `kubectl get pdb -A` works";
+            return vec![
+                problem("kubernetes.budget", message)
+                    .on(leader)
+                    .retryable()
+                    .help(help),
+            ];
+        }
+    };
     let blocks = |line: &str| match line.split(' ').collect::<Vec<_>>()[..] {
         [name, "0", pods] if pods != "0" => {
             let message = format!(

@@ -96,6 +96,30 @@ pub fn registries(world: &mut World, run: &Invocation) -> Option<Output> {
     })
 }
 
+/// The queries about pods. In the memory of a machine, `pod network` is why its pods reach nothing, and `dead mounts`
+/// has pods.
+pub fn pods(world: &mut World, run: &Invocation) -> Option<Output> {
+    let words: Vec<&str> = run.argv.iter().map(String::as_str).collect();
+    let own = |key: &str| world.at(&run.node).memory.get(key).cloned();
+    let running = |name: &String| format!("test-{name} {name} Running \n");
+    Some(
+        match (
+            &words[..],
+            String::from_utf8_lossy(&run.stdin).lines().next(),
+        ) {
+            (_, Some("# test-pods")) => {
+                run.prints(names(world, "node").iter().map(running).collect::<String>())
+            }
+            (_, Some("# in-test-pod")) => {
+                own("pod network").map_or(run.prints(""), |why| run.fails(6, why))
+            }
+            (_, Some("# dead-mounts")) => run.prints(own("dead mounts").unwrap_or_default()),
+            ([.., "logs", _] | [.., "job", "arcus-verify", _, _], _) => run.prints(""),
+            _ => return None,
+        },
+    )
+}
+
 /// Names of all objects of this kind.
 pub fn names(world: &World, kind: &str) -> Vec<String> {
     let prefix = format!("{kind} ");
@@ -110,6 +134,7 @@ pub fn names(world: &World, kind: &str) -> Vec<String> {
 pub fn register(world: &mut World, node: &str, mut state: Value) {
     // The number of older nodes replaces the time, so that all runs have the same result.
     state["created"] = json!(names(world, "node").len().to_string());
+    world.memory.remove(&format!("noted taints {node}"));
     let own = world.nodes.iter().find(|own| own.name == node);
     state["address"] = json!(own.map(|own| &own.address));
     world
@@ -134,19 +159,15 @@ fn state(world: &World, node: &str) -> Value {
 
 /// Runs `kubectl` with these arguments after those for its kubeconfig. `None`: nothing simulates them here.
 pub fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Output> {
-    let list = |kind: &str, names: Vec<String>| -> String {
-        names
-            .iter()
-            .map(|name| format!("{kind}/{name}\n"))
-            .collect()
-    };
     Some(match words {
         ["get", "nodes", ..] => run.prints(nodes(world)),
         ["get", "poddisruptionbudgets", ..] => {
             run.prints(world.memory.get("budgets").cloned().unwrap_or_default())
         }
         ["get", "persistentvolumes", ..] => {
-            run.prints(list("persistentvolume", names(world, "volume")))
+            let line =
+                |name: &String| format!("{name} {}\n", world.memory[&format!("volume {name}")]);
+            run.prints(names(world, "volume").iter().map(line).collect::<String>())
         }
         ["get", "--raw", "/readyz"] | ["--server", _, "get", "--raw", "/readyz"] => {
             run.prints("ok")
@@ -213,13 +234,16 @@ fn nodes(world: &World) -> String {
         let object = |key: &str| state[key].as_object().cloned().unwrap_or_default();
         let mut labels = object("labels");
         labels.extend(object("roles"));
+        let mut annotations = object("annotations");
+        let noted = world.memory.get(&format!("noted taints {name}"));
+        annotations.extend(noted.map(|taints| ("arcus-taints".into(), json!(taints))));
         let taints = state["taints"].as_array().cloned().unwrap_or_default();
         json!({
             "metadata": {
                 "name": name,
                 "creationTimestamp": state["created"],
                 "labels": labels,
-                "annotations": object("annotations"),
+                "annotations": annotations,
             },
             "spec": { "unschedulable": state["cordoned"] == true, "taints": taints },
             "status": {
@@ -244,7 +268,8 @@ fn apply(world: &mut World, object: &str) {
             world.memory.insert("record".into(), record);
         }
         Some("PersistentVolume") => {
-            world.memory.insert(format!("volume {name}"), String::new());
+            let path = of("    path:").expect("a folder");
+            world.memory.insert(format!("volume {name}"), path);
         }
         Some("Node") => {
             let labels = object

@@ -19,4 +19,5 @@ pub mod preflight;
 pub mod registry;
 pub mod requirements;
 pub mod test_app;
+pub mod test_pod;
 pub mod yaml;

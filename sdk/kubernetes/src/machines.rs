@@ -11,9 +11,11 @@ const CONTAINERS: [&str; 3] = [
 ];
 /// Used space in percent. From 85 on, Kubernetes deletes images, and then stops pods.
 const FULL: u64 = 80;
+/// Seconds in which the agent restarts a pod with a dead mount.
+const RESTORE_S: u32 = 30;
 
 /// Adds the check `disk` for each node, and `registries` if a platform brings some. The manifest needs their titles,
-/// and the query `registries`. `remedy`: how containerd gets to know a registry.
+/// and the query `registries`; also `pod-volumes` and `dead-mounts`. `remedy`: how containerd gets to know a registry.
 pub fn verify<C>(cluster: &Cluster<C>, nodes: &[&Node], remedy: &str, checks: &mut Checks) {
     let registries = cluster.requirements.registries.iter();
     // Without the port.
@@ -22,9 +24,17 @@ pub fn verify<C>(cluster: &Cluster<C>, nodes: &[&Node], remedy: &str, checks: &m
         .collect();
     let named = hosts.iter().map(|host| probe::query("registries", [*host]));
     let asks = (probe::mounts(), named.collect::<Vec<_>>());
-    let seen = cluster.ask_each(nodes.iter().copied(), asks);
+    let dead = cluster
+        .requirements
+        .shared
+        .iter()
+        .map(|_| probe::query("dead-mounts", []));
+    let seen = cluster.ask_each(nodes.iter().copied(), (asks, dead.collect::<Vec<_>>()));
     for node in nodes {
-        let (mounts, files) = seen.of(node);
+        let ((mounts, files), dead) = seen.of(node);
+        for dead in dead {
+            checks.on(node, "pod-volumes").evaluate(dead, pod_volumes);
+        }
         checks
             .on(node, "disk")
             .evaluate(mounts, |mounts| disk(mounts));
@@ -36,6 +46,18 @@ pub fn verify<C>(cluster: &Cluster<C>, nodes: &[&Node], remedy: &str, checks: &m
             Some(problem) => check.unanswered(problem),
             None => check.is(registries_of(&hosts, files, remedy)),
         }
+    }
+}
+
+/// A pod keeps its mount when the node mounts the shared directory again.
+fn pod_volumes(dead: &Output) -> Finding {
+    let pods = dead.text();
+    match Vec::from_iter(pods.lines()).join(", ") {
+        pods if pods.is_empty() => passed("no pod has a dead mount"),
+        pods => pending(
+            RESTORE_S,
+            format!("{pods}: still has the mount of a client that has ended"),
+        ),
     }
 }
 

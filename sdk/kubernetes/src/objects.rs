@@ -62,6 +62,9 @@ pub fn plan<C>(
     plan: &mut Plan,
 ) {
     let leader = admin.node;
+    if let Some(problem) = moved_volume(cluster, leader, volumes) {
+        plan.problem(problem);
+    }
     let mut before = joined.to_vec();
     before.extend(directories(volumes, leader, plan));
     let objects = file(paths::OBJECTS).content(text(cluster, &objects(nodes, volumes)));
@@ -92,6 +95,41 @@ pub fn plan<C>(
         .title("set the labels of nodes, and create the volumes")
         .after([&written])
         .known(&settled(returning));
+}
+
+/// Reads the query `volumes`: the name of each volume, and its folder if it has one.
+fn listed_volumes(output: &Output) -> BTreeMap<String, String> {
+    let text = output.text();
+    let lines = text.lines().filter_map(|line| line.split_once(' '));
+    lines
+        .map(|(name, path)| (name.into(), path.into()))
+        .collect()
+}
+
+/// Refuses another shared directory for a volume that exists. Kubernetes cannot change its folder.
+fn moved_volume<C>(cluster: &Cluster<C>, leader: &Node, volumes: Volumes<'_>) -> Option<Problem> {
+    if volumes.sizes.is_empty() {
+        return None;
+    }
+    let listed = listed_volumes(
+        cluster
+            .ask_one(leader, probe::query("volumes", []))
+            .known()?,
+    );
+    volumes.sizes.keys().find_map(|name| {
+        let old = listed
+            .get(name)?
+            .strip_suffix(&format!("/{VOLUMES}/{name}"))?;
+        let new = volumes.directory;
+        let message =
+            format!("the volume {name} is in {old}, so `shared-directory` cannot become {new}");
+        let help = format!("change it back to {old}");
+        (old != new).then(|| {
+            problem("kubernetes.fixed", message)
+                .at("/shared-directory")
+                .help(help)
+        })
+    })
 }
 
 /// Unknown as long as a node joins again: what the API says about it is about to change.
@@ -198,13 +236,12 @@ pub fn are_applied<C>(cluster: &Cluster<C>, volumes: Volumes<'_>, case: &Case<'_
             }
         }
     }
-    let listed = case.get::<Output>(4)?.text();
-    let has = |name: &str| {
-        listed
-            .lines()
-            .any(|line| line.rsplit('/').next() == Some(name))
-    };
-    match volumes.sizes.keys().find(|name| !has(name)) {
+    let listed = listed_volumes(case.get(4)?);
+    match volumes
+        .sizes
+        .keys()
+        .find(|name| !listed.contains_key(*name))
+    {
         Some(name) => unmet(format!("there is no volume {name}")),
         None => met(),
     }

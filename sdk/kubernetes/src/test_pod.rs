@@ -1,117 +1,123 @@
 //! Starts a pod on each node, as the pods of applications are started, and uses from it what they use.
 
-use crate::config::Config;
-use crate::state::State;
-use crate::{layout, parts};
-use arcus_kubernetes::{api, pods};
+use crate::{api, layout, pods};
 use arcus_sdk::prelude::*;
 
 /// Time in seconds in which the network of a new pod must work.
 const CONNECT_S: u32 = 45;
 
-/// Adds the check `test-pod` for each node that is Ready.
-pub fn verify(cluster: &Cluster<Config>, state: &State<'_>, checks: &mut Checks) {
-    let (Known(listed), Known(installed)) = (&state.listed, &state.installed) else {
-        return;
-    };
-    let takes_pods = |own: &&api::Listed| {
-        own.not_ready.is_none() && !own.taints.iter().any(|taint| taint.ends_with(":NoExecute"))
-    };
-    let mut nodes = layout::all(cluster);
-    nodes.retain(|node| {
-        state.answers(node) && api::find(listed, &node.name).is_some_and(|own| takes_pods(&own))
-    });
-    if nodes.is_empty() {
-        return;
-    }
-    // Each node has this image, because every pod begins with it.
-    let image = state.machine(state.leader).facts.pause_image();
-    let image = image.unwrap_or_else(|| {
-        format!(
-            "{}/pause:{}",
-            cluster.config.image_repository,
-            installed.version.pause()
-        )
-    });
-    let (count, image) = (
-        listed.iter().filter(takes_pods).count().to_string(),
-        format!("/{image}"),
-    );
-    let text = match cluster.ask_one(
-        state.leader,
-        probe::query("test-pods", [count.as_str(), &image]),
+/// What the test needs to know of a cluster. The manifest needs the check `test-pod`, and the queries `test-pods`,
+/// `in-test-pod`, `test-pod-log` and `end-test-pods`.
+#[derive(Clone, Copy)]
+pub struct Test<'a> {
+    /// The control plane that runs `kubectl`.
+    pub leader: &'a Node,
+    /// Nodes as the API lists them.
+    pub listed: &'a [api::Listed],
+    /// The image with which every pod begins. So each node has it.
+    pub image: &'a str,
+    /// The cluster has name servers.
+    pub has_names: bool,
+}
+
+impl Test<'_> {
+    /// Adds the check `test-pod` for each node that answers and is Ready.
+    pub fn verify<C>(
+        self,
+        cluster: &Cluster<C>,
+        answers: impl Fn(&Node) -> bool,
+        checks: &mut Checks,
     ) {
-        Unknown(problem) if problem.code == "query.skipped" => return,
-        Unknown(problem) => return checks.of_cluster("test-pod").unanswered(&problem),
-        Known(output) if !output.is_ok() => {
-            return checks
-                .of_cluster("test-pod")
-                .pending(CONNECT_S, api::reason(&output));
-        }
-        Known(output) => output.text(),
-    };
-    let all: Vec<Vec<&str>> = text
-        .lines()
-        .map(|line| line.splitn(3, ' ').collect())
-        .filter(|pod: &Vec<_>| pod.len() == 3)
-        .collect();
-    let runs = |pod: &&Vec<&str>| pod[2].starts_with("Running");
-    let pod_on = |name: &str| all.iter().filter(|pod| pod[1] == name).max_by_key(runs);
-    let running: Vec<(&Node, &str)> = nodes
-        .iter()
-        .filter_map(|node| Some((*node, pod_on(&node.name).filter(runs)?[0])))
-        .collect();
-    let names = if parts::has_addon(state, "coredns") {
-        "yes"
-    } else {
-        "no"
-    };
-    let mut batch = cluster.batch();
-    let inside = batch.each_of(
-        running
-            .iter()
-            .map(|(node, pod)| (*node, probe::query("in-test-pod", [*pod, names]))),
-    );
-    let logs = batch.one(
-        state.leader,
-        running
-            .iter()
-            .map(|(_, pod)| probe::query("test-pod-log", [*pod]))
-            .collect::<Vec<_>>(),
-    );
-    let mut got = batch.send();
-    let (inside, logs) = (got.take(inside), got.take(logs));
-    for node in nodes.iter().filter(|node| inside.get(&node.name).is_none()) {
-        let why = pod_on(&node.name)
-            .or(pod_on(""))
-            .map_or("the controller manager has not created it", |pod| {
-                pod[2].trim()
-            });
-        checks
-            .on(node, "test-pod")
-            .pending(pods::START_S, format!("it does not start: {why}"));
-    }
-    for ((node, _), log) in running.iter().zip(logs) {
-        let both: Observed<Vec<Output>> = [inside.of(node).clone(), log].into_iter().collect();
-        checks.on(node, "test-pod").evaluate(&both, |both| {
-            match both.iter().position(|output| !output.is_ok()) {
-                None => passed("it starts, reaches a Service, and `kubectl logs` reaches it"),
-                Some(0) => pending(
-                    CONNECT_S,
-                    format!(
-                        "it does not reach the Service `kubernetes`: {}",
-                        api::reason(&both[0])
-                    ),
-                ),
-                Some(_) => pending(
-                    CONNECT_S,
-                    format!("`kubectl logs` fails: {}", api::reason(&both[1])),
-                ),
-            }
+        let Self {
+            leader,
+            listed,
+            image,
+            has_names,
+        } = self;
+        let takes_pods = |own: &&api::Listed| {
+            own.not_ready.is_none() && !own.taints.iter().any(|taint| taint.ends_with(":NoExecute"))
+        };
+        let mut nodes = layout::all(cluster);
+        nodes.retain(|node| {
+            answers(node) && api::find(listed, &node.name).is_some_and(|own| takes_pods(&own))
         });
-    }
-    // Slow pods stay for the next attempt. Their Job ends them after two minutes.
-    if running.len() == nodes.len() {
-        cluster.ask_one(state.leader, probe::query("end-test-pods", []));
+        if nodes.is_empty() {
+            return;
+        }
+        let (count, image) = (
+            listed.iter().filter(takes_pods).count().to_string(),
+            format!("/{image}"),
+        );
+        let text =
+            match cluster.ask_one(leader, probe::query("test-pods", [count.as_str(), &image])) {
+                Unknown(problem) if problem.code == "query.skipped" => return,
+                Unknown(problem) => return checks.of_cluster("test-pod").unanswered(&problem),
+                Known(output) if !output.is_ok() => {
+                    return checks
+                        .of_cluster("test-pod")
+                        .pending(CONNECT_S, api::reason(&output));
+                }
+                Known(output) => output.text(),
+            };
+        let all: Vec<Vec<&str>> = text
+            .lines()
+            .map(|line| line.splitn(3, ' ').collect())
+            .filter(|pod: &Vec<_>| pod.len() == 3)
+            .collect();
+        let runs = |pod: &&Vec<&str>| pod[2].starts_with("Running");
+        let pod_on = |name: &str| all.iter().filter(|pod| pod[1] == name).max_by_key(runs);
+        let running: Vec<(&Node, &str)> = nodes
+            .iter()
+            .filter_map(|node| Some((*node, pod_on(&node.name).filter(runs)?[0])))
+            .collect();
+        let names = if has_names { "yes" } else { "no" };
+        let mut batch = cluster.batch();
+        let inside = batch.each_of(
+            running
+                .iter()
+                .map(|(node, pod)| (*node, probe::query("in-test-pod", [*pod, names]))),
+        );
+        let logs = batch.one(
+            leader,
+            running
+                .iter()
+                .map(|(_, pod)| probe::query("test-pod-log", [*pod]))
+                .collect::<Vec<_>>(),
+        );
+        let mut got = batch.send();
+        let (inside, logs) = (got.take(inside), got.take(logs));
+        for node in nodes.iter().filter(|node| inside.get(&node.name).is_none()) {
+            let why = pod_on(&node.name)
+                .or(pod_on(""))
+                .map_or("the controller manager has not created it", |pod| {
+                    pod[2].trim()
+                });
+            checks
+                .on(node, "test-pod")
+                .pending(pods::START_S, format!("it does not start: {why}"));
+        }
+        for ((node, _), log) in running.iter().zip(logs) {
+            let both: Observed<Vec<Output>> = [inside.of(node).clone(), log].into_iter().collect();
+            checks.on(node, "test-pod").evaluate(&both, |both| {
+                match both.iter().position(|output| !output.is_ok()) {
+                    None => passed("it starts, reaches a Service, and `kubectl logs` reaches it"),
+                    Some(0) => pending(
+                        CONNECT_S,
+                        format!(
+                            "it does not reach the Service `kubernetes`: {}",
+                            api::reason(&both[0])
+                        ),
+                    ),
+                    Some(_) => pending(
+                        CONNECT_S,
+                        format!("`kubectl logs` fails: {}", api::reason(&both[1])),
+                    ),
+                }
+            });
+        }
+        // Slow pods stay for the next attempt. Their Job ends them after two minutes.
+        if running.len() == nodes.len() {
+            cluster.ask_one(leader, probe::query("end-test-pods", []));
+        }
     }
 }

@@ -12,6 +12,8 @@ const SETTLE: u32 = 120;
 const RUNNING_S: u32 = 600;
 /// Number of pods that are tried on each node.
 const TRIED: usize = 2;
+/// The port of the kubelet.
+const KUBELET: u16 = 10250;
 
 /// A network with an official manifest, and the names there. The plugin's own manifest permits the commands and queries
 /// here.
@@ -208,6 +210,52 @@ impl DaemonSet {
             .after(written)
             .needs_anywhere(milestone::KUBERNETES_INITIALISED)
             .provides(milestone::NETWORK_READY)
+    }
+
+    /// Refuses a bridge of an earlier cluster on a node that is new to this one. No pod can start with its address.
+    pub fn refuse_old_bridges<C>(
+        &self,
+        cluster: &Cluster<C>,
+        kubernetes: &KubernetesOffer,
+        bridge: &str,
+        plan: &mut Plan,
+    ) {
+        let seen = cluster.ask_each(cluster.pod_nodes(), (probe::interfaces(), probe::sockets()));
+        for node in cluster.pod_nodes() {
+            let (Known(interfaces), Known(sockets)) = seen.of(node) else {
+                continue;
+            };
+            let addresses = interfaces
+                .named(bridge)
+                .into_iter()
+                .flat_map(|own| &own.addresses);
+            let (Some(address), None) = (
+                addresses.into_iter().find(|own| !own.contains(':')),
+                sockets.tcp(KUBELET),
+            ) else {
+                continue;
+            };
+            // The kubelet of a member can be stopped.
+            let probes = (
+                probe::query("all-pods", [kubernetes.kubeconfig.as_str()]),
+                probe::file(format!("{}/manifest.yaml", self.folder())),
+            );
+            let known = cluster.ask_each(control_planes(cluster, kubernetes), probes);
+            let may_belong = known.iter().any(|(_, (listed, manifest))| {
+                match listed.known().filter(|listed| listed.is_ok()) {
+                    Some(listed) => pods(listed).iter().any(|pod| pod.node == node.name),
+                    None => manifest.is_known_and(Option::is_some),
+                }
+            });
+            if !may_belong {
+                let message = format!(
+                    "the bridge {bridge} of {} has {address} from an earlier cluster",
+                    node.name
+                );
+                let help = format!("run `ip link delete {bridge}` on {}", node.name);
+                plan.problem(problem("network.old-bridge", message).on(node).help(help));
+            }
+        }
     }
 
     /// Waits for its pods. This is a step of its own, because nodes join only after the objects exist.

@@ -273,7 +273,7 @@ pub fn verify_is_honest<P: Subject>(fixture: impl Fn() -> Fixture) {
                     .insert(path.clone(), b"old content\n".to_vec());
                 *lab.world() = world;
                 assert_noticed(
-                    &lab,
+                    &mut lab,
                     &format!(
                         "{unit} on {} runs with the old content of {path}",
                         step.node
@@ -285,12 +285,12 @@ pub fn verify_is_honest<P: Subject>(fixture: impl Fn() -> Fixture) {
         world.pass(1_000);
         world.machine(&step.node).unit(unit).active = false;
         *lab.world() = world;
-        assert_noticed(&lab, &format!("{unit} on {} is stopped", step.node));
+        assert_noticed(&mut lab, &format!("{unit} on {} is stopped", step.node));
     }
 
     let steps = &report.rounds.last().expect("a report has rounds").steps;
-    assert_lost_mounts_are_noticed(&lab, &converged, steps);
-    assert_lost_files_are_noticed(&lab, &converged, steps);
+    assert_lost_mounts_are_noticed(&mut lab, &converged, steps);
+    assert_lost_files_are_noticed(&mut lab, &converged, steps);
     for node in converged.nodes.iter().filter(|node| {
         verified
             .checks
@@ -316,7 +316,7 @@ pub fn verify_is_honest<P: Subject>(fixture: impl Fn() -> Fixture) {
 }
 
 /// Each mount of the plan ends, one at a time. Its line in fstab stays.
-fn assert_lost_mounts_are_noticed<P: Subject>(lab: &Lab<P>, converged: &World, steps: &[Step]) {
+fn assert_lost_mounts_are_noticed<P: Subject>(lab: &mut Lab<P>, converged: &World, steps: &[Step]) {
     for step in steps {
         let Action::Mount(wanted) = &step.action else {
             continue;
@@ -339,8 +339,8 @@ fn assert_lost_mounts_are_noticed<P: Subject>(lab: &Lab<P>, converged: &World, s
 
 /// Each running service loses those files in its `newer_than` that the plan writes. If the plan has no service and runs
 /// no program, its files are its result: then each node loses all of them.
-fn assert_lost_files_are_noticed<P: Subject>(lab: &Lab<P>, converged: &World, steps: &[Step]) {
-    let lose = |node: &str, matters: &dyn Fn(&String) -> bool| {
+fn assert_lost_files_are_noticed<P: Subject>(lab: &mut Lab<P>, converged: &World, steps: &[Step]) {
+    let mut lose = |node: &str, matters: &dyn Fn(&String) -> bool| {
         let mut world = converged.clone();
         let mut lost = Vec::new();
         for step in steps.iter().filter(|step| step.node == node) {
@@ -421,12 +421,40 @@ fn is_good(check: &Check) -> bool {
     matches!(check.outcome, Outcome::Passed | Outcome::Warned)
 }
 
-fn assert_noticed<P: Subject>(lab: &Lab<P>, what: &str) {
+/// Also tries the remedy of the check, if that is an apply.
+fn assert_noticed<P: Subject>(lab: &mut Lab<P>, what: &str) {
     let Some(checks) = checks(lab) else { return };
     assert!(
         !checks.iter().all(is_good),
         "{}: {what}, but every check passes",
         lab.name()
+    );
+    let titles = lab.fixture().manifest.checks.clone();
+    let remedy = |check: &Check| titles.get(&check.id)?.remedy.as_ref();
+    let names_apply =
+        |check: &Check| remedy(check).is_some_and(|remedy| remedy.starts_with("run `arcus apply`"));
+    let Some(first) = checks
+        .iter()
+        .find(|check| !is_good(check) && names_apply(check))
+    else {
+        return;
+    };
+    // Another check can name something that the operator must do first.
+    let comes_later = |remedy: &String| {
+        remedy.contains("then `arcus apply`") || remedy.contains("then run `arcus apply`")
+    };
+    let mut bad = checks.iter().filter(|check| !is_good(check));
+    if bad.any(|check| remedy(check).is_some_and(comes_later)) {
+        return;
+    }
+    done(lab, &format!("after {what}"));
+    let left = self::checks(lab).unwrap_or_default();
+    let left: Vec<&Check> = left.iter().filter(|check| !is_good(check)).collect();
+    assert!(
+        left.is_empty(),
+        "{}: {what}, and the remedy of `{}` does not help: {left:#?}",
+        lab.name(),
+        first.id
     );
 }
 

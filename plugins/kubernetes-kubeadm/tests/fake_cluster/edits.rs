@@ -64,6 +64,15 @@ fn an_argument_with_which_the_api_does_not_start_stops_at_the_first_node() {
 }
 
 #[test]
+fn settings_that_worked_before_a_failure_are_removed_with_their_lines() {
+    let both = r#"{"version": "1.34.3", "kubelet": {"maxPods": 200}, "api-server": {"no-such-flag": "1"}}"#;
+    let mut lab = Lab::<Kubeadm>::new(edited(CONFIG, both));
+    lab.failure();
+    let after = with(CONFIG, lab.world().clone());
+    assert_eq!(effects(after), effects(with(CONFIG, world(&FEW))));
+}
+
+#[test]
 fn fixed_settings_are_refused_with_both_values() {
     for (setting, says) in [
         (

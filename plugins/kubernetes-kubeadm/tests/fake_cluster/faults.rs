@@ -7,6 +7,11 @@ use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::actions::Disruption;
 use arcus_sdk::fake::{Lab, World};
 
+/// Output of `kubeadm upgrade diff`.
+const EDITED_BY_HAND: &str = "--- /etc/kubernetes/manifests/kube-apiserver.yaml\n+++ new manifest\n\
+    -    - --encryption-provider-config=/e\n-    - --v=1\n+    - --v=1\n\
+    --- /etc/kubernetes/manifests/kube-scheduler.yaml\n+++ new manifest\n-    - --x=1\n";
+
 fn set(world: &mut World, node: &str, key: &str, value: &str) {
     world.machine(node).memory.insert(key.into(), value.into());
 }
@@ -43,6 +48,60 @@ fn apply_restores_what_verify_finds() {
                 .insert("net.ipv4.ip_forward".into(), "0".into());
         },
     );
+    lab.apply();
+    assert_eq!(lab.bad_checks(), []);
+}
+
+#[test]
+fn a_broken_manifest_is_written_again_only_if_it_loses_no_other_argument() {
+    let lab = installed();
+    set(&mut lab.world(), "k2", "difference", EDITED_BY_HAND);
+    set(
+        &mut lab.world(),
+        "k2",
+        "parts",
+        "kube-scheduler down Error: unknown flag: --x\n",
+    );
+    assert_eq!(lab.step("parts:k2").title, "restore kube-scheduler");
+    set(
+        &mut lab.world(),
+        "k2",
+        "parts",
+        "kube-apiserver down Error: unknown flag: --y\n",
+    );
+    assert!(
+        lab.refusal()[0]
+            .message
+            .ends_with("remove --encryption-provider-config=/e")
+    );
+}
+
+#[test]
+fn a_query_that_fails_gives_no_consent_and_hides_no_obstacle() {
+    let mut lab = installed();
+    let before = lab.world().clone();
+    set(&mut lab.world(), "k3", "fails", "# signs");
+    lab.world().memory.remove("node k3");
+    assert_eq!(lab.step("clean:k3").disrupts, [Disruption::Data]);
+
+    *lab.world() = before;
+    lab.fixture().config = r#"{"version": "1.35.0", "package-version": "1.35.0-1.1"}"#.into();
+    offer(&mut lab.world(), "1.35.0");
+    for (word, code) in [
+        ("diff", "kubernetes.manual-edit"),
+        ("poddisruptionbudgets", "kubernetes.budget"),
+    ] {
+        set(&mut lab.world(), "k1", "fails", word);
+        assert_eq!(lab.refusal()[0].code, code);
+    }
+}
+
+#[test]
+fn swap_that_returns_with_the_next_boot_is_found_and_ended() {
+    let mut lab = installed();
+    finds(&lab, ("swap", Some("w1")), "the next boot", |world| {
+        set(world, "w1", "signs", "swap /dev/sda2 none swap sw 0 0\n")
+    });
     lab.apply();
     assert_eq!(lab.bad_checks(), []);
 }
@@ -132,14 +191,14 @@ fn repair_frees_etcd_and_renews_the_certificate_of_a_kubelet() {
 
 #[test]
 fn a_damaged_member_is_replaced_with_consent() {
+    replaces_the_member("etcd down panic: freepages: failed to get all reachable pages\n");
+    replaces_the_member("etcd missing\n");
+}
+
+fn replaces_the_member(parts: &str) {
     let mut lab = installed();
     lab.world().machine("k3").memory.remove("etcd");
-    set(
-        &mut lab.world(),
-        "k3",
-        "parts",
-        "etcd down panic: freepages: failed to get all reachable pages\n",
-    );
+    set(&mut lab.world(), "k3", "parts", parts);
     lab.repairing();
     assert_eq!(lab.step("expel:k3").disrupts, [Disruption::Data]);
     lab.apply();
@@ -160,12 +219,7 @@ fn an_upgrade_is_refused_before_it_would_stop_or_lose_something() {
         "budgets".into(),
         "shop/db 0 1\nshop/web 1 2\nshop/idle 0 0\n".into(),
     );
-    set(
-        &mut world,
-        "k1",
-        "difference",
-        "-    - --encryption-provider-config=/e\n-    - --v=1\n+    - --v=1\n",
-    );
+    set(&mut world, "k1", "difference", EDITED_BY_HAND);
     set(
         &mut world,
         "k2",
@@ -177,7 +231,7 @@ fn an_upgrade_is_refused_before_it_would_stop_or_lose_something() {
     assert_eq!(found.len(), 3, "{found:#?}");
     for (problem, says) in found.iter().zip([
         "shop/db",
-        "remove --encryption-provider-config=/e",
+        "remove --encryption-provider-config=/e --x=1",
         "etcd.yaml.bak on k2",
     ]) {
         assert!(problem.message.contains(says), "{problem:?}");

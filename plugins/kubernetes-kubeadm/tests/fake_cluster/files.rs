@@ -179,3 +179,15 @@ fn a_secret_password_of_a_registry_gives_the_same_file_as_plain_text() {
     );
     assert_eq!(text, written(PASSWORD));
 }
+
+#[test]
+fn containers_get_a_limit_of_open_files() {
+    let lab = crate::common::installed();
+    let path = "/etc/systemd/system/containerd.service.d/30-arcus-limits.conf";
+    assert!(
+        lab.world()
+            .text("w1", path)
+            .unwrap()
+            .contains("\nLimitNOFILE=1048576\n")
+    );
+}

@@ -69,3 +69,16 @@ fn gateways_outside_of_kubernetes_are_refused() {
     let found = (problems[0].code.as_str(), problems[0].node.as_deref());
     assert_eq!(found, ("kubernetes.gateway-outside", Some("g1")));
 }
+
+#[test]
+fn selinux_and_a_kernel_that_kubeadm_refuses_are_reported() {
+    let mut machines = world(&FEW);
+    machines.write("w1", "/sys/fs/selinux/enforce", "1");
+    machines.machine("w1").os.kernel = "4.18.0-553.el8".into();
+    let of = |config: &str| findings(with(config, machines.clone())).join("\n");
+    let found = of(r#"{"version": "1.33.4"}"#);
+    assert!(found.contains("selinux-mode w1: enforcing"), "{found}");
+    assert!(found.contains("kernel-version w1: 4.18.0"), "{found}");
+    let ignored = r#"{"version": "1.33.4", "ignore-preflight-errors": ["SystemVerification"]}"#;
+    assert!(!of(ignored).contains("kernel-version") && !of(CONFIG).contains("kernel-version"));
+}

@@ -212,3 +212,12 @@ fn nodes_join_before_an_upgrade() {
         ("kubernetes.upgrade-waits", Some("w3"))
     );
 }
+
+#[test]
+fn an_upgrade_ignores_the_check_of_the_system_like_the_installation() {
+    let mut lab = crate::common::installed();
+    crate::common::offer(&mut lab.world(), "1.35.0");
+    lab.fixture().config = r#"{"version": "1.35.0", "package-version": "1.35.0-1.1", "ignore-preflight-errors": ["SystemVerification"]}"#.into();
+    let step = format!("{:?}", lab.step("upgrade:k1@1.35.0").action);
+    assert!(step.contains("SystemVerification"), "{step}");
+}

@@ -1,8 +1,9 @@
 //! Tests that `arcus verify` finds what users report.
 
-use crate::common::bare;
+use crate::common::{FEW, bare, offer, with, world};
 use arcus_kubernetes::fake::{finds, registry};
 use arcus_kubernetes_kubeadm::Kubeadm;
+use arcus_sdk::contract::inputs::SharedDirectory;
 use arcus_sdk::fake::{Lab, Trouble, World};
 
 #[test]
@@ -61,4 +62,36 @@ fn a_name_server_that_does_not_start_is_named_and_not_restarted() {
         }
         other => panic!("{other:?}"),
     }
+}
+
+#[test]
+fn pods_with_a_dead_mount_are_named() {
+    let shared = SharedDirectory {
+        path: "/srv/shared".into(),
+        nodes: vec![],
+        attach: true,
+        users: vec![],
+    };
+    let mut lab =
+        Lab::<Kubeadm>::new(bare().given(|given| given.requirements.shared = Some(shared)));
+    lab.apply();
+    finds(&lab, ("pod-volumes", Some("w1")), "web-1, web-2", |world| {
+        let memory = &mut world.machine("w1").memory;
+        memory.insert("dead mounts".into(), "web-1\nweb-2\n".into());
+    });
+}
+
+#[test]
+fn a_version_whose_etcd_cannot_restore_is_a_warning() {
+    let mut machines = world(&FEW);
+    offer(&mut machines, "1.34.1");
+    let config = r#"{"version": "1.34.1", "package-version": "1.34.1-1.1"}"#;
+    let mut lab = Lab::<Kubeadm>::new(with(config, machines));
+    lab.apply();
+    let checks = lab.verify().unwrap().checks;
+    let version = checks.iter().find(|check| check.id == "version").unwrap();
+    assert!(
+        version.detail.contains("cannot restore a snapshot"),
+        "{version:?}"
+    );
 }

@@ -30,6 +30,7 @@ pub fn world(nodes: &[(&str, &str, &[&str])]) -> World {
     world.offers(Package::new("apparmor", "3.0.8"));
     world.on_start(start);
     world.simulate(fake::registries);
+    world.simulate(fake::pods);
     world.simulate(|world, run| {
         let words: Vec<&str> = run.argv.iter().map(String::as_str).collect();
         let machine = world.machine(&run.node);
@@ -75,6 +76,12 @@ pub fn world(nodes: &[(&str, &str, &[&str])]) -> World {
                 Some(run.prints(""))
             }
             ["find", path, rest @ ..] => Some(find(world, run, path, rest)),
+            ["grep", "-E", ..] => {
+                Some(run.prints("  sandbox = 'index.docker.io/rancher/mirrored-pause:3.6'\n"))
+            }
+            [.., "k8s-app=kube-dns", _, _] => {
+                Some(run.prints("service/rke2-coredns-rke2-coredns\n"))
+            }
             ["rke2-uninstall.sh"] => {
                 uninstall(world, &run.node);
                 Some(run.prints(""))

@@ -94,3 +94,17 @@ fn preflight_compares_the_address_ranges_on_all_nodes() {
     let nodes = required.pods.unwrap().nodes;
     assert_eq!(nodes, ["k1", "k2", "k3", "w1", "w2"]);
 }
+
+#[test]
+fn a_pod_that_reaches_no_service_is_found() {
+    let lab = crate::common::installed();
+    finds(
+        &lab,
+        ("test-pod", Some("w2")),
+        "Could not resolve",
+        |world| {
+            let memory = &mut world.machine("w2").memory;
+            memory.insert("pod network".into(), "Could not resolve host".into());
+        },
+    );
+}

@@ -205,3 +205,14 @@ fn apply_is_not_done_before_the_operator_and_the_provisioner_run() {
         assert!(trouble.contains("-x on k2: ErrImagePull"), "{trouble}");
     }
 }
+
+#[test]
+fn a_program_on_a_port_of_the_gateway_stops_the_first_installation() {
+    let lab = Lab::<Rainbond>::new(crate::common::bare());
+    lab.world().machine("k2").listen(80, "nginx");
+    assert!(
+        lab.refusal()[0]
+            .message
+            .starts_with("the program nginx uses port 80 on k2")
+    );
+}

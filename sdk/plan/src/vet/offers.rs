@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use arcus_contract::inputs::{
-    FenceOffer, GatewayOffer, KubernetesOffer, NetworkOffer, RequirementSet, StorageOffer,
+    AddressPurpose, FenceOffer, GatewayOffer, HealthCheck, KubernetesOffer, NetworkOffer,
+    RequirementSet, StorageOffer,
 };
 use arcus_contract::types::Node;
 
@@ -214,7 +215,13 @@ pub fn requirements(
     for unit in units.filter(|unit| !name(unit)) {
         told.is(false, format!("{unit:?} is not the name of a unit"));
     }
-    for check in health.iter().filter(|check| !pattern::is_url(&check.url)) {
+    let has_url = |check: &HealthCheck| match check.purpose {
+        AddressPurpose::Applications => {
+            pattern::is_url(&check.url.replacen("tcp://", "http://", 1))
+        }
+        AddressPurpose::Users | AddressPurpose::ControlPlane => pattern::is_url(&check.url),
+    };
+    for check in health.iter().filter(|check| !has_url(check)) {
         told.is(false, format!("{:?} is not an HTTP URL", check.url));
     }
     for registry in registries {

@@ -39,8 +39,10 @@ pub fn simulate(world: &mut World) {
     );
     world.offers(Package::new("curl", "7.88.1"));
     world.offers(Package::new("conntrack", "1.4.7"));
+    world.offers(Package::new("iptables", "1.8.9"));
     offer(world, "1.34.3");
     world.simulate(fake::registries);
+    world.simulate(fake::pods);
     world.simulate(failover::simulate);
     world.simulate(scripts::simulate);
     world.simulate(|world, run| {
@@ -87,8 +89,12 @@ pub fn simulate(world: &mut World) {
             ["curl", .., "--output", "/dev/null", url] => Some(reach(world, run, url)),
             ["curl", .., "--cacert", _, "--cert", _, "--key", _, url] => etcd(world, run, url),
             ["curl", .., "--data", _, url] => etcd(world, run, url),
-            ["kubeadm", rest @ ..] if has(world, &run.node, "kubeadm") => kubeadm(world, run, rest),
-            ["kubectl", "--kubeconfig", ADMIN, rest @ ..] if has(world, &run.node, "kubectl") => {
+            ["kubeadm", rest @ ..] if has_program(world, &run.node, "kubeadm") => {
+                kubeadm(world, run, rest)
+            }
+            ["kubectl", "--kubeconfig", ADMIN, rest @ ..]
+                if has_program(world, &run.node, "kubectl") =>
+            {
                 Some(kubectl(world, run, rest))
             }
             ["systemctl", "restart", "kubelet.service"] => {
@@ -120,8 +126,10 @@ fn restart_kubelet(world: &mut World, node: &str) {
     if !listed(world).iter().any(|name| name == node) && world.read(node, KUBELET).is_some() {
         fake::register(world, node, json!({}));
     }
-    let package = &world.at(node).packages["kubelet"];
-    let version = package.trim_end_matches("-1.1").to_owned();
+    let package = world.at(node).packages.get("kubelet");
+    // A file of the operator has the version of the cluster.
+    let of_cluster = || setting(world, "kubernetesVersion").replace(['"', 'v'], "");
+    let version = package.map_or_else(of_cluster, |own| own.trim_end_matches("-1.1").to_owned());
     let now = world.now;
     let machine = world.machine(node);
     machine.memory.insert("kubelet".into(), version);
@@ -233,6 +241,13 @@ fn start_etcd(world: &mut World, node: &str) {
 
 fn has(world: &World, node: &str, package: &str) -> bool {
     world.at(node).packages.contains_key(package)
+}
+
+fn has_program(world: &World, node: &str, name: &str) -> bool {
+    has(world, node, name)
+        || world
+            .read(node, &format!("/usr/local/bin/{name}"))
+            .is_some()
 }
 
 fn swaps(world: &World, node: &str) -> String {

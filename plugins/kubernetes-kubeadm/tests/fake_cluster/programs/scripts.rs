@@ -1,6 +1,7 @@
 //! Simulates the plugin's own scripts. The lab suites `kubernetes_faults` and `kubernetes` run the real ones.
 //!
-//! A test adds lines to the queries with `signs` and `parts` in the memory of a machine.
+//! A test adds lines to the queries with `signs` and `parts` in the memory of a machine. With `fails`, it
+//! names a word of the queries that fail.
 
 use super::{DATA, KUBELET, KUBELET_CONFIG};
 use arcus_kubernetes::{fake, yaml};
@@ -61,6 +62,17 @@ pub fn installed(world: &mut World, node: &str, is_plane: bool) {
     }
 }
 
+/// Settings as `kubeadm init` gets them.
+fn without_defaults(settings: &str) -> String {
+    let mut all = yaml::read(settings).unwrap();
+    if let Some(server) = all["apiServer"].as_object_mut() {
+        server.retain(|_, list| *list != json!([]));
+    }
+    let fields = all.as_object_mut().unwrap();
+    fields.retain(|key, value| key != "certificatesDir" && *value != json!({}) && !value.is_null());
+    yaml::document(&all)
+}
+
 /// The names and arguments of the API server in these settings.
 fn server(settings: &str) -> String {
     let all = yaml::read(settings).unwrap();
@@ -79,18 +91,14 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
     let words: Vec<&str> = run.argv.iter().map(String::as_str).collect();
     let (node, stdin) = (run.node.as_str(), String::from_utf8_lossy(&run.stdin));
     let own = |key: &str| world.at(node).memory.get(key).cloned();
+    if own("fails").is_some_and(|word| stdin.starts_with(&word) || words.contains(&word.as_str())) {
+        return Some(run.fails(1, "out of memory\n"));
+    }
     let text = match (&words[..], stdin.lines().next().unwrap_or_default()) {
         (["sh"], "# signs") => signs(world, node),
         (["sh"], "# parts") => {
             own("parts").unwrap_or_default()
                 + "kube-apiserver listens\nkube-controller-manager listens\nkube-scheduler listens\netcd listens\netcd_mvcc_db_total_size_in_bytes 1e+08\netcd_server_quota_backend_bytes 2e+09\n"
-        }
-        (["sh"], "# test-pods") => fake::names(world, "node")
-            .iter()
-            .map(|name| format!("test-{name} {name} Running \n"))
-            .collect(),
-        (["sh"], _) => {
-            return Some(own("pod network").map_or(run.prints(""), |why| run.fails(6, why)));
         }
         (["dpkg-query", ..], _) => own("held").unwrap_or_default(),
         (["kubeadm", "upgrade", "diff", ..], _) => own("difference").unwrap_or_default(),
@@ -107,7 +115,6 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
             let text = world.memory.get(&format!("map {name}"))?;
             json!({ "kubelet": text, "config.conf": text }).to_string()
         }
-        ([.., "logs", _] | [.., "job", "arcus-verify", _, _], _) => String::new(),
         _ => return change(world, run, &words),
     };
     Some(run.prints(text))
@@ -178,12 +185,8 @@ fn reconfigure(
             .filter_map(|taint| taint.rsplit_once(':'))
             .map(|(key, effect)| json!({ "key": key, "effect": effect }));
         fake::set(world, words[0], "taints", taints.collect());
-        fake::set(
-            world,
-            words[0],
-            "annotations",
-            json!({ "arcus-taints": words[2..].join(" ") }),
-        );
+        let noted = format!("noted taints {}", words[0]);
+        world.memory.insert(noted, words[2..].join(" "));
         if words[1] == "control-plane" {
             fake::set(world, words[0], "roles", json!({ ROLE: "" }));
         }
@@ -191,14 +194,25 @@ fn reconfigure(
     let Some(note) = files.get("note") else {
         return run.prints("");
     };
+    if let Some(text) = files.get("kubelet") {
+        world.write(node, KUBELET_CONFIG, text.replace('"', ""));
+    }
+    let store = |world: &mut World, file: &str, name: &str, key: &str| {
+        if let Some(patch) = files.get(file) {
+            let patch: Value = serde_json::from_str(patch).unwrap();
+            let text = patch["data"][key].as_str().unwrap();
+            world.memory.insert(format!("map {name}"), text.into());
+        }
+    };
+    store(world, "stored-kubelet", "kubelet-config", "kubelet");
+    if let Some(note) = files.get("note-after-kubelet") {
+        world.write(node, &format!("{FOLDER}/settings.json"), *note);
+    }
     if note.contains("no-such-flag") {
         return run.fails(
             1,
             "error: the API server did not start, and has its old settings again\n",
         );
-    }
-    if let Some(text) = files.get("kubelet") {
-        world.write(node, KUBELET_CONFIG, text.replace('"', ""));
     }
     if let Some((_, settings)) = files
         .get("cluster")
@@ -208,20 +222,11 @@ fn reconfigure(
             .machine(node)
             .memory
             .insert("API server".into(), server(settings));
-        world.memory.insert("settings".into(), settings.into());
+        world
+            .memory
+            .insert("settings".into(), without_defaults(settings));
     }
-    for (file, name, key) in [
-        ("stored-kubelet", "kubelet-config", "kubelet"),
-        ("kube-proxy", "kube-proxy", "config.conf"),
-    ] {
-        if let Some(patch) = files.get(file) {
-            let patch: Value = serde_json::from_str(patch).unwrap();
-            world.memory.insert(
-                format!("map {name}"),
-                patch["data"][key].as_str().unwrap().into(),
-            );
-        }
-    }
+    store(world, "kube-proxy", "kube-proxy", "config.conf");
     world.write(node, &format!("{FOLDER}/settings.json"), *note);
     world.remove(node, &format!("{FOLDER}/reconfigure.settings"));
     run.prints("")
