@@ -1,7 +1,7 @@
 //! Disk space. Paths on the same file system share its size, so their requirements are added.
 
 use crate::observations::Observations;
-use crate::sizes::{enough, tenths};
+use crate::sizes::{FOR_A_TRIAL, enough, tenths};
 use arcus_sdk::prelude::*;
 
 const GB: u64 = 1_000_000_000;
@@ -26,9 +26,9 @@ struct Need {
 }
 
 /// The largest requirement for each path.
-fn needs(observed: &Observations<'_>) -> Vec<Need> {
+fn needs<'a>(disks: impl Iterator<Item = &'a (&'a Disk, String)>) -> Vec<Need> {
     let mut needs: Vec<Need> = Vec::new();
-    for (disk, place) in &observed.disks {
+    for (disk, place) in disks {
         let label = if disk.path == *place {
             place.clone()
         } else {
@@ -49,11 +49,22 @@ fn needs(observed: &Observations<'_>) -> Vec<Need> {
 
 /// The checks `disk-size`, `disk-type` and `disk-free`.
 pub fn check(observed: &Observations<'_>, checks: &mut Checks) {
-    let needs = needs(observed);
+    let is_minimum = |(disk, _): &&(&Disk, String)| {
+        observed
+            .minimum
+            .iter()
+            .any(|machine| machine.disks.contains(disk))
+    };
+    let (minimum, needs) = (
+        needs(observed.disks.iter().filter(is_minimum)),
+        needs(observed.disks.iter()),
+    );
     if !needs.is_empty() {
         checks
             .on(observed.node, "disk-size")
-            .evaluate(&observed.mounts, |mounts| sizes(&needs, mounts));
+            .evaluate(&observed.mounts, |mounts| {
+                disk_size(&minimum, &needs, mounts)
+            });
     }
     let local: Vec<&Need> = needs
         .iter()
@@ -86,8 +97,27 @@ pub fn check(observed: &Observations<'_>, checks: &mut Checks) {
         });
 }
 
-/// Compares the size of each file system with all paths on it.
-fn sizes(needs: &[Need], mounts: &[Mounted]) -> arcus_sdk::Finding {
+/// Fails if the minimum does not fit, or a path lacks its own file system. Warns if only the rest does not fit.
+fn disk_size(minimum: &[Need], all: &[Need], mounts: &[Mounted]) -> arcus_sdk::Finding {
+    if let Some(need) = all
+        .iter()
+        .find(|need| holder(mounts, &need.place).is_none())
+    {
+        return arcus_sdk::unknown(format!("no file system holds {}", need.label));
+    }
+    let is_missing =
+        |need: &Need| need.kind == DiskKind::Separate && own_mount(mounts, &need.place).is_none();
+    match sizes(all, mounts) {
+        Ok(detail) => passed(detail),
+        Err(detail) if all.iter().any(is_missing) || sizes(minimum, mounts).is_err() => failed(
+            format!("{detail}: use larger disks, mount separate ones, or relax `disk-size`"),
+        ),
+        Err(detail) => warned(format!("{detail}: {FOR_A_TRIAL}")),
+    }
+}
+
+/// Compares the size of each file system with all paths on it. `Err`: those that are too small.
+fn sizes(needs: &[Need], mounts: &[Mounted]) -> Result<String, String> {
     let (mut small, mut large) = (Vec::new(), Vec::new());
     let mut add = |mount: &Mounted, needs: &[&Need]| {
         let wanted: u64 = needs.iter().map(|need| u64::from(need.gb)).sum();
@@ -122,7 +152,7 @@ fn sizes(needs: &[Need], mounts: &[Mounted]) -> arcus_sdk::Finding {
     let mut targets: Vec<&str> = Vec::new();
     for need in &shared {
         let Some(mount) = holder(mounts, &need.place) else {
-            return arcus_sdk::unknown(format!("no file system holds {}", need.label));
+            continue;
         };
         if targets.contains(&mount.target.as_str()) {
             continue;
@@ -139,12 +169,9 @@ fn sizes(needs: &[Need], mounts: &[Mounted]) -> arcus_sdk::Finding {
     }
     small.extend(without);
     if small.is_empty() {
-        passed(large.join("; "))
+        Ok(large.join("; "))
     } else {
-        failed(format!(
-            "{}: use larger disks, mount separate ones, or relax `disk-size`",
-            small.join("; ")
-        ))
+        Err(small.join("; "))
     }
 }
 

@@ -84,6 +84,8 @@ fn paths<'a>(cluster: &'a Cluster<Config>, node: &'a Node) -> impl Iterator<Item
 pub struct Observations<'a> {
     pub node: &'a Node,
     pub requirements: Vec<&'a arcus_sdk::contract::inputs::Machine>,
+    /// Those whose sizes the node must have: with Kubernetes, only its own. The others are recommendations.
+    pub minimum: Vec<&'a arcus_sdk::contract::inputs::Machine>,
     /// Each disk, with its path after all symbolic links.
     pub disks: Vec<(&'a Disk, String)>,
     pub os: Observed<Os>,
@@ -121,6 +123,11 @@ impl<'a> Observations<'a> {
         Observations {
             node,
             requirements: requirements(cluster, node).collect(),
+            minimum: requirements(cluster, node)
+                .filter(|machine| {
+                    cluster.offers.kubernetes.is_none() || machine.ports.contains(&KUBELET)
+                })
+                .collect(),
             disks: disks.iter().copied().enumerate().map(place).collect(),
             os,
             hardware,

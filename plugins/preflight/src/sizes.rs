@@ -1,6 +1,7 @@
 //! Processors and memory.
 
 use crate::observations::Observations;
+use arcus_sdk::contract::inputs::Machine;
 use arcus_sdk::prelude::*;
 
 /// Kernels reserve some memory, and disks are smaller than they are sold.
@@ -12,49 +13,59 @@ pub fn enough(have: u64, want: u64) -> bool {
 }
 
 const GIB: u64 = 1 << 30;
+/// What a machine below the recommended size is good for.
+pub const FOR_A_TRIAL: &str = "enough for Kubernetes, but use a larger machine in production";
 
 /// The checks `cpu` and `memory`. A node with several roles needs the largest size, not the sum.
 pub fn check(observed: &Observations<'_>, checks: &mut Checks) {
-    let machines = || observed.requirements.iter();
-    if let Some(machine) = machines().max_by_key(|machine| machine.cpus) {
-        checks
-            .on(observed.node, "cpu")
-            .evaluate(&observed.hardware, |hardware| {
-                let detail = format!(
-                    "{} processors, {} needs {}",
-                    hardware.cpus, machine.role, machine.cpus
-                );
-                result(
-                    enough(u64::from(hardware.cpus), u64::from(machine.cpus)),
-                    detail,
-                    "cpu",
-                )
-            });
+    if observed.requirements.is_empty() {
+        return;
     }
-    if let Some(machine) = machines().max_by_key(|machine| machine.memory_gib) {
-        checks
-            .on(observed.node, "memory")
-            .evaluate(&observed.hardware, |hardware| {
-                let detail = format!(
-                    "{} GiB, {} needs {}",
-                    tenths(hardware.memory_bytes, GIB),
-                    machine.role,
-                    machine.memory_gib
-                );
-                result(
-                    enough(hardware.memory_bytes, u64::from(machine.memory_gib) * GIB),
-                    detail,
-                    "memory",
-                )
-            });
-    }
+    checks
+        .on(observed.node, "cpu")
+        .evaluate(&observed.hardware, |hardware| {
+            let is_enough = |cpus: u32| enough(hardware.cpus.into(), cpus.into());
+            let have = format!("{} processors", hardware.cpus);
+            compare(observed, "cpu", &have, |machine| machine.cpus, is_enough)
+        });
+    checks
+        .on(observed.node, "memory")
+        .evaluate(&observed.hardware, |hardware| {
+            let is_enough = |gib: u32| enough(hardware.memory_bytes, u64::from(gib) * GIB);
+            let have = format!("{} GiB", tenths(hardware.memory_bytes, GIB));
+            compare(
+                observed,
+                "memory",
+                &have,
+                |machine| machine.memory_gib,
+                is_enough,
+            )
+        });
 }
 
-fn result(enough: bool, detail: String, id: &str) -> arcus_sdk::Finding {
-    if enough {
-        passed(detail)
-    } else {
-        failed(format!("{detail}: use a larger machine, or relax `{id}`"))
+/// Compares what a node has with the largest minimum, and then with the largest recommendation.
+fn compare(
+    observed: &Observations<'_>,
+    id: &str,
+    have: &str,
+    size: fn(&Machine) -> u32,
+    is_enough: impl Fn(u32) -> bool,
+) -> arcus_sdk::Finding {
+    let largest = |machines: &[&Machine]| {
+        let machine = machines.iter().max_by_key(|machine| size(machine))?;
+        Some((machine.role.clone(), size(machine)))
+    };
+    if let Some((role, size)) = largest(&observed.minimum).filter(|(_, size)| !is_enough(*size)) {
+        return failed(format!(
+            "{have}, {role} needs {size}: use a larger machine, or relax `{id}`"
+        ));
+    }
+    let (role, size) = largest(&observed.requirements).unwrap_or_default();
+    match is_enough(size) {
+        true => passed(format!("{have}, {role} needs {size}")),
+        false => warned(format!(
+            "{have}, {size} are recommended for {role}: {FOR_A_TRIAL}"
+        )),
     }
 }
 

@@ -758,3 +758,26 @@ fn software_in_pods_keeps_its_ports_if_the_kubelet_has_another_unit() {
     );
     assert_eq!(ports.outcome, Outcome::Passed, "{ports:?}");
 }
+
+#[test]
+fn with_kubernetes_only_its_own_sizes_are_a_minimum() {
+    let outcomes = |cpus: u32, gib: u64, gb: u64| {
+        let mut world = world();
+        let machine = world.machine("compute01");
+        (machine.hardware.cpus, machine.hardware.memory_bytes) = (cpus, gib << 30);
+        machine.mounts[1].size_bytes = gb * 1_000_000_000;
+        let fixture = fixture(world).given(|given| {
+            given.offers.kubernetes = Some(Default::default());
+            let machines = &mut given.requirements.machines;
+            let mut kubelet = machines[1].clone();
+            (kubelet.cpus, kubelet.memory_gib, kubelet.disks[0].gb) = (2, 2, 20);
+            machines[1].ports.clear();
+            machines.push(kubelet);
+        });
+        let checks = inspect::<Inspection>(fixture).unwrap();
+        ["cpu", "memory", "disk-size"].map(|id| find(&checks, id, "compute01").outcome)
+    };
+    assert_eq!(outcomes(16, 64, 100), [const { Outcome::Passed }; 3]);
+    assert_eq!(outcomes(2, 2, 20), [const { Outcome::Warned }; 3]);
+    assert_eq!(outcomes(1, 1, 10), [const { Outcome::Failed }; 3]);
+}
