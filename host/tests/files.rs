@@ -46,6 +46,62 @@ fn init_writes_a_file_that_is_valid_and_never_overwrites() {
 }
 
 #[test]
+fn init_with_addresses_writes_a_file_that_needs_no_edit() {
+    let folder = Folder::new();
+    let nodes = "10.0.0.11, 10.0.0.12，10.0.0.13 10.0.0.14,";
+    let ran = folder.run(&["init", "--nodes", nodes, "--vip", "10.0.0.100"]);
+    assert_eq!(ran.code, 0, "{ran:?}");
+    let text = folder.read("cluster.yaml");
+    for line in [
+        "name: node3, address: 10.0.0.13, roles: [control-plane, worker, gateway, storage] }\n",
+        "name: node4, address: 10.0.0.14, roles: [worker] }\n",
+        "vip: 10.0.0.100\n",
+    ] {
+        assert!(
+            text.contains(line) && !text.contains("192.0.2."),
+            "{line}{text}"
+        );
+    }
+    let checked = folder.run(&["validate"]);
+    assert_eq!(
+        checked.code,
+        if has_plugins(&folder) { 0 } else { 3 },
+        "{checked:?}"
+    );
+}
+
+#[test]
+fn init_with_wrong_addresses_writes_nothing() {
+    let folder = Folder::new();
+    let three = "10.0.0.11,10.0.0.12,10.0.0.13";
+    for (nodes, vip, says) in [
+        (
+            "10.0.0.11,10.0.0.12",
+            "10.0.0.100",
+            "needs 3 machines, not 2",
+        ),
+        ("10.0.0.11,10.0.0.12,10.0.0.11", "10.0.0.100", "named twice"),
+        (
+            "10.0.0.11,10.0.0.12,k3}",
+            "10.0.0.100",
+            "`k3}` is not an IPv4",
+        ),
+        (
+            "127.0.0.1,10.0.0.12,10.0.0.13",
+            "10.0.0.100",
+            "cannot connect",
+        ),
+        (three, "10.0.0.12", "the address of a machine"),
+        (three, "10.0.0.100/24\nx: y", "prefix length"),
+    ] {
+        let ran = folder.run(&["init", "--nodes", nodes, "--vip", vip]);
+        assert!(ran.code == 3 && ran.err.contains(says), "{says}: {ran:?}");
+        assert!(!folder.path().join("cluster.yaml").exists());
+    }
+    assert_eq!(folder.run(&["init", "--nodes", three]).code, 3);
+}
+
+#[test]
 fn a_cluster_cannot_be_called_just_anything() {
     let folder = Folder::new();
     for name in ["", "a b", "x: y", "../x", "\u{1b}[31m"] {

@@ -81,3 +81,30 @@ fn colours_and_progress_are_for_terminals() {
         terminal.seen()
     );
 }
+
+#[test]
+fn init_asks_for_addresses_until_they_are_valid() {
+    let folder = Folder::new();
+    let mut terminal = folder.on_terminal(&["init"], &[]);
+    for (question, answer) in [
+        ("Addresses of three", "10.0.0.11\n"),
+        ("needs 3 machines, not 1", "10.0.0.11 10.0.0.12 10.0.0.13\n"),
+        ("as virtual address", "10.0.0.11\n"),
+        ("the address of a machine", "10.0.0.100/24\n"),
+    ] {
+        terminal.until(question);
+        terminal.types(answer);
+    }
+    assert_eq!(terminal.ends(), 0, "{}", terminal.seen());
+    let text = folder.read("cluster.yaml");
+    assert!(
+        text.contains("address: 10.0.0.13,") && text.contains("vip: 10.0.0.100/24"),
+        "{text}"
+    );
+
+    let mut terminal = folder.on_terminal(&["init", "-f", "later.yaml"], &[]);
+    terminal.until("Addresses of three");
+    terminal.types("\n");
+    assert_eq!(terminal.ends(), 0, "{}", terminal.seen());
+    assert!(folder.read("later.yaml").contains("192.0.2.11"));
+}

@@ -29,9 +29,7 @@ cluster:
 # With every role on three machines, the cluster survives the loss of one. Further machines usually are workers only.
 # Any node can have labels, which Kubernetes gets too: `labels: { rack: a }`.
 nodes:
-  - { name: node1, address: 192.0.2.11, roles: [control-plane, worker, gateway, storage] }
-  - { name: node2, address: 192.0.2.12, roles: [control-plane, worker, gateway, storage] }
-  - { name: node3, address: 192.0.2.13, roles: [control-plane, worker, gateway, storage] }
+{nodes}
 
 # Applications of a lost machine run elsewhere within seconds. Pods with a volume move when the storage has shut it out.
 failover: fast
@@ -45,13 +43,15 @@ storage:
   glusterfs:
     volume: data
     brick: /data/brick
+    # To try Arcus on machines with one disk:
+    # accept-brick-on-root: true
 
 # The virtual address of applications and of the API. It moves to another gateway if one fails.
-# Choose an unused address in the nodes' network, with prefix length.
+# Choose an unused address in the nodes' network.
 gateway:
   use: keepalived
   keepalived:
-    vip: 192.0.2.100/24
+    vip: {vip}
 
 # The nodes install kubeadm and kubelet as packages. Add the repository of this minor version to them first:
 # https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/install-kubeadm/

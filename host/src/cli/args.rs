@@ -219,7 +219,9 @@ fn concern(name: String) -> Concern {
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Write a commented cluster.yaml
-    #[command(after_help = "Example:\n  arcus init --name demo")]
+    #[command(
+        after_help = "Example:\n  arcus init --nodes 10.0.0.11,10.0.0.12,10.0.0.13 --vip 10.0.0.100"
+    )]
     Init(Init),
     /// Write a cluster file that describes a running cluster
     #[command(after_help = "Examples:\n  arcus adopt root@10.0.0.11\n  arcus adopt inventory.ini")]
@@ -318,6 +320,12 @@ pub struct Init {
     /// Name of the cluster. Default: the name of the folder
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
+    /// Addresses of three or more machines. The first three get every role, the others are workers
+    #[arg(long, value_name = "ADDRESSES", requires = "vip")]
+    pub nodes: Option<String>,
+    /// An unused address in their network, for applications and the API
+    #[arg(long, value_name = "ADDRESS", requires = "nodes")]
+    pub vip: Option<String>,
 }
 
 #[derive(Debug, Args)]

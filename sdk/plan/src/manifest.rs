@@ -66,7 +66,7 @@ pub struct Title {
     /// does not need this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub preflight: bool,
-    /// What to do if the check fails: a next step that works.
+    /// What to do if the check fails: a next step that works. The SDK's tests try one that begins with "run `arcus apply`".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remedy: Option<String>,
     /// A systemd unit. If the check fails on a node, Arcus shows the last line that this unit logged there.

@@ -1,5 +1,7 @@
 //! `arcus init`: writes a commented cluster file.
 
+mod addresses;
+
 use std::io::Write as _;
 use std::path::Path;
 
@@ -21,9 +23,9 @@ pub fn run(context: &Context, args: &Init) -> Result<(), Fault> {
         None => folder_name(&folder.path),
     };
     let id = Uuid::new_v4();
-    let text = arcus_cluster::template(&name, id);
+    let example = arcus_cluster::template(&name, id);
     // Parse the new file first, so that an invalid name is never written.
-    let parsed = arcus_cluster::File::parse(&folder.name, &text).and_then(|file| file.cluster());
+    let parsed = arcus_cluster::File::parse(&folder.name, &example).and_then(|file| file.cluster());
     if !parsed.is_ok_and(|cluster| cluster.name == name) {
         return Err(Fault::new(
             Kind::Input,
@@ -33,6 +35,23 @@ pub fn run(context: &Context, args: &Init) -> Result<(), Fault> {
         .help("use lower-case letters, digits and dashes, and start with a letter"));
     }
     let file = context.global.file.display().to_string();
+    let exists = || {
+        Fault::new(Kind::Input, "init.exists", format!("{file} already exists"))
+            .help("to write another file: -f FILE")
+    };
+    // Before the questions.
+    if folder.dir.exists(&folder.name) {
+        return Err(exists());
+    }
+    let addresses = addresses::read(&context.console, args)?;
+    let text = addresses.as_ref().map_or(example, |(nodes, vip)| {
+        arcus_cluster::template_for(&name, id, nodes, vip)
+    });
+    if addresses.is_some() {
+        let parsed =
+            arcus_cluster::File::parse(&folder.name, &text).and_then(|file| file.cluster());
+        parsed.map_err(Fault::file)?;
+    }
     let write = || {
         let mut options = OpenOptions::new();
         let mut out = folder
@@ -42,10 +61,7 @@ pub fn run(context: &Context, args: &Init) -> Result<(), Fault> {
         out.sync_all()
     };
     write().map_err(|error: std::io::Error| match error.kind() {
-        std::io::ErrorKind::AlreadyExists => {
-            Fault::new(Kind::Input, "init.exists", format!("{file} already exists"))
-                .help("to write another file: -f FILE")
-        }
+        std::io::ErrorKind::AlreadyExists => exists(),
         _ => Fault::new(
             Kind::Input,
             "init.unwritable",
@@ -56,9 +72,10 @@ pub fn run(context: &Context, args: &Init) -> Result<(), Fault> {
     let console = &context.console;
     console.report_all(&serde_json::json!({ "file": file, "cluster": { "name": name, "id": id } }));
     console.data(safe!("{}", Untrusted::line(&file)));
-    console.note(safe!(
-        "written. Enter the addresses of your machines, then run:"
-    ));
+    console.note(match addresses {
+        Some(_) => "written. Next, run:",
+        None => "written. Enter the addresses of your machines, then run:",
+    });
     console.note("  arcus validate    check the file");
     console.note("  arcus trust       accept the machines' host keys");
     console.note("  arcus preflight   check the machines");

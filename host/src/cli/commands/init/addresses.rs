@@ -1,0 +1,110 @@
+//! The addresses of a new cluster, from options or from a person.
+
+use std::net::Ipv4Addr;
+
+use arcus_cluster::FIRST_NODES;
+use arcus_engine::{Fault, Kind};
+
+use crate::cli::args::Init;
+use crate::cli::console::Console;
+use crate::cli::untrusted::Untrusted;
+use crate::safe;
+
+const NODES_HELP: &str =
+    "write three or more IPv4 addresses, such as 10.0.0.11,10.0.0.12,10.0.0.13";
+const VIP_HELP: &str =
+    "write an unused IPv4 address in the network of the machines, such as 10.0.0.100";
+
+/// The machines and the virtual address. `None`: the operator writes them into the file.
+pub fn read(console: &Console, args: &Init) -> Result<Option<(Vec<Ipv4Addr>, String)>, Fault> {
+    if let (Some(nodes), Some(vip)) = (&args.nodes, &args.vip) {
+        let nodes = parse_nodes(nodes).map_err(|why| {
+            Fault::new(Kind::Input, "init.nodes", format!("--nodes: {why}")).help(NODES_HELP)
+        })?;
+        let vip = parse_vip(vip, &nodes).map_err(|why| {
+            Fault::new(Kind::Input, "init.vip", format!("--vip: {why}")).help(VIP_HELP)
+        })?;
+        return Ok(Some((nodes, vip)));
+    }
+    let question = "Addresses of three or more machines (empty: I will edit the file):";
+    let Some(nodes) = ask(console, question, parse_nodes) else {
+        return Ok(None);
+    };
+    let question = "An unused address in their network, as virtual address:";
+    loop {
+        let Some(answer) = console.ask(question) else {
+            let message = "no virtual address: nothing was written";
+            return Err(Fault::new(Kind::Input, "init.vip", message).help(VIP_HELP));
+        };
+        match parse_vip(&answer, &nodes) {
+            Ok(vip) => return Ok(Some((nodes, vip))),
+            Err(why) => console.say(safe!("{}", Untrusted::line(&why))),
+        }
+    }
+}
+
+/// Asks until the answer is valid. `None`: it is empty, or there is no terminal.
+fn ask<T>(
+    console: &Console,
+    question: &'static str,
+    parse: impl Fn(&str) -> Result<T, String>,
+) -> Option<T> {
+    loop {
+        match parse(&console.ask(question).filter(|answer| !answer.is_empty())?) {
+            Ok(value) => return Some(value),
+            Err(why) => console.say(safe!("{}", Untrusted::line(&why))),
+        }
+    }
+}
+
+fn parse_address(text: &str) -> Result<Ipv4Addr, String> {
+    let address: Ipv4Addr = text
+        .parse()
+        .map_err(|_| format!("`{text}` is not an IPv4 address"))?;
+    match address.is_loopback()
+        || address.is_unspecified()
+        || address.is_multicast()
+        || address.is_broadcast()
+    {
+        true => Err(format!("other machines cannot connect to {address}")),
+        false => Ok(address),
+    }
+}
+
+/// Commas, also Chinese ones, and blanks separate the addresses.
+fn parse_nodes(text: &str) -> Result<Vec<Ipv4Addr>, String> {
+    let words = text.split(|c: char| c.is_whitespace() || ",，、".contains(c));
+    let mut nodes = Vec::new();
+    for word in words.filter(|word| !word.is_empty()) {
+        let address = parse_address(word)?;
+        if nodes.contains(&address) {
+            return Err(format!("{address} is named twice"));
+        }
+        nodes.push(address);
+    }
+    match nodes.len() {
+        FIRST_NODES.. => Ok(nodes),
+        count => Err(format!(
+            "high availability needs {FIRST_NODES} machines, not {count}"
+        )),
+    }
+}
+
+/// An address, with a prefix length if the operator gives one.
+fn parse_vip(text: &str, nodes: &[Ipv4Addr]) -> Result<String, String> {
+    let text = text.trim();
+    let (address, length) = text
+        .split_once('/')
+        .map_or((text, None), |(address, length)| (address, Some(length)));
+    let address = parse_address(address)?;
+    if nodes.contains(&address) {
+        return Err(format!("{address} is the address of a machine"));
+    }
+    match length.map(str::parse::<u8>) {
+        None => Ok(address.to_string()),
+        Some(Ok(length @ 1..=32)) => Ok(format!("{address}/{length}")),
+        Some(_) => Err(format!(
+            "the prefix length of `{text}` is not between 1 and 32"
+        )),
+    }
+}
