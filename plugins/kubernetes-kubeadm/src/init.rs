@@ -131,14 +131,11 @@ pub fn is_initialised(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     if let Some(running) = job.filter(|job| job.running) {
         return unmet(job::progress("kubeadm", running));
     }
-    let is_listed = || {
-        let nodes = case
-            .get::<Output>(2)
-            .ok()
-            .and_then(|said| api::nodes(said).ok());
-        nodes.is_some_and(|nodes| api::find(&nodes, &founder.name).is_some())
-    };
-    if has_config && state::has_finished(job, is_listed) {
+    let listed = case
+        .get::<Output>(2)
+        .ok()
+        .and_then(|said| api::nodes(said).ok());
+    if has_config && state::has_finished(job, founder, listed.as_deref()) {
         return met();
     }
     for place in 3..case.len() {

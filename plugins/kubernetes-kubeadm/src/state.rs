@@ -259,11 +259,11 @@ impl<'a> State<'a> {
         if self.members.iter().any(|node| !is_first(node)) {
             return true;
         }
-        let listed = |nodes: &Vec<Listed>| api::find(nodes, &first.name).is_some();
+        let listed = self.listed.known().map(Vec::as_slice);
         self.exists()
             && self
                 .init
-                .is_known_and(|job| has_finished(job.as_ref(), || self.listed.is_known_and(listed)))
+                .is_known_and(|job| has_finished(job.as_ref(), first, listed))
     }
 
     /// Output of `kubeadm certs check-expiration` on this control plane.
@@ -477,10 +477,11 @@ impl<'a> State<'a> {
     }
 }
 
-/// Whether the job that created the cluster has succeeded. Without a record of it, only the cluster itself can tell.
-pub fn has_finished(job: Option<&JobFact>, is_listed: impl FnOnce() -> bool) -> bool {
+/// Whether the job that created the cluster has succeeded. An adopted cluster has no record of it. Then only an API that
+/// answers without this node shows that it has not: a cluster that is down must not be created again.
+pub fn has_finished(job: Option<&JobFact>, founder: &Node, listed: Option<&[Listed]>) -> bool {
     match job {
         Some(job) => !job.running && job.status == Some(0),
-        None => is_listed(),
+        None => listed.is_none_or(|nodes| api::find(nodes, &founder.name).is_some()),
     }
 }

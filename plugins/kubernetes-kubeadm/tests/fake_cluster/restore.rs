@@ -178,3 +178,24 @@ fn without_a_majority_the_operator_learns_about_snapshots() {
     let warnings = lab.plan().unwrap().warnings;
     assert_eq!(warnings[0].code, "kubernetes.no-quorum");
 }
+
+#[test]
+fn an_adopted_cluster_whose_only_control_plane_is_down_is_restored_and_not_created_again() {
+    let mut lab = Lab::<Kubeadm>::new(with(CONFIG, world(&[NODES[0], NODES[3]])));
+    lab.apply();
+    let mut machines = lab.world().clone();
+    machines.pass(3_600);
+    machines.machine("k1").jobs.clear();
+    machines.machine("k1").memory.remove("etcd");
+    let mut lab = Lab::<Kubeadm>::new(with_snapshot(machines));
+    let plan = lab.plan().unwrap();
+    assert!(plan.steps.iter().all(|step| step.id != "configure:k1"));
+    let is_named = |warning: &arcus_sdk::prelude::Problem| {
+        warning.message.starts_with("etcd does not answer on k1")
+    };
+    assert!(plan.warnings.iter().any(is_named), "{:#?}", plan.warnings);
+    lab.repairing();
+    lab.apply();
+    lab.planning();
+    assert!(!lab.apply().performed().contains(&"init:k1"));
+}
