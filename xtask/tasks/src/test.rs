@@ -80,7 +80,7 @@ pub fn test(root: &Path, words: &[String], long: bool, checks: bool) -> Result<(
         crate::check::quick(root)?;
     }
     eprintln!(
-        "xtask: running the tests (about 40 minutes on 2 cores, and 15 more for the first build)"
+        "xtask: running the tests (about 45 minutes on 2 cores, and 15 more for the first build)"
     );
     if !words.is_empty() {
         eprintln!(
@@ -290,7 +290,6 @@ impl Suite {
     fn group(&self) -> Group {
         match self.name.as_str() {
             "author" | "fake_cluster" | "simulation" => Group::Background,
-            "plugins" if self.uses_lab() => Group::Background,
             name if EXACT.contains(&name) => Group::Exact,
             name if RUN_ALONE.contains(&name) => Group::Alone,
             _ => Group::Ordinary,
