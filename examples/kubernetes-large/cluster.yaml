@@ -38,7 +38,6 @@ kubernetes:
   use: kubeadm
   kubeadm:
     version: 1.34.3
-    package-version: 1.34.3-1.1
     # Only pods that tolerate this taint run on gateways, such as an ingress controller.
     taints:
       gateway1: ["dedicated=gateway:NoSchedule"]

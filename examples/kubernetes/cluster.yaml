@@ -32,7 +32,6 @@ kubernetes:
   use: kubeadm
   kubeadm:
     version: 1.34.3
-    package-version: 1.34.3-1.1
     # Pods on all nodes can write to this volume.
     volumes:
       uploads: 10Gi

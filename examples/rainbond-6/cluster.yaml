@@ -32,7 +32,6 @@ kubernetes:
   use: kubeadm
   kubeadm:
     version: 1.34.3
-    package-version: 1.34.3-1.1
     # Only for the test lab, which has its own registry. Delete this for real machines.
     mirrors:
       _default: ["http://10.99.0.1:5000"]

@@ -3,7 +3,7 @@
 use crate::ask::{Ask, Batch, Observed, PerNode, Probes};
 use crate::{host, problem};
 use arcus_contract::facts::{Answer, Request};
-use arcus_contract::inputs::{Input, Offers, RequirementSet};
+use arcus_contract::inputs::{Input, Offers, Preparation, RequirementSet};
 use arcus_contract::types::{Node, Problem};
 use serde::de::DeserializeOwned;
 use std::cell::RefCell;
@@ -29,6 +29,8 @@ pub struct Cluster<C> {
     pub offers: Offers,
     /// The cluster file has `failover: fast`.
     pub fast_failover: bool,
+    /// What Arcus prepares on every machine: the section `machines`.
+    pub preparation: Preparation,
     /// Nodes that have not answered, with the host's error. Their steps become deferred.
     silent: RefCell<BTreeMap<String, Problem>>,
 }
@@ -46,6 +48,7 @@ impl<C: DeserializeOwned> Cluster<C> {
             requirements: input.requirements,
             offers: input.offers,
             fast_failover: input.fast_failover,
+            preparation: input.preparation,
             silent: RefCell::default(),
         })
     }
@@ -230,6 +233,7 @@ mod tests {
             requirements: RequirementSet::default(),
             offers: Offers::default(),
             fast_failover: false,
+            preparation: Preparation::default(),
             silent: RefCell::default(),
         };
         let one = of("4f1c2f0e-0000-4000-8000-000000000001");

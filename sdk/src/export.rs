@@ -4,7 +4,8 @@
 ///
 /// `arcus_sdk::export!(storage + drills + membership: Gluster);` begins with the concern that the type implements: `storage`,
 /// `gateway`, `kubernetes`, `network`, `ingress`, `platform` or `migration`. Then follow the optional interfaces that it implements:
-/// `requirements`, `membership`, `fencing`, `pending`, `drills`, `preflight`. A plugin that only inspects machines is `export!(preflight: Inspection)`.
+/// `requirements`, `membership`, `fencing`, `firewall`, `maintenance`, `pending`, `drills`, `preflight`.
+/// A plugin that only inspects machines is `export!(preflight: Inspection)`.
 ///
 /// Once per crate. Does nothing natively, so that tests can link several plugins.
 #[macro_export]
@@ -48,6 +49,9 @@ macro_rules! __export_interface {
     (ingress, $exports:ident) => {
         $crate::__export_interface!(platform, $exports);
     };
+    (machines, $exports:ident) => {
+        $crate::__export_interface!(platform, $exports);
+    };
     (agent, $exports:ident) => {
         $crate::__export_interface!(platform, $exports);
     };
@@ -63,6 +67,12 @@ macro_rules! __export_interface {
     };
     (fencing, $exports:ident) => {
         $crate::worlds::fencing::__export_fencing!($exports with_types_in $crate::worlds::fencing);
+    };
+    (firewall, $exports:ident) => {
+        $crate::worlds::firewall::__export_firewall!($exports with_types_in $crate::worlds::firewall);
+    };
+    (maintenance, $exports:ident) => {
+        $crate::worlds::maintenance::__export_maintenance!($exports with_types_in $crate::worlds::maintenance);
     };
     (pending, $exports:ident) => {
         $crate::worlds::pending::__export_pending!($exports with_types_in $crate::worlds::pending);

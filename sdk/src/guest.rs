@@ -9,7 +9,8 @@ use crate::{
 use arcus_contract::actions::Desired;
 use arcus_contract::checks::{Check, Drill, GoalInput, Observation, Verdict, Verified};
 use arcus_contract::inputs::{
-    FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, RequirementSet, StorageOffer,
+    FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, Opening, RequirementSet,
+    StorageOffer,
 };
 use arcus_contract::types::{Node, Problem};
 use std::marker::PhantomData;
@@ -65,6 +66,30 @@ pub fn fence_node<P: Plugin>(input: Input, node: String) -> Result<Desired, Prob
 /// `fencing.offer`.
 pub fn fence_offer<P: Plugin>(input: Input) -> Result<Option<FenceOffer>, Problems> {
     P::fence(&open(input)?)
+}
+
+/// `firewall.openings`.
+pub fn openings<P: Plugin>(input: Input) -> Result<Vec<Opening>, Problems> {
+    P::openings(&open(input)?)
+}
+
+/// `maintenance.reset`.
+pub fn reset<P: Plugin>(input: Input, delete_data: bool) -> Result<Desired, Problems> {
+    planned(
+        input,
+        |cluster, plan| P::reset(cluster, delete_data, plan),
+        P::goals,
+    )
+}
+
+/// `maintenance.before-reboot`.
+pub fn before_reboot<P: Plugin>(input: Input, node: String) -> Result<Desired, Problems> {
+    planned_for::<P>(input, &node, P::before_reboot)
+}
+
+/// `maintenance.after-reboot`.
+pub fn after_reboot<P: Plugin>(input: Input, node: String) -> Result<Desired, Problems> {
+    planned_for::<P>(input, &node, P::after_reboot)
 }
 
 /// A plan for the node with this name.
@@ -236,6 +261,14 @@ export!(Plugin: requirements::requirements {
 export!(Plugin: membership::membership {
     repair(input: Input) -> Result<Desired, Problems>;
     remove_node(input: Input, node: String) -> Result<Desired, Problems>;
+});
+export!(Plugin: firewall::firewall {
+    openings(input: Input) -> Result<Vec<Opening>, Problems>;
+});
+export!(Plugin: maintenance::maintenance {
+    reset(input: Input, delete_data: bool) -> Result<Desired, Problems>;
+    before_reboot(input: Input, node: String) -> Result<Desired, Problems>;
+    after_reboot(input: Input, node: String) -> Result<Desired, Problems>;
 });
 export!(Plugin: pending::pending {
     pending(input: Input) -> Result<Problems, Problems>;

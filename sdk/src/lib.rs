@@ -95,6 +95,7 @@ mod fact;
 #[cfg(not(target_family = "wasm"))]
 pub mod fake;
 pub mod files;
+pub mod firewall;
 mod goal;
 #[doc(hidden)]
 pub mod guest;
@@ -141,8 +142,9 @@ pub mod prelude {
         Ask, Case, Checks, Cluster, DrillBuilder, Family, FileText, Gateway, GoalResult, Goals,
         Interfaces, JobText, Kubernetes, Migration, Mounts, Network, Observed, OsKind, OutputText,
         PerNode, Plan, Planned, Plugin, Preflight, Sockets, Software, Storage, connect, debug,
-        failed, file, info, met, milestone, mount, net, parse, passed, pending, ping, post, probe,
-        problem, responds, secret, shared, text, unknown, unmet, warn, warned, will_fail, write,
+        failed, file, firewall, info, met, milestone, mount, net, parse, passed, pending, ping,
+        post, probe, problem, responds, secret, shared, text, unknown, unmet, warn, warned,
+        will_fail, write,
     };
     pub use arcus_contract::actions::{Action, Command, Disruption, MayReplace};
     pub use arcus_contract::checks::{AssetKind, AvailabilityCheck, Drill, Fault};
@@ -154,8 +156,8 @@ pub mod prelude {
     pub use arcus_contract::files::{Content, File, Part, Piece};
     pub use arcus_contract::inputs::{
         AddressPurpose, AddressRange, Connection, Disk, DiskKind, FenceGroup, FenceOffer,
-        GatewayOffer, HealthCheck, KubernetesOffer, Machine, NetworkOffer, NodeCount, PodNodes,
-        Registry, RequirementSet, SharedDirectory, StorageOffer,
+        GatewayOffer, HealthCheck, KubernetesOffer, Machine, NetworkOffer, NodeCount, Opening,
+        PodNodes, Protocol, Registry, RequirementSet, SharedDirectory, StorageOffer,
     };
     pub use arcus_contract::types::{Node, Problem};
 }

@@ -3,7 +3,7 @@
 use crate::{Checks, Cluster, Goals, Plan};
 use arcus_contract::checks::Drill;
 use arcus_contract::inputs::{
-    FenceOffer, GatewayOffer, KubernetesOffer, NetworkOffer, RequirementSet, StorageOffer,
+    FenceOffer, GatewayOffer, KubernetesOffer, NetworkOffer, Opening, RequirementSet, StorageOffer,
 };
 use arcus_contract::types::{Node, Problem};
 use serde::de::DeserializeOwned;
@@ -66,6 +66,43 @@ pub trait Plugin: Sized + 'static {
 
     /// `+ fencing`: adds the steps that release the work of a node, because the operator declares that it is off.
     fn fence_node(
+        cluster: &Cluster<Self::Config>,
+        node: &Node,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        let _ = (cluster, node, plan);
+        Ok(())
+    }
+
+    /// `+ firewall`: what must pass the firewalls of the nodes; see [`crate::firewall`]. As [`Storage::offer`].
+    fn openings(cluster: &Cluster<Self::Config>) -> Result<Vec<Opening>, Vec<Problem>> {
+        let _ = cluster;
+        Ok(Vec::new())
+    }
+
+    /// `+ maintenance`: adds the steps that remove what the plugin's commands and programs have created. The host undoes
+    /// packages, files, directories, services and mounts by itself. The files of applications stay, unless `delete_data`.
+    fn reset(
+        cluster: &Cluster<Self::Config>,
+        delete_data: bool,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        let _ = (cluster, delete_data, plan);
+        Ok(())
+    }
+
+    /// `+ maintenance`: adds the steps after which this node may reboot.
+    fn before_reboot(
+        cluster: &Cluster<Self::Config>,
+        node: &Node,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        let _ = (cluster, node, plan);
+        Ok(())
+    }
+
+    /// `+ maintenance`: adds the steps after which this node has caught up, and works again.
+    fn after_reboot(
         cluster: &Cluster<Self::Config>,
         node: &Node,
         plan: &mut Plan,

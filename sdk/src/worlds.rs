@@ -79,6 +79,21 @@ exported!(
     "arcus:plugin/actions@0.2.0": actions
 );
 exported!(
+    firewall,
+    "package arcus:sdk-firewall; world firewall { export arcus:plugin/firewall@0.2.0; }",
+    "__export_firewall",
+    "arcus_sdk::worlds::firewall"
+);
+exported!(
+    maintenance,
+    "package arcus:sdk-maintenance; world maintenance { export arcus:plugin/maintenance@0.2.0; }",
+    "__export_maintenance",
+    "arcus_sdk::worlds::maintenance",
+    "arcus:plugin/files@0.2.0": files,
+    "arcus:plugin/facts@0.2.0": facts,
+    "arcus:plugin/actions@0.2.0": actions
+);
+exported!(
     pending,
     "package arcus:sdk-pending; world pending { export arcus:plugin/pending@0.2.0; }",
     "__export_pending",

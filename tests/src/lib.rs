@@ -3,6 +3,7 @@
 mod apart;
 mod checkout;
 mod component;
+pub mod firewalls;
 mod outside;
 pub mod page;
 mod picture;

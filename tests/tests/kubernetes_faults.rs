@@ -8,7 +8,7 @@ use arcus_tests::{Checkout, Ended, Scenes, bare, root};
 
 /// Longest time for a command, on a busy machine.
 const LONG: Duration = Duration::from_secs(900);
-const VERSION: &str = "    package-version: 1.34.3-1.1\n";
+const VERSION: &str = "    version: 1.34.3\n";
 const SETTINGS: &str = "    names: [api.corp.example]\n    kubelet: { maxPods: 200 }\n    api-server: { service-node-port-range: \"20000-32767\" }\n";
 const MANIFESTS: &str = "/etc/kubernetes/manifests";
 

@@ -27,7 +27,6 @@ kubernetes:
   use: kubeadm
   kubeadm:
     version: 1.33.4
-    package-version: 1.33.4-1.1
     mirrors: { _default: [\"http://10.99.0.1:5000\"] }
 network: { use: routes }
 preflight: { relax: [cpu, memory, disk-size, os, time-sync, cgroups] }

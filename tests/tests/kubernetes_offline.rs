@@ -74,6 +74,7 @@ fn kubernetes_is_installed_from_files_and_renews_its_certificates() -> Result<()
     });
     let world = bare(&nodes, |options| options)?;
     let online = world.node("online")?;
+    online.add_kubernetes_repository("1.34.3")?;
     online.sh(DOWNLOAD)?;
     let mut checkout = Checkout::from_text(&world, FILE)?;
     for (name, path) in [
@@ -115,8 +116,8 @@ impl Site<'_> {
     }
 
     fn is_installed(&self) -> Result<()> {
-        // The second file is the lab's wrapper for the package.
-        self.on_each("rm /etc/apt/sources.list.d/kubernetes.list /usr/bin/kubeadm")?;
+        // The file is the lab's wrapper for the package.
+        self.on_each("sed -i /pkgs.k8s.io/d /etc/hosts && rm /usr/bin/kubeadm")?;
         self.checkout.converged(&[], APPLY)
     }
 

@@ -36,6 +36,9 @@ fn takes_over_a_cluster_of_release_2() -> Result<()> {
     let world = arcus_tests::bare(&nodes_of(&file)?, |options| options)?;
     let mut checkout = Checkout::new(&world, &file)?;
     checkout.use_binary(release);
+    for node in world.nodes() {
+        node.add_kubernetes_repository("1.34.3")?;
+    }
     checkout
         .run(&["apply", "--yes", "--no-verify"], APPLY)?
         .code(0)?;

@@ -335,7 +335,26 @@ fn third_party_storage_provides_the_shared_directory() -> Result<()> {
         })?;
         stage("another storage in the cluster file is refused", || {
             moose.not_covered()
-        })
+        })?;
+        stage(
+            "a reset removes it, and the next apply finds the files",
+            || {
+                let before = moose.sh("compute01", "sha256sum /grdata/one")?;
+                operator
+                    .run(&["reset", "--yes", "--accept", "data-loss:moose"], LIMIT)?
+                    .code(0)?;
+                for node in moose.world.nodes() {
+                    node.sh("! pgrep mfs && ! command -v mfsmaster && ! grep moosefs /etc/fstab")?;
+                }
+                moose.applied()?;
+                let is_back = || {
+                    Ok(moose
+                        .sh("compute01", "timeout 10 sha256sum /grdata/one")
+                        .is_ok_and(|it| it == before))
+                };
+                wait_until("the old file", SOON, is_back).map(drop)
+            },
+        )
     })
 }
 

@@ -36,6 +36,8 @@ pub struct Document {
     /// `fast`: applications of a lost node run elsewhere within seconds, not minutes. Needs Kubernetes.
     #[serde(default)]
     pub failover: Failover,
+    /// What Arcus prepares on every machine: `firewall: true`, `time-sync: true`, `proxy: URL`.
+    pub machines: Option<BTreeMap<String, Value>>,
     /// Plugin for the shared storage.
     pub storage: Option<Section>,
     /// Plugin for the virtual address.

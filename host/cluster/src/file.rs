@@ -286,6 +286,7 @@ impl File {
             ssh,
             nodes,
             failover,
+            machines,
             storage,
             gateway,
             kubernetes,
@@ -367,13 +368,8 @@ impl File {
             kubernetes: selected(Concern::Kubernetes, kubernetes),
             network: selected(Concern::Network, network),
             ingress: selected(Concern::Ingress, ingress),
-            agent: agent.map(|settings| Use {
-                concern: Concern::Agent,
-                name: Concern::Agent.to_string(),
-                plugin: Concern::Agent.to_string(),
-                config: Value::from_iter(settings),
-                pointer: format!("/{}", Concern::Agent),
-            }),
+            agent: agent.map(|settings| Use::built_in(Concern::Agent, settings)),
+            machines: machines.map(|settings| Use::built_in(Concern::Machines, settings)),
             fast_failover,
             platform: selected(Concern::Platform, platform),
             relax: preflight

@@ -19,6 +19,8 @@ pub struct Cluster {
     pub nodes: Vec<Member>,
     /// Names of the nodes that store Arcus's lock. Set by [`crate::File::assign_roles`].
     pub lock_nodes: Vec<String>,
+    /// Plugin that prepares the machines.
+    pub machines: Option<Use>,
     /// Plugin for the shared storage.
     pub storage: Option<Use>,
     /// The migration from another storage, if the file has one.
@@ -65,8 +67,9 @@ impl Cluster {
             &self.ingress,
             &self.platform,
         ];
-        self.storage
+        self.machines
             .iter()
+            .chain(&self.storage)
             .chain(moving)
             .chain(others.into_iter().flatten())
     }
@@ -141,6 +144,8 @@ pub enum Concern {
     Ingress,
     /// The program that runs on the nodes. Its section has only settings.
     Agent,
+    /// Firewall, time and proxy of every machine. Its section has only settings.
+    Machines,
     /// The platform.
     Platform,
     /// Moving data from one storage to another. Has no section of its own.
@@ -167,6 +172,7 @@ impl Concern {
             Self::Network => "network",
             Self::Ingress => "ingress",
             Self::Agent => "agent",
+            Self::Machines => "machines",
             Self::Platform => "platform",
             Self::Migration => "migrate",
         }
@@ -191,6 +197,19 @@ pub struct Use {
     pub config: Value,
     /// JSON Pointer to the settings, even if the file has none: `/storage/glusterfs`.
     pub pointer: String,
+}
+
+impl Use {
+    /// The built-in plugin of a section that has only settings.
+    pub fn built_in(concern: Concern, settings: BTreeMap<String, Value>) -> Self {
+        Self {
+            concern,
+            name: concern.to_string(),
+            plugin: concern.to_string(),
+            config: Value::from_iter(settings),
+            pointer: format!("/{concern}"),
+        }
+    }
 }
 
 /// A migration of the shared directory to another storage.

@@ -34,6 +34,14 @@ nodes:
 # Applications of a lost machine run elsewhere within seconds. Pods with a volume move when the storage has shut it out.
 failover: fast
 
+machines:
+  # Open the ports of the cluster in firewalld or ufw, if a machine uses one. Internal ports are open to the nodes only.
+  firewall: true
+  # Set up chrony if nothing keeps the time. Without the internet, the control planes serve it.
+  time-sync: true
+  # A proxy for packages and container images:
+  # proxy: http://proxy.example.com:3128
+
 # Each of the next sections selects a plugin and has its settings. `arcus plugin list` shows all plugins.
 
 # Storage that all nodes of Kubernetes mount, with three copies of every file.
@@ -43,24 +51,26 @@ storage:
   glusterfs:
     volume: data
     brick: /data/brick
+    # To format an empty disk, and mount it at /data:
+    # disk: /dev/sdb
     # To try Arcus on machines with one disk:
     # accept-brick-on-root: true
 
 # The virtual address of applications and of the API. It moves to another gateway if one fails.
 # Choose an unused address in the nodes' network.
+# In a cloud, use your load balancer instead: `gateway: { use: existing, existing: { address: NAME } }`.
 gateway:
   use: keepalived
   keepalived:
     vip: {vip}
 
-# The nodes install kubeadm and kubelet as packages. Add the repository of this minor version to them first:
-# https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/install-kubeadm/
+# Arcus adds the package repository of this version, unless the repositories of the nodes have it.
 kubernetes:
   use: kubeadm
   kubeadm:
     version: 1.34.3
-    # The version of the packages, as the nodes' package manager shows it.
-    package-version: 1.34.3-1.1
+    # To download packages and images from mirrors in China:
+    # region: china
 
 # Network of the pods. Each node gets a /24 of this range, which nothing else may use.
 network:

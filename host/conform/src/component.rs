@@ -99,7 +99,7 @@ impl Sandboxed {
                     let denials = vet::offers::kubernetes(manifest, nodes, &offer);
                     Ok(checked(&offer, denials))
                 }
-                Concern::Platform | Concern::Ingress | Concern::Agent => {
+                Concern::Platform | Concern::Ingress | Concern::Agent | Concern::Machines => {
                     let requirements = self.plugin.requirements(input).await?;
                     let denials = vet::offers::requirements(manifest, nodes, &requirements);
                     Ok(checked(&requirements, denials))

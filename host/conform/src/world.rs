@@ -319,6 +319,7 @@ fn other_milestones(concern: Concern) -> &'static [&'static str] {
             NETWORK_READY,
             VIP_ANSWERING,
         ],
+        Concern::Machines => &[],
         Concern::Platform | Concern::Migration | Concern::Ingress | Concern::Agent => &[
             STORAGE_READY,
             STORAGE_CLIENT,

@@ -4,6 +4,7 @@ pub mod apply;
 pub mod drill;
 pub mod kubeconfig;
 pub mod preflight;
+pub mod reboot;
 pub mod report;
 pub mod status;
 pub mod stored;

@@ -13,10 +13,12 @@ use crate::commands::apply::{Apply, ApplyOptions, keep_file};
 use crate::commands::drill::{DrillOptions, Drills, PowerHook};
 use crate::commands::kubeconfig::kubeconfig;
 use crate::commands::preflight::{preflight, preflight_before_apply};
+use crate::commands::reboot::Reboot;
 use crate::commands::report::{redacted_report, report};
 use crate::commands::status::{Status, StatusReader};
 use crate::commands::stored::check_stored;
 use crate::commands::verify::{VerifyOptions, verify};
+use crate::local::applied;
 use crate::model::applied::Applied;
 use crate::model::drill::DrillReport;
 use crate::model::error::Fault;
@@ -165,6 +167,26 @@ impl Engine {
     /// Stores a copy of the applied cluster file, to find the nodes that the operator deletes from it.
     pub fn keep_file(&self) {
         keep_file(&self.site);
+    }
+
+    /// Deletes that copy after a reset: the machines are new again.
+    pub fn forget_file(&self) {
+        applied::forget(&self.site.folder, &self.site.cluster);
+    }
+
+    /// Whether the cluster stops while this node is off.
+    pub fn needs(&self, node: &str) -> bool {
+        let (site, planner) = (&self.site, self.planner());
+        Reboot { site, planner }.is_needed(node)
+    }
+
+    /// Restarts these nodes one at a time. `accepted`: the operator's risks, for the journal.
+    ///
+    /// # Errors
+    /// If a check fails before or after a node, or a node does not return.
+    pub async fn reboot(&self, nodes: &[String], accepted: Vec<String>) -> Result<(), Fault> {
+        let (site, planner) = (&self.site, self.planner());
+        Reboot { site, planner }.run(nodes, accepted).await
     }
 
     /// Runs all checks of all plugins. Repeats pending checks for the time that they ask for.

@@ -14,7 +14,7 @@
 //! | Layer | Job |
 //! |---|---|
 //! | `engine` | the public methods, which only delegate |
-//! | `commands` | apply, preflight, verify, drill, status, report, kubeconfig |
+//! | `commands` | apply, preflight, verify, drill, status, report, kubeconfig, reboot |
 //! | `run` | changes nodes under the lock: rounds, steps, jobs |
 //! | `plan` | asks plugins, and compares their steps with the nodes |
 //! | `cluster` | nodes, plugins, secrets, probes, the lock |

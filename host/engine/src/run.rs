@@ -3,6 +3,7 @@
 mod executor;
 pub mod failure;
 mod fetch;
+mod packages;
 mod record;
 mod result;
 mod rounds;

@@ -58,7 +58,10 @@ pub static PIECES: LazyLock<Vec<(Piece, String)>> = LazyLock::new(|| {
         (Piece::JobLook, include_str!("sh/job-look.sh")),
         (Piece::StateLook, include_str!("sh/state-look.sh")),
         (Piece::Replace, include_str!("sh/replace.sh")),
-        (Piece::Task, include_str!("sh/task.sh")),
+        (
+            Piece::Task,
+            concat!(include_str!("sh/task.sh"), include_str!("sh/installed.sh")),
+        ),
         (Piece::Write, include_str!("sh/write.sh")),
         (Piece::Service, include_str!("sh/service.sh")),
         (
@@ -82,6 +85,15 @@ pub static JOB_WRAPPER: LazyLock<String> = LazyLock::new(|| {
     without_comments(concat!(
         include_str!("sh/proxies.sh"),
         include_str!("sh/job-wrapper.sh")
+    ))
+});
+
+/// Prints those of its arguments that no repository of the node has as a package. The first two are a proxy and the
+/// hosts that need none.
+pub static UNAVAILABLE: LazyLock<String> = LazyLock::new(|| {
+    without_comments(concat!(
+        include_str!("sh/proxies.sh"),
+        include_str!("sh/unavailable.sh")
     ))
 });
 

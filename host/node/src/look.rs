@@ -109,3 +109,29 @@ impl Seen {
         }
     }
 }
+
+impl Look {
+    /// A command that prints those of these packages that no repository of the node has. It can update the package
+    /// lists. `proxy`: its URL, and the hosts that need none.
+    pub fn unavailable(packages: &[&str], proxy: Option<(&str, &str)>) -> Self {
+        let (url, direct) = proxy.unwrap_or_default();
+        let argv = [
+            "sh",
+            "-c",
+            &crate::library::UNAVAILABLE,
+            "unavailable",
+            url,
+            direct,
+        ];
+        Self::Command {
+            argv: argv
+                .iter()
+                .chain(packages)
+                .map(ToString::to_string)
+                .collect(),
+            stdin: String::new(),
+            timeout_s: 300,
+            limit: 4096,
+        }
+    }
+}

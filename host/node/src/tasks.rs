@@ -184,14 +184,15 @@ impl Rendered {
                 shared_parent,
             } => {
                 let (feed, size) = self.content(content);
+                let id = hex::encode(Sha256::digest(path));
                 let original = if *keep_original {
-                    let digest = hex::encode(Sha256::digest(path));
-                    format!("{}/originals/{digest}", layout.state)
+                    format!("{}/originals/{id}", layout.state)
                 } else {
                     "-".into()
                 };
                 let call = self.call.plain("write_file");
                 call.key("path").path(path)?;
+                call.key("id").word(&id);
                 call.key("feed").plain(&feed);
                 call.key("size").number(size);
                 call.key("sha256").word(&content.sha256());

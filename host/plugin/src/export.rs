@@ -21,10 +21,14 @@ pub enum Export {
     Inspect,
     OfferFence,
     FenceNode,
+    Openings,
+    Reset,
+    BeforeReboot,
+    AfterReboot,
 }
 
 impl Export {
-    pub(crate) const ALL: [Self; 18] = [
+    pub(crate) const ALL: [Self; 22] = [
         Self::Plan,
         Self::EvaluateGoals,
         Self::Pending,
@@ -43,6 +47,10 @@ impl Export {
         Self::Inspect,
         Self::OfferFence,
         Self::FenceNode,
+        Self::Openings,
+        Self::Reset,
+        Self::BeforeReboot,
+        Self::AfterReboot,
     ];
 
     /// Interface and function, as in the contract.
@@ -66,6 +74,10 @@ impl Export {
             Self::Inspect => ("preflight", "inspect"),
             Self::OfferFence => ("fencing", "offer"),
             Self::FenceNode => ("fencing", "fence-node"),
+            Self::Openings => ("firewall", "openings"),
+            Self::Reset => ("maintenance", "reset"),
+            Self::BeforeReboot => ("maintenance", "before-reboot"),
+            Self::AfterReboot => ("maintenance", "after-reboot"),
         }
     }
 }

@@ -11,7 +11,7 @@ use arcus_contract::{
     actions::Desired,
     checks::{Check, Drill, GoalInput, Observation, Verdict, Verified},
     inputs::{
-        FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, RequirementSet,
+        FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, Opening, RequirementSet,
         StorageOffer,
     },
     types::Problem,
@@ -238,7 +238,32 @@ impl Plugin {
         self.for_node(Export::FenceNode, asker, input, node).await
     }
 
-    async fn for_node(
+    /// What must pass the firewalls of the nodes.
+    pub async fn openings(&self, input: &Input) -> Result<Vec<Opening>, Failure> {
+        if !self.exports(Export::Openings) {
+            return Ok(Vec::new());
+        }
+        self.call_offline(Export::Openings, input).await
+    }
+
+    /// Steps that remove what the plugin's programs have created.
+    pub async fn reset(
+        &self,
+        asker: impl Asker + 'static,
+        input: &Input,
+        delete_data: bool,
+    ) -> Result<Desired, Failure> {
+        if !self.exports(Export::Reset) {
+            return Ok(Desired::default());
+        }
+        let (given,): Given<Desired> = self
+            .call(Export::Reset, Some(Arc::new(asker)), (input, delete_data))
+            .await?;
+        self.at_most(Export::Reset, self.settle(Export::Reset, given)?)
+    }
+
+    /// The steps of a function that concerns one node. None if the plugin does not export it.
+    pub async fn for_node(
         &self,
         export: Export,
         asker: impl Asker + 'static,

@@ -19,7 +19,7 @@ use arcus_contract::{
     actions::Desired,
     checks::{Check, Drill, GoalInput, Observation, Verdict, Verified},
     inputs::{
-        FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, RequirementSet,
+        FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, Opening, RequirementSet,
         StorageOffer,
     },
     types::Problem,
@@ -462,7 +462,9 @@ fn typecheck(export: Export, ty: &ComponentFunc, pre: &InstancePre<Guest>) -> wa
         Export::Plan | Export::Repair | Export::Rollback | Export::Confirm => {
             ty.typecheck::<(&Input,), (Result<Desired, Problems>,)>(types)
         }
-        Export::RemoveNode | Export::FenceNode => {
+        Export::Reset => ty.typecheck::<(&Input, bool), (Result<Desired, Problems>,)>(types),
+        Export::Openings => ty.typecheck::<(&Input,), (Result<Vec<Opening>, Problems>,)>(types),
+        Export::RemoveNode | Export::FenceNode | Export::BeforeReboot | Export::AfterReboot => {
             ty.typecheck::<(&Input, &str), (Result<Desired, Problems>,)>(types)
         }
         Export::Pending => ty.typecheck::<(&Input,), (Result<Vec<Problem>, Problems>,)>(types),

@@ -207,7 +207,9 @@ pub struct Pace {
 }
 
 fn selectable() -> impl Iterator<Item = Concern> {
-    Concern::ALL.into_iter().chain([Concern::Agent])
+    Concern::ALL
+        .into_iter()
+        .chain([Concern::Agent, Concern::Machines])
 }
 
 fn concern(name: String) -> Concern {
@@ -272,9 +274,20 @@ pub enum Command {
         after_help = "Example:\n  arcus migrate start --accept outage"
     )]
     Migrate(Migrate),
-    /// Remove nodes
+    /// Remove and reboot nodes
     #[command(subcommand, after_help = "Example:\n  arcus node remove compute02")]
     Node(Node),
+    /// Remove what Arcus has installed, and restore the files that it replaced
+    #[command(
+        after_help = "The files of applications stay in the storage. All objects of Kubernetes are lost.\n\nExamples:\n  arcus reset --dry-run\n  arcus reset --yes --accept data-loss:CLUSTER"
+    )]
+    Reset {
+        /// Also delete the files of applications in the storage
+        #[arg(long)]
+        delete_data: bool,
+        #[command(flatten)]
+        flags: ApplyFlags,
+    },
     /// Release the lock of a run that has died
     #[command(after_help = "Example:\n  arcus unlock --run 20260501-100000-ab")]
     Unlock(Unlock),
@@ -451,6 +464,22 @@ pub enum Node {
         node: String,
         #[command(flatten)]
         flags: ApplyFlags,
+    },
+    /// Reboot nodes one at a time, and wait until all checks pass after each
+    #[command(after_help = "Examples:\n  arcus node reboot\n  arcus node reboot k2 k3 --yes")]
+    Reboot {
+        /// Names in the cluster file. Default: all
+        #[arg(value_name = "NODE", add = ArgValueCompleter::new(complete::nodes))]
+        nodes: Vec<String>,
+        /// Show the steps before each reboot, and change nothing
+        #[arg(long)]
+        dry_run: bool,
+        /// Skip the confirmation prompt
+        #[arg(short, long)]
+        yes: bool,
+        /// `outage`: also reboot a node without which the cluster stops
+        #[arg(long, value_name = "RISK", value_delimiter = ',')]
+        accept: Vec<String>,
     },
     /// Declare that a lost node is off, so that its pods with state start elsewhere
     #[command(

@@ -86,6 +86,16 @@ pub fn mistakes_in_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
         let help = "upgrade first, without `failover` and `agent` in the cluster file";
         found.push(problem("agent.kubernetes-version", message).help(help));
     }
+    if cluster.config.load_balancer && layout::has_load_balancer(cluster) {
+        let message = "the agent cannot add the ports of Services to your load balancer";
+        let help =
+            "remove this line, and let the load balancer forward to Services of type NodePort";
+        found.push(
+            problem("agent.outside-balancer", message)
+                .at("/load-balancer")
+                .help(help),
+        );
+    }
     if cluster.config.volumes && cluster.offers.storage.is_empty() {
         let message = "volumes need a shared directory, and the cluster file has no storage";
         let help =

@@ -6,6 +6,7 @@ mod drills;
 mod lost;
 mod objects;
 mod plan;
+mod reset;
 mod settings;
 mod state;
 mod units;
@@ -28,12 +29,19 @@ impl Plugin for Agent {
     fn goals() -> Goals<Config> {
         Goals::new()
             .on("apply", addon::is_applied)
+            .on("unfence", reset::has_no_fences)
+            .on("clean", reset::is_clean)
             .on("issue", plan::is_issued)
             .on("works", plan::works)
             .on("declare-off", lost::is_declared_off)
             .on("placed", drills::are_placed)
             .on("moved", drills::have_moved)
             .on("rejoined", drills::has_rejoined)
+    }
+
+    fn reset(cluster: &Cluster<Config>, _: bool, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        reset::plan(cluster, plan);
+        Ok(())
     }
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
@@ -74,4 +82,4 @@ impl Plugin for Agent {
     }
 }
 
-arcus_sdk::export!(agent + requirements + membership + fencing + pending + drills: Agent);
+arcus_sdk::export!(agent + requirements + membership + fencing + pending + drills + maintenance: Agent);

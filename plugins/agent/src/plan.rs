@@ -236,6 +236,17 @@ pub fn remove_node(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) {
     {
         return;
     }
+    let stopped = stop(cluster, node, plan);
+    for (verb, path) in [
+        ("forget-token", units::NODE_TOKEN),
+        ("forget-controller", units::CONTROLLER_TOKEN),
+    ] {
+        plan.absent(verb, node, path).after(&stopped);
+    }
+}
+
+/// Stops and disables the units of a node.
+pub fn stop(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Vec<Planned> {
     let units = units_of(cluster, node);
     let found = cluster.ask_each(
         [node],
@@ -248,10 +259,5 @@ pub fn remove_node(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) {
             stopped.push(step.stopped().disabled());
         }
     }
-    for (verb, path) in [
-        ("forget-token", units::NODE_TOKEN),
-        ("forget-controller", units::CONTROLLER_TOKEN),
-    ] {
-        plan.absent(verb, node, path).after(&stopped);
-    }
+    stopped
 }

@@ -41,6 +41,13 @@ impl Plugin for Keepalived {
             .on("holder", holder::is_on_best_gateway)
     }
 
+    fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
+        let opening = |instance: &VrrpInstance| {
+            firewall::internal(&Vec::from_iter(instance.nodes()), Protocol::Vrrp, 0..=0)
+        };
+        Ok(VrrpInstance::all(cluster)?.iter().map(opening).collect())
+    }
+
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         for instance in VrrpInstance::all(cluster)? {
             verify::verify(cluster, &instance, checks);
@@ -83,4 +90,4 @@ impl Gateway for Keepalived {
     }
 }
 
-arcus_sdk::export!(gateway + membership + drills: Keepalived);
+arcus_sdk::export!(gateway + membership + drills + firewall: Keepalived);

@@ -66,6 +66,12 @@ impl Plugin for Traefik {
             .on("ready", is_ready)
     }
 
+    fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
+        Ok(PORTS
+            .map(|port| firewall::public(&gateways(cluster), port))
+            .into())
+    }
+
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         let addon = Addon::find(cluster, None)?;
         let writer = Addon::with_file(cluster, OBJECTS)?.leader;
@@ -165,4 +171,4 @@ fn is_ready(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
 }
 
-arcus_sdk::export!(ingress + requirements: Traefik);
+arcus_sdk::export!(ingress + requirements + firewall: Traefik);

@@ -35,8 +35,10 @@ pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
     arguments.push("--ping.entryPoint=ping".into());
     arguments.push(format!("--entryPoints.ping.address=127.0.0.1:{PING_PORT}"));
     if let Some(gateway) = &cluster.offers.gateway {
-        let option = "--providers.kubernetesIngress.ingressEndpoint.ip";
-        arguments.push(format!("{option}={}", gateway.address));
+        let is_address = gateway.address.parse::<std::net::IpAddr>().is_ok();
+        let kind = if is_address { "ip" } else { "hostname" };
+        let option = "--providers.kubernetesIngress.ingressEndpoint";
+        arguments.push(format!("{option}.{kind}={}", gateway.address));
     }
     // Kubernetes would replace `$(NAME)`.
     let own = cluster.config.arguments.iter();

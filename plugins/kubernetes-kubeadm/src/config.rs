@@ -17,11 +17,11 @@ pub struct Config {
     /// The operator provides the container images as a file.
     #[serde(default)]
     pub image_bundle: bool,
-    #[serde(default = "default_repository")]
-    pub image_repository: String,
+    pub region: Option<Region>,
+    image_repository: Option<String>,
     /// URLs of mirrors, by registry.
     #[serde(default)]
-    pub mirrors: BTreeMap<String, Vec<String>>,
+    mirrors: BTreeMap<String, Vec<String>>,
     /// Host of the registry that needs the login in the secret `registry-login`.
     pub private_registry: Option<String>,
     #[serde(default = "default_services")]
@@ -64,7 +64,40 @@ pub struct Config {
     pub kube_proxy: Map<String, Value>,
 }
 
+/// Where the nodes are, if public servers are slow or unreachable from there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Region {
+    China,
+}
+
 impl Config {
+    /// The repository of Kubernetes' own images.
+    pub fn image_repository(&self) -> &str {
+        self.image_repository
+            .as_deref()
+            .unwrap_or(match self.region {
+                Some(Region::China) => "registry.aliyuncs.com/google_containers",
+                None => "registry.k8s.io",
+            })
+    }
+
+    /// URLs of mirrors, by registry. Those of the operator win over those of the region.
+    pub fn mirrors(&self) -> BTreeMap<String, Vec<String>> {
+        let mut mirrors = self.mirrors.clone();
+        if self.region == Some(Region::China) && !mirrors.contains_key("_default") {
+            let public = || vec!["https://docker.m.daocloud.io".to_owned()];
+            mirrors.entry("docker.io".into()).or_insert_with(public);
+        }
+        mirrors
+    }
+
+    /// The version of the packages. Without the setting, each node finds the revision.
+    pub fn packages(&self) -> String {
+        let any = || format!("{}-*", self.version);
+        self.package_version.clone().unwrap_or_else(any)
+    }
+
     /// The settings of volumes.
     pub fn volumes(&self) -> Volumes<'_> {
         Volumes {
@@ -93,9 +126,6 @@ impl CgroupDriver {
     }
 }
 
-fn default_repository() -> String {
-    "registry.k8s.io".into()
-}
 fn default_services() -> String {
     "10.96.0.0/16".into()
 }

@@ -12,10 +12,21 @@ use std::collections::BTreeMap;
 /// How files that Arcus writes begin.
 pub const HEADER: &str = "# Written by Arcus.";
 
-/// Containers inherit this limit. By the distribution, it would be so high that programs run out of memory, or 1024.
-pub const LIMITS: &str = "# Written by Arcus.\n[Service]\nLimitNOFILE=1048576\n";
 /// The keys in the files that packages bring.
 const OF_PACKAGES: [&str; 5] = ["version", "bin_dir", "conf_dir", "path", "disabled_plugins"];
+
+/// Settings of containerd's unit. Containers inherit the limit. By the distribution, it would be so high that programs run
+/// out of memory, or 1024.
+pub fn drop_in(cluster: &Cluster<Config>) -> String {
+    let proxy = cluster.preparation.proxy.as_ref().map(|proxy| {
+        let (url, direct) = (&proxy.url, proxy.direct.join(","));
+        format!("Environment=HTTP_PROXY={url} HTTPS_PROXY={url} NO_PROXY={direct}\n")
+    });
+    format!(
+        "{HEADER}\n[Service]\nLimitNOFILE=1048576\n{}",
+        proxy.unwrap_or_default()
+    )
+}
 
 fn key(line: &str) -> Option<&str> {
     Some(line.split_once('=')?.0.trim()).filter(|key| !key.starts_with('#'))
@@ -42,7 +53,7 @@ pub fn text(config: &Config, version: Version, found: &str) -> String {
         .collect();
     let pause = quoted(&format!(
         "{}/pause:{}",
-        config.image_repository,
+        config.image_repository(),
         version.pause()
     ));
     let [programs, cni, mirrors] =
@@ -87,8 +98,8 @@ pub fn registries(config: &Config, brought: &[Registry]) -> BTreeMap<String, Vec
             hosts(&registry.urls, Some(registry), None),
         )
     });
-    let mirrors = config.mirrors.iter();
-    let mirrors = mirrors.map(|(name, urls)| (name.clone(), hosts(urls, None, private)));
+    let mirrors = config.mirrors().into_iter();
+    let mirrors = mirrors.map(|(name, urls)| (name, hosts(&urls, None, private)));
     brought.chain(own).chain(mirrors).collect()
 }
 

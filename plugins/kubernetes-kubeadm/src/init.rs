@@ -26,7 +26,7 @@ pub fn plan(
     let endpoint = state.endpoint;
     let mut before = prepared.to_vec();
     if !state.is_initialised() {
-        before.extend(address(endpoint, founder, plan));
+        before.extend(address(cluster, endpoint, founder, plan));
         let settings = kubeadm::init(
             cluster,
             version,
@@ -95,8 +95,16 @@ fn lost_cluster(founder: &Node, worker: &Node) -> Problem {
 }
 
 /// Waits until the virtual address is on this control plane: nothing else can answer there yet.
-fn address(endpoint: Endpoint<'_>, founder: &Node, plan: &mut Plan) -> Option<Planned> {
+fn address(
+    cluster: &Cluster<Config>,
+    endpoint: Endpoint<'_>,
+    founder: &Node,
+    plan: &mut Plan,
+) -> Option<Planned> {
     let milestone = endpoint.milestone?;
+    if layout::has_load_balancer(cluster) {
+        return Some(plan.join("balancer", founder, []).needs_anywhere(milestone));
+    }
     let expect = format!("{} is on {}", endpoint.address, founder.name);
     let waited = plan
         .wait(

@@ -199,7 +199,7 @@ fn cluster_configuration(
         "clusterName": cluster.name,
         "kubernetesVersion": format!("v{version}"),
         "controlPlaneEndpoint": endpoint.authority(),
-        "imageRepository": config.image_repository,
+        "imageRepository": config.image_repository(),
         "networking": {
             "dnsDomain": config.domain,
             "podSubnet": layout::pods(cluster),
@@ -226,7 +226,7 @@ fn cluster_configuration(
         let election = failover::ELECTION.map(|(name, value)| (name.to_owned(), value.to_owned()));
         value[component] = json!({ "extraArgs": arguments(version, election.into()) });
     }
-    let is_official = config.image_repository == "registry.k8s.io";
+    let is_official = config.image_repository() == "registry.k8s.io";
     if let Some(repository) = version.coredns().filter(|_| is_official) {
         value["dns"] = json!({ "imageRepository": repository });
     }

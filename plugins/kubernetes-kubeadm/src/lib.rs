@@ -14,6 +14,7 @@ mod join;
 mod kubeadm;
 mod layout;
 mod machine;
+mod maintenance;
 mod membership;
 mod name_servers;
 mod objects;
@@ -25,6 +26,7 @@ mod preflight;
 mod reconfigure;
 mod remove_node;
 mod repair;
+mod repository;
 mod requirements;
 mod restore;
 mod settings;
@@ -150,6 +152,11 @@ impl Plugin for Kubeadm {
         Goals::new()
             .on("mask-swap", machine::is_swap_masked)
             .on("swapoff", machine::is_without_swap)
+            .on("repository", repository::is_offered)
+            .on("docker-repository", repository::is_offered)
+            .on("reset", maintenance::is_reset)
+            .on("rebooted", upgrade::is_restarted)
+            .on("settle", admin::has_settled)
             .on("address", init::has_address)
             .on("init", init::is_initialised)
             .on("pull", join::has_pulled)
@@ -223,6 +230,33 @@ impl Plugin for Kubeadm {
         remove_node::plan(cluster, node, plan)
     }
 
+    fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
+        Ok(vec![firewall::public(
+            &layout::control_planes(cluster),
+            layout::PORT,
+        )])
+    }
+
+    fn reset(cluster: &Cluster<Config>, _: bool, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        maintenance::reset(cluster, plan)
+    }
+
+    fn before_reboot(
+        cluster: &Cluster<Config>,
+        node: &Node,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        maintenance::before_reboot(cluster, node, plan)
+    }
+
+    fn after_reboot(
+        cluster: &Cluster<Config>,
+        node: &Node,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        maintenance::after_reboot(cluster, node, plan)
+    }
+
     fn pending(cluster: &Cluster<Config>) -> Result<Vec<Problem>, Vec<Problem>> {
         pending::find(cluster)
     }
@@ -249,4 +283,4 @@ impl Kubernetes for Kubeadm {
     }
 }
 
-arcus_sdk::export!(kubernetes + requirements + membership + pending + drills + preflight: Kubeadm);
+arcus_sdk::export!(kubernetes + requirements + membership + firewall + maintenance + pending + drills + preflight: Kubeadm);

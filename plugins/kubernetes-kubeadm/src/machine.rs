@@ -4,7 +4,7 @@ use crate::config::Config;
 use crate::signs::Signs;
 use crate::state::State;
 use crate::version::Version;
-use crate::{containerd, failover, obstacles, paths};
+use crate::{containerd, failover, obstacles, paths, repository};
 use arcus_kubernetes::mark;
 use arcus_sdk::prelude::*;
 
@@ -21,8 +21,10 @@ const FILTERS_BRIDGES: &str = "net.bridge.bridge-nf-call-iptables";
 const PROGRAMS: [&str; 3] = ["kubeadm", "kubelet", "kubectl"];
 /// Configuration files are read up to this size in bytes.
 const CONFIG_LIMIT: u32 = 65_536;
-/// Docker's package of containerd, and the only one for Red Hat.
-const CONTAINERD_IO: &str = "containerd.io";
+/// Docker's package of containerd.
+pub const CONTAINERD_IO: &str = "containerd.io";
+/// Systems of the Red Hat family that have a package of their own.
+const WITH_CONTAINERD: [&str; 3] = ["fedora", "kylin", "openeuler"];
 
 pub const CONTAINERD_UNIT: &str = "containerd.service";
 /// Nodes that have joined restart containerd one at a time, so that a wrong setting stops only the first one.
@@ -278,15 +280,23 @@ pub fn plan(
     if cluster.fast_failover {
         done.extend(failover::machine(node, is_built_in(&facts.conntrack), plan));
     }
-    let mut installed = packages(config, version, node, facts, plan);
     let present = programs == Programs::Present;
+    let folder = plan.directory("folder", node, paths::FOLDER, 0o700);
+    let mut sources = repository::Sources::new(cluster, node, &facts.os, &folder);
+    let mut installed = packages(config, version, node, facts, &mut sources, plan);
+    let has_version = facts
+        .kubelet_package()
+        .is_some_and(|own| present || own == version);
+    let source =
+        (!config.artifacts && !has_version).then(|| sources.kubernetes(version, &installed, plan));
+    done.extend(source.clone());
     installed.extend(
         PROGRAMS
             .into_iter()
             .filter(|_| programs != Programs::Upgraded)
             // A file has only the wanted version.
             .filter(|name| !(present && config.artifacts && *name == "kubelet"))
-            .map(|name| program(config, node, name, !present, plan)),
+            .map(|name| program(config, node, name, !present, plan).after(&source)),
     );
     if !config.artifacts && facts.family() != Some(Family::RedHat) {
         plan.command(
@@ -313,7 +323,6 @@ pub fn plan(
     } else if facts.has_files() {
         plan.problem(obstacles::fixed("`artifacts`", "true", "false").on(node));
     }
-    let folder = plan.directory("folder", node, paths::FOLDER, 0o700);
     done.push(mark::write(cluster, node, adopts, &folder, plan));
     if cluster.config.image_bundle {
         done.push(images(node, &folder, &runtime, plan));
@@ -393,9 +402,9 @@ pub fn program(config: &Config, node: &Node, name: &str, pinned: bool, plan: &mu
         return artifact(node, name, plan);
     }
     let step = plan.package(name, node, name);
-    match config.package_version.as_ref().filter(|_| pinned) {
-        Some(version) => step.version(version),
-        None => step,
+    match pinned {
+        true => step.version(config.packages()),
+        false => step,
     }
 }
 
@@ -413,18 +422,30 @@ fn packages(
     version: Version,
     node: &Node,
     facts: &Facts,
+    sources: &mut repository::Sources<'_>,
     plan: &mut Plan,
 ) -> Vec<Planned> {
     let is_debian = facts.family() != Some(Family::RedHat);
     let has_dockers = facts.packages[0].is_known_and(Option::is_some);
-    let containerd = if has_dockers || !is_debian {
-        CONTAINERD_IO
-    } else {
-        "containerd"
-    };
-    let mut names = Vec::new();
+    let is_in_system = facts.packages[1].is_known_and(Option::is_some)
+        || facts.os.is_known_and(|os| {
+            WITH_CONTAINERD
+                .iter()
+                .any(|id| os.id.eq_ignore_ascii_case(id))
+        });
+    let (mut names, mut installed) = (Vec::new(), Vec::new());
     if !facts.has_own_containerd() {
-        names.push(("containerd", containerd));
+        if has_dockers {
+            names.push(("containerd", CONTAINERD_IO));
+        } else if is_debian || is_in_system {
+            names.push(("containerd", "containerd"));
+        } else {
+            let source = sources.docker(plan);
+            installed.push(
+                plan.package("containerd", node, CONTAINERD_IO)
+                    .after([&source]),
+            );
+        }
     }
     if is_debian {
         // Gateways check the API with it. Red Hat always has one of two packages with this program.
@@ -442,10 +463,9 @@ fn packages(
         };
         names.push(("conntrack", conntrack));
     }
-    names
-        .into_iter()
-        .map(|(verb, name)| plan.package(verb, node, name).known(&facts.os))
-        .collect()
+    let names = names.into_iter();
+    installed.extend(names.map(|(verb, name)| plan.package(verb, node, name).known(&facts.os)));
+    installed
 }
 
 /// Configures and runs containerd.
@@ -483,8 +503,12 @@ fn runtime(
             )
             .after([&folder]);
         before.push(
-            plan.file("limits", node, file(LIMITS).content(containerd::LIMITS))
-                .after([&folder]),
+            plan.file(
+                "limits",
+                node,
+                file(LIMITS).content(containerd::drop_in(cluster)),
+            )
+            .after([&folder]),
         );
         before.push(written.after([&folder]));
     }

@@ -81,7 +81,7 @@ pub fn plan(
             done.push(restart.title("restart kube-proxy, whose rules were removed"));
         }
         let wanted = Version::parse(&config.version).map(|version| version.minor);
-        if config.package_version.is_some()
+        if !config.artifacts
             && newer_kubelet(state, node).is_some_and(|own| Some(own.minor) > wanted)
         {
             let restart = plan.command(

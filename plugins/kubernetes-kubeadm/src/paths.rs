@@ -66,6 +66,10 @@ pub const CNI: &str = "/etc/cni/net.d";
 pub const RECONFIGURE: &str = "/var/lib/arcus-kubernetes/reconfigure";
 /// The settings of the cluster file that this node has, as JSON. Without the file: none.
 pub const SETTINGS: &str = "/var/lib/arcus-kubernetes/settings.json";
+/// The program that adds a package repository.
+pub const REPOSITORY: &str = "/var/lib/arcus-kubernetes/repository";
+/// The program that removes Kubernetes in a reset.
+pub const RESET: &str = "/run/arcus-kubernetes-reset";
 /// The program for repairs.
 pub const REPAIR: &str = "/var/lib/arcus-kubernetes/repair";
 /// A kubelet without a valid certificate asks for one with this kubeconfig.

@@ -30,15 +30,30 @@ impl Preflight for Kubeadm {
             if !config.kubelet.contains_key("resolvConf") {
                 checks.on(node, "resolver").evaluate(signs, resolver);
             }
+            if cluster.preparation.proxy.is_none()
+                && signs.is_known_and(|it| crate::signs::Signs::of(it).first("proxy").is_some())
+            {
+                checks.on(node, "proxy").warned("/etc/environment has a proxy: containerd ignores it, and kubeadm copies it into the pods of Kubernetes; write `machines: { proxy: URL }`");
+            }
             // Earlier and later versions only warn.
             if [32, 33].contains(&version.minor) && !crate::kubeadm::ignores_system(config) {
                 checks.on(node, "kernel-version").evaluate(os, kernel);
             }
         }
         if !config.image_bundle {
-            let images = &config.image_repository;
+            let images = config.image_repository();
             let private = config.private_registry.as_deref();
-            registry::inspect(cluster, &nodes, images, &config.mirrors, private, checks);
+            registry::inspect(
+                cluster,
+                &nodes,
+                images,
+                &config.mirrors(),
+                (private, cluster.preparation.proxy.as_ref()),
+                checks,
+            );
+        }
+        if !config.artifacts {
+            crate::repository::inspect(cluster, version, &nodes, checks);
         }
         Ok(())
     }

@@ -17,7 +17,7 @@ const GROUP: &str = "upgrade";
 /// Time limit of `kubeadm upgrade` in seconds. It downloads the container images.
 const UPGRADE_S: u32 = 1800;
 /// Time in seconds until the new kubelet is Ready.
-const READY_S: u32 = 300;
+pub const READY_S: u32 = 300;
 /// Time in seconds in which a new kubelet restarts the API and etcd of a control plane. Before that, both still answer.
 const SETTLE_S: u64 = 30;
 
@@ -88,19 +88,9 @@ impl<'a> Upgrade<'a> {
         let is_old = |node: &&Node| {
             first.is_some_and(|first| first.name == node.name)
                 || state.is_closed(node)
-                || state.standing(node) == Standing::Joined
-                    && needs_programs(&cluster.config, version, state, node)
+                || state.standing(node) == Standing::Joined && needs_programs(version, state, node)
         };
         let nodes: Vec<&Node> = layout::all(cluster).into_iter().filter(is_old).collect();
-        let needs_programs = |node: &&Node| needs_programs(&cluster.config, version, state, node);
-        if (first.is_some() || nodes.iter().any(needs_programs)) && !is_pinned(&cluster.config) {
-            let message =
-                format!("an upgrade from {old} to {new} needs the version of the packages");
-            let help = format!("write `package-version`, such as {new}-1.1");
-            return Err(vec![
-                problem("kubernetes.package-version", message).help(help),
-            ]);
-        }
         Ok(Upgrade { nodes, first })
     }
 
@@ -120,20 +110,14 @@ impl<'a> Upgrade<'a> {
     }
 }
 
-/// Whether the cluster file says which version of the programs to install.
-fn is_pinned(config: &Config) -> bool {
-    config.artifacts || config.package_version.is_some()
-}
-
 /// Whether the node runs an old API or kubelet.
-fn needs_programs(config: &Config, version: Version, state: &State<'_>, node: &Node) -> bool {
+fn needs_programs(version: Version, state: &State<'_>, node: &Node) -> bool {
     let kubelet = |nodes: &Vec<Listed>| {
         let listed = api::find(nodes, &node.name);
         listed
             .is_some_and(|listed| Version::parse(&listed.version).is_some_and(|own| own < version))
     };
-    is_pinned(config) && state.listed.is_known_and(kubelet)
-        || state.version(node).is_some_and(|own| own < version)
+    state.listed.is_known_and(kubelet) || state.version(node).is_some_and(|own| own < version)
 }
 
 /// Settings that are fixed when the cluster is created. `driver`: what limits the resources of containers now.
@@ -145,7 +129,7 @@ fn changed(cluster: &Cluster<Config>, installed: &Installed, driver: &str) -> Ve
             "image-repository",
             "the repository of images",
             repository.as_str(),
-            config.image_repository.as_str(),
+            config.image_repository(),
         ),
         (
             "services",
@@ -227,7 +211,7 @@ pub fn plan(
         let stays_closed = state.stays_closed(node);
         let mut done = before.clone();
         let is_first = upgrade.first.is_some_and(|first| first.name == node.name);
-        if is_first || needs_programs(&cluster.config, version, state, node) {
+        if is_first || needs_programs(version, state, node) {
             if !stays_closed {
                 done.push(admin::close(node, "upgrade", &done, plan).rolling(GROUP));
             }
@@ -243,7 +227,9 @@ pub fn plan(
                 .title("remove the note about new pods")
                 .rolling(GROUP)
                 .after([&opened]);
-            done.push(opened);
+            done.push(opened.clone());
+            let settled = membership::admin(state).settle(node, KUBELET_UNIT, &[opened], plan);
+            done.push(settled.rolling(GROUP));
         }
         last.extend(done);
     }
@@ -304,11 +290,7 @@ fn programs(
             .rolling(GROUP)
             .after([&drained])
     });
-    let mut requests = vec![probe::query("nodes", []).on(state.leader)];
-    if layout::is_control_plane(node) {
-        requests.push(probe::service(KUBELET_UNIT).on(node));
-        requests.extend(membership::member_probes(state.leader, node));
-    }
+    let requests = restart_probes(state, node);
     let ready = others_are_healthy(cluster, "others-before-restart", node, &kubelet, plan);
     plan.command(
         "restart-kubelet",
@@ -325,9 +307,19 @@ fn programs(
     .after(&ready)
 }
 
+/// The probes for [`is_restarted`].
+pub fn restart_probes(state: &State<'_>, node: &Node) -> Vec<Request> {
+    let mut requests = vec![probe::query("nodes", []).on(state.leader)];
+    if layout::is_control_plane(node) {
+        requests.push(probe::service(KUBELET_UNIT).on(node));
+        requests.extend(membership::member_probes(state.leader, node));
+    }
+    requests
+}
+
 /// The steps after which etcd on `node` may restart: `before`, and a wait for the other members. One of them can have
 /// failed since the plan was made, and two missing members of three stop the cluster.
-fn others_are_healthy(
+pub fn others_are_healthy(
     cluster: &Cluster<Config>,
     name: &str,
     node: &Node,
@@ -377,7 +369,7 @@ pub fn is_upgraded(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
 }
 
-/// Evaluates `restart-kubelet`. The next node must wait until a control plane serves again.
+/// Evaluates `restart-kubelet` and `rebooted`. The next node must wait until a control plane serves again.
 pub fn is_restarted(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let (version, node) = (Version::supported(&cluster.config.version)?, case.node()?);
     let nodes = api::nodes_of(case, 0)?;

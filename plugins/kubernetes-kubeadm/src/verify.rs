@@ -245,7 +245,10 @@ fn check_test_pods(cluster: &Cluster<Config>, state: &State<'_>, checks: &mut Ch
     let (Known(listed), Known(installed)) = (&state.listed, &state.installed) else {
         return;
     };
-    let (repository, pause) = (&cluster.config.image_repository, installed.version.pause());
+    let (repository, pause) = (
+        &cluster.config.image_repository(),
+        installed.version.pause(),
+    );
     let image = state.machine(state.leader).facts.pause_image();
     let test = test_pod::Test {
         leader: state.leader,

@@ -57,6 +57,7 @@ impl Plugin for Rke2 {
             .on("renew", certificates::are_renewed)
             .on("snapshot", snapshot::is_found)
             .on("drain", admin::is_drained)
+            .on("settle", admin::has_settled)
             .on("delete", admin::is_deleted)
             .on("uncordon", |cluster, case| {
                 let release = Release::supported(&cluster.config.version)?;

@@ -159,6 +159,11 @@ fn run(
             .absent("opened", node, paths::CLOSED)
             .title("remove the note about new pods");
         last = in_turn(opened).after([&last]);
+        last = in_turn(
+            state
+                .admin()
+                .settle(node, crate::state::unit(node), &[last], plan),
+        );
     }
     last
 }

@@ -17,7 +17,14 @@ impl Preflight for Rke2 {
             let own = config.settings.get("system-default-registry");
             let images = own.and_then(|own| own.as_str()).unwrap_or("docker.io");
             let private = config.private_registry.as_deref();
-            registry::inspect(cluster, &nodes, images, &config.mirrors, private, checks);
+            registry::inspect(
+                cluster,
+                &nodes,
+                images,
+                &config.mirrors,
+                (private, None),
+                checks,
+            );
         }
         Ok(())
     }

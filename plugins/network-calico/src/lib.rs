@@ -56,6 +56,19 @@ impl Plugin for Calico {
             })
     }
 
+    fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
+        // BGP, and the tunnels of both kinds.
+        let traffic = [
+            (Protocol::Tcp, 179),
+            (Protocol::Ipip, 0),
+            (Protocol::Udp, 4789),
+        ];
+        let nodes = cluster.pod_nodes();
+        Ok(traffic
+            .map(|(protocol, port)| firewall::internal(&nodes, protocol, port..=port))
+            .into())
+    }
+
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         match &cluster.offers.kubernetes {
             Some(kubernetes) => {
@@ -80,4 +93,4 @@ impl Network for Calico {
     }
 }
 
-arcus_sdk::export!(network + requirements: Calico);
+arcus_sdk::export!(network + requirements + firewall: Calico);

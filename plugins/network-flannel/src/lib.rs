@@ -70,6 +70,15 @@ impl Plugin for Flannel {
             })
     }
 
+    fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
+        // The tunnels of the backend VXLAN.
+        Ok(vec![firewall::internal(
+            &cluster.pod_nodes(),
+            Protocol::Udp,
+            8472..=8472,
+        )])
+    }
+
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         match &cluster.offers.kubernetes {
             Some(kubernetes) => {
@@ -101,4 +110,4 @@ impl Network for Flannel {
     }
 }
 
-arcus_sdk::export!(network + requirements: Flannel);
+arcus_sdk::export!(network + requirements + firewall: Flannel);

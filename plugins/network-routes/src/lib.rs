@@ -88,6 +88,15 @@ impl Plugin for Routes {
             .on("reconnected", drills::reached)
     }
 
+    fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
+        let port = cluster.config.port;
+        Ok(vec![arcus_sdk::firewall::internal(
+            &cluster.pod_nodes(),
+            Protocol::Udp,
+            port..=port,
+        )])
+    }
+
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         verify::verify(cluster, &layout::read(cluster)?, checks);
         Ok(())
@@ -122,4 +131,4 @@ impl Network for Routes {
     }
 }
 
-arcus_sdk::export!(network + requirements + membership + drills: Routes);
+arcus_sdk::export!(network + requirements + membership + drills + firewall: Routes);

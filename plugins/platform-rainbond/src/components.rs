@@ -10,6 +10,8 @@ use arcus_sdk::prelude::*;
 
 /// Time in seconds until all components run. Their images have several GB.
 const READY_S: u32 = 3600;
+/// Time in seconds until a workload reports the state of its pods.
+const FOLLOWS_S: u32 = 20;
 /// Component that is not used with an external registry. It never gets ready then.
 const HUB: &str = "rbd-hub";
 const NAMESPACES: [&str; 2] = [release::NAMESPACE, storage::NAMESPACE];
@@ -128,6 +130,11 @@ pub fn starts(output: &Output) -> Option<u32> {
     is_starting.then_some(pods::START_S)
 }
 
+/// As [`starts`], for components. Their workloads report a moment later than their pods, and a moved pod can be missing.
+pub fn follows(output: &Output) -> Option<u32> {
+    starts(output).or(pods::are_ready(&own(output)).is_ok().then_some(FOLLOWS_S))
+}
+
 /// Pods of Rainbond and of its volumes that do not run.
 pub fn pods_finding(output: &Output) -> Finding {
     let own = own(output);
@@ -181,5 +188,25 @@ mod tests {
         let detail = |why: &str| format!("1 of 1 are not ready: operator on k2: {why}");
         assert_eq!(finding(""), pending(pods::START_S, detail("Pending")));
         assert_eq!(finding("ErrImagePull"), failed(detail("ErrImagePull")));
+    }
+
+    #[test]
+    fn components_may_report_later_than_their_pods() {
+        let output = |pod: &str| Output {
+            status: 0,
+            stdout: pod.into(),
+            stderr: vec![],
+            truncated: false,
+        };
+        assert_eq!(
+            follows(&output("rbd-system\tdb\tk2\tRunning\tTrue\t\t\n")),
+            Some(FOLLOWS_S)
+        );
+        assert_eq!(
+            follows(&output(
+                "rbd-system\tdb\tk2\tPending\tFalse\tErrImagePull\t\n"
+            )),
+            None
+        );
     }
 }

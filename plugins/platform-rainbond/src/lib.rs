@@ -75,6 +75,14 @@ impl Plugin for Rainbond {
             .on("login", hub::is_accepted)
     }
 
+    fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
+        // Applications, the console and its WebSocket.
+        let gateways = layout::gateways(cluster);
+        Ok([80, 443, 6060, 7070]
+            .map(|port| firewall::public(&gateways, port))
+            .into())
+    }
+
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         verify::verify(cluster, checks)
     }
@@ -88,4 +96,4 @@ impl Plugin for Rainbond {
     }
 }
 
-arcus_sdk::export!(platform + requirements: Rainbond);
+arcus_sdk::export!(platform + requirements + firewall: Rainbond);

@@ -114,6 +114,13 @@ pub fn mistakes_in_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
                 .help(format!("use Kubernetes 1.{OLDEST} or later")),
         );
     }
+    let address = layout::address(cluster);
+    if !address.is_empty() && address.parse::<std::net::IpAddr>().is_err() {
+        let message =
+            format!("Rainbond needs an IP address for its gateways, and {address} is a name");
+        let help = "write the IP address of the load balancer in the section `gateway`";
+        found.push(problem("rainbond.gateway-name", message).help(help));
+    }
     let outside = [GATEWAY, BUILD].iter().flat_map(|role| {
         let nodes = cluster.role(role).into_iter();
         nodes

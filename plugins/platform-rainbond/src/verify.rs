@@ -84,18 +84,16 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
             }
         }
     }
-    check_cluster(cluster, &answers, &hosts, starts, checks);
+    check_cluster(cluster, &answers, &hosts, checks);
     Ok(())
 }
 
 /// Checks what every node with `kubectl` can tell. `answers`: releases, or the settings of a Rainbond that others have
 /// installed; components, pods, Arcus's storage class, and the names of all classes. `hosts`: see [`check_names`].
-/// `starts`: see [`components::starts`].
 fn check_cluster(
     cluster: &Cluster<Config>,
     answers: &PerNode<Vec<Observed<Output>>>,
     hosts: &PerNode<Observed<Option<FileFact>>>,
-    starts: Option<u32>,
     checks: &mut Checks,
 ) {
     let is_ok = |answer: &Observed<Output>| answer.is_known_and(OutputText::is_ok);
@@ -123,7 +121,7 @@ fn check_cluster(
         check("release", first, &release::finding);
     }
     check("components", running, &|output| {
-        components::finding(cluster, output).pending_for(starts)
+        components::finding(cluster, output).pending_for(pods.known().and_then(components::follows))
     });
     check("pods", pods, &components::pods_finding);
     check("ports", pods, &|output| {

@@ -6,8 +6,8 @@ use arcus_sdk::prelude::*;
 const WARN_MS: i64 = 1_000;
 const FAIL_MS: i64 = 30_000;
 
-/// The checks `time-offset` and `time-sync`.
-pub fn check(all: &[Observations<'_>], checks: &mut Checks) {
+/// The checks `time-offset` and `time-sync`. `sets_up`: the apply sets up chrony.
+pub fn check(all: &[Observations<'_>], sets_up: bool, checks: &mut Checks) {
     let mut offsets: Vec<i64> = all
         .iter()
         .filter_map(|observed| observed.clock.known().map(|clock| clock.offset_ms))
@@ -28,6 +28,7 @@ pub fn check(all: &[Observations<'_>], checks: &mut Checks) {
                 _ => format!("{} ms {} the median of all nodes", away.abs(), if away > 0 { "ahead of" } else { "behind" }),
             };
             match sure {
+                sure if sets_up && !clock.synchronised && sure > WARN_MS / 2 => warned(format!("{detail}: chrony will correct it")),
                 sure if spread >= FAIL_MS && sure >= FAIL_MS / 2 => failed(format!("{detail}: set the clock and run chrony")),
                 sure if spread > WARN_MS && sure > WARN_MS / 2 => warned(format!("{detail}: etcd warns from 1 s; run chrony on all nodes with the same source")),
                 _ => passed(detail),
@@ -37,9 +38,8 @@ pub fn check(all: &[Observations<'_>], checks: &mut Checks) {
             .on(observed.node, "time-sync")
             .evaluate(&observed.clock, |clock| match clock.synchronised {
                 true => passed("the clock is synchronised"),
-                false => {
-                    failed("no program synchronises the clock: run chrony, or relax `time-sync`")
-                }
+                false if sets_up => passed("`arcus apply` sets up chrony"),
+                false => failed("no program synchronises the clock: write `machines: { time-sync: true }`, or relax `time-sync`"),
             });
     }
 }

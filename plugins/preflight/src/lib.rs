@@ -39,7 +39,13 @@ impl Preflight for Inspection {
             let probes: Vec<_> = connections.iter().map(reach::Connection::probe).collect();
             (*node, probes)
         }));
+        let opened = cluster
+            .nodes
+            .iter()
+            .filter(|_| cluster.preparation.firewall);
+        let firewalls = batch.each(opened, firewall::ask());
         let mut answers = batch.send();
+        let firewalls = answers.take(firewalls);
         let observations = answers.take(observations);
         let reached = answers.take(reached);
 
@@ -64,11 +70,23 @@ impl Preflight for Inspection {
             ports::check(observed, checks);
             networks::check(cluster, observed, checks);
         }
-        clocks::check(&answering, checks);
+        clocks::check(&answering, cluster.preparation.time_sync, checks);
         names::check(&answering, checks);
+        let is_opened = |node: &str| {
+            firewalls
+                .get(node)
+                .is_some_and(|it| firewall::running(it).is_known_and(Option::is_some))
+        };
         for (node, connections) in &connections {
             if !silent.contains(&node.name.as_str()) {
-                reach::check(node, connections, reached.of(node), &silent, checks);
+                reach::check(
+                    node,
+                    connections,
+                    reached.of(node),
+                    &silent,
+                    is_opened,
+                    checks,
+                );
             }
         }
         Ok(())

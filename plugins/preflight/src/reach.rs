@@ -77,17 +77,21 @@ pub fn connections(cluster: &Cluster<Config>) -> Vec<(&Node, Vec<Connection>)> {
     all
 }
 
-/// The check `reach`. `silent`: nodes that do not answer, which says nothing about firewalls.
+/// The check `reach`. `silent`: nodes that do not answer, which says nothing about firewalls. `is_opened`: the apply
+/// opens the firewall of this node.
 pub fn check(
     node: &Node,
     connections: &[Connection],
     results: &[Observed<Reachability>],
     silent: &[&str],
+    is_opened: impl Fn(&str) -> bool,
     checks: &mut Checks,
 ) {
     let results = connections.iter().zip(results);
     let results: Vec<_> = results
-        .filter(|(connection, _)| !silent.contains(&connection.to.as_str()))
+        .filter(|(connection, _)| {
+            !silent.contains(&connection.to.as_str()) && !is_opened(&connection.to)
+        })
         .collect();
     let count = results.len();
     if count == 0 {
@@ -114,7 +118,7 @@ pub fn check(
     }
     match (blocked.is_empty(), unknown) {
         (false, _) => check.failed(format!(
-            "{}: open these ports in all firewalls between the nodes",
+            "{}: open these ports in all firewalls between the nodes; for firewalld and ufw, write `machines: {{ firewall: true }}`",
             blocked.join("; ")
         )),
         (true, Some(problem)) => check.unanswered(problem),

@@ -13,6 +13,8 @@ pub struct Config {
     /// Directory of the volume's files on every storage node.
     #[serde(default = "default_brick")]
     pub brick: String,
+    /// Empty disks that Arcus formats and mounts for the bricks.
+    pub disk: Option<crate::disk::Disks>,
     /// Name of the storage node that stores only file names.
     pub arbiter: Option<String>,
     /// Allow two copies without an arbiter.

@@ -95,7 +95,8 @@ pub fn list(cluster: &Cluster<Config>, layout: &Layout) -> Vec<Drill> {
     drills
 }
 
-fn heal_probes(config: &Config, speaker: &Node) -> Vec<Request> {
+/// The probes for [`is_healed`].
+pub fn heal_probes(config: &Config, speaker: &Node) -> Vec<Request> {
     let name = config.volume.as_str();
     vec![
         probe::query("bricks", [name]).on(speaker),

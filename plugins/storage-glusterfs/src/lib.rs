@@ -5,10 +5,12 @@ mod bricks;
 mod clones;
 mod config;
 mod conflicts;
+mod disk;
 mod drills;
 mod failover;
 mod identity;
 mod layout;
+mod maintenance;
 mod marks;
 mod mounting;
 mod options;
@@ -41,6 +43,9 @@ impl Plugin for Gluster {
     fn goals() -> Goals<Config> {
         Goals::new()
             .on("glusterd", pool::answers)
+            .on("format", disk::is_formatted)
+            .on("stop-bricks", maintenance::are_unused)
+            .on("delete", maintenance::is_deleted)
             .on("new-id", clones::is_unique)
             .on("peer", pool::has_joined)
             .on("create", volume::is_created)
@@ -73,11 +78,50 @@ impl Plugin for Gluster {
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         verify::verify(cluster, &layout::read(cluster)?, checks);
+        disk::verify(cluster, checks);
         Ok(())
     }
 
     fn requirements(cluster: &Cluster<Config>) -> Result<RequirementSet, Vec<Problem>> {
-        Ok(requirements::all(cluster))
+        match disk::mistakes(cluster) {
+            mistakes if mistakes.is_empty() => Ok(requirements::all(cluster)),
+            mistakes => Err(mistakes),
+        }
+    }
+
+    fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
+        let (first, last) = failover::PORTS;
+        Ok(vec![firewall::internal(
+            &layout::storage(cluster),
+            Protocol::Tcp,
+            first..=last,
+        )])
+    }
+
+    fn reset(
+        cluster: &Cluster<Config>,
+        delete_data: bool,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        maintenance::reset(cluster, delete_data, plan)
+    }
+
+    fn before_reboot(
+        cluster: &Cluster<Config>,
+        node: &Node,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        maintenance::healed(cluster, node, plan);
+        Ok(())
+    }
+
+    fn after_reboot(
+        cluster: &Cluster<Config>,
+        node: &Node,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        maintenance::healed(cluster, node, plan);
+        Ok(())
     }
 
     fn fence(cluster: &Cluster<Config>) -> Result<Option<FenceOffer>, Vec<Problem>> {
@@ -108,4 +152,4 @@ impl Storage for Gluster {
     }
 }
 
-arcus_sdk::export!(storage + requirements + membership + fencing + drills + preflight: Gluster);
+arcus_sdk::export!(storage + requirements + membership + fencing + firewall + maintenance + drills + preflight: Gluster);

@@ -5,20 +5,30 @@ use crate::config::Config;
 use crate::conflicts::{self, covering};
 use crate::layout::Layout;
 use crate::state::{Client, Existence, Server, State, UNIT};
-use crate::{bricks, clones, failover, marks, mounting, options, pool, volume};
+use crate::{bricks, clones, disk, failover, marks, mounting, options, pool, volume};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeSet;
 
 /// Adds the desired state to the plan, or problems if it conflicts with existing pools, volumes or mounts.
 pub fn plan(cluster: &Cluster<Config>, layout: &Layout, plan: &mut Plan) {
-    let state = State::observe(cluster, layout);
+    let mut state = State::observe(cluster, layout);
+    let disks = disk::plan(cluster, &mut state, plan);
     conflicts::report(cluster, layout, &state, plan);
 
     let mut repositories = Repositories::default();
     let daemons: Vec<Planned> = state
         .servers
         .iter()
-        .map(|server| daemon(&cluster.config, layout, server, &mut repositories, plan))
+        .map(|server| {
+            daemon(
+                &cluster.config,
+                layout,
+                server,
+                disks.get(&server.node.name),
+                &mut repositories,
+                plan,
+            )
+        })
         .collect();
     let mut members = join_pool(cluster, &state, &daemons, plan);
     if state.existence != Existence::Exists {
@@ -281,11 +291,13 @@ fn daemon(
     config: &Config,
     layout: &Layout,
     server: &Server,
+    disk: Option<&Planned>,
     repositories: &mut Repositories,
     plan: &mut Plan,
 ) -> Planned {
     let node = server.node;
-    let before = install(config, layout, server, repositories, plan);
+    let mut before = install(config, layout, server, repositories, plan);
+    before.extend(disk.cloned());
     // After a restart, glusterd stops its bricks until it sees a majority. So restart one running daemon at a time.
     let restarts = server.service.is_known_and(|service| {
         service

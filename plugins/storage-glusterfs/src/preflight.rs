@@ -1,11 +1,12 @@
 //! Settings of storage nodes that block GlusterFS: firewalld and SELinux.
 
+use crate::failover::PORTS as BRICKS;
 use crate::requirements::PORT;
 use crate::{Config, Gluster};
 use arcus_sdk::prelude::*;
 
-/// glusterd, and the first brick. Further bricks use the ports after it.
-const PORTS: [u16; 2] = [PORT, 49152];
+/// glusterd, and both ends of the range from which bricks get their ports.
+const PORTS: [u16; 3] = [PORT, BRICKS.0, BRICKS.1];
 
 impl Preflight for Gluster {
     type Config = Config;
@@ -28,6 +29,9 @@ impl Preflight for Gluster {
             checks
                 .on(node, "firewalld")
                 .evaluate(firewalld, |unit| match unit {
+                    Some(unit) if unit.active && cluster.preparation.firewall => {
+                        passed("`arcus apply` opens the ports")
+                    }
                     Some(unit) if unit.active => match zone {
                         Known(output) if output.is_ok() => evaluate(&Zone::read(&output.text())),
                         Known(output) => unknown(output.error_text().trim()),
@@ -60,8 +64,7 @@ fn evaluate(zone: &Zone) -> arcus_sdk::Finding {
         return passed(format!("permitted in the zone {name}"));
     }
     failed(format!(
-        "blocked in the zone {name}: `firewall-cmd --permanent --zone={name} --add-service=glusterfs`, with GlusterFS 10 and newer \
-         also `--add-port=49152-60999/tcp`, then `firewall-cmd --reload`"
+        "blocked in the zone {name}: write `machines: {{ firewall: true }}`, or open 24007/tcp and 49152-60999/tcp to the nodes"
     ))
 }
 
@@ -136,8 +139,9 @@ mod tests {
         assert!(with("dhcpv6-client ssh", "ssh glusterfs"));
         assert!(with(
             "  ports: \n",
-            "  ports: 24007-24008/tcp 49152-49251/tcp\n"
+            "  ports: 24007-24008/tcp 49152-60999/tcp\n"
         ));
+        assert!(!with("  ports: \n", "  ports: 24007/tcp 49152/tcp\n"));
         assert!(!with("  ports: \n", "  ports: 24007/tcp\n"));
         assert!(!with("  ports: \n", "  ports: 24007/udp 49152/udp\n"));
         assert!(with("target: default", "target: ACCEPT"));

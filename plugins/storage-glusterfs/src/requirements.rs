@@ -30,8 +30,13 @@ pub fn all(cluster: &Cluster<Config>) -> RequirementSet {
     let (arbiter, full): (Vec<String>, Vec<String>) = storage(cluster)
         .into_iter()
         .map(|node| node.name.clone())
+        // The plan checks a disk that is not mounted yet.
+        .filter(|name| crate::disk::device(config, name).is_none())
         .partition(|name| config.arbiter.as_ref() == Some(name));
-    let mut disks = vec![system, brick(500, full)];
+    let mut disks = vec![system];
+    if !full.is_empty() || config.disk.is_none() {
+        disks.push(brick(500, full));
+    }
     if !arbiter.is_empty() {
         disks.push(brick(ARBITER_GB, arbiter));
     }

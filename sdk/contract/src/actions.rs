@@ -12,7 +12,8 @@
 //!
 //! Generated from `wit/actions.wit` by `cargo xtask contract`.
 
-/// A package. In sync: it is installed, in this version if one is given.
+/// A package. In sync: it is installed, in this version if one is given. A version that ends in `-*`, such as `1.34.3-*`, accepts
+/// every revision. Before the first change of a run, the host looks for each package whose step waits for no other step.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(
     feature = "serde",

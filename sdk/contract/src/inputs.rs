@@ -591,10 +591,10 @@ pub struct NetworkOffer {
     component(record)
 )]
 pub struct GatewayOffer {
-    /// IPv4 or IPv6, without prefix or port.
+    /// IPv4 or IPv6, without prefix or port. Without `nodes`, it can be a host name.
     #[cfg_attr(feature = "host", component(name = "address"))]
     pub address: String,
-    /// Nodes that can hold the address.
+    /// Nodes that can hold the address. Empty: a load balancer outside the cluster has it.
     #[cfg_attr(feature = "host", component(name = "nodes"))]
     pub nodes: Vec<crate::types::NodeName>,
     /// Address of the control plane, if it has its own because gateways are separate machines. Its milestone is
@@ -674,6 +674,153 @@ pub struct Offers {
     pub fence: Option<crate::inputs::FenceOffer>,
 }
 
+/// A protocol on top of IP.
+#[derive(Debug, Clone, Copy, PartialOrd, Ord, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(enum)
+)]
+#[repr(u8)]
+pub enum Protocol {
+    /// `tcp`.
+    #[cfg_attr(feature = "host", component(name = "tcp"))]
+    Tcp,
+    /// `udp`.
+    #[cfg_attr(feature = "host", component(name = "udp"))]
+    Udp,
+    /// `vrrp`.
+    #[cfg_attr(feature = "host", component(name = "vrrp"))]
+    Vrrp,
+    /// `ipip`.
+    #[cfg_attr(feature = "host", component(name = "ipip"))]
+    Ipip,
+}
+
+impl Protocol {
+    /// Its name in the contract.
+    pub fn word(&self) -> &'static str {
+        match self {
+            Self::Tcp => "tcp",
+            Self::Udp => "udp",
+            Self::Vrrp => "vrrp",
+            Self::Ipip => "ipip",
+        }
+    }
+
+    /// Lifts a guest's value.
+    ///
+    /// # Safety
+    /// The canonical ABI has checked the range.
+    #[doc(hidden)]
+    #[allow(unsafe_code, reason = "wit-bindgen expects an unsafe function")]
+    pub unsafe fn _lift(value: u8) -> Self {
+        match value {
+            0 => Self::Tcp,
+            1 => Self::Udp,
+            2 => Self::Vrrp,
+            3 => Self::Ipip,
+            _ => panic!("invalid enum discriminant"),
+        }
+    }
+}
+
+/// Traffic that must pass a firewall.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(record)
+)]
+pub struct Opening {
+    /// Nodes that receive it.
+    #[cfg_attr(feature = "host", component(name = "nodes"))]
+    pub nodes: Vec<crate::types::NodeName>,
+    /// Its protocol.
+    #[cfg_attr(feature = "host", component(name = "protocol"))]
+    pub protocol: crate::inputs::Protocol,
+    /// First and last port, for `tcp` and `udp`.
+    #[cfg_attr(feature = "host", component(name = "ports"))]
+    pub ports: (u16, u16),
+    /// From everywhere. False: only from the nodes of the cluster.
+    #[cfg_attr(feature = "host", component(name = "public"))]
+    pub public: bool,
+}
+
+/// An HTTP proxy.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(record)
+)]
+pub struct Proxy {
+    /// For example `http://10.0.0.9:3128`.
+    #[cfg_attr(feature = "host", component(name = "url"))]
+    pub url: String,
+    /// Addresses, ranges and domains that are reached without it: those of the cluster, and those of the operator.
+    #[cfg_attr(feature = "host", component(name = "direct"))]
+    pub direct: Vec<String>,
+}
+
+/// The section `machines` of the cluster file. Its steps on a node come before those of all other plugins.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(record)
+)]
+pub struct Preparation {
+    /// Arcus opens `openings` in firewalld and ufw.
+    #[cfg_attr(feature = "host", component(name = "firewall"))]
+    pub firewall: bool,
+    /// What all plugins need. Empty without `firewall`.
+    #[cfg_attr(feature = "host", component(name = "openings"))]
+    pub openings: Vec<crate::inputs::Opening>,
+    /// Arcus sets up chrony if nothing keeps the time.
+    #[cfg_attr(feature = "host", component(name = "time-sync"))]
+    pub time_sync: bool,
+    /// The proxy for packages and container images. The host uses it for package steps.
+    #[cfg_attr(feature = "host", component(name = "proxy"))]
+    pub proxy: Option<crate::inputs::Proxy>,
+}
+
 /// Input of every function.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(
@@ -719,4 +866,7 @@ pub struct Input {
     /// network pause of three.
     #[cfg_attr(feature = "host", component(name = "fast-failover"))]
     pub fast_failover: bool,
+    /// What Arcus prepares on every machine.
+    #[cfg_attr(feature = "host", component(name = "preparation"))]
+    pub preparation: crate::inputs::Preparation,
 }

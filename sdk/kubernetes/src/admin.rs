@@ -1,6 +1,6 @@
 //! Steps that run `kubectl` as the cluster's administrator, on one control plane.
 
-use crate::{api, job, paths};
+use crate::{api, job, paths, pods};
 use arcus_sdk::prelude::*;
 
 /// Time in seconds in which pods must have left a node.
@@ -83,6 +83,23 @@ impl Admin<'_> {
         .after(after)
     }
 
+    /// Waits for the pods that have moved or returned, so that the next node does not take the last copy of an
+    /// application. `unit`: the node's kubelet, which has just started.
+    pub fn settle(self, node: &Node, unit: &str, after: &[Planned], plan: &mut Plan) -> Planned {
+        let requests = [
+            probe::query("all-pods", []).on(self.node),
+            probe::service(unit).on(node),
+        ];
+        plan.wait(
+            "settle",
+            node,
+            requests,
+            "the moved pods are ready",
+            2 * pods::START_S,
+        )
+        .after(after)
+    }
+
     /// Deletes the node from the API.
     pub fn delete(self, node: &Node, after: &[Planned], plan: &mut Plan) -> Planned {
         let argv = self.kubectl(&["delete", "node", &node.name]);
@@ -154,6 +171,17 @@ pub fn is_uncordoned(case: &Case<'_>, is_old: impl FnOnce(&str) -> bool) -> Goal
         Some(_) => met(),
         None => unmet(format!("the API does not list {}", node.name)),
     }
+}
+
+/// Evaluates `settle`. Pods that report an error, or that take too long, do not stop the work on other nodes.
+pub fn has_settled<C>(_: &Cluster<C>, case: &Case<'_>) -> GoalResult {
+    let kubelet = case.get::<Option<ServiceFact>>(1)?.as_ref();
+    if kubelet.is_some_and(|it| it.since_s >= u64::from(pods::START_S)) {
+        return met();
+    }
+    let mut starting = pods::current(case.get(0)?)?;
+    starting.retain(|pod| !pod.node.is_empty() && pod.may_settle());
+    Ok(pods::are_ready(&starting)?)
 }
 
 /// Evaluates `delete`.

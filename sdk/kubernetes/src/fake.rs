@@ -192,6 +192,9 @@ pub fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Ou
                 .cloned()
                 .unwrap_or_default(),
         ),
+        ["get", "pods", "--all-namespaces", "--output", format] if format.contains("Ready") => {
+            run.prints(world.memory.get("all pods").cloned().unwrap_or_default())
+        }
         ["drain", name, .., "--dry-run=client"] => {
             let pods = world.memory.get(&format!("pods {name}"));
             run.prints(pods.cloned().unwrap_or_default())

@@ -111,6 +111,12 @@ impl<'a> Endpoint<'a> {
     }
 }
 
+/// Whether a load balancer outside the cluster has the address, so that no node holds it.
+pub fn has_load_balancer<C>(cluster: &Cluster<C>) -> bool {
+    let gateway = cluster.offers.gateway.as_ref();
+    gateway.is_some_and(|it| it.nodes.is_empty() && !it.address.is_empty())
+}
+
 /// Warns if clients reach the API at this address, and it is that of one node.
 pub fn warn_of_one_address<C>(cluster: &Cluster<C>, api: &str, plan: &mut Plan) {
     if cluster.offers.gateway.is_some() || cluster.nodes.len() == 1 {

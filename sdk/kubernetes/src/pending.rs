@@ -3,7 +3,7 @@
 use crate::layout::control_planes;
 use arcus_sdk::prelude::*;
 
-/// An upgrade or a removal of this node that has begun and not ended. `note`: why Arcus keeps new pods away, see
+/// An upgrade, a reboot or a removal of this node that has begun and not ended. `note`: why Arcus keeps new pods away, see
 /// [`crate::admin::close`].
 pub fn closed(node: &Node, note: &Observed<Option<FileFact>>) -> Option<Problem> {
     let work = note.known()?.as_ref()?.text();

@@ -3,6 +3,7 @@
 
 use crate::api;
 use arcus_sdk::Finding;
+use arcus_sdk::contract::inputs::Proxy;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
@@ -18,20 +19,42 @@ pub fn authority(url: &str) -> &str {
     rest.split('/').next().unwrap_or(rest)
 }
 
+/// The query with this id for a URL. If the URL needs the proxy, the query is `ID-by-proxy`.
+pub fn request(id: &str, url: &str, proxy: Option<&Proxy>) -> Ask<Output> {
+    let host = crate::layout::host_of(authority(url));
+    let is_direct = |entry: &String| {
+        let domain = entry.trim_start_matches('.');
+        let range = entry
+            .parse::<net::IpNet>()
+            .ok()
+            .zip(host.parse::<std::net::IpAddr>().ok());
+        host == domain
+            || host.ends_with(&format!(".{domain}"))
+            || range.is_some_and(|(range, own)| range.contains(&own))
+    };
+    match proxy.filter(|proxy| !proxy.direct.iter().any(is_direct)) {
+        Some(proxy) => probe::query(
+            format!("{id}-by-proxy"),
+            [format!("{}/", proxy.url).as_str(), url],
+        ),
+        None => probe::query(id, [url]),
+    }
+}
+
 /// Adds the check `registry`. One of the mirrors, or the registry of the images, must answer. `private`: the registry
-/// that has a login. The check does not try it.
+/// that has a login. The check does not try it. `proxy`: the one that containerd uses.
 pub fn inspect<C>(
     cluster: &Cluster<C>,
     nodes: &[&Node],
     images: &str,
     mirrors: &Mirrors,
-    private: Option<&str>,
+    (private, proxy): (Option<&str>, Option<&Proxy>),
     checks: &mut Checks,
 ) {
     let urls = urls(images, mirrors);
     let probes: Vec<Ask<Output>> = urls
         .iter()
-        .map(|url| probe::query("registry", [url.as_str()]))
+        .map(|url| request("registry", url, proxy))
         .collect();
     let answers = cluster.ask_each(nodes.iter().copied(), probes);
     for node in nodes {

@@ -84,7 +84,8 @@ fn roles(concern: Concern) -> Vec<(String, Role)> {
         | Concern::Kubernetes
         | Concern::Migration
         | Concern::Ingress
-        | Concern::Agent => Vec::new(),
+        | Concern::Agent
+        | Concern::Machines => Vec::new(),
     }
 }
 

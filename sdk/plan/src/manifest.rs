@@ -121,6 +121,7 @@ pub enum Concern {
     Migration,
     Ingress,
     Agent,
+    Machines,
 }
 
 impl Concern {
@@ -136,6 +137,7 @@ impl Concern {
             Self::Migration => "migration",
             Self::Ingress => "ingress",
             Self::Agent => "agent",
+            Self::Machines => "machines",
         }
     }
 }
@@ -389,7 +391,7 @@ impl Manifest {
         let expected = format!("{}-", self.concern.as_str());
         let built_in = matches!(
             self.concern,
-            Concern::Preflight | Concern::Migration | Concern::Agent
+            Concern::Preflight | Concern::Migration | Concern::Agent | Concern::Machines
         );
         if !built_in && !self.name.starts_with(&expected) {
             return wrong(

@@ -162,7 +162,7 @@ pub(crate) fn is_url(text: &str) -> bool {
         && port.is_none_or(|port| port.parse::<u16>().is_ok())
         && path
             .bytes()
-            .all(|b| b.is_ascii_alphanumeric() || b"._-~%/+=,".contains(&b))
+            .all(|b| b.is_ascii_alphanumeric() || b"._-~%/+=,:".contains(&b))
 }
 
 fn is_ident(text: &str) -> bool {
@@ -457,6 +457,7 @@ mod tests {
             "http://10.0.0.1:8080/grctl",
             "http://[fd00::1]:80/x",
             "https://h/",
+            "https://pkgs.k8s.io/core:/stable:/v1.34/deb/",
         ] {
             assert!(
                 matches(&get, &[], &words(&format!("curl --output /opt/x {good}"))),

@@ -158,6 +158,34 @@ impl Sequence {
         self.check_cycles()
     }
 
+    /// Lets the steps of this plugin on a node run before those of all other plugins there.
+    ///
+    /// # Errors
+    /// Steps that then wait for each other.
+    pub fn goes_first(&mut self, plugin: &str) -> Result<(), GraphError> {
+        let mut first: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+        for (place, item) in self.items.iter().enumerate() {
+            if item.plugin == plugin && !item.state.is_over() {
+                first.entry(&item.step.node).or_default().push(place);
+            }
+        }
+        for (item, after) in self.items.iter().zip(&mut self.after) {
+            if item.plugin != plugin {
+                after.extend(first.get(item.step.node.as_str()).into_iter().flatten());
+            }
+        }
+        self.block();
+        self.check_cycles()
+    }
+
+    /// Whether a step waits for another step of its own plugin, or for a milestone.
+    pub fn waits(&self, place: usize) -> bool {
+        let item = &self.items[place];
+        let mut before = self.after[place].iter().map(|before| &self.items[*before]);
+        !item.step.needs.is_empty()
+            || before.any(|before| before.plugin == item.plugin && !before.state.is_over())
+    }
+
     /// The steps, in order.
     pub fn items(&self) -> &[Item] {
         &self.items

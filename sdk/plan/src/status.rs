@@ -239,7 +239,7 @@ fn action_status(
         (Action::Package(wanted), [Fact::Package(installed)]) => match (installed, &wanted.version)
         {
             (None, _) => differs("not installed"),
-            (Some(have), Some(want)) if have != want => {
+            (Some(have), Some(want)) if !is_version(have, want) => {
                 differs(format!("installed version is {have}"))
             }
             _ => StepStatus::InSync,
@@ -307,6 +307,15 @@ fn action_status(
             ));
         }
     })
+}
+
+/// Whether a package has the wanted version. One that ends in `-*` accepts every revision.
+pub fn is_version(have: &str, wanted: &str) -> bool {
+    let without_epoch = have.split_once(':').map_or(have, |(_, own)| own);
+    match wanted.strip_suffix('*') {
+        Some(start) => have.starts_with(start) || without_epoch.starts_with(start),
+        None => have == wanted,
+    }
 }
 
 fn differs(how: impl Into<String>) -> StepStatus {
@@ -422,7 +431,9 @@ fn mount_status(
     // A bind mount has the type of its source's file system.
     let bound = wanted.options.iter().any(|option| option == "bind");
     let same = |mount: &&Mounted| {
-        mount.source.trim_end_matches('/') == wanted.source.trim_end_matches('/')
+        // The kernel names the device of a label. The node compares the two before it changes anything.
+        let is_device = wanted.source.starts_with("LABEL=") && mount.source.starts_with("/dev/");
+        (is_device || mount.source.trim_end_matches('/') == wanted.source.trim_end_matches('/'))
             && (bound || same_type(&mount.fstype, &wanted.fstype))
     };
     let replaced = |mount: &&Mounted| matches!(&wanted.may_replace, MayReplace::Mount(source) if *source == mount.source);

@@ -1,7 +1,7 @@
 //! The start of a test: machines, settings, manifest, and the input from other plugins.
 
 use super::world::World;
-use arcus_contract::inputs::{Offers, RequirementSet};
+use arcus_contract::inputs::{Offers, Preparation, RequirementSet};
 use arcus_plan::manifest::{Manifest, Secret};
 use std::collections::BTreeMap;
 
@@ -18,6 +18,8 @@ pub struct Given {
     pub offers: Offers,
     /// The cluster file has `failover: fast`.
     pub fast_failover: bool,
+    /// The section `machines`.
+    pub preparation: Preparation,
 }
 
 /// The start of a test: the machines, the plugin's settings and manifest, and what other plugins require and offer.

@@ -114,6 +114,7 @@ impl<P> Lab<P> {
             requirements: self.all_requirements(),
             offers: self.fixture.given.offers.clone(),
             fast_failover: self.fixture.given.fast_failover,
+            preparation: self.fixture.given.preparation.clone(),
         }
     }
 
@@ -406,6 +407,23 @@ impl<P: Plugin> Lab<P> {
     pub fn removing(&mut self, node: &str) {
         let node = node.to_owned();
         self.plan = Rc::new(move |input| guest::remove_node::<P>(input, node.clone()));
+    }
+
+    /// From now on, plans come from [`Plugin::reset`].
+    pub fn resetting(&mut self, delete_data: bool) {
+        self.plan = Rc::new(move |input| guest::reset::<P>(input, delete_data));
+    }
+
+    /// From now on, plans come from [`Plugin::before_reboot`] for this node.
+    pub fn before_reboot(&mut self, node: &str) {
+        let node = node.to_owned();
+        self.plan = Rc::new(move |input| guest::before_reboot::<P>(input, node.clone()));
+    }
+
+    /// From now on, plans come from [`Plugin::after_reboot`] for this node.
+    pub fn after_reboot(&mut self, node: &str) {
+        let node = node.to_owned();
+        self.plan = Rc::new(move |input| guest::after_reboot::<P>(input, node.clone()));
     }
 
     /// From now on, plans come from [`Plugin::fence_node`] for this node.

@@ -103,7 +103,7 @@ fn install(world: &mut World, node: &str, wanted: &Package) -> Result<(), String
     if wanted
         .version
         .as_ref()
-        .is_some_and(|version| *version != package.version)
+        .is_some_and(|version| !arcus_plan::status::is_version(&package.version, version))
     {
         return Err(format!(
             "{} is only available in version {}",

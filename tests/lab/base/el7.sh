@@ -62,7 +62,7 @@ rpmbuild -bb --quiet --buildroot="$at/root" --target x86_64 --define "_topdir $a
   --define '_rpmfilename %%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm' --define '_build_id_links none' --define '__os_install_post %{nil}' \
   --define '_binary_payload w1.gzdio' --define '__strip /bin/true' --noclean "$at/spec" > "$at/log" 2>&1 || { cat "$at/log" >&2; exit 1; }
 X
-in_root sh -c 'ls /srv/repo/*.deb | grep -v -e chrony -e tzdata -e moosefs -e mfsio -e containernetworking -e containerd -e runc | xargs -P 2 -n 1 sh /srv/pack'
+in_root sh -c 'ls /srv/repo/*.deb | grep -v -e chrony -e tzdata -e moosefs -e mfsio -e containernetworking -e containerd -e runc -e firewall -e ufw -e haproxy -e tinyproxy -e python3- -e gir1 -e polkit -e lua | xargs -P 2 -n 1 sh /srv/pack'
 
 # --- the package of the release, from which yum reads its version, and the package of GlusterFS's repository ---
 stub() { # name, provides, files below /tmp/stub
@@ -100,6 +100,34 @@ REDHAT_SUPPORT_PRODUCT_VERSION="7"
 X
 stub centos-release $'Provides: system-release = 7\nProvides: /bin/sh\nProvides: /bin/bash'
 in_root sh -c 'createrepo_c -q /srv/yum/base && createrepo_c -q /srv/yum/gluster && rpm --force-debian -i /srv/yum/base/centos-release-7-*.rpm'
+
+# --- packages without programs, with the names and versions of Kubernetes' and Docker's repositories ---
+empty() { # folder, name, version, release
+  printf 'Name: %s\nVersion: %s\nRelease: %s\nSummary: of a lab\nLicense: Apache-2.0\n%%description\nlab\n%%files\n' "$2" "$3" "$4" > "$root/tmp/spec"
+  in_root rpmbuild -bb --quiet --define "_topdir /tmp/top" --define "_rpmdir /srv/internet/$1" /tmp/spec > "$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
+}
+for name in kubeadm kubelet kubectl; do
+  for version in 1.34.3 1.34.4; do empty core:/stable:/v1.34/rpm $name $version 150500.1.1; done
+done
+empty linux/centos/7/x86_64/stable containerd.io 1.6.33 3.1.el7
+export GNUPGHOME=$work/gnupg
+mkdir -m 700 "$GNUPGHOME"
+gpg --quiet --batch --passphrase '' --quick-generate-key 'The lab' rsa2048 sign never
+# rpmsign runs gpg, which the nodes lack. This one hands the data to the machine's.
+mkfifo "$root/tmp/unsigned" "$root/tmp/signed"
+cat > "$root/tmp/sign" << 'X'
+#!/bin/sh
+cat > /tmp/unsigned && cat /tmp/signed > "$1"
+X
+chmod 755 "$root/tmp/sign"
+for package in $(cd "$root" && find srv/internet -name '*.rpm'); do
+  { gpg --detach-sign < "$root/tmp/unsigned" > "$work/signature" && cat "$work/signature" > "$root/tmp/signed"; } &
+  in_root rpmsign --addsign --define '_gpg_name lab' --define '__gpg_sign_cmd /tmp/sign sign %{__signature_filename}' "/$package" > /dev/null
+  wait
+done
+for folder in core:/stable:/v1.34/rpm linux/centos/7/x86_64/stable; do in_root createrepo_c -q "/srv/internet/$folder"; done
+gpg --armor --export | tee "$root/srv/internet/linux/centos/gpg" > "$root/srv/internet/core:/stable:/v1.34/rpm/repodata/repomd.xml.key"
+gpgconf --kill all
 
 # --- programs: sh is bash; yum and python exist; dnf, python3 and perl do not ---
 ln -sf bash "$root/usr/bin/sh"

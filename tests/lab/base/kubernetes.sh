@@ -61,12 +61,15 @@ deb() { # name, version, dependencies; files in $work/disk/deb
   printf 'Package: %s\nVersion: %s-1.1\nArchitecture: amd64\nMaintainer: the lab\nDescription: Kubernetes, packed for a lab\nDepends: %s\n' "$1" "$2" "$3" \
     > "$work/disk/deb/DEBIAN/control"
   (cd "$work/disk/deb" && find . -path './etc/*' -type f -printf '/%P\n') > "$work/disk/deb/DEBIAN/conffiles"
-  dpkg-deb --root-owner-group -Zzstd -z3 -b "$work/disk/deb" "$root/srv/kubernetes/$1_$2.deb" > /dev/null
+  dpkg-deb --root-owner-group -Zzstd -z3 -b "$work/disk/deb" "$repository/amd64/$1_$2-1.1_amd64.deb" > /dev/null
   rm -rf "$work/disk/deb"
 }
-mkdir "$root/srv/kubernetes"
+export GNUPGHOME=$work/gnupg
+mkdir -m 700 "$GNUPGHOME"
+gpg --quiet --batch --passphrase '' --quick-generate-key 'The lab' rsa2048 sign never
 for version in 1.33.4 1.34.3; do
-  programs=$work/disk/$version/bin files=$work/disk/deb
+  programs=$work/disk/$version/bin files=$work/disk/deb repository=$root/srv/internet/core:/stable:/v${version%.*}/deb
+  mkdir -p "$repository/amd64"
   install -D -m 755 "$programs/kubectl" "$files/usr/bin/kubectl"
   deb kubectl "$version" 'libc6'
 
@@ -100,18 +103,22 @@ ExecStart=
 ExecStart=/usr/bin/kubelet $KUBELET_KUBECONFIG_ARGS $KUBELET_CONFIG_ARGS $KUBELET_KUBEADM_ARGS $KUBELET_EXTRA_ARGS
 X
   deb kubeadm "$version" 'kubelet, kubectl, kubernetes-cni'
+
+  mkdir -p "$files/opt/cni"
+  ln -s /usr/lib/cni "$files/opt/cni/bin"
+  deb kubernetes-cni 1.1.1 containernetworking-plugins
+  (
+    cd "$repository"
+    for deb in amd64/*.deb; do
+      dpkg-deb -f "$deb"
+      printf 'Filename: %s\nSize: %s\nSHA256: %s\n\n' "$deb" "$(stat -c %s "$deb")" "$(sha256sum < "$deb" | cut -d' ' -f1)"
+    done > Packages
+    printf 'Date: %s\nSHA256:\n %s %s Packages\n' "$(date -Ru -d yesterday)" "$(sha256sum < Packages | cut -d' ' -f1)" "$(stat -c %s Packages)" |
+      gpg --clearsign > InRelease
+    gpg --armor --export > Release.key
+  )
 done
-mkdir -p "$work/disk/deb/opt/cni"
-ln -s /usr/lib/cni "$work/disk/deb/opt/cni/bin"
-deb kubernetes-cni 1.1.1 containernetworking-plugins
-(
-  cd "$root/srv/kubernetes"
-  for deb in *.deb; do
-    dpkg-deb -f "$deb"
-    printf 'Filename: ./%s\nSize: %s\nSHA256: %s\n\n' "$deb" "$(stat -c %s "$deb")" "$(sha256sum < "$deb" | cut -d' ' -f1)"
-  done > Packages
-)
-echo 'deb [trusted=yes] file:/srv/kubernetes ./' > "$root/etc/apt/sources.list.d/kubernetes.list"
+gpgconf --kill all
 
 # --- images, in the folder of a registry: https://distribution.github.io/distribution/ ---
 store=$root/srv/registry/docker/registry/v2

@@ -49,6 +49,13 @@ Acquire::Languages "none";
 Acquire::IndexTargets::deb::Contents-deb::DefaultEnabled "false";
 X
 
+# --- the certificate of the lab's stand-in for public package repositories; see internet.py ---
+mkdir "$root/srv/internet"
+openssl req -x509 -newkey rsa:2048 -nodes -days 3650 -subj '/CN=The lab' -keyout "$root/srv/internet.key" \
+  -addext 'subjectAltName=DNS:pkgs.k8s.io,DNS:download.docker.com,DNS:mirrors.aliyun.com' \
+  -out "$root/usr/local/share/ca-certificates/lab.crt" 2> /dev/null
+in_root update-ca-certificates > /dev/null
+
 # --- users ---
 in_root sh -euc '
   echo root:labroot | chpasswd
@@ -76,6 +83,9 @@ for unit in systemd-networkd-wait-online.service systemd-udevd.service systemd-u
   nfs-idmapd.service rpc-gssd.service auth-rpcgss-module.service; do
   ln -sf /dev/null "$root/etc/systemd/system/$unit"
 done
+# All nodes have the clock of the machine, so chrony must not set it.
+mkdir -p "$root/etc/systemd/system/chrony.service.d"
+printf '[Unit]\nConditionCapability=\n[Service]\nExecStart=\nExecStart=!/usr/sbin/chronyd -x\n' > "$root/etc/systemd/system/chrony.service.d/lab.conf"
 # Every `systemctl daemon-reload` runs all generators. Only the one for /etc/fstab is needed.
 mkdir -p "$root/etc/systemd/system-generators"
 for generator in "$root"/usr/lib/systemd/system-generators/*; do

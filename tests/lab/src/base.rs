@@ -69,6 +69,9 @@ const REPOSITORY: &[&str] = &[
     "keepalived",
     "jq",
     "chrony",
+    "restic",
+    // Stores the backups.
+    "rclone",
     // For third-party plugins: MooseFS, and the programs that connect pods.
     "moosefs-master",
     "moosefs-metalogger",
@@ -79,6 +82,11 @@ const REPOSITORY: &[&str] = &[
     "containerd",
     "iptables",
     "nftables",
+    // What operators run: firewalls, a load balancer and a proxy.
+    "firewalld",
+    "ufw",
+    "haproxy",
+    "tinyproxy",
 ];
 
 /// Tools to build and install RPM packages. Only nodes like CentOS 7 have them.

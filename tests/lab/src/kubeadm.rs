@@ -35,6 +35,7 @@ pub fn kubeadm(
         .collect();
     let registry = world.registry()?;
     each(&nodes, |index, node| {
+        node.add_kubernetes_repository(version)?;
         let pods = (index + 1).to_string();
         let own = vip.filter(|_| node.spec().is("control-plane"));
         let own = own.map(|vip| vip.to_string()).unwrap_or_default();

@@ -26,6 +26,8 @@ pub(crate) const PACKAGES: &[&str] = &[
     "openssh-server",  // a real server for tests of logins
     "docker-registry", // a real registry for tests of plugins, and for container images
     "python3-venv",    // downloads Kubernetes
+    "gnupg",           // signs its package repository
+    "openssl",         // creates the certificate of that repository
     "minisign",        // signs plugins
     "rsync",           // copies directories
     "attr",

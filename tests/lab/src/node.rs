@@ -297,6 +297,18 @@ impl Node<'_> {
             .with_context(|| format!("on {}: {line}", self.name()))
     }
 
+    /// Adds the package repository of a version of Kubernetes, as an operator does by hand.
+    pub fn add_kubernetes_repository(&self, version: &str) -> Result<()> {
+        let minor = version.rsplit_once('.').map_or(version, |(minor, _)| minor);
+        let url = format!("https://pkgs.k8s.io/core:/stable:/v{minor}/deb/");
+        let key = "/etc/apt/keyrings/kubernetes.asc";
+        self.sh(&format!(
+            "curl -fsS {url}Release.key > {key} && \
+             echo 'deb [signed-by={key}] {url} /' > /etc/apt/sources.list.d/kubernetes.list"
+        ))
+        .map(drop)
+    }
+
     /// Runs `kubectl` as the administrator, on a control plane.
     pub fn kubectl(&self, words: &str) -> Result<String> {
         self.sh(&format!("{KUBECTL} {words}"))

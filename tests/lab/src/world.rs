@@ -183,6 +183,7 @@ impl World {
         {
             self.serve_images()?;
         }
+        self.serve_packages()?;
         for name in &names {
             self.boot(name)?;
         }
@@ -245,6 +246,31 @@ impl World {
             .context("running docker-registry")?;
         // Nodes cannot have this name.
         self.children().insert("/registry".to_owned(), registry);
+        Ok(())
+    }
+
+    /// Starts the stand-in for public package repositories, if a system of the nodes has packages there.
+    fn serve_packages(&self) -> Result<()> {
+        let base = &self.saved.base;
+        let systems = [System::Kubernetes, System::El7].into_iter();
+        let layers = systems.filter_map(|system| base.layer(system).ok());
+        let folders: Vec<_> = layers.map(|layer| layer.join("srv/internet")).collect();
+        if folders.is_empty() {
+            return Ok(());
+        }
+        let log = File::create(self.saved.dir.join("internet.log"))?;
+        let server = self
+            .operator("setsid")
+            .args(["python3", "-c", include_str!("internet.py")])
+            .arg(self.operator_address()?.to_string())
+            .arg(base.root())
+            .args(folders)
+            .stdin(Stdio::null())
+            .stdout(log.try_clone()?)
+            .stderr(log)
+            .spawn()
+            .context("running python3")?;
+        self.children().insert("/internet".to_owned(), server);
         Ok(())
     }
 

@@ -66,4 +66,4 @@ impl Plugin for Shelf {
     }
 }
 
-arcus_sdk::export!(platform + requirements: Shelf);
+arcus_sdk::export!(platform + requirements + maintenance: Shelf);

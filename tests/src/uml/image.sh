@@ -53,6 +53,7 @@ for word in $(cat /proc/cmdline); do
   case $word in lab.*) name=${word%%=*}; eval "${name#lab.}=\${word#*=}" ;; esac
 done
 printf '127.0.0.1\tlocalhost\n127.0.1.1\t%s\n' "$name" > /etc/hosts
+echo "${address%.*}.1 pkgs.k8s.io" >> /etc/hosts
 echo "$name" > /etc/hostname
 hostname "$name"
 mkdir -p -m 0700 /root/.ssh

@@ -437,18 +437,17 @@ fn no_package(world: &World) -> Result<()> {
     ensure!(
         error["message"]
             .as_str()
-            .is_some_and(|text| text.contains("\nReading package lists")),
-        "the output of the node is missing: {error:#}"
+            .is_some_and(|text| text.contains("nothing was changed")),
+        "{error:#}"
     );
     ensure!(
         error["help"].as_str().is_some_and(|help| !help.is_empty()),
         "the help is missing: {error:#}"
     );
-    // The step changed nothing on this node. Other nodes continued.
+    // No node has got its package.
     let found: Vec<String> = before
         .differences(&Picture::of_files(world)?)
         .iter()
-        .filter(|one| one.node == "four")
         .map(ToString::to_string)
         .collect();
     ensure!(

@@ -9,7 +9,7 @@ use wit_parser::{
 };
 
 /// Reading order. Interfaces that are not listed follow.
-const ORDER: [&str; 21] = [
+const ORDER: [&str; 23] = [
     "lifecycle",
     "observe",
     "log",
@@ -22,6 +22,8 @@ const ORDER: [&str; 21] = [
     "goals",
     "membership",
     "fencing",
+    "firewall",
+    "maintenance",
     "pending",
     "drills",
     "preflight",

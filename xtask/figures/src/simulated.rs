@@ -49,6 +49,7 @@ pub fn input(count: usize, config: &str) -> Input {
         config: config.into(),
         artifacts: vec![],
         fast_failover: false,
+        preparation: Default::default(),
         lock_nodes: nodes.iter().take(3).map(|node| node.name.clone()).collect(),
         requirements: RequirementSet {
             shared: Some(SharedDirectory {

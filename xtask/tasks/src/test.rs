@@ -18,8 +18,9 @@ const LAB: [&str; 2] = ["arcus-lab", "arcus-tests"];
 /// Suites that need exact timing. They run beside each other, because they mostly wait.
 const EXACT: [&str; 2] = ["interruptions", "drills"];
 /// Suites that use all processors for minutes. Only the background runs beside them.
-const RUN_ALONE: [&str; 12] = [
+const RUN_ALONE: [&str; 13] = [
     "kubernetes_faults",
+    "kubernetes_machines",
     "fencing",
     "kubernetes_applications",
     "release_2",
@@ -33,8 +34,9 @@ const RUN_ALONE: [&str; 12] = [
     "kubernetes_offline",
 ];
 /// The slowest suites. They start first, so that no long one is left at the end.
-const SLOWEST: [&str; 14] = [
+const SLOWEST: [&str; 15] = [
     "author",
+    "machines",
     "plugins",
     "platform",
     "third_party",

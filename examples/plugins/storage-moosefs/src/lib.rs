@@ -59,6 +59,12 @@ impl Plugin for Moose {
             .on("healed", drills::is_whole)
     }
 
+    fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
+// The master listens for metaloggers, chunk servers and clients. Chunk servers use the last port.
+let ports = 9419..=9422;
+Ok(vec![firewall::internal(&cluster.role("storage"), Protocol::Tcp, ports)])
+    }
+
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         verify::verify(cluster, &layout::read(cluster)?, checks);
         Ok(())
@@ -90,4 +96,4 @@ impl Storage for Moose {
     }
 }
 
-arcus_sdk::export!(storage + membership + drills: Moose);
+arcus_sdk::export!(storage + membership + drills + firewall: Moose);

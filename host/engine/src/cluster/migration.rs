@@ -104,7 +104,15 @@ pub fn refuse(cluster: &Cluster, mode: &PlanMode) -> Result<(), Fault> {
     let migrating = cluster.migrating.as_ref();
     match (mode, migrating) {
         (PlanMode::Migrate(_), Some(_))
-        | (PlanMode::Plan | PlanMode::Repair | PlanMode::Leave(_), None)
+        | (
+            PlanMode::Plan
+            | PlanMode::Repair
+            | PlanMode::Leave(_)
+            | PlanMode::Reset(_)
+            | PlanMode::BeforeReboot(_)
+            | PlanMode::AfterReboot(_),
+            None,
+        )
         | (PlanMode::Fence(_), _) => Ok(()),
         (PlanMode::Migrate(_), None) => {
             let help = "under `storage`, set `use` to the new storage and `migrating-from` to the mounted one, and keep the sections of both";

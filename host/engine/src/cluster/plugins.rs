@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use arcus_cluster::{Cluster, Concern, Diagnostic, File, Use, relax_count};
-use arcus_contract::inputs::{Input, Offers, PodNodes, RequirementSet, SharedDirectory};
+use arcus_contract::inputs::{
+    Input, Offers, PodNodes, Preparation, RequirementSet, SharedDirectory,
+};
 use arcus_contract::types::{Node, Problem};
 use arcus_plan::manifest::{Manifest, Role};
 use arcus_plan::vet::{Denial, offers as vet};
@@ -17,6 +19,7 @@ use futures::future::join_all;
 
 use crate::cluster::admission::{Admission, refused};
 use crate::cluster::compat::keep_derived_password;
+use crate::cluster::preparation;
 use crate::cluster::secrets::lending::LentSecrets;
 use crate::model::error::{ErrorDetail, Fault, Kind};
 
@@ -44,7 +47,8 @@ pub struct Outside {
 
 /// All plugins of a cluster.
 pub struct PluginSet {
-    /// Those that the cluster file uses, in the order of their plans: storage, gateway, Kubernetes, network, agent, ingress, platform.
+    /// Those that the cluster file uses, in the order of their plans: machines, storage, gateway, Kubernetes, network, agent,
+    /// ingress, platform.
     pub instances: Vec<PluginInstance>,
     /// The plugin that checks machines.
     pub preflight: Option<PluginInstance>,
@@ -159,13 +163,16 @@ impl PluginSet {
             instance.input.offers = offers.clone();
         }
         set.check_offers(file).await?;
+        set.prepare(file).await?;
         Ok(set)
     }
 
     /// The plugins in the order in which they let go of a node: first it gets no more traffic, then its applications move,
     /// and in the end nothing uses the storage.
     pub fn leaving(&self) -> Vec<&str> {
-        use manifest::Concern::{Agent, Gateway, Ingress, Kubernetes, Network, Platform, Storage};
+        use manifest::Concern::{
+            Agent, Gateway, Ingress, Kubernetes, Machines, Network, Platform, Storage,
+        };
         let of = |concern| {
             let all = self.instances.iter();
             all.map(|instance| instance.plugin.manifest())
@@ -173,7 +180,7 @@ impl PluginSet {
                 .map(|manifest| manifest.name.as_str())
         };
         [
-            Gateway, Platform, Ingress, Kubernetes, Agent, Network, Storage,
+            Gateway, Platform, Ingress, Kubernetes, Agent, Network, Storage, Machines,
         ]
         .into_iter()
         .flat_map(of)
@@ -319,12 +326,36 @@ impl PluginSet {
                 manifest::Concern::Platform
                 | manifest::Concern::Ingress
                 | manifest::Concern::Agent
+                | manifest::Concern::Machines
                 | manifest::Concern::Migration
                 | manifest::Concern::Preflight => continue,
             };
             findings.add(instance, failure);
         }
         findings.fault.into_result().map(|()| offers)
+    }
+
+    /// Tells all plugins what the section `machines` prepares.
+    async fn prepare(&mut self, file: &File) -> Result<(), Fault> {
+        let is_machines =
+            |it: &&PluginInstance| it.plugin.manifest().concern == manifest::Concern::Machines;
+        let Some(machines) = self.instances.iter().find(is_machines) else {
+            return Ok(());
+        };
+        let (mut preparation, mut findings) =
+            (preparation::of(&machines.input), Findings::new(file));
+        if preparation.firewall {
+            for instance in &self.instances {
+                match instance.plugin.openings(&instance.input).await {
+                    Ok(openings) => preparation.openings.extend(openings),
+                    Err(failure) => findings.add(instance, failure),
+                }
+            }
+        }
+        for instance in self.instances.iter_mut().chain(&mut self.preflight) {
+            instance.input.preparation = preparation.clone();
+        }
+        findings.fault.into_result()
     }
 
     /// Asks each plugin whether it can use the offers of the others.
@@ -505,6 +536,7 @@ fn input(cluster: &Cluster, config: &serde_json::Value) -> Input {
         requirements: RequirementSet::default(),
         offers: Offers::default(),
         fast_failover: cluster.fast_failover,
+        preparation: Preparation::default(),
     }
 }
 
@@ -595,6 +627,7 @@ fn expect_concern(plugin: &Plugin, used: &Use) -> Result<(), Fault> {
         Concern::Network => manifest::Concern::Network,
         Concern::Ingress => manifest::Concern::Ingress,
         Concern::Agent => manifest::Concern::Agent,
+        Concern::Machines => manifest::Concern::Machines,
         Concern::Platform => manifest::Concern::Platform,
         Concern::Migration => manifest::Concern::Migration,
     };

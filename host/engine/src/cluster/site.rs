@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use arcus_cluster::{Cluster, Concern, File};
+use arcus_cluster::{Cluster, Concern, File, Use};
 use arcus_contract::inputs::GatewayOffer;
 use arcus_contract::types::Node;
 use arcus_node::{SshSettings, Transport};
@@ -50,6 +50,8 @@ pub struct Setup {
     pub limit: Vec<String>,
     /// Concerns whose plugins may change something; all if empty. The others still plan, because steps can depend on them.
     pub only: Vec<Concern>,
+    /// Loads the plugin `machines` also if the file has no such section. A reset needs it.
+    pub with_machines: bool,
     pub operator: Operator,
     pub events: Events,
     /// When cancelled, the engine starts nothing new and ends cleanly.
@@ -79,6 +81,9 @@ impl Site {
     pub async fn open(mut setup: Setup) -> Result<Self, Fault> {
         let file = File::read(&setup.folder, &setup.file).map_err(Fault::file)?;
         let mut cluster = file.cluster().map_err(Fault::file)?;
+        if setup.with_machines && cluster.machines.is_none() {
+            cluster.machines = Some(Use::built_in(Concern::Machines, BTreeMap::new()));
+        }
         // Before the plugins are loaded, which can take seconds.
         Scope::new(&cluster, &setup.limit, &setup.only)?;
         let events = setup.events.clone();

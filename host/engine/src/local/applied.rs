@@ -54,3 +54,10 @@ pub fn keep(folder: &Dir, cluster: &Cluster, file: &File) -> std::io::Result<()>
         text.as_bytes(),
     )
 }
+
+/// Deletes the copy. One that stays only keeps the next apply from checking the machines first.
+pub fn forget(folder: &Dir, cluster: &Cluster) {
+    if let Some(state) = existing_state_folder(folder) {
+        let _ = state.remove_file(name(cluster));
+    }
+}

@@ -13,6 +13,12 @@ pub enum PlanMode {
     Fence(String),
     /// Migrates the shared directory to the storage in the cluster file, or back.
     Migrate(Direction),
+    /// Removes what Arcus has installed. True: also the files of applications.
+    Reset(bool),
+    /// Prepares this node for a reboot.
+    BeforeReboot(String),
+    /// Lets this node work again after its reboot.
+    AfterReboot(String),
 }
 
 /// Direction of a storage migration.
@@ -32,6 +38,8 @@ impl PlanMode {
         match self {
             Self::Plan => "apply".into(),
             Self::Repair => "repair".into(),
+            Self::Reset(_) => "reset".into(),
+            Self::BeforeReboot(_) | Self::AfterReboot(_) => "node reboot".into(),
             Self::Leave(node) => format!("node remove {node}"),
             Self::Fence(node) => format!("node fence {node}"),
             Self::Migrate(Direction::Forward) => "migrate start".into(),

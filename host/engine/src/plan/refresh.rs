@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use arcus_cluster::Concern;
 use arcus_contract::actions::{Action, Desired, Step};
 use arcus_contract::facts::{Answer, Request};
 use arcus_plan::sequence::{GraphError, Sequence};
@@ -11,10 +12,10 @@ use arcus_plugin::{Export, Failure, ProbeBatch, Wanted};
 use futures::future::join_all;
 
 use crate::cluster::goals::{evaluate_goals, goal_requests};
-use crate::cluster::migration;
 use crate::cluster::observer::{is_nodes_fault, request_contents};
 use crate::cluster::on_nodes::refuse_unreadable;
 use crate::cluster::secrets::store::{Known, NodeFiles, SecretStore};
+use crate::cluster::{maintenance, migration};
 use crate::local::fetched::kept_files;
 use crate::model::error::{ErrorDetail, Fault, Kind};
 use crate::model::event::Event;
@@ -66,6 +67,7 @@ impl Planner<'_> {
             self.site.store.keep(&node, &name, kept);
         }
         migration::refuse(&self.site.cluster, mode)?;
+        maintenance::refuse(self.site, mode)?;
         let plans = self.plans(mode, &probes).await;
         // If no plugin needed a probe, the files and secrets requested above are not read yet.
         let _ = arcus_plugin::Fetch::fetch(&*observer, Vec::new()).await;
@@ -153,10 +155,19 @@ impl Planner<'_> {
         drop((probes, observer));
 
         let mut evaluated = self.compare(plans, answers, node_files).await?;
-        if let PlanMode::Leave(_) = mode {
-            let taken = evaluated.sequence.take_turns(&self.site.plugins.leaving());
-            taken.map_err(|error| tangled(&error))?;
-        }
+        let (sequence, mut plugins) = (&mut evaluated.sequence, self.site.plugins.leaving());
+        let ordered = match mode {
+            PlanMode::Plan => sequence.goes_first(Concern::Machines.as_str()),
+            PlanMode::Leave(_) | PlanMode::Reset(_) | PlanMode::BeforeReboot(_) => {
+                sequence.take_turns(&plugins)
+            }
+            PlanMode::AfterReboot(_) => {
+                plugins.reverse();
+                sequence.take_turns(&plugins)
+            }
+            PlanMode::Repair | PlanMode::Fence(_) | PlanMode::Migrate(_) => Ok(()),
+        };
+        ordered.map_err(|error| tangled(&error))?;
         Ok(Some(EvaluatedPlan {
             secrets,
             unanswered,
@@ -260,6 +271,17 @@ impl Planner<'_> {
                     PlanMode::Repair => plugin.repair(handle, input).await,
                     PlanMode::Leave(node) => plugin.remove_node(handle, input, node).await,
                     PlanMode::Fence(node) => plugin.fence_node(handle, input, node).await,
+                    PlanMode::Reset(delete_data) => plugin.reset(handle, input, *delete_data).await,
+                    PlanMode::BeforeReboot(node) => {
+                        plugin
+                            .for_node(Export::BeforeReboot, handle, input, node)
+                            .await
+                    }
+                    PlanMode::AfterReboot(node) => {
+                        plugin
+                            .for_node(Export::AfterReboot, handle, input, node)
+                            .await
+                    }
                 }
             }
         });

@@ -15,6 +15,7 @@ use crate::plan::cached::CachedPlan;
 use crate::plan::evaluated::EvaluatedPlan;
 use crate::run::Run;
 use crate::run::executor::{Changes, Executor, RoundEnd};
+use crate::run::packages::check_available;
 use crate::run::record::Recorder;
 use crate::run::secrets::distribute_secrets;
 use crate::run::unfinished::settle_open_steps;
@@ -65,6 +66,7 @@ impl Run<'_> {
                 steps: waiting,
             });
             if number == 1 && waiting > 0 {
+                check_available(site, &evaluated).await?;
                 let touched = evaluated.sequence.items().iter().filter(|item| {
                     item.state == State::Waiting && self.site.scope.within_limit(item)
                 });

@@ -9,5 +9,6 @@ flock -n 9 || exit 1
 PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/sbin:/usr/local/bin
 LC_ALL=C HOME=/root USER=root LOGNAME=root
 export PATH LC_ALL HOME USER LOGNAME
-use_proxies /etc/environment
+# With `machines.proxy`, only packages and images use a proxy. kubeadm would copy it into the pods of Kubernetes.
+[ -e /etc/arcus-proxy ] || use_proxies /etc/environment
 date +%s >"$1/began.new" && mv "$1/began.new" "$1/began" || exit 1

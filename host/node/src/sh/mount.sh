@@ -14,6 +14,9 @@ mount_it() {
   case ",$options," in *,bind,* | *,rbind,*) bind=yes ;; esac
   read_mount_point
   check_target || return
+  if [ -z "$MOUNTED_SOURCE$FSTAB_SOURCE" ] && ! is_noted "mount $target_field"; then
+    note_installed mount "$target_field"
+  fi
   if [ "$live" = 0 ] && [ "$mounted" = yes ]; then unmount=yes old_source=$source; fi
   if [ "$unmount" = yes ]; then
     mount_command mount.busy "$old_source cannot be unmounted from $target" umount -- "$target" || return

@@ -2,6 +2,7 @@
 # one run of the package manager installs all of it.
 package() {
   use_proxies /etc/environment
+  use_proxies /etc/arcus-proxy
   install_package "$@"
   # Commands of later tasks talk to the cluster itself.
   unset http_proxy https_proxy no_proxy HTTP_PROXY HTTPS_PROXY NO_PROXY
@@ -14,12 +15,17 @@ install_package() {
     forbid_service_starts
     # A version of the plan wins over a hold and over a newer package. apt-get forgets the holds of what it installs.
     case "$*" in *=*) held=$(apt-mark showhold) pinned='--allow-change-held-packages --allow-downgrades' ;; esac
+    note_packages
     install_with_apt "$@"
+    note_packages
     if [ -n "$held" ]; then with_lines "$held" apt-mark hold -- >/dev/null 2>&1; fi
     allow_service_starts
   elif command -v dnf >/dev/null || command -v yum >/dev/null; then
     if has_rpm; then return; fi
+    case "$*" in *=*) pinned=--disableexcludes=all ;; esac
+    note_packages
     install_with_yum "$@"
+    note_packages
   else
     refused tool.missing "this node has neither apt-get nor dnf nor yum" 127
   fi
@@ -32,7 +38,7 @@ has_deb() {
   local found
   found=$(dpkg-query -W -f '${Status}=${Version}' -- "$name" 2>/dev/null)
   case $found in
-    "install ok installed="* | "hold ok installed="*) [ -z "$version" ] || [ "${found#*=}" = "$version" ] ;;
+    "install ok installed="* | "hold ok installed="*) is_version "${found#*=}" ;;
     *) false ;;
   esac
 }
@@ -40,9 +46,27 @@ has_rpm() {
   local found
   found=$(rpm_version -- "$name") || found=$(rpm_version --whatprovides -- "$name") || return
   # The epoch may be left out.
-  [ -z "$version" ] || [ "$found" = "$version" ] || [ "${found#*:}" = "$version" ]
+  is_version "$found" || is_version "${found#*:}"
 }
+# shellcheck disable=SC2254 # The version can end in `-*`.
+is_version() { case $1 in ${version:-*}) ;; *) false ;; esac; }
 rpm_version() { rpm -q --qf '%|EPOCH?{%{EPOCH}:}:{}|%{VERSION}-%{RELEASE}' "$@" 2>/dev/null; }
+
+# note_packages: call it before and after an installation. The second call notes which packages have come and gone.
+note_packages() {
+  local now before="$TEMP_DIR/packages"
+  now=$(dpkg-query -W -f '${db:Status-Status} ${Package}\n' 2>/dev/null || rpm -qa --qf 'installed %{NAME}\n')
+  if [ ! -e "$before" ]; then
+    printf '%s\n' "$now" >"$before"
+    return
+  fi
+  now=$(printf '%s\n' "$now" | awk '$1 == "not-installed" || $1 == "config-files" || $2 == "gpg-pubkey" { next }
+    NR == FNR { old[$2]; next }
+    { if (!($2 in old)) print "package", $2; new[$2] }
+    END { for (name in old) if (!(name in new)) print "removed", name }' "$before" -)
+  rm -f -- "$before"
+  [ -z "$now" ] || note_installed "$now"
+}
 
 # forbid_service_starts: Debian's installation scripts ask policy-rc.d whether they may start services. A file of the
 # operator stays. If ours is left behind, it allows everything, because this shell and its TEMP_DIR are gone.
@@ -176,7 +200,7 @@ install_with_yum() {
 # yum_install NAME...: yum and dnf wait for another package manager without a limit, and print that they wait. Reads
 # `tool`.
 yum_install() {
-  watch "$seconds" - "$tool" -y install -- "$@"
+  watch "$seconds" - "$tool" -y ${pinned:+"$pinned"} install -- "$@"
   if [ "$RESULT" = timeout ] &&
     tail -c 4096 "$OUTPUT" | grep -Eq 'holding the [a-z]+ lock|Waiting for process with pid'; then
     failed package.locked "another program was using the package manager of this node for $seconds s" 124

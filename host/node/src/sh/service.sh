@@ -31,6 +31,7 @@ service() {
       return
       ;;
   esac
+  note_unit
   for action; do
     case $action in
       hold)
@@ -69,6 +70,15 @@ service() {
 read_unit() {
   properties=$(systemctl show -p LoadState -p ActiveState -p UnitFileState -p NeedDaemonReload -p FragmentPath \
     -p SourcePath -p DropInPaths -p InactiveExitTimestampMonotonic -- "$name" 2>&1)
+}
+
+# note_unit: notes whether the unit ran and was enabled before Arcus first changed it.
+note_unit() {
+  local state=stopped boot=disabled
+  if is_noted "service $name"; then return 0; fi
+  case $properties in *ActiveState=active*) state=running ;; esac
+  case $properties in *UnitFileState=enabled*) boot=enabled ;; esac
+  note_installed service "$name" "$state" "$boot"
 }
 
 # digests_of FILES: the output of `sha256sum` for the files that exist.

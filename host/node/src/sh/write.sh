@@ -2,6 +2,7 @@
 
 # write_file NAME=VALUE...: writes a file. The names are:
 #   path mode owner group
+#   id                 names the path in the node's notes
 #   feed size sha256   a function that prints the content; what it must print
 #   original           a file that marks that the old content was kept once; `-` to keep nothing
 #   written            a file for the digest of the new content; `-`: only a part of it is from the plan
@@ -106,12 +107,12 @@ is_expected() {
   return 1
 }
 
-# place: writes NEW and renames it to FILE. This function and the next seven read the variables of `write_file`.
+# place: writes NEW and renames it to FILE. This function and the next eight read the variables of `write_file`.
 place() {
   if has_content; then
     keep_original && set_owner "$FILE"
   else
-    write_new && keep_original && record_digest && rename_new
+    write_new && keep_original && keep_for_reset && record_digest && rename_new
   fi || {
     rm -f -- "./$NEW" "./$NEW.o"
     return 1
@@ -211,6 +212,8 @@ keep_original() {
   true >"$original" || failed state.failed "cannot create $original"
 }
 
+keep_for_reset() { note_file || failed state.failed "cannot note the change of $path in $STATE"; }
+
 # record_digest: FILE is ours while it has this digest. Before the rename: if that fails, the digest does not fit.
 record_digest() {
   if [ "$written" = - ]; then return 0; fi
@@ -277,6 +280,7 @@ make_directory() {
       refused file.not-a-directory "$path exists, but is not a directory"
       return
     fi
+    note_installed directory "$path"
     mkdir -m 0700 -- "$FILE" || {
       failed file.failed "cannot create $path"
       return

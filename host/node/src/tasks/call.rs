@@ -146,7 +146,8 @@ pub fn package<'a>(name: &'a str, version: Option<&'a str>) -> Result<(&'a str, 
         return Err(bad(&format!("{name:?} is not the plain name of a package")));
     }
     let version = version.unwrap_or_default();
-    if !plain(version, "+.-~:_^") || version.starts_with('-') {
+    if !plain(version.strip_suffix("-*").unwrap_or(version), "+.-~:_^") || version.starts_with('-')
+    {
         return Err(bad(&format!("{version:?} is not a version of a package")));
     }
     Ok((name, version))

@@ -85,7 +85,12 @@ fn function(export: Export) -> Option<Function> {
         Export::Inspect => returning::<Vec<checks::Check>>("preflight", "inspect"),
         // A platform of release 1 refuses in `plan` what it cannot use.
         Export::CheckOffers | Export::OfferKubernetes => return None,
-        Export::OfferFence | Export::FenceNode => return None,
+        Export::OfferFence
+        | Export::FenceNode
+        | Export::Openings
+        | Export::Reset
+        | Export::BeforeReboot
+        | Export::AfterReboot => return None,
     })
 }
 

@@ -64,7 +64,12 @@ fn function(export: Export) -> Option<Function> {
         Export::OfferGateway => returning::<inputs::GatewayOffer>(names),
         Export::OfferKubernetes => returning::<inputs::KubernetesOffer>(names),
         Export::Inspect => returning::<Vec<checks::Check>>(names),
-        Export::OfferFence | Export::FenceNode => return None,
+        Export::OfferFence
+        | Export::FenceNode
+        | Export::Openings
+        | Export::Reset
+        | Export::BeforeReboot
+        | Export::AfterReboot => return None,
     })
 }
 

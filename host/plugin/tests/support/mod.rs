@@ -301,6 +301,7 @@ pub fn input() -> Input {
             labels: vec![],
         }],
         fast_failover: false,
+        preparation: Default::default(),
         lock_nodes: vec![],
         artifacts: vec![],
         requirements: RequirementSet::default(),

@@ -14,8 +14,10 @@ mod node;
 mod plan;
 pub mod plugin;
 mod preflight;
+mod reboot;
 mod repair;
 mod report;
+mod reset;
 mod schema;
 mod status;
 mod trust;
@@ -49,6 +51,21 @@ pub fn run(context: &Context, command: Command) -> Result<(), Fault> {
             block_on(node::remove(context, &node, &flags))
         }
         Command::Node(Node::Fence { node, flags }) => block_on(node::fence(context, &node, &flags)),
+        Command::Node(Node::Reboot {
+            nodes,
+            dry_run,
+            yes,
+            accept,
+        }) => block_on(reboot::run(
+            context,
+            &reboot::Options {
+                nodes,
+                dry_run,
+                yes,
+                accept,
+            },
+        )),
+        Command::Reset { delete_data, flags } => block_on(reset::run(context, delete_data, &flags)),
         Command::Unlock(args) => block_on(unlock::run(context, &args)),
         Command::Log(args) => log::run(context, &args),
         Command::Report(args) => block_on(report::run(context, &args)),

@@ -7,7 +7,7 @@ use arcus_sdk::contract::types::Problem;
 use arcus_sdk::fake::{Fixture, Lab, Trouble, World, properties};
 
 const OLD: &str = r#"{"version": "1.33.4", "package-version": "1.33.4-1.1"}"#;
-const NEW: &str = r#"{"version": "1.34.3", "package-version": "1.34.3-1.1"}"#;
+const NEW: &str = r#"{"version": "1.34.3"}"#;
 
 type Nodes<'a> = &'a [(&'a str, &'a str, &'a [&'a str])];
 
@@ -184,11 +184,6 @@ fn versions_and_settings_that_the_cluster_cannot_get_are_refused() {
             r#"{"version": "1.35.0"}"#,
             "kubernetes.skipped",
             Some("/version"),
-        ),
-        (
-            r#"{"version": "1.34.3"}"#,
-            "kubernetes.package-version",
-            None,
         ),
         (
             r#"{"version": "1.33.4", "services": "10.97.0.0/16"}"#,

@@ -117,6 +117,7 @@ pub fn gateway(manifest: &Manifest, offer: &GatewayOffer) -> Result<(), Vec<Deni
         let bare = address.split('/').next().unwrap_or_default();
         // Without a gateway the address is empty.
         let is_one = address.is_empty()
+            || offer.nodes.is_empty() && name(address)
             || if address.contains('/') {
                 address.parse::<ipnet::IpNet>().is_ok()
             } else {

@@ -96,6 +96,28 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
     }
     let text = match (&words[..], stdin.lines().next().unwrap_or_default()) {
         (["sh"], "# signs") => signs(world, node),
+        (["sh"], "# offered") => {
+            let version = stdin.split_once("version=")?.1.lines().next()?;
+            let has = own("repository").is_some_and(|it| it.starts_with(&format!("{version} ")));
+            return Some(if has {
+                run.prints("")
+            } else {
+                run.fails(1, "")
+            });
+        }
+        (["/var/lib/arcus-kubernetes/repository", _, version, url, _], _) => {
+            world
+                .machine(node)
+                .memory
+                .insert("repository".into(), format!("{version} {url}"));
+            String::new()
+        }
+        (["curl", "-fsSL", ..], _) => "Package: kubeadm\nVersion: 1.34.3-1.1\n".into(),
+        (["sh", "/run/arcus-kubernetes-reset"], _) => {
+            world.remove(node, KUBELET);
+            world.machine(node).directories.remove(FOLDER);
+            String::new()
+        }
         (["sh"], "# parts") => {
             own("parts").unwrap_or_default()
                 + "kube-apiserver listens\nkube-controller-manager listens\nkube-scheduler listens\netcd listens\netcd_mvcc_db_total_size_in_bytes 1e+08\netcd_server_quota_backend_bytes 2e+09\n"

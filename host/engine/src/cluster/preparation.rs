@@ -1,0 +1,80 @@
+//! The section `machines` as all plugins see it.
+
+use arcus_contract::inputs::{Input, Opening, Preparation, Protocol, Proxy};
+use serde::Deserialize;
+
+/// The settings that other plugins need. The schema of the plugin `machines` has checked them.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+struct Settings {
+    firewall: bool,
+    time_sync: bool,
+    proxy: Option<String>,
+    no_proxy: Vec<String>,
+}
+
+/// `input`: that of the plugin `machines`, with requirements and offers. The plugins can add openings.
+pub fn of(input: &Input) -> Preparation {
+    let settings: Settings = serde_json::from_str(&input.config).unwrap_or_default();
+    let proxy = settings.proxy.map(|url| Proxy {
+        url: url.trim_end_matches('/').to_owned(),
+        direct: [own_addresses(input), settings.no_proxy].concat(),
+    });
+    Preparation {
+        openings: match settings.firewall {
+            true => required_ports(input),
+            false => Vec::new(),
+        },
+        firewall: settings.firewall,
+        time_sync: settings.time_sync,
+        proxy,
+    }
+}
+
+/// Addresses and names in the cluster, which no proxy can reach.
+fn own_addresses(input: &Input) -> Vec<String> {
+    let (requirements, offers) = (&input.requirements, &input.offers);
+    let mut all = ["localhost", "127.0.0.1", ".svc", ".cluster.local"]
+        .map(str::to_owned)
+        .to_vec();
+    all.extend(input.nodes.iter().map(|node| node.address.clone()));
+    if let Some(gateway) = &offers.gateway {
+        let addresses = std::iter::once(&gateway.address).chain(&gateway.control_plane);
+        all.extend(addresses.filter_map(|it| Some(it.split('/').next()?.to_owned())));
+    }
+    all.extend(requirements.ranges.iter().map(|it| it.range.clone()));
+    all.extend(offers.kubernetes.iter().map(|it| it.pods.clone()));
+    all.extend(requirements.registries.iter().map(|it| it.name.clone()));
+    all.retain(|it| !it.is_empty());
+    all.sort();
+    all.dedup();
+    all
+}
+
+/// The ports that plugins need on their machines are open to the other nodes.
+fn required_ports(input: &Input) -> Vec<Opening> {
+    let opening = |role: &str, port: u16| {
+        let nodes = input.nodes.iter().filter(|node| node.has_role(role));
+        Opening {
+            nodes: nodes.map(|node| node.name.clone()).collect(),
+            protocol: Protocol::Tcp,
+            ports: (port, port),
+            public: false,
+        }
+    };
+    let machines = input.requirements.machines.iter();
+    machines
+        .flat_map(|machine| {
+            let own = machine
+                .ports
+                .iter()
+                .map(|port| opening(&machine.role, *port));
+            own.chain(
+                machine
+                    .connections
+                    .iter()
+                    .map(|it| opening(&it.to, it.port)),
+            )
+        })
+        .collect()
+}

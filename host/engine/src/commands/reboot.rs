@@ -1,0 +1,207 @@
+//! `arcus node reboot`: restarts nodes one at a time. All checks must pass before each of them.
+
+use std::time::{Duration, Instant};
+
+use arcus_contract::facts::{Fact, Probe};
+use arcus_node::{Batch, Change, Hidden, Look, Outcome, Quiet, Seen, Task};
+
+use crate::cluster::site::Site;
+use crate::commands::verify::{VerifyOptions, verify};
+use crate::model::applied::NodeEnd;
+use crate::model::error::{Fault, Kind};
+use crate::model::event::Event;
+use crate::model::mode::PlanMode;
+use crate::plan::Planner;
+use crate::run::Run;
+
+/// Time until a machine answers again. Servers can test their hardware for many minutes.
+const BOOT: Duration = Duration::from_secs(1200);
+/// Time after a boot until all checks pass again.
+const RECOVERY: Duration = Duration::from_secs(300);
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// Restarts nodes.
+pub struct Reboot<'a> {
+    pub site: &'a Site,
+    pub planner: Planner<'a>,
+}
+
+impl Reboot<'_> {
+    /// Whether the cluster stops while this node is off: too few others keep the lock, or the storage.
+    pub fn is_needed(&self, node: &str) -> bool {
+        let cluster = &self.site.cluster;
+        let address = cluster.node(node).map(|member| &member.node.address);
+        let offers = self.site.plugins.instances.first();
+        let mut storage = offers.iter().flat_map(|it| &it.input.offers.storage);
+        cluster.lock_nodes.len() < 3 && cluster.lock_nodes.iter().any(|own| own == node)
+            || storage.any(|(_, offer)| {
+                let mut servers = offer.servers.iter().map(|(server, _)| server);
+                servers.clone().all(|it| Some(it) == address) && servers.next().is_some()
+            })
+    }
+
+    /// Holds the lock from the first node to the last.
+    pub async fn run(&self, nodes: &[String], accepted: Vec<String>) -> Result<(), Fault> {
+        let run = Run::begin(self.site, "node reboot", accepted).await?;
+        let result = self.in_turn(&run, nodes).await;
+        run.end(match &result {
+            Ok(()) => "done",
+            Err(fault) if fault.kind == Kind::Interrupted => "interrupted",
+            Err(_) => "failed",
+        })
+        .await;
+        result
+    }
+
+    async fn in_turn(&self, run: &Run<'_>, nodes: &[String]) -> Result<(), Fault> {
+        self.check_health(Duration::ZERO, nodes).await?;
+        for (place, node) in nodes.iter().enumerate() {
+            self.perform(run, PlanMode::BeforeReboot(node.clone()))
+                .await?;
+            self.restart(run, node).await?;
+            self.perform(run, PlanMode::AfterReboot(node.clone()))
+                .await?;
+            self.check_health(RECOVERY, &nodes[place + 1..]).await?;
+        }
+        Ok(())
+    }
+
+    async fn perform(&self, run: &Run<'_>, mode: PlanMode) -> Result<(), Fault> {
+        let preview = self.planner.running().plan(mode).await?;
+        if let Some(fault) = preview.refusal().or_else(|| preview.standstill()) {
+            return Err(fault);
+        }
+        if let Some(risk) = preview.risks().first() {
+            let message =
+                format!("a plugin has a step with the risk {risk}, which no reboot accepts");
+            return Err(Fault::new(Kind::Pending, "reboot.risk", message)
+                .help("`arcus node reboot --dry-run` shows the step"));
+        }
+        let applied = run.rounds(self.planner, &preview, None).await?;
+        match applied.nodes.iter().find(|(_, end)| **end != NodeEnd::Done) {
+            Some((node, _)) => Err(unfinished(
+                Kind::Unreachable,
+                "reboot.unfinished",
+                format!("the steps of {node} did not finish"),
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Repeats the checks for this time. `left`: the nodes that have not rebooted yet.
+    async fn check_health(&self, within: Duration, left: &[String]) -> Result<(), Fault> {
+        let end = Instant::now() + within;
+        loop {
+            self.site.fleet.retry().await;
+            let verified = verify(self.site, VerifyOptions::default()).await?;
+            self.check_stop()?;
+            let Some(check) = verified.not_passed().next() else {
+                return Ok(());
+            };
+            let place = check.node.as_ref().map(|node| format!(" on {node}"));
+            let found = format!(
+                "{}{}: {}",
+                check.title,
+                place.unwrap_or_default(),
+                check.detail
+            );
+            if Instant::now() >= end {
+                let help = match left {
+                    [] => "`arcus verify` shows what to do".to_owned(),
+                    left => format!(
+                        "when `arcus verify` passes, run `arcus node reboot {}`",
+                        left.join(" ")
+                    ),
+                };
+                let message = format!("a check does not pass, so no further node reboots: {found}");
+                return Err(Fault::new(Kind::Verification, "reboot.unhealthy", message).help(help));
+            }
+            self.site.emit(Event::Waiting(found));
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+
+    /// Reboots the machine, and waits until it answers with another boot id.
+    async fn restart(&self, run: &Run<'_>, node: &str) -> Result<(), Fault> {
+        self.check_stop()?;
+        let fleet = &self.site.fleet;
+        let silent = |what: &str| {
+            unfinished(
+                Kind::Unreachable,
+                "reboot.no-answer",
+                format!("{node} {what}"),
+            )
+        };
+        let before = self
+            .boot_id(node)
+            .await
+            .ok_or_else(|| silent("does not answer"))?;
+        // By a timer, so that the node can still answer.
+        let argv = [
+            "systemd-run",
+            "--on-active=1",
+            "--timer-property=AccuracySec=100ms",
+            "systemctl",
+            "reboot",
+        ];
+        let change = Change::Command {
+            argv: argv.map(str::to_owned).to_vec(),
+            stdin: Hidden::from(""),
+            ignore_exit_status: false,
+        };
+        let batch = Batch {
+            fence: Some(run.held.fence()),
+            tasks: vec![Task {
+                id: "reboot".into(),
+                change,
+                timeout: Duration::from_secs(60),
+            }],
+            ..Batch::default()
+        };
+        self.site.emit(Event::Note(format!("{node} reboots")));
+        if let Ok(report) = fleet.run(node, &batch, &mut Quiet).await
+            && !matches!(report.outcomes[..], [Outcome::Done(_)])
+        {
+            return Err(unfinished(
+                Kind::Step,
+                "reboot.refused",
+                format!("{node} did not accept the command to reboot"),
+            ));
+        }
+        let end = Instant::now() + BOOT;
+        while self.boot_id(node).await.is_none_or(|now| now == before) {
+            if Instant::now() >= end {
+                return Err(silent("has not returned within 20 minutes"));
+            }
+            self.check_stop()?;
+            self.site.emit(Event::Waiting(format!("{node} reboots")));
+            tokio::time::sleep(PAUSE).await;
+            fleet.forget(node).await;
+            fleet.retry().await;
+        }
+        Ok(())
+    }
+
+    async fn boot_id(&self, node: &str) -> Option<String> {
+        match self.site.fleet.look_one(node, Look::Probe(Probe::Os)).await {
+            Ok(Seen::Fact(Fact::Os(os))) => Some(os.boot_id),
+            _ => None,
+        }
+    }
+
+    fn check_stop(&self) -> Result<(), Fault> {
+        match self.site.stop.is_cancelled() {
+            true => Err(unfinished(
+                Kind::Interrupted,
+                "run.interrupted",
+                "interrupted".into(),
+            )),
+            false => Ok(()),
+        }
+    }
+}
+
+fn unfinished(kind: Kind, code: &str, what: String) -> Fault {
+    let help = "when all nodes run, `arcus apply` lets them work again; then reboot the remaining ones by name";
+    Fault::new(kind, code, format!("{what}; no further node reboots")).help(help)
+}

@@ -1,0 +1,54 @@
+//! Finds packages that a node cannot install, before a run changes anything.
+
+use std::collections::BTreeMap;
+
+use arcus_contract::actions::Action;
+use arcus_contract::facts::Fact;
+use arcus_node::{Look, Seen};
+use arcus_plan::sequence::{Item, State};
+
+use crate::cluster::site::Site;
+use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::plan::evaluated::EvaluatedPlan;
+
+/// A package whose step waits for another step is not checked: that step can add its repository.
+pub async fn check_available(site: &Site, evaluated: &EvaluatedPlan) -> Result<(), Fault> {
+    let sequence = &evaluated.sequence;
+    let mut wanted: BTreeMap<&str, BTreeMap<&str, &Item>> = BTreeMap::new();
+    for (place, item) in sequence.items().iter().enumerate() {
+        if let Action::Package(package) = &item.step.action
+            && item.state == State::Waiting
+            && site.scope.within_limit(item)
+            && !sequence.waits(place)
+        {
+            wanted
+                .entry(&item.step.node)
+                .or_default()
+                .insert(&package.name, item);
+        }
+    }
+    let plugins = site.plugins.instances.first();
+    let proxy = plugins.and_then(|it| it.input.preparation.proxy.as_ref());
+    let direct = proxy.map(|it| it.direct.join(",")).unwrap_or_default();
+    let asks = wanted.iter().map(|(node, packages)| {
+        let names = Vec::from_iter(packages.keys().copied());
+        let proxy = proxy.map(|it| (it.url.as_str(), direct.as_str()));
+        ((*node).to_owned(), Look::unavailable(&names, proxy))
+    });
+    let answers = site.fleet.look(asks.collect()).await;
+    let mut troubles = Vec::new();
+    for ((node, packages), answer) in wanted.iter().zip(answers) {
+        let Ok(Seen::Fact(Fact::Query(output))) = answer else {
+            continue;
+        };
+        let missing = String::from_utf8_lossy(&output.stdout).into_owned();
+        for (name, item) in missing.lines().filter_map(|it| packages.get_key_value(it)) {
+            let message =
+                format!("no package {name} in the repositories of {node}; nothing was changed");
+            let help = "add a repository that has it, or choose another plugin; docs/systems.md lists what each system lacks";
+            let problem = item.step.problem("package.not-found", message).help(help);
+            troubles.push(ErrorDetail::of_step(item, problem));
+        }
+    }
+    Fault::many(Kind::Step, troubles).into_result()
+}

@@ -1,0 +1,95 @@
+//! `arcus node reboot`: restarts nodes one at a time.
+
+use arcus_engine::{Fault, Kind, PlanMode};
+
+use crate::cli::commands::plan::unknown_node;
+use crate::cli::session::ClusterSession;
+use crate::cli::untrusted::Untrusted;
+use crate::cli::{Context, commands, output, prompts};
+use crate::safe;
+
+const OUTAGE: &str = "outage";
+
+pub struct Options {
+    /// Empty: all.
+    pub nodes: Vec<String>,
+    pub dry_run: bool,
+    pub yes: bool,
+    pub accept: Vec<String>,
+}
+
+pub async fn run(context: &Context, options: &Options) -> Result<(), Fault> {
+    prompts::check_accepted(
+        &options.accept,
+        |it| it == OUTAGE,
+        "the only risk is `outage`",
+    )?;
+    let pace = &context.global.pace;
+    if !pace.limit.is_empty() || !pace.only.is_empty() {
+        let message = "a reboot checks the whole cluster, so it takes neither --limit nor --only";
+        return Err(Fault::new(Kind::Input, "reboot.partial", message)
+            .help("name the nodes: arcus node reboot NODE..."));
+    }
+    let session = ClusterSession::open(context).await?;
+    let result = reboot(context, options, &session).await;
+    commands::apply::end(context, &session).await;
+    result
+}
+
+async fn reboot(
+    context: &Context,
+    options: &Options,
+    session: &ClusterSession,
+) -> Result<(), Fault> {
+    let (console, engine) = (&context.console, &session.engine);
+    if let Some(fault) = unknown_node(session, &options.nodes) {
+        return Err(fault);
+    }
+    let all = session
+        .cluster
+        .nodes
+        .iter()
+        .map(|node| node.name().to_owned());
+    let nodes: Vec<String> = all
+        .filter(|it| options.nodes.is_empty() || options.nodes.contains(it))
+        .collect();
+    // The first plan also shows whether the plugins allow a reboot.
+    for node in nodes
+        .iter()
+        .take(if options.dry_run { usize::MAX } else { 1 })
+    {
+        let preview = session
+            .read_only(engine.plan_for(PlanMode::BeforeReboot(node.clone())))
+            .await?;
+        session.pause();
+        console.say(safe!("before {} reboots:", Untrusted::word(node)));
+        console.say(output::plan::plan(&preview, false, context.err()));
+    }
+    if options.dry_run {
+        return Ok(());
+    }
+    if let Some(node) = nodes.iter().find(|node| engine.needs(node))
+        && options.accept.is_empty()
+    {
+        let message = format!(
+            "the cluster stops while {node} is off, because too few other nodes can do its work"
+        );
+        return Err(Fault::new(Kind::Pending, "apply.unaccepted", message)
+            .help("to accept this: --accept outage"));
+    }
+    let names = nodes.join(", ");
+    if !options.yes {
+        let question = safe!("Reboot {}, one at a time? [y/N]", Untrusted::line(&names));
+        prompts::yes(console, question, "--yes")?;
+    }
+    session
+        .with_progress(engine.reboot(&nodes, options.accept.clone()))
+        .await?;
+    console.changed();
+    console.report("rebooted", &nodes);
+    console.data(safe!(
+        "rebooted {}; all checks pass",
+        Untrusted::line(&names)
+    ));
+    Ok(())
+}

@@ -1,0 +1,150 @@
+//! Opens the ports of all plugins in firewalld or ufw. `firewall.sh` turns the rules into those of each program.
+
+use crate::{Config, Folder};
+use arcus_sdk::FileSpec;
+use arcus_sdk::prelude::*;
+use std::collections::BTreeSet;
+
+const PROGRAM: &str = "/var/lib/arcus-machines/firewall";
+const RULES: &str = "/var/lib/arcus-machines/rules";
+
+type Probes = (
+    (Ask<Option<ServiceFact>>, Ask<Option<FileFact>>),
+    Ask<Option<FileFact>>,
+);
+type Answers = (firewall::Answers, Observed<Option<FileFact>>);
+
+pub fn ask() -> Probes {
+    (firewall::ask(), probe::file(RULES))
+}
+
+fn program() -> FileSpec {
+    file(PROGRAM)
+        .content(include_str!("firewall.sh"))
+        .mode(0o700)
+}
+
+/// A line for each rule: `SOURCE PROTOCOL FIRST-LAST`, or `RANGE pods -`.
+fn rules(cluster: &Cluster<Config>, node: &Node) -> FileSpec {
+    let own = cluster.preparation.openings.iter();
+    let own: Vec<&Opening> = own.filter(|it| it.nodes.contains(&node.name)).collect();
+    let mut lines = BTreeSet::new();
+    for opening in &own {
+        let (first, last) = opening.ports;
+        let ports = match first == last {
+            true => first.to_string(),
+            false => format!("{first}-{last}"),
+        };
+        let traffic = format!("{} {ports}", opening.protocol.word());
+        let is_same = |it: &&Opening| (it.protocol, it.ports) == (opening.protocol, opening.ports);
+        if own.iter().any(|it| it.public && is_same(it)) {
+            lines.insert(format!("any {traffic}\n"));
+            continue;
+        }
+        let others = cluster.nodes.iter().filter(|other| other.name != node.name);
+        lines.extend(others.map(|other| format!("{} {traffic}\n", other.address)));
+    }
+    let offers = &cluster.offers;
+    let pods = offers.kubernetes.as_ref().map(|it| &it.pods);
+    let pods = pods.or(offers.network.as_ref().map(|it| &it.pods));
+    let runs_pods = cluster.pod_nodes().iter().any(|it| it.name == node.name);
+    if let Some(pods) = pods.filter(|_| runs_pods && cluster.preparation.firewall) {
+        lines.insert(format!("{pods} pods -\n"));
+    }
+    file(RULES).content(String::from_iter(lines))
+}
+
+/// The requests for [`difference`].
+fn requests(
+    cluster: &Cluster<Config>,
+    node: &Node,
+) -> (Ask<FileMatch>, Ask<FileMatch>, Ask<Output>) {
+    (
+        probe::file_is(rules(cluster, node)),
+        probe::file_is(program()),
+        probe::query("firewall", []),
+    )
+}
+
+pub fn plan(
+    cluster: &Cluster<Config>,
+    (answers, written): &Answers,
+    folder: &mut Folder<'_>,
+    plan: &mut Plan,
+) {
+    let (node, running) = (folder.node, firewall::running(answers));
+    // After the setting is switched off, the rules are removed.
+    let is_wanted = cluster.preparation.firewall || written.is_known_and(Option::is_some);
+    if !is_wanted || running == Known(None) {
+        return;
+    }
+    let folder = folder.created(plan);
+    let files = [("rules", rules(cluster, node)), ("firewall", program())];
+    let files = files.map(|(verb, content)| plan.file(verb, node, content).after([&folder]));
+    let (rules, program, check) = requests(cluster, node);
+    let name = running.known().copied().flatten().unwrap_or("the firewall");
+    plan.job("open", node, [PROGRAM, "open"])
+        .until(
+            [rules.on(node), program.on(node), check.on(node)],
+            "the firewall has the rules of the cluster",
+            30,
+        )
+        .title(match cluster.preparation.firewall {
+            true => format!("open the ports of the cluster in {name}"),
+            false => format!("remove the rules of Arcus from {name}"),
+        })
+        .known(&running)
+        .after(&files);
+}
+
+/// `Err`: how the firewall differs from the cluster file.
+fn difference(files: [&FileMatch; 2], check: Option<&Output>) -> Result<(), String> {
+    let check = check.filter(|_| files == [&FileMatch::Same; 2]);
+    let check = check.ok_or("it has no rules for this cluster file")?;
+    if !check.is_ok() {
+        return Err(format!(
+            "its rules cannot be read: {}",
+            check.error_text().trim()
+        ));
+    }
+    let text = check.text();
+    match (text.lines().count(), text.lines().next()) {
+        (count, Some(first)) => Err(format!("rules that differ: {count}, such as {first}")),
+        (_, None) => Ok(()),
+    }
+}
+
+/// Evaluates `open`.
+pub fn are_open(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    Ok(difference([case.get(0)?, case.get(1)?], case.get(2).ok())?)
+}
+
+pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
+    if !cluster.preparation.firewall {
+        return;
+    }
+    let mut batch = cluster.batch();
+    let each = cluster
+        .nodes
+        .iter()
+        .map(|node| (node, (firewall::ask(), requests(cluster, node))));
+    let seen = batch.each_of(each);
+    let seen = batch.send().take(seen);
+    for node in &cluster.nodes {
+        let (answers, (rules, program, check)) = seen.of(node);
+        checks
+            .on(node, "firewall")
+            .evaluate(&firewall::running(answers), |running| {
+                let (Some(name), Known(rules), Known(program)) = (running, rules, program) else {
+                    return match running {
+                        None => passed("neither firewalld nor ufw runs"),
+                        Some(_) => unknown("the files of its rules cannot be read"),
+                    };
+                };
+                match difference([rules, program], check.known()) {
+                    Ok(()) => passed(format!("open in {name}, also after a reload")),
+                    Err(why) => failed(format!("{name}: {why}")),
+                }
+            });
+    }
+}

@@ -1,0 +1,152 @@
+//! The plugin on the fake cluster. The lab suite `machines` runs its scripts with real firewalls.
+
+use arcus_machines::Machines;
+use arcus_sdk::contract::inputs::{Preparation, Proxy};
+use arcus_sdk::fake::{Fixture, Lab, Package, World};
+use arcus_sdk::prelude::*;
+
+const RULES: &str = "/var/lib/arcus-machines/rules";
+const CHRONY: &str = "/etc/chrony/chrony.conf";
+
+/// `a` has firewalld, and `b` has ufw. Nothing keeps the time. `open` and `notes` in the memory of a machine are the
+/// rules of its firewall, and the output of the query `installed`.
+fn world() -> World {
+    let mut world = World::new();
+    for (name, address) in [("a", "10.0.0.1"), ("b", "10.0.0.2"), ("c", "10.0.0.3")] {
+        world.node(name, address, &["worker"]).clock.synchronised = false;
+    }
+    world.machine("a").unit("firewalld.service").active = true;
+    world.directory("b", "/etc/ufw");
+    world.write("b", "/etc/ufw/ufw.conf", "# ENABLED=no\nENABLED=yes\n");
+    let chrony = Package::new("chrony", "4.3").unit("chrony.service");
+    world.offers(chrony.file(CHRONY, "pool pool.ntp.org\n").reads(&[CHRONY]));
+    world.simulate(|world, run| {
+        let (node, last) = (&run.node, run.argv.last()?.as_str());
+        let own = |key: &str| world.at(node).memory.get(key).cloned();
+        let text = match last {
+            "open" => {
+                let rules = world.text(node, RULES)?;
+                world.machine(node).memory.insert("open".into(), rules);
+                String::new()
+            }
+            "check" if own("open") == world.text(node, RULES) => String::new(),
+            "check" => "missing: allow 80/tcp\n".into(),
+            "tracking" => "0A000001,10.0.0.1,11,0,0,Normal\n".into(),
+            "sh" => own("notes").unwrap_or_default(),
+            _ => return None,
+        };
+        Some(run.prints(text))
+    });
+    world
+}
+
+fn on(world: World) -> Fixture {
+    let nodes = world.nodes.clone();
+    let nodes: Vec<&Node> = nodes.iter().collect();
+    let openings = vec![
+        firewall::internal(&nodes, Protocol::Tcp, 80..=80),
+        firewall::public(&nodes[..1], 80),
+        firewall::internal(&nodes[..1], Protocol::Udp, 100..=200),
+    ];
+    let proxy = Some(Proxy {
+        url: "http://proxy:3128".into(),
+        direct: vec!["localhost".into()],
+    });
+    let config = r#"{"time-servers": ["ntp.example"]}"#;
+    Fixture::new(include_str!("../manifest.toml"), config, world).given(|given| {
+        given.lock_nodes = vec!["a".into(), "b".into()];
+        given.preparation = Preparation {
+            firewall: true,
+            openings,
+            time_sync: true,
+            proxy,
+        };
+    })
+}
+
+fn bare() -> Fixture {
+    on(world())
+}
+
+arcus_sdk::properties!(Machines, bare);
+
+#[test]
+fn only_public_ports_are_open_to_everybody() {
+    let mut lab = Lab::<Machines>::new(bare());
+    lab.apply();
+    let open = |lab: &Lab<Machines>, node: &str| lab.world().at(node).memory.get("open").cloned();
+    assert_eq!(
+        open(&lab, "a").unwrap(),
+        "10.0.0.2 udp 100-200\n10.0.0.3 udp 100-200\nany tcp 80\n"
+    );
+    assert_eq!(
+        open(&lab, "b").unwrap(),
+        "10.0.0.1 tcp 80\n10.0.0.3 tcp 80\n"
+    );
+    assert_eq!(open(&lab, "c"), None, "it has no firewall");
+
+    lab.fixture().given.preparation = Preparation::default();
+    lab.apply();
+    assert_eq!(open(&lab, "a").unwrap(), "");
+    assert!(lab.world().read("a", "/etc/arcus-proxy").is_none());
+}
+
+#[test]
+fn lock_nodes_serve_the_time_to_the_others() {
+    let mut lab = Lab::<Machines>::new(bare());
+    lab.apply();
+    let (server, client) = {
+        let world = lab.world();
+        (
+            world.text("a", CHRONY).unwrap(),
+            world.text("c", CHRONY).unwrap(),
+        )
+    };
+    let lines = "server ntp.example iburst prefer\nserver 10.0.0.2 iburst\nlocal stratum 10 orphan\nallow 10.0.0.2\nallow 10.0.0.3\n";
+    assert!(
+        server.starts_with("pool ") && server.contains(lines),
+        "{server}"
+    );
+    assert!(
+        client.contains("server 10.0.0.1 iburst\n") && !client.contains("allow"),
+        "{client}"
+    );
+}
+
+#[test]
+fn a_program_that_keeps_the_time_stays_and_one_that_fails_needs_consent() {
+    let mut world = world();
+    world.machine("a").clock.synchronised = true;
+    world.machine("b").unit("systemd-timesyncd.service").active = true;
+    let steps = Lab::<Machines>::new(on(world)).steps();
+    let risks = |id: &str| Some(steps.iter().find(|it| it.id == id)?.disrupts.clone());
+    assert_eq!(risks("keep-time:time@a"), None);
+    assert_eq!(risks("keep-time:time@b"), Some(vec![Disruption::Adopt]));
+    assert_eq!(risks("keep-time:time@c"), Some(vec![]));
+}
+
+#[test]
+fn a_reset_names_what_it_removes_and_what_stays() {
+    let mut world = world();
+    let notes = "unnoted old.service\nservice own.service stopped\nservice theirs.service running\nmount /srv/shared \n\
+        package one \nreplaced /etc/one.conf\nedited /etc/hosts\n";
+    world
+        .machine("b")
+        .memory
+        .insert("notes".into(), notes.into());
+    let mut lab = Lab::<Machines>::new(on(world));
+    lab.resetting(false);
+    let plan = lab.plan().unwrap();
+    let titles: Vec<&str> = plan.steps[1..].iter().map(|it| it.title.as_str()).collect();
+    let wanted = [
+        "stop own; unmount /srv/shared",
+        "remove the packages one",
+        "remove the files of Arcus; restore /etc/one.conf",
+    ];
+    assert_eq!(titles, wanted);
+    let codes: Vec<&str> = plan.warnings.iter().map(|it| it.code.as_str()).collect();
+    assert_eq!(codes, ["reset.edited", "reset.unnoted"]);
+
+    lab.world().machine("c").reachable = false;
+    assert_eq!(lab.refusal()[0].code, "node.unreachable");
+}
