@@ -3,8 +3,8 @@
 /// Makes a type the exports of this component.
 ///
 /// `arcus_sdk::export!(storage + drills + membership: Gluster);` begins with the concern that the type implements: `storage`,
-/// `gateway`, `kubernetes`, `network`, `ingress`, `platform` or `migration`. Then follow the optional interfaces that it implements:
-/// `requirements`, `membership`, `fencing`, `firewall`, `maintenance`, `pending`, `drills`, `preflight`.
+/// `gateway`, `kubernetes`, `network`, `ingress`, `backup`, `platform` or `migration`. Then follow the optional interfaces that it implements:
+/// `requirements`, `membership`, `fencing`, `firewall`, `maintenance`, `restore`, `downloads`, `pending`, `drills`, `preflight`.
 /// A plugin that only inspects machines is `export!(preflight: Inspection)`.
 ///
 /// Once per crate. Does nothing natively, so that tests can link several plugins.
@@ -49,6 +49,10 @@ macro_rules! __export_interface {
     (ingress, $exports:ident) => {
         $crate::__export_interface!(platform, $exports);
     };
+    (backup, $exports:ident) => {
+        $crate::__export_interface!(platform, $exports);
+        $crate::__export_interface!(restore, $exports);
+    };
     (machines, $exports:ident) => {
         $crate::__export_interface!(platform, $exports);
     };
@@ -73,6 +77,12 @@ macro_rules! __export_interface {
     };
     (maintenance, $exports:ident) => {
         $crate::worlds::maintenance::__export_maintenance!($exports with_types_in $crate::worlds::maintenance);
+    };
+    (restore, $exports:ident) => {
+        $crate::worlds::restore::__export_restore!($exports with_types_in $crate::worlds::restore);
+    };
+    (downloads, $exports:ident) => {
+        $crate::worlds::downloads::__export_downloads!($exports with_types_in $crate::worlds::downloads);
     };
     (pending, $exports:ident) => {
         $crate::worlds::pending::__export_pending!($exports with_types_in $crate::worlds::pending);

@@ -9,8 +9,8 @@ use crate::{
 use arcus_contract::actions::Desired;
 use arcus_contract::checks::{Check, Drill, GoalInput, Observation, Verdict, Verified};
 use arcus_contract::inputs::{
-    FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, Opening, RequirementSet,
-    StorageOffer,
+    DownloadSet, FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, Opening,
+    RequirementSet, RestoreRequest, StorageOffer,
 };
 use arcus_contract::types::{Node, Problem};
 use std::marker::PhantomData;
@@ -78,6 +78,20 @@ pub fn reset<P: Plugin>(input: Input, delete_data: bool) -> Result<Desired, Prob
     planned(
         input,
         |cluster, plan| P::reset(cluster, delete_data, plan),
+        P::goals,
+    )
+}
+
+/// `downloads.downloads`.
+pub fn downloads<P: Plugin>(input: Input) -> Result<DownloadSet, Problems> {
+    P::downloads(&open(input)?)
+}
+
+/// `restore.restore`.
+pub fn restore<P: Plugin>(input: Input, request: RestoreRequest) -> Result<Desired, Problems> {
+    planned(
+        input,
+        move |cluster, plan| P::restore(cluster, &request, plan),
         P::goals,
     )
 }
@@ -269,6 +283,12 @@ export!(Plugin: maintenance::maintenance {
     reset(input: Input, delete_data: bool) -> Result<Desired, Problems>;
     before_reboot(input: Input, node: String) -> Result<Desired, Problems>;
     after_reboot(input: Input, node: String) -> Result<Desired, Problems>;
+});
+export!(Plugin: restore::restore {
+    restore(input: Input, request: RestoreRequest) -> Result<Desired, Problems>;
+});
+export!(Plugin: downloads::downloads {
+    downloads(input: Input) -> Result<DownloadSet, Problems>;
 });
 export!(Plugin: pending::pending {
     pending(input: Input) -> Result<Problems, Problems>;

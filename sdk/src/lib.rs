@@ -86,6 +86,8 @@
 //!   ([`Cluster::stable_uuid`] gives ids) and no hash maps where their order is visible.
 
 mod ask;
+pub mod backup;
+pub mod bundle;
 mod checks;
 mod cluster;
 mod content;
@@ -110,6 +112,7 @@ pub mod probe;
 mod problem;
 pub mod shared;
 mod system;
+pub mod timer;
 pub mod worlds;
 
 pub use arcus_contract as contract;
@@ -155,9 +158,10 @@ pub mod prelude {
     };
     pub use arcus_contract::files::{Content, File, Part, Piece};
     pub use arcus_contract::inputs::{
-        AddressPurpose, AddressRange, Connection, Disk, DiskKind, FenceGroup, FenceOffer,
-        GatewayOffer, HealthCheck, KubernetesOffer, Machine, NetworkOffer, NodeCount, Opening,
-        PodNodes, Protocol, Registry, RequirementSet, SharedDirectory, StorageOffer,
+        AddressPurpose, AddressRange, Connection, Disk, DiskKind, DownloadSet, FenceGroup,
+        FenceOffer, GatewayOffer, HealthCheck, KubernetesOffer, Machine, NetworkOffer, NodeCount,
+        Opening, PackageSource, PodNodes, Protocol, Registry, RequirementSet, RestoreRequest,
+        RestoreStage, SharedDirectory, StorageOffer,
     };
     pub use arcus_contract::types::{Node, Problem};
 }

@@ -3,7 +3,8 @@
 use crate::{Checks, Cluster, Goals, Plan};
 use arcus_contract::checks::Drill;
 use arcus_contract::inputs::{
-    FenceOffer, GatewayOffer, KubernetesOffer, NetworkOffer, Opening, RequirementSet, StorageOffer,
+    DownloadSet, FenceOffer, GatewayOffer, KubernetesOffer, NetworkOffer, Opening, RequirementSet,
+    RestoreRequest, StorageOffer,
 };
 use arcus_contract::types::{Node, Problem};
 use serde::de::DeserializeOwned;
@@ -109,6 +110,22 @@ pub trait Plugin: Sized + 'static {
     ) -> Result<(), Vec<Problem>> {
         let _ = (cluster, node, plan);
         Ok(())
+    }
+
+    /// `backup` and `+ restore`: adds the steps of one stage of `arcus restore`; see [`crate::backup`].
+    fn restore(
+        cluster: &Cluster<Self::Config>,
+        request: &RestoreRequest,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        let _ = (cluster, request, plan);
+        Ok(())
+    }
+
+    /// `+ downloads`: what a bundle needs besides the packages of the manifest. As [`Storage::offer`].
+    fn downloads(cluster: &Cluster<Self::Config>) -> Result<DownloadSet, Vec<Problem>> {
+        let _ = cluster;
+        Ok(DownloadSet::default())
     }
 
     /// `+ pending`: unfinished work, most urgent first. Makes no claim about nodes that did not answer.

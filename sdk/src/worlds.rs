@@ -94,6 +94,21 @@ exported!(
     "arcus:plugin/actions@0.2.0": actions
 );
 exported!(
+    restore,
+    "package arcus:sdk-restore; world restore { export arcus:plugin/restore@0.2.0; }",
+    "__export_restore",
+    "arcus_sdk::worlds::restore",
+    "arcus:plugin/files@0.2.0": files,
+    "arcus:plugin/facts@0.2.0": facts,
+    "arcus:plugin/actions@0.2.0": actions
+);
+exported!(
+    downloads,
+    "package arcus:sdk-downloads; world downloads { export arcus:plugin/downloads@0.2.0; }",
+    "__export_downloads",
+    "arcus_sdk::worlds::downloads"
+);
+exported!(
     pending,
     "package arcus:sdk-pending; world pending { export arcus:plugin/pending@0.2.0; }",
     "__export_pending",

@@ -4,6 +4,7 @@ mod apart;
 mod checkout;
 mod component;
 pub mod firewalls;
+pub mod offline;
 mod outside;
 pub mod page;
 mod picture;

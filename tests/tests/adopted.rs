@@ -86,6 +86,14 @@ fn cluster_of_others_is_adopted_upgraded_and_restored() -> Result<()> {
         staged(
             cluster,
             &[
+                ("a reset is refused", |cluster| {
+                    cluster
+                        .checkout
+                        .run(&["reset", "--yes"], APPLY)?
+                        .code(3)?
+                        .says("reset.adopted")
+                        .map(drop)
+                }),
                 // Each control plane takes three minutes, so only the long suite `kubernetes_nodes` upgrades three.
                 ("upgrade", Cluster::is_upgraded),
                 ("save a snapshot between two changes", Cluster::is_saved),

@@ -22,7 +22,7 @@ fn on_each(world: &World, script: &str) -> Result<Vec<String>> {
 }
 
 #[test]
-#[ignore = "a quarter of an hour: cargo xtask test --long kubernetes_machines"]
+#[ignore = "twenty minutes: cargo xtask test --long kubernetes_machines"]
 fn cluster_behind_firewalls_is_rebooted_reset_and_built_again() -> Result<()> {
     let file = root().join("examples/kubernetes/cluster.yaml");
     let world = bare(&nodes_of(&file)?, |options| options)?;
@@ -49,7 +49,10 @@ fn cluster_behind_firewalls_is_rebooted_reset_and_built_again() -> Result<()> {
         world.node("k1")?.sh("firewall-cmd --reload")?;
         world.node("k2")?.sh("ufw reload")?;
         serves()?;
-        checkout.converged(&[], APPLY)
+        wait_until("all checks to pass", SOON, || {
+            Ok(checkout.failing(SOON)?.is_empty())
+        })
+        .map(drop)
     });
     scenes.play("the nodes reboot one at a time", || {
         let boots = || on_each(&world, "cat /proc/sys/kernel/random/boot_id");

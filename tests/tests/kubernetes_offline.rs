@@ -57,6 +57,10 @@ ctr images export /root/images.tar $images"#;
 
 /// Signs the certificates of a control plane again, for `$days` days.
 const AGE: &str = r#"set -e
+# The test decides when the timer's service runs.
+mkdir -p /run/systemd/system/arcus-certificates.service.d
+printf '[Unit]\nConditionPathExists=/run/renew\n' > /run/systemd/system/arcus-certificates.service.d/test.conf
+systemctl daemon-reload
 cd /etc/kubernetes/pki
 sign() {
   openssl x509 -in "$2.crt" -x509toreq -key "$2.key" -copy_extensions copy |
@@ -97,6 +101,10 @@ fn kubernetes_is_installed_from_files_and_renews_its_certificates() -> Result<()
         &[
             ("programs and images come from files", Site::is_installed),
             ("old certificates are renewed", Site::renews_in_time),
+            (
+                "the timer renews them, one node at a time",
+                Site::renews_alone,
+            ),
             ("expired certificates are renewed", Site::renews_too_late),
             ("a registry needs a login", Site::logs_in),
         ],
@@ -134,6 +142,24 @@ impl Site<'_> {
         self.renews()?;
         self.on_each("systemctl is-active app-etcd && systemctl is-active app-kube-apiserver")
             .map(drop)
+    }
+
+    fn renews_alone(&self) -> Result<()> {
+        self.on_each(&format!("days=50\n{AGE}\ntouch /run/renew"))?;
+        let renews = "systemctl start arcus-certificates && openssl x509 -checkend $((300 * 86400)) -in /etc/kubernetes/pki/apiserver.crt";
+        let (one, two) = (self.world.node("k1")?, self.world.node("k2")?);
+        two.sh("ip rule add to 10.99.0.11 ipproto tcp dport 6443 prohibit")?;
+        ensure!(two.sh(renews).is_err(), "k2 did not wait for the API of k1");
+        two.sh("ip rule delete to 10.99.0.11 ipproto tcp dport 6443 prohibit")?;
+        one.sh(renews)?;
+        for name in CONTROL_PLANES {
+            arcus_lab::wait_until("new certificates", SOON, || {
+                Ok(self.world.node(name)?.sh(renews).is_ok())
+            })?;
+        }
+        self.on_each("rm /run/renew")?;
+        self.checkout.run(&["verify"], APPLY)?.code(0)?;
+        self.renews()
     }
 
     fn renews_too_late(&self) -> Result<()> {

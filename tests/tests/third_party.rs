@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use arcus_lab::{World, nodes_of, wait_until};
-use arcus_tests::{Checkout, approved, bare, component, outside, stage};
+use arcus_tests::{Checkout, approved, bare, component, offline, outside, stage};
 use serde_json::Value;
 
 /// Time limit for an apply or a drill.
@@ -337,7 +337,7 @@ fn third_party_storage_provides_the_shared_directory() -> Result<()> {
             moose.not_covered()
         })?;
         stage(
-            "a reset removes it, and the next apply finds the files",
+            "a reset removes it, and the next apply, from a bundle, finds the files",
             || {
                 let before = moose.sh("compute01", "sha256sum /grdata/one")?;
                 operator
@@ -346,7 +346,28 @@ fn third_party_storage_provides_the_shared_directory() -> Result<()> {
                 for node in moose.world.nodes() {
                     node.sh("! pgrep mfs && ! command -v mfsmaster && ! grep moosefs /etc/fstab")?;
                 }
-                moose.applied()?;
+                let approve = |name: &str, file: &Path| {
+                    Ok::<_, anyhow::Error>(format!(
+                        "./arcus plugin approve {name} --digest {}",
+                        approved(file)?
+                    ))
+                };
+                let script = [
+                    approve("platform-shelf", &operator.folder().join("shelf.wasm"))?,
+                    approve("storage-moosefs", moosefs)?,
+                    "./arcus bundle create".into(),
+                ];
+                offline::bundle(
+                    &moose.world.node("manage01")?,
+                    operator,
+                    &script.join(" && "),
+                )?;
+                moose
+                    .world
+                    .nodes()
+                    .iter()
+                    .try_for_each(offline::disconnect)?;
+                operator.converged(&["--bundle", "cluster.bundle"], LIMIT)?;
                 let is_back = || {
                     Ok(moose
                         .sh("compute01", "timeout 10 sha256sum /grdata/one")

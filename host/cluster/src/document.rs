@@ -52,6 +52,8 @@ pub struct Document {
     pub agent: Option<BTreeMap<String, Value>>,
     /// Plugin for the platform.
     pub platform: Option<Section>,
+    /// Plugin that saves Kubernetes and the files of volumes outside the cluster.
+    pub backup: Option<Section>,
     /// Settings of `arcus preflight`.
     #[serde(default)]
     pub preflight: Preflight,
@@ -64,7 +66,7 @@ pub struct Document {
 // Patterns, each with its description in error messages.
 const LABEL: &str = "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$";
 const NODE_NAME: &str = r"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$";
-const PLUGIN_NAME: &str = "^(storage|gateway|kubernetes|network|ingress|platform|preflight|migrate)-[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$";
+const PLUGIN_NAME: &str = "^(storage|gateway|kubernetes|network|ingress|backup|platform|preflight|migrate)-[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$";
 const HOST: &str = r"^([0-9A-Za-z]([0-9A-Za-z_-]*[0-9A-Za-z])?(\.[0-9A-Za-z]([0-9A-Za-z_-]*[0-9A-Za-z])?)*\.?|[0-9a-fA-F:.]*:[0-9a-fA-F:.]*)$";
 const USER: &str = r"^[a-zA-Z_][a-zA-Z0-9_.-]{0,31}$";
 const UUID: &str = "^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$";

@@ -39,6 +39,8 @@ pub struct Cluster {
     pub fast_failover: bool,
     /// Plugin for the platform.
     pub platform: Option<Use>,
+    /// Plugin for backups.
+    pub backup: Option<Use>,
     /// Requirements that are not enforced. Every plan lists them.
     pub relax: Vec<Relaxation>,
     /// Paths of plugins that are not built in, by name. They are relative to the folder of the file, and inside it.
@@ -66,6 +68,7 @@ impl Cluster {
             &self.agent,
             &self.ingress,
             &self.platform,
+            &self.backup,
         ];
         self.machines
             .iter()
@@ -148,19 +151,22 @@ pub enum Concern {
     Machines,
     /// The platform.
     Platform,
+    /// Copies of the cluster's data in another place.
+    Backup,
     /// Moving data from one storage to another. Has no section of its own.
     Migration,
 }
 
 impl Concern {
     /// Concerns whose section selects a plugin, in the order of the file.
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 7] = [
         Self::Storage,
         Self::Gateway,
         Self::Kubernetes,
         Self::Network,
         Self::Ingress,
         Self::Platform,
+        Self::Backup,
     ];
 
     /// The key in the file, which is also the first part of a plugin's name.
@@ -174,6 +180,7 @@ impl Concern {
             Self::Agent => "agent",
             Self::Machines => "machines",
             Self::Platform => "platform",
+            Self::Backup => "backup",
             Self::Migration => "migrate",
         }
     }

@@ -89,6 +89,13 @@ agent:
   # Services of type LoadBalancer get the virtual address.
   load-balancer: true
 
+# Saves Kubernetes and the files of volumes every day, outside the cluster. Give its password once:
+# `arcus apply --secret backup-password=prompt`.
+# backup:
+#   use: restic
+#   restic:
+#     repository: rest:https://backup.example:8000/cluster
+
 # Requirements that are not enforced. `arcus preflight` shows their names, and every plan lists them.
 preflight:
   relax: []

@@ -249,7 +249,7 @@ fn the_template_is_valid_with_real_addresses() {
     let filled = cluster(&text.replace("192.0.2.", "10.1.2."));
     assert!(filled.notes.is_empty(), "{:?}", filled.notes);
     assert_eq!((filled.name.as_str(), filled.id), ("demo", id));
-    assert_eq!(filled.uses().count(), 6);
+    assert_eq!(filled.uses().count(), 7);
     // Without changes, it only has a warning about its addresses.
     let as_is = cluster(&text);
     assert_eq!(codes(&as_is.notes), ["cluster.example-address"]);

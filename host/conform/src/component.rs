@@ -99,7 +99,11 @@ impl Sandboxed {
                     let denials = vet::offers::kubernetes(manifest, nodes, &offer);
                     Ok(checked(&offer, denials))
                 }
-                Concern::Platform | Concern::Ingress | Concern::Agent | Concern::Machines => {
+                Concern::Platform
+                | Concern::Ingress
+                | Concern::Agent
+                | Concern::Machines
+                | Concern::Backup => {
                     let requirements = self.plugin.requirements(input).await?;
                     let denials = vet::offers::requirements(manifest, nodes, &requirements);
                     Ok(checked(&requirements, denials))

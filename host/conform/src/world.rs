@@ -320,7 +320,11 @@ fn other_milestones(concern: Concern) -> &'static [&'static str] {
             VIP_ANSWERING,
         ],
         Concern::Machines => &[],
-        Concern::Platform | Concern::Migration | Concern::Ingress | Concern::Agent => &[
+        Concern::Platform
+        | Concern::Migration
+        | Concern::Ingress
+        | Concern::Agent
+        | Concern::Backup => &[
             STORAGE_READY,
             STORAGE_CLIENT,
             STORAGE_MOUNTED,

@@ -1,6 +1,7 @@
 //! The parts of an opened cluster: nodes, plugins, secrets, probes and the lock.
 
 pub mod admission;
+pub mod bundle;
 pub mod compat;
 pub mod endpoints;
 pub mod goals;
@@ -13,6 +14,7 @@ pub mod on_nodes;
 pub mod plugins;
 pub mod preparation;
 pub mod prober;
+pub mod restore;
 pub mod scope;
 pub mod secrets;
 mod shortcuts;

@@ -169,6 +169,14 @@ impl Engine {
         keep_file(&self.site);
     }
 
+    /// What a bundle for this cluster must have.
+    ///
+    /// # Errors
+    /// If a plugin fails, or asks for what it may not.
+    pub async fn downloads(&self) -> Result<arcus_bundle::Needs, Fault> {
+        crate::cluster::bundle::needs(&self.site.plugins, &self.site.file).await
+    }
+
     /// Deletes that copy after a reset: the machines are new again.
     pub fn forget_file(&self) {
         applied::forget(&self.site.folder, &self.site.cluster);

@@ -25,10 +25,12 @@ pub enum Export {
     Reset,
     BeforeReboot,
     AfterReboot,
+    Restore,
+    Downloads,
 }
 
 impl Export {
-    pub(crate) const ALL: [Self; 22] = [
+    pub(crate) const ALL: [Self; 24] = [
         Self::Plan,
         Self::EvaluateGoals,
         Self::Pending,
@@ -51,6 +53,8 @@ impl Export {
         Self::Reset,
         Self::BeforeReboot,
         Self::AfterReboot,
+        Self::Restore,
+        Self::Downloads,
     ];
 
     /// Interface and function, as in the contract.
@@ -78,6 +82,8 @@ impl Export {
             Self::Reset => ("maintenance", "reset"),
             Self::BeforeReboot => ("maintenance", "before-reboot"),
             Self::AfterReboot => ("maintenance", "after-reboot"),
+            Self::Restore => ("restore", "restore"),
+            Self::Downloads => ("downloads", "downloads"),
         }
     }
 }

@@ -11,8 +11,8 @@ use arcus_contract::{
     actions::Desired,
     checks::{Check, Drill, GoalInput, Observation, Verdict, Verified},
     inputs::{
-        FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, Opening, RequirementSet,
-        StorageOffer,
+        DownloadSet, FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, Opening,
+        RequirementSet, RestoreRequest, StorageOffer,
     },
     types::Problem,
 };
@@ -260,6 +260,30 @@ impl Plugin {
             .call(Export::Reset, Some(Arc::new(asker)), (input, delete_data))
             .await?;
         self.at_most(Export::Reset, self.settle(Export::Reset, given)?)
+    }
+
+    /// What a bundle needs besides the packages of the manifest.
+    pub async fn downloads(&self, input: &Input) -> Result<DownloadSet, Failure> {
+        if !self.exports(Export::Downloads) {
+            return Ok(DownloadSet::default());
+        }
+        self.call_offline(Export::Downloads, input).await
+    }
+
+    /// The steps of one stage of a restore.
+    pub async fn restore(
+        &self,
+        asker: impl Asker + 'static,
+        input: &Input,
+        request: &RestoreRequest,
+    ) -> Result<Desired, Failure> {
+        if !self.exports(Export::Restore) {
+            return Ok(Desired::default());
+        }
+        let (given,): Given<Desired> = self
+            .call(Export::Restore, Some(Arc::new(asker)), (input, request))
+            .await?;
+        self.at_most(Export::Restore, self.settle(Export::Restore, given)?)
     }
 
     /// The steps of a function that concerns one node. None if the plugin does not export it.

@@ -19,8 +19,8 @@ use arcus_contract::{
     actions::Desired,
     checks::{Check, Drill, GoalInput, Observation, Verdict, Verified},
     inputs::{
-        FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, Opening, RequirementSet,
-        StorageOffer,
+        DownloadSet, FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, Opening,
+        RequirementSet, RestoreRequest, StorageOffer,
     },
     types::Problem,
 };
@@ -463,6 +463,10 @@ fn typecheck(export: Export, ty: &ComponentFunc, pre: &InstancePre<Guest>) -> wa
             ty.typecheck::<(&Input,), (Result<Desired, Problems>,)>(types)
         }
         Export::Reset => ty.typecheck::<(&Input, bool), (Result<Desired, Problems>,)>(types),
+        Export::Restore => {
+            ty.typecheck::<(&Input, &RestoreRequest), (Result<Desired, Problems>,)>(types)
+        }
+        Export::Downloads => ty.typecheck::<(&Input,), (Result<DownloadSet, Problems>,)>(types),
         Export::Openings => ty.typecheck::<(&Input,), (Result<Vec<Opening>, Problems>,)>(types),
         Export::RemoveNode | Export::FenceNode | Export::BeforeReboot | Export::AfterReboot => {
             ty.typecheck::<(&Input, &str), (Result<Desired, Problems>,)>(types)

@@ -49,6 +49,8 @@ impl Default for Network {
 /// A request.
 pub(crate) enum Method<'a> {
     Get(&'a str),
+    /// Writes the body of a good answer to this file.
+    Save(&'a std::path::Path),
     Head,
     Post,
     /// Content and its media type.
@@ -114,11 +116,11 @@ impl Client {
         let authorization = authorization.map(header).transpose()?;
         let query = query.iter().copied();
         let response = match method {
-            Method::Get(_) | Method::Head => {
-                let request = if let Method::Get(accept) = method {
-                    self.agent.get(url).header(ACCEPT, *accept)
-                } else {
-                    self.agent.head(url).header(ACCEPT, "*/*")
+            Method::Get(_) | Method::Save(_) | Method::Head => {
+                let request = match method {
+                    Method::Get(accept) => self.agent.get(url).header(ACCEPT, *accept),
+                    Method::Save(_) => self.agent.get(url).header(ACCEPT, "*/*"),
+                    _ => self.agent.head(url).header(ACCEPT, "*/*"),
                 };
                 let request = request.query_pairs(query);
                 match authorization {
@@ -145,7 +147,30 @@ impl Client {
                 }
             }
         };
-        read(response.map_err(failed)?, url, most)
+        let mut response = response.map_err(failed)?;
+        if let Method::Save(path) = method
+            && response.status() == 200
+        {
+            let mut body = response.body_mut().as_reader().take(most);
+            let saved = std::fs::File::create(path)
+                .and_then(|mut file| std::io::copy(&mut body, &mut file));
+            saved.map_err(|error| failed(error.into()))?;
+            return Ok(Reply {
+                status: 200,
+                headers: HeaderMap::new(),
+                body: Vec::new(),
+            });
+        }
+        // The answer is only an error message.
+        read(
+            response,
+            url,
+            if let Method::Save(_) = method {
+                most.min(1 << 20)
+            } else {
+                most
+            },
+        )
     }
 }
 

@@ -22,6 +22,7 @@ mod client;
 mod fault;
 #[cfg(test)]
 mod fuzz;
+mod image;
 mod login;
 mod place;
 mod registry;
@@ -30,6 +31,7 @@ pub use artefact::{Artefact, Described};
 pub use bundle::{Bundled, is_bundle, read, write};
 pub use client::Network;
 pub use fault::Fault;
+pub use image::{Image, Store};
 pub use login::{Login, Logins};
 pub use place::{Place, Version};
 pub use registry::{Pulled, Pushed, Registry};

@@ -261,6 +261,25 @@ impl<'a> Registry<'a> {
         })
     }
 
+    /// A manifest or a blob of an image. `origin`: the registry in the image's name, which a mirror must know.
+    pub(crate) fn get(
+        &self,
+        method: &Method<'_>,
+        path: &str,
+        origin: &str,
+        most: u64,
+    ) -> Result<Reply, Fault> {
+        let url = format!("{}/{path}", self.base);
+        let query = if origin == self.place.host {
+            String::new()
+        } else {
+            format!("?ns={origin}")
+        };
+        // Large registries redirect both to other hosts.
+        let reply = self.request(method, &format!("{url}{query}"), &[], most, true)?;
+        self.expect(reply, 200, &url)
+    }
+
     fn upload(&self, content: &[u8]) -> Result<(), Fault> {
         let digest = digest(content);
         let url = format!("{}/blobs/{digest}", self.base);
@@ -316,7 +335,7 @@ impl<'a> Registry<'a> {
                     let to = reply
                         .header("location")
                         .ok_or_else(|| self.nonsense(&url, "its redirect has no location"))?;
-                    if !matches!(method, Method::Get(_) | Method::Head) {
+                    if !matches!(method, Method::Get(_) | Method::Save(_) | Method::Head) {
                         let why = "but uploads do not follow redirects";
                         return Err(refused_redirect(&url, to, why));
                     }

@@ -34,10 +34,7 @@ pub const VERSION: &str = match option_env!("ARCUS_VERSION") {
 
 const AFTER_HELP: &str = "\
 First steps:
-  arcus init          write cluster.yaml
-  arcus trust         accept the nodes' host keys
-  arcus plan          show what apply would change
-  arcus apply         check the machines, change them, then verify
+  arcus init, then arcus trust, arcus plan and arcus apply
 
 Exit codes:
   0 success                1 a step failed          2 changes or risks pending
@@ -167,6 +164,9 @@ pub struct Bind {
     /// File for the artifact NAME of a plugin [env: ARCUS_ARTIFACT_NAME]
     #[arg(long = "artifact", global = true, hide = true, value_name = "NAME=PATH", value_hint = ValueHint::FilePath)]
     pub artifacts: Vec<String>,
+    /// Take packages, images and artifacts from this file of `arcus bundle create`
+    #[arg(long, global = true, hide = true, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub bundle: Option<PathBuf>,
     /// Source of the secret NAME of a plugin: env:VARIABLE, file:PATH or prompt [env: ARCUS_SECRET_NAME]
     #[arg(
         long = "secret",
@@ -288,6 +288,17 @@ pub enum Command {
         #[command(flatten)]
         flags: ApplyFlags,
     },
+    /// Collect all downloads in one file, for machines without a network
+    #[command(
+        subcommand,
+        after_help = "Example:\n  arcus bundle create cluster.bundle --images-of shop.yaml"
+    )]
+    Bundle(Bundle),
+    /// Restore one claim, or the whole cluster, from the backup
+    #[command(
+        after_help = "Examples:\n  arcus restore --secret backup-password=prompt\n  arcus restore --claim default/shop --before '2026-05-01 10:00'"
+    )]
+    Restore(Restore),
     /// Release the lock of a run that has died
     #[command(after_help = "Example:\n  arcus unlock --run 20260501-100000-ab")]
     Unlock(Unlock),
@@ -404,8 +415,42 @@ pub struct Apply {
     pub flags: ApplyFlags,
 }
 
-/// Options of all commands that apply a plan.
+#[derive(Debug, Subcommand)]
+pub enum Bundle {
+    /// Download what the cluster file needs; run it on a connected machine with the system of the nodes
+    #[command(
+        after_help = "Files given with --artifact are included.\n\nExamples:\n  arcus bundle create cluster.bundle --images-of shop.yaml\n  arcus apply --bundle cluster.bundle"
+    )]
+    Create(CreateBundle),
+}
+
 #[derive(Debug, Args)]
+pub struct CreateBundle {
+    /// The file to write
+    #[arg(value_name = "BUNDLE", default_value = "cluster.bundle", value_hint = ValueHint::FilePath)]
+    pub out: PathBuf,
+    /// Also include this container image
+    #[arg(long, value_name = "IMAGE")]
+    pub image: Vec<String>,
+    /// Also include the images of the Kubernetes objects in this YAML file
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub images_of: Vec<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+pub struct Restore {
+    /// Restore only the files of this claim, into the running cluster
+    #[arg(long, value_name = "NAMESPACE/NAME")]
+    pub claim: Option<String>,
+    /// Use the last backup before this time, in the time zone of this machine
+    #[arg(long, value_name = "TIME")]
+    pub before: Option<String>,
+    #[command(flatten)]
+    pub flags: ApplyFlags,
+}
+
+/// Options of all commands that apply a plan.
+#[derive(Debug, Clone, Args)]
 pub struct ApplyFlags {
     /// Show the plan and apply no step
     #[arg(long)]

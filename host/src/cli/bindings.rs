@@ -23,6 +23,7 @@ pub fn bindings(
 ) -> Result<Bindings, Fault> {
     let mut bindings = Bindings {
         built_in: arcus_embedded::artifacts(),
+        bundle: bind.bundle.as_deref().map(bundle).transpose()?,
         ..Bindings::default()
     };
     for (name, path) in environment.with_prefix("ARCUS_ARTIFACT_") {
@@ -52,6 +53,16 @@ pub fn bindings(
             .insert(name.to_owned(), Hidden::from(value.expose_secret()));
     }
     Ok(bindings)
+}
+
+fn bundle(path: &Path) -> Result<std::sync::Arc<arcus_bundle::Bundle>, Fault> {
+    arcus_bundle::Bundle::open(path)
+        .map(Into::into)
+        .map_err(|error| {
+            let message = format!("cannot use the bundle {}: {error}", path.display());
+            Fault::new(Kind::Input, "bundle.unreadable", message)
+                .help("copy it again, or run `arcus bundle create`")
+        })
 }
 
 fn pair<'a>(given: &'a str, form: &str) -> Result<(&'a str, &'a str), Fault> {
@@ -148,6 +159,7 @@ mod tests {
     ) -> Result<Bindings, Fault> {
         let console = Console::new(Format::Text, true, Terminal::none());
         let bind = Bind {
+            bundle: None,
             artifacts: artifacts.iter().map(|one| (*one).to_owned()).collect(),
             secrets: secrets.iter().map(|one| (*one).to_owned()).collect(),
         };

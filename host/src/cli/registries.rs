@@ -57,6 +57,13 @@ impl Registries {
         Ok(Self { logins, network })
     }
 
+    /// For the layers of images, which can be large. `plain`: a host that the cluster file names with `http://`.
+    pub fn for_images(mut self, plain: Option<&str>) -> Self {
+        self.network.patience = std::time::Duration::from_secs(3600);
+        self.network.plain.extend(plain.map(str::to_owned));
+        self
+    }
+
     /// Prepares the access. Does not connect yet.
     pub fn open(&self, place: &Place) -> Result<Registry<'_>, Fault> {
         Registry::open(place, &self.logins, &self.network).map_err(to_fault)

@@ -52,6 +52,13 @@ impl Plugin for Agent {
         Ok(config::requirements(cluster))
     }
 
+    fn downloads(cluster: &Cluster<Config>) -> Result<DownloadSet, Vec<Problem>> {
+        Ok(DownloadSet {
+            images: vec![cluster.config.drill_image.clone()],
+            ..DownloadSet::default()
+        })
+    }
+
     fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
         config::mistakes_in_offers(cluster)
     }
@@ -82,4 +89,4 @@ impl Plugin for Agent {
     }
 }
 
-arcus_sdk::export!(agent + requirements + membership + fencing + pending + drills + maintenance: Agent);
+arcus_sdk::export!(agent + requirements + membership + fencing + pending + drills + downloads + maintenance: Agent);

@@ -117,6 +117,13 @@ impl Plugin for Traefik {
         })
     }
 
+    fn downloads(cluster: &Cluster<Config>) -> Result<DownloadSet, Vec<Problem>> {
+        Ok(DownloadSet {
+            images: vec![cluster.config.image.clone()],
+            ..DownloadSet::default()
+        })
+    }
+
     fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
         let mut found = Vec::from_iter(addon::offer(cluster, "Traefik").err());
         let machines = cluster.requirements.machines.iter();
@@ -171,4 +178,4 @@ fn is_ready(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
 }
 
-arcus_sdk::export!(ingress + requirements + firewall: Traefik);
+arcus_sdk::export!(ingress + requirements + downloads + firewall: Traefik);

@@ -1,27 +1,65 @@
 //! Renews the certificates of control planes before they expire. They are valid for one year.
 
 use crate::config::Config;
+use crate::join::Prepared;
 use crate::state::State;
 use crate::{layout, membership, paths};
 use arcus_kubernetes::checks::RENEW_DAYS;
 use arcus_sdk::prelude::*;
+use arcus_sdk::{FileSpec, timer::Hourly};
 
 /// Time in seconds until the control plane runs again. The kubelet waits up to five minutes if a program failed often.
 const RESTART_S: u32 = 360;
 
-/// Renews the certificates, and ends the programs that use them. The kubelet starts these again. One program does both,
-/// so that nothing runs with an old certificate after an interruption. Only programs in the machine's own network end:
-/// pods can have others with the same name. etcd keeps running, because it reads its certificates for each connection
-/// (<https://etcd.io/docs/v3.5/op-guide/security/#notes-for-tls-authentication>).
-const RENEW: &str = "#!/bin/sh\n\
-    # Written by Arcus.\n\
-    set -e\n\
-    kubeadm certs renew all\n\
-    old=$(pgrep --ns 1 --nslist net -x 'kube-(apiserver|controller|scheduler)') || [ $? = 1 ]\n\
-    kill $old 2>/dev/null || :\n\
-    # The API server accepts no more connections, but would wait a minute for clients that watch objects.\n\
-    sleep 5\n\
-    kill -KILL $old 2>/dev/null || :\n";
+fn program() -> FileSpec {
+    file(paths::RENEW)
+        .content(include_str!("renew.sh"))
+        .mode(0o700)
+}
+
+/// Renews them earlier than an apply does.
+fn timer(cluster: &Cluster<Config>) -> Hourly<'_> {
+    let nodes = layout::control_planes(cluster);
+    let addresses = Vec::from_iter(nodes.iter().map(|node| node.address.as_str()));
+    Hourly {
+        name: "arcus-certificates",
+        description: "Renew the certificates of Kubernetes before they expire",
+        command: format!("{} when-due {}", paths::RENEW, addresses.join(" ")),
+        nodes,
+    }
+}
+
+/// Adds the steps that let control planes renew their certificates without Arcus.
+pub fn plan_timers(
+    cluster: &Cluster<Config>,
+    prepared: &Prepared,
+    joined: &[Planned],
+    plan: &mut Plan,
+) {
+    let timer = timer(cluster);
+    for node in &timer.nodes {
+        let written = plan
+            .file("timer-program", node, program())
+            .after(&prepared[&node.name]);
+        timer.plan(node, &[written], plan).after(joined);
+    }
+}
+
+/// Removes the timer from a node that leaves.
+pub fn remove_timer(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) {
+    let timer = timer(cluster);
+    if cluster
+        .ask_one(node, probe::service(timer.unit()))
+        .is_known_and(Option::is_some)
+    {
+        timer.remove(node, plan);
+    }
+}
+
+/// Adds the check `renewal`.
+pub fn verify_timers(cluster: &Cluster<Config>, checks: &mut Checks) {
+    timer(cluster).verify(cluster, "renewal", &[program()], checks);
+}
 
 /// Adds steps for control planes whose certificates expire soon, one after the other.
 pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
@@ -33,8 +71,7 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
         if days.is_none_or(|days| days >= RENEW_DAYS) {
             continue;
         }
-        let program = file(paths::RENEW).content(RENEW).mode(0o700);
-        let program = plan.file("renewal", node, program).after(&before);
+        let program = plan.file("renewal", node, program()).after(&before);
         let renewed = plan
             .job("renew", node, [paths::RENEW])
             .until(

@@ -4,6 +4,11 @@ use arcus_kubernetes::objects::Volumes;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
+/// Where `region: china` gets the images of Kubernetes.
+pub const CHINA: &str = "registry.aliyuncs.com/google_containers";
+/// The argument of the API server that names the key for Secrets.
+pub const ENCRYPTION: &str = "encryption-provider-config";
+
 /// Settings of the plugin in the cluster file. `manifest.toml` describes them.
 #[derive(Debug, serde::Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -72,12 +77,17 @@ pub enum Region {
 }
 
 impl Config {
+    /// Whether a new cluster gets the key of Arcus for its Secrets. The operator's own configuration wins.
+    pub(crate) fn wants_key(&self) -> bool {
+        !self.api_server.contains_key(ENCRYPTION)
+    }
+
     /// The repository of Kubernetes' own images.
     pub fn image_repository(&self) -> &str {
         self.image_repository
             .as_deref()
             .unwrap_or(match self.region {
-                Some(Region::China) => "registry.aliyuncs.com/google_containers",
+                Some(Region::China) => CHINA,
                 None => "registry.k8s.io",
             })
     }

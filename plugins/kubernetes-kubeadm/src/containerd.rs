@@ -85,12 +85,19 @@ version = 2
 
 /// Settings of registries, by name: the private one and the mirrors of the operator, and those that a platform brings.
 /// containerd reads these files at each download.
-pub fn registries(config: &Config, brought: &[Registry]) -> BTreeMap<String, Vec<Piece>> {
+/// `has_bundle`: the node asks its own mirror first.
+pub fn registries(
+    config: &Config,
+    brought: &[Registry],
+    has_bundle: bool,
+) -> BTreeMap<String, Vec<Piece>> {
     let private = config.private_registry.as_deref();
-    let own = private.map(|name| {
-        let url = format!("https://{name}");
-        (name.to_owned(), hosts(&[url], None, private))
-    });
+    let local = Vec::from_iter(has_bundle.then(|| format!("http://{}", arcus_sdk::bundle::MIRROR)));
+    let hosts_of = |(name, urls): (String, Vec<String>)| {
+        (name, hosts(&[local.clone(), urls].concat(), None, private))
+    };
+    let own = private.map(|name| (name.to_owned(), vec![format!("https://{name}")]));
+    let others = has_bundle.then(|| ("_default".to_owned(), Vec::new()));
     // A platform must not get the operator's login.
     let brought = brought.iter().map(|registry| {
         (
@@ -98,9 +105,8 @@ pub fn registries(config: &Config, brought: &[Registry]) -> BTreeMap<String, Vec
             hosts(&registry.urls, Some(registry), None),
         )
     });
-    let mirrors = config.mirrors().into_iter();
-    let mirrors = mirrors.map(|(name, urls)| (name, hosts(&urls, None, private)));
-    brought.chain(own).chain(mirrors).collect()
+    let given = others.into_iter().chain(own).chain(config.mirrors());
+    brought.chain(given.map(hosts_of)).collect()
 }
 
 /// The URLs to download from, with the login and certificate of the registry. `private`: the host that gets the

@@ -62,6 +62,11 @@ impl Installed {
         value
     }
 
+    /// Whether the API server has the key of Arcus for Secrets.
+    pub fn has_key(&self) -> bool {
+        self.text.contains(crate::paths::KEY)
+    }
+
     /// Whether etcd runs on machines of its own.
     pub fn has_external_etcd(&self) -> bool {
         self.text.lines().any(|line| line.trim() == "external:")

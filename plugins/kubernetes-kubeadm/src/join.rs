@@ -5,7 +5,7 @@ use crate::config::Config;
 use crate::machine::{self, KUBELET_UNIT};
 use crate::state::{Standing, State};
 use crate::version::Version;
-use crate::{etcd, job, kubeadm, layout, membership, paths};
+use crate::{encryption, etcd, job, kubeadm, layout, membership, paths};
 use arcus_kubernetes::api::{self, Listed};
 use arcus_kubernetes::objects;
 use arcus_sdk::prelude::*;
@@ -443,6 +443,8 @@ fn join(
         .file("configure", node, settings)
         .title("write the settings for `kubeadm join`")
         .after(before);
+    let needs_key = layout::is_control_plane(node) && state.encrypts();
+    let key = needs_key.then(|| encryption::copy(state, node, before, plan));
     let mut argv = vec!["kubeadm", "join", "--config", paths::CONFIG];
     if kubeadm::ignores_all(&cluster.config) {
         argv.extend(["--ignore-preflight-errors", "all"]);
@@ -464,7 +466,8 @@ fn join(
         .until(requests, format!("the API lists {}", node.name), 60)
         .title(format!("add {} as {what}", node.name))
         .timeout_s(JOIN_S)
-        .after([&authority, &discovery, &settings]);
+        .after([&authority, &discovery, &settings])
+        .after(&key);
     match state.exists() {
         // Without an answer of the API, nothing can join.
         true => job.known(&state.listed),

@@ -1,6 +1,6 @@
 //! The configuration of kubeadm: for the first control plane, for invitations to new nodes, and for these nodes.
 
-use crate::config::Config;
+use crate::config::{Config, ENCRYPTION};
 use crate::installed::Installed;
 use crate::layout::{self, Endpoint, PORT};
 use crate::signs::Signs;
@@ -210,21 +210,20 @@ fn cluster_configuration(
     if !config.names.is_empty() {
         server.insert("certSANs".into(), json!(config.names));
     }
-    if !config.api_server.is_empty() {
-        server.insert(
-            "extraArgs".into(),
-            arguments(version, config.api_server.clone()),
-        );
-    }
-    if !server.is_empty() {
-        value["apiServer"] = Value::Object(server);
-    }
+    let key = config
+        .wants_key()
+        .then(|| (ENCRYPTION.into(), paths::KEY.into()));
+    server.insert(
+        "extraArgs".into(),
+        arguments(version, key.into_iter().chain(config.api_server.clone())),
+    );
+    value["apiServer"] = Value::Object(server);
     for component in failover::COMPONENTS
         .iter()
         .filter(|_| cluster.fast_failover)
     {
         let election = failover::ELECTION.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        value[component] = json!({ "extraArgs": arguments(version, election.into()) });
+        value[component] = json!({ "extraArgs": arguments(version, election) });
     }
     let is_official = config.image_repository() == "registry.k8s.io";
     if let Some(repository) = version.coredns().filter(|_| is_official) {
@@ -275,13 +274,13 @@ pub fn ignores_system(config: &Config) -> bool {
 }
 
 /// Arguments of a program of Kubernetes.
-fn arguments(version: Version, all: BTreeMap<String, String>) -> Value {
+fn arguments(version: Version, all: impl IntoIterator<Item = (String, String)>) -> Value {
     match version.lists_arguments() {
         true => all
             .into_iter()
             .map(|(name, value)| json!({ "name": name, "value": value }))
             .collect(),
-        false => json!(all),
+        false => json!(BTreeMap::from_iter(all)),
     }
 }
 

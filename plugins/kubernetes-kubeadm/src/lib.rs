@@ -1,11 +1,13 @@
 //! Runs Kubernetes on the nodes with kubeadm: control planes behind one address, and workers.
 
 mod adopt;
+mod backup;
 mod certificates;
 mod change_endpoint;
 mod config;
 mod containerd;
 mod drills;
+mod encryption;
 mod etcd;
 mod failover;
 mod init;
@@ -97,6 +99,8 @@ impl Plugin for Kubeadm {
                 (node.name.clone(), steps)
             })
             .collect();
+        encryption::plan(&state, &mut prepared, plan);
+        backup::plan(cluster, &mut prepared, plan);
         let restored = parts::plan(cluster, &state, &prepared, plan);
         let mut address = change_endpoint::plan(cluster, &state, &prepared, plan);
         let changed = settings::plan(cluster, &state, &mut prepared, &address.done, plan);
@@ -113,9 +117,9 @@ impl Plugin for Kubeadm {
             membership::snapshot(&state, membership::RECENT, &listed, plan);
         }
         objects::plan(cluster, &state, &listed, plan);
+        certificates::plan_timers(cluster, &prepared, &listed, plan);
         let joined = listed.clone();
         let mut started = listed;
-        started.extend(name_servers::plan(cluster, &state, plan));
         started.extend(address.done.iter().cloned());
         still_there(cluster, &state.listed, plan);
         layout::warn_of_one_address(cluster, state.endpoint.address, plan);
@@ -143,6 +147,7 @@ impl Plugin for Kubeadm {
             started.extend(failover::plan(cluster, &state, &settled, &after, plan));
         }
         started.extend(rewrites);
+        started.extend(name_servers::plan(cluster, &state, &started, plan));
         started.extend(restored);
         system_pods::wait(cluster, &state, &started, plan);
         Ok(())
@@ -164,6 +169,7 @@ impl Plugin for Kubeadm {
             .on("certificates", join::has_certificates)
             .on("snapshot", membership::is_saved)
             .on("keep-snapshot", membership::is_saved)
+            .on("keep-key", membership::is_saved)
             .on("expel", membership::is_expelled)
             .on("delete", admin::is_deleted)
             .on("clean", membership::is_clean)
@@ -173,6 +179,7 @@ impl Plugin for Kubeadm {
             .on("ready", join::is_ready)
             .on("returned", join::has_returned)
             .on("apply-objects", objects::are_applied)
+            .on("name-servers", name_servers::have_settled)
             .on("spread-name-servers", name_servers::are_spread)
             .on("system-pods", system_pods::are_ready)
             .on("reach", change_endpoint::is_valid)
@@ -227,6 +234,7 @@ impl Plugin for Kubeadm {
         node: &Node,
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
+        certificates::remove_timer(cluster, node, plan);
         remove_node::plan(cluster, node, plan)
     }
 
@@ -257,6 +265,21 @@ impl Plugin for Kubeadm {
         maintenance::after_reboot(cluster, node, plan)
     }
 
+    fn restore(
+        cluster: &Cluster<Config>,
+        request: &RestoreRequest,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        Ok(backup::restore(cluster, request, plan)?)
+    }
+
+    fn downloads(cluster: &Cluster<Config>) -> Result<DownloadSet, Vec<Problem>> {
+        Ok(repository::downloads(
+            &cluster.config,
+            Version::supported(&cluster.config.version)?,
+        ))
+    }
+
     fn pending(cluster: &Cluster<Config>) -> Result<Vec<Problem>, Vec<Problem>> {
         pending::find(cluster)
     }
@@ -283,4 +306,4 @@ impl Kubernetes for Kubeadm {
     }
 }
 
-arcus_sdk::export!(kubernetes + requirements + membership + firewall + maintenance + pending + drills + preflight: Kubeadm);
+arcus_sdk::export!(kubernetes + requirements + membership + firewall + maintenance + restore + downloads + pending + drills + preflight: Kubeadm);

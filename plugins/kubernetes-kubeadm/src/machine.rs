@@ -18,7 +18,7 @@ const SYSCTLS: [(&str, &str); 3] = [
 const FILTERS_BRIDGES: &str = "net.bridge.bridge-nf-call-iptables";
 
 /// The programs of Kubernetes. Packages and artifacts have the same names.
-const PROGRAMS: [&str; 3] = ["kubeadm", "kubelet", "kubectl"];
+pub const PROGRAMS: [&str; 3] = ["kubeadm", "kubelet", "kubectl"];
 /// Configuration files are read up to this size in bytes.
 const CONFIG_LIMIT: u32 = 65_536;
 /// Docker's package of containerd.
@@ -287,8 +287,8 @@ pub fn plan(
     let has_version = facts
         .kubelet_package()
         .is_some_and(|own| present || own == version);
-    let source =
-        (!config.artifacts && !has_version).then(|| sources.kubernetes(version, &installed, plan));
+    let source = (!config.artifacts && !has_version && cluster.preparation.bundle.is_none())
+        .then(|| sources.kubernetes(version, &installed, plan));
     done.extend(source.clone());
     installed.extend(
         PROGRAMS
@@ -512,7 +512,8 @@ fn runtime(
         );
         before.push(written.after([&folder]));
     }
-    let registries = containerd::registries(config, &cluster.requirements.registries);
+    let has_bundle = cluster.preparation.bundle.is_some() || signs.first("bundle").is_some();
+    let registries = containerd::registries(config, &cluster.requirements.registries, has_bundle);
     for path in signs.all("mirror") {
         let name = path.rsplit('/').nth(1).unwrap_or_default();
         if !registries.contains_key(name) {

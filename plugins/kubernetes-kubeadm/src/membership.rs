@@ -69,9 +69,15 @@ pub fn snapshot(state: &State<'_>, age: &str, after: &[Planned], plan: &mut Plan
         .title("save a snapshot of etcd")
         .timeout_s(600)
         .after(after);
+    let key = state.encrypts().then(|| {
+        plan.fetch("keep-key", leader, paths::KEY, "encryption-key.yaml")
+            .until(found(), expect, 10)
+            .after([&saved])
+    });
     plan.fetch("keep-snapshot", leader, paths::SNAPSHOT, "etcd.db")
         .until(found(), expect, 10)
         .after([&saved])
+        .after(&key)
 }
 
 /// Evaluates `snapshot` and `keep-snapshot`.

@@ -11,8 +11,13 @@ use arcus_sdk::prelude::*;
 const SPREAD_S: u32 = 180;
 
 /// Adds the step, if there is another control plane. [`crate::system_pods`] waits until they are ready: as a part of
-/// this goal, that would restart them whenever one is not.
-pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) -> Option<Planned> {
+/// this goal, that would restart them whenever one is not. `after`: steps that can replace them.
+pub fn plan(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    after: &[Planned],
+    plan: &mut Plan,
+) -> Option<Planned> {
     let planes = layout::control_planes(cluster);
     if planes.len() < 2 {
         return None;
@@ -25,6 +30,17 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) -> Op
         "deployment",
         "coredns",
     ]);
+    // The scheduler also avoids nodes with pods that are ending. So new ones could all get the one node without any.
+    let settled = plan
+        .wait(
+            "name-servers",
+            state.leader,
+            [probe::query("name-servers", []).on(state.leader)],
+            "no name servers are being replaced",
+            SPREAD_S,
+        )
+        .needs(milestone::KUBERNETES_JOINED, planes)
+        .after(after);
     let spread = plan
         .command("spread-name-servers", state.leader, argv)
         .until(
@@ -33,7 +49,7 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) -> Op
             SPREAD_S,
         )
         .title("spread the name servers over the control planes")
-        .needs(milestone::KUBERNETES_JOINED, planes);
+        .after([&settled]);
     Some(spread)
 }
 
@@ -43,7 +59,23 @@ pub fn replicas(text: &str) -> u32 {
     replicas.and_then(|count| count.parse().ok()).unwrap_or(0)
 }
 
-/// Evaluates `spread-name-servers`. The query prints `2/` for the deployment, and `/k1` for each of its pods.
+/// The query prints `2/` for the deployment, and `/k1` for each of its pods. Before that stands the time at which a pod
+/// ends, or why it has failed. An old pod is among them until its successor is ready.
+fn are_replaced(text: &str) -> bool {
+    text.lines().filter(|line| line.starts_with('/')).count() > replicas(text) as usize
+}
+
+/// Evaluates `name-servers`.
+pub fn have_settled(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let answer = case.get::<Output>(0)?;
+    let text = answer.text();
+    match answer.is_ok() && !are_replaced(&text) && !text.contains("Z/") {
+        true => met(),
+        false => are_spread(cluster, case),
+    }
+}
+
+/// Evaluates `spread-name-servers`.
 pub fn are_spread(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let answer = case.get::<Output>(0)?;
     if !answer.is_ok() {
@@ -53,6 +85,9 @@ pub fn are_spread(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     if replicas(&text) < 2 {
         // None or one is the operator's decision.
         return met();
+    }
+    if are_replaced(&text) {
+        return unmet("the name servers are being replaced");
     }
     let pods = text.lines().filter_map(|line| line.strip_prefix('/'));
     let mut nodes: Vec<&str> = pods.filter(|node| !node.is_empty()).collect();

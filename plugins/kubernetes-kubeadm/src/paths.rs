@@ -53,6 +53,12 @@ pub const READ: &str = "/var/lib/arcus-kubernetes/etcd-new/snapshot";
 pub const RESTORED: &str = "/var/lib/arcus-kubernetes/restored";
 /// Certificate of the cluster's authority.
 pub const CA: &str = "/etc/kubernetes/pki/ca.crt";
+/// Keys and certificates. The container of the API server has the same folder.
+pub const PKI: &str = "/etc/kubernetes/pki";
+/// The key that encrypts Secrets.
+pub const KEY: &str = "/etc/kubernetes/pki/arcus-encryption.yaml";
+/// That of the snapshot that is restored.
+pub const KEY_COPY: &str = "/var/lib/arcus-kubernetes/encryption-key.yaml";
 /// Snapshot of etcd. etcd's container has the same folder.
 pub const SNAPSHOT: &str = "/var/lib/etcd/snapshot.db";
 

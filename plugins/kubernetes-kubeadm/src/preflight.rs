@@ -40,6 +40,9 @@ impl Preflight for Kubeadm {
                 checks.on(node, "kernel-version").evaluate(os, kernel);
             }
         }
+        if cluster.preparation.bundle.is_some() {
+            return Ok(());
+        }
         if !config.image_bundle {
             let images = config.image_repository();
             let private = config.private_registry.as_deref();

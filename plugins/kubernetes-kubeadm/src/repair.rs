@@ -22,7 +22,12 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
         .iter()
         .any(|name| name == restore::ARTIFACT)
     {
-        return Ok(restore::plan(cluster, &state, plan)?);
+        return Ok(restore::plan(
+            cluster,
+            &state,
+            restore::Source::Operator,
+            plan,
+        )?);
     }
     if certificates::expired(&state).is_some() {
         certificates::plan(cluster, &state, plan);

@@ -12,12 +12,12 @@ use arcus_sdk::prelude::*;
 const ANY: &str = "any";
 
 /// The signed repository of this minor version, with a final slash.
-fn kubernetes_url(config: &Config, version: Version, os: &Observed<Os>) -> String {
+fn kubernetes_url(config: &Config, version: Version, is_rpm: bool) -> String {
     let base = match config.region {
         Some(Region::China) => "https://mirrors.aliyun.com/kubernetes-new/core/stable",
         None => "https://pkgs.k8s.io/core:/stable:",
     };
-    let kind = if is_red_hat(os) { "rpm" } else { "deb" };
+    let kind = if is_rpm { "rpm" } else { "deb" };
     format!("{base}/v1.{}/{kind}/", version.minor)
 }
 
@@ -52,7 +52,7 @@ impl<'a> Sources<'a> {
 
     /// `after`: the steps that install curl.
     pub fn kubernetes(&mut self, version: Version, after: &[Planned], plan: &mut Plan) -> Planned {
-        let url = kubernetes_url(&self.cluster.config, version, self.os);
+        let url = kubernetes_url(&self.cluster.config, version, is_red_hat(self.os));
         let key = match is_red_hat(self.os) {
             true => format!("{url}repodata/repomd.xml.key"),
             false => format!("{url}Release.key"),
@@ -107,6 +107,30 @@ impl<'a> Sources<'a> {
     }
 }
 
+/// What a bundle needs.
+pub fn downloads(config: &Config, version: Version) -> DownloadSet {
+    let url = kubernetes_url(config, version, false);
+    let source = |name: &str| PackageSource {
+        name: name.into(),
+        version: config.packages(),
+        repository: Some((url.clone(), format!("{url}Release.key"))),
+    };
+    let images = config.image_repository();
+    let list = format!(
+        "/usr/bin/kubeadm config images list --kubernetes-version v{version} --image-repository {images}"
+    );
+    DownloadSet {
+        packages: crate::machine::PROGRAMS.map(source).to_vec(),
+        images: vec![
+            format!("{images}/pause:{}", version.pause()),
+            config.drill_image.clone(),
+        ],
+        image_lists: vec![list.split(' ').map(str::to_owned).collect()],
+        mirrors: config.mirrors().into_iter().collect(),
+        notes: Vec::new(),
+    }
+}
+
 /// Evaluates `repository` and `docker-repository`.
 pub fn is_offered(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     match case.get::<Output>(0)?.is_ok() {
@@ -126,7 +150,7 @@ pub fn inspect(cluster: &Cluster<Config>, version: Version, nodes: &[&Node], che
         } else {
             "Packages"
         };
-        kubernetes_url(&cluster.config, version, os) + name
+        kubernetes_url(&cluster.config, version, is_red_hat(os)) + name
     };
     let proxy = cluster.preparation.proxy.as_ref();
     let lacking = nodes

@@ -10,12 +10,28 @@ use arcus_sdk::prelude::*;
 
 /// The operator's file.
 pub const ARTIFACT: &str = "etcd-snapshot";
+/// The key of its Secrets, if the cluster has another one.
+const KEY: &str = "encryption-key";
 const PROGRAM: &str = include_str!("restore.sh");
 /// Time in seconds until the API answers with the restored data.
 const START_S: u32 = 300;
 
+/// Where the snapshot comes from.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Source {
+    /// The artifact.
+    Operator,
+    /// A backup plugin has put it on the node. The cluster is new, and has nothing to lose.
+    Backup,
+}
+
 /// Adds the steps. `Err`: no control plane can get the data.
-pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) -> Result<(), Problem> {
+pub fn plan(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    source: Source,
+    plan: &mut Plan,
+) -> Result<(), Problem> {
     let Some((&first, others)) = state.members().split_first() else {
         let message =
             "no control plane that answers has Kubernetes, so a snapshot cannot be restored";
@@ -27,25 +43,26 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) -> Re
         .iter()
         .map(|node| program(node, plan))
         .collect();
-    let copied = plan
-        .file("copy-snapshot", first, snapshot())
-        .title("copy the snapshot to the node")
-        .timeout_s(3600);
+    let (task, copied) = match source {
+        Source::Operator => ("read", copy(cluster, first, plan)),
+        Source::Backup => ("read-backup", Vec::new()),
+    };
     // A damaged snapshot is refused here, while everything still runs.
     let mut before = vec![
-        plan.job("read-snapshot", first, [paths::RESTORE, "read"])
+        plan.job("read-snapshot", first, [paths::RESTORE, task])
             .until(
-                requests(first, [probe::content(paths::READ, 100).on(first)]),
+                requests(source, first, [probe::content(paths::READ, 100).on(first)]),
                 "etcd can read the snapshot",
                 10,
             )
             .title("read the snapshot")
             .timeout_s(1800)
             .after(&programs)
-            .after([&copied]),
+            .after(&copied),
     ];
     // The API answers, so its data can be newer than the snapshot.
-    if state.listed.known().is_some() && !has_snapshot(cluster, first) {
+    if source == Source::Operator && state.listed.known().is_some() && !has_snapshot(cluster, first)
+    {
         before.push(membership::snapshot(
             state,
             membership::FRESH,
@@ -61,7 +78,7 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) -> Re
         ];
         let stopped = plan
             .job("stop-etcd", node, [paths::RESTORE, "stop"])
-            .until(requests(first, left), "its data is moved aside", 10)
+            .until(requests(source, first, left), "its data is moved aside", 10)
             .title("stop the API and etcd, and move the data of etcd aside")
             .timeout_s(600)
             .after(&saved);
@@ -72,22 +89,43 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) -> Re
         probe::query("etcd-health", []).on(first),
         probe::query("ready", []).on(first),
     ];
-    plan.job("restore", first, [paths::RESTORE, "start"])
+    let restored = plan
+        .job("restore", first, [paths::RESTORE, "start"])
         .until(
-            requests(first, answers),
+            requests(source, first, answers),
             "the API answers with the data of the snapshot",
             START_S,
         )
         .of(format!("etcd@{}", first.name))
         .title("replace the data of etcd by the snapshot")
         .timeout_s(1800)
-        .disrupts(Disruption::Data)
         .after(&before);
+    if source == Source::Operator {
+        restored.disrupts(Disruption::Data);
+    }
     let silent = layout::control_planes(cluster).into_iter();
     for node in silent.filter(|node| !state.answers(node)) {
         plan.warn(old_member(node));
     }
     Ok(())
+}
+
+/// Copies the operator's files to the node.
+fn copy(cluster: &Cluster<Config>, first: &Node, plan: &mut Plan) -> Vec<Planned> {
+    let copied = plan.file("copy-snapshot", first, snapshot());
+    let mut steps = vec![
+        copied
+            .title("copy the snapshot to the node")
+            .timeout_s(3600),
+    ];
+    if cluster.artifacts.iter().any(|name| name == KEY) {
+        steps.push(plan.file(
+            "copy-key",
+            first,
+            file(paths::KEY_COPY).artifact(KEY).mode(0o600),
+        ));
+    }
+    steps
 }
 
 /// Writes the program `restore` to a control plane.
@@ -133,9 +171,12 @@ fn has_digest(copy: Option<&FileFact>, note: Option<&FileFact>) -> bool {
 }
 
 /// The probes for [`is_done`], and others.
-fn requests<const N: usize>(first: &Node, others: [Request; N]) -> Vec<Request> {
+fn requests<const N: usize>(source: Source, first: &Node, others: [Request; N]) -> Vec<Request> {
     let mut all = vec![
-        probe::file_is(snapshot()).on(first),
+        match source {
+            Source::Operator => probe::file_is(snapshot()).on(first),
+            Source::Backup => probe::directory(arcus_sdk::backup::RESTORING).on(first),
+        },
         probe::file(paths::SNAPSHOT_COPY).on(first),
         probe::content(paths::RESTORED, 100).on(first),
     ];
@@ -144,38 +185,46 @@ fn requests<const N: usize>(first: &Node, others: [Request; N]) -> Vec<Request> 
 }
 
 /// Whether this snapshot was restored. Later, the others have new data that must stay.
-fn is_done(case: &Case<'_>) -> GoalResult<bool> {
-    is_noted(case, 2)
+fn is_done(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult<bool> {
+    is_noted(cluster, case, 2)
 }
 
 /// Whether the file in the answer at `place` has the digest of this snapshot.
-fn is_noted(case: &Case<'_>, place: usize) -> GoalResult<bool> {
+fn is_noted(cluster: &Cluster<Config>, case: &Case<'_>, place: usize) -> GoalResult<bool> {
     let copy = case.get::<Option<FileFact>>(1)?.as_ref();
     let note = case.get::<Option<FileFact>>(place)?.as_ref();
-    Ok(*case.get::<FileMatch>(0)? == FileMatch::Same && has_digest(copy, note))
+    Ok(match is_of_operator(cluster) {
+        true => *case.get::<FileMatch>(0)? == FileMatch::Same && has_digest(copy, note),
+        // A new cluster has no other note.
+        false => note.is_some(),
+    })
+}
+
+fn is_of_operator(cluster: &Cluster<Config>) -> bool {
+    cluster.artifacts.iter().any(|name| name == ARTIFACT)
 }
 
 /// Evaluates `read-snapshot`.
-pub fn is_read(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match is_done(case)? || is_noted(case, 3)? {
+pub fn is_read(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match is_done(cluster, case)? || is_noted(cluster, case, 3)? {
         true => met(),
         false => unmet("the snapshot was not read"),
     }
 }
 
 /// Evaluates `stop-etcd`.
-pub fn is_stopped(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+pub fn is_stopped(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let has_data = case.get::<Option<DirectoryFact>>(3)?.is_some();
     let starts = case.get::<Option<FileFact>>(4)?.is_some();
-    match is_done(case)? || !has_data && !starts {
+    match is_done(cluster, case)? || !has_data && !starts {
         true => met(),
         false => unmet("etcd still has its data"),
     }
 }
 
 /// Evaluates `restore`.
-pub fn is_restored(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    if !is_done(case)? {
+pub fn is_restored(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    if !is_done(cluster, case)? {
         return unmet("the snapshot is not restored");
     }
     if !etcd::is_healthy(case.get::<Output>(3)?) {

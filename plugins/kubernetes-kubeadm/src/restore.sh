@@ -1,6 +1,7 @@
 #!/bin/sh
 # Written by Arcus. Restores a snapshot of etcd on one control plane, in three steps. The old data is kept.
 # `restore read` reads the snapshot, while everything still runs.
+# `restore read-backup` first takes it from the download of a backup.
 # `restore stop` stops the API and etcd on another control plane, and moves its data aside.
 # `restore start` does the same here, and starts both with the data of the snapshot.
 set -eu
@@ -9,6 +10,8 @@ snapshot=$folder/etcd-snapshot.db
 new=$folder/etcd-new
 stopped=$folder/stopped
 manifests=/etc/kubernetes/manifests
+key=/etc/kubernetes/pki/arcus-encryption.yaml
+given=$folder/encryption-key.yaml
 
 # The programs for snapshots are only in the image of etcd.
 in_image() {
@@ -22,6 +25,27 @@ setting() {
   file=$manifests/etcd.yaml
   [ -e "$file" ] || file=$stopped/etcd.yaml
   sed -n "s/^ *$1//p" "$file"
+}
+
+# Puts the key for the Secrets of the snapshot beside the new data. Values in etcd begin with the name of their key.
+choose_key() {
+  grep -qaF "$key" "$snapshot" || return 0
+  # shellcheck disable=SC2013 # The names have no blanks.
+  for name in $(grep -aoE 'k8s:enc:secretbox:v1:arcus-[0-9a-f]{12}:' "$snapshot" | cut -d : -f 5 | sort -u); do
+    if grep -qsF "$name" "$given"; then continue; fi
+    if [ -e "$given" ] || ! grep -qsF "$name" "$key"; then
+      rm -f "$given"
+      echo "error: the Secrets in this snapshot have another key; add --artifact encryption-key=FILE, with the file of .arcus/kept that has the name $name" >&2
+      exit 1
+    fi
+  done
+  if [ -e "$given" ]; then cp -p "$given" "$new.part/key"; elif [ -e "$key" ]; then cp -p "$key" "$new.part/key"; fi
+}
+
+read_backup() {
+  cp -p /var/lib/arcus-restore/etcd.db "$snapshot"
+  if [ -e /var/lib/arcus-restore/arcus-encryption.yaml ]; then cp -p /var/lib/arcus-restore/arcus-encryption.yaml "$given"; fi
+  read_snapshot
 }
 
 read_snapshot() {
@@ -44,6 +68,7 @@ read_snapshot() {
   esac
   name=$(setting '- --name=') url=$(setting '- --initial-advertise-peer-urls=')
   in_image "$@" --name "$name" --initial-cluster "$name=$url" --initial-advertise-peer-urls "$url"
+  choose_key
   sha256sum <"$snapshot" | cut -d ' ' -f 1 >"$new.part/snapshot"
   mv "$new.part" "$new"
 }
@@ -71,15 +96,22 @@ start() {
   # With -T, a copy that was interrupted is completed.
   cp -aT "$new/member" /var/lib/etcd/new
   mv /var/lib/etcd/new /var/lib/etcd/member
+  # The other control planes get their arguments from the restored data, so this one must agree with it.
+  sed -i "\\|--encryption-provider-config=$key|d" "$stopped/kube-apiserver.yaml"
+  if [ -e "$new/key" ]; then
+    cp -p "$new/key" "$key"
+    sed -i "s|^\\( *- \\)kube-apiserver\$|&\\n\\1--encryption-provider-config=$key|" "$stopped/kube-apiserver.yaml"
+  fi
   mv "$stopped/etcd.yaml" "$stopped/kube-apiserver.yaml" "$manifests"
   for name in kube-controller kube-scheduler; do on_host pkill "$name" || :; done
   # The kubelet waits up to five minutes before it starts a program again that failed often. A new one does not.
   systemctl restart kubelet
   mv "$new/snapshot" "$folder/restored"
-  rm -r "$new"
+  rm -rf "$new" "$given"
 }
 
 case $1 in
   read) read_snapshot ;;
+  read-backup) read_backup ;;
   *) "$1" ;;
 esac

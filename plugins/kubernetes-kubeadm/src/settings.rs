@@ -2,7 +2,7 @@
 //!
 //! Each node has a note with the settings that it has. So Arcus can remove its own, and keeps those of others.
 
-use crate::config::Config;
+use crate::config::{Config, ENCRYPTION};
 use crate::installed::Installed;
 use crate::join::Prepared;
 use crate::signs::PARTS;
@@ -165,6 +165,15 @@ fn refusal(
             format!("`{key}` of the kubelet"),
             &old["kubelet"][key],
             "empty",
+        );
+    }
+    if state.encrypts() && !cluster.config.wants_key() {
+        let new = &cluster.config.api_server[ENCRYPTION];
+        return fixed(
+            "api-server",
+            format!("`{ENCRYPTION}`"),
+            &json!(paths::KEY),
+            new,
         );
     }
     let (had, skips) = (

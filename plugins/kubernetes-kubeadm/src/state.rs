@@ -30,6 +30,7 @@ struct View {
     installed: Observed<Installed>,
     /// Output of the queries `parts` and `addons`.
     parts: (Observed<Output>, Observed<Output>),
+    key: Observed<Option<FileFact>>,
 }
 
 /// The state of all nodes.
@@ -40,6 +41,8 @@ pub struct State<'a> {
     members: Vec<&'a Node>,
     /// All control planes answered, and none has Kubernetes.
     has_no_cluster: bool,
+    /// The operator has not configured the encryption of Secrets.
+    wants_key: bool,
     /// The job that creates the cluster.
     init: Observed<Option<JobFact>>,
     /// The control plane that runs commands for the whole cluster.
@@ -122,7 +125,11 @@ impl<'a> State<'a> {
                 probe::query("version", [layout::own_api(node).as_str()]),
                 probe::query("configuration", []),
                 probe::query("snapshot-age", []),
-                (probe::query("parts", []), probe::query("addons", [])),
+                (
+                    probe::query("parts", []),
+                    probe::query("addons", []),
+                    probe::file(paths::KEY),
+                ),
             );
             (*node, probes)
         }));
@@ -168,7 +175,8 @@ impl<'a> State<'a> {
                     etcd: api::parsed(etcd, etcd::members, node),
                     certificates,
                     snapshot,
-                    parts,
+                    parts: (parts.0, parts.1),
+                    key: parts.2,
                     version: api::parsed(version, upgrade::version_of, node),
                     installed: api::parsed(installed, Installed::read, node),
                 };
@@ -193,6 +201,7 @@ impl<'a> State<'a> {
             machines,
             members,
             has_no_cluster,
+            wants_key: cluster.config.wants_key(),
             init,
             leader,
             views,
@@ -284,6 +293,19 @@ impl<'a> State<'a> {
     /// Output of the query `parts` on this control plane.
     pub fn parts(&self, node: &Node) -> &Observed<Output> {
         &self.views[&node.name].parts.0
+    }
+
+    /// Whether the cluster has the key of Arcus for its Secrets, or will be created with it.
+    pub fn encrypts(&self) -> bool {
+        match self.is_initialised() {
+            true => self.installed.is_known_and(Installed::has_key),
+            false => self.wants_key,
+        }
+    }
+
+    /// The key that encrypts Secrets, on this control plane.
+    pub fn key(&self, node: &Node) -> &Observed<Option<FileFact>> {
+        &self.views[&node.name].key
     }
 
     /// Output of the query `addons`.

@@ -164,6 +164,8 @@ fn changed(cluster: &Cluster<Config>, installed: &Installed, driver: &str) -> Ve
         // The network plugin can set the range of the pods.
         match key == "pods" && config.pods.is_none() {
             true => found,
+            false if key == "image-repository" && [old, new].contains(&crate::config::CHINA) => found.at("/region").help(format!(
+                "`region: china` selects another one; to keep the cluster's, write `image-repository: {old}`")),
             false => found.at(format!("/{key}")),
         }
     })

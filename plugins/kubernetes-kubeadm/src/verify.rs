@@ -58,11 +58,19 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     let (units, images, own) = (got.take(units), got.take(images), got.take(own));
 
     machines::verify(cluster, &all, "run `arcus apply`", checks);
+    crate::encryption::verify(cluster, &state, checks);
+    crate::certificates::verify_timers(cluster, checks);
     let starts = |node: &Node| startup_time_left(&units.of(node).1, API_START_S);
     let any_starts = planes.iter().filter_map(|node| starts(node)).max();
     for node in &all {
         check_node(&state, node, units.of(node), any_starts, checks);
         check_signs(cluster, &state, node, checks);
+        if let Some(unit) = state.signs(node).first("bundle") {
+            checks.on(node, "bundle").is(match unit {
+                "active" => passed("the node serves them"),
+                other => failed(format!("arcus-bundle.socket is {other}")),
+            });
+        }
         checks.on(node, "swap").evaluate(swap.of(node), |target| {
             state
                 .machine(node)

@@ -11,6 +11,7 @@ trap 'rm -rf "$work"' EXIT
 firewalld_cmd() {
   if [ "$1" = permanent ]; then shift && firewall-cmd --permanent "$@"; else shift && firewall-cmd "$@"; fi
 }
+# shellcheck disable=SC2089 # The quotes belong to the rule.
 firewalld_wanted() {
   while read -r source protocol ports; do
     case $source in
@@ -67,7 +68,7 @@ ufw_present() {
   sed -n "s/ comment '.*//; s/^ufw //p" "$work/rules"
 }
 ufw_change() {
-  # shellcheck disable=SC2086 # A rule has several words.
+  # shellcheck disable=SC2086,SC2090 # A rule has several words, and no quotes.
   while read -r rule; do
     case $1,$rule in
       add,*) ufw $rule comment arcus ;;

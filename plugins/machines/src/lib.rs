@@ -1,5 +1,6 @@
-//! Prepares every machine: firewall, time and proxy. In a reset, it undoes the steps of all plugins.
+//! Prepares every machine: firewall, time, proxy and bundle. In a reset, it undoes the steps of all plugins.
 
+mod bundle;
 mod ports;
 mod proxy;
 mod reset;
@@ -24,12 +25,16 @@ impl Plugin for Machines {
 
     fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
         let seen = cluster.ask_each(&cluster.nodes, (ports::ask(), time::ask()));
-        for node in &cluster.nodes {
+        for (node, unpacked) in cluster.nodes.iter().zip(bundle::plan(cluster, plan)?) {
             let (ports, time) = seen.of(node);
             let mut folder = Folder { node, step: None };
-            let proxy = proxy::plan(cluster, node, plan);
+            let sources = Vec::from_iter(
+                unpacked
+                    .into_iter()
+                    .chain([proxy::plan(cluster, node, plan)]),
+            );
             ports::plan(cluster, ports, &mut folder, plan);
-            time::plan(cluster, time, &mut folder, &proxy, plan);
+            time::plan(cluster, time, &mut folder, &sources, plan);
         }
         Ok(())
     }
@@ -37,6 +42,7 @@ impl Plugin for Machines {
     fn goals() -> Goals<Config> {
         Goals::new()
             .on("open", ports::are_open)
+            .on("unpack", bundle::is_unpacked)
             .on("undo-services", reset::is_undone)
             .on("undo-packages", reset::is_undone)
             .on("undo-files", reset::is_undone)

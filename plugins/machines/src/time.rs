@@ -77,7 +77,7 @@ pub fn plan(
     cluster: &Cluster<Config>,
     (os, clock, note, daemons): &Answers,
     folder: &mut Folder<'_>,
-    proxy: &Planned,
+    sources: &[Planned],
     plan: &mut Plan,
 ) {
     let (node, is_ours) = (folder.node, note.is_known_and(Option::is_some));
@@ -122,7 +122,8 @@ pub fn plan(
     }
     let installed = plan
         .package("install-chrony", node, "chrony")
-        .after([&noted, proxy]);
+        .after([&noted])
+        .after(sources);
     let written = plan
         .file("configure-chrony", node, settings(cluster, node, path))
         .known(os)

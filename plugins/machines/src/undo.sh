@@ -65,7 +65,7 @@ packages() {
 
 files() {
   if [ -x /var/lib/arcus-machines/firewall ]; then /var/lib/arcus-machines/firewall close; fi
-  rm -rf /var/lib/arcus-machines
+  rm -rf /var/lib/arcus-machines /var/lib/arcus-bundle/*
   notes file | while read -r name digest path; do
     # Large files are artifacts, which nobody edits.
     if [ -n "$(find "$path" -prune -size -65536k 2>/dev/null)" ] && [ "$(sha256sum <"$path" | cut -c 1-64)" != "$digest" ]; then

@@ -58,6 +58,7 @@ fn on(world: World) -> Fixture {
         given.preparation = Preparation {
             firewall: true,
             openings,
+            bundle: None,
             time_sync: true,
             proxy,
         };

@@ -46,7 +46,7 @@ pub fn unit(cluster: &Cluster<Config>, layout: &Layout<'_>, endpoint: &Endpoint<
     let (start, reload) = (rest("ExecStart"), rest("ExecReload"));
     let rules = firewall::rules(cluster);
     let (add_rules, restore_rules) = (
-        firewall::add("ExecStart", rules, layout),
+        firewall::add("ExecStart", rules, layout) + &firewall::keep(cluster, layout),
         firewall::add("ExecReload", rules, layout),
     );
     let remove_rules = firewall::delete("ExecStop", layout);

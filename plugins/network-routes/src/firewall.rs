@@ -118,3 +118,23 @@ pub fn has_rules(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let outputs: Vec<&Output> = outputs.map(|(_, output)| output).collect();
     missing(rules(cluster), &layout::read(cluster)?, &outputs).map_or_else(met, unmet)
 }
+
+/// A line of the unit that leaves a process behind, which adds the rules again: firewalld deletes them when it starts and
+/// when it reloads. Only for clusters whose firewalls Arcus opens.
+pub fn keep(cluster: &Cluster<Config>, layout: &Layout<'_>) -> String {
+    let again = |rule: &Rule| {
+        format!(
+            "{} 2>/dev/null || {}; ",
+            rule.command("-C", layout),
+            rule.command("-A", layout)
+        )
+    };
+    let all: String = rules(cluster).iter().map(again).collect();
+    if all.is_empty() || !cluster.preparation.firewall {
+        return String::new();
+    }
+    let device = crate::files::DEVICE;
+    format!(
+        "ExecStart=/bin/sh -c 'while sleep 5; do [ -e /sys/class/net/{device} ] || continue; {all}done &'\n"
+    )
+}

@@ -91,9 +91,19 @@ impl Plugin for Rainbond {
         Ok(requirements::all(cluster))
     }
 
+    fn downloads(cluster: &Cluster<Config>) -> Result<DownloadSet, Vec<Problem>> {
+        Ok(DownloadSet {
+            notes: vec![format!(
+                "the operator of Rainbond chooses its images, from {}, so Arcus cannot list them: add each with --image",
+                cluster.config.images
+            )],
+            ..DownloadSet::default()
+        })
+    }
+
     fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
         requirements::mistakes_in_offers(cluster)
     }
 }
 
-arcus_sdk::export!(platform + requirements + firewall: Rainbond);
+arcus_sdk::export!(platform + requirements + downloads + firewall: Rainbond);

@@ -389,7 +389,7 @@ fn clocks_are_compared_with_each_other() {
         "time-sync",
         "manage02",
         Outcome::Failed,
-        "chrony",
+        "time-sync: true",
     );
 }
 

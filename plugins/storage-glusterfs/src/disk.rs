@@ -56,21 +56,27 @@ pub fn plan(
     let (config, mut mounted) = (&cluster.config, BTreeMap::new());
     let signatures = |node: &Node| Some(probe::query("signatures", [device(config, &node.name)?]));
     let mut batch = cluster.batch();
-    let seen = batch.each_of(
-        state
-            .servers
-            .iter()
-            .filter_map(|it| Some((it.node, signatures(it.node)?))),
-    );
+    let seen = batch.each_of(state.servers.iter().filter_map(|it| {
+        Some((
+            it.node,
+            (signatures(it.node)?, probe::directory(target(config))),
+        ))
+    }));
     let seen = batch.send().take(seen);
     for server in &mut state.servers {
         let (node, target) = (server.node, target(config));
-        let (Some(device), Some(found)) = (device(config, &node.name), seen.get(&node.name)) else {
+        let (Some(device), Some((found, folder))) =
+            (device(config, &node.name), seen.get(&node.name))
+        else {
             continue;
         };
         let label = label(cluster, node);
+        let has_files = folder.is_known_and(|it| it.as_ref().is_some_and(|it| it.entries > 0));
+        let is_new = found.is_known_and(|it| !it.text().contains(&label));
+        let hides =
+            || (is_new && has_files).then(|| format!("it would hide the files in {target}"));
         if let (Known(found), Known(mounts)) = (found, &mut server.mounts) {
-            if let Some(why) = obstacle(found, &label, mounts.at(target)) {
+            if let Some(why) = obstacle(found, &label, mounts.at(target)).or_else(hides) {
                 let help = "name another disk, or remove `disk` and mount one yourself; `wipefs --all DEVICE` empties a disk whose data nobody needs";
                 let message = format!("{device} on {} cannot be used: {why}", node.name);
                 plan.problem(

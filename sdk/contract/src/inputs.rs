@@ -674,6 +674,98 @@ pub struct Offers {
     pub fence: Option<crate::inputs::FenceOffer>,
 }
 
+/// A file of `arcus bundle create`. The plugin `machines` unpacks it on every node. Package steps prefer its packages. From
+/// then on, a node that has /var/lib/arcus-bundle/images serves its images at http://127.0.0.1:5011, as a mirror of all registries.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(record)
+)]
+pub struct Bundle {
+    /// Differs for other content. Letters and digits.
+    #[cfg_attr(feature = "host", component(name = "id"))]
+    pub id: String,
+    /// `ID` and `VERSION_ID` of os-release, and the output of `uname -m`, with blanks between them.
+    #[cfg_attr(feature = "host", component(name = "system"))]
+    pub system: String,
+    /// Names and sizes in bytes of the artifacts that have its packages and images, in their order.
+    #[cfg_attr(feature = "host", component(name = "pieces"))]
+    pub pieces: Vec<(String, u64)>,
+}
+
+/// A package in one version.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(record)
+)]
+pub struct PackageSource {
+    /// Its name.
+    #[cfg_attr(feature = "host", component(name = "name"))]
+    pub name: String,
+    /// As in a package step.
+    #[cfg_attr(feature = "host", component(name = "version"))]
+    pub version: String,
+    /// URLs of a flat repository and of its key, for the case that the system's repositories lack this version.
+    #[cfg_attr(feature = "host", component(name = "repository"))]
+    pub repository: Option<(String, String)>,
+}
+
+/// What a plugin downloads on the nodes.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(record)
+)]
+pub struct DownloadSet {
+    /// Packages whose steps name a version. The bundle also gets all other packages of the manifest that the system has.
+    #[cfg_attr(feature = "host", component(name = "packages"))]
+    pub packages: Vec<crate::inputs::PackageSource>,
+    /// Container images, such as `traefik:v3.7.1`.
+    #[cfg_attr(feature = "host", component(name = "images"))]
+    pub images: Vec<String>,
+    /// Commands that print more images, one in each line. The program is a file in `packages`, such as /usr/bin/kubeadm. It runs on
+    /// the operator's machine, so the host accepts this only from its own plugins.
+    #[cfg_attr(feature = "host", component(name = "image-lists"))]
+    pub image_lists: Vec<Vec<String>>,
+    /// URLs to try before a registry, by its name. `_default` is for all others.
+    #[cfg_attr(feature = "host", component(name = "mirrors"))]
+    pub mirrors: Vec<(String, Vec<String>)>,
+    /// What the operator must add, because the plugin cannot name it.
+    #[cfg_attr(feature = "host", component(name = "notes"))]
+    pub notes: Vec<String>,
+}
+
 /// A protocol on top of IP.
 #[derive(Debug, Clone, Copy, PartialOrd, Ord, PartialEq, Eq, Hash)]
 #[cfg_attr(
@@ -819,6 +911,102 @@ pub struct Preparation {
     /// The proxy for packages and container images. The host uses it for package steps.
     #[cfg_attr(feature = "host", component(name = "proxy"))]
     pub proxy: Option<crate::inputs::Proxy>,
+    /// The operator gave `--bundle`. Plan no steps that add repositories, and check no connections to them.
+    #[cfg_attr(feature = "host", component(name = "bundle"))]
+    pub bundle: Option<crate::inputs::Bundle>,
+}
+
+/// The stages of a restore, in their order.
+#[derive(Debug, Clone, Copy, PartialOrd, Ord, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(enum)
+)]
+#[repr(u8)]
+pub enum RestoreStage {
+    /// The host prepares the machines. The backup plugin reads its repository.
+    /// The Kubernetes plugin refuses machines that have a cluster.
+    #[cfg_attr(feature = "host", component(name = "open"))]
+    Open,
+    /// The backup plugin downloads the state of Kubernetes. The Kubernetes plugin takes the keys for a new cluster from it.
+    /// Afterwards, the host applies machines, storage, gateway, Kubernetes and network.
+    #[cfg_attr(feature = "host", component(name = "keys"))]
+    Keys,
+    /// The backup plugin restores the files. Then the Kubernetes plugin restores its objects. The host applies the same five again.
+    #[cfg_attr(feature = "host", component(name = "data"))]
+    Data,
+    /// The backup plugin deletes its download. Afterwards, the host applies everything.
+    #[cfg_attr(feature = "host", component(name = "close"))]
+    Close,
+}
+
+impl RestoreStage {
+    /// Its name in the contract.
+    pub fn word(&self) -> &'static str {
+        match self {
+            Self::Open => "open",
+            Self::Keys => "keys",
+            Self::Data => "data",
+            Self::Close => "close",
+        }
+    }
+
+    /// Lifts a guest's value.
+    ///
+    /// # Safety
+    /// The canonical ABI has checked the range.
+    #[doc(hidden)]
+    #[allow(unsafe_code, reason = "wit-bindgen expects an unsafe function")]
+    pub unsafe fn _lift(value: u8) -> Self {
+        match value {
+            0 => Self::Open,
+            1 => Self::Keys,
+            2 => Self::Data,
+            3 => Self::Close,
+            _ => panic!("invalid enum discriminant"),
+        }
+    }
+}
+
+/// One stage of `arcus restore`.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(record)
+)]
+pub struct RestoreRequest {
+    /// What to do now.
+    #[cfg_attr(feature = "host", component(name = "stage"))]
+    pub stage: crate::inputs::RestoreStage,
+    /// Differs in every run of the command. Letters and digits.
+    #[cfg_attr(feature = "host", component(name = "id"))]
+    pub id: String,
+    /// Use the last backup before this time in UTC, `2026-05-01 10:00:00`. None: the last of all.
+    #[cfg_attr(feature = "host", component(name = "before"))]
+    pub before: Option<String>,
+    /// Namespace and name of the one claim whose files return. Then there are only `open` and `data`. None: the whole cluster.
+    #[cfg_attr(feature = "host", component(name = "claim"))]
+    pub claim: Option<(String, String)>,
 }
 
 /// Input of every function.

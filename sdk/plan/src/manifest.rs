@@ -122,6 +122,7 @@ pub enum Concern {
     Ingress,
     Agent,
     Machines,
+    Backup,
 }
 
 impl Concern {
@@ -138,6 +139,7 @@ impl Concern {
             Self::Ingress => "ingress",
             Self::Agent => "agent",
             Self::Machines => "machines",
+            Self::Backup => "backup",
         }
     }
 }

@@ -414,6 +414,11 @@ impl<P: Plugin> Lab<P> {
         self.plan = Rc::new(move |input| guest::reset::<P>(input, delete_data));
     }
 
+    /// From now on, plans come from [`Plugin::restore`].
+    pub fn restoring(&mut self, request: arcus_contract::inputs::RestoreRequest) {
+        self.plan = Rc::new(move |input| guest::restore::<P>(input, request.clone()));
+    }
+
     /// From now on, plans come from [`Plugin::before_reboot`] for this node.
     pub fn before_reboot(&mut self, node: &str) {
         let node = node.to_owned();

@@ -95,9 +95,16 @@ pub(super) fn act(
 }
 
 fn install(world: &mut World, node: &str, wanted: &Package) -> Result<(), String> {
-    let package = world
-        .packages
-        .get(&wanted.name)
+    let is_named = |it: &&super::Package| {
+        it.name == wanted.name
+            && wanted
+                .version
+                .as_ref()
+                .is_some_and(|version| arcus_plan::status::is_version(&it.version, version))
+    };
+    let named = world.packages.values().find(is_named);
+    let package = named
+        .or(world.packages.get(&wanted.name))
         .cloned()
         .ok_or_else(|| format!("no package {}", wanted.name))?;
     if wanted

@@ -175,7 +175,11 @@ impl World {
 
     /// Makes a package available to all machines.
     pub fn offers(&mut self, package: Package) {
-        self.packages.insert(package.name.clone(), package);
+        // A step can still name the version that was offered before.
+        if let Some(old) = self.packages.insert(package.name.clone(), package) {
+            self.packages
+                .insert(format!("{} {}", old.name, old.version), old);
+        }
     }
 
     /// Simulates programs. The first simulation that returns `Some` handles the command. Without one, a query returns

@@ -20,7 +20,7 @@ use crate::build::{cargo, run};
 type Check = (&'static str, fn(&Path) -> Result<()>);
 
 /// Fast checks first, and the lints last.
-const CHECKS: [Check; 10] = [
+const CHECKS: [Check; 11] = [
     ("format", format),
     ("links", |root| none(&links::check(root)?)),
     ("words", |root| none(&words::check(root)?)),
@@ -28,6 +28,7 @@ const CHECKS: [Check; 10] = [
     ("layers", |root| none(&layers::check(root)?)),
     ("planted bugs", crate::simulation::check),
     ("scripts", scripts),
+    ("Python", python),
     ("dependencies", dependencies::check),
     ("generated files", |root| crate::build::contract(root, true)),
     ("lints", lints),
@@ -98,6 +99,27 @@ fn scripts(root: &Path) -> Result<()> {
     let mut shellcheck = Command::new("shellcheck");
     shellcheck.current_dir(root).args(scripts);
     run(&mut shellcheck).context("run ShellCheck; install it with `apt-get install shellcheck`")
+}
+
+/// Runs ruff and mypy on the Python files, except those that are older than this check.
+fn python(root: &Path) -> Result<()> {
+    const OLDER: [&str; 2] = ["tests/standins/lib/", "xtask/tasks/src/bench/pyinfra/"];
+    let mut paths = files(root, &["*.py"])?;
+    paths.retain(|path| !OLDER.iter().any(|folder| path.starts_with(folder)));
+    let tools = crate::bench::venv::ensure(
+        &root.join("target/python"),
+        &["ruff==0.14.0", "mypy==1.18.2"],
+    )?;
+    for (tool, words) in [
+        ("ruff", ["check", "--no-cache"]),
+        ("mypy", ["--strict", "--cache-dir=/dev/null"]),
+    ] {
+        run(Command::new(tools.join("bin").join(tool))
+            .current_dir(root)
+            .args(words)
+            .args(&paths))?;
+    }
+    Ok(())
 }
 
 fn is_script(path: &Path) -> bool {

@@ -1,4 +1,4 @@
-//! Whether the plugins of a cluster can remove it, and restart its nodes.
+//! Whether the plugins of a cluster can remove it, restore it, and restart its nodes.
 
 use arcus_cluster::Use;
 use arcus_plugin::Export;
@@ -21,6 +21,11 @@ pub fn refuse(site: &Site, mode: &PlanMode) -> Result<(), Fault> {
                 "`arcus reset` removes the whole cluster, so it takes neither --limit nor --only";
             let help = "to remove one node, run `arcus node remove NODE`";
             return Err(Fault::new(Kind::Input, "reset.partial", message).help(help));
+        }
+        PlanMode::Restore(_) if !site.scope.is_whole() => {
+            let message = "`arcus restore` takes neither --limit nor --only";
+            let help = "to restore one volume, run `arcus restore --claim NAMESPACE/NAME`";
+            return Err(Fault::new(Kind::Input, "restore.partial", message).help(help));
         }
         PlanMode::Reset(true) if runner.is_none() => (
             lacking(cluster.storage.as_ref()),

@@ -109,6 +109,8 @@ pub fn refuse(cluster: &Cluster, mode: &PlanMode) -> Result<(), Fault> {
             | PlanMode::Repair
             | PlanMode::Leave(_)
             | PlanMode::Reset(_)
+            | PlanMode::Restore(_)
+            | PlanMode::Rebuild
             | PlanMode::BeforeReboot(_)
             | PlanMode::AfterReboot(_),
             None,

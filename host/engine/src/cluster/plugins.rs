@@ -19,8 +19,8 @@ use futures::future::join_all;
 
 use crate::cluster::admission::{Admission, refused};
 use crate::cluster::compat::keep_derived_password;
-use crate::cluster::preparation;
 use crate::cluster::secrets::lending::LentSecrets;
+use crate::cluster::{preparation, restore};
 use crate::model::error::{ErrorDetail, Fault, Kind};
 
 /// The plugin that checks machines. Cluster files do not name it.
@@ -48,7 +48,7 @@ pub struct Outside {
 /// All plugins of a cluster.
 pub struct PluginSet {
     /// Those that the cluster file uses, in the order of their plans: machines, storage, gateway, Kubernetes, network, agent,
-    /// ingress, platform.
+    /// ingress, platform, backup.
     pub instances: Vec<PluginInstance>,
     /// The plugin that checks machines.
     pub preflight: Option<PluginInstance>,
@@ -164,6 +164,7 @@ impl PluginSet {
         }
         set.check_offers(file).await?;
         set.prepare(file).await?;
+        restore::check(cluster, &set, file)?;
         Ok(set)
     }
 
@@ -171,7 +172,7 @@ impl PluginSet {
     /// and in the end nothing uses the storage.
     pub fn leaving(&self) -> Vec<&str> {
         use manifest::Concern::{
-            Agent, Gateway, Ingress, Kubernetes, Machines, Network, Platform, Storage,
+            Agent, Backup, Gateway, Ingress, Kubernetes, Machines, Network, Platform, Storage,
         };
         let of = |concern| {
             let all = self.instances.iter();
@@ -180,7 +181,7 @@ impl PluginSet {
                 .map(|manifest| manifest.name.as_str())
         };
         [
-            Gateway, Platform, Ingress, Kubernetes, Agent, Network, Storage, Machines,
+            Backup, Gateway, Platform, Ingress, Kubernetes, Agent, Network, Storage, Machines,
         ]
         .into_iter()
         .flat_map(of)
@@ -327,6 +328,7 @@ impl PluginSet {
                 | manifest::Concern::Ingress
                 | manifest::Concern::Agent
                 | manifest::Concern::Machines
+                | manifest::Concern::Backup
                 | manifest::Concern::Migration
                 | manifest::Concern::Preflight => continue,
             };
@@ -423,6 +425,13 @@ fn relaxable<'a>(
 struct Findings<'a> {
     file: &'a File,
     fault: Fault,
+}
+
+/// The error of a function that reads no node, with its place in the cluster file.
+pub fn failed(file: &File, instance: &PluginInstance, failure: Failure) -> Fault {
+    let mut findings = Findings::new(file);
+    findings.add(instance, failure);
+    findings.fault
 }
 
 impl<'a> Findings<'a> {
@@ -629,6 +638,7 @@ fn expect_concern(plugin: &Plugin, used: &Use) -> Result<(), Fault> {
         Concern::Agent => manifest::Concern::Agent,
         Concern::Machines => manifest::Concern::Machines,
         Concern::Platform => manifest::Concern::Platform,
+        Concern::Backup => manifest::Concern::Backup,
         Concern::Migration => manifest::Concern::Migration,
     };
     if plugin.manifest().concern == wanted {

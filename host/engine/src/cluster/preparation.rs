@@ -28,6 +28,7 @@ pub fn of(input: &Input) -> Preparation {
         firewall: settings.firewall,
         time_sync: settings.time_sync,
         proxy,
+        bundle: None,
     }
 }
 

@@ -81,7 +81,7 @@ impl Site {
     pub async fn open(mut setup: Setup) -> Result<Self, Fault> {
         let file = File::read(&setup.folder, &setup.file).map_err(Fault::file)?;
         let mut cluster = file.cluster().map_err(Fault::file)?;
-        if setup.with_machines && cluster.machines.is_none() {
+        if (setup.with_machines || setup.bindings.bundle.is_some()) && cluster.machines.is_none() {
             cluster.machines = Some(Use::built_in(Concern::Machines, BTreeMap::new()));
         }
         // Before the plugins are loaded, which can take seconds.
@@ -105,8 +105,11 @@ impl Site {
         })?;
         let read = |path: &str| setup.folder.read(path);
         let gate = Admission::open(&setup.folder, setup.approvals.take())?;
-        let plugins =
+        let mut plugins =
             PluginSet::load(&sandbox, setup.embedded, &file, &mut cluster, &gate, read).await?;
+        if let Some(bundle) = &setup.bindings.bundle {
+            super::bundle::offer(bundle, &mut plugins, &file).await?;
+        }
         Self::with_plugins(setup, file, cluster, plugins)
     }
 
@@ -125,7 +128,7 @@ impl Site {
             let known = &instance.plugin.manifest().permissions.artifacts;
             let given = known
                 .iter()
-                .filter(|name| setup.bindings.artifacts.contains_key(*name));
+                .filter(|name| setup.bindings.has_artifact(name));
             instance.input.artifacts = given.cloned().collect();
         }
         let store = Arc::new(SecretStore::new(setup.bindings, folder));

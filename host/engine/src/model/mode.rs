@@ -1,6 +1,8 @@
 //! Plan modes: which kind of plan the engine asks the plugins for.
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+use arcus_contract::inputs::{RestoreRequest, RestoreStage};
+
+#[derive(Debug, Clone, Default, PartialEq)]
 pub enum PlanMode {
     /// All nodes as the cluster file describes them.
     #[default]
@@ -19,6 +21,10 @@ pub enum PlanMode {
     BeforeReboot(String),
     /// Lets this node work again after its reboot.
     AfterReboot(String),
+    /// One stage of a restore from a backup.
+    Restore(RestoreRequest),
+    /// Builds the empty cluster that a restore fills.
+    Rebuild,
 }
 
 /// Direction of a storage migration.
@@ -33,12 +39,33 @@ pub enum Direction {
 }
 
 impl PlanMode {
+    /// Whether this is the first stage of a whole restore. It needs packages, so it prepares the machines, too.
+    pub fn opens_restore(&self) -> bool {
+        matches!(
+            self,
+            Self::Restore(RestoreRequest {
+                stage: RestoreStage::Open,
+                claim: None,
+                ..
+            })
+        )
+    }
+
+    /// Whether a conflict on one node must stop the steps on all others.
+    pub fn is_all_or_nothing(&self) -> bool {
+        matches!(
+            self,
+            Self::Reset(_) | Self::BeforeReboot(_) | Self::Restore(_) | Self::Rebuild
+        )
+    }
+
     /// The command's name in the lock, the journal and reports.
     pub fn verb(&self) -> String {
         match self {
             Self::Plan => "apply".into(),
             Self::Repair => "repair".into(),
             Self::Reset(_) => "reset".into(),
+            Self::Restore(_) | Self::Rebuild => "restore".into(),
             Self::BeforeReboot(_) | Self::AfterReboot(_) => "node reboot".into(),
             Self::Leave(node) => format!("node remove {node}"),
             Self::Fence(node) => format!("node fence {node}"),

@@ -130,14 +130,15 @@ impl PlanPreview {
     }
 
     /// Why nothing of this plan can be applied until the operator resolves something. A missing artifact stops
-    /// everything, because it is quickly supplied. Other conflicts do so only if no step can run.
+    /// everything, because it is quickly supplied. Other conflicts do so only if no step can run, or the
+    /// command must not be done in part.
     pub fn refusal(&self) -> Option<Fault> {
         let lacks_artifact = self
             .refused
             .iter()
             .any(|one| one.code == "artifact.missing");
         self.conflicts()
-            .filter(|_| lacks_artifact || self.runnable == 0)
+            .filter(|_| lacks_artifact || self.runnable == 0 || self.mode.is_all_or_nothing())
     }
 
     /// Why no step can run although some are left. Usually, nodes were not reached.

@@ -15,7 +15,7 @@ use crate::cluster::goals::{evaluate_goals, goal_requests};
 use crate::cluster::observer::{is_nodes_fault, request_contents};
 use crate::cluster::on_nodes::refuse_unreadable;
 use crate::cluster::secrets::store::{Known, NodeFiles, SecretStore};
-use crate::cluster::{maintenance, migration};
+use crate::cluster::{maintenance, migration, restore};
 use crate::local::fetched::kept_files;
 use crate::model::error::{ErrorDetail, Fault, Kind};
 use crate::model::event::Event;
@@ -157,10 +157,14 @@ impl Planner<'_> {
         let mut evaluated = self.compare(plans, answers, node_files).await?;
         let (sequence, mut plugins) = (&mut evaluated.sequence, self.site.plugins.leaving());
         let ordered = match mode {
-            PlanMode::Plan => sequence.goes_first(Concern::Machines.as_str()),
-            PlanMode::Leave(_) | PlanMode::Reset(_) | PlanMode::BeforeReboot(_) => {
-                sequence.take_turns(&plugins)
+            PlanMode::Plan | PlanMode::Rebuild => sequence.goes_first(Concern::Machines.as_str()),
+            PlanMode::Restore(_) if mode.opens_restore() => {
+                sequence.goes_first(Concern::Machines.as_str())
             }
+            PlanMode::Leave(_)
+            | PlanMode::Reset(_)
+            | PlanMode::Restore(_)
+            | PlanMode::BeforeReboot(_) => sequence.take_turns(&plugins),
             PlanMode::AfterReboot(_) => {
                 plugins.reverse();
                 sequence.take_turns(&plugins)
@@ -269,6 +273,20 @@ impl Planner<'_> {
                     }
                     PlanMode::Plan => plugin.plan(handle, input).await,
                     PlanMode::Repair => plugin.repair(handle, input).await,
+                    PlanMode::Restore(_)
+                        if mode.opens_restore()
+                            && plugin.manifest().concern
+                                == arcus_plan::manifest::Concern::Machines =>
+                    {
+                        plugin.plan(handle, input).await
+                    }
+                    PlanMode::Restore(request) => plugin.restore(handle, input, request).await,
+                    PlanMode::Rebuild => {
+                        match restore::REBUILT.contains(&plugin.manifest().concern) {
+                            true => plugin.plan(handle, input).await,
+                            false => Ok(Desired::default()),
+                        }
+                    }
                     PlanMode::Leave(node) => plugin.remove_node(handle, input, node).await,
                     PlanMode::Fence(node) => plugin.fence_node(handle, input, node).await,
                     PlanMode::Reset(delete_data) => plugin.reset(handle, input, *delete_data).await,

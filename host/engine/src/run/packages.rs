@@ -14,12 +14,14 @@ use crate::plan::evaluated::EvaluatedPlan;
 /// A package whose step waits for another step is not checked: that step can add its repository.
 pub async fn check_available(site: &Site, evaluated: &EvaluatedPlan) -> Result<(), Fault> {
     let sequence = &evaluated.sequence;
+    let bundled = site.store.artifacts.bundle.as_ref();
     let mut wanted: BTreeMap<&str, BTreeMap<&str, &Item>> = BTreeMap::new();
     for (place, item) in sequence.items().iter().enumerate() {
         if let Action::Package(package) = &item.step.action
             && item.state == State::Waiting
             && site.scope.within_limit(item)
             && !sequence.waits(place)
+            && !bundled.is_some_and(|it| it.index.packages.contains(&package.name))
         {
             wanted
                 .entry(&item.step.node)

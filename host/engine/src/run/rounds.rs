@@ -51,7 +51,7 @@ impl Run<'_> {
                 }
             };
             // Only an apply plan contains the steps that an earlier apply left without an outcome.
-            if number == 1 && approved.mode == PlanMode::Plan {
+            if number == 1 && matches!(approved.mode, PlanMode::Plan | PlanMode::Rebuild) {
                 settle_open_steps(site, &evaluated, &self.journal).await?;
             }
             check_approved_scope(planner, approved, &evaluated)?;

@@ -107,12 +107,17 @@ lock_error() {
   REPLY=${REPLY#E: }
   [ -n "$REPLY" ]
 }
-# apt_knows: whether the package lists have this very name. apt-get would take an unknown name for a pattern.
-apt_knows() { apt-cache show --no-all-versions -- "$name" >/dev/null 2>&1; }
+# apt_knows [OPTION...]: whether the package lists have this very name. apt-get would take an unknown name for a pattern.
+apt_knows() { apt-cache "$@" show --no-all-versions -- "$name" >/dev/null 2>&1; }
 
 # install_with_apt NAME[=VERSION]...
 install_with_apt() {
-  local wanted="$name${version:+=$version}" updated=no
+  local wanted="$name${version:+=$version}" updated=no bundle=/var/lib/arcus-bundle/apt.conf
+  # With these settings, apt sees only the packages of the last bundle.
+  if [ -e $bundle ] && apt_knows -c $bundle; then
+    if [ $# -gt 1 ] && apt install -c $bundle -- "$@"; then return; fi
+    if [ "$RESULT" = timeout ] || apt install -c $bundle -- "$wanted" || [ "$RESULT" = timeout ]; then return; fi
+  fi
   if ! apt_knows; then
     updated=yes
     apt update

@@ -68,6 +68,8 @@ fn function(export: Export) -> Option<Function> {
         | Export::FenceNode
         | Export::Openings
         | Export::Reset
+        | Export::Downloads
+        | Export::Restore
         | Export::BeforeReboot
         | Export::AfterReboot => return None,
     })

@@ -29,7 +29,7 @@ pub async fn end(context: &Context, session: &ClusterSession) {
     list_running_jobs(context, &summary);
 }
 
-async fn apply(context: &Context, args: &Apply, session: &ClusterSession) -> Result<(), Fault> {
+pub async fn apply(context: &Context, args: &Apply, session: &ClusterSession) -> Result<(), Fault> {
     let console = &context.console;
     let before = args
         .saved

@@ -2,6 +2,7 @@
 
 mod adopt;
 mod apply;
+mod bundle;
 pub mod completion;
 mod drill;
 mod help;
@@ -18,6 +19,7 @@ mod reboot;
 mod repair;
 mod report;
 mod reset;
+mod restore;
 mod schema;
 mod status;
 mod trust;
@@ -66,6 +68,10 @@ pub fn run(context: &Context, command: Command) -> Result<(), Fault> {
             },
         )),
         Command::Reset { delete_data, flags } => block_on(reset::run(context, delete_data, &flags)),
+        Command::Bundle(super::args::Bundle::Create(args)) => {
+            block_on(bundle::create(context, &args))
+        }
+        Command::Restore(args) => block_on(restore::run(context, &args)),
         Command::Unlock(args) => block_on(unlock::run(context, &args)),
         Command::Log(args) => log::run(context, &args),
         Command::Report(args) => block_on(report::run(context, &args)),

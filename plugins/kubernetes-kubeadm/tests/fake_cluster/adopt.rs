@@ -52,13 +52,20 @@ fn a_cluster_is_adopted_with_consent_and_keeps_its_settings() {
     let starts = lab.world().at("k1").units["containerd.service"].starts;
     let report = lab.apply();
     let others = report.performed().into_iter().filter(|id| {
-        !["folder:", "mark:", "objects:", "apply-objects:"]
-            .iter()
-            .any(|verb| id.starts_with(verb))
+        ![
+            "folder:",
+            "mark:",
+            "objects:",
+            "apply-objects:",
+            "save-program:",
+            "timer-",
+        ]
+        .iter()
+        .any(|verb| id.starts_with(verb))
     });
     assert_eq!(
         others.collect::<Vec<_>>(),
-        ["snapshot:k1", "keep-snapshot:k1"]
+        ["snapshot:k1", "keep-key:k1", "keep-snapshot:k1"]
     );
     let world = lab.world();
     assert_eq!(world.memory["settings"], settings);

@@ -91,6 +91,28 @@ fn the_next_control_plane_waits_until_etcd_is_healthy() {
     assert_eq!(members(&lab.world()), ["k1", "k2", "k3"]);
 }
 
+const KEY: &str = "/etc/kubernetes/pki/arcus-encryption.yaml";
+
+#[test]
+fn all_control_planes_have_one_key_for_secrets_and_get_it_back() {
+    let mut lab = installed();
+    let key = lab.world().text("k1", KEY).unwrap();
+    assert!(lab.world().memory["settings"].contains(KEY));
+    assert_eq!(lab.world().text("w1", KEY), None);
+    lab.world().remove("k1", KEY);
+    assert_eq!(lab.bad_checks().len(), 1);
+    lab.apply();
+    for node in ["k1", "k2", "k3"] {
+        assert_eq!(lab.world().text(node, KEY).unwrap(), key);
+    }
+    lab.fixture().config = CONFIG.replacen(
+        '{',
+        r#"{"api-server": {"encryption-provider-config": "/own"},"#,
+        1,
+    );
+    assert!(lab.refusal()[0].message.contains(KEY));
+}
+
 #[test]
 fn no_secret_stays_on_the_nodes_or_in_the_cluster() {
     let lab = installed();
@@ -99,7 +121,10 @@ fn no_secret_stays_on_the_nodes_or_in_the_cluster() {
     for (name, machine) in &world.machines {
         for (path, file) in &machine.files {
             let text = String::from_utf8_lossy(&file.content);
-            assert!(!text.contains("value-of"), "{path} of {name} has a secret");
+            assert!(
+                path == KEY || !text.contains("value-of"),
+                "{path} of {name} has a secret"
+            );
         }
     }
 }
@@ -345,10 +370,7 @@ fn expiring_certificates_are_renewed_one_control_plane_at_a_time() {
             .insert("days".into(), "29".into());
     }
     let report = lab.apply();
-    assert_eq!(
-        report.performed(),
-        ["renewal:k1", "renew:k1", "renewal:k3", "renew:k3"]
-    );
+    assert_eq!(report.performed(), ["renew:k1", "renew:k3"]);
 }
 
 #[test]
@@ -488,7 +510,7 @@ fn repair_removes_a_member_that_never_worked() {
     lab.repairing();
     assert_eq!(
         lab.apply().performed(),
-        ["snapshot:k1", "keep-snapshot:k1", "expel:k2"]
+        ["snapshot:k1", "keep-key:k1", "keep-snapshot:k1", "expel:k2"]
     );
     assert!(!lab.world().memory.contains_key("learner k2"));
 }

@@ -15,6 +15,9 @@ arcus_sdk::properties!(Kubeadm, bare);
 fn every_edit_is_applied_or_refused() {
     let fixture = || {
         let mut machines = world(&FEW);
+        for version in ["1.34.2", "1.34.3"] {
+            crate::programs::offer(&mut machines, version);
+        }
         for (name, ..) in FEW {
             machines.directory(name, "/srv/shared");
             machines.directory(name, "/srv/other");
@@ -38,6 +41,7 @@ fn every_edit_is_applied_or_refused() {
         ("/version", r#""1.34.2""#),
         ("/package-version", r#""1.34.3-1.1""#),
         ("/artifacts", "true"),
+        ("/region", r#""china""#),
         ("/image-bundle", "true"),
         ("/image-repository", r#""r.example.com""#),
         (

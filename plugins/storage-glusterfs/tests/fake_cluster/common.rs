@@ -58,3 +58,34 @@ pub fn converged() -> Lab<Gluster> {
     lab.apply();
     lab
 }
+
+/// As [`ha`], but Arcus formats the disk of storage03.
+pub fn with_disk() -> Fixture {
+    let mut fixture = fixture(
+        3,
+        &HA.replace('}', r#", "disk": {"storage03": "/dev/vdb"}}"#),
+    );
+    let world = &mut fixture.world;
+    world
+        .machine("storage03")
+        .mounts
+        .retain(|it| it.target != "/data");
+    world.offers(arcus_sdk::fake::Package::new("xfsprogs", "6"));
+    world.simulate(|world, run| {
+        let (labels, device) = (&mut world.machine(&run.node).memory, run.argv.last()?);
+        match run.argv[0].as_str() {
+            "mkfs.xfs" => drop(labels.insert(device.clone(), run.argv[4].clone())),
+            "wipefs" => {}
+            _ => return None,
+        }
+        Some(
+            run.prints(
+                labels
+                    .get(device)
+                    .map(|label| format!("vdb 0x0 xfs {label}\n"))
+                    .unwrap_or_default(),
+            ),
+        )
+    });
+    fixture
+}

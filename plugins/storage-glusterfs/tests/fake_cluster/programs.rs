@@ -60,6 +60,14 @@ pub fn simulate(world: &mut World) {
             } else {
                 mounted.fstype.clone()
             },
+            // The kernel names the device of a label.
+            source: world
+                .at(node)
+                .memory
+                .iter()
+                .find(|(_, label)| mounted.live && mounted.source == format!("LABEL={label}"))
+                .map_or(&mounted.source, |(device, _)| device)
+                .clone(),
             ..mounted.clone()
         };
         Some(Fact::Mounts(
@@ -67,6 +75,9 @@ pub fn simulate(world: &mut World) {
         ))
     });
     world.on_mount(|world, node, mount| {
+        if mount.fstype == "xfs" {
+            return Ok(());
+        }
         let (server, volume) = mount
             .source
             .split_once(":/")

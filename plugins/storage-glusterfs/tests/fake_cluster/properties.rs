@@ -46,6 +46,7 @@ fn every_edit_is_applied_or_refused() {
         ("/brick", r#""/data/second""#),
         ("/arbiter", r#""storage01""#),
         ("/arbiter", "null"),
+        ("/disk/storage03", r#""/dev/vdc""#),
         ("/accept-split-brain-risk", "true"),
         ("/accept-brick-on-root", "true"),
         ("/own-repository", "true"),
@@ -54,7 +55,7 @@ fn every_edit_is_applied_or_refused() {
         ("/options/cluster.heal-timeout", "10"),
     ];
     arcus_sdk::fake::every_edit_is_applied_or_refused::<Gluster>(
-        common::ha,
+        common::with_disk,
         &edits,
         &["user.arcus."],
     );
@@ -86,4 +87,15 @@ fn only_options_that_arcus_set_are_reset() {
             .any(|(name, _)| name == "performance.cache-size")
     );
     assert!(lab.bad_checks().is_empty());
+}
+
+#[test]
+fn a_new_disk_never_hides_files() {
+    let mut fixture = common::with_disk();
+    fixture.world.directory("storage03", "/data/brick");
+    let refused = arcus_sdk::fake::Lab::<Gluster>::new(fixture).refusal();
+    assert!(
+        refused[0].message.contains("would hide the files in /data"),
+        "{refused:?}"
+    );
 }

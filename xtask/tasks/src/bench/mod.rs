@@ -12,7 +12,7 @@ mod site;
 mod startup;
 #[path = "../../../../tests/bench-plugin/src/values.rs"]
 mod values;
-mod venv;
+pub(crate) mod venv;
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! Installs Python tools from PyPI into virtual environments below `target/bench`.
+//! Installs Python tools from PyPI into virtual environments below `target`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -19,13 +19,13 @@ pub fn ensure(folder: &Path, packages: &[&str]) -> Result<PathBuf> {
         return Ok(folder.to_owned());
     }
     eprintln!(
-        "bench: installing {} in {}",
+        "xtask: installing {} in {}",
         packages.join(" "),
         folder.display()
     );
     if !make(folder) {
         // On Debian, the module `venv` has its own package.
-        eprintln!("bench: installing with apt-get: python3-venv");
+        eprintln!("xtask: installing with apt-get: python3-venv");
         run(Command::new("apt-get").args([
             "-q",
             "-y",

@@ -9,6 +9,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
+use arcus_bundle::{Bundle, Part};
 use arcus_node::Source;
 use cap_std::fs::Dir;
 use serde::{Deserialize, Serialize};
@@ -25,6 +26,7 @@ pub type BuiltIn = (&'static str, &'static str, &'static [u8]);
 pub struct Artifacts {
     paths: BTreeMap<String, PathBuf>,
     built_in: &'static [BuiltIn],
+    pub bundle: Option<Arc<Bundle>>,
     /// Folder of the cluster file.
     folder: Dir,
     digests: Mutex<Digests>,
@@ -74,6 +76,7 @@ impl Artifacts {
         Self {
             paths,
             built_in: &[],
+            bundle: None,
             folder,
             digests: Mutex::new(digests),
         }
@@ -84,6 +87,22 @@ impl Artifacts {
         Self { built_in, ..self }
     }
 
+    /// Also has the parts of this bundle, in the same way.
+    pub fn with_bundle(self, bundle: Option<Arc<Bundle>>) -> Self {
+        Self { bundle, ..self }
+    }
+
+    fn part(&self, name: &str) -> Option<(Arc<Bundle>, Part)> {
+        let bundle = self
+            .bundle
+            .as_ref()
+            .filter(|_| !self.paths.contains_key(name))?;
+        Some((
+            bundle.clone(),
+            bundle.parts().find(|it| it.name == name)?.clone(),
+        ))
+    }
+
     fn built_in(&self, name: &str) -> Option<BuiltIn> {
         let found = self.built_in.iter().find(|(own, ..)| *own == name);
         found.copied().filter(|_| !self.paths.contains_key(name))
@@ -91,6 +110,15 @@ impl Artifacts {
 
     /// The whole content.
     pub fn content(&self, name: &str) -> Option<Vec<u8>> {
+        if let Some((bundle, part)) = self.part(name) {
+            let mut content = Vec::new();
+            return bundle
+                .read(&part)
+                .ok()?
+                .read_to_end(&mut content)
+                .ok()
+                .map(|_| content);
+        }
         let own = self.built_in(name).map(|(.., content)| content.to_vec());
         own.or_else(|| std::fs::read(self.paths.get(name)?).ok())
     }
@@ -99,11 +127,19 @@ impl Artifacts {
     /// first from a thread that may block. `None`: it was not provided, or cannot be read.
     pub fn digest(&self, name: &str) -> Option<String> {
         let own = self.built_in(name).map(|(_, sha256, _)| sha256.to_owned());
+        let own = self.part(name).map(|(_, part)| part.sha256).or(own);
         own.or_else(|| self.known(name).map(|known| known.sha256))
     }
 
     /// The content as a stream.
     pub fn stream(&self, name: &str) -> Option<Source> {
+        if let Some((bundle, part)) = self.part(name) {
+            return Some(Source::Stream {
+                size: part.size,
+                sha256: part.sha256.clone(),
+                open: Arc::new(move || Ok(Box::new(bundle.read(&part)?) as Box<dyn Read + Send>)),
+            });
+        }
         if let Some((_, sha256, content)) = self.built_in(name) {
             return Some(Source::Stream {
                 size: content.len() as u64,

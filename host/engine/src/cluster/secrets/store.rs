@@ -23,8 +23,18 @@ pub struct Bindings {
     pub artifacts: BTreeMap<String, PathBuf>,
     /// Artifacts that are part of Arcus. A file with the same name replaces one.
     pub built_in: &'static [BuiltIn],
+    /// Its parts are artifacts, too. A file with the same name replaces one.
+    pub bundle: Option<Arc<arcus_bundle::Bundle>>,
     /// Values of secrets, by `plugin/name` or by `name`.
     pub secrets: BTreeMap<String, Hidden>,
+}
+
+impl Bindings {
+    /// Whether the operator has given this artifact.
+    pub fn has_artifact(&self, name: &str) -> bool {
+        let mut parts = self.bundle.iter().flat_map(|it| it.parts());
+        self.artifacts.contains_key(name) || parts.any(|it| it.name == name)
+    }
 }
 
 /// All values of this run, and the nodes that store the generated ones.
@@ -71,7 +81,9 @@ impl SecretStore {
         ));
         Self {
             secrets: bindings.secrets,
-            artifacts: Artifacts::new(bindings.artifacts, folder).with(bindings.built_in),
+            artifacts: Artifacts::new(bindings.artifacts, folder)
+                .with(bindings.built_in)
+                .with_bundle(bindings.bundle),
             generated: Mutex::default(),
             fallbacks: Mutex::default(),
             kept: Mutex::default(),

@@ -154,6 +154,7 @@ fn section(manifest: &Manifest) -> Option<(&'static str, &str)> {
             | Concern::Kubernetes
             | Concern::Network
             | Concern::Ingress
+            | Concern::Backup
             | Concern::Platform
     )
     .then_some((section, short))

@@ -115,7 +115,11 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
         (["curl", "-fsSL", ..], _) => "Package: kubeadm\nVersion: 1.34.3-1.1\n".into(),
         (["sh", "/run/arcus-kubernetes-reset"], _) => {
             world.remove(node, KUBELET);
-            world.machine(node).directories.remove(FOLDER);
+            let machine = world.machine(node);
+            machine
+                .directories
+                .retain(|path, _| !path.starts_with(FOLDER));
+            machine.files.retain(|path, _| !path.starts_with(FOLDER));
             String::new()
         }
         (["sh"], "# parts") => {

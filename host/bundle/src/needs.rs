@@ -1,0 +1,61 @@
+//! What a cluster file needs from a bundle.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+/// What the plugins of a cluster download. A bundle records it, so that it is not used for another cluster file.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Needs {
+    pub packages: BTreeSet<Package>,
+    pub images: BTreeSet<String>,
+    /// Commands that print more images.
+    pub image_lists: BTreeSet<Vec<String>>,
+    /// URLs to try before a registry, by its name or `_default`.
+    #[serde(skip)]
+    pub mirrors: BTreeMap<String, Vec<String>>,
+    /// What the operator must add.
+    #[serde(skip)]
+    pub notes: Vec<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Package {
+    pub name: String,
+    /// It can end in `-*`. None: any, and a system without this package does not need it.
+    pub version: Option<String>,
+    /// URLs of a repository and its key, if the system lacks the version.
+    #[serde(skip)]
+    pub repository: Option<(String, String)>,
+}
+
+impl Package {
+    /// As apt takes it.
+    pub fn word(&self) -> String {
+        let version = self.version.as_ref().map(|it| format!("={it}"));
+        format!("{}{}", self.name, version.unwrap_or_default())
+    }
+}
+
+impl Needs {
+    /// What is needed here, but was not when `had` was recorded.
+    pub fn beyond(&self, had: &Self) -> Vec<String> {
+        let words = |needs: &Self| {
+            let packages = needs
+                .packages
+                .iter()
+                .map(|it| format!("the package {}", it.word()));
+            let images = needs.images.iter().map(|it| format!("the image {it}"));
+            let lists = needs
+                .image_lists
+                .iter()
+                .map(|it| format!("the images of `{}`", it.join(" ")));
+            Vec::from_iter(packages.chain(images).chain(lists))
+        };
+        let had = words(had);
+        words(self)
+            .into_iter()
+            .filter(|it| !had.contains(it))
+            .collect()
+    }
+}

@@ -1,0 +1,120 @@
+//! What the plugins need from a bundle, and what they learn about the one that the operator gives.
+
+use std::sync::Arc;
+
+use arcus_bundle::{Bundle, Needs, Package};
+use arcus_cluster::File;
+use arcus_contract::inputs;
+use arcus_plan::manifest::{Concern, Manifest};
+
+use crate::cluster::plugins::{PluginInstance, PluginSet, failed};
+use crate::model::error::{Fault, Kind};
+
+/// Collects the downloads of all plugins.
+pub async fn needs(plugins: &PluginSet, file: &File) -> Result<Needs, Fault> {
+    let mut all = Needs::default();
+    for instance in &plugins.instances {
+        let (plugin, input) = (&instance.plugin, &instance.input);
+        let own = plugin
+            .downloads(input)
+            .await
+            .map_err(|failure| failed(file, instance, failure))?;
+        refuse_unlisted(instance, &own)?;
+        // It is loaded for every run with a bundle, also without its section.
+        let is_idle =
+            plugin.manifest().concern == Concern::Machines && !input.preparation.time_sync;
+        for name in plugin
+            .manifest()
+            .permissions
+            .packages
+            .iter()
+            .filter(|_| !is_idle)
+        {
+            let source = own.packages.iter().find(|it| it.name == *name);
+            all.packages.insert(Package {
+                name: name.clone(),
+                version: source.map(|it| it.version.clone()),
+                repository: source.and_then(|it| it.repository.clone()),
+            });
+        }
+        all.images.extend(own.images);
+        all.image_lists.extend(own.image_lists);
+        all.mirrors.extend(own.mirrors);
+        all.notes.extend(own.notes);
+    }
+    Ok(all)
+}
+
+/// These downloads happen on the operator's machine, with the operator's logins.
+fn refuse_unlisted(instance: &PluginInstance, own: &inputs::DownloadSet) -> Result<(), Fault> {
+    let manifest = instance.plugin.manifest();
+    let is_word = |it: &str| {
+        !it.is_empty()
+            && it
+                .bytes()
+                .all(|b| b.is_ascii_alphanumeric() || b".+~:*/_-".contains(&b))
+    };
+    let is_allowed = |it: &inputs::PackageSource| {
+        manifest.permissions.packages.contains(&it.name)
+            && is_word(&it.version)
+            && it
+                .repository
+                .iter()
+                .flat_map(|(url, key)| [url, key])
+                .all(|url| url.starts_with("http") && is_word(url))
+    };
+    let why = if !own.packages.iter().all(is_allowed) {
+        "a package that is not in its manifest, or has a wrong version or URL"
+    } else if instance.outside.is_some() && !own.image_lists.is_empty() {
+        "a command on your machine"
+    } else if manifest.concern != Concern::Kubernetes && !own.mirrors.is_empty() {
+        "mirrors, but is no plugin for Kubernetes"
+    } else {
+        return Ok(());
+    };
+    let fault = Fault::new(
+        Kind::Input,
+        "bundle.denied",
+        format!("the plugin {} asks for {why}", manifest.name),
+    );
+    Err(fault.help("tell its author"))
+}
+
+/// Refuses a bundle for another cluster file. Otherwise, tells the plugins of it.
+pub async fn offer(
+    bundle: &Arc<Bundle>,
+    plugins: &mut PluginSet,
+    file: &File,
+) -> Result<(), Fault> {
+    let index = &bundle.index;
+    let lacking = needs(plugins, file).await?.beyond(&index.needs);
+    if !lacking.is_empty() {
+        let message = format!(
+            "the bundle was made for another cluster file or version, and lacks {}",
+            lacking.join(", ")
+        );
+        return Err(Fault::new(Kind::Input, "bundle.other-cluster", message)
+            .help("run `arcus bundle create` with this cluster file"));
+    }
+    let offered = inputs::Bundle {
+        id: bundle.id.clone(),
+        system: index.system.clone(),
+        pieces: index
+            .pieces
+            .iter()
+            .map(|it| (it.name.clone(), it.size))
+            .collect(),
+    };
+    for instance in plugins.instances.iter_mut().chain(&mut plugins.preflight) {
+        instance.input.preparation.bundle = Some(offered.clone());
+        if instance.plugin.manifest().concern == Concern::Machines {
+            let mut manifest = Manifest::clone(instance.plugin.manifest());
+            manifest
+                .permissions
+                .artifacts
+                .extend(index.pieces.iter().map(|it| it.name.clone()));
+            instance.plugin = instance.plugin.with_manifest(manifest);
+        }
+    }
+    Ok(())
+}

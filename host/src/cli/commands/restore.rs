@@ -1,0 +1,172 @@
+//! `arcus restore`: brings one claim or the whole cluster back from the backup.
+
+use arcus_contract::inputs::{RestoreRequest, RestoreStage};
+use arcus_engine::{Fault, Kind, PlanMode};
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, civil};
+
+use crate::cli::args::{Apply, ApplyFlags, Restore};
+use crate::cli::commands::repair::{Ran, run_plan};
+use crate::cli::session::ClusterSession;
+use crate::cli::{Context, commands, prompts};
+
+pub async fn run(context: &Context, args: &Restore) -> Result<(), Fault> {
+    prompts::check_risks(&args.flags.accept)?;
+    let before = args.before.as_deref();
+    let request = RestoreRequest {
+        stage: RestoreStage::Open,
+        id: Timestamp::now().as_millisecond().to_string(),
+        before: before
+            .map(|it| in_utc(it, TimeZone::system()))
+            .transpose()?,
+        claim: args.claim.as_deref().map(claim).transpose()?,
+    };
+    let session = ClusterSession::open(context).await?;
+    let result = restore(context, &args.flags, &request, &session).await;
+    commands::apply::end(context, &session).await;
+    result
+}
+
+async fn restore(
+    context: &Context,
+    flags: &ApplyFlags,
+    request: &RestoreRequest,
+    session: &ClusterSession,
+) -> Result<(), Fault> {
+    if session.cluster.backup.is_none() {
+        let fault = Fault::new(
+            Kind::Input,
+            "restore.no-backup",
+            "the cluster file has no section `backup`",
+        );
+        return Err(fault.help("add the section with which the backup was made"));
+    }
+    let stage = |stage| {
+        PlanMode::Restore(RestoreRequest {
+            stage,
+            ..request.clone()
+        })
+    };
+    let confirmed = ApplyFlags {
+        yes: true,
+        ..flags.clone()
+    };
+    let stages = if request.claim.is_some() {
+        vec![
+            (stage(RestoreStage::Open), flags),
+            (stage(RestoreStage::Data), flags),
+        ]
+    } else {
+        commands::preflight::before_apply(context, session).await?;
+        vec![
+            (stage(RestoreStage::Open), flags),
+            // Its plan shows the time of the backup.
+            (stage(RestoreStage::Keys), flags),
+            (PlanMode::Rebuild, &confirmed),
+            (stage(RestoreStage::Data), &confirmed),
+            // The other control planes join the restored one.
+            (PlanMode::Rebuild, &confirmed),
+            (stage(RestoreStage::Close), &confirmed),
+        ]
+    };
+    for (mode, flags) in stages {
+        session.resume();
+        let ran = run_plan(context, flags, session, mode.clone()).await;
+        if ran.map_err(as_restore)? == Ran::DryRun || session.is_stopped() {
+            return Ok(());
+        }
+        // A node that does not answer leaves steps out, and the next stage needs them.
+        session.resume();
+        let left = session.read_only(session.engine.plan_for(mode)).await?;
+        let later = left.later.iter().chain(&left.blocked).map(|it| &it.title);
+        if let Some(title) = left.steps.iter().map(|it| &it.title).chain(later).next() {
+            let fault = Fault::new(
+                Kind::Pending,
+                "restore.unfinished",
+                format!("the restore is not finished; this step is left: {title}"),
+            );
+            return Err(fault.help("when all nodes answer, run the same command again"));
+        }
+    }
+    if request.claim.is_some() {
+        session.pause();
+        context
+            .console
+            .data("the files of the claim are restored; start its pods again");
+        return Ok(());
+    }
+    context
+        .console
+        .say("the data is restored; if the rest is interrupted, run `arcus apply`");
+    let rest = Apply {
+        saved: None,
+        no_preflight: true,
+        no_verify: false,
+        flags: confirmed,
+    };
+    commands::apply::apply(context, &rest, session).await
+}
+
+/// An apply would build an empty cluster instead.
+fn as_restore(mut fault: Fault) -> Fault {
+    for help in fault.troubles.iter_mut().filter_map(|it| it.help.as_mut()) {
+        *help = help.replace("`arcus apply` again", "`arcus restore` again");
+    }
+    fault
+}
+
+/// Without a namespace, `default` as for kubectl.
+fn claim(text: &str) -> Result<(String, String), Fault> {
+    let (namespace, name) = text.split_once('/').unwrap_or(("default", text));
+    let is_name = |it: &str| {
+        it.starts_with(|c: char| c.is_ascii_alphanumeric())
+            && it
+                .bytes()
+                .all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.'))
+    };
+    if is_name(namespace) && is_name(name) {
+        return Ok((namespace.into(), name.into()));
+    }
+    let fault = Fault::new(
+        Kind::Input,
+        "restore.bad-claim",
+        format!("`{text}` is not the name of a claim"),
+    );
+    Err(fault.help("write NAMESPACE/NAME; `kubectl get pvc --all-namespaces` lists them"))
+}
+
+fn in_utc(text: &str, zone: TimeZone) -> Result<String, Fault> {
+    let local =
+        |_| Ok::<_, jiff::Error>(text.parse::<civil::DateTime>()?.to_zoned(zone)?.timestamp());
+    let time = text.parse::<Timestamp>().or_else(local).map_err(|_| {
+        Fault::new(
+            Kind::Input,
+            "restore.bad-time",
+            format!("`{text}` is not a time"),
+        )
+        .help("write 2026-05-01, '2026-05-01 10:00', or in UTC '2026-05-01 10:00Z'")
+    })?;
+    Ok(time.strftime("%F %T").to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_local_unless_they_have_a_zone() {
+        let utc = |text| in_utc(text, TimeZone::fixed(jiff::tz::offset(8))).ok();
+        assert_eq!(utc("2026-05-01").unwrap(), "2026-04-30 16:00:00");
+        assert_eq!(utc("2026-05-01 10:00").unwrap(), "2026-05-01 02:00:00");
+        assert_eq!(utc("2026-05-01 10:00Z").unwrap(), "2026-05-01 10:00:00");
+        assert_eq!(utc("yesterday"), None);
+    }
+
+    #[test]
+    fn a_claim_has_names_of_kubernetes() {
+        assert_eq!(claim("db-0").unwrap(), ("default".into(), "db-0".into()));
+        for text in ["", "a/", "a/../b", "a/*", "-a/b", "a/b c"] {
+            assert!(claim(text).is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! Restores the files of one claim in a running cluster.
+
+use crate::status::{Kind, Status};
+use crate::{Config, restore};
+use arcus_sdk::prelude::*;
+
+/// The driver of the agent, whose volumes are in `claims` of the shared directory.
+const DRIVER: &str = "volumes.arcus";
+/// Longest argument that the manifest allows.
+const WORD: usize = 128;
+
+pub fn plan(
+    cluster: &Cluster<Config>,
+    request: &RestoreRequest,
+    (namespace, name): &(String, String),
+    node: &Node,
+    status: &Status,
+    plan: &mut Plan,
+) -> Result<(), Problem> {
+    let backup = restore::last(status, Kind::Volumes, request)?;
+    let claim = format!("{namespace}/{name}");
+    let users = ask(cluster, "users", &[namespace])?;
+    let uses = |line: &&str| line.split(' ').skip(1).any(|it| it == name);
+    if let Some(pod) = users
+        .lines()
+        .find(uses)
+        .and_then(|line| line.split(' ').next())
+    {
+        return Err(problem("backup.claim-in-use", format!("the pod {pod} uses {claim}")).help(format!(
+            "stop its application first, for example: kubectl --namespace {namespace} scale deployment NAME --replicas=0"
+        )));
+    }
+    let volumes = ask(cluster, "volumes", &[])?;
+    let shared = cluster
+        .requirements
+        .shared
+        .as_ref()
+        .map_or("", |it| &it.path);
+    let (parent, folder) = folder(&volumes, &claim, shared).ok_or_else(|| {
+        problem(
+            "backup.no-claim",
+            format!("there is no claim {claim} with a volume in the shared storage"),
+        )
+        .help("create the claim again, and wait until `kubectl get pvc` shows it as Bound")
+    })?;
+    let mut words = vec!["claim", backup.id, &request.id, parent];
+    words.extend(parts(folder));
+    restore::run(&words, node, &format!("restored-{}", request.id), plan).title(format!(
+        "restore {claim} as on {} UTC; its present files move to deleted-claims",
+        backup.time
+    ));
+    Ok(())
+}
+
+/// The answer of the first control plane whose API works.
+fn ask(cluster: &Cluster<Config>, query: &str, arguments: &[&str]) -> Result<String, Problem> {
+    let offer = cluster.offers.kubernetes.iter();
+    let mut answers = offer.flat_map(|offer| {
+        let all = [offer.kubeconfig.as_str()]
+            .into_iter()
+            .chain(arguments.iter().copied());
+        let probe = probe::query(query, all);
+        cluster
+            .named(&offer.nodes)
+            .into_iter()
+            .map(move |node| cluster.ask_one(node, probe.clone()))
+    });
+    let found = answers.find_map(|it| it.known().filter(|it| it.is_ok()).map(OutputText::text));
+    found.ok_or_else(|| {
+        problem("backup.no-api", "the API of Kubernetes does not answer")
+            .help("`arcus verify` shows why")
+    })
+}
+
+/// The folder of the claim's volume, below the shared directory: its parent and its name.
+fn folder<'a>(volumes: &'a str, claim: &str, shared: &str) -> Option<(&'a str, &'a str)> {
+    let (parent, name) =
+        volumes
+            .lines()
+            .find_map(|line| match line.split('|').collect::<Vec<_>>()[..] {
+                [own, "Bound", DRIVER, handle, _] if own == claim => Some(("claims", handle)),
+                [own, "Bound", "", _, path] if own == claim => path
+                    .strip_prefix(shared)?
+                    .strip_prefix('/')?
+                    .split_once('/'),
+                _ => None,
+            })?;
+    // Anybody who may create a volume chooses these.
+    let is_plain = |it: &str| {
+        it.starts_with(|c: char| c.is_ascii_alphanumeric())
+            && it
+                .bytes()
+                .all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b))
+    };
+    (is_plain(parent) && is_plain(name)).then_some((parent, name))
+}
+
+/// Splits a long name into arguments, each of which begins with a letter or digit.
+fn parts(mut name: &str) -> Vec<&str> {
+    let mut all = Vec::new();
+    while let Some(at) = name
+        .get(1..=WORD)
+        .and_then(|it| it.rfind(char::is_alphanumeric))
+    {
+        let (first, rest) = name.split_at(at + 1);
+        all.push(first);
+        name = rest;
+    }
+    all.push(name);
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_plain_folders_of_the_shared_directory_are_restored() {
+        let volumes = "a/db|Released|volumes.arcus|a_db_1|\na/db|Bound|volumes.arcus|a_db_2|\na/up|Bound|||/srv/shared/volumes/up\n\
+            a/out|Bound|||/srv/shared/../etc\na/local|Bound|||/data/x\na/bad|Bound|volumes.arcus|../x|\n";
+        let of = |claim| folder(volumes, claim, "/srv/shared");
+        assert_eq!(of("a/db"), Some(("claims", "a_db_2")));
+        assert_eq!(of("a/up"), Some(("volumes", "up")));
+        assert_eq!(["a/out", "a/local", "a/bad", "b/db"].map(of), [None; 4]);
+    }
+
+    #[test]
+    fn a_long_name_is_split_into_allowed_words() {
+        let name = "a-".repeat(110) + "z";
+        let all = parts(&name);
+        assert_eq!(all.concat(), name);
+        assert!(
+            all.iter()
+                .all(|it| it.len() <= WORD && it.starts_with(['a', 'z']))
+        );
+    }
+}

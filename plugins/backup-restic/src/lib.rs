@@ -1,0 +1,209 @@
+//! Saves Kubernetes and the files of volumes with restic, on a timer, and restores them.
+
+mod claim;
+mod nodes;
+mod restore;
+mod status;
+mod verify;
+
+use arcus_sdk::prelude::*;
+use nodes::{PROGRAM, Savers};
+use status::{Kind, Status};
+
+/// Time limit in seconds for a backup or a restore.
+const TRANSFER_S: u32 = 24 * 3600;
+
+/// Settings of the plugin in the cluster file. `manifest.toml` describes them.
+#[derive(Debug, serde::Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct Config {
+    repository: String,
+    user: Option<String>,
+    #[serde(default = "number::<24>")]
+    every_hours: u32,
+    #[serde(default = "number::<14>")]
+    keep_days: u32,
+}
+
+fn number<const N: u32>() -> u32 {
+    N
+}
+
+/// The plugin.
+pub struct Restic;
+
+impl Plugin for Restic {
+    type Config = Config;
+
+    fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        let savers = Savers::of(cluster);
+        let seen = Status::ask(cluster, &savers.all());
+        if seen
+            .iter()
+            .any(|(_, it)| it.is_known_and(Status::is_restoring))
+        {
+            let message = "a restore is not finished, so no backups are saved";
+            plan.warn(problem("backup.restoring", message).help("run `arcus restore` again"));
+            return Ok(());
+        }
+        let (mut connected, mut saved) = (Vec::<(&Node, Planned)>::new(), Vec::new());
+        // Only the first node creates the repository.
+        for node in savers.all() {
+            let installed = savers.install(node, plan)?;
+            let task = if connected.is_empty() {
+                "create"
+            } else {
+                "connect"
+            };
+            let mut requests = vec![probe::query("status", []).on(node)];
+            requests.extend(
+                savers
+                    .wanted(node)
+                    .into_iter()
+                    .map(|it| probe::file_is(it).on(node)),
+            );
+            let opened = plan.job("connect", node, [PROGRAM, task]).until(
+                requests,
+                "the repository opens",
+                10,
+            );
+            let opened = opened
+                .title("open the repository; create it if it is new")
+                .timeout_s(600)
+                .after(&installed);
+            connected.push((node, opened.after(connected.first().map(|(_, step)| step))));
+        }
+        for kind in Kind::ALL {
+            let Some((node, opened)) = connected.iter().find(|(node, _)| savers.saves(node, kind))
+            else {
+                continue;
+            };
+            let requests = probe::query("status", []).on_each(savers.of_kind(kind));
+            let own = probe::file_is(savers.settings(node)).on(node);
+            let step = plan.job(&format!("save-{}", kind.word()), node, [PROGRAM, "due"]);
+            let step = step.until(
+                [own].into_iter().chain(requests),
+                "there is a recent backup",
+                10,
+            );
+            let mut step = step
+                .title(format!("save a backup of {}", kind.title()))
+                .timeout_s(TRANSFER_S);
+            // One run saves all kinds of its node.
+            for (kind, milestone) in Kind::ALL
+                .into_iter()
+                .zip([milestone::KUBERNETES_JOINED, milestone::STORAGE_MOUNTED])
+            {
+                if savers.saves(node, kind) {
+                    step = step.needs(milestone, [*node]);
+                }
+            }
+            saved.push(step.after([opened]).after(&saved));
+        }
+        for (node, opened) in &connected {
+            savers.timer().plan(node, &saved, plan).after([opened]);
+        }
+        let others = cluster
+            .nodes
+            .iter()
+            .filter(|node| !savers.all().contains(node));
+        savers.remove(&Vec::from_iter(others), plan);
+        Ok(())
+    }
+
+    fn goals() -> Goals<Config> {
+        Goals::new()
+            .on("connect", is_connected)
+            .on("save-kubernetes", |cluster, case| {
+                is_saved(cluster, case, Kind::Kubernetes)
+            })
+            .on("save-volumes", |cluster, case| {
+                is_saved(cluster, case, Kind::Volumes)
+            })
+            .on("open", restore::exists)
+            .on("download", restore::exists)
+            .on("files", restore::exists)
+            .on("claim", restore::exists)
+            .on("close", restore::is_gone)
+            .on("forget", restore::is_gone)
+    }
+
+    fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        verify::verify(cluster, checks);
+        Ok(())
+    }
+
+    fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
+        let Config {
+            repository, user, ..
+        } = &cluster.config;
+        let shared = cluster.requirements.shared.as_ref();
+        let is_inside =
+            shared.is_some_and(|it| format!("{repository}/").starts_with(&format!("{}/", it.path)));
+        let found = if is_inside {
+            problem(
+                "backup.inside",
+                format!("{repository} is in the storage that it should protect"),
+            )
+            .at("/repository")
+            .help("choose a place outside the cluster")
+        } else if user.is_some() && !["rest:", "s3:"].iter().any(|it| repository.starts_with(it)) {
+            problem("backup.user", "only `rest:` and `s3:` take a `user`")
+                .at("/user")
+                .help("remove it; for SFTP, write `sftp:USER@HOST:/PATH`")
+        } else {
+            return Vec::new();
+        };
+        vec![found]
+    }
+
+    fn remove_node(
+        cluster: &Cluster<Config>,
+        node: &Node,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        Savers::of(cluster).remove(&[node], plan);
+        Ok(())
+    }
+
+    fn reset(cluster: &Cluster<Config>, _: bool, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        Savers::of(cluster).remove(&Vec::from_iter(&cluster.nodes), plan);
+        Ok(())
+    }
+
+    fn restore(
+        cluster: &Cluster<Config>,
+        request: &RestoreRequest,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        Ok(restore::plan(cluster, request, plan)?)
+    }
+}
+
+/// Evaluates `connect`. Without its secret, a password counts as unchanged.
+fn is_connected(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let changes = |place| {
+        case.get::<FileMatch>(place)
+            .is_ok_and(|it| *it != FileMatch::Same)
+    };
+    match Status::of(case.get(0)?).is_connected() && !(1..case.len()).any(changes) {
+        true => met(),
+        false => unmet("the node has not opened the repository with these settings"),
+    }
+}
+
+/// Evaluates `save-KIND`: the settings of the node, then the status of all that save this kind.
+fn is_saved(cluster: &Cluster<Config>, case: &Case<'_>, kind: Kind) -> GoalResult {
+    let all = (1..case.len()).filter_map(|place| case.get::<Output>(place).ok());
+    let age = all
+        .filter_map(|output| Status::of(output).age_s(kind))
+        .min();
+    match *case.get::<FileMatch>(0)? == FileMatch::Same
+        && age.is_some_and(|age| !status::is_late(&cluster.config, age))
+    {
+        true => met(),
+        false => unmet("there is no recent backup"),
+    }
+}
+
+arcus_sdk::export!(backup + requirements + membership + maintenance: Restic);

@@ -1,0 +1,185 @@
+//! The nodes that save backups, and their files.
+
+use crate::Config;
+use crate::status::Kind;
+use arcus_sdk::FileSpec;
+use arcus_sdk::prelude::*;
+use arcus_sdk::timer::Hourly;
+
+pub const PROGRAM: &str = "/usr/local/sbin/arcus-backup";
+const FOLDER: &str = "/var/lib/arcus-backup";
+const WANTED: &str = "/var/lib/arcus-backup/wanted";
+/// The files that the program writes.
+pub const NOTES: &str = "/var/lib/arcus-backup/notes";
+/// With the password, a node can read all keys of the cluster. So only this many workers get it.
+const MAX_WORKERS: usize = 2;
+
+pub struct Savers<'a> {
+    cluster: &'a Cluster<Config>,
+    planes: Vec<&'a Node>,
+    /// Those that have the shared directory: control planes, if any has it.
+    readers: Vec<&'a Node>,
+}
+
+impl<'a> Savers<'a> {
+    pub fn of(cluster: &'a Cluster<Config>) -> Self {
+        let sorted = |names: Option<&Vec<String>>| {
+            let mut nodes = Vec::from_iter(
+                cluster
+                    .nodes
+                    .iter()
+                    .filter(|node| names.is_some_and(|it| it.contains(&node.name))),
+            );
+            nodes.sort_by_key(|node| &node.name);
+            nodes
+        };
+        let planes = sorted(cluster.offers.kubernetes.as_ref().map(|it| &it.nodes));
+        let users = sorted(cluster.requirements.shared.as_ref().map(|it| &it.nodes));
+        let (mut readers, workers): (Vec<_>, Vec<_>) =
+            users.into_iter().partition(|node| planes.contains(node));
+        if readers.is_empty() {
+            readers.extend(workers.into_iter().take(MAX_WORKERS));
+        }
+        Savers {
+            cluster,
+            planes,
+            readers,
+        }
+    }
+
+    pub fn of_kind(&self, kind: Kind) -> Vec<&'a Node> {
+        match kind {
+            Kind::Kubernetes => self.planes.clone(),
+            Kind::Volumes => self.readers.clone(),
+        }
+    }
+
+    pub fn saves(&self, node: &Node, kind: Kind) -> bool {
+        self.of_kind(kind).contains(&node)
+    }
+
+    /// Control planes first.
+    pub fn all(&self) -> Vec<&'a Node> {
+        let workers = self
+            .readers
+            .iter()
+            .filter(|node| !self.planes.contains(node));
+        self.planes.iter().chain(workers).copied().collect()
+    }
+
+    pub fn timer(&self) -> Hourly<'a> {
+        Hourly {
+            name: "arcus-backup",
+            description: "Save a backup if the last one is old",
+            command: format!("{PROGRAM} due"),
+            nodes: self.all(),
+        }
+    }
+
+    pub fn settings(&self, node: &Node) -> FileSpec {
+        let (cluster, config) = (self.cluster, &self.cluster.config);
+        let kinds = Kind::ALL.into_iter().filter(|kind| self.saves(node, *kind));
+        let storage = cluster.offers.storage.first();
+        let mounts = storage.is_some_and(|(_, offer)| !offer.local.contains(&node.name));
+        let text = format!(
+            "repository={}\nuser={}\ncluster={}\nevery-hours={}\nkeep-days={}\nkinds={}\nshared={}\nmounted={}\n",
+            config.repository,
+            config.user.as_deref().unwrap_or_default(),
+            cluster.cluster_id,
+            config.every_hours,
+            config.keep_days,
+            Vec::from_iter(kinds.map(Kind::word)).join(" "),
+            cluster
+                .requirements
+                .shared
+                .as_ref()
+                .map_or("", |it| &it.path),
+            if mounts { "yes" } else { "no" },
+        );
+        file(format!("{WANTED}/settings")).content(text).mode(0o600)
+    }
+
+    /// The settings, the password of the backups and, with a user, that of the repository.
+    pub fn wanted(&self, node: &Node) -> Vec<FileSpec> {
+        let of = |path: &str, name: &str| {
+            file(format!("{WANTED}/{path}"))
+                .content(vec![Piece::Secret(name.into())])
+                .mode(0o600)
+        };
+        let mut all = vec![self.settings(node), of("password", "backup-password")];
+        all.extend(
+            self.cluster
+                .config
+                .user
+                .as_ref()
+                .map(|_| of("login", "repository-password")),
+        );
+        all
+    }
+
+    /// Adds the steps for restic, the program and its settings. A node keeps a password that the operator does not give again.
+    pub fn install(&self, node: &Node, plan: &mut Plan) -> Result<Vec<Planned>, Problem> {
+        let folder = plan.directory("folder", node, FOLDER, 0o700);
+        let folder = plan
+            .directory("settings-folder", node, WANTED, 0o700)
+            .after([&folder]);
+        let mut steps = vec![
+            plan.package("install", node, "restic"),
+            plan.file("program", node, program()),
+        ];
+        let wanted = Vec::from_iter(self.wanted(node).into_iter().map(File::from));
+        let probes = Vec::from_iter(
+            wanted
+                .iter()
+                .map(|it| (probe::file_is(it.clone()), probe::file(&it.path))),
+        );
+        let seen = self.cluster.ask_each([node], probes);
+        let names = ["settings", "backup-password", "repository-password"];
+        for ((name, wanted), found) in names.into_iter().zip(wanted).zip(seen.of(node)) {
+            match found {
+                (Unknown(why), Known(there)) if why.code == "file.content-unknown" => {
+                    let missing = problem(
+                        "backup.no-password",
+                        format!("{} needs the secret `{name}`", node.name),
+                    );
+                    there.as_ref().ok_or(missing.help(format!(
+                        "add `--secret {name}=prompt`, or `--secret {name}=file:PATH`"
+                    )))?;
+                }
+                _ => steps.push(plan.file(name, node, wanted).after([&folder])),
+            }
+        }
+        if self.cluster.config.user.is_none() {
+            steps.push(plan.absent("no-login", node, format!("{WANTED}/login")));
+        }
+        Ok(steps)
+    }
+
+    /// Removes the timer and the passwords from those of these nodes that have them. The repository stays.
+    pub fn remove(&self, nodes: &[&Node], plan: &mut Plan) {
+        let timer = self.timer();
+        let probes = (probe::service(timer.unit()), probe::directory(WANTED));
+        let seen = self.cluster.ask_each(nodes.iter().copied(), probes);
+        for node in nodes {
+            let (unit, wanted) = seen.of(node);
+            let stopped = unit
+                .is_known_and(Option::is_some)
+                .then(|| timer.remove(node, plan));
+            if wanted.is_known_and(Option::is_some) {
+                let written = plan.file("program", node, program()).after(&stopped);
+                plan.job("forget", node, [PROGRAM, "forget"])
+                    .until(
+                        [probe::directory(WANTED).on(node)],
+                        "the node has no password",
+                        10,
+                    )
+                    .title("delete the password of the backups from the node")
+                    .after([&written]);
+            }
+        }
+    }
+}
+
+pub fn program() -> FileSpec {
+    file(PROGRAM).content(include_str!("backup.sh")).mode(0o700)
+}

@@ -1,0 +1,156 @@
+//! The stages of `arcus restore`.
+
+use crate::nodes::{NOTES, PROGRAM, Savers};
+use crate::status::{Backup, Kind, Status};
+use crate::{Config, TRANSFER_S, claim};
+use arcus_sdk::backup::RESTORING;
+use arcus_sdk::prelude::*;
+
+pub fn plan(
+    cluster: &Cluster<Config>,
+    request: &RestoreRequest,
+    plan: &mut Plan,
+) -> Result<(), Problem> {
+    let savers = Savers::of(cluster);
+    let mut seen = Status::ask(cluster, &savers.all());
+    if request.claim.is_some() {
+        let is_usable = |(node, status): &(&Node, Observed<Status>)| {
+            savers.saves(node, Kind::Volumes) && status.known().is_some()
+        };
+        seen = Vec::from_iter(seen.into_iter().find(is_usable));
+    }
+    let seen = seen
+        .into_iter()
+        .map(|(node, status)| Ok((node, status.or_problem()?)));
+    let seen = seen.collect::<Result<Vec<_>, Problem>>()?;
+    let Some((first, status)) = seen.first() else {
+        return Err(
+            problem("backup.no-volumes", "no node that answers saves volumes")
+                .help("`arcus status` shows the nodes"),
+        );
+    };
+    let chosen = seen.iter().find_map(|(_, it)| it.restoring());
+    match (request.stage, &request.claim) {
+        (RestoreStage::Open, _) => {
+            for (node, _) in &seen {
+                let installed = savers.install(node, plan)?;
+                let opened = run(
+                    &["open", &request.id],
+                    node,
+                    &format!("opened-{}", request.id),
+                    plan,
+                );
+                opened.title("read the list of backups").after(&installed);
+            }
+        }
+        (_, Some(name)) => claim::plan(cluster, request, name, first, status, plan)?,
+        (RestoreStage::Keys, None) => download(&savers, request, status, chosen, plan)?,
+        (RestoreStage::Data, None) => {
+            let id = chosen.as_ref().and_then(|ids| ids.get(1));
+            if let (Some(id), Some(node)) = (id, savers.of_kind(Kind::Volumes).first()) {
+                run(&["files", id], node, &format!("files-{id}"), plan)
+                    .title("restore the files of the volumes, unless the storage has files");
+            }
+        }
+        (RestoreStage::Close, None) => {
+            // While the first control plane has its download, the restore can continue.
+            let mut before = Vec::new();
+            for node in savers.of_kind(Kind::Kubernetes).into_iter().rev() {
+                let closed = plan.job("close", node, [PROGRAM, "close"]).until(
+                    [probe::directory(RESTORING).on(node)],
+                    "the download is deleted",
+                    10,
+                );
+                before = vec![closed.title("delete the download").after(&before)];
+            }
+        }
+    }
+    Ok(())
+}
+
+/// `chosen`: a restore that was interrupted continues with the same backups.
+fn download(
+    savers: &Savers<'_>,
+    request: &RestoreRequest,
+    status: &Status,
+    chosen: Option<Vec<&str>>,
+    plan: &mut Plan,
+) -> Result<(), Problem> {
+    let (mut ids, mut title) = (Vec::new(), Vec::new());
+    for kind in Kind::ALL
+        .into_iter()
+        .filter(|kind| chosen.is_none() && !savers.of_kind(*kind).is_empty())
+    {
+        let backup = last(status, kind, request)?;
+        title.push(format!("{} as on {} UTC", kind.title(), backup.time));
+        ids.push(backup.id);
+    }
+    let title = match &chosen {
+        Some(_) => "continue the restore".into(),
+        None => format!("restore {}", title.join(", and ")),
+    };
+    let ids = chosen.unwrap_or(ids);
+    for node in savers.of_kind(Kind::Kubernetes) {
+        plan.job(
+            "download",
+            node,
+            [PROGRAM, "download"].iter().chain(&ids).copied(),
+        )
+        .until(
+            [probe::file(format!("{RESTORING}/backups")).on(node)],
+            "the backup is on the node",
+            10,
+        )
+        .title(&title)
+        .timeout_s(TRANSFER_S);
+    }
+    Ok(())
+}
+
+/// The backup that the request asks for.
+pub fn last<'a>(
+    status: &'a Status,
+    kind: Kind,
+    request: &RestoreRequest,
+) -> Result<Backup<'a>, Problem> {
+    let all = status.backups(kind);
+    let help = match all.first() {
+        Some(oldest) => format!("the oldest is of {} UTC; give a later time", oldest.time),
+        None => "`repository` and `cluster.id` must be those of the cluster that was saved".into(),
+    };
+    let fits = |it: &Backup<'_>| {
+        request
+            .before
+            .as_deref()
+            .is_none_or(|before| it.time < before)
+    };
+    let message = format!("the repository has no such backup of {}", kind.title());
+    all.into_iter()
+        .rfind(fits)
+        .ok_or_else(|| problem("backup.none", message).help(help))
+}
+
+/// Runs a task of the program, which writes the file `end` when it is done. The task is the verb.
+pub fn run(words: &[&str], node: &Node, end: &str, plan: &mut Plan) -> Planned {
+    plan.job(words[0], node, [PROGRAM].iter().chain(words).copied())
+        .until(
+            [probe::file(format!("{NOTES}/{end}")).on(node)],
+            "it is done",
+            10,
+        )
+        .timeout_s(TRANSFER_S)
+}
+
+/// Evaluates a goal with one file.
+pub fn exists(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    case.get::<Option<FileFact>>(0)?
+        .as_ref()
+        .map_or(unmet("it has not run yet"), |_| met())
+}
+
+/// Evaluates a goal with one directory.
+pub fn is_gone(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    case.get::<Option<DirectoryFact>>(0)?
+        .as_ref()
+        .map_or(met(), |_| unmet("it still exists"))
+}

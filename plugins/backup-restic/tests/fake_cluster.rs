@@ -1,0 +1,119 @@
+//! The plugin on the fake cluster. The lab suite `kubernetes_backup` runs its program with real restic.
+
+use arcus_backup_restic::Restic;
+use arcus_sdk::fake::{Fixture, Lab, Package, World};
+use arcus_sdk::prelude::*;
+use std::fmt::Write as _;
+
+const WANTED: &str = "/var/lib/arcus-backup/wanted/settings";
+
+/// A stand-in for the program. The memory of the world has the repository; that of a machine, its working settings.
+fn world() -> World {
+    let mut world = World::new();
+    for (last, name) in (1..).zip(["k1", "k2", "w1", "w2", "w3"]) {
+        world.node(name, &format!("10.0.0.{last}"), &["worker"]);
+    }
+    world.offers(Package::new("restic", "0.14"));
+    world.simulate(|world, run| {
+        let (node, now) = (run.node.as_str(), world.now / 3600 * 3600);
+        let wanted = world.text(node, WANTED).unwrap_or_default();
+        let mut text = String::new();
+        match Vec::from_iter(run.argv.iter().map(String::as_str))[..] {
+            ["sh"] if world.at(node).memory.get("working") == Some(&wanted) => {
+                text = format!(
+                    "now {now}\n{}",
+                    world.memory.get("catalog").map_or("", String::as_str)
+                );
+            }
+            ["sh"] => {}
+            [_, "create" | "connect"] => {
+                drop(world.machine(node).memory.insert("working".into(), wanted))
+            }
+            [_, "due"] => {
+                let kinds = wanted.lines().find_map(|it| it.strip_prefix("kinds="))?;
+                for kind in kinds.split(' ') {
+                    let catalog = world.memory.entry("catalog".into()).or_default();
+                    let _ = writeln!(
+                        catalog,
+                        "backup {kind} {kind}{now} {now} 2026-05-01 10:00:00"
+                    );
+                }
+            }
+            _ => return None,
+        }
+        Some(run.prints(text))
+    });
+    world
+}
+
+fn bare() -> Fixture {
+    let config = r#"{"repository": "rest:http://backup:8000/a"}"#;
+    let fixture = Fixture::new(include_str!("../manifest.toml"), config, world());
+    fixture
+        .secret("backup-password", "a long password")
+        .provided(milestone::KUBERNETES_JOINED, &["k1", "k2"])
+        .provided(milestone::STORAGE_MOUNTED, &["w1", "w2"])
+        .given(|given| {
+            given.offers.kubernetes = Some(KubernetesOffer {
+                nodes: vec!["k1".into(), "k2".into()],
+                kubeconfig: "/etc/kubernetes/admin.conf".into(),
+                ..KubernetesOffer::default()
+            });
+            given.requirements.shared = Some(SharedDirectory {
+                path: "/srv/shared".into(),
+                nodes: vec!["w1".into(), "w2".into(), "w3".into()],
+                attach: true,
+                users: Vec::new(),
+            });
+        })
+}
+
+fn applied() -> Lab<Restic> {
+    let mut lab = Lab::<Restic>::new(bare());
+    lab.apply();
+    lab
+}
+
+arcus_sdk::properties!(Restic, bare);
+
+#[test]
+fn only_two_workers_get_the_password() {
+    let lab = applied();
+    let has = |node| {
+        lab.world()
+            .read(node, "/var/lib/arcus-backup/wanted/password")
+            .is_some()
+    };
+    assert_eq!(["k2", "w1", "w2", "w3"].map(has), [true, true, true, false]);
+}
+
+#[test]
+fn a_late_backup_fails_and_an_apply_saves_one() {
+    let mut lab = applied();
+    lab.world().now += 26 * 3600;
+    assert!(lab.bad_checks().is_empty());
+    lab.world().now += 2 * 3600;
+    assert_eq!(lab.bad_checks().len(), 2);
+    lab.apply();
+    assert!(lab.bad_checks().is_empty());
+}
+
+#[test]
+fn a_restore_needs_a_backup_before_its_time() {
+    let mut lab = applied();
+    lab.restoring(RestoreRequest {
+        stage: RestoreStage::Keys,
+        id: "1".into(),
+        before: Some("2026-05-01 10:00:00".into()),
+        claim: None,
+    });
+    let refused = lab.refusal();
+    assert_eq!(refused[0].code, "backup.none");
+    assert!(
+        refused[0]
+            .help
+            .as_ref()
+            .unwrap()
+            .contains("2026-05-01 10:00:00 UTC")
+    );
+}

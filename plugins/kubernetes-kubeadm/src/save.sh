@@ -1,0 +1,12 @@
+#!/bin/sh
+# Written by Arcus. `save DIRECTORY` writes what a restore needs: a snapshot of etcd, and the keys of the cluster.
+set -eu
+umask 077
+name=$(sed -n 's/^ *- --name=//p' /etc/kubernetes/manifests/etcd.yaml)
+cd /etc/kubernetes/pki
+kubectl --kubeconfig ../admin.conf --namespace kube-system exec "etcd-$name" -- etcdctl \
+  --endpoints=https://127.0.0.1:2379 --cacert="$PWD/etcd/ca.crt" --cert="$PWD/etcd/healthcheck-client.crt" \
+  --key="$PWD/etcd/healthcheck-client.key" snapshot save /var/lib/etcd/backup.db
+mv /var/lib/etcd/backup.db "$1/etcd.db"
+cp --parents ca.crt ca.key front-proxy-ca.crt front-proxy-ca.key etcd/ca.crt etcd/ca.key sa.key sa.pub "$1"
+if [ -e arcus-encryption.yaml ]; then cp arcus-encryption.yaml "$1"; fi
