@@ -30,18 +30,13 @@ fn timer(cluster: &Cluster<Config>) -> Hourly<'_> {
 }
 
 /// Adds the steps that let control planes renew their certificates without Arcus.
-pub fn plan_timers(
-    cluster: &Cluster<Config>,
-    prepared: &Prepared,
-    joined: &[Planned],
-    plan: &mut Plan,
-) {
+pub fn plan_timers(cluster: &Cluster<Config>, prepared: &Prepared, plan: &mut Plan) {
     let timer = timer(cluster);
     for node in &timer.nodes {
         let written = plan
             .file("timer-program", node, program())
             .after(&prepared[&node.name]);
-        timer.plan(node, &[written], plan).after(joined);
+        timer.plan(node, &[written], plan);
     }
 }
 

@@ -117,7 +117,7 @@ impl Plugin for Kubeadm {
             membership::snapshot(&state, membership::RECENT, &listed, plan);
         }
         objects::plan(cluster, &state, &listed, plan);
-        certificates::plan_timers(cluster, &prepared, &listed, plan);
+        certificates::plan_timers(cluster, &prepared, plan);
         let joined = listed.clone();
         let mut started = listed;
         started.extend(address.done.iter().cloned());

@@ -98,3 +98,16 @@ pub fn are_spread(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         _ => met(),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::are_replaced;
+
+    #[test]
+    fn only_old_pods_that_still_run_count_as_being_replaced() {
+        assert!(are_replaced("2/\n/k1\n/k3\n/\n"));
+        assert!(!are_replaced(
+            "2/\n2026-05-01T10:00:00Z/k1\nEvicted/k1\n/k2\n/k3\n"
+        ));
+    }
+}

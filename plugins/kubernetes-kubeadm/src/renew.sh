@@ -18,6 +18,7 @@ days_left() {
 
 if [ "${1:-}" = when-due ]; then
   shift
+  [ -e /etc/kubernetes/admin.conf ] || exit 0
   days=$(days_left)
   [ "$days" -lt 60 ] || exit 0
   for address; do

@@ -512,7 +512,7 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
         }
         [.., "k8s-app in (kube-dns,kube-proxy)", _, _] => run.prints(system_pods(world)),
         [.., "rollout", "restart", "deployment", "coredns"] => {
-            let nodes = names(world, "node").join("\n/");
+            let nodes = names(world, "node")[..2].join("\n/");
             world
                 .memory
                 .insert("name servers".into(), format!("2/\n/{nodes}"));
