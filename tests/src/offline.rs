@@ -14,7 +14,7 @@ use crate::Checkout;
 /// These functions fail if a command does.
 pub fn disconnect(node: &Node<'_>) -> Result<()> {
     node.sh(
-        "echo 'deb https://pkgs.k8s.io/debian bookworm main' > /etc/apt/sources.list && \
+        "if [ -d /etc/apt ]; then echo 'deb https://pkgs.k8s.io/debian bookworm main' > /etc/apt/sources.list; fi && rm -rf /srv/yum && \
          for port in 443 5000; do ip rule add to 10.99.0.1 ipproto tcp dport $port prohibit; done",
     )
     .map(drop)
@@ -38,20 +38,24 @@ pub fn bundle(connected: &Node<'_>, checkout: &Checkout<'_>, script: &str) -> Re
         .stdout(Stdio::piped())
         .spawn()?;
     transfer(
-        "tar -x -C /root",
+        "mkdir -p /root/site && tar -x -C /root/site",
         archive.stdout.take().context("no pipe")?.into(),
         Stdio::null(),
     )?;
     archive.wait()?;
     transfer(
-        "cat > /root/arcus",
+        "cat > /root/site/arcus",
         File::open(crate::arcus()?)?.into(),
         Stdio::null(),
     )?;
     let said = connected.sh(&format!(
-        "cd /root && chmod +x arcus && export HOME=/root && {{ {script}; }} 2>&1"
+        "cd /root/site && chmod +x arcus && export HOME=/root && {{ {script}; }} 2>&1"
     ))?;
     let fetched = File::create(checkout.folder().join("cluster.bundle"))?;
-    transfer("cat /root/cluster.bundle", Stdio::null(), fetched.into())?;
+    transfer(
+        "cat /root/site/cluster.bundle",
+        Stdio::null(),
+        fetched.into(),
+    )?;
     Ok(said)
 }

@@ -54,7 +54,7 @@ impl Image {
         let base = Base::ensure(say)?.with(system, say)?;
         let layer = match system {
             System::Debian12 => None,
-            System::El7 | System::Kubernetes => Some(base.layer(system)?),
+            _ => Some(base.layer(system)?),
         };
         let mut digest = Sha256::new();
         digest.update(RECIPE);

@@ -1,4 +1,5 @@
-//! A real Kubernetes on machines with firewalls: they reboot one at a time, and a reset makes room for a new cluster.
+//! A real Kubernetes on Debian 13 with firewalls: it passes the drills, its nodes reboot one at a time, and a reset makes room
+//! for a new cluster.
 //! Another one is behind a real HAProxy, and downloads through a real proxy.
 
 use std::net::Ipv4Addr;
@@ -7,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use arcus_lab::users::Users;
 use arcus_lab::{NodeSpec, System, World, nodes_of, wait_until};
-use arcus_tests::{Checkout, Scenes, bare, firewalls, root};
+use arcus_tests::{Checkout, Power, Scenes, bare, firewalls, root};
 
 /// Longest time for a command that changes the cluster, on a busy machine.
 const APPLY: Duration = Duration::from_secs(1200);
@@ -22,10 +23,12 @@ fn on_each(world: &World, script: &str) -> Result<Vec<String>> {
 }
 
 #[test]
-#[ignore = "twenty minutes: cargo xtask test --long kubernetes_machines"]
+#[ignore = "half an hour: cargo xtask test --long kubernetes_machines"]
 fn cluster_behind_firewalls_is_rebooted_reset_and_built_again() -> Result<()> {
     let file = root().join("examples/kubernetes/cluster.yaml");
-    let world = bare(&nodes_of(&file)?, |options| options)?;
+    let nodes = nodes_of(&file)?.into_iter();
+    let nodes = Vec::from_iter(nodes.map(|node| node.like(System::Debian13)));
+    let world = bare(&nodes, |options| options)?;
     firewalls::firewalld(&world.node("k1")?)?;
     firewalls::ufw(&world.node("k2")?)?;
     let checkout = Checkout::new(&world, &file)?;
@@ -53,6 +56,23 @@ fn cluster_behind_firewalls_is_rebooted_reset_and_built_again() -> Result<()> {
             Ok(checkout.failing(SOON)?.is_empty())
         })
         .map(drop)
+    });
+    let power = Power::new(&world)?;
+    power.while_serving(|| {
+        scenes.play("it passes the drills", || {
+            let hook = power.hook();
+            let options = ["--power-hook", &hook.to_string_lossy()];
+            checkout.drill_app(&options, &["app-failover-power"], APPLY)?;
+            let drills = [
+                "vip-stop",
+                "control-plane-isolate",
+                "storage-isolate",
+                "network-stop",
+            ];
+            let words = [&["drill", "--accept", "outage", "--yes"][..], &drills].concat();
+            eprint!("{}", checkout.run(&words, APPLY)?.code(0)?.stdout);
+            serves()
+        });
     });
     scenes.play("the nodes reboot one at a time", || {
         let boots = || on_each(&world, "cat /proc/sys/kernel/random/boot_id");

@@ -888,7 +888,7 @@ fn schemas_accept_the_file_of_init() {
             continue;
         };
         // Add an unknown key to the valid section, so that only the schema can refuse it.
-        let section = format!("  {own}:\n");
+        let section = format!("\n  {own}:\n");
         // `init` writes only one plugin for each concern.
         let Some(at) = text.find(&section).map(|at| at + section.len()) else {
             continue;

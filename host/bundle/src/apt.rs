@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs::{self, File};
-use std::io::{self, Error};
+use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use crate::Package;
 use crate::file::copy;
+use crate::manager::{Downloaded, Manager, output};
 
 /// A newer library can need a newer version of these, which every system has.
 const BASE: [&str; 2] = ["?priority(required)", "?priority(important)"];
@@ -16,17 +17,6 @@ const BASE: [&str; 2] = ["?priority(required)", "?priority(important)"];
 /// An apt that sees the repositories of this machine, and as installed only those packages that they lack.
 pub struct Apt {
     work: PathBuf,
-}
-
-/// What was downloaded.
-pub struct Downloaded {
-    /// A flat repository.
-    pub folder: PathBuf,
-    pub files: BTreeSet<String>,
-    /// The file of each package.
-    pub packages: BTreeMap<String, String>,
-    /// Packages without a version that the repositories do not have.
-    pub unknown: Vec<String>,
 }
 
 impl Apt {
@@ -114,32 +104,6 @@ impl Apt {
         output(command.current_dir(self.work.join("packages")).args(words))
     }
 
-    fn has(&self, package: &Package) -> io::Result<bool> {
-        let fits = |have: &str| match &package.version {
-            Some(wanted) => wanted
-                .strip_suffix('*')
-                .map_or(have == wanted, |start| have.starts_with(start)),
-            None => true,
-        };
-        let all = self.run("apt-cache", &["madison", "--", &package.name])?;
-        Ok(all.lines().any(|line| matches!(Vec::from_iter(line.split('|').map(str::trim))[..], [name, have, _] if name == package.name && fits(have))))
-    }
-
-    fn add_repository(&self, name: &str, (url, key_url): &(String, String)) -> io::Result<()> {
-        let key = self.work.join(format!("{name}.asc"));
-        let _ = fs::remove_file(&key);
-        self.run(
-            "/usr/lib/apt/apt-helper",
-            &["download-file", key_url, &key.to_string_lossy()],
-        )?;
-        let source = format!("deb [signed-by={}] {url} /\n", key.display());
-        fs::write(
-            self.work.join(format!("sources/arcus-bundle-{name}.list")),
-            source,
-        )?;
-        self.update()
-    }
-
     /// The packages that an installation of these needs, as `NAME=VERSION`.
     fn resolve(&self, words: &[&str]) -> io::Result<Vec<String>> {
         let said = self.run(
@@ -157,42 +121,8 @@ impl Apt {
         Ok(said.lines().filter_map(word).collect())
     }
 
-    /// Downloads the packages, and writes their index.
-    ///
-    /// # Errors
-    /// Also if a package with a version is not found.
-    pub fn download(&self, wanted: &BTreeSet<Package>) -> io::Result<Downloaded> {
-        let (mut all, mut unknown, mut pinned) = (BTreeSet::new(), Vec::new(), Vec::new());
-        for package in wanted {
-            if let Some(repository) = &package.repository
-                && !self.has(package)?
-            {
-                self.add_repository(&package.name, repository)?;
-            }
-            match (self.has(package)?, &package.version) {
-                (false, None) => unknown.push(package.name.clone()),
-                (false, Some(_)) => {
-                    return Err(Error::other(format!(
-                        "no repository has {}",
-                        package.word()
-                    )));
-                }
-                // Alone, because some exclude each other.
-                (true, None) => all.extend(self.resolve(&[&package.name])?),
-                (true, Some(_)) => pinned.push(package.word()),
-            }
-        }
-        all.extend(self.resolve(&Vec::from_iter(pinned.iter().map(String::as_str)))?);
-        all.extend(self.resolve(&BASE)?);
-        let words = ["download", "--"]
-            .into_iter()
-            .chain(all.iter().map(String::as_str));
-        self.run("apt-get", &Vec::from_iter(words))?;
-        self.index(&all, unknown)
-    }
-
     /// `wanted`: the folder can also have files of an earlier run.
-    fn index(&self, wanted: &BTreeSet<String>, unknown: Vec<String>) -> io::Result<Downloaded> {
+    fn index(&self, wanted: &BTreeSet<String>) -> io::Result<Downloaded> {
         let (folder, mut text) = (self.work.join("repository"), String::new());
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir(&folder)?;
@@ -200,7 +130,6 @@ impl Apt {
             folder,
             files: ["Packages".into()].into(),
             packages: BTreeMap::new(),
-            unknown,
         };
         let paths = fs::read_dir(self.work.join("packages"))?.map(|it| Ok(it?.path()));
         for path in paths.collect::<io::Result<BTreeSet<_>>>()? {
@@ -232,47 +161,52 @@ impl Apt {
         fs::write(found.folder.join("Packages"), text)?;
         Ok(found)
     }
-
-    /// Runs a program from one of these downloaded files, and returns its output.
-    ///
-    /// # Errors
-    /// Also if none of them has it.
-    pub fn run_from(&self, files: &[PathBuf], argv: &[String]) -> io::Result<String> {
-        let root = self.work.join("programs");
-        for file in files {
-            output(
-                Command::new("dpkg-deb")
-                    .arg("--extract")
-                    .args([file, &root]),
-            )?;
-        }
-        let (program, words) = argv
-            .split_first()
-            .ok_or_else(|| Error::other("an empty command"))?;
-        output(Command::new(root.join(program.trim_start_matches('/'))).args(words))
-    }
 }
 
-fn output(command: &mut Command) -> io::Result<String> {
-    let program = command.get_program().to_string_lossy().into_owned();
-    let ended = command.env("LC_ALL", "C").stdin(Stdio::null()).output();
-    let ended = ended.map_err(|error| Error::other(format!("{program}: {error}")))?;
-    if ended.status.success() {
-        return Ok(String::from_utf8_lossy(&ended.stdout).into_owned());
+impl Manager for Apt {
+    fn has(&self, package: &Package) -> io::Result<bool> {
+        let fits = |have: &str| match &package.version {
+            Some(wanted) => wanted
+                .strip_suffix('*')
+                .map_or(have == wanted, |start| have.starts_with(start)),
+            None => true,
+        };
+        let all = self.run("apt-cache", &["madison", "--", &package.name])?;
+        Ok(all.lines().any(|line| matches!(Vec::from_iter(line.split('|').map(str::trim))[..], [name, have, _] if name == package.name && fits(have))))
     }
-    let said = String::from_utf8_lossy(&ended.stderr);
-    let line = said
-        .lines()
-        .find(|it| it.starts_with("E: "))
-        .or(said.lines().last());
-    let printed = String::from_utf8_lossy(&ended.stdout);
-    let line = printed
-        .lines()
-        .map(str::trim)
-        .find(|it| it.contains("Depends: "))
-        .or(line);
-    Err(Error::other(format!(
-        "{program}: {}",
-        line.unwrap_or("it failed")
-    )))
+
+    fn add_repository(&self, package: &Package) -> io::Result<()> {
+        let (name, Some((url, key_url))) = (&package.name, &package.deb) else {
+            return Ok(());
+        };
+        let key = self.work.join(format!("{name}.asc"));
+        let _ = fs::remove_file(&key);
+        self.run(
+            "/usr/lib/apt/apt-helper",
+            &["download-file", key_url, &key.to_string_lossy()],
+        )?;
+        let source = format!("deb [signed-by={}] {url} /\n", key.display());
+        fs::write(
+            self.work.join(format!("sources/arcus-bundle-{name}.list")),
+            source,
+        )?;
+        self.update()
+    }
+
+    fn download(&self, groups: &[Vec<&Package>]) -> io::Result<Downloaded> {
+        let mut all = BTreeSet::from_iter(self.resolve(&BASE)?);
+        for group in groups {
+            let words = Vec::from_iter(group.iter().map(|it| it.word()));
+            all.extend(self.resolve(&Vec::from_iter(words.iter().map(String::as_str)))?);
+        }
+        let words = ["download", "--"]
+            .into_iter()
+            .chain(all.iter().map(String::as_str));
+        self.run("apt-get", &Vec::from_iter(words))?;
+        self.index(&all)
+    }
+
+    fn extract(&self, file: &Path, root: &Path) -> io::Result<()> {
+        output(Command::new("dpkg-deb").arg("--extract").args([file, root])).map(drop)
+    }
 }

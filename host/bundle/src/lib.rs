@@ -5,7 +5,9 @@
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
 pub mod apt;
+pub mod dnf;
 mod file;
+pub mod manager;
 mod needs;
 
 pub use file::{Bundle, Index, Part, Writer};

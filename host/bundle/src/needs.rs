@@ -14,9 +14,6 @@ pub struct Needs {
     /// URLs to try before a registry, by its name or `_default`.
     #[serde(skip)]
     pub mirrors: BTreeMap<String, Vec<String>>,
-    /// What the operator must add.
-    #[serde(skip)]
-    pub notes: Vec<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -24,9 +21,12 @@ pub struct Package {
     pub name: String,
     /// It can end in `-*`. None: any, and a system without this package does not need it.
     pub version: Option<String>,
-    /// URLs of a repository and its key, if the system lacks the version.
+    /// For apt: URLs of a repository and its key, if the system lacks the package.
     #[serde(skip)]
-    pub repository: Option<(String, String)>,
+    pub deb: Option<(String, String)>,
+    /// For dnf, likewise.
+    #[serde(skip)]
+    pub rpm: Option<(String, String)>,
 }
 
 impl Package {

@@ -443,7 +443,7 @@ fn packages(
             let source = sources.docker(plan);
             installed.push(
                 plan.package("containerd", node, CONTAINERD_IO)
-                    .after([&source]),
+                    .after(&source),
             );
         }
     }

@@ -21,6 +21,28 @@ fn kubernetes_url(config: &Config, version: Version, is_rpm: bool) -> String {
     format!("{base}/v1.{}/{kind}/", version.minor)
 }
 
+/// That repository and its key.
+fn kubernetes_source(config: &Config, version: Version, is_rpm: bool) -> (String, String) {
+    let url = kubernetes_url(config, version, is_rpm);
+    let key = match is_rpm {
+        true => format!("{url}repodata/repomd.xml.key"),
+        false => format!("{url}Release.key"),
+    };
+    (url, key)
+}
+
+/// Docker's repository for the Red Hat family, and its key.
+fn docker_source(config: &Config, release: &str, arch: &str) -> (String, String) {
+    let base = match config.region {
+        Some(Region::China) => "https://mirrors.aliyun.com/docker-ce/linux/centos",
+        None => "https://download.docker.com/linux/centos",
+    };
+    (
+        format!("{base}/{release}/{arch}/stable/"),
+        format!("{base}/gpg"),
+    )
+}
+
 fn is_red_hat(os: &Observed<Os>) -> bool {
     os.known().and_then(Family::of) == Some(Family::RedHat)
 }
@@ -52,11 +74,7 @@ impl<'a> Sources<'a> {
 
     /// `after`: the steps that install curl.
     pub fn kubernetes(&mut self, version: Version, after: &[Planned], plan: &mut Plan) -> Planned {
-        let url = kubernetes_url(&self.cluster.config, version, is_red_hat(self.os));
-        let key = match is_red_hat(self.os) {
-            true => format!("{url}repodata/repomd.xml.key"),
-            false => format!("{url}Release.key"),
-        };
+        let (url, key) = kubernetes_source(&self.cluster.config, version, is_red_hat(self.os));
         self.add(
             "repository",
             ["kubeadm", &version.to_string(), &url, &key],
@@ -68,22 +86,18 @@ impl<'a> Sources<'a> {
         .after(after)
     }
 
-    /// Docker's repository for the Red Hat family.
-    pub fn docker(&mut self, plan: &mut Plan) -> Planned {
-        let base = match self.cluster.config.region {
-            Some(Region::China) => "https://mirrors.aliyun.com/docker-ce/linux/centos",
-            None => "https://download.docker.com/linux/centos",
-        };
+    /// Docker's repository for the Red Hat family. None: the bundle has the package.
+    pub fn docker(&mut self, plan: &mut Plan) -> Option<Planned> {
+        if self.cluster.preparation.bundle.is_some() {
+            return None;
+        }
         let os = self.os.known();
         let (release, arch) = os.map_or(("", ""), |os| {
             (os.version.split('.').next().unwrap_or_default(), &os.arch)
         });
-        let (url, key) = (
-            format!("{base}/{release}/{arch}/stable/"),
-            format!("{base}/gpg"),
-        );
-        self.add("docker-repository", [CONTAINERD_IO, ANY, &url, &key], plan)
-            .title("find the package of containerd; add Docker's repository if needed")
+        let (url, key) = docker_source(&self.cluster.config, release, arch);
+        let found = self.add("docker-repository", [CONTAINERD_IO, ANY, &url, &key], plan);
+        Some(found.title("find the package of containerd; add Docker's repository if needed"))
     }
 
     /// `arguments`: those of `repository.sh`.
@@ -109,25 +123,31 @@ impl<'a> Sources<'a> {
 
 /// What a bundle needs.
 pub fn downloads(config: &Config, version: Version) -> DownloadSet {
-    let url = kubernetes_url(config, version, false);
     let source = |name: &str| PackageSource {
         name: name.into(),
-        version: config.packages(),
-        repository: Some((url.clone(), format!("{url}Release.key"))),
+        version: Some(config.packages()),
+        deb: Some(kubernetes_source(config, version, false)),
+        rpm: Some(kubernetes_source(config, version, true)),
     };
+    let mut packages = crate::machine::PROGRAMS.map(source).to_vec();
+    packages.push(PackageSource {
+        name: CONTAINERD_IO.into(),
+        version: None,
+        deb: None,
+        rpm: Some(docker_source(config, "$releasever", "$basearch")),
+    });
     let images = config.image_repository();
     let list = format!(
         "/usr/bin/kubeadm config images list --kubernetes-version v{version} --image-repository {images}"
     );
     DownloadSet {
-        packages: crate::machine::PROGRAMS.map(source).to_vec(),
+        packages,
         images: vec![
             format!("{images}/pause:{}", version.pause()),
             config.drill_image.clone(),
         ],
         image_lists: vec![list.split(' ').map(str::to_owned).collect()],
         mirrors: config.mirrors().into_iter().collect(),
-        notes: Vec::new(),
     }
 }
 

@@ -142,7 +142,10 @@ fn other_system(bundle: &Bundle, node: &Node, os: &Os) -> Option<Problem> {
         bundle.system, node.name
     );
     let help = format!("run `arcus bundle create` on a machine with {own}");
-    (own != bundle.system).then(|| problem("bundle.other-system", message).help(help))
+    let major = os.version.split('.').next().unwrap_or_default();
+    let fits =
+        [own.as_str(), &format!("{} {major} {}", os.id, os.arch)].contains(&bundle.system.as_str());
+    (!fits).then(|| problem("bundle.other-system", message).help(help))
 }
 
 fn too_full(node: &Node, mounts: &[Mounted], bytes: u64) -> Option<Problem> {

@@ -92,13 +92,7 @@ impl Plugin for Rainbond {
     }
 
     fn downloads(cluster: &Cluster<Config>) -> Result<DownloadSet, Vec<Problem>> {
-        Ok(DownloadSet {
-            notes: vec![format!(
-                "the operator of Rainbond chooses its images, from {}, so Arcus cannot list them: add each with --image",
-                cluster.config.images
-            )],
-            ..DownloadSet::default()
-        })
+        Ok(release::downloads(&cluster.config))
     }
 
     fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {

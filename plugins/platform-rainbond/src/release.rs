@@ -369,3 +369,19 @@ pub fn finding(output: &Output) -> arcus_sdk::Finding {
         None => failed("Helm has not installed it; run `arcus apply`"),
     }
 }
+
+/// What a bundle needs: the images that the chart names, and those of Arcus's own provisioner.
+pub fn downloads(config: &Config) -> DownloadSet {
+    if config.existing {
+        return DownloadSet::default();
+    }
+    let list = format!(
+        "artifact:{HELM} template rainbond artifact:{CHART} --set-string Cluster.rainbondImageRepository={}",
+        config.images
+    );
+    DownloadSet {
+        images: crate::storage::images(&config.images).into(),
+        image_lists: vec![list.split(' ').map(str::to_owned).collect()],
+        ..DownloadSet::default()
+    }
+}

@@ -159,12 +159,12 @@ fn text(cluster: &Cluster<Config>) -> String {
 
 /// All objects except the storage class.
 fn objects(cluster: &Cluster<Config>) -> String {
-    let images = &cluster.config.images;
+    let [helper, provisioner] = images(&cluster.config.images);
     let mut all =
         vec![json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": NAMESPACE } })];
     all.extend(permissions());
-    all.push(settings(images));
-    all.push(deployment(images));
+    all.push(settings(&helper));
+    all.push(deployment(&provisioner));
     let all: Vec<String> = all.iter().map(yaml::document).collect();
     all.join("---\n")
 }
@@ -218,12 +218,12 @@ fn permissions() -> [Value; 5] {
 }
 
 /// Settings of the provisioner. It runs a pod for each volume that it creates or deletes.
-fn settings(images: &str) -> Value {
+fn settings(helper: &str) -> Value {
     let pod = json!({
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": { "name": "volume" },
-        "spec": { "containers": [{ "name": "volume", "image": format!("{images}/alpine:3"), "imagePullPolicy": "IfNotPresent" }] },
+        "spec": { "containers": [{ "name": "volume", "image": helper, "imagePullPolicy": "IfNotPresent" }] },
     });
     json!({
         "apiVersion": "v1",
@@ -240,7 +240,7 @@ fn settings(images: &str) -> Value {
 }
 
 /// The provisioner. Rainbond needs the same image, so it is wherever Rainbond's images are.
-fn deployment(images: &str) -> Value {
+fn deployment(provisioner: &str) -> Value {
     let labels = json!({ "name": NAMESPACE });
     let own_namespace = json!({ "fieldRef": { "fieldPath": "metadata.namespace" } });
     json!({
@@ -257,7 +257,7 @@ fn deployment(images: &str) -> Value {
                     "serviceAccountName": NAMESPACE,
                     "containers": [{
                         "name": "provisioner",
-                        "image": format!("{images}/local-path-provisioner:v0.0.30"),
+                        "image": provisioner,
                         "imagePullPolicy": "IfNotPresent",
                         "command": [
                             "local-path-provisioner", "start",
@@ -278,4 +278,9 @@ fn deployment(images: &str) -> Value {
             },
         },
     })
+}
+
+/// The images of the provisioner's helper and of itself. Rainbond's operator uses the first one too.
+pub fn images(repository: &str) -> [String; 2] {
+    ["alpine:3", "local-path-provisioner:v0.0.30"].map(|name| format!("{repository}/{name}"))
 }

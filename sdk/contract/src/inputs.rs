@@ -695,7 +695,8 @@ pub struct Bundle {
     /// Differs for other content. Letters and digits.
     #[cfg_attr(feature = "host", component(name = "id"))]
     pub id: String,
-    /// `ID` and `VERSION_ID` of os-release, and the output of `uname -m`, with blanks between them.
+    /// `ID` and `VERSION_ID` of os-release, and the output of `uname -m`, with blanks between them. For the Red Hat
+    /// family, the version is the major one.
     #[cfg_attr(feature = "host", component(name = "system"))]
     pub system: String,
     /// Names and sizes in bytes of the artifacts that have its packages and images, in their order.
@@ -703,7 +704,7 @@ pub struct Bundle {
     pub pieces: Vec<(String, u64)>,
 }
 
-/// A package in one version.
+/// A package, and where to find it if the repositories of the system lack it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(
     feature = "serde",
@@ -723,12 +724,15 @@ pub struct PackageSource {
     /// Its name.
     #[cfg_attr(feature = "host", component(name = "name"))]
     pub name: String,
-    /// As in a package step.
+    /// As in a package step. None: any, and a system without the package does not need it.
     #[cfg_attr(feature = "host", component(name = "version"))]
-    pub version: String,
-    /// URLs of a flat repository and of its key, for the case that the system's repositories lack this version.
-    #[cfg_attr(feature = "host", component(name = "repository"))]
-    pub repository: Option<(String, String)>,
+    pub version: Option<String>,
+    /// For apt: URLs of a flat repository and of its key.
+    #[cfg_attr(feature = "host", component(name = "deb"))]
+    pub deb: Option<(String, String)>,
+    /// For dnf: URLs of a repository and of its key. They can have `$releasever` and `$basearch`.
+    #[cfg_attr(feature = "host", component(name = "rpm"))]
+    pub rpm: Option<(String, String)>,
 }
 
 /// What a plugin downloads on the nodes.
@@ -748,22 +752,20 @@ pub struct PackageSource {
     component(record)
 )]
 pub struct DownloadSet {
-    /// Packages whose steps name a version. The bundle also gets all other packages of the manifest that the system has.
+    /// Packages whose steps name a version or need a repository. The bundle also gets all other packages of the manifest that the system has.
     #[cfg_attr(feature = "host", component(name = "packages"))]
     pub packages: Vec<crate::inputs::PackageSource>,
     /// Container images, such as `traefik:v3.7.1`.
     #[cfg_attr(feature = "host", component(name = "images"))]
     pub images: Vec<String>,
-    /// Commands that print more images, one in each line. The program is a file in `packages`, such as /usr/bin/kubeadm. It runs on
-    /// the operator's machine, so the host accepts this only from its own plugins.
+    /// Commands that print more images: one in each line, or Kubernetes objects. The program is a file in `packages`, such as
+    /// /usr/bin/kubeadm. The word `artifact:NAME` is the file of this artifact, and can be the program too. It runs on the
+    /// operator's machine, so the host accepts this only from its own plugins.
     #[cfg_attr(feature = "host", component(name = "image-lists"))]
     pub image_lists: Vec<Vec<String>>,
     /// URLs to try before a registry, by its name. `_default` is for all others.
     #[cfg_attr(feature = "host", component(name = "mirrors"))]
     pub mirrors: Vec<(String, Vec<String>)>,
-    /// What the operator must add, because the plugin cannot name it.
-    #[cfg_attr(feature = "host", component(name = "notes"))]
-    pub notes: Vec<String>,
 }
 
 /// A protocol on top of IP.

@@ -102,9 +102,15 @@ stub centos-release $'Provides: system-release = 7\nProvides: /bin/sh\nProvides:
 in_root sh -c 'createrepo_c -q /srv/yum/base && createrepo_c -q /srv/yum/gluster && rpm --force-debian -i /srv/yum/base/centos-release-7-*.rpm'
 
 # --- packages without programs, with the names and versions of Kubernetes' and Docker's repositories ---
+# shellcheck disable=SC2016 # The stand-in reads its own arguments.
 empty() { # folder, name, version, release
   printf 'Name: %s\nVersion: %s\nRelease: %s\nSummary: of a lab\nLicense: Apache-2.0\n%%description\nlab\n%%files\n' "$2" "$3" "$4" > "$root/tmp/spec"
-  in_root rpmbuild -bb --quiet --define "_topdir /tmp/top" --define "_rpmdir /srv/internet/$1" /tmp/spec > "$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
+  if [ "$2" = kubeadm ]; then
+    # A stand-in that only names one image, for bundles.
+    printf '#!/bin/sh\n[ "$2" = images ] && echo registry.k8s.io/kube-proxy:v%s\n' "$3" | install -D -m 755 /dev/stdin "$root/tmp/files/usr/bin/kubeadm"
+    echo /usr/bin/kubeadm >> "$root/tmp/spec"
+  fi
+  in_root rpmbuild -bb --quiet --buildroot="/tmp/files" --define "_topdir /tmp/top" --define "_rpmdir /srv/internet/$1" /tmp/spec > "$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
 }
 for name in kubeadm kubelet kubectl; do
   for version in 1.34.3 1.34.4; do empty core:/stable:/v1.34/rpm $name $version 150500.1.1; done

@@ -16,7 +16,7 @@ use crate::system::System;
 use crate::world::run;
 
 const MAX_AGE: Duration = Duration::from_secs(3 * 24 * 3600);
-const SUITE: &str = "bookworm";
+pub(crate) const SUITE: &str = "bookworm";
 
 /// Packages that every node has. Software that Arcus installs must not be here.
 const INSTALLED: &[&str] = &[
@@ -95,13 +95,15 @@ const RPM_TOOLS: &[&str] = &["dnf", "rpm", "createrepo-c"];
 const PREPARE: &str = include_str!("../base/prepare.sh");
 const EL7: &str = include_str!("../base/el7.sh");
 const KUBERNETES: &str = include_str!("../base/kubernetes.sh");
+const DEBIAN_13: &str = include_str!("../base/debian-13.sh");
+const CONTAINERS: &str = include_str!("../base/containers.sh");
 const PROVISIONER: &str = include_str!("../../standins/lib/local-path-provisioner.sh");
 
 /// The root file system below all nodes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Base {
     root: PathBuf,
-    /// Layers with the differences of other systems.
+    /// Layers with the differences of other systems. That of Debian 13 is a whole system.
     #[serde(default)]
     layers: BTreeMap<System, PathBuf>,
 }
@@ -114,6 +116,9 @@ impl Base {
 
     /// The overlay's lower folders for this system, with the topmost first.
     pub(crate) fn below(&self, system: System) -> Result<OsString> {
+        if system == System::Debian13 {
+            return Ok(self.layer(system)?.into());
+        }
         let mut folders = OsString::new();
         if system != System::Debian12 {
             folders.push(self.layer(system)?);
@@ -178,10 +183,19 @@ impl Base {
             System::Debian12 => return Ok(self),
             System::El7 => ("el7", EL7, "the layer for nodes like CentOS 7"),
             System::Kubernetes => ("kubernetes", &*kubernetes, "the layer with Kubernetes"),
+            System::Debian13 => {
+                // It has the packages and images.
+                self = self.with(System::Kubernetes, say)?;
+                ("debian-13", DEBIAN_13, "the base with Debian 13")
+            }
         };
         if !self.layers.contains_key(&system) {
-            let digest = digest_of(&[&Self::digest(), script]);
-            let build = |archive: &Path| self.build_layer(script, archive);
+            let script = script.replace("\nCONTAINERS\n", &format!("\n{CONTAINERS}"));
+            let digest = digest_of(&[&Self::digest(), &script]);
+            let build = |archive: &Path| match system {
+                System::Debian13 => self.build_debian_13(&script, archive),
+                _ => self.build_layer(&script, archive),
+            };
             let layer = cached(kind, &digest, what, build, say)?;
             self.layers.insert(system, layer);
         }
@@ -201,19 +215,33 @@ impl Base {
     }
 
     fn build(archive: &Path) -> Result<()> {
-        let hook = tempfile::Builder::new()
-            .prefix("arcus-lab-prepare")
-            .tempdir()?;
-        let script = hook.path().join("prepare");
-        fs::write(&script, PREPARE)?;
-        Command::new("chmod").arg("755").arg(&script).status()?;
-        let mut command = mmdebstrap(INSTALLED);
-        command
-            .arg(format!("--customize-hook={}", script.display()))
-            .env("LAB_REPO_PACKAGES", REPOSITORY.join(" "))
-            .env("LAB_RPM_TOOLS", RPM_TOOLS.join(" "));
-        bootstrap(command, archive)
+        prepared(mmdebstrap(INSTALLED), SUITE, &[PREPARE], archive)
     }
+
+    fn build_debian_13(&self, script: &str, archive: &Path) -> Result<()> {
+        // Libraries have other names there.
+        let programs = INSTALLED.iter().filter(|name| !name.starts_with("lib"));
+        let mut command = mmdebstrap(&Vec::from_iter(programs.copied()));
+        command.env("LAB_BASE", &self.root);
+        prepared(command, "trixie", &[PREPARE, script], archive)
+    }
+}
+
+/// Writes the archive of a system that these scripts have prepared.
+fn prepared(mut command: Command, suite: &str, scripts: &[&str], archive: &Path) -> Result<()> {
+    let hooks = tempfile::Builder::new()
+        .prefix("arcus-lab-prepare")
+        .tempdir()?;
+    for (number, text) in scripts.iter().enumerate() {
+        let script = hooks.path().join(number.to_string());
+        fs::write(&script, text)?;
+        Command::new("chmod").arg("755").arg(&script).status()?;
+        command.arg(format!("--customize-hook={}", script.display()));
+    }
+    command
+        .env("LAB_REPO_PACKAGES", REPOSITORY.join(" "))
+        .env("LAB_RPM_TOOLS", RPM_TOOLS.join(" "));
+    bootstrap(command, suite, archive)
 }
 
 /// A command that builds a minimal Debian with these packages.
@@ -234,9 +262,9 @@ pub(crate) fn mmdebstrap(packages: &[&str]) -> Command {
 }
 
 /// Writes the archive with a command of [`mmdebstrap`].
-pub(crate) fn bootstrap(mut command: Command, archive: &Path) -> Result<()> {
+pub(crate) fn bootstrap(mut command: Command, suite: &str, archive: &Path) -> Result<()> {
     let part = part_of(archive);
-    command.arg(SUITE).arg(&part);
+    command.arg(suite).arg(&part);
     if let Some(mirror) = mirror() {
         command.arg(mirror);
     }

@@ -19,7 +19,7 @@ pub struct CleanMachine(PathBuf);
 impl CleanMachine {
     /// Takes it from the cache, or builds it.
     pub fn ensure(say: &mut dyn FnMut(&str)) -> Result<Self> {
-        let build = |archive: &Path| bootstrap(mmdebstrap(PACKAGES), archive);
+        let build = |archive: &Path| bootstrap(mmdebstrap(PACKAGES), crate::base::SUITE, archive);
         let digest = digest_of(&[&PACKAGES.join(" ")]);
         cached("clean", &digest, "a clean machine", build, say).map(Self)
     }

@@ -13,4 +13,13 @@ pub enum System {
     El7,
     /// Debian 12 on which Kubernetes can be installed and run. The README of this crate describes it.
     Kubernetes,
+    /// Debian 13 on which Kubernetes can be installed and run.
+    Debian13,
+}
+
+impl System {
+    /// Whether Kubernetes can run on it.
+    pub fn runs_containers(self) -> bool {
+        matches!(self, Self::Kubernetes | Self::Debian13)
+    }
 }

@@ -179,7 +179,7 @@ impl World {
         if self
             .specs()
             .iter()
-            .any(|node| node.system == System::Kubernetes)
+            .any(|node| node.system.runs_containers())
         {
             self.serve_images()?;
         }
@@ -557,7 +557,7 @@ impl World {
         if self.spec(name)?.is("storage") {
             command.arg(format!("--bind={}:/data", disks.join("data").display()));
         }
-        if self.spec(name)?.system == System::Kubernetes {
+        if self.spec(name)?.system.runs_containers() {
             // runc creates session keys and device rules, kubelet reads the kernel's log, and the layers of images
             // cannot be on the node's overlay.
             command

@@ -33,14 +33,14 @@ pub async fn needs(plugins: &PluginSet, file: &File) -> Result<Needs, Fault> {
             let source = own.packages.iter().find(|it| it.name == *name);
             all.packages.insert(Package {
                 name: name.clone(),
-                version: source.map(|it| it.version.clone()),
-                repository: source.and_then(|it| it.repository.clone()),
+                version: source.and_then(|it| it.version.clone()),
+                deb: source.and_then(|it| it.deb.clone()),
+                rpm: source.and_then(|it| it.rpm.clone()),
             });
         }
         all.images.extend(own.images);
         all.image_lists.extend(own.image_lists);
         all.mirrors.extend(own.mirrors);
-        all.notes.extend(own.notes);
     }
     Ok(all)
 }
@@ -52,14 +52,15 @@ fn refuse_unlisted(instance: &PluginInstance, own: &inputs::DownloadSet) -> Resu
         !it.is_empty()
             && it
                 .bytes()
-                .all(|b| b.is_ascii_alphanumeric() || b".+~:*/_-".contains(&b))
+                .all(|b| b.is_ascii_alphanumeric() || b".+~:*/_-$".contains(&b))
     };
     let is_allowed = |it: &inputs::PackageSource| {
         manifest.permissions.packages.contains(&it.name)
-            && is_word(&it.version)
+            && it.version.as_deref().is_none_or(is_word)
             && it
-                .repository
+                .deb
                 .iter()
+                .chain(&it.rpm)
                 .flat_map(|(url, key)| [url, key])
                 .all(|url| url.starts_with("http") && is_word(url))
     };

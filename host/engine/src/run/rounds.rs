@@ -66,12 +66,13 @@ impl Run<'_> {
                 steps: waiting,
             });
             if number == 1 && waiting > 0 {
-                check_available(site, &evaluated).await?;
                 let touched = evaluated.sequence.items().iter().filter(|item| {
                     item.state == State::Waiting && self.site.scope.within_limit(item)
                 });
                 held.raise_fence(&touched.map(|item| item.step.node.as_str()).collect())
                     .await?;
+                // After the fence, which finds a full disk: this check can update the package lists.
+                check_available(site, &evaluated).await?;
             }
             if waiting > 0 {
                 distribute_secrets(site, &held.fence(), &evaluated).await?;

@@ -12,16 +12,19 @@ is_noted() {
   [ -n "$found" ]
 }
 
-# note_installed WORD...: call it before the change. Only a run with the lock has a state folder.
+# keeps_notes: only a run with the lock changes the node for good. A check removes its files itself.
+keeps_notes() { [ "$TOKEN" != 0 ] && [ -d "$STATE" ]; }
+
+# note_installed WORD...: call it before the change.
 note_installed() {
-  [ ! -d "$STATE" ] || printf '%s\n' "$*" >>"$STATE/installed"
+  ! keeps_notes || printf '%s\n' "$*" >>"$STATE/installed"
 }
 
 # note_file: notes that FILE gets new content, and keeps the content that others gave it. Reads the variables of
 # `write_file`.
 note_file() {
   local name="$id" ours=''
-  if [ ! -d "$STATE" ]; then return 0; fi
+  if ! keeps_notes; then return 0; fi
   if is_noted "file $name"; then
     ours=${REPLY#"file $name "}
     ours=${ours%% *}

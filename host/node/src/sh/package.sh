@@ -205,6 +205,12 @@ install_with_yum() {
 # yum_install NAME...: yum and dnf wait for another package manager without a limit, and print that they wait. Reads
 # `tool`.
 yum_install() {
+  local bundle=/var/lib/arcus-bundle/repositories
+  # With this setting, it sees only the packages of the last bundle.
+  if [ -d $bundle ]; then
+    watch "$seconds" - "$tool" -y --setopt=reposdir=$bundle ${pinned:+"$pinned"} install -- "$@"
+    if [ "$RESULT" != 'done' ] || has_rpm; then return; fi
+  fi
   watch "$seconds" - "$tool" -y ${pinned:+"$pinned"} install -- "$@"
   if [ "$RESULT" = timeout ] &&
     tail -c 4096 "$OUTPUT" | grep -Eq 'holding the [a-z]+ lock|Waiting for process with pid'; then

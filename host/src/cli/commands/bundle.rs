@@ -1,11 +1,15 @@
 //! `arcus bundle create`: downloads all that a cluster file needs into one file.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, Read as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use arcus_bundle::apt::Apt;
+use arcus_bundle::dnf::Dnf;
+use arcus_bundle::manager::{self, Downloaded, Manager};
 use arcus_bundle::{Index, Needs, Writer};
 use arcus_engine::{Fault, Kind};
 use arcus_registry::{Image, Place, Store};
@@ -19,6 +23,8 @@ use crate::cli::untrusted::Untrusted;
 use crate::cli::{Context, bindings};
 use crate::safe;
 
+/// The beginning of a word that stands for the file of an artifact.
+const ARTIFACT: &str = "artifact:";
 /// Largest file in which images are searched, in bytes.
 const MAX_OBJECTS: u64 = 16 << 20;
 
@@ -47,6 +53,16 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
     for name in &images {
         Image::parse(name).map_err(to_fault)?;
     }
+    let words = needs.image_lists.iter().flatten();
+    let mut used = words.filter_map(|word| word.strip_prefix(ARTIFACT));
+    if let Some(name) = used.find(|name| !artifacts.contains_key(*name)) {
+        let fault = Fault::new(
+            Kind::Input,
+            "bundle.no-artifact",
+            format!("the bundle needs the artifact {name}"),
+        );
+        return Err(fault.help(format!("add `--artifact {name}=PATH`")));
+    }
 
     let unwritable = |error: io::Error| {
         let message = format!("cannot write {}: {error}", args.out.display());
@@ -62,20 +78,25 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
     let failed = |error: io::Error| {
         Fault::new(Kind::Step, "bundle.packages", error.to_string()).help("correct the version, or the repositories of this machine; the next run keeps what was downloaded")
     };
-    let apt = Apt::open(&work.join("apt")).map_err(failed)?;
-    let packages = apt.download(&needs.packages).map_err(failed)?;
-    let pinned = needs.packages.iter().filter(|it| it.version.is_some());
-    let pinned = Vec::from_iter(
-        pinned.filter_map(|it| Some(packages.folder.join(packages.packages.get(&it.name)?))),
+    let manager: Box<dyn Manager> = match has_apt() {
+        true => Box::new(Apt::open(&work.join("apt")).map_err(failed)?),
+        false => Box::new(Dnf::open(&work.join("dnf")).map_err(failed)?),
+    };
+    let (packages, unknown) = manager::download(&*manager, &needs.packages).map_err(failed)?;
+    let listed = listed_images(
+        &needs,
+        (&*manager, &packages),
+        &artifacts,
+        &work.join("programs"),
     );
-    for argv in &needs.image_lists {
-        images.extend(
-            apt.run_from(&pinned, argv)
-                .map_err(failed)?
-                .lines()
-                .map(str::to_owned),
-        );
-    }
+    images.extend(listed.map_err(|error| {
+        Fault::new(
+            Kind::Step,
+            "bundle.image-list",
+            format!("cannot list the images: {error}"),
+        )
+        .help("check the artifacts; programs must be for the processor of this machine")
+    })?);
     let store = download_images(context, &needs, &images, work.join("images"))?;
 
     console.say(safe!("writing the bundle"));
@@ -99,14 +120,11 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
         fs::remove_dir_all(&work).map(|()| size)
     };
     let size = write().map_err(unwritable)?;
-    if !packages.unknown.is_empty() {
+    if !unknown.is_empty() {
         console.say(safe!(
             "left out, because this system does not have them: {}",
-            Untrusted::line(&packages.unknown.join(", "))
+            Untrusted::line(&unknown.join(", "))
         ));
-    }
-    for note in &needs.notes {
-        console.say(safe!("note: {}", Untrusted::line(note)));
     }
     console.report("bundle", &serde_json::json!({ "bytes": size, "packages": Vec::from_iter(packages.packages.keys()), "images": images }));
     console.data(safe!(
@@ -129,23 +147,63 @@ fn system() -> Result<String, Fault> {
             .unwrap_or_default()
             .trim_matches('"')
     };
-    if !Path::new("/usr/lib/apt/apt-helper").exists() || !Path::new("/var/lib/dpkg/status").exists()
-    {
-        let fault = Fault::new(
-            Kind::Input,
-            "bundle.no-apt",
-            "bundles are only for Debian and Ubuntu, and this machine has no apt",
-        );
-        return Err(fault.help(
-            "run the command on a machine, or in a container, with the system of the nodes",
-        ));
+    let mut version = value("VERSION_ID=");
+    if !has_apt() {
+        if !Path::new("/usr/bin/yum").exists() {
+            let fault = Fault::new(
+                Kind::Input,
+                "bundle.no-package-manager",
+                "this machine has neither apt nor dnf",
+            );
+            return Err(fault.help(
+                "run the command on a machine, or in a container, with the system of the nodes",
+            ));
+        }
+        // All minor versions use the same repositories.
+        version = version.split('.').next().unwrap_or_default();
     }
     Ok(format!(
-        "{} {} {}",
+        "{} {version} {}",
         value("ID="),
-        value("VERSION_ID="),
         std::env::consts::ARCH
     ))
+}
+
+fn has_apt() -> bool {
+    Path::new("/usr/lib/apt/apt-helper").exists() && Path::new("/var/lib/dpkg/status").exists()
+}
+
+/// Runs the commands that print images. Their programs go to `root`.
+fn listed_images(
+    needs: &Needs,
+    (manager, packages): (&dyn Manager, &Downloaded),
+    artifacts: &BTreeMap<String, PathBuf>,
+    root: &Path,
+) -> io::Result<Vec<String>> {
+    fs::create_dir_all(root)?;
+    let pinned = needs.packages.iter().filter(|it| it.version.is_some());
+    for file in pinned.filter_map(|it| packages.packages.get(&it.name)) {
+        manager.extract(&packages.folder.join(file), root)?;
+    }
+    let artifact = |word: &str| artifacts.get(word.strip_prefix(ARTIFACT)?);
+    let mut images = Vec::new();
+    for (first, words) in needs.image_lists.iter().filter_map(|it| it.split_first()) {
+        let program = root.join(first.trim_start_matches(ARTIFACT).trim_start_matches('/'));
+        if let Some(file) = artifact(first) {
+            // The operator's file need not be executable.
+            fs::copy(file, &program)?;
+            fs::set_permissions(&program, fs::Permissions::from_mode(0o700))?;
+        }
+        let words = words
+            .iter()
+            .map(|word| artifact(word).map_or(word.as_ref(), |it| it.as_os_str()));
+        let printed = manager::output(Command::new(program).args(words))?;
+        images.extend(match printed.contains("kind: ") {
+            true => images_in(&printed),
+            false => printed.lines().map(str::to_owned).collect(),
+        });
+    }
+    Ok(images)
 }
 
 fn download_images(
@@ -232,7 +290,12 @@ fn images_in(text: &str) -> Vec<String> {
         Some(field.trim().strip_prefix("image:")?.trim().to_owned())
             .filter(|it| !it.is_empty() && !it.contains(' '))
     };
-    fields.filter_map(value).collect()
+    // Rainbond joins two images with `@`.
+    let split = |value: String| match value.contains("@sha256:") {
+        true => vec![value],
+        false => value.split('@').map(str::to_owned).collect(),
+    };
+    fields.filter_map(value).flat_map(split).collect()
 }
 
 #[cfg(test)]
@@ -241,5 +304,7 @@ mod tests {
     fn images_are_found_in_each_style() {
         let text = "- image: 'a:1' # x\r\n  # image: no\n  base-image: no\n  image:\n- { name: b, image: b }\n{\"image\":\"c.io/c\"}";
         assert_eq!(super::images_in(text), ["a:1", "b", "c.io/c"]);
+        let joined = "image: a:1@b:2\nimage: c@sha256:0";
+        assert_eq!(super::images_in(joined), ["a:1", "b:2", "c@sha256:0"]);
     }
 }

@@ -248,12 +248,15 @@ impl Group<'_> {
         if !step.disrupts.is_empty() || !step.replaces.is_empty() || step.outside_limit {
             return None;
         }
+        let is_first_start = |(verb, unit): (&str, &str)| {
+            verb == "run" && (unit.ends_with(".service") || unit.ends_with(".timer"))
+        };
         match step.action.as_str() {
             "package" => Some(Routine::Packages),
             "sysctl" | "kernel-module" => Some(Routine::Kernel),
             "file" | "directory" if self.is_new => Some(Routine::Paths),
             // A restart or a reload would follow the unit's name.
-            "service" if step.title.starts_with("run ") && step.title.ends_with(".service") => {
+            "service" if step.title.split_once(' ').is_some_and(is_first_start) => {
                 Some(Routine::Services)
             }
             _ => None,
