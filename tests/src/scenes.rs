@@ -20,22 +20,23 @@ impl Scenes {
         let word = if result.is_ok() { "ok" } else { "FAILED" };
         eprintln!("{word:>8}  {name} ({:.1} s)", began.elapsed().as_secs_f32());
         if let Err(error) = result {
-            self.failed.push(format!("{name}: {error:#}"));
+            eprintln!("{error:#}\n");
+            self.failed.push(name.to_owned());
         }
     }
 
     /// Checks that all scenarios passed.
     ///
     /// # Panics
-    /// If a scenario failed, or none was run. The message has all errors.
+    /// If a scenario failed, or none was run.
     pub fn end(self) {
         assert!(self.count > 0, "no scenario was run");
         assert!(
             self.failed.is_empty(),
-            "{} of {} scenarios failed:\n\n{}",
+            "{} of {} scenarios failed:\n{}",
             self.failed.len(),
             self.count,
-            self.failed.join("\n\n")
+            self.failed.join("\n")
         );
     }
 }

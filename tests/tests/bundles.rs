@@ -40,7 +40,6 @@ fn create(world: &World, checkout: &Checkout<'_>, options: &str) -> Result<Strin
 
 /// The rpm packages of Kubernetes have no programs, so the apply ends after their installation.
 #[test]
-#[ignore = "two minutes: cargo xtask test --long bundles"]
 fn dnf_makes_and_installs_a_bundle() -> Result<()> {
     // The last one brings the registry.
     let nodes = [

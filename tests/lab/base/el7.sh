@@ -135,6 +135,9 @@ for folder in core:/stable:/v1.34/rpm linux/centos/7/x86_64/stable; do in_root c
 gpg --armor --export | tee "$root/srv/internet/linux/centos/gpg" > "$root/srv/internet/core:/stable:/v1.34/rpm/repodata/repomd.xml.key"
 gpgconf --kill all
 
+CONTAINERS
+rm "$root/usr/sbin/runc" "$root/usr/bin/kubeadm"
+
 # --- programs: sh is bash; yum and python exist; dnf, python3 and perl do not ---
 ln -sf bash "$root/usr/bin/sh"
 mkdir -p "$root/usr/libexec/lab"
