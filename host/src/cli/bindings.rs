@@ -21,6 +21,9 @@ pub fn bindings(
     environment: &Environment,
     console: &Console,
 ) -> Result<Bindings, Fault> {
+    if bind.bundle.is_some() {
+        console.say(safe!("checking the bundle"));
+    }
     let mut bindings = Bindings {
         built_in: arcus_embedded::artifacts(),
         bundle: bind.bundle.as_deref().map(bundle).transpose()?,

@@ -10,24 +10,22 @@ use crate::file_match::{Contents, body};
 /// Addresses, ports, exports, mount points and units that the node has because of the current file, and that the new
 /// content does not name. `answers` belong to [`crate::status::requests`].
 pub fn replaced(step: &Step, answers: &[Answer], contents: &dyn Contents) -> Vec<String> {
+    let provided = answers.iter().filter_map(|answer| match answer {
+        Ok(Fact::FileChange(change)) => Some(&change.provides),
+        _ => None,
+    });
+    let mut lost = Vec::from_iter(provided.flatten().cloned());
     let new = match &step.action {
         Action::Absent(_) => Vec::new(),
-        Action::File(file) if file.part == Part::Whole => {
+        // Only read if it matters: an artifact can have gigabytes.
+        Action::File(file) if file.part == Part::Whole && !lost.is_empty() => {
             body(&file.content, contents).unwrap_or_default()
         }
         _ => return Vec::new(),
     };
     let new = String::from_utf8_lossy(&new);
-    answers
-        .iter()
-        .filter_map(|answer| match answer {
-            Ok(Fact::FileChange(change)) => Some(&change.provides),
-            _ => None,
-        })
-        .flatten()
-        .filter(|name| !names(&new, name))
-        .cloned()
-        .collect()
+    lost.retain(|name| !names(&new, name));
+    lost
 }
 
 /// Whether the text has this name as a word of its own: `10.0.0.1/24` names `10.0.0.1`, but `10.0.0.10` does not. A port
@@ -109,5 +107,30 @@ mod tests {
     fn a_change_of_a_part_takes_nothing_away() {
         assert!(lost(file(Part::Block("arcus".into()), ""), &["10.0.0.5"]).is_empty());
         assert!(lost(Action::Wait, &["10.0.0.5"]).is_empty());
+    }
+
+    #[test]
+    fn a_new_artifact_is_not_read() {
+        struct Large;
+        impl Contents for Large {
+            fn secret(&self, _: &str) -> Option<Vec<u8>> {
+                None
+            }
+            fn artifact(&self, name: &str) -> Option<Vec<u8>> {
+                panic!("{name} is read into memory")
+            }
+            fn node_file(&self, _: &str, _: &str) -> Option<Vec<u8>> {
+                None
+            }
+        }
+        let mut action = file(Part::Whole, "");
+        if let Action::File(file) = &mut action {
+            file.content = Content::Artifact("images".into());
+        }
+        let answers = [
+            Ok(Fact::File(None)),
+            Ok(Fact::FileChange(FileChange::default())),
+        ];
+        assert!(replaced(&step("copy:one", "one", action), &answers, &Large).is_empty());
     }
 }
