@@ -461,10 +461,11 @@ impl Sequence {
                 let targets = targets(&item.step);
                 let affected = (0..place).filter(open).any(|before| {
                     let earlier = &self.items[before];
-                    earlier.step.node == item.step.node
-                        && self::targets(&earlier.step)
-                            .iter()
-                            .any(|target| targets.contains(target))
+                    let is_read = |target: &String| {
+                        targets.contains(target)
+                            || matches!(&item.step.action, Action::Service(it) if it.running && is_unit_file(target, &it.name))
+                    };
+                    earlier.step.node == item.step.node && self::targets(&earlier.step).iter().any(is_read)
                 });
                 if waits || affected {
                     self.items[place].state = State::Waiting;
@@ -591,6 +592,16 @@ pub fn targets(step: &Step) -> BTreeSet<String> {
         Action::Command(_) | Action::Job(_) | Action::Wait | Action::Deferred(_) => {}
     }
     out
+}
+
+/// Whether this is the file of the unit, or one of its drop-ins.
+pub fn is_unit_file(path: &str, unit: &str) -> bool {
+    path.rsplit_once('/').is_some_and(|(folder, name)| {
+        name == unit
+            || folder
+                .strip_suffix(".d")
+                .is_some_and(|it| it.rsplit('/').next() == Some(unit))
+    })
 }
 
 #[cfg(test)]

@@ -208,8 +208,10 @@ pub fn service_change(service: &Service, seen: &[Answer], touched: &HashSet<Stri
         });
     }
     let active = fact.is_some_and(|fact| fact.active);
-    let changed = service.newer_than.iter().any(|path| touched.contains(path))
-        || fact.is_some_and(|fact| fact.stale);
+    let is_read = |path: &String| {
+        service.newer_than.contains(path) || arcus_plan::sequence::is_unit_file(path, &service.name)
+    };
+    let changed = touched.iter().any(is_read) || fact.is_some_and(|fact| fact.stale);
     match (service.running, active) {
         (true, false) => actions.push(ServiceAction::Start),
         (true, true) if changed && service.reload => actions.push(ServiceAction::Reload),

@@ -553,7 +553,7 @@ mod tests {
         assert!(plan(step("other", "c1", &[]), false).await.is_empty());
         assert!(plan(step("conf", "c2", &[]), false).await.is_empty());
         let drop_in = step("etc/systemd/system/a.service.d/x.conf", "c1", &[]);
-        assert_eq!(plan(drop_in, false).await, ["plan.may-restart"]);
+        assert_eq!(plan(drop_in, false).await, ["run a (restarts a.service)"]);
         let command = Action::Command(arcus_contract::actions::Command {
             argv: vec!["configure".into()],
             stdin: vec![],

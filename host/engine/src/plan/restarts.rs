@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use arcus_contract::actions::Action;
 use arcus_node::{Change, ServiceAction};
-use arcus_plan::sequence::{Item, State};
+use arcus_plan::sequence::{Item, State, is_unit_file};
 
 use crate::model::error::ErrorDetail;
 use crate::plan::change::{service_change, touches};
@@ -37,7 +37,7 @@ pub fn title(evaluated: &EvaluatedPlan, index: usize) -> String {
     }
 }
 
-/// A warning if this service is in sync, but a later round may find it outdated: a step changes its unit, or it follows a
+/// A warning if this service is in sync, but a later round may find it outdated: a later step changes its unit, or it follows a
 /// step whose changes to files are known only after it ran.
 pub fn possible(items: &[Item], item: &Item) -> Option<ErrorDetail> {
     let Action::Service(service) = &item.step.action else {
@@ -46,17 +46,13 @@ pub fn possible(items: &[Item], item: &Item) -> Option<ErrorDetail> {
     if item.state != State::LeftOut || !service.running {
         return None;
     }
-    let is_unit_file = |path: &str| {
-        let mut parts = path.split('/');
-        parts.any(|part| part.strip_suffix(".d").unwrap_or(part) == service.name)
-    };
     let cause = unfinished_on(items, &item.step.node).find(|other| match other.step.action {
         Action::Command(_) | Action::Job(_) | Action::Deferred(_) => {
             !service.newer_than.is_empty()
                 && other.plugin == item.plugin
                 && item.step.after.contains(&other.step.id)
         }
-        _ => touches(&other.step).is_some_and(is_unit_file),
+        _ => touches(&other.step).is_some_and(|path| is_unit_file(path, &service.name)),
     })?;
     let verb = if service.reload { "reload" } else { "restart" };
     Some(ErrorDetail {
