@@ -161,7 +161,8 @@ fn plan_tunnels(
                 10,
             )
             .title("add missing firewall rules for pods")
-            .after([&mesh])
+            // `mesh` can be in sync while `run` still waits for its turn.
+            .after([&run, &mesh])
             .provides(milestone::NETWORK_READY);
     }
 }
