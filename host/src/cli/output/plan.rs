@@ -42,10 +42,10 @@ fn with_detail(preview: &PlanPreview, detail: Detail, view: View) -> Safe {
     } else {
         text.line(&summary(preview, paint));
         let plugins = plugins(preview, detail, view);
-        if !plugins.is_empty() {
+        if !plugins.is_empty() && detail != Detail::Shortest {
             text.line(&"");
-            text.push(&plugins);
         }
+        text.push(&plugins);
         text.push(&later_and_blocked(preview, view));
     }
     text.push(&leaving(preview, paint));
