@@ -199,7 +199,12 @@ fn listed_images(
             .map(|word| artifact(word).map_or(word.as_ref(), |it| it.as_os_str()));
         let printed = manager::output(Command::new(program).args(words))?;
         images.extend(match printed.contains("kind: ") {
-            true => images_in(&printed),
+            // A variable belongs to a script in a ConfigMap.
+            true => Vec::from_iter(
+                images_in(&printed)
+                    .into_iter()
+                    .filter(|it| !it.contains('$')),
+            ),
             false => printed.lines().map(str::to_owned).collect(),
         });
     }
