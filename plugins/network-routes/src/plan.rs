@@ -161,8 +161,7 @@ fn plan_tunnels(
                 10,
             )
             .title("add missing firewall rules for pods")
-            // `mesh` can be in sync while `run` still waits for its turn.
-            .after([&run, &mesh])
+            .after([&mesh])
             .provides(milestone::NETWORK_READY);
     }
 }

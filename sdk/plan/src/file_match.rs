@@ -332,11 +332,11 @@ fn has_key(line: &[u8], key: &str) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
 
     /// An artifact that is too large for the memory.
-    struct Large;
+    pub struct Large;
 
     impl Contents for Large {
         fn secret(&self, _: &str) -> Option<Vec<u8>> {

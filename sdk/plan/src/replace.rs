@@ -111,18 +111,7 @@ mod tests {
 
     #[test]
     fn a_new_artifact_is_not_read() {
-        struct Large;
-        impl Contents for Large {
-            fn secret(&self, _: &str) -> Option<Vec<u8>> {
-                None
-            }
-            fn artifact(&self, name: &str) -> Option<Vec<u8>> {
-                panic!("{name} is read into memory")
-            }
-            fn node_file(&self, _: &str, _: &str) -> Option<Vec<u8>> {
-                None
-            }
-        }
+        use crate::file_match::tests::Large;
         let mut action = file(Part::Whole, "");
         if let Action::File(file) = &mut action {
             file.content = Content::Artifact("images".into());

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use arcus_contract::actions::{Action, Goal, GroupKind, Need, Step};
+use arcus_contract::actions::{Action, Goal, GroupKind, Need, Service, Step};
 
 use crate::status::StepStatus;
 
@@ -136,6 +136,7 @@ impl Sequence {
         sequence.check_cycles()?;
         sequence.recheck_affected();
         sequence.block();
+        sequence.keep_order_on_nodes();
         Ok(sequence)
     }
 
@@ -445,6 +446,23 @@ impl Sequence {
         Err(GraphError::Cycle(names.join(", ")))
     }
 
+    /// Within one node, `after` also holds through skipped steps.
+    fn keep_order_on_nodes(&mut self) {
+        let has = |place: usize, state: &State| self.items[place].state == *state;
+        for place in (0..self.items.len()).filter(|place| has(*place, &State::Waiting)) {
+            let node = &self.items[place].step.node;
+            let (mut found, mut next) = (BTreeSet::new(), vec![place]);
+            while let Some(step) = next.pop() {
+                for &before in &self.after[step] {
+                    let is_new = self.items[before].step.node == *node && found.insert(before);
+                    next.extend((is_new && has(before, &State::LeftOut)).then_some(before));
+                }
+            }
+            found.retain(|it| has(*it, &State::Waiting) && !self.after[place].contains(it));
+            self.after[place].extend(found);
+        }
+    }
+
     /// A step in sync is checked again if an earlier step on its node changes the same file, unit or package. So is a
     /// `wait` after an unfinished step: its goal may no longer be met.
     fn recheck_affected(&mut self) {
@@ -463,7 +481,7 @@ impl Sequence {
                     let earlier = &self.items[before];
                     let is_read = |target: &String| {
                         targets.contains(target)
-                            || matches!(&item.step.action, Action::Service(it) if it.running && is_unit_file(target, &it.name))
+                            || matches!(&item.step.action, Action::Service(it) if it.running && service_reads(it, target))
                     };
                     earlier.step.node == item.step.node && self::targets(&earlier.step).iter().any(is_read)
                 });
@@ -592,6 +610,11 @@ pub fn targets(step: &Step) -> BTreeSet<String> {
         Action::Command(_) | Action::Job(_) | Action::Wait | Action::Deferred(_) => {}
     }
     out
+}
+
+/// Whether a change of this path restarts or reloads the service.
+pub fn service_reads(service: &Service, path: &str) -> bool {
+    service.newer_than.iter().any(|it| it == path) || is_unit_file(path, &service.name)
 }
 
 /// Whether this is the file of the unit, or one of its drop-ins.
@@ -798,6 +821,22 @@ mod tests {
             failed.items()[1].state,
             State::Blocked("`restart1` failed".into())
         );
+    }
+
+    #[test]
+    fn the_order_on_a_node_holds_through_skipped_steps() {
+        let steps = vec![
+            (step("first", "n1", &[]), open()),
+            (step("restart", "n2", &["first"]), open()),
+            (step("skipped", "n2", &["restart"]), StepStatus::InSync),
+            (step("reload", "n2", &["skipped"]), open()),
+            (step("other", "n3", &["skipped"]), open()),
+        ];
+        let mut sequence = Sequence::new(vec![("p".into(), steps)]).unwrap();
+        assert_eq!(names(&sequence), ["first", "other"]);
+        sequence.end(0, State::Done);
+        sequence.end(1, State::Done);
+        assert_eq!(names(&sequence), ["reload", "other"]);
     }
 
     #[test]

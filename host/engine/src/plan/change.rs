@@ -208,9 +208,7 @@ pub fn service_change(service: &Service, seen: &[Answer], touched: &HashSet<Stri
         });
     }
     let active = fact.is_some_and(|fact| fact.active);
-    let is_read = |path: &String| {
-        service.newer_than.contains(path) || arcus_plan::sequence::is_unit_file(path, &service.name)
-    };
+    let is_read = |path: &String| arcus_plan::sequence::service_reads(service, path);
     let changed = touched.iter().any(is_read) || fact.is_some_and(|fact| fact.stale);
     match (service.running, active) {
         (true, false) => actions.push(ServiceAction::Start),
