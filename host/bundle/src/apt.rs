@@ -175,9 +175,9 @@ impl Manager for Apt {
         Ok(all.lines().any(|line| matches!(Vec::from_iter(line.split('|').map(str::trim))[..], [name, have, _] if name == package.name && fits(have))))
     }
 
-    fn add_repository(&self, package: &Package) -> io::Result<()> {
+    fn add_repository(&self, package: &Package) -> io::Result<bool> {
         let (name, Some((url, key_url))) = (&package.name, &package.deb) else {
-            return Ok(());
+            return Ok(false);
         };
         let key = self.work.join(format!("{name}.asc"));
         let _ = fs::remove_file(&key);
@@ -190,7 +190,7 @@ impl Manager for Apt {
             self.work.join(format!("sources/arcus-bundle-{name}.list")),
             source,
         )?;
-        self.update()
+        self.update().map(|()| true)
     }
 
     fn download(&self, groups: &[Vec<&Package>]) -> io::Result<Downloaded> {

@@ -103,18 +103,26 @@ impl Manager for Dnf {
                     .is_empty())
     }
 
-    fn add_repository(&self, package: &Package) -> io::Result<()> {
+    fn add_repository(&self, package: &Package) -> io::Result<bool> {
         let (name, Some((url, key))) = (&package.name, &package.rpm) else {
-            return Ok(());
+            return Ok(false);
         };
         let text = format!(
             "[arcus-bundle-{name}]\nname={name}\nbaseurl={url}\ngpgcheck=1\ngpgkey={key}\nskip_if_unavailable=False\n"
         );
-        fs::write(self.work.join(format!("sources/{name}.repo")), text)
+        fs::write(self.work.join(format!("sources/{name}.repo")), text).map(|()| true)
     }
 
     fn download(&self, groups: &[Vec<&Package>]) -> io::Result<Downloaded> {
-        let folder = format!("--destdir={}/packages", self.work.display());
+        // The index takes all files, so those of an interrupted run for other packages must go.
+        let (packages, list) = (self.work.join("packages"), self.work.join("wanted"));
+        let wanted = Vec::from_iter(groups.iter().flatten().map(|it| word(it))).join("\n");
+        if fs::read_to_string(&list).ok().as_ref() != Some(&wanted) {
+            fs::remove_dir_all(&packages)?;
+            fs::create_dir(&packages)?;
+            fs::write(list, wanted)?;
+        }
+        let folder = format!("--destdir={}", packages.display());
         let install = |words: &[&str]| {
             self.run(&[&["install", "--downloadonly", &folder, "--"], words].concat())
         };

@@ -16,8 +16,8 @@ pub trait Manager {
     /// Whether a repository has the package.
     fn has(&self, package: &Package) -> io::Result<bool>;
 
-    /// Adds the repository of the package, if it has one for this manager.
-    fn add_repository(&self, package: &Package) -> io::Result<()>;
+    /// Adds the repository of the package, and returns whether it has one for this manager.
+    fn add_repository(&self, package: &Package) -> io::Result<bool>;
 
     /// Downloads what an installation of each group needs.
     fn download(&self, groups: &[Vec<&Package>]) -> io::Result<Downloaded>;
@@ -45,11 +45,8 @@ pub fn download(
 ) -> io::Result<(Downloaded, Vec<String>)> {
     let (mut groups, mut unknown, mut pinned) = (Vec::new(), Vec::new(), Vec::new());
     for package in wanted {
-        let mut is_known = manager.has(package)?;
-        if !is_known {
-            manager.add_repository(package)?;
-            is_known = manager.has(package)?;
-        }
+        let is_known =
+            manager.has(package)? || manager.add_repository(package)? && manager.has(package)?;
         match (is_known, &package.version) {
             (false, None) => unknown.push(package.name.clone()),
             (false, Some(_)) => {

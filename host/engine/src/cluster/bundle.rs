@@ -52,17 +52,15 @@ fn refuse_unlisted(instance: &PluginInstance, own: &inputs::DownloadSet) -> Resu
         !it.is_empty()
             && it
                 .bytes()
-                .all(|b| b.is_ascii_alphanumeric() || b".+~:*/_-$".contains(&b))
+                .all(|b| b.is_ascii_alphanumeric() || b".+~:*/_-".contains(&b))
     };
+    let is_url = |it: &str| it.starts_with("http") && is_word(it);
     let is_allowed = |it: &inputs::PackageSource| {
         manifest.permissions.packages.contains(&it.name)
             && it.version.as_deref().is_none_or(is_word)
-            && it
-                .deb
-                .iter()
-                .chain(&it.rpm)
-                .flat_map(|(url, key)| [url, key])
-                .all(|url| url.starts_with("http") && is_word(url))
+            && it.deb.iter().all(|(url, key)| is_url(url) && is_url(key))
+            // dnf has variables, such as `$basearch`.
+            && it.rpm.iter().all(|(url, key)| is_url(&url.replace('$', "")) && is_url(key))
     };
     let why = if !own.packages.iter().all(is_allowed) {
         "a package that is not in its manifest, or has a wrong version or URL"

@@ -202,16 +202,19 @@ install_with_yum() {
     failed package.failed "$tool could not install $wanted" "$STATUS"
   fi
 }
-# yum_install NAME...: yum and dnf wait for another package manager without a limit, and print that they wait. Reads
-# `tool`.
+# yum_install NAME...: from the last bundle if it has them.
 yum_install() {
   local bundle=/var/lib/arcus-bundle/repositories
-  # With this setting, it sees only the packages of the last bundle.
   if [ -d $bundle ]; then
-    watch "$seconds" - "$tool" -y --setopt=reposdir=$bundle ${pinned:+"$pinned"} install -- "$@"
+    run_yum --setopt=reposdir=$bundle install -- "$@"
     if [ "$RESULT" != 'done' ] || has_rpm; then return; fi
   fi
-  watch "$seconds" - "$tool" -y ${pinned:+"$pinned"} install -- "$@"
+  run_yum install -- "$@"
+}
+# run_yum ARGUMENT...: yum and dnf wait for another package manager without a limit, and print that they wait. Reads
+# `tool`.
+run_yum() {
+  watch "$seconds" - "$tool" -y ${pinned:+"$pinned"} "$@"
   if [ "$RESULT" = timeout ] &&
     tail -c 4096 "$OUTPUT" | grep -Eq 'holding the [a-z]+ lock|Waiting for process with pid'; then
     failed package.locked "another program was using the package manager of this node for $seconds s" 124
