@@ -166,9 +166,12 @@ fn of_node(
     if let (Some(bridge), Some(subnet)) = (bridge, subnet_of(all, node)) {
         let wanted = subnet.gateway.to_string();
         let has_address = arcus_network::bridge::has_address(bridge, &wanted);
+        // The bridge goes down with its last pod.
+        let mut all = interfaces.known().into_iter().flatten();
+        let has_pods = all.any(|it| it.name.starts_with("veth"));
         checks
             .on(node, "bridge")
-            .is(match (has_address, bridge.up) {
+            .is(match (has_address, bridge.up || !has_pods) {
                 (Err(finding), _) => finding,
                 (Ok(()), false) => failed(format!("{BRIDGE} is down")),
                 (Ok(()), true) => passed(format!("{BRIDGE} has {wanted}")),

@@ -535,6 +535,17 @@ fn healthy_cluster_passes_all_checks() {
 }
 
 #[test]
+fn bridge_without_pods_may_be_down() {
+    let mut world = standing_world();
+    world.machine("worker01").interfaces.last_mut().unwrap().up = false;
+    let checks = checks(world);
+    assert_eq!(
+        of(&checks, "bridge", Some("worker01")).outcome,
+        Outcome::Passed
+    );
+}
+
+#[test]
 fn checks_are_unknown_before_flannel_is_installed() {
     let checks = checks(bare_world());
     for node in MEMBERS {
@@ -620,13 +631,13 @@ fn every_broken_part_fails() {
             |world| drop(world.machine("worker01").memory.remove("lease")),
         ),
         ("bridge", Some("worker01"), "cni0 is down", |world| {
-            world
-                .machine("worker01")
-                .interfaces
-                .iter_mut()
-                .last()
-                .unwrap()
-                .up = false
+            let interfaces = &mut world.machine("worker01").interfaces;
+            let bridge = interfaces.last_mut().unwrap();
+            bridge.up = false;
+            let mut of_pod = bridge.clone();
+            of_pod.name = "veth68ed7734".into();
+            of_pod.addresses.clear();
+            interfaces.push(of_pod);
         }),
         (
             "bridge",

@@ -20,10 +20,11 @@ pub fn interfaces(text: &str) -> Vec<NetworkInterface> {
                 .next()
                 .unwrap_or_default();
             let flags = words.get(2).copied().unwrap_or_default();
+            // The kernel updates `state` up to a second after the flag.
             let up = flags
                 .trim_matches(['<', '>'])
                 .split(',')
-                .any(|flag| flag == "UP")
+                .any(|flag| flag == "LOWER_UP")
                 && after("state") != Some("DOWN");
             let mtu = after("mtu")
                 .and_then(|mtu| mtu.parse().ok())
@@ -214,6 +215,12 @@ pub fn devices(text: &str, swaps: &str) -> Vec<BlockDevice> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_bridge_is_down_as_soon_as_its_last_port_is_gone() {
+        let line = "2: cni0: <BROADCAST,MULTICAST,UP> mtu 1500 qdisc noqueue state UP\n";
+        assert!(!interfaces(line)[0].up);
+    }
 
     #[test]
     fn interfaces_with_addresses() {
