@@ -50,7 +50,7 @@ cat > "$root/usr/local/sbin/lab-node" <<'Y'
 #!/bin/sh
 # Sets name, address and key of this node from the kernel's command line.
 for word in $(cat /proc/cmdline); do
-  case $word in lab.*) name=${word%%=*}; eval "${name#lab.}=\${word#*=}" ;; esac
+  case $word in lab.*) field=${word%%=*}; eval "${field#lab.}=\${word#*=}" ;; esac
 done
 printf '127.0.0.1\tlocalhost\n127.0.1.1\t%s\n' "$name" > /etc/hosts
 echo "${address%.*}.1 pkgs.k8s.io" >> /etc/hosts
