@@ -226,7 +226,16 @@ pub fn are_applied<C>(cluster: &Cluster<C>, volumes: Volumes<'_>, case: &Case<'_
         return unmet("the labels or volumes in the cluster file have changed");
     }
     let nodes = api::nodes_of(case, 3)?;
-    for node in layout::all(cluster) {
+    let (joined, missing): (Vec<&Node>, Vec<&Node>) = layout::all(cluster)
+        .into_iter()
+        .partition(|node| api::find(&nodes, &node.name).is_some());
+    // The file leaves out nodes that cannot join now. Any other one will join without its labels.
+    if let Some(node) = missing.first()
+        && !text(cluster, &objects(&joined, volumes)).contains(record)
+    {
+        return unmet(format!("the API does not list {}", node.name));
+    }
+    for node in joined {
         let Some(listed) = api::find(&nodes, &node.name) else {
             continue;
         };

@@ -251,6 +251,16 @@ fn a_worker_becomes_a_control_plane_after_its_pods_have_left() {
 }
 
 #[test]
+fn a_machine_that_the_api_has_forgotten_gets_its_labels_when_it_joins() {
+    let mut lab = installed();
+    replace(&lab, "w1");
+    lab.world().memory.remove("node w1");
+    let report = lab.apply();
+    let order = positions(&report.performed(), &["join:w1", "apply-objects:k1"]);
+    assert!(order.is_sorted(), "{order:?}");
+}
+
+#[test]
 fn a_replaced_control_plane_joins_again_with_consent() {
     let mut lab = installed();
     lab.world().pass(3_600);
