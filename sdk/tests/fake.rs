@@ -37,6 +37,8 @@ const INCOMPLETE_UNDO: u8 = 13;
 const UNCHECKED_MOUNT: u8 = 14;
 /// Verification ignores the configuration file.
 const UNCHECKED_FILE: u8 = 15;
+/// The goal of a command is met as long as its query fails.
+const MET_TOO_EARLY: u8 = 16;
 
 /// A service `echod` on all nodes. The first node lets the others join.
 struct Echo<const FLAW: u8>;
@@ -160,6 +162,9 @@ impl<const FLAW: u8> Plugin for Echo<FLAW> {
                 } else {
                     unmet("not up")
                 };
+            }
+            if FLAW == MET_TOO_EARLY && !case.get::<Output>(0).is_ok_and(Output::is_ok) {
+                return met();
             }
             let members = case.get::<Output>(0)?.text();
             let address = &case.node()?.address;
@@ -349,6 +354,12 @@ fn single_node() -> Fixture {
 #[should_panic(expected = "does not converge: step configure:one is out of sync again")]
 fn steps_that_undo_each_other_are_found() {
     property::apply_then_plan_is_empty::<Echo<CONFLICTING_STEPS>>(single_node);
+}
+
+#[test]
+#[should_panic(expected = "this needs a second apply")]
+fn a_step_that_is_skipped_too_early_is_found() {
+    property::apply_then_plan_is_empty::<Echo<MET_TOO_EARLY>>(bare);
 }
 
 #[test]

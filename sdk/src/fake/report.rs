@@ -73,7 +73,7 @@ pub enum Trouble {
         /// The error.
         why: String,
     },
-    /// A completed step is out of sync again.
+    /// A completed or skipped step is out of sync again.
     Returns {
         /// The id of the step.
         step: String,

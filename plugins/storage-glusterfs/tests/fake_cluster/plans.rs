@@ -609,17 +609,11 @@ fn bricks_are_started_only_with_a_majority() {
     for node in ["storage02", "storage03"] {
         lab.world().machine(node).unit("glusterd.service").active = false;
     }
-    let report = lab.apply();
-    let mut performed = report.performed();
+    let mut performed = lab.round().unwrap().performed;
     performed.retain(|id| !id.starts_with("peer:"));
-    assert_eq!(
-        performed,
-        [
-            "glusterd:storage02",
-            "glusterd:storage03",
-            "brick:storage01"
-        ]
-    );
+    assert_eq!(performed, ["glusterd:storage02", "glusterd:storage03"]);
+    // If gluster does not start it when the majority is back:
+    assert_eq!(lab.apply().performed(), ["brick:storage01"]);
 }
 
 #[test]

@@ -268,6 +268,15 @@ impl<P: Subject> Lab<P> {
                     why,
                 })
             })?;
+            let was_complete = |last: &Round| last.left.is_empty() && last.unanswered.is_empty();
+            if let Some(step) = round.performed.first()
+                && rounds.last().is_some_and(was_complete)
+            {
+                return Err(Trouble::Returns {
+                    step: step.clone(),
+                    why: "this needs a second apply, because the host does not plan again after a complete round".into(),
+                });
+            }
             for step in &round.performed {
                 repeats.count(self.name(), step);
             }
