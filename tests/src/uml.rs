@@ -152,7 +152,7 @@ impl<'w> Machines<'w> {
     pub fn boot(&mut self, name: &str, address: &str) -> Result<()> {
         let key = fs::read_to_string(self.world.dir().join("key.pub"))?;
         // The kernel's command line cannot have blanks.
-        let key = STANDARD.encode(key.trim());
+        let key = STANDARD.encode(key);
         writeln!(
             File::options()
                 .append(true)

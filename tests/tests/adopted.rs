@@ -178,7 +178,7 @@ fn install_rainbond(world: &World) -> Result<()> {
          --namespace rbd-system --create-namespace --values - << 'END'{RAINBOND}END"
     ))?;
     wait_until("Rainbond's registry has a name", SOON, || {
-        Ok(registry_is_at(world, FIRST).is_ok())
+        Ok(registry_is_at(&world.nodes(), FIRST).is_ok())
     })
     .map(drop)
 }
@@ -277,7 +277,7 @@ impl Cluster<'_> {
         self.apply(&[])?;
         self.checkout
             .nothing_is_left("with three control planes", SOON)?;
-        registry_is_at(self.world, ADDRESS)?;
+        registry_is_at(&self.world.nodes(), ADDRESS)?;
         let ready = "wait --for=condition=Ready nodes k1 k2 k3 --timeout=60s";
         self.world.node("k2")?.kubectl(ready).map(drop)
     }

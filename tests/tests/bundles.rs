@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use arcus_lab::{NodeSpec, System, World, nodes_of, rainbond_chart};
-use arcus_tests::{Checkout, bare, offline, root};
+use arcus_tests::{Checkout, bare, offline, registry_is_at, root};
 
 const APPLY: Duration = Duration::from_secs(1200);
 const GIVEN: [&str; 2] = ["--bundle", "cluster.bundle"];
@@ -109,5 +109,8 @@ fn bundle_has_the_images_of_rainbonds_chart() -> Result<()> {
         "--artifact helm=helm --artifact rainbond-chart=chart.tgz",
     )?;
     checkout.converged(&GIVEN, APPLY)?;
+    let mut nodes = world.nodes();
+    nodes.retain(|node| node.name() != "online");
+    registry_is_at(&nodes, Ipv4Addr::new(10, 99, 0, 100))?;
     world.stop()
 }

@@ -21,8 +21,11 @@ const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 100);
 /// An image of the lab's registry that no node has, because the cluster runs another version.
 const IMAGE: &str = "kube-scheduler";
 
-/// Installs Rainbond, and plays further scenes.
-fn with_rainbond(play: impl FnOnce(&Rainbond<'_>, &mut Scenes)) {
+/// The roles of each node of the example.
+const ALL_ROLES: &str = "control-plane, worker, gateway, build, storage";
+
+/// Installs Rainbond, and plays further scenes. `roles`: those of the second and third node.
+fn with_rainbond(roles: &str, play: impl FnOnce(&Rainbond<'_>, &mut Scenes)) {
     let file = root().join("examples/rainbond-6/cluster.yaml");
     let nodes = nodes_of(&file).expect("the example");
     let world = arcus_tests::bare(&nodes, |options| options).expect("a lab");
@@ -34,21 +37,27 @@ fn with_rainbond(play: impl FnOnce(&Rainbond<'_>, &mut Scenes)) {
             .with_artifact("rainbond-chart", &chart),
         world: &world,
     };
+    for node in &nodes[1..] {
+        let line = |roles| format!("{}, roles: [{roles}]", node.address);
+        let changed = rainbond.checkout.replace(&line(ALL_ROLES), &line(roles));
+        changed.expect("the cluster file");
+    }
     let mut scenes = Scenes::default();
     scenes.play("apply and verify", || {
         let applied = rainbond.checkout.run(&["apply", "--yes"], APPLY)?;
         applied.code(0)?.looks_healthy()?;
         rainbond.checkout.nothing_is_left("applied", SOON)?;
-        registry_is_at(&world, ADDRESS)
+        registry_is_at(&world.nodes(), ADDRESS)
     });
     play(&rainbond, &mut scenes);
     scenes.end();
     world.stop().expect("the end of the lab");
 }
 
+/// With one control plane, because each further one takes a minute.
 #[test]
 fn rainbond_6_keeps_its_registry_on_every_node() {
-    with_rainbond(|rainbond, scenes| {
+    with_rainbond("worker, storage", |rainbond, scenes| {
         scenes.play("the registry accepts only a generated password", || {
             rainbond.is_generated()
         });
@@ -65,7 +74,7 @@ fn rainbond_6_keeps_its_registry_on_every_node() {
 #[test]
 #[ignore = "seven minutes: cargo xtask test --long rainbond"]
 fn rainbond_6_gets_a_new_password() {
-    with_rainbond(|rainbond, scenes| {
+    with_rainbond(ALL_ROLES, |rainbond, scenes| {
         scenes.play(
             "a derived password stays until a setting replaces it",
             || {
@@ -80,7 +89,7 @@ fn rainbond_6_gets_a_new_password() {
 #[test]
 #[ignore = "six minutes: cargo xtask test --long rainbond"]
 fn rainbond_6_survives_the_loss_of_a_machine() {
-    with_rainbond(|rainbond, scenes| {
+    with_rainbond(ALL_ROLES, |rainbond, scenes| {
         scenes.play("the registry has an image", || rainbond.push());
         for component in ["rbd-db", "rbd-hub"] {
             scenes.play(&format!("the machine of {component} loses power"), || {
@@ -221,7 +230,7 @@ impl Rainbond<'_> {
             first.address()
         ))?;
         ensure!(
-            registry_is_at(self.world, ADDRESS).is_err(),
+            registry_is_at(&self.world.nodes(), ADDRESS).is_err(),
             "the line has no effect"
         );
         self.checkout
@@ -229,7 +238,7 @@ impl Rainbond<'_> {
             .code(6)?
             .says("goodrain.me")?;
         self.checkout.converged(&[], APPLY)?;
-        registry_is_at(self.world, ADDRESS)
+        registry_is_at(&self.world.nodes(), ADDRESS)
     }
 
     /// Copies an image to Rainbond's registry, from the first node.

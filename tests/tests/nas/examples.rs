@@ -26,9 +26,6 @@ const USERS: [&str; 5] = [
     "10.99.0.22",
 ];
 
-/// Shows the last messages of the installer's stand-in.
-const INSTALLER: &str = "tail -n 20 /opt/rainbond/rainbond-ansible/log/fail.log /tmp/install/* 2>/dev/null; systemctl --no-pager -n 15 status etcd rbd-db; true";
-
 fn example(name: &str) -> PathBuf {
     root().join("examples").join(name).join("cluster.yaml")
 }
@@ -69,39 +66,6 @@ fn on_machines(name: &str, act: impl FnOnce(&Machines<'_>, &Checkout<'_>)) -> Re
     Ok(())
 }
 
-/// Applies, verifies, and requires an empty plan. On these slow nodes, a step can exceed its time limit, so up to two
-/// more applies may continue.
-fn apply_and_verify(machines: &Machines<'_>, checkout: &Checkout<'_>) -> Result<()> {
-    let mut again = 2;
-    loop {
-        let ended = checkout.run(&["apply", "--yes"], LIMIT)?;
-        let why = if ended.status.success() {
-            match checkout.nothing_is_left("applied and verified", LIMIT) {
-                Err(left) if again > 0 => format!("{left:#}"),
-                end => return end,
-            }
-        } else {
-            // A failed step, or a failed check with its detail.
-            let failed = |line: &&str| line.contains("  FAILED  ") || line.starts_with("  failed ");
-            ended
-                .stderr
-                .lines()
-                .chain(ended.stdout.lines())
-                .filter(failed)
-                .collect::<Vec<_>>()
-                .join("\n      ")
-        };
-        eprintln!("    applied again after:\n      {why}");
-        if why.contains("grctl init") {
-            eprintln!("{}", machines.sh(FIRST, INSTALLER, LINE)?);
-        }
-        if again == 0 {
-            return ended.code(0).map(drop);
-        }
-        again -= 1;
-    }
-}
-
 fn serve(machines: &Machines<'_>, address: &str, options: &str) -> Result<()> {
     let export = format!(
         "{INSTALL_NFS} && mkdir -p /grdata && echo '/grdata 10.99.0.0/24({options},sync,no_subtree_check)' > /etc/exports && systemctl enable -q --now nfs-server && exportfs -ra"
@@ -139,7 +103,7 @@ pub fn nas() {
         scenes.play("set up the NAS", || {
             serve(machines, NAS, "rw,no_root_squash,insecure")
         });
-        scenes.play("apply and verify", || apply_and_verify(machines, checkout));
+        scenes.play("apply and verify", || checkout.converged(&[], LIMIT));
         scenes.play("all nodes mount the NAS with NFS 3", || {
             machines.sh(USERS[4], "echo from-compute02 > /grdata/who", LINE)?;
             for address in USERS {
@@ -176,7 +140,7 @@ pub fn nfs_then_glusterfs() {
             )
         });
         scenes.play("apply and verify with NFS", || {
-            apply_and_verify(machines, checkout)
+            checkout.converged(&[], LIMIT)
         });
         scenes.play("all nodes use the first manager's directory", || {
             shared(machines, "nfs4")
@@ -210,7 +174,7 @@ pub fn nfs_then_glusterfs() {
                     checkout,
                     "  nfs:\n    server: 10.99.0.11\n    export: /grdata\n",
                 )?;
-                apply_and_verify(machines, checkout)
+                checkout.converged(&[], LIMIT)
             },
         );
     });
