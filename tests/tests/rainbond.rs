@@ -261,10 +261,11 @@ impl Rainbond<'_> {
 
     /// Runs a pod with this image on each node.
     fn pull(&self) -> Result<()> {
-        for node in self.world.nodes() {
+        let nodes = self.world.nodes();
+        for node in &nodes {
             let (name, begun) = (node.name(), Instant::now());
             let pod = format!("{IMAGE}-{name}");
-            node.sh(&format!(
+            nodes[0].sh(&format!(
                 r#"{KUBECTL} delete pod/{pod} --ignore-not-found || exit
 {KUBECTL} apply -f - << 'END'
 apiVersion: v1
