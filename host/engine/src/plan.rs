@@ -13,6 +13,7 @@ pub mod prefetch;
 mod refresh;
 mod restarts;
 
+use crate::cluster::prober::ObservedBatch;
 use crate::cluster::site::Site;
 use crate::model::error::Fault;
 use crate::model::mode::PlanMode;
@@ -40,7 +41,17 @@ impl Planner<'_> {
 
     /// Plans, and describes the plan.
     pub async fn plan(&self, mode: PlanMode) -> Result<PlanPreview, Fault> {
-        let evaluated = self.evaluate_plan(&mode, mode == PlanMode::Plan).await?;
+        self.plan_in(self.site.prober.batch(), mode).await
+    }
+
+    /// Like [`Planner::plan`]. Uses the answers that `batch` already has.
+    pub async fn plan_in(
+        &self,
+        batch: ObservedBatch,
+        mode: PlanMode,
+    ) -> Result<PlanPreview, Fault> {
+        let prefetch = mode == PlanMode::Plan;
+        let evaluated = self.evaluate_in(batch, &mode, prefetch).await?;
         Ok(self.preview(&evaluated, mode).await)
     }
 

@@ -76,9 +76,15 @@ struct State {
     next: u64,
     handles: BTreeMap<u64, CallState>,
     last_fetch: u64,
-    snapshot: HashMap<Wanted, Answer>,
+    snapshot: HashMap<Wanted, Kept>,
     fetches: usize,
     tasks: Vec<AbortHandle>,
+}
+
+struct Kept {
+    answer: Answer,
+    /// A plugin or the host has received it.
+    is_used: bool,
 }
 
 /// State of the call that has a handle.
@@ -141,7 +147,7 @@ impl ProbeBatch {
         self.0.lock().answers(&wanted)
     }
 
-    /// Sends the probes that have no answer yet.
+    /// Sends the probes that have no answer yet. This does not count as a use of their answers.
     pub async fn fetch(&self, wanted: &[Wanted]) {
         let unknown = {
             let mut state = self.0.lock();
@@ -153,10 +159,12 @@ impl ProbeBatch {
         self.0.lock().learn(found);
     }
 
-    /// Calls `visit` for all probes with their answers, in no particular order.
+    /// Calls `visit` for all probes whose answers were used, in no particular order.
     pub fn each(&self, mut visit: impl FnMut(&Wanted, &Answer)) {
-        for (wanted, answer) in &self.0.lock().snapshot {
-            visit(wanted, answer);
+        for (wanted, kept) in &self.0.lock().snapshot {
+            if kept.is_used {
+                visit(wanted, &kept.answer);
+            }
         }
     }
 
@@ -345,18 +353,22 @@ impl State {
     /// Adds answers. The first answer to a probe stays.
     fn learn(&mut self, found: Vec<(Wanted, Answer)>) {
         for (wanted, answer) in found {
-            self.snapshot.entry(wanted).or_insert(answer);
+            self.snapshot.entry(wanted).or_insert(Kept {
+                answer,
+                is_used: false,
+            });
         }
     }
 
-    fn answers(&self, wanted: &[Wanted]) -> Vec<Answer> {
+    fn answers(&mut self, wanted: &[Wanted]) -> Vec<Answer> {
         wanted
             .iter()
-            .map(|wanted| {
-                self.snapshot
-                    .get(wanted)
-                    .cloned()
-                    .unwrap_or_else(|| ask::lost(&wanted.request))
+            .map(|wanted| match self.snapshot.get_mut(wanted) {
+                Some(kept) => {
+                    kept.is_used = true;
+                    kept.answer.clone()
+                }
+                None => ask::lost(&wanted.request),
             })
             .collect()
     }

@@ -17,6 +17,9 @@ use crate::cluster::secrets::store::SecretStore;
 use crate::cluster::vrrp::VrrpCache;
 use crate::model::error::Fault;
 
+/// Answers to probes, and what fetches them.
+pub type ObservedBatch = (Arc<Observer>, ProbeBatch);
+
 /// What every batch of probes needs.
 pub struct Prober {
     fleet: Arc<Fleet>,
@@ -41,15 +44,12 @@ impl Prober {
     }
 
     /// A batch that knows no answers yet.
-    pub fn batch(&self) -> (Arc<Observer>, ProbeBatch) {
+    pub fn batch(&self) -> ObservedBatch {
         self.batch_without([])
     }
 
     /// A batch in which these nodes, which have a conflict, do not answer.
-    pub fn batch_without<'a>(
-        &self,
-        nodes: impl IntoIterator<Item = &'a String>,
-    ) -> (Arc<Observer>, ProbeBatch) {
+    pub fn batch_without<'a>(&self, nodes: impl IntoIterator<Item = &'a String>) -> ObservedBatch {
         let observer = Observer::new(
             self.fleet.clone(),
             self.store.clone(),

@@ -12,6 +12,7 @@ use crate::cluster::lock::Holder;
 use crate::cluster::migration;
 use crate::cluster::nodes::interface_with;
 use crate::cluster::on_nodes::refuse_unreadable_in;
+use crate::cluster::prober::ObservedBatch;
 use crate::cluster::site::Site;
 use crate::commands::drill::open::OpenDrill;
 use crate::commands::verify::facts::system;
@@ -175,8 +176,10 @@ impl StatusReader<'_> {
         status: &Status,
         migration: Option<(String, String)>,
     ) -> Vec<String> {
+        // One batch for all, so that a service that does not answer is asked only once.
+        let batch = self.site.prober.batch();
         // Unfinished work of plugins comes first: it may be urgent.
-        let mut open = self.pending_work().await;
+        let mut open = self.pending_work(&batch).await;
         if let Some((node, words)) = migration {
             open.push(format!("a storage migration is running that this cluster file does not describe: {words} (reported by {node}): {}", migration::UNKNOWN_HELP));
         }
@@ -237,15 +240,15 @@ impl StatusReader<'_> {
                 ));
             }
         } else if status.holder.is_none() {
-            let left = self.steps_left(open.is_empty()).await;
+            let left = self.steps_left(batch, open.is_empty()).await;
             open.extend(left);
         }
         open
     }
 
     /// What `apply` would do. `alone`: nothing else is pending that could be the reason why no plan is possible.
-    async fn steps_left(&self, alone: bool) -> Option<String> {
-        match self.planner.plan(PlanMode::Plan).await {
+    async fn steps_left(&self, batch: ObservedBatch, alone: bool) -> Option<String> {
+        match self.planner.plan_in(batch, PlanMode::Plan).await {
             Ok(preview) => {
                 let left = preview.steps.len() + preview.later.len() + preview.blocked.len();
                 match (left, preview.refused.first()) {
@@ -266,8 +269,7 @@ impl StatusReader<'_> {
     }
 
     /// Unfinished work, as reported by the plugins.
-    async fn pending_work(&self) -> Vec<String> {
-        let (observer, probes) = self.site.prober.batch();
+    async fn pending_work(&self, (observer, probes): &ObservedBatch) -> Vec<String> {
         observer.take_shortcuts();
         let instances = self.site.plugins.instances.iter();
         let calls =

@@ -63,9 +63,55 @@ fn write(folder: &Dir, probes: &[Wanted]) {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use arcus_node::Look;
+
     use super::*;
     use crate::local::folder::open_state;
+    use crate::model::mode::PlanMode;
     use crate::testing::{TestEngine, answering, not_simulated};
+
+    /// An engine without plugins whose last plan had this one probe, and how often a node has received it.
+    async fn with_last_probe() -> (TestEngine, Wanted, Arc<AtomicUsize>) {
+        let sent = Arc::new(AtomicUsize::new(0));
+        let count = sent.clone();
+        let engine = TestEngine::new(answering(move |_, look| {
+            let is_it = *look == Look::Probe(Probe::Interfaces);
+            count.fetch_add(usize::from(is_it), Ordering::Relaxed);
+            Err(not_simulated())
+        }))
+        .await;
+        let request = Request {
+            node: "m1".into(),
+            probe: Probe::Interfaces,
+        };
+        let wanted = Wanted::new("any", request);
+        open_state(&engine.site().folder).unwrap();
+        write(&engine.site().folder, std::slice::from_ref(&wanted));
+        (engine, wanted, sent)
+    }
+
+    #[tokio::test]
+    async fn a_probe_that_the_last_plan_did_not_need_is_not_sent_again() {
+        let (engine, _, sent) = with_last_probe().await;
+        for _ in 0..3 {
+            engine.planner().plan(PlanMode::Plan).await.unwrap();
+        }
+        assert_eq!(sent.load(Ordering::Relaxed), 1);
+    }
+
+    #[tokio::test]
+    async fn a_plan_uses_the_answers_of_its_batch() {
+        let (engine, wanted, sent) = with_last_probe().await;
+        let batch = engine.site().prober.batch();
+        batch.1.look(vec![wanted.clone()]).await;
+        let planner = engine.planner();
+        planner.plan_in(batch, PlanMode::Plan).await.unwrap();
+        assert_eq!(sent.load(Ordering::Relaxed), 1);
+        assert_eq!(read(&engine.site().folder), [wanted]);
+    }
 
     #[tokio::test]
     async fn the_list_of_release_2_is_read_and_a_damaged_one_is_rebuilt() {

@@ -14,6 +14,7 @@ use futures::future::join_all;
 use crate::cluster::goals::{evaluate_goals, goal_requests};
 use crate::cluster::observer::{is_nodes_fault, request_contents};
 use crate::cluster::on_nodes::refuse_unreadable;
+use crate::cluster::prober::ObservedBatch;
 use crate::cluster::secrets::store::{Known, NodeFiles, SecretStore};
 use crate::cluster::{maintenance, migration, restore};
 use crate::local::fetched::kept_files;
@@ -33,24 +34,36 @@ impl Planner<'_> {
         mode: &PlanMode,
         prefetch: bool,
     ) -> Result<EvaluatedPlan, Fault> {
+        self.evaluate_in(self.site.prober.batch(), mode, prefetch)
+            .await
+    }
+
+    /// Like [`Planner::evaluate_plan`]. Uses the answers that `batch` already has.
+    pub(super) async fn evaluate_in(
+        &self,
+        mut batch: ObservedBatch,
+        mode: &PlanMode,
+        prefetch: bool,
+    ) -> Result<EvaluatedPlan, Fault> {
         let mut conflicts = Conflicts::default();
         loop {
-            let evaluated = self.evaluate(mode, prefetch, &mut conflicts).await;
+            let evaluated = self.evaluate(batch, mode, prefetch, &mut conflicts).await;
             refuse_unreadable(self.site.fleet.missing().await.values())?;
             if let Some(evaluated) = evaluated? {
                 return Ok(evaluated);
             }
+            batch = self.site.prober.batch_without(conflicts.0.keys());
         }
     }
 
     /// `None`: there are new conflicts.
     async fn evaluate(
         &self,
+        (observer, probes): ObservedBatch,
         mode: &PlanMode,
         prefetch: bool,
         conflicts: &mut Conflicts,
     ) -> Result<Option<EvaluatedPlan>, Fault> {
-        let (observer, probes) = self.site.prober.batch_without(conflicts.0.keys());
         if !self.is_running {
             observer.take_shortcuts();
         }
