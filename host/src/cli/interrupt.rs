@@ -29,14 +29,15 @@ pub fn listen(
     let (console, stop, progress) = (console.clone(), stop.clone(), progress.clone());
     // A password prompt turns off the echo. It must be on again when the process ends during a prompt.
     let terminal = tcgetattr(std::io::stdin().as_fd()).ok();
+    // Not in the task: until that starts, a signal would kill the process.
+    let (Ok(mut interrupt), Ok(mut terminate), Ok(mut hangup)) = (
+        signal(SignalKind::interrupt()),
+        signal(SignalKind::terminate()),
+        signal(SignalKind::hangup()),
+    ) else {
+        return;
+    };
     tokio::spawn(async move {
-        let (Ok(mut interrupt), Ok(mut terminate), Ok(mut hangup)) = (
-            signal(SignalKind::interrupt()),
-            signal(SignalKind::terminate()),
-            signal(SignalKind::hangup()),
-        ) else {
-            return;
-        };
         let mut first = None;
         loop {
             tokio::select! {
