@@ -243,6 +243,7 @@ fn on_nodes() -> Result<()> {
 }
 
 #[test]
+#[ignore = "minutes: cargo xtask test --long"]
 fn templates_of_all_concerns_build_reproducibly() {
     let author = Author::new().expect("an author");
     let work = author.work();

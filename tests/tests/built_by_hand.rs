@@ -19,6 +19,7 @@ const LIMIT: Duration = Duration::from_secs(240);
 const LOOK: Duration = Duration::from_secs(120);
 
 #[test]
+#[ignore = "minutes: cargo xtask test --long"]
 fn adopts_a_cluster_built_by_hand() -> Result<()> {
     let file = root().join("examples/guide/cluster.yaml");
     let world = bare(&nodes_of(&file)?, |options| {

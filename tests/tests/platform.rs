@@ -127,6 +127,7 @@ fn other_ssh_port(world: &World, file: &Path) -> Result<()> {
 }
 
 #[test]
+#[ignore = "minutes: cargo xtask test --long"]
 fn rainbond_5_0_moves_kubernetes_api_to_another_port() -> Result<()> {
     let file = example("rainbond-5.0");
     let world = bare(&nodes_of(&file)?, |options| {
@@ -290,6 +291,7 @@ fn bundle(version: &str, out: &Path) -> Result<String> {
 }
 
 #[test]
+#[ignore = "minutes: cargo xtask test --long"]
 fn offline_bundle_must_match_its_digest() -> Result<()> {
     let file = example("offline");
     let world = bare(&nodes_of(&file)?, |options| options)?;

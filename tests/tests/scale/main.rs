@@ -25,6 +25,7 @@ const REINSTALL: &str = "cd /etc/systemd/system \
     && : > /etc/resolv.conf";
 
 #[test]
+#[ignore = "minutes: cargo xtask test --long"]
 fn nodes_can_be_added_and_removed() -> Result<()> {
     let nodes = [
         ("manage01", 11, "manage"),
