@@ -21,6 +21,9 @@ nodes:
   - { name: storage3, address: 10.99.0.43, roles: [storage] }
 
 # Three copies of every file.
+# Applications of a lost machine run elsewhere within seconds, and bricks recover without a person.
+failover: fast
+
 storage:
   use: glusterfs
   glusterfs:
