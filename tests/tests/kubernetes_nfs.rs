@@ -42,6 +42,10 @@ const LEGACY_IPTABLES: &str = "\
 apt-get update -q && apt-get install -qy iptables && \
 update-alternatives --set iptables /usr/sbin/iptables-legacy";
 
+/// A stand-in for kube-proxy: pods reach the Service `kubernetes`, which `arcus verify` checks.
+const API_SERVICE: &str = "\
+iptables -t nat -A PREROUTING -d 10.96.0.1 -p tcp --dport 443 -j DNAT --to-destination 10.95.0.11:6443";
+
 const CLAIM: &str = "
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -90,6 +94,7 @@ fn pods_on_two_nodes_write_to_a_volume_on_nfs() -> Result<()> {
 
     for node in [CONTROL, WORKER] {
         machines.sh(node, LEGACY_IPTABLES, LIMIT)?;
+        machines.sh(node, API_SERVICE, LIMIT)?;
     }
 
     let file = world.dir().join("cluster.yaml");

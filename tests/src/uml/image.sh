@@ -5,7 +5,7 @@
 # takes a minute on these slow nodes.
 set -eu
 base=$1 image=$2 standins=$3 layer=${4-}
-below=${layer:+$layer:}$base size=3G
+below=${layer:+$layer:}$base size=4G
 work=$image.work
 mkdir -p "$work"
 mount -t tmpfs tmpfs "$work"
