@@ -20,10 +20,10 @@ nodes:
   - { name: storage2, address: 10.99.0.42, roles: [storage] }
   - { name: storage3, address: 10.99.0.43, roles: [storage] }
 
-# Three copies of every file.
 # Applications of a lost machine run elsewhere within seconds, and bricks recover without a person.
 failover: fast
 
+# Three copies of every file.
 storage:
   use: glusterfs
   glusterfs:
