@@ -1,4 +1,4 @@
-//! Real GlusterFS recovers from a client that was killed, and from a storage node that was reinstalled.
+//! Real GlusterFS recovers from a client that was killed, a brick without a port, and a storage node that was reinstalled.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -54,6 +54,9 @@ fn glusterfs_recovers_from_a_killed_client_and_a_reinstalled_node() -> Result<()
     stage("apply mounts again after the client was killed", || {
         killed_client(&world, &operator)
     })?;
+    stage("apply restarts a brick without a port", || {
+        lost_port(&world, &operator)
+    })?;
     stage("an option that leaves the cluster file is reset", || {
         removed_option(&world, &operator)
     })?;
@@ -83,6 +86,31 @@ fn killed_client(world: &World, operator: &Checkout<'_>) -> Result<()> {
         .code(0)?;
     one.sh("grep -qx kept /grdata/old/file")?;
     belongs_to_its_unit()
+}
+
+/// The race in glusterd cannot be forced. This stores its result, and lets glusterd read it while the brick runs.
+fn lost_port(world: &World, operator: &Checkout<'_>) -> Result<()> {
+    let three = world.node("three")?;
+    three.sh("mkdir /run/systemd/system/glusterd.service.d && \
+        printf '[Service]\\nKillMode=process\\n' >/run/systemd/system/glusterd.service.d/bricks.conf && \
+        systemctl daemon-reload && systemctl stop glusterd && \
+        sed -i 's/^listen-port=.*/listen-port=0/' /var/lib/glusterd/vols/data/bricks/10.99.0.33:* && \
+        systemctl start glusterd")?;
+    // Arcus asks the first node, which needs a moment to connect to the new glusterd.
+    let is_online_at = |port: &str| {
+        let line = format!("33:/data/brick +{port} +[^ ]+ +Y");
+        let status = format!("gluster volume status data | tee /dev/stderr | grep -E '{line}'");
+        world.node("one")?.sh(&status)
+    };
+    wait_until("the brick has no port", Duration::from_secs(90), || {
+        Ok(is_online_at("(N/A|0)").is_ok())
+    })?;
+    operator
+        .run(&["apply", "--yes", "--no-verify"], LIMIT)?
+        .code(0)?
+        .says("stop the brick /data/brick")?;
+    is_online_at("[1-9][0-9]+")?;
+    three.sh("grep -qx kept /data/brick/old/file").map(drop)
 }
 
 fn removed_option(world: &World, operator: &Checkout<'_>) -> Result<()> {

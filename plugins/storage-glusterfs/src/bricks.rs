@@ -1,4 +1,4 @@
-//! Starts bricks that are offline although their node runs, and reports those whose disk is missing.
+//! Starts bricks that do not serve although their node runs, and reports those whose disk is missing.
 
 use crate::config::Config;
 use crate::identity::{self, Identity};
@@ -6,6 +6,8 @@ use crate::layout::{Brick, Layout};
 use crate::state::{Existence, Server, State};
 use crate::{pool, volume};
 use arcus_sdk::prelude::*;
+
+const COMMAND: [&str; 3] = ["gluster", "--mode=script", "volume"];
 
 /// A brick whose directory does not have gluster's mark: its disk is not mounted, broken or new.
 struct LostBrick<'a> {
@@ -15,8 +17,8 @@ struct LostBrick<'a> {
     has_directory: bool,
 }
 
-/// Adds a step for each storage node. It is in sync unless gluster reports a stopped brick there. On a busy machine,
-/// glusterd does not always start its bricks again after the network was down.
+/// Adds steps for each storage node. They are in sync unless a brick there is stopped or has no port. On a busy machine,
+/// glusterd does not always start its bricks again after the network was down, or starts one twice and loses its port.
 pub fn plan(
     cluster: &Cluster<Config>,
     layout: &Layout,
@@ -45,28 +47,40 @@ pub fn plan(
         if lost.iter().any(|brick| brick.node.name == node.name) {
             continue;
         }
-        let argv = [
-            "gluster",
-            "--mode=script",
-            "volume",
-            "start",
-            volume,
-            "force",
-        ];
+        let status = || {
+            [
+                probe::query("bricks", [volume]).on(driver),
+                pool::ask().on(driver),
+                identity::ask().on(node),
+            ]
+        };
         // On the node itself: the driver can change during an apply, but a step must keep its node.
+        let mut last = before.clone();
+        for brick in layout.on(node) {
+            // `start` only ends the process. The brick keeps its files.
+            let word = brick.word();
+            let argv = [&COMMAND[..], &["reset-brick", volume, &word, "start"]].concat();
+            last = plan
+                .command("stop-brick", node, argv)
+                .until(status(), "the brick has a port, or is stopped", 30)
+                .of(subject(layout, brick))
+                .title(format!("stop the brick {}, which has no port", brick.path))
+                .after([&last])
+                .timeout_s(120);
+        }
         let step = plan
-            .command("brick", node, argv)
+            .command(
+                "brick",
+                node,
+                [COMMAND, ["start", volume, "force"]].concat(),
+            )
             .until(
-                [
-                    probe::query("bricks", [volume]).on(driver),
-                    pool::ask().on(driver),
-                    identity::ask().on(node),
-                ],
+                status(),
                 format!("the bricks on {} are online", node.name),
                 30,
             )
             .title("start the stopped bricks")
-            .after([&before])
+            .after([&last])
             .timeout_s(120);
         // A step whose node does not answer would block the others.
         if server.os.known().is_some() {
@@ -104,28 +118,58 @@ impl LostBrick<'_> {
     }
 }
 
-/// Evaluates `brick`: gluster does not report a stopped brick on the node.
-pub fn are_online(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let node = case.node()?;
-    // Without a status, the volume is not started, or another command holds the pool's lock for a moment.
-    let Some(stopped) = case.get::<Output>(0).ok().and_then(volume::stopped) else {
-        return met();
-    };
-    // gluster stops the bricks of a node that loses the majority, and starts them when the other nodes are back.
-    let peers = pool::peers(case.get::<Output>(1)?).unwrap_or_default();
-    let (seen, all) = pool::connected(&peers);
-    if Layout::of(cluster)?.has_majority() && seen * 2 <= all {
-        return met();
+/// Names a brick in the id of a step: its node, and its number there. An arbiter can have several.
+fn subject(layout: &Layout, brick: &Brick) -> String {
+    let earlier = layout.bricks.iter().take_while(|other| *other != brick);
+    let number = earlier.filter(|other| other.node == brick.node).count() + 1;
+    format!("{}-{number}", brick.node)
+}
+
+/// Evaluates `stop-brick`.
+pub fn has_port_or_is_stopped(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let layout = Layout::of(cluster)?;
+    let is_it = |brick: &&Brick| subject(&layout, brick) == case.subject();
+    for brick in layout.bricks.iter().filter(is_it) {
+        if to_start(cluster, case, &brick.node, volume::without_port)?.contains(&brick.path) {
+            return unmet("it runs without a port, so no client finds it");
+        }
     }
-    let identity = Identity::of_case(cluster, case);
-    let paths: Vec<&str> = stopped
-        .iter()
-        .filter(|brick| identity.keeper(brick) == Some(node.name.as_str()))
-        .map(|brick| brick.path.as_str())
-        .collect();
+    met()
+}
+
+/// Evaluates `brick`: gluster reports no brick on the node that is stopped or has no port.
+pub fn are_online(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let paths = to_start(cluster, case, &case.node()?.name, |status| {
+        let mut bricks = volume::stopped(status).unwrap_or_default();
+        bricks.extend(volume::without_port(status));
+        bricks
+    })?;
     if paths.is_empty() {
         met()
     } else {
         unmet(format!("not online: {}", paths.join(", ")))
     }
+}
+
+/// The paths of the node's bricks that `select` finds in the status, if gluster can start bricks now.
+fn to_start(
+    cluster: &Cluster<Config>,
+    case: &Case<'_>,
+    node: &str,
+    select: fn(&Output) -> Vec<volume::Brick>,
+) -> GoalResult<Vec<String>> {
+    // Without a status, the volume is not started, or another command holds the pool's lock for a moment.
+    let mut bricks = case.get::<Output>(0).map(select).unwrap_or_default();
+    if bricks.is_empty() {
+        return Ok(Vec::new());
+    }
+    // gluster stops the bricks of a node that loses the majority, and starts them when the other nodes are back.
+    let peers = pool::peers(case.get::<Output>(1)?).unwrap_or_default();
+    let (seen, all) = pool::connected(&peers);
+    if Layout::of(cluster)?.has_majority() && seen * 2 <= all {
+        return Ok(Vec::new());
+    }
+    let identity = Identity::of_case(cluster, case);
+    bricks.retain(|brick| identity.keeper(brick) == Some(node));
+    Ok(bricks.into_iter().map(|brick| brick.path).collect())
 }

@@ -56,6 +56,7 @@ impl Plugin for Gluster {
             .on("restart", repair::has_rejoined)
             .on("restore", repair::is_online)
             .on("start", volume::is_started)
+            .on("stop-brick", bricks::has_port_or_is_stopped)
             .on("brick", bricks::are_online)
             .on("mount", mounting::is_mounted)
             .on("released", shared::is_released)

@@ -300,12 +300,12 @@ fn verify_copies(
 /// A brick that runs, but that clients cannot find, or that no fence would close.
 fn wrong_port(cluster: &Cluster<Config>, status: &Output) -> Option<String> {
     let (first, last) = failover::PORTS;
-    volume::ports(status).into_iter().find_map(|(brick, port)| match port {
+    volume::ports(status).into_iter().find_map(|(volume::Brick { host, path, .. }, port)| match port {
         None => Some(format!(
-            "{brick} runs without a port; kill its process, which `gluster volume status` shows, then use `arcus apply`"
+            "{host}:{path} runs without a port; run `arcus apply`, which restarts it"
         )),
         Some(port) if cluster.fast_failover && !(first..=last).contains(&port) => Some(format!(
-            "{brick} has port {port}, and a fence closes only {first} to {last}; correct `base-port` and `max-port` in /etc/glusterfs/glusterd.vol"
+            "{host}:{path} has port {port}, and a fence closes only {first} to {last}; correct `base-port` and `max-port` in /etc/glusterfs/glusterd.vol"
         )),
         Some(_) => None,
     })

@@ -287,22 +287,26 @@ pub fn stopped(output: &Output) -> Option<Vec<Brick>> {
 }
 
 /// The bricks that are online, each with its port. `None`: glusterd has lost the port, so no client finds the brick.
-pub fn ports(output: &Output) -> Vec<(String, Option<u16>)> {
-    let brick = |node: &str| {
-        let path = element(node, "path").filter(|path| path.starts_with('/'))?;
-        let name = format!("{}:{path}", element(node, "hostname")?);
-        let port = element(node, "port")?.parse().ok().filter(|port| *port > 0);
-        (element(node, "status") == Some("1")).then_some((name, port))
-    };
-    output
-        .text()
-        .split("<node>")
-        .skip(1)
-        .filter_map(brick)
+pub fn ports(output: &Output) -> Vec<(Brick, Option<u16>)> {
+    let online = processes(output, "1").into_iter().flatten();
+    online
+        .filter_map(|(brick, port)| Some((brick, port?.parse().ok().filter(|port| *port > 0))))
         .collect()
 }
 
+/// The bricks that are online without a port.
+pub fn without_port(output: &Output) -> Vec<Brick> {
+    let lost = ports(output).into_iter().filter(|(_, port)| port.is_none());
+    lost.map(|(brick, _)| brick).collect()
+}
+
 fn with_status(output: &Output, status: &str) -> Option<Vec<Brick>> {
+    let found = processes(output, status)?.into_iter();
+    Some(found.map(|(brick, _)| brick).collect())
+}
+
+/// The bricks with this status, each with its port as gluster prints it.
+fn processes(output: &Output, status: &str) -> Option<Vec<(Brick, Option<String>)>> {
     let text = output.text();
     if !text.contains("<opRet>0</opRet>") {
         return None;
@@ -310,12 +314,14 @@ fn with_status(output: &Output, status: &str) -> Option<Vec<Brick>> {
     let brick = |node: &str| {
         // Other processes have a host as path.
         let path = element(node, "path").filter(|path| path.starts_with('/'))?;
-        (element(node, "status") == Some(status)).then(|| Brick {
+        let brick = Brick {
             uuid: element(node, "peerid").unwrap_or_default().into(),
             host: element(node, "hostname").unwrap_or_default().into(),
             path: path.into(),
             arbiter: false,
-        })
+        };
+        let port = element(node, "port").map(str::to_owned);
+        (element(node, "status") == Some(status)).then_some((brick, port))
     };
     Some(text.split("<node>").skip(1).filter_map(brick).collect())
 }

@@ -603,6 +603,24 @@ fn stopped_brick_is_started() {
 }
 
 #[test]
+fn bricks_without_a_port_restart_one_after_the_other() {
+    let mut lab = converged();
+    for node in ["storage01", "storage03"] {
+        (lab.world().machine(node).memory).insert("port".into(), "N/A".into());
+    }
+    assert_eq!(
+        lab.apply().performed(),
+        [
+            "stop-brick:storage01-1",
+            "brick:storage01",
+            "stop-brick:storage03-1",
+            "brick:storage03"
+        ]
+    );
+    assert!(lab.bad_checks().is_empty(), "{:#?}", lab.bad_checks());
+}
+
+#[test]
 fn bricks_are_started_only_with_a_majority() {
     let mut lab = converged();
     stop_brick(&lab, "storage01");

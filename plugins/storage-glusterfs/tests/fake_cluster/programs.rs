@@ -403,6 +403,13 @@ fn gluster(world: &mut World, run: &Invocation) -> Option<Output> {
             run.prints("volume reset: success\n")
         }
         ["volume", "reset-brick", _, brick, _, "commit", "force"] => reset_brick(world, run, brick),
+        ["volume", "reset-brick", _, brick, "start"] => {
+            let node = node_of(world, brick.split_once(':').unwrap().0).unwrap();
+            let memory = &mut world.machine(&node).memory;
+            memory.remove("port");
+            memory.insert("brick-dead".into(), String::new());
+            run.prints("volume reset-brick: success\n")
+        }
         ["volume", "start", name] => match volume_of(world, &run.node, name) {
             None => run.fails(
                 1,
