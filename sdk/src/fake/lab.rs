@@ -38,6 +38,8 @@ pub struct Lab<P> {
     crash: Option<usize>,
     /// Ready steps of this node run first.
     preferred: Option<String>,
+    /// The manifest for these requirements. Each probe needs it, and resolving it takes longer than an answer.
+    resolved: RefCell<Option<(RequirementSet, Rc<Manifest>)>>,
     /// Round trips of the last call of the plugin.
     round_trips: Rc<Cell<usize>>,
     plugin: std::marker::PhantomData<P>,
@@ -53,6 +55,7 @@ impl<P> Lab<P> {
             evaluate,
             crash: None,
             preferred: None,
+            resolved: RefCell::default(),
             round_trips: Rc::default(),
             plugin: std::marker::PhantomData,
         }
@@ -63,9 +66,16 @@ impl<P> Lab<P> {
     }
 
     /// The manifest with the permissions that it has in this cluster.
-    fn manifest(&self) -> Manifest {
-        let lock_nodes = &self.fixture.given.lock_nodes;
-        placeholders::resolve(&self.fixture.manifest, &self.all_requirements(), lock_nodes)
+    fn manifest(&self) -> Rc<Manifest> {
+        let requirements = self.all_requirements();
+        let mut resolved = self.resolved.borrow_mut();
+        resolved.take_if(|(old, _)| *old != requirements);
+        let (_, manifest) = resolved.get_or_insert_with(|| {
+            let lock_nodes = &self.fixture.given.lock_nodes;
+            let manifest = placeholders::resolve(&self.fixture.manifest, &requirements, lock_nodes);
+            (requirements, Rc::new(manifest))
+        });
+        manifest.clone()
     }
 
     /// Requirements of the other plugins. Without a platform all nodes run pods, as with the real host.
@@ -89,6 +99,7 @@ impl<P> Lab<P> {
 
     /// Changes settings, requirements or offers for the next calls. The machines keep their state.
     pub fn fixture(&mut self) -> &mut Fixture {
+        self.resolved.take();
         &mut self.fixture
     }
 
