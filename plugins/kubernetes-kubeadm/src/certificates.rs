@@ -76,7 +76,8 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
             )
             .title("renew the certificates, and restart the control plane")
             .timeout_s(300)
-            .after([&program]);
+            // The program is usually in sync, and would not pass on the failure of another node.
+            .after(before.iter().chain([&program]));
         let healthy = plan
             .wait(
                 "member",

@@ -52,6 +52,8 @@ pub struct Sequence {
     items: Vec<Item>,
     /// For each step, the steps before it.
     after: Vec<Vec<usize>>,
+    /// For each step, the steps before its skipped predecessors. They delay it, but never block it.
+    behind: Vec<Vec<usize>>,
     /// Steps by the milestone that they provide, and their node.
     providers: BTreeMap<String, BTreeMap<String, Vec<usize>>>,
 }
@@ -128,6 +130,7 @@ impl Sequence {
             }
         }
         let mut sequence = Self {
+            behind: vec![Vec::new(); items.len()],
             items,
             after,
             providers,
@@ -136,7 +139,7 @@ impl Sequence {
         sequence.check_cycles()?;
         sequence.recheck_affected();
         sequence.block();
-        sequence.keep_order_on_nodes();
+        sequence.keep_order();
         Ok(sequence)
     }
 
@@ -270,9 +273,11 @@ impl Sequence {
 
     /// Whether the steps before this one are finished or in `batch`.
     fn only_waits_for(&self, place: usize, batch: &[usize]) -> bool {
-        self.after[place]
-            .iter()
-            .all(|before| self.items[*before].state.is_over() || batch.contains(before))
+        let state = |before: &&usize| &self.items[**before].state;
+        let needed = self.after[place].iter().filter(|it| !state(it).is_over());
+        let is_due = |it: &&usize| matches!(state(it), State::Waiting | State::Running);
+        let ahead = self.behind[place].iter().filter(is_due);
+        needed.chain(ahead).all(|before| batch.contains(before))
     }
 
     /// The steps that run in one script, beginning with a ready one: the steps that would run next on the same node.
@@ -446,21 +451,33 @@ impl Sequence {
         Err(GraphError::Cycle(names.join(", ")))
     }
 
-    /// Within one node, `after` also holds through skipped steps.
-    fn keep_order_on_nodes(&mut self) {
-        let has = |place: usize, state: &State| self.items[place].state == *state;
-        for place in (0..self.items.len()).filter(|place| has(*place, &State::Waiting)) {
-            let node = &self.items[place].step.node;
-            let (mut found, mut next) = (BTreeSet::new(), vec![place]);
-            while let Some(step) = next.pop() {
-                for &before in &self.after[step] {
-                    let is_new = self.items[before].step.node == *node && found.insert(before);
-                    next.extend((is_new && has(before, &State::LeftOut)).then_some(before));
-                }
+    /// `after` also holds through skipped steps. Only within one node does a step that cannot run block through them.
+    fn keep_order(&mut self) {
+        for place in 0..self.items.len() {
+            if self.items[place].state == State::Waiting {
+                let node = &self.items[place].step.node;
+                let own = self.before_skipped(place, |step| step.node == *node);
+                self.after[place].extend(own);
+                self.behind[place] = self.before_skipped(place, |_| true);
             }
-            found.retain(|it| has(*it, &State::Waiting) && !self.after[place].contains(it));
-            self.after[place].extend(found);
         }
+    }
+
+    /// The waiting steps that this one follows only through skipped steps. `counts` selects the steps on the way.
+    fn before_skipped(&self, place: usize, counts: impl Fn(&Step) -> bool) -> Vec<usize> {
+        let has = |place: usize, state: &State| self.items[place].state == *state;
+        let (mut found, mut next) = (BTreeSet::new(), vec![place]);
+        while let Some(step) = next.pop() {
+            for &before in &self.after[step] {
+                let is_new = counts(&self.items[before].step) && found.insert(before);
+                next.extend((is_new && has(before, &State::LeftOut)).then_some(before));
+            }
+        }
+        for direct in &self.after[place] {
+            found.remove(direct);
+        }
+        found.retain(|it| has(*it, &State::Waiting));
+        found.into_iter().collect()
     }
 
     /// A step in sync is checked again if an earlier step on its node changes the same file, unit or package. So is a
@@ -824,7 +841,7 @@ mod tests {
     }
 
     #[test]
-    fn the_order_on_a_node_holds_through_skipped_steps() {
+    fn the_order_holds_through_skipped_steps() {
         let steps = vec![
             (step("first", "n1", &[]), open()),
             (step("restart", "n2", &["first"]), open()),
@@ -833,10 +850,16 @@ mod tests {
             (step("other", "n3", &["skipped"]), open()),
         ];
         let mut sequence = Sequence::new(vec![("p".into(), steps)]).unwrap();
-        assert_eq!(names(&sequence), ["first", "other"]);
+        assert_eq!(names(&sequence), ["first"]);
         sequence.end(0, State::Done);
+        sequence.start(1);
+        assert!(names(&sequence).is_empty());
+        let mut failed = sequence.clone();
         sequence.end(1, State::Done);
         assert_eq!(names(&sequence), ["reload", "other"]);
+        // A node that fails blocks no other.
+        failed.end(1, State::Failed);
+        assert_eq!(names(&failed), ["other"]);
     }
 
     #[test]

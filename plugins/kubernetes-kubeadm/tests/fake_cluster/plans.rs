@@ -379,6 +379,7 @@ fn expiring_certificates_are_renewed_one_control_plane_at_a_time() {
             .memory
             .insert("days".into(), "29".into());
     }
+    lab.hurry("k3");
     let report = lab.apply();
     assert_eq!(report.performed(), ["renew:k1", "renew:k3"]);
 }

@@ -608,6 +608,7 @@ fn bricks_without_a_port_restart_one_after_the_other() {
     for node in ["storage01", "storage03"] {
         (lab.world().machine(node).memory).insert("port".into(), "N/A".into());
     }
+    lab.hurry("storage03");
     assert_eq!(
         lab.apply().performed(),
         [
