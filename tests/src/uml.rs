@@ -11,6 +11,7 @@ use anyhow::{Context, Result, bail, ensure};
 use arcus_lab::{Base, System, World, standins_dir, wait_until};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use rustix::thread::{CpuSet, sched_getaffinity};
 use sha2::{Digest, Sha256};
 
 use crate::program::Running;
@@ -163,9 +164,10 @@ impl<'w> Machines<'w> {
         let dir = self.world.dir().display();
         let id = hex::encode(&Sha256::digest(format!("{dir} {name}"))[..16]);
         // Each system call inside needs several process switches outside. A higher priority keeps the node fast on a
-        // busy machine.
+        // busy machine. On one processor, no switch has to wake up another.
+        let processor = self.next_processor()?;
         let line = format!(
-            "/sbin/ip tuntap add uml-{name} mode tap && /sbin/ip link set uml-{name} master br0 up && exec nice -n -10 /usr/bin/linux.uml mem={memory} umid={name} \
+            "/sbin/ip tuntap add uml-{name} mode tap && /sbin/ip link set uml-{name} master br0 up && exec taskset -c {processor} nice -n -10 /usr/bin/linux.uml mem={memory} umid={name} \
              uml_dir={dir}/uml root=/dev/ubda ubd0={dir}/{name}.cow,{image} rw vec0:transport=tap,ifname=uml-{name},depth=64,gro=1 \
              lab.address={address} lab.name={name} lab.key={key} systemd.machine_id={id} con=null con0=null,fd:1 ssl=null",
             image = self.image.path.display(),
@@ -182,6 +184,15 @@ impl<'w> Machines<'w> {
         self.children
             .push(command.spawn().context("starting user-mode-linux")?);
         Ok(())
+    }
+
+    /// The nodes take the processors in turn.
+    fn next_processor(&self) -> Result<usize> {
+        let allowed = sched_getaffinity(None)?;
+        let all: Vec<usize> = (0..CpuSet::MAX_CPU)
+            .filter(|it| allowed.is_set(*it))
+            .collect();
+        Ok(all[self.children.len() % all.len()])
     }
 
     /// Runs a shell command on a node as root.
