@@ -117,7 +117,8 @@ reach() {
     done
     finish_attempts
     for ((number = 0; number < total; number++)); do
-      answer=$(tail -n 1 "$folder/reach.$number")
+      answer=
+      while IFS= read -r line; do answer=$line; done <"$folder/reach.$number"
       case $answer in
         open) echo open ;;
         *"Connection refused") echo refused ;;
