@@ -271,6 +271,8 @@ impl StatusReader<'_> {
     /// Unfinished work, as reported by the plugins.
     async fn pending_work(&self, (observer, probes): &ObservedBatch) -> Vec<String> {
         observer.take_shortcuts();
+        // The plan follows. In one round trip, the waits for a service that is down overlap.
+        self.planner.prefetch(probes).await;
         let instances = self.site.plugins.instances.iter();
         let calls =
             instances.map(|instance| instance.plugin.pending(probes.handle(), &instance.input));

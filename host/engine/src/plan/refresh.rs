@@ -56,6 +56,13 @@ impl Planner<'_> {
         }
     }
 
+    /// Sends the probes of the last plan, all at once.
+    pub async fn prefetch(&self, probes: &ProbeBatch) {
+        let mut known = self.prefetch_list.known(&self.site.folder);
+        known.retain(|wanted| self.site.cluster.node(&wanted.request.node).is_some());
+        probes.fetch(&known).await;
+    }
+
     /// `None`: there are new conflicts.
     async fn evaluate(
         &self,
@@ -70,11 +77,7 @@ impl Planner<'_> {
         self.site.emit(Event::Phase { name: "refresh" });
         migration::request_progress(&self.site.cluster, &observer);
         if prefetch {
-            let known = self.prefetch_list.known(&self.site.folder);
-            let of_cluster =
-                |wanted: &Wanted| self.site.cluster.node(&wanted.request.node).is_some();
-            let known: Vec<Wanted> = known.into_iter().filter(of_cluster).collect();
-            probes.fetch(&known).await;
+            self.prefetch(&probes).await;
         }
         for (node, name, kept) in kept_files(&self.site.folder)? {
             self.site.store.keep(&node, &name, kept);
