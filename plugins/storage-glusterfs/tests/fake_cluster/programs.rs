@@ -610,12 +610,6 @@ fn create(world: &mut World, run: &Invocation, name: &str, rest: &[&str]) -> Out
         if !force && (is_marked(world, &node, path) || is_marked(world, &node, parent)) {
             return failed(&format!("{brick} is already part of a volume"));
         }
-        world.directory(&node, &format!("{path}/.glusterfs"));
-    }
-    // After an attempt that failed, these directories are empty.
-    for brick in bricks {
-        let (address, path) = brick.split_once(':').unwrap();
-        let node = world.by_address(address).unwrap().to_owned();
         world.write(&node, &format!("{path}/.glusterfs/health_check"), "");
     }
     let sets = bricks.len() / replica;
