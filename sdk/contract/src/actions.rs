@@ -6,7 +6,7 @@
 //! The host compares most steps before the run. It compares two kinds of steps only when it is their turn: a step whose target
 //! (path, unit, mount point, file in `newer-than`) an earlier step of the plan also changes, and a `wait` after a remaining step.
 //! A skipped step counts as done, even if steps before it are not. So a node that fails after its steps were done blocks no other.
-//! Only within one node, `after` also holds through skipped steps.
+//! But steps that run keep their order through skipped steps. Within one node, a failure also blocks through them.
 //!
 //! Some states are temporary, for example a unit that is stopped during a copy. The plugin omits such steps when they are no
 //! longer needed.
