@@ -1,5 +1,7 @@
 //! Starts bricks that do not serve although their node runs, and reports those whose disk is missing.
 
+use std::collections::BTreeMap;
+
 use crate::config::Config;
 use crate::identity::{self, Identity};
 use crate::layout::{Brick, Layout};
@@ -42,6 +44,7 @@ pub fn plan(
     }
     // One after another, because each command locks the volume.
     let mut before = started.clone();
+    let mut online: BTreeMap<&str, Planned> = BTreeMap::new();
     for server in &state.servers {
         let node = server.node;
         if lost.iter().any(|brick| brick.node.name == node.name) {
@@ -56,16 +59,20 @@ pub fn plan(
         };
         // On the node itself: the driver can change during an apply, but a step must keep its node.
         let mut last = before.clone();
-        for brick in layout.on(node) {
+        for (subject, brick) in with_subjects(layout, node) {
             // `start` only ends the process. The brick keeps its files.
             let word = brick.word();
             let argv = [&COMMAND[..], &["reset-brick", volume, &word, "start"]].concat();
+            // It is not stopped after another copy of its files has failed to start.
+            let sets = layout.bricks.chunks(layout.replica);
+            let copies = sets.filter(|set| set.contains(brick)).flatten();
             last = plan
                 .command("stop-brick", node, argv)
                 .until(status(), "the brick has a port, or is stopped", 30)
-                .of(subject(layout, brick))
+                .of(subject)
                 .title(format!("stop the brick {}, which has no port", brick.path))
                 .after([&last])
+                .after(copies.filter_map(|copy| online.get(copy.node.as_str())))
                 .timeout_s(120);
         }
         let step = plan
@@ -84,6 +91,7 @@ pub fn plan(
             .timeout_s(120);
         // A step whose node does not answer would block the others.
         if server.os.known().is_some() {
+            online.insert(&node.name, step.clone());
             before = step;
         }
     }
@@ -118,18 +126,22 @@ impl LostBrick<'_> {
     }
 }
 
-/// Names a brick in the id of a step: its node, and its number there. An arbiter can have several.
-fn subject(layout: &Layout, brick: &Brick) -> String {
-    let earlier = layout.bricks.iter().take_while(|other| *other != brick);
-    let number = earlier.filter(|other| other.node == brick.node).count() + 1;
-    format!("{}-{number}", brick.node)
+/// The node's bricks, with their names in the id of a step. An arbiter can have several.
+fn with_subjects<'a>(
+    layout: &'a Layout,
+    node: &'a Node,
+) -> impl Iterator<Item = (String, &'a Brick)> {
+    let subjects = (1..).map(|number| format!("{}-{number}", node.name));
+    subjects.zip(layout.on(node))
 }
 
 /// Evaluates `stop-brick`.
 pub fn has_port_or_is_stopped(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let layout = Layout::of(cluster)?;
-    let is_it = |brick: &&Brick| subject(&layout, brick) == case.subject();
-    for brick in layout.bricks.iter().filter(is_it) {
+    let name = case.subject().rsplit_once('-').map(|(name, _)| name);
+    let node = (cluster.nodes.iter()).filter(|node| Some(node.name.as_str()) == name);
+    let bricks = node.flat_map(|node| with_subjects(&layout, node));
+    for (_, brick) in bricks.filter(|(subject, _)| subject == case.subject()) {
         if to_start(cluster, case, &brick.node, volume::without_port)?.contains(&brick.path) {
             return unmet("it runs without a port, so no client finds it");
         }

@@ -608,6 +608,11 @@ fn bricks_without_a_port_restart_one_after_the_other() {
     for node in ["storage01", "storage03"] {
         (lab.world().machine(node).memory).insert("port".into(), "N/A".into());
     }
+    let after = lab.step("stop-brick:storage03-1").after;
+    assert!(
+        after.contains(&"brick:storage01".into()),
+        "a brick that does not start must keep the others running"
+    );
     lab.hurry("storage03");
     assert_eq!(
         lab.apply().performed(),
