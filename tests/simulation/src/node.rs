@@ -268,7 +268,11 @@ impl State {
             }
             other => panic!("nothing simulates {other:?}"),
         };
-        outcome(self.world.execute(node, &action))
+        let result = self.world.execute(node, &action);
+        if let (Err(_), Action::Command(command)) = (&result, &action) {
+            self.may_run_again(node, &command.argv);
+        }
+        outcome(result)
     }
 
     /// As on a real node, the installation starts no service.

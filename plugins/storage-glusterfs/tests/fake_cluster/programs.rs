@@ -587,12 +587,17 @@ fn create(world: &mut World, run: &Invocation, name: &str, rest: &[&str]) -> Out
         }
         return failed("Staging failed on 10.99.0.33. Error: Host 10.99.0.31 not connected");
     }
+    let mut staged: Vec<(String, String)> = Vec::new();
     for brick in bricks {
         let (address, path) = brick.split_once(':').unwrap();
         let Some(node) = world.by_address(address).map(str::to_owned) else {
             return failed("no such host");
         };
         if !pool_of(world, &run.node).contains(&node) || !up(world, &node) {
+            // The earlier bricks have their marks by then.
+            for (node, own) in &staged {
+                world.directory(node, own);
+            }
             return failed(&format!("Host {address} is not in 'Peer in Cluster' state"));
         }
         let on_root = !path.starts_with("/data/");
@@ -610,7 +615,10 @@ fn create(world: &mut World, run: &Invocation, name: &str, rest: &[&str]) -> Out
         if !force && (is_marked(world, &node, path) || is_marked(world, &node, parent)) {
             return failed(&format!("{brick} is already part of a volume"));
         }
-        world.write(&node, &format!("{path}/.glusterfs/health_check"), "");
+        staged.push((node, format!("{path}/.glusterfs")));
+    }
+    for (node, own) in staged {
+        world.write(&node, &format!("{own}/health_check"), "");
     }
     let sets = bricks.len() / replica;
     let kind = if sets > 1 {
