@@ -178,6 +178,13 @@ impl StatusReader<'_> {
     ) -> Vec<String> {
         // One batch for all, so that a service that does not answer is asked only once.
         let batch = self.site.prober.batch();
+        let (observer, probes) = &batch;
+        observer.take_shortcuts();
+        let plans = self.site.cluster.migrating.is_none() && status.holder.is_none();
+        if plans {
+            // In one round trip, the waits for a service that is down overlap.
+            self.planner.prefetch(probes).await;
+        }
         // Unfinished work of plugins comes first: it may be urgent.
         let mut open = self.pending_work(&batch).await;
         if let Some((node, words)) = migration {
@@ -239,7 +246,7 @@ impl StatusReader<'_> {
                     migrating.from.name
                 ));
             }
-        } else if status.holder.is_none() {
+        } else if plans {
             let left = self.steps_left(batch, open.is_empty()).await;
             open.extend(left);
         }
@@ -269,10 +276,7 @@ impl StatusReader<'_> {
     }
 
     /// Unfinished work, as reported by the plugins.
-    async fn pending_work(&self, (observer, probes): &ObservedBatch) -> Vec<String> {
-        observer.take_shortcuts();
-        // The plan follows. In one round trip, the waits for a service that is down overlap.
-        self.planner.prefetch(probes).await;
+    async fn pending_work(&self, (_, probes): &ObservedBatch) -> Vec<String> {
         let instances = self.site.plugins.instances.iter();
         let calls =
             instances.map(|instance| instance.plugin.pending(probes.handle(), &instance.input));
