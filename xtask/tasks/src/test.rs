@@ -18,7 +18,8 @@ const LAB: [&str; 2] = ["arcus-lab", "arcus-tests"];
 /// Suites that need exact timing. They run beside each other, because they mostly wait.
 const EXACT: [&str; 2] = ["interruptions", "drills"];
 /// Suites that use all processors for minutes. Only the background runs beside them.
-const RUN_ALONE: [&str; 15] = [
+const RUN_ALONE: [&str; 16] = [
+    "nas",
     "bundles",
     "kubernetes_backup",
     "kubernetes_faults",
