@@ -9,7 +9,7 @@ for word in "$@"; do
 done
 etcd_here() { etcdctl --endpoints="${etcd:-http://127.0.0.1:2379}" --dial-timeout=2s --command-timeout=4s "$@"; }
 began=$SECONDS
-beat=1
+beat=1 idle=$(knob idle-seconds 5)
 
 look() { # name, why not, command...
   local name=$1 why=$2
@@ -36,8 +36,8 @@ while :; do
     beat=2
   else
     conditions+="Ready=True;"
-    beat=5
+    beat=$idle
   fi
   etcd_here put -- "/rainbond/status/$UID_HERE" "$(date +%s) $conditions" > /dev/null 2>&1
-  sleep $beat
+  sleep "$beat"
 done

@@ -79,7 +79,8 @@ trap 'kill $bird; exit 0' TERM INT
 while kill -0 $bird 2> /dev/null; do
   list=$(peers)
   if [ -n "$list" ] && write <<< "$list"; then birdc -s $control configure > /dev/null; fi
-  timeout 10 bash -c '. /srv/standins/lib/common.sh; etcd_here watch --prefix /calico/standin/nodes/ 2> /dev/null | head -1' > /dev/null &
+  # At the first event, `kill 0` ends the process group of `timeout`.
+  timeout $((2 * $(knob idle-seconds 5))) bash -c '. /srv/standins/lib/common.sh; etcd_here watch --prefix /calico/standin/nodes/ 2> /dev/null | { read -r _; kill 0; }' > /dev/null &
   wait $!
   sleep 0.3
 done

@@ -43,7 +43,12 @@ fn on_machines(name: &str, act: impl FnOnce(&Machines<'_>, &Checkout<'_>)) -> Re
     } else {
         usual
     };
-    let world = arcus_tests::bare(&usual, |options| options)?;
+    // Programs start slowly on these machines. With the usual pauses, the stand-ins use half of their time.
+    let world = arcus_tests::bare(&usual, |options| {
+        options
+            .knob("idle-seconds", "45\n")
+            .knob("unknown-seconds", "180\n")
+    })?;
     let mut machines = Machines::new(&world, &image);
     let mut addresses: Vec<String> = Vec::new();
     for node in &own {
