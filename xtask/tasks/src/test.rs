@@ -84,9 +84,8 @@ pub fn test(root: &Path, words: &[String], long: bool, checks: bool) -> Result<(
     if checks {
         crate::check::quick(root)?;
     }
-    eprintln!(
-        "xtask: running the tests (about 45 minutes on 2 cores, and 15 more for the first build)"
-    );
+    let time = if long { "many hours" } else { "45 minutes" };
+    eprintln!("xtask: running the tests ({time} on 2 cores, and 25 minutes for the first build)");
     if !words.is_empty() {
         eprintln!(
             "xtask: only those with {} in their name",
