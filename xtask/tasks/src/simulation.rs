@@ -97,8 +97,12 @@ pub fn plant_bugs(root: &Path) -> Result<()> {
         let is_it =
             |line: &&str| line.starts_with("seed ") && line.contains(&format!(": {}: ", bug.rule));
         let found = printed.lines().find(is_it);
-        let found =
-            found.with_context(|| format!("no seed finds that {}:\n{printed}", bug.what))?;
+        let found = found.with_context(|| {
+            format!(
+                "no seed finds that {}; see the limits in tests/simulation/README.md\n{printed}",
+                bug.what
+            )
+        })?;
         eprintln!("{}\n  {found}", bug.what);
     }
     Ok(())
