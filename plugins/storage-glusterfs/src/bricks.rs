@@ -64,8 +64,7 @@ pub fn plan(
             let word = brick.word();
             let argv = [&COMMAND[..], &["reset-brick", volume, &word, "start"]].concat();
             // It is not stopped after another copy of its files has failed to start.
-            let sets = layout.bricks.chunks(layout.replica);
-            let copies = sets.filter(|set| set.contains(brick)).flatten();
+            let copies = layout.set_of(brick).iter();
             last = plan
                 .command("stop-brick", node, argv)
                 .until(status(), "the brick has a port, or is stopped", 30)
@@ -138,8 +137,8 @@ fn with_subjects<'a>(
 /// Evaluates `stop-brick`.
 pub fn has_port_or_is_stopped(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let layout = Layout::of(cluster)?;
-    let name = case.subject().rsplit_once('-').map(|(name, _)| name);
-    let node = (cluster.nodes.iter()).filter(|node| Some(node.name.as_str()) == name);
+    let name = case.subject().rsplit_once('-');
+    let node = name.and_then(|(name, _)| cluster.node(name)).into_iter();
     let bricks = node.flat_map(|node| with_subjects(&layout, node));
     for (_, brick) in bricks.filter(|(subject, _)| subject == case.subject()) {
         if to_start(cluster, case, &brick.node, volume::without_port)?.contains(&brick.path) {

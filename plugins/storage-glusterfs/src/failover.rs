@@ -31,7 +31,7 @@ pub fn fence(layout: &Layout) -> Option<FenceOffer> {
     };
     layout.has_majority().then(|| FenceOffer {
         ports: vec![PORTS],
-        groups: layout.bricks.chunks(layout.replica).map(group).collect(),
+        groups: layout.sets().map(group).collect(),
         units: vec![UNIT.into()],
     })
 }

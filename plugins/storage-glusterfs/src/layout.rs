@@ -187,6 +187,17 @@ impl Layout {
         }
     }
 
+    /// The replica sets. The bricks of a set have the same files.
+    pub fn sets(&self) -> impl Iterator<Item = &[Brick]> {
+        self.bricks.chunks(self.replica)
+    }
+
+    /// The replica set of this brick, including itself.
+    pub fn set_of(&self, brick: &Brick) -> &[Brick] {
+        let own = self.sets().find(|set| set.contains(brick));
+        own.unwrap_or_default()
+    }
+
     /// The bricks of this node.
     pub fn on<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = &'a Brick> {
         self.bricks.iter().filter(|brick| brick.node == node.name)

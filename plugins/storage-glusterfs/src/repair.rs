@@ -146,10 +146,8 @@ impl Repair<'_> {
             let mut servers = self.state.servers.iter();
             servers.any(|server| server.node.name == brick.node && has_mark(server, brick))
         };
-        let sets = self.layout.bricks.chunks(self.layout.replica);
-        sets.filter(|set| set.contains(lost))
-            .flatten()
-            .any(|brick| !brick.arbiter && is_intact(brick))
+        let mut set = self.layout.set_of(lost).iter();
+        set.any(|brick| !brick.arbiter && is_intact(brick))
     }
 
     /// Starts glusterd with its old UUID and peers. They then send it the volume.

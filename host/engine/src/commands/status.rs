@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use arcus_contract::facts::{Fact, Probe};
 use arcus_node::{DrillNote, Look, Seen, TimerFact};
-use arcus_plugin::Failure;
+use arcus_plugin::{Failure, ProbeBatch};
 use futures::future::join_all;
 
 use crate::cluster::lock::Holder;
@@ -186,7 +186,7 @@ impl StatusReader<'_> {
             self.planner.prefetch(probes).await;
         }
         // Unfinished work of plugins comes first: it may be urgent.
-        let mut open = self.pending_work(&batch).await;
+        let mut open = self.pending_work(&batch.1).await;
         if let Some((node, words)) = migration {
             open.push(format!("a storage migration is running that this cluster file does not describe: {words} (reported by {node}): {}", migration::UNKNOWN_HELP));
         }
@@ -276,7 +276,7 @@ impl StatusReader<'_> {
     }
 
     /// Unfinished work, as reported by the plugins.
-    async fn pending_work(&self, (_, probes): &ObservedBatch) -> Vec<String> {
+    async fn pending_work(&self, probes: &ProbeBatch) -> Vec<String> {
         let instances = self.site.plugins.instances.iter();
         let calls =
             instances.map(|instance| instance.plugin.pending(probes.handle(), &instance.input));

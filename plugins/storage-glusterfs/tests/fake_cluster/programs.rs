@@ -560,6 +560,41 @@ fn info(world: &World, run: &Invocation, name: &str) -> Output {
     run.prints(text)
 }
 
+/// The node and the path of a new brick, or why gluster refuses it. `staged`: the earlier bricks of the command.
+fn stage<'a>(
+    world: &World,
+    run: &Invocation,
+    brick: &'a str,
+    force: bool,
+    staged: &[(String, &str)],
+) -> Result<(String, &'a str), String> {
+    if staged.len() == 2 && world.memory.contains_key("create-fails") {
+        return Err("Staging failed on 10.99.0.33. Error: Host 10.99.0.31 not connected".into());
+    }
+    let (address, path) = brick.split_once(':').unwrap();
+    let node = world.by_address(address).ok_or("no such host")?;
+    if !pool_of(world, &run.node).contains(node) || !up(world, node) {
+        return Err(format!("Host {address} is not in 'Peer in Cluster' state"));
+    }
+    let on_root = !path.starts_with("/data/");
+    if on_root && !force {
+        return Err(format!(
+            "The brick {brick} is being created in the root partition."
+        ));
+    }
+    let parent = path.rsplit_once('/').unwrap().0;
+    if !on_root && parent != "/data" && !world.at(node).directories.contains_key(parent) {
+        return Err(format!(
+            "Failed to create brick directory for brick {brick}. Reason : No such file or directory"
+        ));
+    }
+    let has_mark = |path| is_marked(world, node, path) || staged.contains(&(node.into(), path));
+    if !force && (has_mark(path) || has_mark(parent)) {
+        return Err(format!("{brick} is already part of a volume"));
+    }
+    Ok((node.into(), path))
+}
+
 fn create(world: &mut World, run: &Invocation, name: &str, rest: &[&str]) -> Output {
     let failed = |why: &str| run.fails(1, format!("volume create: {name}: failed: {why}\n"));
     if volume_of(world, &run.node, name).is_some() {
@@ -578,47 +613,21 @@ fn create(world: &mut World, run: &Invocation, name: &str, rest: &[&str]) -> Out
     if bricks.len() % replica != 0 {
         return failed("number of bricks is not a multiple of replica count");
     }
-    // The last node refuses. The others have their marks by then.
-    if world.memory.contains_key("create-fails") {
-        for brick in &bricks[..2] {
-            let (address, path) = brick.split_once(':').unwrap();
-            let node = world.by_address(address).unwrap().to_owned();
-            world.directory(&node, &format!("{path}/.glusterfs"));
-        }
-        return failed("Staging failed on 10.99.0.33. Error: Host 10.99.0.31 not connected");
-    }
-    let mut staged: Vec<(String, String)> = Vec::new();
+    let mut staged = Vec::new();
     for brick in bricks {
-        let (address, path) = brick.split_once(':').unwrap();
-        let Some(node) = world.by_address(address).map(str::to_owned) else {
-            return failed("no such host");
-        };
-        if !pool_of(world, &run.node).contains(&node) || !up(world, &node) {
-            // The earlier bricks have their marks by then.
-            for (node, own) in &staged {
-                world.directory(node, own);
+        match stage(world, run, brick, force, &staged) {
+            Ok(place) => staged.push(place),
+            Err(why) => {
+                // The earlier bricks have their marks by then.
+                for (node, path) in staged {
+                    world.directory(&node, &format!("{path}/.glusterfs"));
+                }
+                return failed(&why);
             }
-            return failed(&format!("Host {address} is not in 'Peer in Cluster' state"));
         }
-        let on_root = !path.starts_with("/data/");
-        if on_root && !force {
-            return failed(&format!(
-                "The brick {brick} is being created in the root partition."
-            ));
-        }
-        let parent = path.rsplit_once('/').unwrap().0;
-        if !on_root && parent != "/data" && !world.at(&node).directories.contains_key(parent) {
-            return failed(&format!(
-                "Failed to create brick directory for brick {brick}. Reason : No such file or directory"
-            ));
-        }
-        if !force && (is_marked(world, &node, path) || is_marked(world, &node, parent)) {
-            return failed(&format!("{brick} is already part of a volume"));
-        }
-        staged.push((node, format!("{path}/.glusterfs")));
     }
-    for (node, own) in staged {
-        world.write(&node, &format!("{own}/health_check"), "");
+    for (node, path) in staged {
+        world.write(&node, &format!("{path}/.glusterfs/health_check"), "");
     }
     let sets = bricks.len() / replica;
     let kind = if sets > 1 {
