@@ -43,7 +43,7 @@ async fn operating_system_and_hardware() {
             vec![
                 Look::Probe(Probe::Os),
                 Look::Probe(Probe::Hardware),
-                Look::Probe(Probe::Sysctl("vm.overcommit_memory".into())),
+                Look::Probe(Probe::Sysctl("net.ipv4.tcp_rmem".into())),
                 Look::Probe(Probe::Sysctl("no.such.key".into())),
                 Look::Probe(Probe::KernelModule("no-such-module".into())),
                 Look::Probe(Probe::Package("dash".into())),
@@ -74,7 +74,7 @@ async fn operating_system_and_hardware() {
         assert!(hardware.memory_bytes > 256 << 20);
         assert_eq!(
             fact(&answers[2]),
-            Fact::Sysctl(Some(read("/proc/sys/vm/overcommit_memory")))
+            Fact::Sysctl(Some(read("/proc/sys/net/ipv4/tcp_rmem")))
         );
         assert_eq!(fact(&answers[3]), Fact::Sysctl(None));
         assert_eq!(fact(&answers[4]), Fact::KernelModule(false));

@@ -56,16 +56,14 @@ $2
   fi
 }
 
-# sysctl_value ID FILE
+# sysctl_value ID FILE. Not with `read`: dash reads single bytes, and the kernel then ends a number after its first digit.
 sysctl_value() {
-  local error
-  if [ ! -e "$2" ]; then
-    say "$1" 20 ''
-  elif read_line "$2"; then
-    say "$1" 0 "$REPLY"
+  local value
+  if [ -e "$2" ]; then
+    value=$(cat "$2" 2>&1)
+    say "$1" $? "$value"
   else
-    error=$(cat "$2" 2>&1)
-    say "$1" $? "$error"
+    say "$1" 20 ''
   fi
 }
 
