@@ -8,7 +8,7 @@ use std::process::Command;
 use anyhow::Result;
 
 use crate::base::{Base, bootstrap, cached, digest_of, mmdebstrap};
-use crate::machine::PACKAGES;
+use crate::machine::packages;
 
 const SCRIPT: &str = include_str!("clean.sh");
 
@@ -19,8 +19,9 @@ pub struct CleanMachine(PathBuf);
 impl CleanMachine {
     /// Takes it from the cache, or builds it.
     pub fn ensure(say: &mut dyn FnMut(&str)) -> Result<Self> {
-        let build = |archive: &Path| bootstrap(mmdebstrap(PACKAGES), crate::base::SUITE, archive);
-        let digest = digest_of(&[&PACKAGES.join(" ")]);
+        let build =
+            |archive: &Path| bootstrap(mmdebstrap(&packages()), crate::base::SUITE, archive);
+        let digest = digest_of(&[&packages().join(" ")]);
         cached("clean", &digest, "a clean machine", build, say).map(Self)
     }
 

@@ -12,14 +12,12 @@ use anyhow::{Context, Result, bail};
 use crate::cgroup;
 use crate::world::run;
 
-/// Debian packages with all programs that tests and the lab run on this machine. Tests also run on a machine with only
-/// these packages ([`crate::CleanMachine`]), to find missing ones.
-pub(crate) const PACKAGES: &[&str] = &[
+/// Debian packages with the programs that the lab runs on this machine.
+const FOR_LAB: &[&str] = &[
     "systemd-container", // systemd-nspawn: runs the nodes
     "mmdebstrap",        // builds their base
     "zstd",              // compresses it
     "fping",             // measures outages every 10 ms
-    "user-mode-linux",   // runs nodes with their own kernel, for NFS
     "e2fsprogs",         // creates their disks
     "iproute2",
     "openssh-client",
@@ -28,18 +26,28 @@ pub(crate) const PACKAGES: &[&str] = &[
     "python3-venv",    // downloads Kubernetes
     "gnupg",           // signs its package repository
     "openssl",         // creates the certificate of that repository
-    "minisign",        // signs plugins
     "rsync",           // copies directories
     "attr",
-    "busybox",    // one of the shells that the scripts for nodes support
-    "shellcheck", // `cargo xtask check`
-    "chromium",   // opens reports
-    "fonts-dejavu-core",
-    "fonts-wqy-microhei", // Chinese
+    "busybox", // one of the shells that the scripts for nodes support
     "util-linux",
     "procps",
     "ca-certificates",
 ];
+
+/// What tests and checks need in addition. The demo does not wait for it.
+const FOR_TESTS: &[&str] = &[
+    "user-mode-linux", // runs nodes with their own kernel, for NFS
+    "minisign",        // signs plugins
+    "shellcheck",      // `cargo xtask check`
+    "chromium",        // opens reports
+    "fonts-dejavu-core",
+    "fonts-wqy-microhei", // Chinese
+];
+
+/// Tests also run on a machine with only these packages ([`crate::CleanMachine`]), to find missing ones.
+pub(crate) fn packages() -> Vec<&'static str> {
+    [FOR_LAB, FOR_TESTS].concat()
+}
 
 /// Services that these packages would start at each boot.
 const SERVICES: &[(&str, &str)] = &[
@@ -65,7 +73,7 @@ fn missing<'p>(packages: &[&'p str]) -> Result<Vec<&'p str>> {
 
 /// Installs the packages that tests and the lab need.
 pub fn ensure_packages(say: &mut dyn FnMut(&str)) -> Result<()> {
-    install(PACKAGES, say)
+    install(&packages(), say)
 }
 
 /// Installs those of these packages that are missing.
@@ -228,7 +236,7 @@ pub fn ensure_root() -> Result<()> {
 /// Prepares the machine. Fails with a list of everything that it lacks.
 pub fn ensure(say: &mut dyn FnMut(&str)) -> Result<()> {
     ensure_root()?;
-    ensure_packages(say)?;
+    install(FOR_LAB, say)?;
     ensure_limits(say)?;
     let missing = missing_features();
     if !missing.is_empty() {

@@ -39,6 +39,7 @@ pub fn picture(root: &Path) -> Result<()> {
     let plan = fs::read_to_string(root.join(PLAN)).context(PLAN)?;
     fs::write(root.join(PICTURE), draw("arcus plan", &plan)).context(PICTURE)?;
 
+    arcus_lab::ensure_packages(&mut |line| eprintln!("{line}"))?;
     let profile = tempfile::tempdir()?;
     let mut chromium = arcus_lab::chromium(profile.path());
     chromium

@@ -95,6 +95,7 @@ pub fn test(root: &Path, words: &[String], long: bool, checks: bool) -> Result<(
     let (suites, clean) = crate::lab::prepare(
         || build(root, words),
         |say| {
+            arcus_lab::ensure_packages(say)?;
             let base = Base::ensure(say)?;
             if words.is_empty() || words.iter().any(|word| word.contains("kube")) {
                 base.with(System::Kubernetes, say)?;
