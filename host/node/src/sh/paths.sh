@@ -1,7 +1,9 @@
 # paths ID PATH...: what is at each path. Call this before the other functions, which read STAT.
 paths() {
-  local id="$1"
+  local id="$1" path
   shift
+  # NFS answers from its cache for up to a minute, unless a folder is opened. With the slash, nothing else is opened.
+  for path; do true <"$path/"; done 2>/dev/null
   STAT=$(stat -L -c '=%f %s %u %g %U %G %n' -- "$@" 2>&1)
   say "$id" $? "$STAT"
   STAT="
