@@ -4,7 +4,6 @@ use std::sync::Mutex;
 
 use arcus_cluster::{Cluster, File};
 use arcus_node::Hidden;
-use arcus_plugin::Plugin;
 use arcus_report::Report;
 
 use crate::cluster::lock::Holder;
@@ -80,16 +79,6 @@ impl Engine {
         &self.site.file
     }
 
-    /// The loaded plugins in the order of their plans; preflight is last.
-    pub fn plugins(&self) -> impl Iterator<Item = &Plugin> {
-        self.site
-            .plugins
-            .instances
-            .iter()
-            .chain(&self.site.plugins.preflight)
-            .map(|instance| &instance.plugin)
-    }
-
     /// Closes all connections.
     pub async fn close(&self) {
         self.site.fleet.close().await;
@@ -116,7 +105,13 @@ impl Engine {
     /// # Errors
     /// If the checks cannot run.
     pub async fn preflight_before_apply(&self) -> Result<Option<Verified>, Fault> {
-        preflight_before_apply(&self.site).await
+        let planned = self
+            .cached_plan
+            .lock()
+            .expect("no panic while held")
+            .as_mut()
+            .and_then(CachedPlan::take_probes);
+        preflight_before_apply(&self.site, planned).await
     }
 
     /// Plans all changes. Changes nothing.

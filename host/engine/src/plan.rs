@@ -59,9 +59,12 @@ impl Planner<'_> {
     pub async fn plan_to_apply(&self) -> Result<(PlanPreview, Option<CachedPlan>), Fault> {
         // Read the fencing token before probing: a later change by another run increases it.
         let epoch = self.site.lock().free_epoch().await;
-        let evaluated = self.evaluate_plan(&PlanMode::Plan, true).await?;
+        let batch = self.site.prober.batch();
+        let probes = batch.1.clone();
+        let evaluated = self.evaluate_in(batch, &PlanMode::Plan, true).await?;
         let preview = self.preview(&evaluated, PlanMode::Plan).await;
-        let cached = epoch.map(|epoch| CachedPlan::new(evaluated, preview.digest.clone(), epoch));
+        let cached =
+            epoch.map(|epoch| CachedPlan::new(evaluated, probes, preview.digest.clone(), epoch));
         Ok((preview, cached))
     }
 }

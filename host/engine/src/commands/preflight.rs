@@ -2,7 +2,7 @@
 
 use arcus_contract::types::Node;
 use arcus_node::{Answer, Look, Seen};
-use arcus_plugin::Export;
+use arcus_plugin::{Export, ProbeBatch};
 use futures::future::join_all;
 
 use crate::cluster::plugins::PluginInstance;
@@ -18,8 +18,11 @@ use crate::model::verified::Verified;
 /// # Errors
 /// If the checks cannot run.
 pub async fn preflight(site: &Site) -> Result<Verified, Fault> {
+    inspect(site, site.prober.batch().1).await
+}
+
+async fn inspect(site: &Site, probes: ProbeBatch) -> Result<Verified, Fault> {
     site.emit(Event::Phase { name: "preflight" });
-    let (_, probes) = site.prober.batch();
     let relaxed: Vec<&str> = site
         .cluster
         .relax
@@ -60,15 +63,19 @@ pub async fn preflight(site: &Site) -> Result<Verified, Fault> {
 }
 
 /// Like [`preflight`], if there are machines that Arcus has not changed yet for this cluster. None: there are no
-/// such machines, or no checks.
+/// such machines, or no checks. `planned` has the answers of a plan that was just made.
 ///
 /// # Errors
 /// Same as [`preflight`].
-pub async fn preflight_before_apply(site: &Site) -> Result<Option<Verified>, Fault> {
+pub async fn preflight_before_apply(
+    site: &Site,
+    planned: Option<ProbeBatch>,
+) -> Result<Option<Verified>, Fault> {
     if new_nodes(site).await.is_empty() {
         return Ok(None);
     }
-    let mut verified = preflight(site).await?;
+    let probes = planned.unwrap_or_else(|| site.prober.batch().1);
+    let mut verified = inspect(site, probes).await?;
     // The plan names them.
     verified.missing.clear();
     Ok((!verified.checks.is_empty()).then_some(verified))

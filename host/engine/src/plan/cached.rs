@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use arcus_plugin::ProbeBatch;
 use tokio::time::Instant;
 
 use crate::plan::evaluated::EvaluatedPlan;
@@ -14,6 +15,8 @@ const MAX_AGE: Duration = Duration::from_secs(10);
 /// A plan, with the fencing token of the lock before it was made.
 pub struct CachedPlan {
     evaluated: EvaluatedPlan,
+    /// The answers from which it was made.
+    probes: Option<ProbeBatch>,
     stamp: Stamp,
 }
 
@@ -34,15 +37,22 @@ impl Stamp {
 
 impl CachedPlan {
     /// `epoch` is the fencing token of the lock before the nodes were probed.
-    pub fn new(evaluated: EvaluatedPlan, digest: String, epoch: u64) -> Self {
+    pub fn new(evaluated: EvaluatedPlan, probes: ProbeBatch, digest: String, epoch: u64) -> Self {
         Self {
             evaluated,
+            probes: Some(probes),
             stamp: Stamp {
                 digest,
                 epoch,
                 made: Instant::now(),
             },
         }
+    }
+
+    /// Its answers, if they are recent. The preflight checks need many of them.
+    pub fn take_probes(&mut self) -> Option<ProbeBatch> {
+        let is_recent = self.stamp.made.elapsed() < MAX_AGE;
+        self.probes.take().filter(|_| is_recent)
     }
 
     /// The plan, if it has this digest and is still valid under the lock with this fencing token.
