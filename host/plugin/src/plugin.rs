@@ -3,10 +3,10 @@
 use std::{
     collections::HashMap,
     fmt,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, LazyLock, Mutex, PoisonError},
 };
 
-use arcus_component::Inspection;
+use arcus_component::{Fault, Inspection};
 use arcus_contract::{
     actions::Desired,
     checks::{Check, Drill, GoalInput, Observation, Verdict, Verified},
@@ -43,13 +43,20 @@ pub struct Plugin {
 pub(crate) struct Loaded {
     pub runtime: Arc<Runtime>,
     pub inspection: Inspection,
-    pub cached: bool,
-    pub pre: InstancePre<Guest>,
-    pub exports: HashMap<Export, ComponentExportIndex>,
+    pub code: LazyLock<Result<Code, Fault>, Link>,
     /// The adapter, if the plugin was built for an earlier contract.
     pub release: Option<&'static Release>,
     /// Titles that came with the last checks, by function.
     pub titles: Mutex<HashMap<Export, Titles>>,
+}
+
+type Link = Box<dyn FnOnce() -> Result<Code, Fault> + Send>;
+
+/// Machine code that is linked with the host's functions.
+pub(crate) struct Code {
+    pub cached: bool,
+    pub pre: InstancePre<Guest>,
+    pub exports: HashMap<Export, ComponentExportIndex>,
 }
 
 impl fmt::Debug for Plugin {
@@ -82,7 +89,11 @@ impl Plugin {
 
     /// Whether the plugin has this function.
     pub fn exports(&self, export: Export) -> bool {
-        self.loaded.exports.contains_key(&export)
+        match &*self.loaded.code {
+            Ok(code) => code.exports.contains_key(&export),
+            // The call reports the error.
+            Err(_) => true,
+        }
     }
 
     /// Name in the manifest, for example `storage-glusterfs`.
@@ -129,7 +140,7 @@ impl Plugin {
 
     /// Whether its machine code came from the cache.
     pub fn is_cached(&self) -> bool {
-        self.loaded.cached
+        self.loaded.code.as_ref().is_ok_and(|code| code.cached)
     }
 
     /// What the plugin needs from machines and other plugins. Nothing if it has no such function; the same for
@@ -483,7 +494,11 @@ impl Plugin {
     {
         let loaded = &*self.loaded;
         let options = &loaded.runtime.options;
-        let Some(index) = loaded.exports.get(&export) else {
+        let code = loaded.code.as_ref().map_err(|fault| {
+            let error = wasmtime::Error::msg(fault.to_string());
+            CallError::from_wasmtime(self.name(), export, &error, None)
+        })?;
+        let Some(index) = code.exports.get(&export) else {
             return Err(self.missing(export));
         };
         let limits = &options.limits;
@@ -496,7 +511,7 @@ impl Plugin {
         store.set_hostcall_fuel(limits.transfer);
         let run = async {
             meter.start();
-            let instance = loaded.pre.instantiate_async(&mut store).await?;
+            let instance = code.pre.instantiate_async(&mut store).await?;
             let function = instance.get_typed_func::<P, R>(&mut store, index)?;
             function.call_async(&mut store, params).await
         };

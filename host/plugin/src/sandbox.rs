@@ -2,13 +2,13 @@
 
 use std::{
     borrow::Cow,
-    collections::HashMap,
+    collections::{BTreeMap, HashMap},
     fmt,
     hash::Hasher,
     io::Read as _,
     num::NonZero,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex},
+    sync::{Arc, LazyLock, Mutex},
     thread,
 };
 
@@ -24,6 +24,7 @@ use arcus_contract::{
     },
     types::Problem,
 };
+use arcus_plan::manifest::{Concern, Role};
 use sha2::{Digest as _, Sha256};
 use tokio::sync::{Semaphore, oneshot};
 use wasmtime::{
@@ -41,7 +42,7 @@ use crate::{
     guest::Guest,
     limits::Limits,
     native,
-    plugin::{Loaded, Plugin},
+    plugin::{Code, Loaded, Plugin},
     runtime::{self, Options, Runtime},
 };
 
@@ -50,12 +51,21 @@ use crate::{
 pub struct Embedded {
     /// Name of its crate and manifest, e.g. `storage-glusterfs`.
     pub name: &'static str,
+    /// The JSON for [`Embedded::roles`].
+    pub roles: &'static str,
     /// The component.
     pub bytes: &'static [u8],
     /// Its SHA-256, lower-case hex.
     pub digest: &'static str,
     /// Machine code from [`precompile`]. Empty: the plugin is compiled when it is first used.
     pub compiled: &'static [u8],
+}
+
+impl Embedded {
+    /// The concern and the roles from its manifest. Every command needs them, also of the plugins that it does not read.
+    pub fn roles(&self) -> Option<(Concern, BTreeMap<String, Role>)> {
+        serde_json::from_str(self.roles).ok()
+    }
 }
 
 /// Compiles a plugin to machine code that a binary can contain. `target` is a target triple such as `x86_64-unknown-linux-gnu`.
@@ -180,7 +190,7 @@ impl Sandbox {
     async fn on_thread<T: Send + 'static>(
         &self,
         origin: String,
-        work: impl FnOnce(&Inner) -> Result<T, Fault> + Send + 'static,
+        work: impl FnOnce(&Arc<Inner>) -> Result<T, Fault> + Send + 'static,
     ) -> Result<T, LoadError> {
         let (inner, limit) = (Arc::clone(&self.0), self.0.runtime.options.limits.compile);
         let fault = |message: String| {
@@ -326,13 +336,30 @@ impl Inner {
         })
     }
 
-    fn load(&self, read: Unloaded) -> Result<Plugin, Fault> {
-        let (component, cached) = self.compile(&read)?;
-        let inspection = read.inspection;
+    fn load(self: &Arc<Self>, read: Unloaded) -> Result<Plugin, Fault> {
+        let (inner, inspection) = (Arc::clone(self), read.inspection.clone());
+        // Most commands need only the manifest of this plugin.
+        let can_wait = inspection.manifest.concern == Concern::Preflight
+            && matches!(read.code, Some(Compiled::Embedded(_)));
+        let loaded = Loaded {
+            runtime: Arc::clone(&self.runtime),
+            release: Release::of(inspection.contract()),
+            inspection,
+            code: LazyLock::new(Box::new(move || inner.link(&read))),
+            titles: Mutex::default(),
+        };
+        if !can_wait && let Err(fault) = &*loaded.code {
+            return Err(fault.clone());
+        }
+        Ok(Plugin::new(loaded))
+    }
+
+    fn link(&self, read: &Unloaded) -> Result<Code, Fault> {
+        let (component, cached) = self.compile(read)?;
+        let inspection = &read.inspection;
         let mut linker = self.runtime.linker.clone();
         let contract = inspection.contract();
-        let release = Release::of(contract);
-        if let Some(release) = release {
+        if let Some(release) = Release::of(contract) {
             release.link(&mut linker).map_err(|error| {
                 Fault::new(
                     "plugin.engine",
@@ -365,15 +392,11 @@ impl Inner {
             )
         })?;
         let exports = exports(&component, &pre, contract)?;
-        Ok(Plugin::new(Loaded {
-            runtime: Arc::clone(&self.runtime),
-            inspection,
+        Ok(Code {
             cached,
             pre,
             exports,
-            release,
-            titles: Mutex::default(),
-        }))
+        })
     }
 
     fn compile(&self, read: &Unloaded) -> Result<(Component, bool), Fault> {

@@ -110,6 +110,7 @@ async fn built_in_plugin_without_machine_code_is_compiled_once_and_announced() {
     let bytes = Guest::new(&echo()).build().leak();
     let plugin = Embedded {
         name: "tried",
+        roles: "",
         digest: digest(bytes).leak(),
         bytes,
         compiled: &[],

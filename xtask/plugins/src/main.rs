@@ -1,8 +1,8 @@
 //! Builds plugins: compiles crates to WebAssembly components, and components to machine code for the `arcus` binary.
 //!
 //! `cargo xtask plugins` runs this for the crates in `plugins/` and writes `target/plugins/NAME.wasm`,
-//! `NAME.TARGET` and `NAME.sources`. In `cargo install`, the build script of `host/plugin/embedded` runs it. Builds are
-//! reproducible: the same sources and toolchain give the same bytes in every folder.
+//! `NAME.TARGET`, `NAME.roles` and `NAME.sources`. In `cargo install`, the build script of `host/plugin/embedded` runs it.
+//! Builds are reproducible: the same sources and toolchain give the same bytes in every folder.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,8 +13,8 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail};
-use arcus_component::Fault;
 use arcus_component::compile::{self, Recipe, Source, TARGET, source};
+use arcus_component::{Fault, Inspection};
 use clap::{Parser, Subcommand};
 
 #[derive(Parser)]
@@ -121,7 +121,7 @@ fn build(workspace: &Workspace, target: Option<&str>, only: &[String]) -> Result
     })
 }
 
-/// Writes a plugin's component, the list of its sources, and its machine code for a target.
+/// Writes a plugin's component, its roles, the list of its sources, and its machine code for a target.
 fn embeddable(
     root: &Path,
     source: &Source,
@@ -130,8 +130,10 @@ fn embeddable(
     target: Option<&str>,
 ) -> Result<()> {
     let path = out.join(&source.name).with_extension("wasm");
-    let bytes = encode(source, modules)?;
+    let (bytes, Inspection { manifest, .. }) = encode(source, modules)?;
     write(&path, &bytes)?;
+    let roles = serde_json::to_vec(&(manifest.concern, manifest.roles))?;
+    write(&path.with_extension("roles"), &roles)?;
     if let Some(target) = target {
         machine_code(&bytes, target, &path.with_extension(target))?;
     }
@@ -180,14 +182,13 @@ fn source_list(root: &Path, source: &Source, module: &Path) -> Result<String> {
 fn component(workspace: &Workspace, folder: &Path, out: &Path) -> Result<()> {
     let source = source(folder).map_err(error)?;
     let modules = compile(workspace, std::slice::from_ref(&source))?;
-    write(out, &encode(&source, &modules)?)
+    write(out, &encode(&source, &modules)?.0)
 }
 
-fn encode(source: &Source, modules: &BTreeMap<PathBuf, PathBuf>) -> Result<Vec<u8>> {
+fn encode(source: &Source, modules: &BTreeMap<PathBuf, PathBuf>) -> Result<(Vec<u8>, Inspection)> {
     let module = compile::module(modules, source).map_err(error)?;
-    let (bytes, _) = arcus_component::componentize(&module, &source.manifest)
-        .map_err(|fault| error(fault).context(source.name.clone()))?;
-    Ok(bytes)
+    arcus_component::componentize(&module, &source.manifest)
+        .map_err(|fault| error(fault).context(source.name.clone()))
 }
 
 /// Writes a file unless it already has this content. A new time stamp would cause a rebuild of `arcus`.

@@ -99,7 +99,7 @@ impl PluginSet {
                 Err(found) => diagnostics.extend(found),
             }
         }
-        let (roles, unused) = roles(sandbox, embedded, &used).await;
+        let (roles, unused) = roles(embedded, &used);
         let relaxable = relaxable(used.iter().chain(&preflight), &roles);
         file.rename_relaxations(cluster, &relaxable);
         diagnostics.extend(file.unknown_relaxations(cluster, &relaxable));
@@ -378,27 +378,18 @@ impl PluginSet {
 
 /// All roles that plugins declare, also those that are part of Arcus but not in use. With them, the roles that a node should not
 /// have in this cluster, because only another plugin of the same concern uses them.
-async fn roles(
-    sandbox: &Sandbox,
-    embedded: &[Embedded],
-    used: &[Plugin],
-) -> (BTreeMap<String, Role>, BTreeSet<String>) {
+fn roles(embedded: &[Embedded], used: &[Plugin]) -> (BTreeMap<String, Role>, BTreeSet<String>) {
     let others = embedded
         .iter()
         .filter(|plugin| used.iter().all(|used| used.name() != plugin.name));
-    let others = join_all(others.map(|plugin| sandbox.read(Source::Embedded(*plugin)))).await;
     let mut roles = BTreeMap::new();
     let mut unused = BTreeSet::new();
-    for other in others.iter().flatten() {
-        let manifest = &other.inspection().manifest;
-        if used
-            .iter()
-            .any(|used| used.manifest().concern == manifest.concern)
-        {
-            unused.extend(manifest.roles.keys().cloned());
+    for (concern, own) in others.filter_map(Embedded::roles) {
+        if used.iter().any(|used| used.manifest().concern == concern) {
+            unused.extend(own.keys().cloned());
         }
         // Nobody needs nodes with the role of a plugin that is not in use.
-        roles.extend(manifest.roles.clone().into_iter().map(|(name, role)| {
+        roles.extend(own.into_iter().map(|(name, role)| {
             let fallback = None;
             (name, Role { fallback, ..role })
         }));

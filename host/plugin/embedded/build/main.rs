@@ -135,18 +135,23 @@ fn plugin_list(folder: &Path) -> String {
             .to_string_lossy();
         // Computed at build time instead of at every start.
         let digest = Sha256::digest(fs::read(&path).expect("the plugin can be read"));
-        let compiled = path.with_extension(&target);
-        let compiled = if compiled.exists() {
-            format!("include_bytes!({compiled:?})")
-        } else {
-            "&[]".to_owned()
-        };
+        let (bytes, compiled) = (content(&path), content(&path.with_extension(&target)));
+        let roles = fs::read_to_string(path.with_extension("roles")).unwrap_or_default();
         let _ = writeln!(
             source,
-            "    Embedded {{ name: {name:?}, bytes: include_bytes!({path:?}), digest: \"{digest:x}\", compiled: {compiled} }},"
+            "    Embedded {{ name: {name:?}, roles: {roles:?}, bytes: {bytes}, digest: \"{digest:x}\", compiled: {compiled} }},"
         );
     }
     source + "]\n"
+}
+
+/// Rust source for the content of a file; empty without the file. Its own `static` keeps it away from the names: the
+/// kernel loads 64 KB around each text that is read.
+fn content(path: &Path) -> String {
+    match fs::metadata(path).map(|file| file.len()) {
+        Ok(size) => format!("{{ static BYTES: [u8; {size}] = *include_bytes!({path:?}); &BYTES }}"),
+        Err(_) => "&[]".to_owned(),
+    }
 }
 
 /// Rust source that includes the files of the SDK, each with its path in the repository.

@@ -27,6 +27,14 @@ mod tests {
     use super::*;
 
     #[test]
+    fn roles_match_the_manifests() {
+        for plugin in embedded() {
+            let manifest = arcus_plugin::inspect(plugin.bytes).unwrap().manifest;
+            assert_eq!(plugin.roles(), Some((manifest.concern, manifest.roles)));
+        }
+    }
+
+    #[test]
     fn digests_match_the_plugin_files() {
         for plugin in embedded() {
             assert_eq!(
