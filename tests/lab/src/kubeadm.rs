@@ -90,7 +90,7 @@ pub fn kubeadm(
     wait_ready(first, !others.is_empty(), &mut step)
 }
 
-/// Waits for the nodes and the name servers. `spread`: the name servers run on several control planes.
+/// Waits for the nodes, the name servers and kube-proxy. `spread`: the name servers run on several control planes.
 fn wait_ready(first: &Node<'_>, spread: bool, step: &mut dyn FnMut(&str)) -> Result<()> {
     let kubectl = "kubectl --kubeconfig=/etc/kubernetes/admin.conf";
     let wait = |what: &str| {
@@ -106,6 +106,8 @@ fn wait_ready(first: &Node<'_>, spread: bool, step: &mut dyn FnMut(&str)) -> Res
     }
     wait("-n kube-system rollout status deployment coredns")?;
     step("name servers ready");
+    wait("-n kube-system rollout status daemonset kube-proxy")?;
+    step("kube-proxy ready");
     Ok(())
 }
 

@@ -1,7 +1,7 @@
 //! `bench kubernetes`: creates the same cluster on bare nodes with Arcus, and with the commands of kubeadm.
 //!
 //! Both install the same packages, images and pod routes, and a virtual address for the API. They end when all nodes
-//! are Ready, and the name servers run on several control planes. Only Arcus uses SSH, and saves a snapshot of etcd.
+//! are Ready and run kube-proxy, and the name servers are spread. Only Arcus uses SSH, and saves a snapshot of etcd.
 
 use std::fs;
 use std::net::Ipv4Addr;
