@@ -95,8 +95,9 @@ fn join_pool(
             .until(
                 pool::ask_all(cluster, driver.node),
                 format!("{} is connected to all members of the pool", node.name),
-                20,
+                pool::CONNECT_S,
             )
+            .timeout_s(pool::CONNECT_S)
             .about(node)
             .title(format!("add {} to the GlusterFS pool", node.name))
             .after([own_daemon, daemon].into_iter().chain(&unique))
@@ -311,7 +312,7 @@ fn daemon(
     };
     let daemon = plan
         .service("glusterd", node, UNIT)
-        .until([pool::ask().on(node)], expect, 60)
+        .until([pool::ask().on(node)], expect, pool::CONNECT_S)
         .after(&before);
     if restarts {
         daemon.group("glusterd")

@@ -6,6 +6,10 @@ use crate::layout::storage;
 use arcus_sdk::contract::facts::Fact;
 use arcus_sdk::prelude::*;
 
+/// Seconds for members to connect. glusterd looks up the name of each peer several times, and does nothing else
+/// meanwhile. A name server that does not answer costs 10 s for each lookup.
+pub const CONNECT_S: u32 = 180;
+
 /// A peer as another member of the pool reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Peer {

@@ -194,7 +194,7 @@ impl Repair<'_> {
         let paths = files.iter().map(|(path, _)| path.as_str());
         plan.service("glusterd", node, UNIT)
             .newer_than(paths.chain((!has_joined).then_some(RECORD)))
-            .until([pool::ask().on(node)], "glusterd answers", 60)
+            .until([pool::ask().on(node)], "glusterd answers", pool::CONNECT_S)
             .title(format!("run glusterd with the old UUID of {}", node.name))
             .disrupts(Disruption::Data)
             .after(before.iter().chain([&record]))
@@ -254,7 +254,7 @@ impl Repair<'_> {
         );
         let expect = format!("{} is a member of the pool again", node.name);
         let mut last = plan
-            .wait("rejoined", node, requests.clone(), &expect, 90)
+            .wait("rejoined", node, requests.clone(), &expect, pool::CONNECT_S)
             .after(before);
         if let Some(volume) = driver.volume() {
             // `reset-brick` knows a brick only after glusterd has read the volume from its own disk.
@@ -267,7 +267,7 @@ impl Repair<'_> {
             last = plan
                 .service("restart", node, UNIT)
                 .newer_than([RECORD])
-                .until(requests, expect, 90)
+                .until(requests, expect, pool::CONNECT_S)
                 .title(format!("restart glusterd with the volume {name}"))
                 .disrupts(Disruption::Data)
                 .after([&received]);

@@ -93,6 +93,14 @@ fn volume_options_come_from_the_plugin_and_the_cluster_file() {
 }
 
 #[test]
+fn new_peer_has_time_for_a_silent_name_server() {
+    let step = Lab::<Gluster>::new(ha()).step("peer:storage02");
+    let twelve_lookups = 12 * 10;
+    assert!(step.timeout_s >= twelve_lookups);
+    assert!(step.goal.unwrap().within_s >= twelve_lookups);
+}
+
+#[test]
 fn one_arbiter_serves_several_sets() {
     let lab = Lab::<Gluster>::new(fixture(
         5,
