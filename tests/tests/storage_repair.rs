@@ -38,6 +38,9 @@ fn glusterfs_recovers_from_a_killed_client_and_a_reinstalled_node() -> Result<()
     let world = bare(&nodes, |options| options)?;
     let operator = Checkout::from_text(&world, &format!("{CLUSTER}{}", relaxed(&[])))?;
     operator.approve("platform-shelf", &shelf)?;
+    stage("preflight finds a name server that does not answer", || {
+        silent_name_server(&world, &operator)
+    })?;
     stage("apply, and write a file", || {
         operator
             .run(&["apply", "--yes", "--no-verify"], LIMIT)?
@@ -64,6 +67,19 @@ fn glusterfs_recovers_from_a_killed_client_and_a_reinstalled_node() -> Result<()
         reinstalled(&world, &operator)
     })?;
     world.stop()
+}
+
+/// The server stays, so the scenes that follow show that the check's remedy is enough for glusterd.
+fn silent_name_server(world: &World, operator: &Checkout<'_>) -> Result<()> {
+    const WARNING: &str = "the name server does not answer";
+    let preflight = || operator.run(&["preflight"], LIMIT)?.code(0);
+    preflight()?.never_says(WARNING)?;
+    let two = world.node("two")?;
+    two.sh("echo 'nameserver 127.0.0.1' >/etc/resolv.conf && \
+        systemd-run --socket-property=ListenDatagram=127.0.0.1:53 sleep infinity")?;
+    preflight()?.says(WARNING)?.says("/etc/hosts")?;
+    two.sh("printf '10.99.0.%s\\n' '31 one' '32 two' '33 three' >>/etc/hosts")?;
+    preflight()?.never_says(WARNING).map(drop)
 }
 
 fn killed_client(world: &World, operator: &Checkout<'_>) -> Result<()> {

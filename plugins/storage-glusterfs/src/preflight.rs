@@ -1,4 +1,4 @@
-//! Settings of storage nodes that block GlusterFS: firewalld and SELinux.
+//! Settings of storage nodes that block GlusterFS: firewalld, SELinux, and name servers that do not answer.
 
 use crate::failover::PORTS as BRICKS;
 use crate::requirements::PORT;
@@ -13,16 +13,18 @@ impl Preflight for Gluster {
 
     fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         let nodes = cluster.role("storage");
+        let addresses = nodes.iter().map(|node| node.address.as_str());
         let answers = cluster.ask_each(
             nodes.iter().copied(),
             (
                 probe::service("firewalld.service"),
                 probe::query("firewall", []),
                 probe::content("/sys/fs/selinux/enforce", 8),
+                probe::query("lookups", addresses),
             ),
         );
         for node in nodes {
-            let (firewalld, zone, enforce) = answers.of(node);
+            let (firewalld, zone, enforce, lookups) = answers.of(node);
             if matches!(firewalld, Unknown(problem) if problem.code == "node.unreachable") {
                 continue;
             }
@@ -47,6 +49,17 @@ impl Preflight for Gluster {
                     ),
                     _ => passed("not enforcing"),
                 });
+            let check = checks.on(node, "lookups");
+            match lookups {
+                // The other answer shows that only the lookups were slow.
+                Unknown(problem) if problem.code == "node.timeout" && enforce.known().is_some() => {
+                    check.warned(
+                        "the name server does not answer, and glusterd waits for it: list all storage nodes in /etc/hosts",
+                    );
+                }
+                // Also if a node has no name.
+                _ => check.evaluate(lookups, |_| passed("without delay")),
+            }
         }
         Ok(())
     }
