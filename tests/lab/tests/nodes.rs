@@ -215,18 +215,19 @@ fn links_disks_and_reboots_can_be_controlled() {
     .unwrap();
 
     two.slow(800).unwrap();
-    let timed = || {
+    let timed = |bytes: usize| {
         let began = Instant::now();
         let mut ssh = world.ssh("two").unwrap();
-        ssh.arg("head -c 200000 /dev/urandom");
-        assert_eq!(ssh.output().unwrap().stdout.len(), 200_000);
+        ssh.arg(format!("head -c {bytes} /dev/urandom"));
+        assert_eq!(ssh.output().unwrap().stdout.len(), bytes);
         began.elapsed()
     };
-    let slow = timed();
+    let slow = timed(200_000);
     two.unslow().unwrap();
-    let quick = timed();
+    // With the limit, this would take 100 s. On a busy machine, the login alone can take seconds.
+    let quick = timed(10_000_000);
     assert!(
-        slow > Duration::from_millis(1500) && quick < slow / 2,
+        slow > Duration::from_millis(1500) && quick < Duration::from_secs(60),
         "{slow:?} {quick:?}"
     );
 
