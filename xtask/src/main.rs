@@ -35,8 +35,10 @@ fn main() -> ExitCode {
         });
     } else {
         eprintln!(
-            "xtask: building the task runner and the libraries that it shares with Arcus (once, 3 minutes)"
+            "xtask: building the task runner and the libraries that it shares with Arcus (once, 4 minutes)"
         );
+        // Most tasks need it next. It keeps the other processors busy while Cranelift compiles on one.
+        cargo.args(["--bin", "arcus-build-plugins"]);
     }
     clear(&mut cargo);
     match cargo.status() {

@@ -76,7 +76,7 @@ fn format(root: &Path) -> Result<()> {
     run(cargo(root).args(["fmt", "--all", "--check"])).context("run `cargo fmt --all`")
 }
 
-pub fn lints(root: &Path) -> Result<()> {
+fn lints(root: &Path) -> Result<()> {
     run(cargo(root).args([
         "clippy",
         "--workspace",

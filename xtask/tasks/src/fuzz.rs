@@ -16,7 +16,7 @@ const SECONDS: &str = "ARCUS_FUZZ_SECONDS";
 pub fn fuzz(root: &Path, minutes: u32, words: &[String]) -> Result<()> {
     crate::build::plugins(root, HOST, &[])?;
     let mut all = Vec::new();
-    for suite in test::build(root, &[])?
+    for suite in test::build(root, &[], false)?
         .into_iter()
         .filter(|suite| !suite.uses_lab())
     {

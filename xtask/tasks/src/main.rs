@@ -41,7 +41,7 @@ enum Task {
         /// Include tests that take many minutes, on nodes with their own kernel
         #[arg(long)]
         long: bool,
-        /// Also run the checks of `cargo xtask check`; the lints run while tests wait
+        /// Also run the checks of `cargo xtask check`, during the build
         #[arg(long)]
         check: bool,
     },

@@ -1,17 +1,19 @@
 //! `cargo xtask test`: builds all tests with one run of cargo, then runs several suites at a time, the slowest first.
 
-use std::collections::{BTreeSet, VecDeque};
-use std::io::{BufRead, BufReader, Read as _, Seek as _};
+mod compile;
+
+use std::collections::VecDeque;
+use std::io::{Read as _, Seek as _};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use arcus_lab::{Base, CleanMachine, System};
-use serde_json::Value;
+pub use compile::build;
 
-use crate::build::{HOST, WORKSPACE, cargo, run};
+use crate::build::{WORKSPACE, cargo, run};
 
 /// Packages whose tests run nodes of the lab. Each of their suites runs one test at a time.
 const LAB: [&str; 2] = ["arcus-lab", "arcus-tests"];
@@ -37,22 +39,26 @@ const RUN_ALONE: [&str; 16] = [
     "kubernetes_offline",
 ];
 /// The slowest suites. They start first, so that no long one is left at the end.
-const SLOWEST: [&str; 15] = [
+const SLOWEST: [&str; 19] = [
     "author",
-    "machines",
     "plugins",
-    "platform",
+    "machines",
     "third_party",
-    "errors",
     "read_only",
+    "errors",
+    "loading",
+    "platform",
     "scale",
     "built_by_hand",
     "flannel",
-    "attacks",
     "standins",
-    "el7",
     "kubeadm",
     "migrate",
+    "el7",
+    "storage_repair",
+    "release_2_output",
+    "never_panics",
+    "attacks",
 ];
 /// Number of ordinary suites that run at the same time. They spend half of their time waiting.
 const LANES: usize = 4;
@@ -79,11 +85,8 @@ pub struct Suite {
 }
 
 /// Builds and runs all tests, or those whose name contains one of `words`. `long` includes slow tests.
-/// `checks`: also runs those of `cargo xtask check`.
+/// `checks`: also runs those of `cargo xtask check`, during the build.
 pub fn test(root: &Path, words: &[String], long: bool, checks: bool) -> Result<()> {
-    if checks {
-        crate::check::quick(root)?;
-    }
     let time = if long { "many hours" } else { "45 minutes" };
     eprintln!("xtask: running the tests ({time} on 2 cores, and 25 minutes for the first build)");
     if !words.is_empty() {
@@ -93,8 +96,11 @@ pub fn test(root: &Path, words: &[String], long: bool, checks: bool) -> Result<(
         );
     }
     let (suites, clean) = crate::lab::prepare(
-        || build(root, words),
+        || build(root, words, checks),
         |say| {
+            if checks {
+                crate::check::quick(root)?;
+            }
             arcus_lab::ensure_packages(say)?;
             let base = Base::ensure(say)?;
             if words.is_empty() || words.iter().any(|word| word.contains("kube")) {
@@ -186,95 +192,6 @@ pub fn ensure_target(target: &str) -> Result<()> {
     run(Command::new("rustup").args(["target", "add", target]))
 }
 
-/// Builds the plugins, `arcus` and the tests.
-pub fn build(root: &Path, words: &[String]) -> Result<Vec<Suite>> {
-    crate::build::embedded(root)?;
-    eprintln!("xtask: building the tests (about 4 minutes the first time)");
-    let mut cargo = cargo(root);
-    cargo.args(["test", "--no-run"]).args(WORKSPACE);
-    let named = named(root, words)?;
-    if !named.is_empty() {
-        cargo.args(["--bin", "arcus"]);
-    }
-    for name in &named {
-        cargo.args(["--test", name]);
-    }
-    let mut suites = compile(cargo)?;
-    if named.is_empty() {
-        let (mut agent, _) = crate::agent::command(root, "test", HOST);
-        agent.arg("--no-run");
-        suites.extend(compile(agent)?);
-    }
-    Ok(suites)
-}
-
-/// Runs `cargo test --no-run`, and returns what it has built.
-fn compile(mut cargo: Command) -> Result<Vec<Suite>> {
-    cargo
-        .args(["--message-format", "json-render-diagnostics"])
-        .stdout(Stdio::piped());
-    let mut child = cargo.spawn().context("running cargo")?;
-    let mut suites = Vec::new();
-    for line in BufReader::new(child.stdout.take().expect("it is piped")).lines() {
-        let message: Value =
-            serde_json::from_str(&line?).context("cargo printed something that is not JSON")?;
-        suites.extend(suite(&message));
-    }
-    let status = child.wait()?;
-    if !status.success() {
-        bail!("`cargo test --no-run` ended with {status}");
-    }
-    if suites.is_empty() {
-        bail!("cargo built no tests");
-    }
-    Ok(suites)
-}
-
-/// The integration tests to build: those named by `words` if all words are complete names. Empty: all.
-fn named(root: &Path, words: &[String]) -> Result<BTreeSet<String>> {
-    let metadata = cargo(root)
-        .args(["metadata", "--format-version", "1", "--no-deps"])
-        .output()
-        .context("running cargo metadata")?;
-    let metadata: Value = serde_json::from_slice(&metadata.stdout).context("cargo metadata")?;
-    let all = |value: &Value| value.as_array().cloned().unwrap_or_default();
-    let known: BTreeSet<String> = all(&metadata["packages"])
-        .iter()
-        .flat_map(|package| all(&package["targets"]))
-        .filter(|target| target["kind"][0] == "test")
-        .filter_map(|target| target["name"].as_str().map(str::to_owned))
-        .collect();
-    let names: BTreeSet<String> = words.iter().cloned().collect();
-    Ok(if names.is_subset(&known) {
-        names
-    } else {
-        BTreeSet::new()
-    })
-}
-
-/// Reads a suite from a message of cargo:
-/// <https://doc.rust-lang.org/cargo/reference/external-tools.html#artifact-messages>.
-fn suite(message: &Value) -> Option<Suite> {
-    if message["reason"] != "compiler-artifact" || message["profile"]["test"] != true {
-        return None;
-    }
-    let folder = Path::new(message["manifest_path"].as_str()?)
-        .parent()?
-        .to_owned();
-    // `path+file:///folder#name@version`. The name is missing if it is the folder's name.
-    let id = message["package_id"].as_str()?.rsplit('#').next()?;
-    let package = match id.split_once('@') {
-        Some((name, _)) => name.to_owned(),
-        None => folder.file_name()?.to_string_lossy().into_owned(),
-    };
-    Some(Suite {
-        package,
-        name: message["target"]["name"].as_str()?.into(),
-        folder,
-        program: message["executable"].as_str()?.into(),
-    })
-}
-
 impl Suite {
     pub fn uses_lab(&self) -> bool {
         LAB.contains(&self.package.as_str())
@@ -305,7 +222,7 @@ impl Suite {
     fn queue_position(&self) -> usize {
         SLOWEST
             .iter()
-            .position(|name| self.uses_lab() && *name == self.name)
+            .position(|name| *name == self.name)
             .unwrap_or(SLOWEST.len())
     }
 
@@ -390,11 +307,8 @@ fn run_groups(
                 let mut examples = cargo(root);
                 examples.args(["test", "--doc", "--quiet"]).args(WORKSPACE);
                 ends.push(timed("examples in the documentation", || {
-                    run(&mut examples)
+                    run(compile::choose_compiler(&mut examples, checks))
                 }));
-            }
-            if checks {
-                ends.push(timed("lints", || crate::check::lints(root)));
             }
             Ok(ends)
         });
