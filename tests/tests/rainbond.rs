@@ -56,6 +56,7 @@ fn with_rainbond(roles: &str, play: impl FnOnce(&Rainbond<'_>, &mut Scenes)) {
 
 /// With one control plane, because each further one takes a minute.
 #[test]
+#[ignore = "five minutes: cargo xtask test --long rainbond"]
 fn rainbond_6_keeps_its_registry_on_every_node() {
     with_rainbond("worker, storage", |rainbond, scenes| {
         scenes.play("the registry accepts only a generated password", || {
