@@ -35,7 +35,7 @@ fn main() -> ExitCode {
         });
     } else {
         eprintln!(
-            "xtask: building the task runner and the libraries that it shares with Arcus (once, 4 minutes)"
+            "xtask: building the task runner and the libraries that it shares with Arcus (once, up to 11 minutes)"
         );
         // Most tasks need it next. It keeps the other processors busy while Cranelift compiles on one.
         cargo.args(["--bin", "arcus-build-plugins"]);
