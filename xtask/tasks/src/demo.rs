@@ -16,7 +16,7 @@ pub const REPORT: &str = "target/demo/report.html";
 /// Runs the demo and always stops the nodes at the end.
 pub fn demo(root: &Path, rainbond_5: bool) -> Result<()> {
     eprintln!(
-        "xtask: running the demo (5 minutes after the build; the first build takes about 13)"
+        "xtask: running the demo (5 to 10 minutes after the build; the first build takes 16 to 32)"
     );
     let (example, play): (_, fn(&Demo<'_>) -> Result<()>) = match rainbond_5 {
         true => ("examples/ha/cluster.yaml", rainbond),
