@@ -189,6 +189,17 @@ mod tests {
         );
     }
 
+    #[test]
+    fn a_job_begins_although_a_probe_has_its_lock() {
+        let probe = r#"set -- "$(mktemp -d)"; exec 8>"$1/lock"; flock 8; sleep 1 & exec 8>&-"#;
+        prints(
+            &format!("{probe}\n{}", *JOB_WRAPPER),
+            r#"ls "$1"; rm -r "$1""#,
+            "",
+            "began\nlock\n",
+        );
+    }
+
     /// If two pieces define the same function, the shell calls the last one.
     #[test]
     fn function_names_are_unique() {

@@ -4,7 +4,8 @@ set -u
 umask 022
 cd / || exit 1
 exec 9>>"$1/lock"
-flock -n 9 || exit 1
+# A probe can have the lock for a moment.
+flock -w 10 9 || exit 1
 [ ! -e "$1/began" ] || exit 1
 PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/sbin:/usr/local/bin
 LC_ALL=C HOME=/root USER=root LOGNAME=root
