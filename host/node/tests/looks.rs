@@ -387,6 +387,52 @@ async fn four_queries_run_at_the_same_time() {
     }
 }
 
+/// A query that runs this line of shell code.
+fn patient_query(line: &str) -> Look {
+    Look::Command {
+        argv: vec!["sh".into()],
+        stdin: line.into(),
+        timeout_s: 30,
+        limit: 1000,
+    }
+}
+
+#[tokio::test]
+async fn a_slow_query_does_not_delay_the_others() {
+    for shell in SHELLS {
+        let node = node(shell).await;
+        let mark = node.path("mark");
+        let queries = (0..10).map(|number| match number {
+            0 => format!("until [ -e {mark}9 ]; do sleep 0.1; done; echo 0"),
+            _ => format!(": >{mark}{number}; echo {number}"),
+        });
+        let answers = look(&node, queries.map(|it| patient_query(&it)).collect()).await;
+        for (number, answer) in answers.iter().enumerate() {
+            assert!(
+                matches!(fact(answer), Fact::Query(out) if out.stdout == format!("{number}\n").as_bytes()),
+                "{shell:?}: {answer:?}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn queries_run_while_a_node_listens_for_vrrp() {
+    let here = Namespace::start("-n", "true");
+    here.sh("ip link set lo up");
+    for shell in SHELLS {
+        let folder = tempfile::tempdir().unwrap();
+        let layout = Layout::below(folder.path().to_str().unwrap());
+        let link = link(layout, &here.enter(shell)).await;
+        // 0x70 is the protocol of VRRP.
+        let sees = patient_query("until grep -q :0070 /proc/net/raw; do sleep 0.1; done");
+        let listen = Look::Probe(Probe::VrrpHeard("lo".into()));
+        let answers = link.look(vec![listen, sees]).await.unwrap();
+        assert_eq!(fact(&answers[0]), Fact::VrrpHeard(vec![]));
+        assert!(matches!(fact(&answers[1]), Fact::Query(out) if out.status == 0));
+    }
+}
+
 /// A question that hangs does not affect the other answers.
 #[tokio::test]
 async fn late_answers_are_timeouts() {

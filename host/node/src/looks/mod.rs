@@ -172,13 +172,15 @@ pub fn render(looks: &[Look], layout: &Layout) -> ProbeScript {
             all.parser(move |_| vec![(index, Err(problem))]);
         }
     }
-    // The clock first, while nothing else runs. Slow questions last.
+    // The clock first, while nothing else runs.
     system::clock(&mut all, &sorted.clock);
     for (function, (piece, parser, indexes)) in sorted.calls.clone() {
         all.ask(indexes, piece, &[function], move |parts, id| {
             parser(parts, id).map(Seen::Fact)
         });
     }
+    // After the sockets, because these probes open some.
+    slow::start(&mut all, &sorted);
     system::render(&mut all, &sorted);
     packages::render(&mut all, &sorted.packages);
     state::render(&mut all, &sorted, layout);
@@ -186,8 +188,8 @@ pub fn render(looks: &[Look], layout: &Layout) -> ProbeScript {
     paths::render(&mut all, &sorted);
     file_change::render(&mut all, &sorted.file_changes, layout);
     mounts::render(&mut all, &sorted.mounts, layout);
-    slow::render(&mut all, &sorted);
     query::render(&mut all, &sorted.commands);
+    slow::gather(&mut all, &sorted);
     all
 }
 

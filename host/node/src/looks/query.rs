@@ -18,6 +18,9 @@ pub struct Command<'a> {
 }
 
 pub fn render(all: &mut ProbeScript, commands: &[Command<'_>]) {
+    if commands.len() > 1 {
+        all.line(Piece::Query, "open_queue");
+    }
     for &Command {
         at,
         argv,
@@ -48,7 +51,7 @@ pub fn render(all: &mut ProbeScript, commands: &[Command<'_>]) {
             )
         });
     }
-    if !commands.is_empty() {
+    if commands.len() > 1 {
         all.line(Piece::Query, "send_answers 0");
     }
 }

@@ -8,8 +8,8 @@ use super::{ProbeScript, Sorted, fact, problem};
 use crate::library::Piece;
 use crate::{Seen, quote};
 
-pub fn render(all: &mut ProbeScript, sorted: &Sorted) {
-    let before = all.script.len();
+/// Starts the probes of the network. They mostly wait, so other probes run meanwhile. [`gather`] must follow.
+pub fn start(all: &mut ProbeScript, sorted: &Sorted) {
     for (at, address) in &sorted.neighbours {
         let call = ["beside", "neighbour", address];
         all.ask(vec![*at], Piece::Slow, &call, |parts, id| {
@@ -67,6 +67,10 @@ pub fn render(all: &mut ProbeScript, sorted: &Sorted) {
                 .collect()
         });
     }
+}
+
+/// Finds the users of folders, and waits for all probes. It comes last, because a query can use a folder, too.
+pub fn gather(all: &mut ProbeScript, sorted: &Sorted) {
     for (at, path) in &sorted.holders {
         // `find` expects a pattern, so escape the path.
         let pattern: String = path
@@ -85,7 +89,7 @@ pub fn render(all: &mut ProbeScript, sorted: &Sorted) {
             Ok(Seen::Fact(Fact::OpenFiles(holders)))
         });
     }
-    if all.script.len() > before {
+    if all.needs.contains(&Piece::Slow) {
         all.private = true;
         all.patience += Duration::from_secs(15);
         all.line(Piece::Slow, "gather");

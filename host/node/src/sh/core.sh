@@ -39,7 +39,7 @@
 # Parallel probes (slow.sh):
 #   PROBE_PIDS PROBE_IDS PROBE_COUNT
 # Parallel queries (query.sh):
-#   QUERIES        those whose answer was not sent yet, as PID:ID, oldest first
+#   QUERIES        number of those whose answer was not sent yet
 # What `services` and `mounts` collect, one path per line:
 #   UNIT_FILES     files that systemd has read for the units
 #   LOCAL_MOUNTS NETWORK_MOUNTS
@@ -56,7 +56,7 @@ start() {
     echo 'this is zsh, not sh' >&2
     exit 65
   fi
-  TEMP_DIR='' POLICY_FILE='' MY_UID='' PROBE_PIDS='' PROBE_IDS='' PROBE_COUNT=0 QUERIES=''
+  TEMP_DIR='' POLICY_FILE='' MY_UID='' PROBE_PIDS='' PROBE_IDS='' PROBE_COUNT=0 QUERIES=0
   exec 3>&1 4<&0
   set -u
   umask 077
@@ -96,7 +96,7 @@ finish() {
 
 clean_up() {
   # After a lost connection, queries still write to TEMP_DIR until they end.
-  [ -z "$QUERIES" ] || wait
+  [ "$QUERIES" = 0 ] || wait
   [ -z "$TEMP_DIR" ] || rm -rf -- "$TEMP_DIR"
   [ -z "$POLICY_FILE" ] || rm -f -- "$POLICY_FILE"
 }
@@ -163,12 +163,13 @@ each_line() {
 # with_lines TEXT COMMAND...: calls COMMAND once, with all lines of TEXT as its last arguments. In `$(with_lines …)`,
 # `exec` before a program saves a process.
 with_lines() {
-  local text="$1" line
+  local text="$1"
   shift
   IFS='
 '
   set -f
-  for line in $text; do set -- "$@" "$line"; done
+  # shellcheck disable=SC2086 # Lines.
+  set -- "$@" $text
   unset IFS
   set +f
   "$@"

@@ -1,15 +1,28 @@
 # Commands that only read. Up to 4 run at the same time: each `kubectl` needs 50 MB of memory.
 
+# open_queue: lets the next queries run in parallel. Each writes its id to descriptor 6 when it ends, so a slow one does
+# not delay the others.
+open_queue() {
+  if mkfifo "$TEMP_DIR/ended" 2>/dev/null; then exec 6<>"$TEMP_DIR/ended"; fi
+}
+
 # ask ID SECONDS LIMIT STDIN COMMAND...: starts a command. The answer has three parts: exit status, stdout, stderr. The
 # command is killed if it prints more than LIMIT bytes or takes longer than SECONDS.
 ask() {
   if ! command -v "$5" >/dev/null 2>&1; then
     say "$1" 127 missing
-    return
+  elif [ -p "$TEMP_DIR/ended" ]; then
+    send_answers 3
+    {
+      exec 3>&- 4>&- 2>/dev/null
+      run_query "$@" 6>&-
+      echo "$1" >&6
+    } &
+    QUERIES=$((QUERIES + 1))
+  else
+    run_query "$@" 3>&- 4>&- 2>/dev/null
+    send_answer "$1"
   fi
-  send_answers 3
-  run_query "$@" 3>&- 4>&- 2>/dev/null &
-  QUERIES="$QUERIES $!:$1"
 }
 
 # run_query: takes the arguments of `ask`, and writes the answer to files. LIMIT + 1 bytes show that there was more.
@@ -37,25 +50,27 @@ run_query() {
   esac
 }
 
-# send_answers COUNT: waits until at most COUNT queries are left, and sends the answers of the others, oldest first.
+# send_answers COUNT: sends the answers of queries as they end, until at most COUNT are left.
 send_answers() {
-  local count="$1" id answer
-  # shellcheck disable=SC2086 # Several words.
-  set -- $QUERIES
-  while [ $# -gt "$count" ]; do
-    wait "${1%:*}"
-    id=${1#*:}
-    answer=$TEMP_DIR/query.$id
-    read_line "$answer.status"
-    if [ "$REPLY" = timeout ]; then
-      say "$id" 124 timeout
-    else
-      # Without a status, the command was killed by SIGPIPE, together with the shell that writes the status.
-      say "$id" "${REPLY:-141}" ran
-      say_file $((id + 1)) "$answer.out"
-      say_file $((id + 2)) "$answer.err"
-    fi
-    shift
+  local id
+  while [ "$QUERIES" -gt "$1" ]; do
+    # A signal can interrupt it.
+    read -r id <&6 || continue
+    QUERIES=$((QUERIES - 1))
+    send_answer "$id"
   done
-  QUERIES=$*
+}
+
+# send_answer ID
+send_answer() {
+  local answer="$TEMP_DIR/query.$1"
+  read_line "$answer.status"
+  if [ "$REPLY" = timeout ]; then
+    say "$1" 124 timeout
+  else
+    # Without a status, the command was killed by SIGPIPE, together with the shell that writes the status.
+    say "$1" "${REPLY:-141}" ran
+    say_file $(($1 + 1)) "$answer.out"
+    say_file $(($1 + 2)) "$answer.err"
+  fi
 }
