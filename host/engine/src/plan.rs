@@ -50,8 +50,7 @@ impl Planner<'_> {
         batch: ObservedBatch,
         mode: PlanMode,
     ) -> Result<PlanPreview, Fault> {
-        let prefetch = mode == PlanMode::Plan;
-        let evaluated = self.evaluate_in(batch, &mode, prefetch).await?;
+        let evaluated = self.evaluate_in(batch, &mode).await?;
         Ok(self.preview(&evaluated, mode).await)
     }
 
@@ -61,7 +60,7 @@ impl Planner<'_> {
         let epoch = self.site.lock().free_epoch().await;
         let batch = self.site.prober.batch();
         let probes = batch.1.clone();
-        let evaluated = self.evaluate_in(batch, &PlanMode::Plan, true).await?;
+        let evaluated = self.evaluate_in(batch, &PlanMode::Plan).await?;
         let preview = self.preview(&evaluated, PlanMode::Plan).await;
         let cached =
             epoch.map(|epoch| CachedPlan::new(evaluated, probes, preview.digest.clone(), epoch));

@@ -95,34 +95,18 @@ impl Observer {
         command(first, query.args.get(..holes(&first.argv))?).ok()
     }
 
-    /// For each probe, its answer if it need not be sent.
-    async fn shortcuts(
+    /// Sends the probes. `needed` has the query that each of the first ones needs.
+    async fn send(
         &self,
-        wanted: &[&Wanted],
-        looks: &[Result<Look, Problem>],
-    ) -> Vec<Option<arcus_node::Answer>> {
+        asks: Vec<(String, Look)>,
+        needed: Vec<Option<Look>>,
+    ) -> Vec<arcus_node::Answer> {
         let Some(shortcuts) = self.shortcuts.get() else {
-            return vec![None; wanted.len()];
+            return self.fleet.look(asks).await;
         };
-        let needed: Vec<Option<Look>> = wanted.iter().map(|want| self.needed(want)).collect();
-        let all = || {
-            wanted
-                .iter()
-                .map(|want| want.request.node.as_str())
-                .zip(&needed)
-        };
-        shortcuts
-            .ask(
-                &self.fleet,
-                all().filter_map(|(node, needed)| Some((node, needed.as_ref()?))),
-            )
-            .await;
-        all()
-            .zip(looks)
-            .map(|((node, needed), look)| {
-                shortcuts.answer(node, look.as_ref().ok()?, needed.as_ref())
-            })
-            .collect()
+        let needed = needed.into_iter().chain(std::iter::repeat(None));
+        let asks = asks.into_iter().zip(needed).collect();
+        shortcuts.look(&self.fleet, asks).await
     }
 
     fn conflict(&self, request: &Request) -> Option<Answer> {
@@ -343,9 +327,10 @@ impl Observer {
         let looks: Vec<Result<Look, Problem>> = wanted.iter().map(|want| self.look(want)).collect();
         let mut asks =
             Vec::with_capacity(wanted.len() + secrets.len() + files.len() + stored.len());
-        let known = self.shortcuts(wanted, &looks).await;
-        for ((want, look), known) in wanted.iter().zip(&looks).zip(&known) {
-            if let (Ok(look), None) = (look, known) {
+        let mut needed = Vec::with_capacity(wanted.len());
+        for (want, look) in wanted.iter().zip(&looks) {
+            if let Ok(look) = look {
+                needed.push(self.needed(want));
                 asks.push((want.request.node.clone(), look.clone()));
             }
         }
@@ -369,14 +354,11 @@ impl Observer {
                 .map(|(node, key)| (node, Look::Secret(key))),
         );
 
-        let (seen, ()) = tokio::join!(self.fleet.look(asks), self.read_artifacts());
+        let (seen, ()) = tokio::join!(self.send(asks, needed), self.read_artifacts());
         let mut seen = seen.into_iter();
         let answers: Vec<Result<arcus_node::Answer, Problem>> = looks
             .into_iter()
-            .zip(known)
-            .map(|(look, known)| {
-                look.map(|_| known.or_else(|| seen.next()).unwrap_or_else(|| Err(lost())))
-            })
+            .map(|look| look.map(|_| seen.next().unwrap_or_else(|| Err(lost()))))
             .collect();
         for (key, node) in &secrets {
             let value = match seen.next() {

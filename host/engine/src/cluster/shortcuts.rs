@@ -11,26 +11,49 @@ use crate::cluster::nodes::Fleet;
 #[derive(Default)]
 pub struct Shortcuts(Mutex<Vec<(String, Look, Answer)>>);
 
+/// A probe with its node, and the query that it needs.
+pub type Needing = ((String, Look), Option<Look>);
+
 impl Shortcuts {
-    /// Runs those of these queries that have no answer yet.
-    pub async fn ask(&self, fleet: &Fleet, needed: impl Iterator<Item = (&str, &Look)>) {
-        let mut asks: Vec<(String, Look)> = Vec::new();
-        for (node, look) in needed {
-            let is_same =
-                |(other_node, other): &(String, Look)| other_node == node && other == look;
-            if self.known(node, look).is_none() && !asks.iter().any(is_same) {
-                asks.push((node.to_owned(), look.clone()));
-            }
+    /// Like [`Fleet::look`]. A probe gets the answer of the query that it needs, if that fails. All other probes travel
+    /// with the needed queries, so that their waits overlap.
+    pub async fn look(&self, fleet: &Fleet, asks: Vec<Needing>) -> Vec<Answer> {
+        let mut first: Vec<(String, Look)> = Vec::new();
+        for ((node, _), needed) in &asks {
+            let open = needed.clone().filter(|it| self.known(node, it).is_none());
+            let open = open.map(|look| (node.clone(), look));
+            first.extend(open.filter(|ask| !first.contains(ask)));
         }
-        let answers = fleet.look(asks.clone()).await;
-        let answered = asks.into_iter().zip(answers);
-        let mut known = self.0.lock().expect("no panic while held");
-        known.extend(answered.map(|((node, look), answer)| (node, look, answer)));
+        let mut answers: Vec<Option<Answer>> = vec![None; asks.len()];
+        if !first.is_empty() {
+            let is_independent = |index: &usize| {
+                let (ask, needed) = &asks[*index];
+                needed.is_none() && !first.contains(ask) && self.answer(&asks[*index]).is_none()
+            };
+            let others: Vec<usize> = (0..asks.len()).filter(is_independent).collect();
+            let sent = first.iter().chain(others.iter().map(|it| &asks[*it].0));
+            let mut seen = fleet.look(sent.cloned().collect()).await;
+            for (index, answer) in others.into_iter().zip(seen.split_off(first.len())) {
+                answers[index] = Some(answer);
+            }
+            let answered = first.into_iter().zip(seen);
+            let mut known = self.0.lock().expect("no panic while held");
+            known.extend(answered.map(|((node, look), answer)| (node, look, answer)));
+        }
+        let mut rest = Vec::new();
+        for (ask, answer) in asks.into_iter().zip(&mut answers) {
+            *answer = answer.take().or_else(|| self.answer(&ask));
+            rest.extend(answer.is_none().then_some(ask.0));
+        }
+        let mut seen = fleet.look(rest).await.into_iter();
+        let answers = answers.into_iter();
+        answers
+            .filter_map(|it| it.or_else(|| seen.next()))
+            .collect()
     }
 
-    /// The answer to `look`, if it need not be sent: it has run, or the query that it needs has failed.
-    pub fn answer(&self, node: &str, look: &Look, needed: Option<&Look>) -> Option<Answer> {
-        let has_failed = |answer: &Answer| !matches!(answer, Ok(Seen::Fact(Fact::Query(output))) if output.status == 0);
+    /// The answer to a probe that need not be sent: it has run, or the query that it needs has failed.
+    fn answer(&self, ((node, look), needed): &Needing) -> Option<Answer> {
         match needed {
             Some(needed) => self.known(node, needed).filter(has_failed),
             None => self.known(node, look),
@@ -46,12 +69,17 @@ impl Shortcuts {
     }
 }
 
+fn has_failed(answer: &Answer) -> bool {
+    !matches!(answer, Ok(Seen::Fact(Fact::Query(output))) if output.status == 0)
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
     use std::sync::Arc;
 
     use arcus_contract::facts::{Output, Probe, Query, Request};
+    use arcus_node::{Report, Simulated};
     use arcus_plan::manifest::Manifest;
     use arcus_plugin::Wanted;
 
@@ -144,6 +172,41 @@ mod tests {
         let (ran, statuses) = ask(false).await;
         assert_eq!(ran, ["m1 list a b", "m2 list a b", "m2 up a"]);
         assert_eq!(statuses, [0, 0, 0]);
+    }
+
+    #[tokio::test]
+    async fn independent_probes_travel_with_the_needed_query() {
+        let look = |name: &str| Look::Secret(name.into());
+        let batches = Arc::new(Mutex::new(Vec::new()));
+        let noted = batches.clone();
+        let transport = Simulated::new(move |_, batch| {
+            noted.lock().unwrap().push(batch.looks.clone());
+            let answer = |asked: &Look| {
+                Ok(Seen::Fact(Fact::Query(Output {
+                    status: i32::from(*asked == look("other")),
+                    stdout: vec![],
+                    stderr: vec![],
+                    truncated: false,
+                })))
+            };
+            Ok(Report {
+                outcomes: vec![],
+                answers: batch.looks.iter().map(answer).collect(),
+            })
+        });
+        let engine = TestEngine::new(transport).await;
+        let asks = [("list", Some("up")), ("other", None), ("up", None)];
+        let asks = asks.map(|(name, needed)| (("m1".into(), look(name)), needed.map(look)));
+        let shortcuts = Shortcuts::default();
+        let answers = shortcuts.look(&engine.site().fleet, asks.to_vec()).await;
+        assert_eq!(
+            *batches.lock().unwrap(),
+            [vec![look("up"), look("other")], vec![look("list")]]
+        );
+        assert_eq!(
+            Vec::from_iter(answers.iter().map(has_failed)),
+            [false, true, false]
+        );
     }
 
     #[test]

@@ -25,11 +25,9 @@ impl PrefetchList {
 
     /// Stores the probes of a plan.
     pub fn keep(&self, folder: &Dir, probes: impl Iterator<Item = Wanted>) {
-        // Listening for VRRP takes seconds and is only needed before the first apply.
+        // A comparison has the whole content of its file.
         let probes: Vec<Wanted> = probes
-            .filter(|wanted| {
-                !matches!(wanted.request.probe, Probe::VrrpHeard(_) | Probe::FileIs(_))
-            })
+            .filter(|wanted| !matches!(wanted.request.probe, Probe::FileIs(_)))
             .collect();
         write(folder, &probes);
         *self.0.lock().expect("no panic while held") = probes;
@@ -111,6 +109,20 @@ mod tests {
         planner.plan_in(batch, PlanMode::Plan).await.unwrap();
         assert_eq!(sent.load(Ordering::Relaxed), 1);
         assert_eq!(read(&engine.site().folder), [wanted]);
+    }
+
+    #[tokio::test]
+    async fn later_rounds_listen_for_vrrp_during_their_other_probes() {
+        let (engine, mut wanted, sent) = with_last_probe().await;
+        let (planner, folder) = (engine.planner().running(), &engine.site().folder);
+        planner.evaluate_plan(&PlanMode::Plan).await.unwrap();
+        assert_eq!(sent.load(Ordering::Relaxed), 1);
+
+        wanted.request.probe = Probe::VrrpHeard("eth0".into());
+        planner
+            .prefetch_list
+            .keep(folder, [wanted.clone()].into_iter());
+        assert_eq!(read(folder), [wanted]);
     }
 
     #[tokio::test]

@@ -25,17 +25,12 @@ use crate::plan::Planner;
 use crate::plan::evaluated::{Conflicts, EvaluatedPlan};
 
 impl Planner<'_> {
-    /// Plans, checks permissions, probes and evaluates goals. With `prefetch`, first sends the probes of the last plan.
+    /// Plans, checks permissions, probes and evaluates goals. An apply plan first sends the probes of the last one.
     /// Then planning a cluster without changes takes one round trip per node.
     ///
     /// If plugins find conflicts on nodes, plans again as if these nodes did not answer.
-    pub async fn evaluate_plan(
-        &self,
-        mode: &PlanMode,
-        prefetch: bool,
-    ) -> Result<EvaluatedPlan, Fault> {
-        self.evaluate_in(self.site.prober.batch(), mode, prefetch)
-            .await
+    pub async fn evaluate_plan(&self, mode: &PlanMode) -> Result<EvaluatedPlan, Fault> {
+        self.evaluate_in(self.site.prober.batch(), mode).await
     }
 
     /// Like [`Planner::evaluate_plan`]. Uses the answers that `batch` already has.
@@ -43,11 +38,10 @@ impl Planner<'_> {
         &self,
         mut batch: ObservedBatch,
         mode: &PlanMode,
-        prefetch: bool,
     ) -> Result<EvaluatedPlan, Fault> {
         let mut conflicts = Conflicts::default();
         loop {
-            let evaluated = self.evaluate(batch, mode, prefetch, &mut conflicts).await;
+            let evaluated = self.evaluate(batch, mode, &mut conflicts).await;
             refuse_unreadable(self.site.fleet.missing().await.values())?;
             if let Some(evaluated) = evaluated? {
                 return Ok(evaluated);
@@ -68,7 +62,6 @@ impl Planner<'_> {
         &self,
         (observer, probes): ObservedBatch,
         mode: &PlanMode,
-        prefetch: bool,
         conflicts: &mut Conflicts,
     ) -> Result<Option<EvaluatedPlan>, Fault> {
         if !self.is_running {
@@ -76,6 +69,7 @@ impl Planner<'_> {
         }
         self.site.emit(Event::Phase { name: "refresh" });
         migration::request_progress(&self.site.cluster, &observer);
+        let prefetch = *mode == PlanMode::Plan;
         if prefetch {
             self.prefetch(&probes).await;
         }

@@ -40,15 +40,7 @@ impl Run<'_> {
             number += 1;
             let mut evaluated = match reusable.take() {
                 Some(evaluated) => evaluated,
-                // Prefetch only in the first round: later rounds need other probes than the last plan.
-                None => {
-                    planner
-                        .evaluate_plan(
-                            &approved.mode,
-                            number == 1 && approved.mode == PlanMode::Plan,
-                        )
-                        .await?
-                }
+                None => planner.evaluate_plan(&approved.mode).await?,
             };
             // Only an apply plan contains the steps that an earlier apply left without an outcome.
             if number == 1 && matches!(approved.mode, PlanMode::Plan | PlanMode::Rebuild) {
