@@ -48,9 +48,9 @@ pub fn machine(node: &Node, has_conntrack: bool, plan: &mut Plan) -> Vec<Planned
     ]
 }
 
-/// Adds the steps for the whole cluster, and returns them. `settled`: unknown while other steps rewrite the same objects.
-pub fn plan(
-    cluster: &Cluster<Config>,
+/// Adds the steps for kube-proxy and the name servers, and returns them. They need not wait for new nodes, whose pods
+/// would be replaced one at a time. `settled`: unknown while other steps rewrite the same objects.
+pub fn addons(
     state: &State<'_>,
     settled: &Observed<()>,
     after: &[Planned],
@@ -74,6 +74,19 @@ pub fn plan(
             .after(after);
         done.push(step);
     }
+    done
+}
+
+/// The same for the control planes.
+pub fn plan(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    settled: &Observed<()>,
+    after: &[Planned],
+    plan: &mut Plan,
+) -> Vec<Planned> {
+    let leader = state.leader;
+    let mut done = Vec::new();
     // A new cluster has the arguments from the start. A control plane that joins takes them from the settings, or gets
     // them in the next round.
     let Known(installed) = &state.installed else {

@@ -118,9 +118,7 @@ impl Plugin for Kubeadm {
         }
         objects::plan(cluster, &state, &listed, plan);
         certificates::plan_timers(cluster, &prepared, plan);
-        let joined = listed.clone();
-        let mut started = listed;
-        started.extend(address.done.iter().cloned());
+        let mut started = Vec::from_iter(created.cloned());
         still_there(cluster, &state.listed, plan);
         layout::warn_of_one_address(cluster, state.endpoint.address, plan);
         adopt::warn(cluster, &state, plan);
@@ -143,11 +141,14 @@ impl Plugin for Kubeadm {
                     "kubeadm has rewritten the settings",
                 )),
             };
-            let after = [joined, rewrites.clone()].concat();
+            let after = [started.clone(), rewrites.clone()].concat();
+            started.extend(failover::addons(&state, &settled, &after, plan));
+            let after = [listed.clone(), rewrites.clone()].concat();
             started.extend(failover::plan(cluster, &state, &settled, &after, plan));
         }
         started.extend(rewrites);
-        started.extend(name_servers::plan(cluster, &state, &started, plan));
+        started.extend(name_servers::plan(cluster, &state, &listed, &started, plan));
+        started.extend(listed);
         started.extend(restored);
         system_pods::wait(cluster, &state, &started, plan);
         Ok(())

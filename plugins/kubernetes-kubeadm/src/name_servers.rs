@@ -2,7 +2,7 @@
 //! there is no other node yet. If that one fails, applications would find no service for more than five minutes.
 
 use crate::config::Config;
-use crate::state::State;
+use crate::state::{Standing, State};
 use crate::{layout, membership};
 use arcus_kubernetes::api;
 use arcus_sdk::prelude::*;
@@ -11,10 +11,12 @@ use arcus_sdk::prelude::*;
 const SPREAD_S: u32 = 180;
 
 /// Adds the step, if there is another control plane. [`crate::system_pods`] waits until they are ready: as a part of
-/// this goal, that would restart them whenever one is not. `after`: steps that can replace them.
+/// this goal, that would restart them whenever one is not. `joined`: the steps that add nodes. `after`: other steps
+/// that can replace the name servers.
 pub fn plan(
     cluster: &Cluster<Config>,
     state: &State<'_>,
+    joined: &[Planned],
     after: &[Planned],
     plan: &mut Plan,
 ) -> Option<Planned> {
@@ -30,6 +32,10 @@ pub fn plan(
         "deployment",
         "coredns",
     ]);
+    let (nodes, joined) = match early_nodes(cluster, state) {
+        Some(nodes) => (nodes, &[][..]),
+        None => (planes, joined),
+    };
     // The scheduler also avoids nodes with pods that are ending. So new ones could all get the one node without any.
     let settled = plan
         .wait(
@@ -39,7 +45,8 @@ pub fn plan(
             "no name servers are being replaced",
             SPREAD_S,
         )
-        .needs(milestone::KUBERNETES_JOINED, planes)
+        .needs(milestone::KUBERNETES_JOINED, nodes.clone())
+        .after(joined)
         .after(after);
     let spread = plan
         .command("spread-name-servers", state.leader, argv)
@@ -49,8 +56,32 @@ pub fn plan(
             SPREAD_S,
         )
         .title("spread the name servers over the control planes")
+        // The wait is skipped if it is in sync.
+        .needs(milestone::KUBERNETES_JOINED, nodes)
         .after([&settled]);
     Some(spread)
+}
+
+/// Three nodes are enough for a restart to spread the name servers. So the restart need not wait for a new third
+/// control plane, if there is a new worker. An old worker can have taints of others.
+fn early_nodes<'a>(cluster: &'a Cluster<Config>, state: &State<'_>) -> Option<Vec<&'a Node>> {
+    let is_new = |node: &&Node| state.standing(node) == Standing::Bare { replaced: false };
+    let all = layout::all(cluster);
+    // Any other node may be drained, which moves its name server.
+    let only_grows = all
+        .iter()
+        .all(|node| is_new(node) || state.has_joined(node));
+    let (planes, workers): (Vec<&Node>, Vec<&Node>) = all
+        .into_iter()
+        .partition(|node| layout::is_control_plane(node));
+    match (&planes[..], workers.into_iter().find(is_new)) {
+        ([first, second, .., last], Some(worker))
+            if only_grows && is_new(last) && cluster.config.taints.is_empty() =>
+        {
+            Some(vec![first, second, worker])
+        }
+        _ => None,
+    }
 }
 
 /// The wanted number of name servers, from the query `name-servers`.

@@ -24,6 +24,13 @@ fn running() -> Fixture {
 }
 
 #[test]
+fn kube_proxy_has_its_timeouts_before_nodes_join() {
+    let report = Lab::<Kubeadm>::new(bare()).apply();
+    let place = |id| report.performed().iter().position(|it| *it == id).unwrap();
+    assert!(place("timeouts:kube-proxy") < place("join:k2"));
+}
+
+#[test]
 fn a_new_cluster_starts_with_the_fast_election() {
     let mut lab = Lab::<Kubeadm>::new(bare());
     let report = lab.apply();

@@ -68,6 +68,25 @@ fn control_planes_join_one_after_the_other_and_workers_do_not_wait() {
 }
 
 #[test]
+fn name_servers_are_spread_as_soon_as_three_nodes_can_run_them() {
+    let waits_for = |fixture: Fixture| {
+        let lab = Lab::<Kubeadm>::new(fixture);
+        let last = lab
+            .step("name-servers:k1")
+            .after
+            .contains(&"member:k3".into());
+        (
+            lab.step("spread-name-servers:k1").needs[0].nodes.join(" "),
+            last,
+        )
+    };
+    assert_eq!(waits_for(bare()), ("k1 k2 w1".into(), false));
+    let tainted = CONFIG.replacen('{', r#"{ "taints": { "w1": ["gpu:NoSchedule"] },"#, 1);
+    let tainted = with(&tainted, world(&NODES));
+    assert_eq!(waits_for(tainted), ("k1 k2 k3".into(), true));
+}
+
+#[test]
 fn the_next_control_plane_waits_until_etcd_is_healthy() {
     let mut lab = Lab::<Kubeadm>::new(bare());
     let sick = |lab: &Lab<Kubeadm>, is: bool| {
