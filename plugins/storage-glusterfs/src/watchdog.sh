@@ -49,6 +49,8 @@ while sleep 10; do
   if [ "$unserved" -gt 3 ]; then
     echo "$broken has not served for 30 s; restarting it and glusterd"
     pkill -KILL -f -- "--brick-name $broken "
+    # Its unit allows six starts in an hour. At the seventh, it would stay stopped.
+    systemctl reset-failed glusterd.service
     # Unlike `gluster volume start force`, this takes no lock and changes nothing on other nodes.
     systemctl try-restart glusterd.service
     unserved=0
