@@ -60,6 +60,9 @@ fn glusterfs_recovers_from_a_killed_client_and_a_reinstalled_node() -> Result<()
     stage("apply restarts a brick without a port", || {
         lost_port(&world, &operator)
     })?;
+    stage("apply restarts a brick that is listed as stopped", || {
+        other_port(&world, &operator)
+    })?;
     stage("an option that leaves the cluster file is reset", || {
         removed_option(&world, &operator)
     })?;
@@ -127,6 +130,28 @@ fn lost_port(world: &World, operator: &Checkout<'_>) -> Result<()> {
         .says("stop the brick /data/brick")?;
     is_online_at("[1-9][0-9]+")?;
     three.sh("grep -qx kept /data/brick/old/file").map(drop)
+}
+
+/// glusterd starts a slow brick twice, and expects the port of the second process. The first one can win. This gives the
+/// next brick another port.
+fn other_port(world: &World, operator: &Checkout<'_>) -> Result<()> {
+    const ONCE: &str = "#!/bin/sh\numount -l /usr/sbin/glusterfsd\n\
+        exec /usr/sbin/glusterfsd $(echo \"$*\" | sed -E \"s/(-port[ =])[0-9]+/\\161001/g\")";
+    let three = world.node("three")?;
+    three.sh("gluster --mode=script volume reset-brick data 10.99.0.33:/data/brick start")?;
+    wait_until("the brick has stopped", LIMIT, || {
+        Ok(three.sh("pgrep -x glusterfsd").is_err())
+    })?;
+    three.sh(&format!(
+        "printf %s '{ONCE}' >/root/once && chmod +x /root/once && mount --bind /root/once /usr/sbin/glusterfsd && \
+         gluster volume start data force"
+    ))?;
+    operator
+        .run(&["apply", "--yes", "--no-verify"], LIMIT)?
+        .code(0)?
+        .says("stop the brick /data/brick")?;
+    let status = "gluster volume status data | grep -E '33:/data/brick +[1-9][0-9]+ +[^ ]+ +Y'";
+    three.sh(status).map(drop)
 }
 
 fn removed_option(world: &World, operator: &Checkout<'_>) -> Result<()> {

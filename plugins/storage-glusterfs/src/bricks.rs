@@ -10,6 +10,8 @@ use crate::{pool, volume};
 use arcus_sdk::prelude::*;
 
 const COMMAND: [&str; 3] = ["gluster", "--mode=script", "volume"];
+/// Seconds in which a new process of a brick tells glusterd its port.
+const START_S: u32 = 10;
 
 /// A brick whose directory does not have gluster's mark: its disk is not mounted, broken or new.
 struct LostBrick<'a> {
@@ -21,15 +23,16 @@ struct LostBrick<'a> {
 
 /// Adds steps for each storage node. They are in sync unless a brick there is stopped or has no port. On a busy machine,
 /// glusterd does not always start its bricks again after the network was down, or starts one twice and loses its port.
+/// `driver` is asked for the status. Returns the last step.
 pub fn plan(
     cluster: &Cluster<Config>,
     layout: &Layout,
     state: &State,
+    driver: &Node,
     started: &Planned,
     plan: &mut Plan,
-) {
-    let (config, driver) = (&cluster.config, state.driver().node);
-    let volume = config.volume.as_str();
+) -> Planned {
+    let volume = cluster.config.volume.as_str();
     let lost = if state.existence == Existence::Exists {
         find_lost(layout, &state.servers)
     } else {
@@ -40,9 +43,23 @@ pub fn plan(
     }
     // `force` makes such a directory a brick, even on the system disk, and gluster copies all files to it.
     if lost.iter().any(|brick| brick.has_directory) {
-        return;
+        return started.clone();
     }
-    // One after another, because each command locks the volume.
+    let status = |node: &Node| {
+        [
+            probe::query("bricks", [volume]).on(driver),
+            pool::ask().on(driver),
+            identity::ask().on(node),
+            probe::query("processes", []).on(node),
+        ]
+    };
+    // One after another, because each command locks the volume. The waits follow no change, or they would always run.
+    let mut settled = None;
+    for server in state.servers.iter().filter(|it| it.os.known().is_some()) {
+        let (node, expect) = (server.node, "no brick is starting");
+        let wait = plan.wait("brick-start", node, status(node), expect, 60);
+        settled = Some(wait.after(&settled));
+    }
     let mut before = started.clone();
     let mut online: BTreeMap<&str, Planned> = BTreeMap::new();
     for server in &state.servers {
@@ -50,13 +67,6 @@ pub fn plan(
         if lost.iter().any(|brick| brick.node.name == node.name) {
             continue;
         }
-        let status = || {
-            [
-                probe::query("bricks", [volume]).on(driver),
-                pool::ask().on(driver),
-                identity::ask().on(node),
-            ]
-        };
         // On the node itself: the driver can change during an apply, but a step must keep its node.
         let mut last = before.clone();
         for (subject, brick) in with_subjects(layout, node) {
@@ -67,10 +77,13 @@ pub fn plan(
             let copies = layout.set_of(brick).iter();
             last = plan
                 .command("stop-brick", node, argv)
-                .until(status(), "the brick has a port, or is stopped", 30)
-                .of(subject)
+                .until(status(node), "the brick has a port, or is stopped", 30)
+                .of(&subject)
+                // With a group, it is probed again after the wait.
+                .group(&subject)
                 .title(format!("stop the brick {}, which has no port", brick.path))
                 .after([&last])
+                .after(&settled)
                 .after(copies.filter_map(|copy| online.get(copy.node.as_str())))
                 .timeout_s(120);
         }
@@ -81,7 +94,7 @@ pub fn plan(
                 [COMMAND, ["start", volume, "force"]].concat(),
             )
             .until(
-                status(),
+                status(node),
                 format!("the bricks on {} are online", node.name),
                 30,
             )
@@ -94,6 +107,7 @@ pub fn plan(
             before = step;
         }
     }
+    before
 }
 
 /// Lost bricks on the nodes that answered.
@@ -134,6 +148,34 @@ fn with_subjects<'a>(
     subjects.zip(layout.on(node))
 }
 
+/// The bricks that run on the node, each with its age in seconds. A process with several bricks names only its first.
+fn running(case: &Case<'_>) -> Vec<(String, u32)> {
+    let text = case.get::<Output>(3).map(OutputText::text);
+    let brick = |line: &str| {
+        let mut words = line.split_whitespace();
+        let age = words.next()?.parse().ok()?;
+        let path = words.skip_while(|word| *word != "--brick-name").nth(1)?;
+        (!line.contains(" --brick-mux")).then(|| (path.to_owned(), age))
+    };
+    text.unwrap_or_default().lines().filter_map(brick).collect()
+}
+
+/// The bricks that glusterd lists as stopped, or without a port.
+fn unserved(status: &Output) -> Vec<volume::Brick> {
+    let stopped = volume::stopped(status).unwrap_or_default();
+    [stopped, volume::without_port(status)].concat()
+}
+
+/// Evaluates `brick-start`.
+pub fn none_is_starting(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let paths = to_start(cluster, case, &case.node()?.name, unserved)?;
+    let mut running = running(case).into_iter();
+    match running.find(|(path, age)| *age < START_S && paths.contains(path)) {
+        Some((path, _)) => unmet(format!("{path} is starting")),
+        None => met(),
+    }
+}
+
 /// Evaluates `stop-brick`.
 pub fn has_port_or_is_stopped(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let layout = Layout::of(cluster)?;
@@ -141,7 +183,9 @@ pub fn has_port_or_is_stopped(cluster: &Cluster<Config>, case: &Case<'_>) -> Goa
     let node = name.and_then(|(name, _)| cluster.node(name)).into_iter();
     let bricks = node.flat_map(|node| with_subjects(&layout, node));
     for (_, brick) in bricks.filter(|(subject, _)| subject == case.subject()) {
-        if to_start(cluster, case, &brick.node, volume::without_port)?.contains(&brick.path) {
+        let runs = running(case).iter().any(|(path, _)| *path == brick.path);
+        let select = if runs { unserved } else { volume::without_port };
+        if to_start(cluster, case, &brick.node, select)?.contains(&brick.path) {
             return unmet("it runs without a port, so no client finds it");
         }
     }
@@ -150,11 +194,7 @@ pub fn has_port_or_is_stopped(cluster: &Cluster<Config>, case: &Case<'_>) -> Goa
 
 /// Evaluates `brick`: gluster reports no brick on the node that is stopped or has no port.
 pub fn are_online(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let paths = to_start(cluster, case, &case.node()?.name, |status| {
-        let mut bricks = volume::stopped(status).unwrap_or_default();
-        bricks.extend(volume::without_port(status));
-        bricks
-    })?;
+    let paths = to_start(cluster, case, &case.node()?.name, unserved)?;
     if paths.is_empty() {
         met()
     } else {
@@ -176,8 +216,7 @@ fn to_start(
     }
     // gluster stops the bricks of a node that loses the majority, and starts them when the other nodes are back.
     let peers = pool::peers(case.get::<Output>(1)?).unwrap_or_default();
-    let (seen, all) = pool::connected(&peers);
-    if Layout::of(cluster)?.has_majority() && seen * 2 <= all {
+    if Layout::of(cluster)?.has_majority() && !pool::has_majority(&peers) {
         return Ok(Vec::new());
     }
     let identity = Identity::of_case(cluster, case);

@@ -56,6 +56,7 @@ impl Plugin for Gluster {
             .on("restart", repair::has_rejoined)
             .on("restore", repair::is_online)
             .on("start", volume::is_started)
+            .on("brick-start", bricks::none_is_starting)
             .on("stop-brick", bricks::has_port_or_is_stopped)
             .on("brick", bricks::are_online)
             .on("mount", mounting::is_mounted)
@@ -112,7 +113,7 @@ impl Plugin for Gluster {
         node: &Node,
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
-        maintenance::healed(cluster, node, plan);
+        maintenance::before_reboot(cluster, node, plan);
         Ok(())
     }
 
@@ -121,7 +122,7 @@ impl Plugin for Gluster {
         node: &Node,
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
-        maintenance::healed(cluster, node, plan);
+        maintenance::after_reboot(cluster, &layout::read(cluster)?, node, plan);
         Ok(())
     }
 

@@ -1,9 +1,9 @@
 //! Deletes the volume in a reset, and waits for healed copies around a reboot.
 
 use crate::config::{self, Config};
-use crate::drills;
-use crate::layout::{self, storage};
-use crate::state::{FOLDER, UNIT};
+use crate::layout::{self, Layout, storage};
+use crate::state::{FOLDER, State, UNIT};
+use crate::{bricks, drills, pool};
 use arcus_sdk::prelude::*;
 
 /// Time in seconds in which files that changed during a reboot are copied.
@@ -115,17 +115,34 @@ pub fn is_deleted(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
 }
 
-/// Waits until all copies are complete. A storage node can have the only current one.
-pub fn healed(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) {
+pub fn before_reboot(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) {
     if storage(cluster).iter().any(|own| own.name == node.name) {
-        let probes = drills::heal_probes(&cluster.config, node);
-        let within = config::after_restore(&cluster.config) + HEAL_S;
-        plan.wait(
-            "healed",
-            node,
-            probes,
-            "every brick is online, and no file needs healing",
-            within,
-        );
+        healed(cluster, node, plan);
     }
+}
+
+/// glusterd starts the bricks when it has found its pool. It can lose their ports then, so that nothing would heal.
+pub fn after_reboot(cluster: &Cluster<Config>, layout: &Layout, node: &Node, plan: &mut Plan) {
+    let state = State::observe(cluster, layout);
+    let Some(server) = state.servers.iter().find(|it| it.node.name == node.name) else {
+        return;
+    };
+    let within = config::after_restore(&cluster.config) + pool::CONNECT_S;
+    let peers = [pool::ask().on(node)];
+    let joined = plan.wait("glusterd", node, peers, pool::MAJORITY, within);
+    let online = bricks::plan(cluster, layout, &state, node, &joined, plan);
+    // Only the next plan can see whether the bricks need these steps.
+    match &server.peers {
+        Known(Some(peers)) if pool::has_majority(peers) => healed(cluster, node, plan),
+        _ => plan.deferred("healed", node, "glusterd has found its pool", &["wait"]),
+    }
+    .after([&joined, &online]);
+}
+
+/// Waits until all copies are complete. A storage node can have the only current one.
+fn healed(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Planned {
+    let probes = drills::heal_probes(&cluster.config, node);
+    let within = config::after_restore(&cluster.config) + HEAL_S;
+    let expect = "every brick is online, and no file needs healing";
+    plan.wait("healed", node, probes, expect, within)
 }

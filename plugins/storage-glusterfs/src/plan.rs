@@ -37,7 +37,7 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout, plan: &mut Plan) {
         members.push(marks::plan(cluster, layout, first, &known, plan));
     }
     let ready = run_volume(cluster, layout, &state, &members, plan);
-    bricks::plan(cluster, layout, &state, &ready, plan);
+    bricks::plan(cluster, layout, &state, state.driver().node, &ready, plan);
     if cluster.fast_failover {
         failover::plan(cluster, layout, &ready, plan);
     }

@@ -93,6 +93,12 @@ pub fn connected(peers: &[Peer]) -> (usize, usize) {
     (1 + connected, 1 + peers.len())
 }
 
+/// Whether a node with these peers is connected to more than half of its pool.
+pub fn has_majority(peers: &[Peer]) -> bool {
+    let (seen, all) = connected(peers);
+    seen * 2 > all
+}
+
 /// Goal after a restart: the next daemon restarts only after it is met.
 pub const MAJORITY: &str = "glusterd answers and is connected to most of its pool";
 
@@ -103,7 +109,7 @@ pub fn answers(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         return unmet(error_line(output));
     };
     let (seen, all) = connected(&peers);
-    if case.expect != MAJORITY || seen * 2 > all {
+    if case.expect != MAJORITY || has_majority(&peers) {
         met()
     } else {
         unmet(format!(

@@ -174,7 +174,8 @@ impl Reboot<'_> {
                 return Err(silent("has not returned within 20 minutes"));
             }
             self.check_stop()?;
-            self.site.emit(Event::Waiting(format!("{node} reboots")));
+            self.site
+                .emit(Event::Waiting(format!("the reboot of {node}")));
             tokio::time::sleep(PAUSE).await;
             fleet.forget(node).await;
             fleet.retry().await;

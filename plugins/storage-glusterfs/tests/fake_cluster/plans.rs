@@ -634,6 +634,44 @@ fn bricks_without_a_port_restart_one_after_the_other() {
     assert!(lab.bad_checks().is_empty(), "{:#?}", lab.bad_checks());
 }
 
+fn with_new_unlisted_brick() -> Lab<Gluster> {
+    let lab = converged();
+    stop_brick(&lab, "storage03");
+    (lab.world().machine("storage03").memory).insert("unlisted".into(), "0".into());
+    lab
+}
+
+#[test]
+fn a_brick_that_glusterd_lists_as_stopped_is_restarted_unless_it_is_only_slow() {
+    for is_only_slow in [false, true] {
+        let mut lab = with_new_unlisted_brick();
+        if is_only_slow {
+            (lab.world().machine("storage03").memory).insert("signs-in".into(), "8".into());
+        }
+        let report = lab.apply();
+        let is_restarted = report.performed().contains(&"stop-brick:storage03-1");
+        assert_eq!(is_restarted, !is_only_slow);
+        assert!(lab.bad_checks().is_empty(), "{:#?}", lab.bad_checks());
+    }
+}
+
+#[test]
+fn a_brick_that_loses_its_port_in_a_reboot_is_restarted() {
+    let mut lab = with_new_unlisted_brick();
+    lab.after_reboot("storage03");
+    lab.world()
+        .machine("storage03")
+        .unit("glusterd.service")
+        .active = false;
+    assert_eq!(lab.step("healed:storage03").action.word(), "deferred");
+    lab.world()
+        .machine("storage03")
+        .unit("glusterd.service")
+        .active = true;
+    assert!(lab.apply().performed().contains(&"stop-brick:storage03-1"));
+    assert!(lab.bad_checks().is_empty(), "{:#?}", lab.bad_checks());
+}
+
 #[test]
 fn bricks_are_started_only_with_a_majority() {
     let mut lab = converged();

@@ -15,6 +15,22 @@ pub fn simulate(world: &mut World) {
     world.offers(Package::new("glusterfs-fuse", "10.3"));
     world.offers(Package::new("centos-release-gluster", "1.0"));
     world.simulate(gluster);
+    // `unlisted` is the age of a brick that runs although glusterd lists it as stopped. Each look takes a second. At the
+    // age `signs-in`, glusterd learns of it.
+    world.simulate(|world, run| {
+        run.matches(["ps"])?;
+        let memory = &mut world.machine(&run.node).memory;
+        let Some(age) = memory.get("unlisted").map(|it| it.parse::<u32>().unwrap()) else {
+            return Some(run.fails(1, ""));
+        };
+        memory.insert("unlisted".into(), (age + 1).to_string());
+        if memory.get("signs-in") == memory.get("unlisted") {
+            memory.remove("brick-dead");
+        }
+        Some(run.prints(format!(
+            "  {age} /usr/sbin/glusterfsd -s host --brick-name /data/brick --brick-port 51095\n"
+        )))
+    });
     world.simulate(|world, run| {
         let [name] = run.matches(["getent", "ahostsv4"])? else {
             return None;
@@ -407,6 +423,7 @@ fn gluster(world: &mut World, run: &Invocation) -> Option<Output> {
             let node = node_of(world, brick.split_once(':').unwrap().0).unwrap();
             let memory = &mut world.machine(&node).memory;
             memory.remove("port");
+            memory.remove("unlisted");
             memory.insert("brick-dead".into(), String::new());
             run.prints("volume reset-brick: success\n")
         }
@@ -663,7 +680,8 @@ fn start_bricks(world: &mut World, run: &Invocation, name: &str) -> Output {
     for brick in &volume.bricks {
         let (address, path) = brick.split_once(':').unwrap();
         let node = node_of(world, address).unwrap();
-        if up(world, &node) && is_marked(world, &node, path) {
+        let runs = world.at(&node).memory.contains_key("unlisted");
+        if up(world, &node) && is_marked(world, &node, path) && !runs {
             world.machine(&node).memory.remove("brick-dead");
         }
     }
