@@ -32,7 +32,7 @@ const INIT: &str = "begin   install Rainbond 5.1 on the first node";
 
 #[test]
 fn next_apply_continues_after_every_interruption() -> Result<()> {
-    let world = ha(|options| options.knob("init-seconds", "15\n"))?;
+    let world = ha(|options| options.knob("init-waits", "yes\n"))?;
     let cluster = Cluster {
         world: &world,
         one: Checkout::new(&world, &example())?,
@@ -404,7 +404,12 @@ impl Cluster<'_> {
         // Usually, Arcus has reconnected to the job by now. Otherwise, the connection breaks earlier, which is also
         // fine.
         std::thread::sleep(Duration::from_secs(2));
+        // Before that, the installer needs the shared directory, and would fail without a network.
+        wait_until("the installer's last stage", SOON, || {
+            Ok(manager.sh("test -e /run/standin-init-waits").is_ok())
+        })?;
         manager.cut()?;
+        manager.sh("echo no >/etc/arcus-lab/init-waits")?;
         let fresh = self.lock_stays_fresh(Duration::from_secs(45));
         let ended = first.end(LIMIT).and_then(|ended| {
             ended.code(4)?.says("node.lost")?.says(

@@ -168,6 +168,10 @@ run_role services
 run_role app-ui
 
 stage "Registering this node" register
+while [ "$(knob init-waits no)" = yes ]; do
+  : > /run/standin-init-waits
+  pause_ms 200
+done
 unschedulable=true up=
 if is_role "$ROLE" compute; then unschedulable=false up=',"up":true'; fi
 record=$(record "$UID_HERE" "$(hostname)" "$IIP" "$EIP" "$ROLE" "" "" install_success $unschedulable)
