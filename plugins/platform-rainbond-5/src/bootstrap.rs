@@ -77,7 +77,7 @@ type ManagerProbes = (
 );
 type ManagerAnswers = <ManagerProbes as arcus_sdk::Probes>::Answers;
 /// Probes for the bootstrap node.
-type BootstrapProbes = (Ask<Output>, Ask<Output>, Ask<Output>, Ask<Output>);
+type BootstrapProbes = (Ask<Output>, Ask<Output>, Ask<Output>);
 
 fn manager_probes(node: &Node) -> ManagerProbes {
     (
@@ -94,7 +94,6 @@ fn bootstrap_probes(cluster: &Cluster<Config>) -> BootstrapProbes {
         probe::query("nodes", []),
         Database::of(cluster).regions(),
         probe::query("version", []),
-        probe::query("fail-log", []),
     )
 }
 
@@ -115,7 +114,7 @@ pub fn find(cluster: &Cluster<Config>) -> Result<BootstrapNode<'_>, Problem> {
     let mut got = batch.send();
     let (states, answers) = (got.take(managers_ticket), got.take(first_ticket));
 
-    let (node, stage) = find_stage(cluster, &managers, guess, &states, &answers.3)?;
+    let (node, stage) = find_stage(cluster, &managers, guess, &states)?;
     // The first guess is nearly always right, and then this needs no second round trip.
     let answers = if node.name == guess.name {
         answers
@@ -125,7 +124,7 @@ pub fn find(cluster: &Cluster<Config>) -> Result<BootstrapNode<'_>, Problem> {
             .of(node)
             .clone()
     };
-    let (nodes, regions, version, _) = answers;
+    let (nodes, regions, version) = answers;
     if let Some(line) = version
         .known()
         .and_then(|output| crate::version::Version::of_grctl(&output.text()))
@@ -158,7 +157,6 @@ fn find_stage<'a>(
     managers: &[&'a Node],
     guess: &'a Node,
     states: &PerNode<ManagerAnswers>,
-    fail_log: &Observed<Output>,
 ) -> Result<(&'a Node, Stage), Problem> {
     let marked: Vec<&Node> = managers
         .iter()
@@ -230,12 +228,14 @@ fn find_stage<'a>(
     let (_, id, _, _, job) = states.of(node);
     let job = job.known().and_then(Option::as_ref);
     // A manager that joined later has etcd data, but never ran `init`.
-    let ran_init = job.is_some() || id.is_known_and(Option::is_some);
-    Err(if ran_init && node.name == guess.name {
-        unfinished_init(cluster, node, what, job, fail_log)
-    } else {
-        leftover_data(node, what)
-    })
+    let is_guess = node.name == guess.name;
+    let ran_init = job.is_some() || is_guess && id.is_known_and(Option::is_some);
+    if !ran_init {
+        return Err(leftover_data(node, what));
+    }
+    // The order of the managers can have changed since.
+    let logs = cluster.ask_each([*node], probe::query("fail-log", []));
+    Err(unfinished_init(cluster, node, what, job, logs.of(node)))
 }
 
 /// Refuses to install a second cluster if managers belong to a running one whose bootstrap node is missing.

@@ -59,7 +59,9 @@ impl Plugin for Rainbond {
 
     fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
         let bootstrap = bootstrap::find(cluster)?;
-        if let bootstrap::Stage::Unknown(problem) = &bootstrap.stage {
+        if let bootstrap::Stage::Unknown(problem) = &bootstrap.stage
+            && problem.code != "node.conflict"
+        {
             let silent = problem.node.as_deref().unwrap_or("a manager");
             plan.warn(
                 self::problem(

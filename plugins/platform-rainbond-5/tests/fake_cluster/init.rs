@@ -248,11 +248,9 @@ fn an_unfinished_init_is_reported_and_never_repeated() {
                 && help.contains("rm -rf /opt/rainbond/.init"),
             "{help}"
         );
+        lab.world().nodes.reverse();
     }
     assert_eq!(inits(&lab), 1);
-    // Start again, as the message says.
-    let world = &mut *lab.world();
-    world.remove("manage01", "/opt/rainbond/.init/uuid");
 }
 
 #[test]
