@@ -365,17 +365,10 @@ async fn four_queries_run_at_the_same_time() {
         let node = node(shell).await;
         let folder = node.path("queries");
         fs::create_dir(&folder).unwrap();
-        let meet = |number: usize| Look::Command {
-            argv: vec![
-                "sh".into(),
-                "-c".into(),
-                format!(
-                    "cd {folder}; : >{number}; until [ \"$(echo *)\" = '0 1 2 3' ]; do sleep 0.1; done; echo {number}"
-                ),
-            ],
-            stdin: String::new(),
-            timeout_s: 30,
-            limit: 1000,
+        let meet = |number: usize| {
+            patient_query(&format!(
+                "cd {folder}; : >{number}; until [ \"$(echo *)\" = '0 1 2 3' ]; do sleep 0.1; done; echo {number}"
+            ))
         };
         let answers = look(&node, (0..4).map(meet).collect()).await;
         for (number, answer) in answers.iter().enumerate() {
@@ -413,6 +406,22 @@ async fn a_slow_query_does_not_delay_the_others() {
                 "{shell:?}: {answer:?}"
             );
         }
+    }
+}
+
+#[tokio::test]
+async fn a_query_whose_shell_is_killed_does_not_hold_up_the_script() {
+    // Its shell is the child of the one that reads the queue.
+    const KILL: &str = r#"pid=$PPID
+        while ! readlink /proc/$pid/fd/6 | grep -q '/ended$'; do last=$pid; pid=$(awk '/^PPid/ { print $2 }' /proc/$pid/status); [ $pid -gt 1 ] || exit; done
+        kill -9 $last"#;
+    for shell in SHELLS {
+        let node = node(shell).await;
+        let last = Look::Probe(Probe::OpenFiles(node.path("unused")));
+        let looks = vec![patient_query(KILL), patient_query("true"), last];
+        let answers = look(&node, looks).await;
+        let answered = Vec::from_iter(answers.iter().map(Result::is_ok));
+        assert_eq!(answered, [false, true, true], "{shell:?}: {answers:?}");
     }
 }
 

@@ -1,9 +1,10 @@
 # Commands that only read. Up to 4 run at the same time: each `kubectl` needs 50 MB of memory.
 
-# open_queue: lets the next queries run in parallel. Each writes its id to descriptor 6 when it ends, so a slow one does
-# not delay the others.
+# open_queue: lets the next queries run in parallel. Each writes its id to a pipe when it ends, so a slow one does
+# not delay the others. Descriptor 6 reads it. Only the queries keep it open for writing, so it ends with the last one.
 open_queue() {
-  if mkfifo "$TEMP_DIR/ended" 2>/dev/null; then exec 6<>"$TEMP_DIR/ended"; fi
+  # shellcheck disable=SC2094 # Without a writer, opening it would wait.
+  if mkfifo "$TEMP_DIR/ended" 2>/dev/null; then exec 7<>"$TEMP_DIR/ended" 6<"$TEMP_DIR/ended" 7>&-; fi
 }
 
 # ask ID SECONDS LIMIT STDIN COMMAND...: starts a command. The answer has three parts: exit status, stdout, stderr. The
@@ -13,11 +14,13 @@ ask() {
     say "$1" 127 missing
   elif [ -p "$TEMP_DIR/ended" ]; then
     send_answers 3
+    exec 7>"$TEMP_DIR/ended"
     {
-      exec 3>&- 4>&- 2>/dev/null
-      run_query "$@" 6>&-
-      echo "$1" >&6
+      exec 3>&- 4>&- 6<&- 2>/dev/null
+      run_query "$@" 7>&-
+      echo "$1" >&7
     } &
+    exec 7>&-
     QUERIES=$((QUERIES + 1))
   else
     run_query "$@" 3>&- 4>&- 2>/dev/null
@@ -54,10 +57,14 @@ run_query() {
 send_answers() {
   local id
   while [ "$QUERIES" -gt "$1" ]; do
-    # A signal can interrupt it.
-    read -r id <&6 || continue
-    QUERIES=$((QUERIES - 1))
-    send_answer "$id"
+    if read -r id <&6; then
+      QUERIES=$((QUERIES - 1))
+      send_answer "$id"
+    else
+      # A query was killed, or a signal has interrupted `read`.
+      each_line "$(cat <&6)" send_answer
+      QUERIES=0
+    fi
   done
 }
 
