@@ -200,6 +200,30 @@ mod tests {
         );
     }
 
+    #[test]
+    fn a_probe_does_not_take_another_for_the_job() {
+        prints(
+            include_str!("sh/job-runs.sh"),
+            r#"cd "$(mktemp -d)"; : >began; exec 8>lock
+            for kind in -s -x; do flock $kind 8; job_runs .; echo $?; done; rm -r "$PWD""#,
+            "",
+            "1\n0\n",
+        );
+    }
+
+    #[test]
+    fn a_job_that_ends_during_a_probe_has_its_status() {
+        prints(
+            concat!(include_str!("sh/core.sh"), include_str!("sh/job-look.sh")),
+            r#"cd "$(mktemp -d)"; echo 100 >began
+            job_runs() { echo 7 >status; false; }
+            say() { echo "$3" | sed -n '1p;2p;5p'; }
+            job_fact 1 .; rm -r "$PWD""#,
+            "",
+            "100\n7\nended\n",
+        );
+    }
+
     /// If two pieces define the same function, the shell calls the last one.
     #[test]
     fn function_names_are_unique() {
