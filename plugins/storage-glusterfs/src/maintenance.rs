@@ -123,16 +123,19 @@ pub fn before_reboot(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) {
 
 /// glusterd starts the bricks when it has found its pool. It can lose their ports then, so that nothing would heal.
 pub fn after_reboot(cluster: &Cluster<Config>, layout: &Layout, node: &Node, plan: &mut Plan) {
-    let state = State::observe(cluster, layout);
-    let Some(server) = state.servers.iter().find(|it| it.node.name == node.name) else {
+    let Some(place) = storage(cluster)
+        .iter()
+        .position(|own| own.name == node.name)
+    else {
         return;
     };
+    let state = State::observe(cluster, layout);
     let within = config::after_restore(&cluster.config) + pool::CONNECT_S;
     let peers = [pool::ask().on(node)];
     let joined = plan.wait("glusterd", node, peers, pool::MAJORITY, within);
     let online = bricks::plan(cluster, layout, &state, node, &joined, plan);
     // Only the next plan can see whether the bricks need these steps.
-    match &server.peers {
+    match &state.servers[place].peers {
         Known(Some(peers)) if pool::has_majority(peers) => healed(cluster, node, plan),
         _ => plan.deferred("healed", node, "glusterd has found its pool", &["wait"]),
     }

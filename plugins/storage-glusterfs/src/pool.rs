@@ -88,7 +88,7 @@ pub fn error_line(output: &Output) -> String {
 }
 
 /// How many nodes of its pool a node with these peers is connected to, and how many there are, both with itself.
-pub fn connected(peers: &[Peer]) -> (usize, usize) {
+fn connected(peers: &[Peer]) -> (usize, usize) {
     let connected = peers.iter().filter(|peer| peer.is_connected()).count();
     (1 + connected, 1 + peers.len())
 }
