@@ -116,19 +116,26 @@ fn lost_port(world: &World, operator: &Checkout<'_>) -> Result<()> {
         sed -i 's/^listen-port=.*/listen-port=0/' /var/lib/glusterd/vols/data/bricks/10.99.0.33:* && \
         systemctl start glusterd")?;
     // Arcus asks the first node, which needs a moment to connect to the new glusterd.
-    let is_online_at = |port: &str| {
-        let line = format!("33:/data/brick +{port} +[^ ]+ +Y");
-        let status = format!("gluster volume status data | tee /dev/stderr | grep -E '{line}'");
-        world.node("one")?.sh(&status)
-    };
     wait_until("the brick has no port", Duration::from_secs(90), || {
-        Ok(is_online_at("(N/A|0)").is_ok())
+        Ok(is_online_at(world, "(N/A|0)").is_ok())
     })?;
+    apply_restarts_the_brick(world, operator)
+}
+
+/// Fails unless the first node lists the brick of the third with a port of this pattern.
+fn is_online_at(world: &World, port: &str) -> Result<()> {
+    let line = format!("33:/data/brick +{port} +[^ ]+ +Y");
+    let status = format!("gluster volume status data | tee /dev/stderr | grep -E '{line}'");
+    world.node("one")?.sh(&status).map(drop)
+}
+
+fn apply_restarts_the_brick(world: &World, operator: &Checkout<'_>) -> Result<()> {
     operator
         .run(&["apply", "--yes", "--no-verify"], LIMIT)?
         .code(0)?
         .says("stop the brick /data/brick")?;
-    is_online_at("[1-9][0-9]+")?;
+    is_online_at(world, "[1-9][0-9]+")?;
+    let three = world.node("three")?;
     three.sh("grep -qx kept /data/brick/old/file").map(drop)
 }
 
@@ -146,12 +153,7 @@ fn other_port(world: &World, operator: &Checkout<'_>) -> Result<()> {
         "printf %s '{ONCE}' >/root/once && chmod +x /root/once && mount --bind /root/once /usr/sbin/glusterfsd && \
          gluster volume start data force"
     ))?;
-    operator
-        .run(&["apply", "--yes", "--no-verify"], LIMIT)?
-        .code(0)?
-        .says("stop the brick /data/brick")?;
-    let status = "gluster volume status data | grep -E '33:/data/brick +[1-9][0-9]+ +[^ ]+ +Y'";
-    three.sh(status).map(drop)
+    apply_restarts_the_brick(world, operator)
 }
 
 fn removed_option(world: &World, operator: &Checkout<'_>) -> Result<()> {
