@@ -204,8 +204,8 @@ mod tests {
     fn a_probe_does_not_take_another_for_the_job() {
         prints(
             include_str!("sh/job-runs.sh"),
-            r#"cd "$(mktemp -d)"; : >began; exec 8>lock
-            for kind in -s -x; do flock $kind 8; job_runs .; echo $?; done; rm -r "$PWD""#,
+            r#"mkdir "$1.job" && cd "$1.job" || exit; : >began; exec 8>lock
+            for kind in -s -x; do flock $kind 8; job_runs .; echo $?; done; rm -r "$1.job""#,
             "",
             "1\n0\n",
         );
@@ -215,10 +215,10 @@ mod tests {
     fn a_job_that_ends_during_a_probe_has_its_status() {
         prints(
             concat!(include_str!("sh/core.sh"), include_str!("sh/job-look.sh")),
-            r#"cd "$(mktemp -d)"; echo 100 >began
+            r#"mkdir "$1.job" && cd "$1.job" || exit; echo 100 >began
             job_runs() { echo 7 >status; false; }
             say() { echo "$3" | sed -n '1p;2p;5p'; }
-            job_fact 1 .; rm -r "$PWD""#,
+            job_fact 1 .; rm -r "$1.job""#,
             "",
             "100\n7\nended\n",
         );
