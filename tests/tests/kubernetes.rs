@@ -20,6 +20,13 @@ const APPLY: Duration = Duration::from_secs(600);
 const DRILLS: Duration = Duration::from_secs(900);
 /// Longest time for other commands.
 const SOON: Duration = Duration::from_secs(180);
+/// A stand-in for broken connections: each request to the virtual address fails once, except that for `/readyz`.
+const FAILS_ONCE: &str = r#"#!/bin/sh
+case "$*" in *"--server "* | *readyz* | *--client*) exec /usr/bin/kubectl "$@" ;; esac
+mkdir "/run/broken.$(echo "$*" | cksum)" 2>/dev/null || exec /usr/bin/kubectl "$@"
+echo 'Unable to connect to the server: connection reset by peer' >&2
+exit 1
+"#;
 
 #[test]
 fn builds_kubernetes_for_an_application_that_stays_up() {
@@ -57,6 +64,10 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
         || cluster.checkout.converged(&[], APPLY),
     );
     scenes.play("all nodes are Ready in one cluster", || cluster.is_ready());
+    scenes.play(
+        "broken connections to the API do not change the plan",
+        || cluster.repeats_broken_queries(),
+    );
     scenes.play("the operator uses `kubectl` with a kubeconfig file", || {
         cluster.gives_access()
     });
@@ -116,6 +127,19 @@ impl Cluster<'_> {
         ))?;
         ensure!(nodes.trim() == "k1 k2 k3", "{nodes}");
         Ok(())
+    }
+
+    fn repeats_broken_queries(&self) -> Result<()> {
+        let leader = self.world.node("k1")?;
+        leader.sh(&format!(
+            "install /dev/stdin /usr/sbin/kubectl << 'END'\n{FAILS_ONCE}END"
+        ))?;
+        let planned = self
+            .checkout
+            .nothing_is_left("with broken connections", SOON);
+        // This fails if no connection was broken.
+        leader.sh("rm /usr/sbin/kubectl && rmdir /run/broken.*")?;
+        planned
     }
 
     /// Runs the `kubectl` of a node on the operator's machine, which needs none of its own.

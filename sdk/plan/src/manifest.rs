@@ -225,6 +225,7 @@ pub struct Query {
     pub temporary: bool,
     /// The id of a quick query that shows whether a service answers. It gets the first arguments of this one. `plan` and
     /// `status` run it first; if it fails, its output is also the answer to this query, which would only wait in vain.
+    /// In every command, this query runs once more if it fails with an error message and the quick one passes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub needs: Option<String>,
 }

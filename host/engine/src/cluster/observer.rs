@@ -20,7 +20,7 @@ use async_trait::async_trait;
 use crate::cluster::nodes::Fleet;
 use crate::cluster::secrets::redact::Redactor;
 use crate::cluster::secrets::store::{Known, NodeFiles, SecretStore};
-use crate::cluster::shortcuts::Shortcuts;
+use crate::cluster::shortcuts::{self, Shortcuts};
 use crate::cluster::vrrp::VrrpCache;
 
 /// Probes nodes for one plan. Requested secrets and node files are read in the next round trip.
@@ -85,13 +85,17 @@ impl Observer {
         self.shortcuts.get_or_init(Shortcuts::default);
     }
 
-    /// The query that this probe needs.
+    /// The query that shows whether the service of this probe answers. It can be the probe itself.
     fn needed(&self, wanted: &Wanted) -> Option<Look> {
         let (Probe::Query(query), Some(manifest)) = (&wanted.request.probe, self.manifest(wanted))
         else {
             return None;
         };
-        let first = manifest.query(manifest.query(&query.id)?.needs.as_ref()?)?;
+        let all = manifest.permissions.query.iter();
+        let itself = all
+            .filter_map(|it| it.needs.as_ref())
+            .find(|id| **id == query.id);
+        let first = manifest.query(manifest.query(&query.id)?.needs.as_ref().or(itself)?)?;
         command(first, query.args.get(..holes(&first.argv))?).ok()
     }
 
@@ -101,12 +105,9 @@ impl Observer {
         asks: Vec<(String, Look)>,
         needed: Vec<Option<Look>>,
     ) -> Vec<arcus_node::Answer> {
-        let Some(shortcuts) = self.shortcuts.get() else {
-            return self.fleet.look(asks).await;
-        };
         let needed = needed.into_iter().chain(std::iter::repeat(None));
         let asks = asks.into_iter().zip(needed).collect();
-        shortcuts.look(&self.fleet, asks).await
+        shortcuts::look(&self.fleet, self.shortcuts.get(), asks).await
     }
 
     fn conflict(&self, request: &Request) -> Option<Answer> {

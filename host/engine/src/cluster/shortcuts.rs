@@ -1,4 +1,5 @@
 //! Runs the queries that others `need` first. If a service does not answer, one short wait replaces dozens of long ones.
+//! If it answers, a failed query runs again: connections break when a virtual address moves.
 
 use std::sync::Mutex;
 
@@ -14,10 +15,60 @@ pub struct Shortcuts(Mutex<Vec<(String, Look, Answer)>>);
 /// A probe with its node, and the query that it needs.
 pub type Needing = ((String, Look), Option<Look>);
 
+/// Like [`Fleet::look`]. A query that ends with an error runs once more, if the query that it needs passes.
+pub async fn look(fleet: &Fleet, shortcuts: Option<&Shortcuts>, asks: Vec<Needing>) -> Vec<Answer> {
+    let needing = asks.iter().enumerate().filter(|(_, ask)| ask.1.is_some());
+    let needing: Vec<_> = needing.map(|(index, ask)| (index, ask.clone())).collect();
+    let mut answers = match shortcuts {
+        Some(shortcuts) => shortcuts.look(fleet, asks).await,
+        None => fleet.look(asks.into_iter().map(|it| it.0).collect()).await,
+    };
+    let failed = needing.into_iter().filter(|it| is_error(&answers[it.0]));
+    let (places, failed): (Vec<usize>, Vec<Needing>) = failed.unzip();
+    if !failed.is_empty() {
+        let empty = Shortcuts::default();
+        let shortcuts = shortcuts.unwrap_or(&empty);
+        let again = shortcuts.look(fleet, failed.clone()).await;
+        for ((index, ask), answer) in places.into_iter().zip(&failed).zip(again) {
+            // The query's own error says more than that of the needed one.
+            if !shortcuts.answer(ask).is_some_and(|it| has_failed(&it)) {
+                answers[index] = answer;
+            }
+        }
+    }
+    answers
+}
+
+/// Sends needed queries with other probes after them. One that has passed on another node gets a second attempt.
+async fn look_first(
+    fleet: &Fleet,
+    first: &[(String, Look)],
+    others: Vec<(String, Look)>,
+) -> Vec<Answer> {
+    let mut seen = fleet
+        .look(first.iter().cloned().chain(others).collect())
+        .await;
+    let has_passed = |look: &Look| {
+        let mut all = first.iter().zip(&seen);
+        all.any(|((_, other), answer)| other == look && !has_failed(answer))
+    };
+    let is_repeated = |index: &usize| is_error(&seen[*index]) && has_passed(&first[*index].1);
+    let places: Vec<usize> = (0..first.len()).filter(is_repeated).collect();
+    if !places.is_empty() {
+        let again = fleet
+            .look(places.iter().map(|it| first[*it].clone()).collect())
+            .await;
+        for (index, answer) in places.into_iter().zip(again) {
+            seen[index] = answer;
+        }
+    }
+    seen
+}
+
 impl Shortcuts {
     /// Like [`Fleet::look`]. A probe gets the answer of the query that it needs, if that fails. All other probes travel
     /// with the needed queries, so that their waits overlap.
-    pub async fn look(&self, fleet: &Fleet, asks: Vec<Needing>) -> Vec<Answer> {
+    async fn look(&self, fleet: &Fleet, asks: Vec<Needing>) -> Vec<Answer> {
         let mut first: Vec<(String, Look)> = Vec::new();
         for ((node, _), needed) in &asks {
             let open = needed.clone().filter(|it| self.known(node, it).is_none());
@@ -31,8 +82,8 @@ impl Shortcuts {
                 needed.is_none() && !first.contains(ask) && self.answer(&asks[*index]).is_none()
             };
             let others: Vec<usize> = (0..asks.len()).filter(is_independent).collect();
-            let sent = first.iter().chain(others.iter().map(|it| &asks[*it].0));
-            let mut seen = fleet.look(sent.cloned().collect()).await;
+            let sent = others.iter().map(|it| asks[*it].0.clone()).collect();
+            let mut seen = look_first(fleet, &first, sent).await;
             for (index, answer) in others.into_iter().zip(seen.split_off(first.len())) {
                 answers[index] = Some(answer);
             }
@@ -55,8 +106,8 @@ impl Shortcuts {
     /// The answer to a probe that need not be sent: it has run, or the query that it needs has failed.
     fn answer(&self, ((node, look), needed): &Needing) -> Option<Answer> {
         match needed {
-            Some(needed) => self.known(node, needed).filter(has_failed),
-            None => self.known(node, look),
+            Some(needed) if needed != look => self.known(node, needed).filter(has_failed),
+            _ => self.known(node, look),
         }
     }
 
@@ -71,6 +122,11 @@ impl Shortcuts {
 
 fn has_failed(answer: &Answer) -> bool {
     !matches!(answer, Ok(Seen::Fact(Fact::Query(output))) if output.status == 0)
+}
+
+/// An exit status without a message is a result, such as that of `diff`.
+fn is_error(answer: &Answer) -> bool {
+    matches!(answer, Ok(Seen::Fact(Fact::Query(output))) if output.status != 0 && !output.stderr.is_empty())
 }
 
 #[cfg(test)]
@@ -102,23 +158,27 @@ mod tests {
         argv = ["list", "<ident>", "<ident>"]
     "#;
 
-    /// The service of m1 is down. Returns the commands that ran, and the exit status in each answer.
-    async fn ask(takes_shortcuts: bool) -> (Vec<String>, Vec<i32>) {
+    /// Each of `failures` happens once: a command, its exit status and its message. Returns the commands that ran, and
+    /// the exit status in each answer.
+    async fn ask(
+        takes_shortcuts: bool,
+        failures: &'static [(&str, i32, &str)],
+    ) -> (Vec<String>, Vec<i32>) {
         let ran = Arc::new(Mutex::new(Vec::new()));
         let noted = ran.clone();
         let transport = answering(move |node, look| {
             let Look::Command { argv, .. } = look else {
                 panic!("{look:?}")
             };
-            noted
-                .lock()
-                .unwrap()
-                .push(format!("{node} {}", argv.join(" ")));
-            let status = i32::from(node == "m1" && argv[0] == "up");
+            let (mut ran, line) = (noted.lock().unwrap(), format!("{node} {}", argv.join(" ")));
+            let before = ran.iter().filter(|it| **it == line).count();
+            let failure = failures.iter().filter(|it| it.0 == line).nth(before);
+            let (_, status, message) = failure.copied().unwrap_or_default();
+            ran.push(line);
             Ok(Seen::Fact(Fact::Query(Output {
                 status,
                 stdout: vec![],
-                stderr: vec![],
+                stderr: message.into(),
                 truncated: false,
             })))
         });
@@ -166,12 +226,47 @@ mod tests {
 
     #[tokio::test]
     async fn a_query_is_skipped_if_the_one_that_it_needs_fails() {
-        let (ran, statuses) = ask(true).await;
+        let down = &[("m1 up a", 1, "")];
+        let (ran, statuses) = ask(true, down).await;
         assert_eq!(ran, ["m1 up a", "m2 list a b", "m2 up a"]);
         assert_eq!(statuses, [1, 0, 0]);
-        let (ran, statuses) = ask(false).await;
+        let (ran, statuses) = ask(false, down).await;
         assert_eq!(ran, ["m1 list a b", "m2 list a b", "m2 up a"]);
         assert_eq!(statuses, [0, 0, 0]);
+    }
+
+    #[tokio::test]
+    async fn one_broken_connection_changes_no_answer() {
+        for takes_shortcuts in [true, false] {
+            for broken in [&[("m1 list a b", 1, "reset")], &[("m2 up a", 1, "reset")]] {
+                let (ran, statuses) = ask(takes_shortcuts, broken).await;
+                assert_eq!(statuses, [0, 0, 0], "{ran:?}");
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn a_query_is_repeated_only_once() {
+        let failures = &[("m1 list a b", 2, "denied"), ("m1 list a b", 3, "denied")];
+        for takes_shortcuts in [true, false] {
+            assert_eq!(ask(takes_shortcuts, failures).await.1, [3, 0, 0]);
+        }
+    }
+
+    #[tokio::test]
+    async fn an_exit_status_without_a_message_is_the_answer() {
+        let (ran, statuses) = ask(false, &[("m1 list a b", 1, "")]).await;
+        assert_eq!(ran, ["m1 list a b", "m2 list a b", "m2 up a"]);
+        assert_eq!(statuses, [1, 0, 0]);
+    }
+
+    #[tokio::test]
+    async fn no_query_is_repeated_while_its_service_is_down() {
+        let (ran, _) = ask(true, &[("m1 up a", 1, "down"), ("m2 up a", 1, "down")]).await;
+        assert_eq!(ran, ["m1 up a", "m2 up a"]);
+        let (ran, statuses) = ask(false, &[("m1 list a b", 2, "down"), ("m1 up a", 1, "")]).await;
+        assert_eq!(ran, ["m1 list a b", "m1 up a", "m2 list a b", "m2 up a"]);
+        assert_eq!(statuses, [2, 0, 0]);
     }
 
     #[tokio::test]
