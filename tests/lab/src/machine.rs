@@ -38,6 +38,8 @@ const FOR_LAB: &[&str] = &[
 const FOR_TESTS: &[&str] = &[
     "user-mode-linux", // runs nodes with their own kernel, for NFS
     "minisign",        // signs plugins
+    "restic",          // tests of the backup script
+    "sudo",            // tests of logins
     "shellcheck",      // `cargo xtask check`
     "chromium",        // opens reports
     "fonts-dejavu-core",
