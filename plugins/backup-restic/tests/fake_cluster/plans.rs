@@ -1,4 +1,4 @@
-//! The plugin on the fake cluster. The lab suite `kubernetes_backup` runs its program with real restic.
+//! Plans and checks on several nodes, with a stand-in for the script.
 
 use arcus_backup_restic::Restic;
 use arcus_sdk::fake::{Fixture, Lab, Package, World};
@@ -48,7 +48,7 @@ fn world() -> World {
 
 fn bare() -> Fixture {
     let config = r#"{"repository": "rest:http://backup:8000/a"}"#;
-    let fixture = Fixture::new(include_str!("../manifest.toml"), config, world());
+    let fixture = Fixture::new(include_str!("../../manifest.toml"), config, world());
     fixture
         .secret("backup-password", "a long password")
         .provided(milestone::KUBERNETES_JOINED, &["k1", "k2"])

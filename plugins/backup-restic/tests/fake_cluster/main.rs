@@ -1,0 +1,4 @@
+//! Tests the plugin on the fake cluster. One program builds faster than one for each file.
+
+mod plans;
+mod script;

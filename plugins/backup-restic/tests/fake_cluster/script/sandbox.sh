@@ -1,0 +1,13 @@
+#!/bin/sh
+# Prepares a new mount namespace. Empty folders in memory hide all that the backup script writes to.
+set -eu
+for program in restic openssl nsenter; do
+  command -v $program >/dev/null || { echo "$program is missing" >&2 && exit 1; }
+done
+for folder in /var/lib /run /usr/local /srv /srv/shared /srv/nas; do
+  mkdir -p $folder
+  mount -n -t tmpfs tmpfs $folder
+done
+mkdir /usr/local/sbin /var/lib/arcus-kubernetes
+# A stand-in: the real one would wait for all disks of this machine.
+ln -s /bin/true /usr/local/sbin/sync
