@@ -9,3 +9,4 @@ mod properties;
 mod remove_node;
 mod repair;
 mod verify;
+mod watchdog;
