@@ -1,5 +1,10 @@
 //! The agent: does on the nodes what Kubernetes cannot do between two runs of Arcus. README.md describes its parts.
 
+// First, because it replaces `eprintln!` in the modules below.
+#[cfg(test)]
+#[macro_use]
+mod simulation;
+
 mod client;
 mod config;
 mod controller;

@@ -20,9 +20,10 @@ use crate::state::{DRIVER, Phase, STATE, State};
 const FINALIZER: &str = "arcus/attached";
 
 fn all(own: &Controller) -> Vec<Arc<VolumeAttachment>> {
-    own.cache
-        .attachments
-        .state_filter(|it| it.spec.attacher == DRIVER)
+    let mut all = (own.cache.attachments).state_filter(|it| it.spec.attacher == DRIVER);
+    // The cache has a random order, and a seed of the simulation must give the same run.
+    all.sort_by(|a, b| a.metadata.name.cmp(&b.metadata.name));
+    all
 }
 
 /// Whether volumes of the agent are attached to the node.
@@ -149,6 +150,8 @@ fn with_finalizers(one: &VolumeAttachment, finalizers: &[String]) -> Patch<serde
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::Config;
+    use crate::simulation::{Kind, Resource, client, in_empty_cluster, world};
 
     fn attachment(node: &str, volume: &str, second: u32, granted: bool) -> Arc<VolumeAttachment> {
         let value = json!({
@@ -179,5 +182,80 @@ mod tests {
             ["a-k2"]
         );
         assert_eq!(winners(&[new, attachment("k3", "a", 9, true)]), ["a-k3"]);
+    }
+
+    /// Runs `test` with a controller whose cache has the volume `a`, and then gets no more changes.
+    fn with_stale_cache(test: impl AsyncFnOnce(&Controller)) {
+        in_empty_cluster(async {
+            let volume = json!({ "metadata": { "name": "a" }, "spec": { "csi": { "driver": DRIVER, "volumeHandle": "folder" } } });
+            world(|world| world.objects.create(Resource::Volumes, volume)).unwrap();
+            let (watches, watching) = client(0);
+            let mut own = Controller::new(Box::leak(Box::new(Config::example("k1"))), watches);
+            own.cache.filled().await;
+            drop(watching);
+            let (requests, _process) = client(0);
+            own.client = requests;
+            test(&own).await;
+        });
+    }
+
+    fn patch(resource: Resource, name: &str, patch: serde_json::Value) {
+        world(|world| world.objects.patch(resource, name, patch)).unwrap();
+    }
+
+    #[test]
+    fn a_node_may_write_until_it_has_unmounted_or_is_fenced() {
+        with_stale_cache(async |own| {
+            let one = attachment("k2", "a", 1, true);
+            for (folder, phase, wanted) in [
+                ("other", "lost", false),
+                ("folder", "lost", true),
+                ("folder", "fencing", true),
+                ("folder", "fenced", false),
+                ("folder", "rejoining", true),
+            ] {
+                let used = [format!("kubernetes.io/csi/{DRIVER}^{folder}")];
+                patch(
+                    Resource::Nodes,
+                    "k2",
+                    json!({ "status": { "volumesInUse": used } }),
+                );
+                let lost = json!({ "k2": { "phase": phase }, "k3": { "phase": "fenced" } });
+                patch(
+                    Resource::ConfigMaps,
+                    STATE,
+                    json!({ "data": { "lost": lost.to_string() } }),
+                );
+                assert_eq!(
+                    may_write(own, &one).await.unwrap(),
+                    wanted,
+                    "{folder} {phase}"
+                );
+            }
+        });
+    }
+
+    #[test]
+    fn a_member_that_kubernetes_does_not_list_may_write() {
+        with_stale_cache(async |own| {
+            world(|world| world.objects.remove(Resource::Nodes, "k2")).unwrap();
+            assert!(
+                may_write(own, &attachment("k2", "a", 1, true))
+                    .await
+                    .unwrap()
+            );
+        });
+    }
+
+    #[test]
+    fn without_the_api_it_is_unknown_whether_a_node_may_write() {
+        with_stale_cache(async |own| {
+            world(|world| world.set(0, Kind::ApiCut, true));
+            assert!(
+                may_write(own, &attachment("k2", "a", 1, true))
+                    .await
+                    .is_err()
+            );
+        });
     }
 }

@@ -5,11 +5,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::future::join_all;
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::cache::Cache;
 use crate::config::{Config, Member};
@@ -53,11 +53,17 @@ impl Detector {
         self.signs(|all| all.get(node).is_some_and(|own| own.unreported < ROUNDS))
     }
 
-    pub async fn run(&self, config: &Config, cache: &Cache) {
+    pub async fn run(
+        &self,
+        config: &Config,
+        cache: &Cache,
+        connects: impl AsyncFn(&Member) -> bool,
+    ) {
         loop {
             let begun = Instant::now();
             let nodes = config.nodes.iter();
-            self.record(join_all(nodes.map(|node| self.observe(config, cache, node))).await);
+            let round = nodes.map(|node| self.observe(config, cache, node, &connects));
+            self.record(join_all(round).await);
             sleep(ROUND.saturating_sub(begun.elapsed())).await;
         }
     }
@@ -67,6 +73,7 @@ impl Detector {
         config: &Config,
         cache: &Cache,
         node: &'a Member,
+        connects: &impl AsyncFn(&Member) -> bool,
     ) -> Observation<'a> {
         let rounds = self.signs(|all| all.get(&node.name).map(|own| own.unreported));
         let connected = config.fast_failover && rounds >= Some(OVERDUE) && connects(node).await;
@@ -106,7 +113,8 @@ impl Detector {
     }
 }
 
-async fn connects(node: &Member) -> bool {
+/// Whether the kubelet of the node accepts a connection.
+pub async fn connects(node: &Member) -> bool {
     let connect = TcpStream::connect((node.address, KUBELET_PORT));
     node.runs_pods && matches!(timeout(ROUND, connect).await, Ok(Ok(_)))
 }

@@ -17,9 +17,9 @@ use super::detector::ROUNDS;
 use super::nodes::{self, Marks};
 use super::phases::{self, Facts};
 use super::pods::{self, Leaves, Placed};
-use super::{Controller, attachments};
+use super::{Controller, attachments, now};
 use crate::client::answer;
-use crate::config::Member;
+use crate::config::{Config, Member};
 use crate::state::{FORMAT, Lost, Phase, Report, STATE, State};
 
 /// After an outage of the API, nodes get this time to report again.
@@ -43,7 +43,7 @@ pub async fn reconcile(own: &Controller) -> Result<()> {
     let mut rounds = Vec::new();
     for member in own.config.pod_nodes() {
         let mut round = Round::observe(own, member, before.get(&member.name)).await?;
-        round.decide(own);
+        round.decide(own.config, now());
         rounds.push(round);
     }
     let named = |round: &Round<'_>| Some((round.member.name.clone(), round.lost.clone()?));
@@ -133,12 +133,12 @@ impl<'a> Round<'a> {
         })
     }
 
-    fn decide(&mut self, own: &Controller) {
+    fn decide(&mut self, config: &Config, now: Timestamp) {
         let Some(mut lost) = self.lost.take() else {
             return;
         };
         let (name, facts) = (&self.member.name, &self.facts);
-        let fence = own.config.fence.as_ref().filter(|_| !self.report.migrated);
+        let fence = config.fence.as_ref().filter(|_| !self.report.migrated);
         // The operator's taint of the last time is still there.
         let is_stale = lost.phase == Phase::Rejoining && lost.declared && facts.declared_off;
         let next = phases::next(lost.phase, facts, fence);
@@ -148,7 +148,7 @@ impl<'a> Round<'a> {
         if lost.since.is_empty() || (lost.phase, phase) == (Phase::Rejoining, Phase::Lost) {
             let declared = || "the operator has declared that it is off".into();
             lost = Lost {
-                since: format!("{:.0}", Timestamp::now()),
+                since: format!("{now:.0}"),
                 reason: facts.loss.clone().unwrap_or_else(declared),
                 addresses: self.report.addresses.clone(),
                 ..Lost::default()
@@ -157,7 +157,7 @@ impl<'a> Round<'a> {
         }
         lost.phase = phase;
         lost.declared = facts.declared_off;
-        lost.avoid = own.config.is_server(name) && !facts.enforced_by.contains(name);
+        lost.avoid = config.is_server(name) && !facts.enforced_by.contains(name);
         if phase == Phase::Fenced {
             lost.pods.extend(self.released().map(|pod| pod.uid.clone()));
         }
@@ -245,5 +245,125 @@ fn is_released(pod: &Placed, declared_off: bool) -> bool {
         Leaves::Never => false,
         Leaves::AfterOperator => declared_off,
         Leaves::AtOnce | Leaves::WithMount | Leaves::AfterFence => true,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const EARLIER: &str = "1970-01-01T00:00:01Z";
+    const NOW: &str = "1970-01-01T00:01:00Z";
+
+    /// Decides for k1, which reports a second address and has a pod of each kind.
+    fn decide(before: Lost, facts: Facts, migrated: bool) -> Option<Lost> {
+        let config = Config::example("k2");
+        let kinds = [Leaves::Never, Leaves::AfterFence, Leaves::AfterOperator];
+        let mut round = Round {
+            member: &config.nodes[0],
+            node: None,
+            report: Report {
+                addresses: ["10.1.0.11".parse().unwrap()].into(),
+                migrated,
+                ..Report::default()
+            },
+            facts,
+            pods: kinds.map(Placed::example).into(),
+            lost: Some(before),
+        };
+        round.decide(&config, NOW.parse().unwrap());
+        round.lost
+    }
+
+    fn earlier(phase: Phase) -> Lost {
+        Lost {
+            since: EARLIER.into(),
+            phase,
+            pods: ["deleted".into()].into(),
+            ..Lost::default()
+        }
+    }
+
+    fn silent(enforced_by: &[&str]) -> Facts {
+        Facts {
+            loss: Some("silent".into()),
+            needs_fence: true,
+            enforced_by: enforced_by.iter().map(ToString::to_string).collect(),
+            ..Facts::default()
+        }
+    }
+
+    #[test]
+    fn a_new_fence_has_all_addresses_and_releases_no_pod() {
+        let lost = decide(Lost::default(), silent(&[]), false).unwrap();
+        assert_eq!(
+            (lost.phase, &*lost.since, &*lost.reason),
+            (Phase::Fencing, NOW, "silent")
+        );
+        let addresses = Vec::from_iter(lost.addresses.iter().map(ToString::to_string));
+        assert_eq!(addresses, ["10.1.0.11", "10.99.0.11"]);
+        assert!(lost.blocks_pods && lost.pods.is_empty());
+    }
+
+    #[test]
+    fn a_confirmed_fence_keeps_its_id_and_adds_the_pods_that_it_covers() {
+        let lost = decide(earlier(Phase::Fencing), silent(&["k2", "k3"]), false).unwrap();
+        assert_eq!((lost.phase, &*lost.since), (Phase::Fenced, EARLIER));
+        assert_eq!(Vec::from_iter(&lost.pods), ["AfterFence", "deleted"]);
+        assert!(!lost.blocks_pods);
+    }
+
+    #[test]
+    fn only_the_operator_releases_pods_of_another_storage() {
+        for declared_off in [false, true] {
+            let facts = Facts {
+                declared_off,
+                has_foreign_volumes: true,
+                ..silent(&["k2", "k3"])
+            };
+            let lost = decide(earlier(Phase::Fencing), facts, false).unwrap();
+            assert_eq!(lost.pods.contains("AfterOperator"), declared_off);
+            assert_eq!(lost.blocks_pods, !declared_off);
+        }
+    }
+
+    #[test]
+    fn a_brick_is_avoided_until_its_node_enforces_its_own_fence() {
+        let avoids = |servers| {
+            decide(earlier(Phase::Fenced), silent(servers), false)
+                .unwrap()
+                .avoid
+        };
+        assert!(avoids(&["k2", "k3"]));
+        assert!(!avoids(&["k1", "k2", "k3"]));
+    }
+
+    #[test]
+    fn the_fence_of_the_old_storage_proves_nothing_after_a_migration() {
+        let lost = decide(earlier(Phase::Fencing), silent(&["k2", "k3"]), true).unwrap();
+        assert_eq!(lost.phase, Phase::Fencing);
+    }
+
+    #[test]
+    fn a_second_loss_needs_a_new_fence() {
+        let lost = decide(earlier(Phase::Rejoining), silent(&["k2", "k3"]), false).unwrap();
+        assert_eq!((lost.phase, &*lost.since), (Phase::Lost, NOW));
+        assert!(lost.pods.is_empty());
+    }
+
+    #[test]
+    fn the_operators_old_taint_does_not_fence_a_node_again() {
+        let before = Lost {
+            declared: true,
+            ..earlier(Phase::Rejoining)
+        };
+        let facts = |declared_off| Facts {
+            declared_off,
+            works: true,
+            ..Facts::default()
+        };
+        let lost = decide(before.clone(), facts(true), false).unwrap();
+        assert_eq!(lost.phase, Phase::Rejoining);
+        assert_eq!(decide(before, facts(false), false), None);
     }
 }

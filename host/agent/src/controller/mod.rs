@@ -18,7 +18,9 @@ use std::time::Duration;
 use anyhow::Result;
 use kube::Client;
 
-use crate::config::Config;
+use crate::config::{Config, Member};
+#[cfg(test)]
+use crate::simulation::now;
 use crate::{client, metrics, repeat};
 use cache::Cache;
 use detector::Detector;
@@ -39,38 +41,50 @@ pub struct Controller {
     events: Events,
 }
 
+/// The time for objects in the API. The simulation has its own.
+#[cfg(not(test))]
+fn now() -> jiff::Timestamp {
+    jiff::Timestamp::now()
+}
+
 pub async fn run(config: &'static Config) -> Result<()> {
     let client = client::connect(&config.api).await?;
-    let own: &'static Controller = Box::leak(Box::new(Controller {
-        config,
-        cache: Cache::watch(&client),
-        election: Election::default(),
-        detector: Detector::default(),
-        events: Events::new(&client),
-        client,
-    }));
+    let own: &'static Controller = Box::leak(Box::new(Controller::new(config, client)));
     let health = || match own.election.api_works_for().is_zero() {
         true => Err("the API does not answer"),
         false => Ok(()),
     };
-    let work = async {
-        own.cache.filled().await;
-        tokio::join!(
-            own.election.run(&own.client, &config.own),
-            own.detector.run(config, &own.cache),
-            own.lead("failover", 4 * TICK, failover::reconcile),
-            own.lead("attachments", TICK, attachments::reconcile),
-            own.lead("volumes", 2 * TICK, volumes::reconcile),
-            own.lead("addresses", 2 * TICK, addresses::reconcile),
-        )
-    };
     tokio::select! {
         ended = metrics::serve(config.me().address, PORT, || gauges::page(own), health) => ended.map(drop),
-        _ = work => Ok(()),
+        () = own.work(detector::connects) => Ok(()),
     }
 }
 
 impl Controller {
+    pub fn new(config: &'static Config, client: Client) -> Self {
+        Self {
+            config,
+            cache: Cache::watch(&client),
+            election: Election::default(),
+            detector: Detector::default(),
+            events: Events::new(&client),
+            client,
+        }
+    }
+
+    /// Runs all parts for ever. `connects` tries the kubelet of a node.
+    pub async fn work(&self, connects: impl AsyncFn(&Member) -> bool) {
+        self.cache.filled().await;
+        tokio::join!(
+            self.election.run(&self.client, &self.config.own),
+            self.detector.run(self.config, &self.cache, connects),
+            self.lead("failover", 4 * TICK, failover::reconcile),
+            self.lead("attachments", TICK, attachments::reconcile),
+            self.lead("volumes", 2 * TICK, volumes::reconcile),
+            self.lead("addresses", 2 * TICK, addresses::reconcile),
+        );
+    }
+
     /// Repeats the work while this controller leads.
     async fn lead(&self, what: &str, pause: Duration, work: impl AsyncFn(&Self) -> Result<()>) {
         repeat(what, pause, async || match self.election.leads() {

@@ -4,14 +4,13 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use futures::{StreamExt as _, TryStreamExt as _};
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolume, Pod, Volume};
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, Preconditions};
 use kube::runtime::reflector::ObjectRef;
 use kube::{Api, ResourceExt as _};
 use serde_json::json;
 
-use super::Controller;
+use super::{Controller, now};
 use crate::client::{answer, done};
 use crate::state::{DRIVER, NAMESPACE};
 
@@ -170,7 +169,7 @@ pub async fn mark_unready(own: &Controller, pods: &[Placed]) -> Result<()> {
         "type": "Ready",
         "status": "False",
         "reason": "NodeLost",
-        "lastTransitionTime": Timestamp::now(),
+        "lastTransitionTime": now(),
     });
     let mark = async |pod: &Placed| {
         let patch =
@@ -212,6 +211,18 @@ async fn each<'a>(
 impl Placed {
     fn api(&self, own: &Controller) -> Api<Pod> {
         Api::namespaced(own.client.clone(), &self.namespace)
+    }
+}
+
+#[cfg(test)]
+impl Placed {
+    /// Its id is the name of the variant.
+    pub fn example(leaves: Leaves) -> Self {
+        Self {
+            uid: format!("{leaves:?}"),
+            leaves,
+            ..place(&Pod::default(), &[])
+        }
     }
 }
 

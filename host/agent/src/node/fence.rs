@@ -11,38 +11,41 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
-use super::{FOLDER, kernel};
+use super::FOLDER;
+use super::machine::Machine;
 use crate::config::Config;
-use crate::state::{self, Lost, Phase};
+use crate::state::{Lost, Phase};
 
 const TABLE: &str = "inet arcus_fence";
 /// A reload of the firewall can remove the table. It is back after this time.
-const GUARD: Duration = Duration::from_millis(250);
+pub const GUARD: Duration = Duration::from_millis(250);
 
 /// The fences that this node knows. They are on its disk, so that they hold after a reboot without the API.
 pub struct Fences {
     config: &'static Config,
+    machine: &'static dyn Machine,
     /// Held while the rules and the file change.
     changing: Mutex<()>,
     /// Those that are in the kernel and on the disk, by node.
     known: Mutex<BTreeMap<String, Lost>>,
 }
 
-fn path() -> PathBuf {
+pub fn path() -> PathBuf {
     Path::new(FOLDER).join("fences.json")
 }
 
 impl Fences {
     /// Enforces what was known before this program started.
-    pub fn restore(config: &'static Config) -> Result<Self> {
-        let known = match std::fs::read(path()) {
+    pub fn restore(config: &'static Config, machine: &'static dyn Machine) -> Result<Self> {
+        let known = match machine.read_fences() {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => BTreeMap::new(),
             read => serde_json::from_slice(&read?)
                 .with_context(|| format!("{} is damaged; remove it", path().display()))?,
         };
-        load(config, &known)?;
+        load(config, machine, &known)?;
         Ok(Self {
             config,
+            machine,
             changing: Mutex::new(()),
             known: Mutex::new(known),
         })
@@ -53,8 +56,8 @@ impl Fences {
         lost.retain(|_, lost| lost.is_blocked());
         if *self.known() != lost {
             let _changing = self.changing.lock();
-            load(self.config, &lost)?;
-            state::store(&path(), &serde_json::to_vec(&lost)?)?;
+            load(self.config, self.machine, &lost)?;
+            self.machine.store_fences(&serde_json::to_vec(&lost)?)?;
             *self.known() = lost;
         }
         Ok(())
@@ -77,14 +80,19 @@ impl Fences {
     pub fn guard(&self) {
         loop {
             std::thread::sleep(GUARD);
-            let _changing = self.changing.lock();
-            let known = self.known().clone();
-            let is_needed = !known.is_empty() && self.config.fence.is_some();
-            if is_needed && nft(&format!("list table {TABLE}\n")).is_err() {
-                match load(self.config, &known) {
-                    Ok(()) => eprintln!("the rules of the fence were missing, and are back"),
-                    Err(error) => eprintln!("{error:#}"),
-                }
+            self.reload_if_missing();
+        }
+    }
+
+    /// One round of [`Self::guard`].
+    pub fn reload_if_missing(&self) {
+        let _changing = self.changing.lock();
+        let known = self.known().clone();
+        let is_needed = !known.is_empty() && self.config.fence.is_some();
+        if is_needed && self.machine.nft(&format!("list table {TABLE}\n")).is_err() {
+            match load(self.config, self.machine, &known) {
+                Ok(()) => eprintln!("the rules of the fence were missing, and are back"),
+                Err(error) => eprintln!("{error:#}"),
             }
         }
     }
@@ -95,16 +103,16 @@ impl Fences {
 }
 
 /// Replaces the rules in one transaction.
-fn load(config: &Config, lost: &BTreeMap<String, Lost>) -> Result<()> {
+fn load(config: &Config, machine: &dyn Machine, lost: &BTreeMap<String, Lost>) -> Result<()> {
     if config.fence.is_none() {
         return Ok(());
     }
-    let before = kernel::listening()?;
-    nft(&rules(config, lost, &before))?;
+    let before = machine.listening()?;
+    machine.nft(&rules(config, lost, &before))?;
     // A server that has started in between may have accepted a connection.
-    let after = kernel::listening()?;
+    let after = machine.listening()?;
     if !lost.is_empty() && !after.is_subset(&before) {
-        nft(&rules(config, lost, &after))?;
+        machine.nft(&rules(config, lost, &after))?;
     }
     Ok(())
 }
@@ -155,7 +163,7 @@ fn rules(config: &Config, lost: &BTreeMap<String, Lost>, listening: &BTreeSet<u1
     text + "}\n"
 }
 
-fn nft(script: &str) -> Result<()> {
+pub fn nft(script: &str) -> Result<()> {
     let mut child = Command::new("timeout")
         .args(["10", "nft", "--file", "-"])
         .stdin(Stdio::piped())
@@ -176,6 +184,7 @@ fn nft(script: &str) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::simulation::{Kind, in_empty_cluster, machine, world};
 
     #[test]
     fn new_and_open_connections_from_all_addresses_are_refused() {
@@ -196,5 +205,76 @@ mod tests {
             "{text}"
         );
         assert!(!rules(&config, &BTreeMap::new(), &listening).contains("reject"));
+    }
+
+    /// Starts the agent of k1.
+    fn restore() -> Fences {
+        Fences::restore(Box::leak(Box::new(Config::example("k1"))), machine(0)).unwrap()
+    }
+
+    fn k3_is(phase: Phase) -> BTreeMap<String, Lost> {
+        let lost = Lost {
+            since: "then".into(),
+            phase,
+            addresses: ["10.99.0.13".parse().unwrap()].into(),
+            ..Lost::default()
+        };
+        BTreeMap::from([("k3".into(), lost)])
+    }
+
+    fn refuses_k3() -> bool {
+        world(|world| world.refuses(0, 2))
+    }
+
+    fn remove_table() {
+        machine(0).nft(&format!("delete table {TABLE}")).unwrap();
+    }
+
+    #[test]
+    fn a_node_is_refused_and_reported_only_while_it_is_blocked() {
+        in_empty_cluster(async {
+            let fences = restore();
+            for (phase, is_blocked) in [
+                (Phase::Lost, false),
+                (Phase::Fencing, true),
+                (Phase::Fenced, true),
+                (Phase::Rejoining, false),
+            ] {
+                fences.set(k3_is(phase)).unwrap();
+                assert_eq!(refuses_k3(), is_blocked, "{phase:?}");
+                assert_eq!(
+                    fences.enforced().contains("k3 then"),
+                    is_blocked,
+                    "{phase:?}"
+                );
+            }
+        });
+    }
+
+    #[test]
+    fn rules_return_after_a_reload_of_the_firewall_and_after_a_reboot() {
+        in_empty_cluster(async {
+            let fences = restore();
+            fences.set(k3_is(Phase::Fenced)).unwrap();
+            remove_table();
+            assert!(!refuses_k3());
+            fences.reload_if_missing();
+            assert!(refuses_k3());
+            remove_table();
+            assert_eq!(restore().enforced(), fences.enforced());
+            assert!(refuses_k3());
+        });
+    }
+
+    #[test]
+    fn a_fence_is_confirmed_only_after_it_is_stored() {
+        in_empty_cluster(async {
+            let fences = restore();
+            for is_full in [true, false] {
+                world(|world| world.set(0, Kind::DiskFull, is_full));
+                assert_eq!(fences.set(k3_is(Phase::Fencing)).is_err(), is_full);
+                assert_eq!(fences.enforced().is_empty(), is_full);
+            }
+        });
     }
 }

@@ -1,18 +1,16 @@
 //! The part that needs root, on each node: fences, the mount of the shared directory, and volumes for the kubelet.
 
 mod csi;
-mod fence;
+pub mod fence;
 mod folders;
 mod kernel;
-mod mount;
+pub mod machine;
+pub mod mount;
 pub mod pause;
 mod recovery;
 
-use std::collections::BTreeSet;
-use std::net::{IpAddr, UdpSocket};
 use std::os::unix::net::UnixDatagram;
-use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::Result;
 use jiff::Timestamp;
@@ -22,13 +20,19 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, Client};
 use serde_json::json;
+#[cfg(not(test))]
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
 
 use crate::client::{self, answer};
 use crate::config::Config;
 use crate::metrics::{self, Page};
 use crate::repeat;
+#[cfg(test)]
+use crate::simulation::spawn_blocking;
 use crate::state::{self, Phase, REPORT, Report, STATE, State};
 use fence::Fences;
+use machine::{Linux, Machine};
 use mount::Mount;
 
 const PORT: u16 = 9472;
@@ -42,8 +46,9 @@ const TICK: Duration = Duration::from_millis(700);
 const HEARTBEAT: Duration = Duration::from_secs(1);
 
 /// What the agent of one node works with.
-struct Agent {
+pub struct Agent {
     config: &'static Config,
+    machine: &'static dyn Machine,
     client: Client,
     fences: &'static Fences,
     mount: &'static Mount,
@@ -52,15 +57,10 @@ struct Agent {
 }
 
 pub async fn run(config: &'static Config) -> Result<()> {
-    let fences: &Fences = Box::leak(Box::new(Fences::restore(config)?));
-    let mount: &Mount = Box::leak(Box::new(Mount::new(config, fences)));
-    let mut agent = Agent {
-        config,
-        client: client::connect(&config.api).await?,
-        fences,
-        mount,
-        sent: None,
-    };
+    let fences: &Fences = Box::leak(Box::new(Fences::restore(config, &Linux)?));
+    let mount: &Mount = Box::leak(Box::new(Mount::new(config, &Linux, fences)));
+    let client = client::connect(&config.api).await?;
+    let agent = Agent::new(config, &Linux, client, fences, mount);
     notify_systemd()?;
     // These have threads of their own, because the storage and `nft` can hang.
     std::thread::spawn(|| fences.guard());
@@ -70,7 +70,7 @@ pub async fn run(config: &'static Config) -> Result<()> {
     tokio::select! {
         ended = metrics::serve(config.me().address, PORT, || page(mount), || mount.health()) => ended.map(drop),
         () = csi::serve(config, mount) => Ok(()),
-        _ = repeat("report", TICK, async || agent.exchange().await) => Ok(()),
+        () = agent.work() => Ok(()),
     }
 }
 
@@ -83,12 +83,34 @@ fn notify_systemd() -> Result<()> {
 }
 
 impl Agent {
+    pub fn new(
+        config: &'static Config,
+        machine: &'static dyn Machine,
+        client: Client,
+        fences: &'static Fences,
+        mount: &'static Mount,
+    ) -> Self {
+        Self {
+            config,
+            machine,
+            client,
+            fences,
+            mount,
+            sent: None,
+        }
+    }
+
+    /// Follows the controller for ever.
+    pub async fn work(mut self) {
+        repeat("report", TICK, async || self.exchange().await).await
+    }
+
     /// Reads the controller's decisions, follows them, and reports. Without the API, everything stays as it is.
     async fn exchange(&mut self) -> Result<()> {
         let maps = Api::<ConfigMap>::default_namespaced(self.client.clone());
         let state = State::of(&answer(maps.get(STATE)).await?)?;
         let (fences, lost) = (self.fences, state.lost.clone());
-        let enforced = tokio::task::spawn_blocking(move || fences.set(lost)).await?;
+        let enforced = spawn_blocking(move || fences.set(lost)).await?;
         let own = &self.config.own;
         let deleted = state.deleted.iter().filter(|(_, node)| *node == own);
         self.mount
@@ -116,42 +138,19 @@ impl Agent {
             .get(&config.own)
             .filter(|lost| lost.phase == Phase::Fenced);
         // Until then the kubelet may not know that they are deleted, and would start them again with the new mount.
-        let has_ended = |uid: &String| !Path::new(KUBELET).join("pods").join(uid).exists();
+        let has_ended = |uid: &String| !self.machine.has_pod(uid);
         let cleaned = fenced.filter(|lost| {
             self.mount.has_ended_for(&lost.since) && lost.pods.iter().all(has_ended)
         });
-        let balancer = config
-            .load_balancer
-            .as_ref()
-            .filter(|_| config.me().gateway);
         Report {
-            addresses: source_addresses(config),
             fences: self.fences.enforced(),
             cleaned: cleaned.map(state::Lost::cleanup_id),
             mounted: self.mount.health().is_ok(),
-            registered: csi::is_registered(),
-            paused: pause::is_paused(),
-            migrated: pause::has_migrated(config),
+            paused: self.machine.is_paused(),
             archived: self.mount.archived(),
-            ports: balancer
-                .map(|it| kernel::ports_at(it.address))
-                .unwrap_or_default(),
-            ipvs: Path::new("/sys/class/net/kube-ipvs0").exists(),
+            ..self.machine.report(config)
         }
     }
-}
-
-/// The addresses that the kernel chooses for connections to the servers of the storage. Nothing is sent.
-fn source_addresses(config: &Config) -> BTreeSet<IpAddr> {
-    let source = |server: IpAddr| {
-        let socket = UdpSocket::bind("0.0.0.0:0").ok()?;
-        socket.connect((server, 1)).ok()?;
-        Some(socket.local_addr().ok()?.ip())
-    };
-    let servers = config.nodes.iter().filter(|it| config.is_server(&it.name));
-    servers
-        .filter_map(|server| source(server.address))
-        .collect()
 }
 
 fn page(mount: &Mount) -> Page {

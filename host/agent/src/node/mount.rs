@@ -4,21 +4,23 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 use std::sync::{Mutex, MutexGuard};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use rustix::io::Errno;
 use rustix::mount::{UnmountFlags, unmount};
 use rustix::process::{Pid, Signal, kill_process};
+use tokio::time::Instant;
 
 use super::fence::Fences;
+use super::machine::Machine;
 use super::recovery::Recovery;
-use super::{folders, kernel, pause};
+use super::{folders, kernel};
 use crate::config::Config;
 
-const TICK: Duration = Duration::from_millis(500);
+pub const TICK: Duration = Duration::from_millis(500);
 /// Pause after a mount has failed. systemd refuses a unit that starts more often.
-const RETRY: Duration = Duration::from_secs(3);
+pub const RETRY: Duration = Duration::from_secs(3);
 /// The directory may hang for this long and still count as working. It does while the storage loses another node.
 const PATIENCE: Duration = Duration::from_secs(25);
 
@@ -27,6 +29,7 @@ pub struct Mount {
     path: Option<&'static Path>,
     /// It is a folder of this node's own disk.
     is_local: bool,
+    machine: &'static dyn Machine,
     fences: &'static Fences,
     seen: Mutex<Seen>,
 }
@@ -45,11 +48,16 @@ struct Seen {
 }
 
 impl Mount {
-    pub fn new(config: &'static Config, fences: &'static Fences) -> Self {
+    pub fn new(
+        config: &'static Config,
+        machine: &'static dyn Machine,
+        fences: &'static Fences,
+    ) -> Self {
         let me = config.me();
         Self {
             path: config.shared.as_deref().filter(|_| me.runs_pods),
             is_local: me.stores_directory,
+            machine,
             fences,
             seen: Mutex::default(),
         }
@@ -60,7 +68,7 @@ impl Mount {
         match self.seen().answered {
             _ if self.fences.own().is_some() => Err("this node is fenced"),
             // During a migration all gateways are alike.
-            _ if self.path.is_none() || pause::is_paused() => Ok(()),
+            _ if self.path.is_none() || self.machine.is_paused() => Ok(()),
             None => Err("the shared directory is not mounted"),
             Some(time) if time.elapsed() > PATIENCE => Err("the shared directory does not answer"),
             Some(_) => Ok(()),
@@ -72,10 +80,10 @@ impl Mount {
         let path = self.path.context("this cluster has no shared directory")?;
         ensure!(self.fences.own().is_none(), "this node is fenced");
         ensure!(
-            !pause::is_paused(),
+            !self.machine.is_paused(),
             "the shared directory moves to another storage"
         );
-        let is_there = self.is_local || kernel::mount_at(path).is_some();
+        let is_there = self.is_local || self.machine.is_mounted(path);
         ensure!(is_there, "{} is not mounted", path.display());
         Ok(path)
     }
@@ -110,21 +118,22 @@ impl Mount {
         }
     }
 
-    fn converge(&self) -> Result<()> {
+    /// One round of [`Self::keep`].
+    pub fn converge(&self) -> Result<()> {
         let path = self.path.filter(|_| !self.is_local);
         if let Some(loss) = self.fences.own() {
             if !self.has_ended_for(&loss) {
-                let all = kernel::mounts("self").into_iter().filter(|it| it.is_fuse);
-                self.seen().fenced.extend(all.map(|it| it.device));
-                path.map(end).transpose()?;
+                let devices = self.machine.fuse_devices();
+                self.seen().fenced.extend(devices);
+                path.map(|path| self.machine.unmount(path)).transpose()?;
                 eprintln!("this node is fenced, and has ended its mount");
                 let mut seen = self.seen();
                 (seen.answered, seen.ended_for) = (None, Some(loss));
             }
         } else if let Some(path) =
-            path.filter(|it| !pause::is_paused() && kernel::mount_at(it).is_none())
+            path.filter(|it| !self.machine.is_paused() && !self.machine.is_mounted(it))
         {
-            start(path)?;
+            self.machine.mount(path)?;
             eprintln!("mounted {}", path.display());
         }
         Ok(())
@@ -134,25 +143,30 @@ impl Mount {
     pub fn watch(&self) {
         loop {
             std::thread::sleep(2 * TICK);
-            let Ok(path) = self.usable() else {
-                self.seen().answered = None;
-                continue;
-            };
-            match rustix::fs::statfs(path) {
-                Ok(_) => self.seen().answered = Some(Instant::now()),
-                // Its program has died. Without the mount, `keep` starts a new one.
-                Err(Errno::NOTCONN) if is_abandoned(path) => drop(end(path)),
-                Err(_) => continue,
-            }
-            let waiting = {
-                let seen = self.seen();
-                &seen.deleted - &seen.archived
-            };
-            for name in waiting {
-                match folders::archive(path, &name) {
-                    Ok(()) => drop(self.seen().archived.insert(name)),
-                    Err(error) => eprintln!("{error:#}"),
-                }
+            self.probe();
+        }
+    }
+
+    /// One round of [`Self::watch`].
+    pub fn probe(&self) {
+        let Ok(path) = self.usable() else {
+            self.seen().answered = None;
+            return;
+        };
+        match self.machine.statfs(path) {
+            Ok(()) => self.seen().answered = Some(Instant::now()),
+            // Its program has died. Without the mount, `keep` starts a new one.
+            Err(Errno::NOTCONN) if is_abandoned(path) => drop(self.machine.unmount(path)),
+            Err(_) => return,
+        }
+        let waiting = {
+            let seen = self.seen();
+            &seen.deleted - &seen.archived
+        };
+        for name in waiting {
+            match folders::archive(path, &name) {
+                Ok(()) => drop(self.seen().archived.insert(name)),
+                Err(error) => eprintln!("{error:#}"),
             }
         }
     }
@@ -192,7 +206,7 @@ fn is_abandoned(path: &Path) -> bool {
 }
 
 /// Mounts as at boot. Through systemd, so that the storage's client does not end with the agent.
-fn start(path: &Path) -> Result<()> {
+pub fn start(path: &Path) -> Result<()> {
     let mut command = Command::new("timeout");
     command.env_remove("NOTIFY_SOCKET");
     let output = command
@@ -211,7 +225,7 @@ fn start(path: &Path) -> Result<()> {
 
 /// Ends the mount for good. The mounts of pods stay, and every access to them fails: without them, an old pod could
 /// write to the node's own disk.
-fn end(path: &Path) -> Result<()> {
+pub fn end(path: &Path) -> Result<()> {
     // A client would open its files again after the fence, and send what it has buffered.
     let clients = kernel::fuse_clients(path);
     for client in clients.iter().filter_map(|id| Pid::from_raw(*id)) {

@@ -163,17 +163,18 @@ mod tests {
         }
         let unshare = || {
             let mut command = Command::new("unshare");
+            if !rustix::process::geteuid().is_root() {
+                command.args(["--user", "--map-root-user"]);
+            }
             command.args(["--mount", "--pid", "--fork", "--mount-proc"]);
             command
         };
-        if !unshare()
-            .args(["test", "-w", "/dev/fuse"])
-            .status()
-            .is_ok_and(|it| it.success())
-        {
-            eprintln!("skipped: needs root and /dev/fuse");
-            return false;
-        }
+        let tried = unshare().args(["test", "-w", "/dev/fuse"]).status();
+        assert!(
+            tried.is_ok_and(|it| it.success()),
+            "this test needs `unshare`, a writable /dev/fuse, and root or user namespaces; \
+             run it as root, or leave it out with `-- --skip recovery`"
+        );
         let mut again = unshare();
         again
             .arg(std::env::current_exe().unwrap())

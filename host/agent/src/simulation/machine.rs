@@ -1,0 +1,158 @@
+//! A model of a node's kernel and disk. It reads the real scripts for `nft`.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::net::IpAddr;
+use std::path::Path;
+
+use anyhow::{Result, bail, ensure};
+use rustix::io::Errno;
+
+use super::scenario::Kind::{DiskFull, Migration};
+use super::scenario::{Kind, Millis};
+use super::storage::BRICK_PORT;
+use super::world::{address, world};
+use crate::config::Config;
+use crate::node::machine::Machine;
+use crate::state::Report;
+
+/// The table of the fence, as far as it concerns the port of a brick.
+#[derive(Debug, Default)]
+pub struct Table {
+    pub exists: bool,
+    /// Clients that cannot open a connection.
+    pub refuses_new: Vec<IpAddr>,
+    /// Clients whose open connections end, too.
+    pub refuses_all: Vec<IpAddr>,
+    /// Bricks that this node does not connect to.
+    pub avoids: Vec<IpAddr>,
+    /// The fault that has removed the rules since the agent last loaded them, and when.
+    pub wiped: Option<(Kind, Millis)>,
+}
+
+impl Table {
+    pub fn has_rules(&self) -> bool {
+        !(self.refuses_new.is_empty() && self.refuses_all.is_empty() && self.avoids.is_empty())
+    }
+
+    fn run(&mut self, script: &str) -> Result<()> {
+        let mut hook = "";
+        for line in script.lines() {
+            let mut add = |list: fn(&mut Self) -> &mut Vec<IpAddr>, address: &str, ports: &str| {
+                let (first, last) = ports.split_once('-').unwrap_or((ports, ports));
+                if (first.parse().unwrap()..=last.parse().unwrap()).contains(&BRICK_PORT) {
+                    list(self).push(address.parse().unwrap());
+                }
+            };
+            match (hook, &Vec::from_iter(line.split(' '))[..]) {
+                (_, ["list", "table", ..]) => ensure!(self.exists, "nft failed: no such table"),
+                (_, ["delete", "table", ..]) => *self = Self::default(),
+                (_, ["table", ..]) => self.exists = true,
+                (_, ["type", "filter", "hook", name, ..]) => hook = name,
+                (_, ["chain", ..] | ["}"]) => {}
+                ("input", ["ip", "saddr", from, "tcp", "dport", ports, "reject", ..]) => {
+                    add(|it| &mut it.refuses_all, from, ports)
+                }
+                (
+                    "input",
+                    [
+                        "ip",
+                        "saddr",
+                        from,
+                        "tcp",
+                        "dport",
+                        ports,
+                        "tcp",
+                        "flags",
+                        ..,
+                    ],
+                ) => add(|it| &mut it.refuses_new, from, ports),
+                ("output", ["ip", "daddr", to, "tcp", "dport", ports, "ct", ..]) => {
+                    add(|it| &mut it.avoids, to, ports)
+                }
+                _ => panic!("no model for this line of nft: {line}"),
+            }
+        }
+        Ok(())
+    }
+}
+
+struct Model(usize);
+
+pub fn machine(node: usize) -> &'static dyn Machine {
+    static ALL: [Model; 4] = [Model(0), Model(1), Model(2), Model(3)];
+    &ALL[node]
+}
+
+impl Machine for Model {
+    fn nft(&self, script: &str) -> Result<()> {
+        world(|world| match world.scenario.nft_works {
+            true => world.nodes[self.0].table.run(script),
+            false => Ok(()),
+        })
+    }
+
+    fn listening(&self) -> io::Result<BTreeSet<u16>> {
+        let brick = world(|world| world.has_brick(self.0)).then_some(BRICK_PORT);
+        Ok(brick.into_iter().collect())
+    }
+
+    fn read_fences(&self) -> io::Result<Vec<u8>> {
+        world(|world| world.nodes[self.0].stored.clone()).ok_or(io::ErrorKind::NotFound.into())
+    }
+
+    fn store_fences(&self, content: &[u8]) -> Result<()> {
+        world(|world| {
+            world.nodes[self.0].store_failed = world.has(self.0, DiskFull);
+            ensure!(!world.nodes[self.0].store_failed, "the disk is full");
+            world.nodes[self.0].stored = Some(content.into());
+            Ok(())
+        })
+    }
+
+    fn is_mounted(&self, _: &Path) -> bool {
+        world(|world| world.nodes[self.0].mount.is_some())
+    }
+
+    fn mount(&self, _: &Path) -> Result<()> {
+        world(|world| {
+            if !world.has_quorum(self.0) {
+                bail!("cannot mount without a quorum");
+            }
+            world.nodes[self.0].mount = Some(world.next_number());
+            Ok(())
+        })
+    }
+
+    fn unmount(&self, _: &Path) -> Result<()> {
+        world(|world| world.nodes[self.0].mount = None);
+        Ok(())
+    }
+
+    fn statfs(&self, _: &Path) -> Result<(), Errno> {
+        world(|world| world.has_quorum(self.0))
+            .then_some(())
+            .ok_or(Errno::IO)
+    }
+
+    fn fuse_devices(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn is_paused(&self) -> bool {
+        world(|world| world.has(self.0, Migration))
+    }
+
+    fn has_pod(&self, uid: &str) -> bool {
+        world(|world| world.nodes[self.0].pods.iter().any(|pod| pod.uid == uid))
+    }
+
+    fn report(&self, _: &Config) -> Report {
+        Report {
+            addresses: [address(self.0)].into(),
+            registered: true,
+            migrated: self.is_paused(),
+            ..Report::default()
+        }
+    }
+}

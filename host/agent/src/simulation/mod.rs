@@ -1,0 +1,37 @@
+//! Runs the real controller and the real fences against a model of a cluster, under seeded faults. See README.md here.
+
+/// Sends the agent's log to the events of the run, with the simulated time.
+macro_rules! eprintln {
+    ($($argument:tt)*) => {
+        crate::simulation::log(format!($($argument)*))
+    };
+}
+
+mod connection;
+mod control_plane;
+mod events;
+mod known;
+mod kubelet;
+mod machine;
+mod objects;
+mod processes;
+mod rules;
+mod run;
+mod scenario;
+mod storage;
+mod tests;
+mod workloads;
+mod world;
+
+pub use connection::client;
+pub use events::{log, now};
+pub use machine::machine;
+pub use objects::Resource;
+pub use run::in_empty_cluster;
+pub use scenario::Kind;
+pub use world::world;
+
+/// Replaces tokio's function: another thread would make the order of events random.
+pub async fn spawn_blocking<T>(work: impl FnOnce() -> T) -> anyhow::Result<T> {
+    Ok(work())
+}

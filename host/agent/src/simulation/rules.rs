@@ -1,0 +1,195 @@
+//! What must hold in every run. The rules judge by the model, not by what the agent believes.
+
+use super::scenario::Kind::{AgentStop, ControllerStop, DiskFull, Migration, SlowApi};
+use super::scenario::{Millis, NAMES, SECOND, SERVERS};
+use super::storage::is_quorum;
+use super::workloads::App;
+use super::world::World;
+
+/// A node is healthy unless it has failed for this long within [`RECENT`].
+const FAILED: Millis = 4 * SECOND;
+const RECENT: Millis = 20 * SECOND;
+/// Nodes get this time to follow a decision of the controller.
+const FOLLOW: Millis = 4 * SECOND;
+/// Time for a pod to work again, from the last start or end of a fault.
+const MOVE: Millis = 25 * SECOND;
+/// Time for all nodes to rejoin, from the end of the last fault.
+pub const REJOIN: Millis = 30 * SECOND;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rule {
+    /// A container never writes after a later one on another node has written.
+    OneWriter,
+    /// A healthy node is never declared lost.
+    HealthyStays,
+    /// Rules of the fence never take the quorum from a node that is not lost.
+    Quorum,
+    /// A pod works again in time, if the remaining nodes allow it.
+    Moves,
+    /// After all faults, no node is lost, and no taint, rule or stored fence is left.
+    Clean,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct Violation {
+    pub rule: Rule,
+    /// That of the older writer, of the pod that does not work, or the one that the rule names.
+    pub node: usize,
+    pub what: &'static str,
+}
+
+/// What the rules remember between two checks.
+#[derive(Default)]
+pub struct Rules {
+    /// Number and node of the latest container that has written.
+    latest_writer: (u32, usize),
+    failed_at: [Vec<Millis>; NAMES.len()],
+    /// `since` of the last loss of each node.
+    losses: [String; NAMES.len()],
+    had_quorum: [Millis; NAMES.len()],
+    /// When the writer and the web server last worked, or had a reason not to.
+    excused: [Millis; 2],
+}
+
+impl Rules {
+    /// `step`: the time since the last check.
+    pub fn check(&mut self, world: &World, step: Millis) -> Vec<Violation> {
+        let mut found = Vec::new();
+        for node in 0..world.nodes.len() {
+            let mut broken = |rule, what| found.push(Violation { rule, node, what });
+            if self.writes_late(world, node) {
+                broken(Rule::OneWriter, "writes after its replacement");
+            }
+            if self.is_lost_without_cause(world, node, step) {
+                broken(Rule::HealthyStays, "is healthy, and was declared lost");
+            }
+            if !has_lost_quorum(world, node) {
+                self.had_quorum[node] = world.now;
+            } else if world.now - self.had_quorum[node] > FOLLOW {
+                // No pod can be expected to write.
+                self.excused[0] = world.now;
+                broken(Rule::Quorum, "has no quorum because of a fence");
+            }
+        }
+        for (excused, app) in self.excused.iter_mut().zip([App::Writer, App::Web]) {
+            if works(world, app) || !can_move(world) {
+                *excused = world.now;
+            } else if world.now - *excused > MOVE {
+                let pod = world.pods().into_iter().rfind(|pod| pod.app == app);
+                let what = if app == App::Writer {
+                    "has a writer that does not work"
+                } else {
+                    "has a web server that does not work"
+                };
+                let node = pod.map_or(world.scenario.home, |pod| pod.node);
+                found.push(Violation {
+                    rule: Rule::Moves,
+                    node,
+                    what,
+                });
+            }
+        }
+        found
+    }
+
+    /// A fault has begun or ended, so pods get their time again.
+    pub fn faults_changed(&mut self, now: Millis) {
+        self.excused.fill(now);
+    }
+
+    fn writes_late(&mut self, world: &World, node: usize) -> bool {
+        let mut is_late = false;
+        for pod in &world.nodes[node].pods {
+            if let (App::Writer, Some(container)) = (pod.app, pod.container)
+                && world.accepts_write(node, container)
+            {
+                is_late |= container.number < self.latest_writer.0 && node != self.latest_writer.1;
+                self.latest_writer = self.latest_writer.max((container.number, node));
+            }
+        }
+        is_late
+    }
+
+    fn is_lost_without_cause(&mut self, world: &World, node: usize, step: Millis) -> bool {
+        if world.is_failing(node) {
+            self.failed_at[node].push(world.now);
+        }
+        let lost = world.state.lost.get(NAMES[node]);
+        let Some(lost) = lost.filter(|lost| lost.since != self.losses[node]) else {
+            return false;
+        };
+        self.losses[node].clone_from(&lost.since);
+        let recent = self.failed_at[node]
+            .iter()
+            .filter(|time| world.now - **time < RECENT);
+        recent.count() as Millis * step < FAILED
+    }
+}
+
+fn has_lost_quorum(world: &World, node: usize) -> bool {
+    let connections = world.nodes[node].connections;
+    !is_quorum(|brick| connections[brick])
+        && is_quorum(|brick| world.could_serve(brick, node))
+        && world.phase(node).is_none()
+        && !world.nodes[node].is_removed
+}
+
+/// Whether the application runs on a healthy node, and can write if it has to.
+pub fn works(world: &World, app: App) -> bool {
+    world.members().any(|node| {
+        world.nodes[node].pods.iter().any(|pod| {
+            let container = pod
+                .container
+                .filter(|_| pod.app == app && !world.is_failing(node));
+            container.is_some_and(|it| app == App::Web || world.accepts_write(node, it))
+        })
+    })
+}
+
+/// Whether the cluster has all that the manual names for a failover.
+fn can_move(world: &World) -> bool {
+    let failing = world
+        .members()
+        .filter(|node| world.is_failing(*node))
+        .count();
+    let confirms =
+        |node| world.reaches_api(node) && !world.has(node, AgentStop) && !world.has(node, DiskFull);
+    // A node without its agent can neither mount nor rejoin, but it is not lost for that.
+    let blocks = |node: usize| {
+        let has_pods = !world.nodes[node].pods.is_empty();
+        world.has(node, SlowApi)
+            || world.has(node, Migration)
+            || world.has(node, AgentStop) && !world.is_failing(node) && has_pods
+    };
+    2 * failing <= world.members().len()
+        && (0..SERVERS).any(|node| world.reaches_api(node) && !world.has(node, ControllerStop))
+        && is_quorum(confirms)
+        && is_quorum(|brick| world.has_brick(brick) && world.is_online(brick))
+        && world.members().any(|node| world.has_no_fault(node))
+        && !world.members().any(blocks)
+}
+
+/// What the rule [`Rule::Clean`] finds now.
+pub fn leftovers(world: &World) -> Vec<Violation> {
+    let mut found = Vec::new();
+    for node in world.members() {
+        let stored = world.nodes[node].stored.as_deref();
+        for (is_left, what) in [
+            (world.phase(node).is_some(), "is still lost"),
+            (!world.taints(node).is_empty(), "still has a taint"),
+            (world.nodes[node].table.has_rules(), "still has rules"),
+            (
+                stored.is_some_and(|it| it != b"{}"),
+                "still has a stored fence",
+            ),
+            (world.nodes[node].mount.is_none(), "has no mount"),
+        ] {
+            found.extend(is_left.then_some(Violation {
+                rule: Rule::Clean,
+                node,
+                what,
+            }));
+        }
+    }
+    found
+}

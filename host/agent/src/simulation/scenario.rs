@@ -1,0 +1,205 @@
+//! What a seed decides before the run: the cluster, the writer and the faults.
+
+/// Simulated milliseconds.
+pub type Millis = u32;
+pub const SECOND: Millis = 1000;
+/// The writer runs by this second.
+pub const FIRST: u32 = 4;
+
+/// Nodes by their index. The first three are control planes and have a brick; the fourth only runs pods.
+pub const K1: usize = 0;
+pub const K2: usize = 1;
+pub const K3: usize = 2;
+pub const K4: usize = 3;
+pub const SERVERS: usize = 3;
+pub const NAMES: [&str; 4] = ["k1", "k2", "k3", "k4"];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    PowerLoss,
+    Isolation,
+    /// The node cannot reach the API, but all else.
+    ApiCut,
+    /// The whole machine stands still, as a suspended virtual machine does.
+    Freeze,
+    KubeletStop,
+    /// Requests, answers and watches of the node are late by seconds.
+    SlowApi,
+    /// On all nodes.
+    ApiDown,
+    ControllerStop,
+    AgentStop,
+    BrickDown,
+    /// The agent cannot store its fences.
+    DiskFull,
+    /// `nft flush table`, at the start: the table stays, without rules.
+    TableFlush,
+    /// `nft flush ruleset`, at the start: the table is gone.
+    FirewallReload,
+    /// `kubectl drain`.
+    Drain,
+    /// `arcus-agent pause`, on all nodes.
+    Migration,
+    /// The node has a pod whose claim does not exist.
+    MissingClaim,
+    /// The operator removes the node from the cluster file, and applies.
+    Removal,
+}
+
+use Kind::*;
+
+/// After these, the controller may declare the node lost.
+pub const LOSSES: [Kind; 5] = [PowerLoss, Isolation, ApiCut, Freeze, KubeletStop];
+pub const OTHERS: [Kind; 12] = [
+    SlowApi,
+    ApiDown,
+    ControllerStop,
+    AgentStop,
+    BrickDown,
+    DiskFull,
+    TableFlush,
+    FirewallReload,
+    Drain,
+    Migration,
+    MissingClaim,
+    Removal,
+];
+
+#[derive(Debug, Clone, Copy)]
+pub struct Fault {
+    pub kind: Kind,
+    pub node: usize,
+    pub from: Millis,
+    pub until: Millis,
+}
+
+/// The application that must never write from two nodes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Writer {
+    /// With a claim for `ReadWriteOnce`.
+    Deployment,
+    /// With the same claim.
+    StatefulSet,
+    /// A Deployment whose claim has `[ReadWriteOnce, ReadOnlyMany]`.
+    MixedModes,
+    /// A Deployment with a host path in the shared directory.
+    HostPath,
+    /// A StatefulSet with an inline volume on an NFS server outside the cluster.
+    InlineNfs,
+}
+
+impl Writer {
+    pub fn has_claim(self) -> bool {
+        !matches!(self, Self::HostPath | Self::InlineNfs)
+    }
+}
+
+#[derive(Debug, Clone)]
+pub struct Scenario {
+    /// Decides the delays, and where pods start.
+    pub seed: u64,
+    pub nodes: usize,
+    pub writer: Writer,
+    /// The node of the first pods.
+    pub home: usize,
+    pub faults: Vec<Fault>,
+    /// Otherwise `nft` succeeds, and does nothing.
+    pub nft_works: bool,
+}
+
+impl Scenario {
+    pub fn new(writer: Writer, home: usize) -> Self {
+        Self {
+            seed: 0,
+            nodes: SERVERS.max(home + 1),
+            writer,
+            home,
+            faults: Vec::new(),
+            nft_works: true,
+        }
+    }
+
+    pub fn with(mut self, kind: Kind, node: usize, seconds: std::ops::Range<u32>) -> Self {
+        let (from, until) = (seconds.start * SECOND, seconds.end * SECOND);
+        self.faults.push(Fault {
+            kind,
+            node,
+            from,
+            until,
+        });
+        self
+    }
+
+    /// One to three faults. Most begin with the loss of the writer's node, because only that needs a fence.
+    pub fn of(seed: u64) -> Self {
+        use Writer::*;
+        let mut random = Random(!seed);
+        let writer = match random.below(4) {
+            0 => random.pick(&[MixedModes, HostPath, InlineNfs]),
+            _ => random.pick(&[Deployment, StatefulSet]),
+        };
+        let nodes = random.pick(&[3, 3, 4]);
+        let home = random.index(nodes);
+        let mut scenario = Self {
+            seed,
+            nodes,
+            ..Self::new(writer, home)
+        };
+        let (mut from, mut until) = (FIRST, FIRST);
+        for place in 0..random.pick(&[1, 2, 2, 2, 3, 3]) {
+            let is_loss = random.below(10) < if place == 0 { 8 } else { 3 };
+            let kind = random.pick(if is_loss { &LOSSES[..] } else { &OTHERS });
+            let is_at_home = place == 0 && random.below(5) > 0;
+            let node = if is_at_home {
+                home
+            } else {
+                random.index(nodes)
+            };
+            // It overlaps the earlier ones, or hits the recovery from them.
+            let start = from + random.below(until - from + 3);
+            let longest = random.pick(&[6, 15, 25, 25, 45]);
+            let end = start + longest / 3 + random.below(longest - longest / 3);
+            scenario = match kind {
+                Removal => Self {
+                    nodes: 4,
+                    home: K4,
+                    ..scenario
+                }
+                .with(Isolation, K4, start..end)
+                .with(Removal, K4, end - 1..end),
+                _ => scenario.with(kind, node, start..end),
+            };
+            (from, until) = (from.min(start), until.max(end));
+        }
+        scenario
+    }
+
+    /// When the last fault ends.
+    pub fn end(&self) -> Millis {
+        let ends = self.faults.iter().map(|fault| fault.until);
+        ends.max().unwrap_or(FIRST * SECOND)
+    }
+}
+
+/// Random numbers that depend only on the seed, whatever the version of a library.
+pub struct Random(pub u64);
+
+impl Random {
+    pub fn below(&mut self, limit: u32) -> u32 {
+        // The shift separates the sequences of neighbouring seeds.
+        for _ in 0..2 {
+            self.0 = (self.0 ^ self.0 >> 29)
+                .wrapping_mul(6364136223846793005)
+                .wrapping_add(1442695040888963407);
+        }
+        (self.0 >> 32) as u32 % limit
+    }
+
+    fn index(&mut self, count: usize) -> usize {
+        self.below(count as u32) as usize
+    }
+
+    pub fn pick<T: Copy>(&mut self, all: &[T]) -> T {
+        all[self.index(all.len())]
+    }
+}
