@@ -1,9 +1,11 @@
 //! The faults that the agent is known to have. When one is fixed, its test fails: then remove it here.
 
-use super::rules::{Rule, Violation};
+use serde_json::Value;
+
+use super::rules::{RULES_LEFT, Rule, Violation, WRITER_WAITS};
 use super::scenario::Kind::{self, *};
 use super::scenario::Writer::*;
-use super::scenario::{K1, K2, K4, Millis, NAMES, SERVERS, Scenario};
+use super::scenario::{K1, K2, K3, K4, Millis, NAMES, SERVERS, Scenario};
 use super::storage::is_quorum;
 use super::workloads::App;
 use super::world::World;
@@ -57,14 +59,16 @@ pub const KNOWN: &[Known] = &[
         },
     },
     Known {
-        name: "removing a node lifts its fence",
+        name: "removing a node releases its pods, and lifts its fence",
         rules: &[Rule::OneWriter],
         scenario: || {
             Scenario::new(Deployment, K4)
                 .with(Isolation, K4, 4..24)
                 .with(Removal, K4, 20..21)
         },
-        explains: |world, it| world.nodes[it.node].is_removed && world.phase(it.node).is_none(),
+        explains: |world, it| {
+            world.nodes[it.node].is_removed && world.phase(it.node) != Some(Phase::Fenced)
+        },
     },
     Known {
         name: "a claim with mixed access modes is attached to two nodes",
@@ -99,16 +103,26 @@ pub const KNOWN: &[Known] = &[
         rules: &[Rule::Quorum],
         scenario: || cut_off().with(BrickDown, K2, 4..28),
         explains: |world, it| {
-            let is_lost = |brick| {
-                world
-                    .state
-                    .lost
-                    .get(NAMES[brick])
-                    .is_some_and(|it| it.avoid)
+            let counts =
+                |brick| world.could_serve(brick, it.node) && !world.refuses(brick, it.node);
+            is_quorum(counts) && !world.nodes[it.node].store_failed
+        },
+    },
+    Known {
+        name: "a node rejoins while a server that cannot follow still refuses it",
+        rules: &[Rule::Quorum],
+        scenario: || {
+            Scenario::new(Deployment, K4)
+                .with(PowerLoss, K4, 4..16)
+                .with(AgentStop, K2, 15..34)
+                .with(BrickDown, K3, 26..34)
+        },
+        explains: |world, it| {
+            let has_old_fence = |server: usize| {
+                let stored = world.nodes[server].stored.as_deref().unwrap_or(b"{}");
+                serde_json::from_slice::<Value>(stored).unwrap()[NAMES[it.node]].is_object()
             };
-            is_quorum(|brick| {
-                world.serves(brick, it.node) || world.could_serve(brick, it.node) && is_lost(brick)
-            })
+            has_quorum_without(world, it.node, has_old_fence)
         },
     },
     Known {
@@ -119,9 +133,14 @@ pub const KNOWN: &[Known] = &[
                 .with(PowerLoss, K1, 4..16)
                 .with(DiskFull, K2, 4..30)
         },
-        explains: |world, it| match it.rule {
-            Rule::Clean => it.what == "still has rules" && world.nodes[it.node].store_failed,
-            _ => has_quorum_without(world, it.node, |node| world.nodes[node].store_failed),
+        explains: |world, it| {
+            let has_forgotten = |node: usize| world.nodes[node].store_failed;
+            match it.what {
+                RULES_LEFT => has_forgotten(it.node),
+                _ => {
+                    !world.has_quorum(it.node) && has_quorum_without(world, it.node, has_forgotten)
+                }
+            }
         },
     },
     Known {
@@ -138,7 +157,7 @@ pub const KNOWN: &[Known] = &[
                     && world.phase(node) == Some(Phase::Fenced)
                     && world.attachment(node).is_some()
             };
-            it.what.contains("writer") && world.members().any(holds)
+            it.what == WRITER_WAITS && world.members().any(holds)
         },
     },
 ];

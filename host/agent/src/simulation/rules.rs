@@ -1,10 +1,12 @@
 //! What must hold in every run. The rules judge by the model, not by what the agent believes.
 
+use super::objects::Resource;
 use super::scenario::Kind::{AgentStop, ControllerStop, DiskFull, Migration, SlowApi};
 use super::scenario::{Millis, NAMES, SECOND, SERVERS};
 use super::storage::is_quorum;
 use super::workloads::App;
 use super::world::World;
+use crate::state::lease_name;
 
 /// A node is healthy unless it has failed for this long within [`RECENT`].
 const FAILED: Millis = 4 * SECOND;
@@ -15,6 +17,9 @@ const FOLLOW: Millis = 4 * SECOND;
 const MOVE: Millis = 25 * SECOND;
 /// Time for all nodes to rejoin, from the end of the last fault.
 pub const REJOIN: Millis = 30 * SECOND;
+
+pub const RULES_LEFT: &str = "still has rules";
+pub const WRITER_WAITS: &str = "has a writer that does not work";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rule {
@@ -77,7 +82,7 @@ impl Rules {
             } else if world.now - *excused > MOVE {
                 let pod = world.pods().into_iter().rfind(|pod| pod.app == app);
                 let what = if app == App::Writer {
-                    "has a writer that does not work"
+                    WRITER_WAITS
                 } else {
                     "has a web server that does not work"
                 };
@@ -159,6 +164,7 @@ fn can_move(world: &World) -> bool {
         let has_pods = !world.nodes[node].pods.is_empty();
         world.has(node, SlowApi)
             || world.has(node, Migration)
+            || has_reported_migration(world, node)
             || world.has(node, AgentStop) && !world.is_failing(node) && has_pods
     };
     2 * failing <= world.members().len()
@@ -169,6 +175,14 @@ fn can_move(world: &World) -> bool {
         && !world.members().any(blocks)
 }
 
+/// A node that is lost during a migration has no fence, so its pods wait for the operator.
+fn has_reported_migration(world: &World, node: usize) -> bool {
+    let lease = world
+        .objects
+        .get(Resource::Leases, &lease_name(NAMES[node]));
+    lease.is_ok_and(|lease| lease.text.contains(r#"\"migrated\":true"#))
+}
+
 /// What the rule [`Rule::Clean`] finds now.
 pub fn leftovers(world: &World) -> Vec<Violation> {
     let mut found = Vec::new();
@@ -177,7 +191,7 @@ pub fn leftovers(world: &World) -> Vec<Violation> {
         for (is_left, what) in [
             (world.phase(node).is_some(), "is still lost"),
             (!world.taints(node).is_empty(), "still has a taint"),
-            (world.nodes[node].table.has_rules(), "still has rules"),
+            (world.nodes[node].table.has_rules(), RULES_LEFT),
             (
                 stored.is_some_and(|it| it != b"{}"),
                 "still has a stored fence",

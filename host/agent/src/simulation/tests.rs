@@ -8,10 +8,10 @@ use super::known::KNOWN;
 use super::rules::Rule;
 use super::run::{Outcome, run};
 use super::scenario::Kind::*;
-use super::scenario::{K1, K3, LOSSES, NAMES, OTHERS, Scenario, Writer};
+use super::scenario::{K1, K2, K3, LOSSES, NAMES, OTHERS, Scenario, Writer};
 
 /// Without `ARCUS_SEEDS`.
-const SEEDS: Range<u64> = 0..50;
+const SEEDS: Range<u64> = 0..70;
 /// No seed starts after this many failures.
 const MOST_FAILURES: usize = 10;
 
@@ -103,12 +103,7 @@ fn known_faults_still_break_their_rule() {
 #[test]
 fn without_nft_a_fenced_node_keeps_writing() {
     let scenario = Scenario::new(Writer::Deployment, K1).with(ApiCut, K1, 4..26);
-    let fenced = run(scenario.clone());
-    assert!(
-        fenced.violation.is_none() && fenced.known.is_empty(),
-        "{}",
-        fenced.events.join("\n")
-    );
+    assert_survives(scenario.clone());
     let open = run(Scenario {
         nft_works: false,
         ..scenario
@@ -116,6 +111,36 @@ fn without_nft_a_fenced_node_keeps_writing() {
     assert_eq!(
         open.violation.map(|it| (it.rule, it.node)),
         Some((Rule::OneWriter, K1))
+    );
+}
+
+/// Seeds rarely have faults that last until Kubernetes gives up on the node.
+#[test]
+fn without_a_confirmed_fence_the_volume_stays_attached() {
+    for writer in [Writer::Deployment, Writer::StatefulSet] {
+        assert_survives(Scenario::new(writer, K1).with(ApiCut, K1, 4..68).with(
+            AgentStop,
+            K2,
+            4..68,
+        ));
+    }
+}
+
+#[test]
+fn a_node_that_is_lost_during_a_migration_returns() {
+    assert_survives(
+        Scenario::new(Writer::Deployment, K1)
+            .with(Migration, K1, 4..8)
+            .with(PowerLoss, K1, 6..40),
+    );
+}
+
+fn assert_survives(scenario: Scenario) {
+    let outcome = run(scenario);
+    assert!(
+        outcome.violation.is_none() && outcome.known.is_empty(),
+        "{}",
+        outcome.events.join("\n")
     );
 }
 
