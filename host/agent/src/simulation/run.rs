@@ -186,16 +186,19 @@ impl World {
             (TableFlush, true) if runs && node.table.exists => node.table = wiped(true),
             (FirewallReload, true) if runs => node.table = wiped(false),
             (MissingClaim, true) => self.create_pod(App::Broken, index),
-            (MissingClaim, false) => {
-                for pod in self
-                    .pods()
-                    .iter()
-                    .filter(|pod| pod.app == App::Broken && pod.node == index)
-                {
-                    self.objects.remove(Resource::Pods, &pod.name).unwrap();
-                }
-            }
+            (MissingClaim, false) => self.remove_pods(index, App::Broken),
+            (ForceDelete, true) => self.remove_pods(index, App::Writer),
             _ => {}
+        }
+    }
+
+    fn remove_pods(&mut self, node: usize, app: App) {
+        for pod in self
+            .pods()
+            .iter()
+            .filter(|pod| pod.app == app && pod.node == node)
+        {
+            self.objects.remove(Resource::Pods, &pod.name).unwrap();
         }
     }
 

@@ -44,6 +44,8 @@ pub enum Kind {
     MissingClaim,
     /// The operator removes the node from the cluster file, and applies.
     Removal,
+    /// `kubectl delete --force` of the writer. No seed has it: only a claim can be safe from that.
+    ForceDelete,
 }
 
 use Kind::*;

@@ -114,15 +114,16 @@ fn without_nft_a_fenced_node_keeps_writing() {
     );
 }
 
-/// Seeds rarely have faults that last until Kubernetes gives up on the node.
+/// Kubernetes gives up on the node, and the replacement waits on k3, whose agent would mount the volume.
 #[test]
 fn without_a_confirmed_fence_the_volume_stays_attached() {
     for writer in [Writer::Deployment, Writer::StatefulSet] {
-        assert_survives(Scenario::new(writer, K1).with(ApiCut, K1, 4..68).with(
-            AgentStop,
-            K2,
-            4..68,
-        ));
+        let scenario = Scenario::new(writer, K1)
+            .with(ApiCut, K1, 4..54)
+            .with(AgentStop, K2, 4..54)
+            .with(Drain, K2, 4..54)
+            .with(ForceDelete, K1, 20..21);
+        assert_survives(scenario);
     }
 }
 
