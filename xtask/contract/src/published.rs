@@ -11,7 +11,7 @@ use wit_parser::{Resolve, SourceMap, TypeDefKind};
 use crate::page::wit;
 
 /// The folder of each released contract and the SHA-256 of its files, oldest first.
-const FROZEN: [(&str, &str); 2] = [
+const FROZEN: [(&str, &str); 3] = [
     (
         "v0.1-release-1",
         "f49054b760df727bc657b3fec1a3f3fd371d72360a06e6940fa23c87760865b7",
@@ -19,6 +19,10 @@ const FROZEN: [(&str, &str); 2] = [
     (
         "v0.1",
         "0bb299c02a5f18d2262caa741fa79a84246a86c2c8cff5c9edecd94684482d18",
+    ),
+    (
+        "v0.2",
+        "83a69fc8cf6301af2e52c0ac71213e7891b859cdb09a280c5db2273b80331977",
     ),
 ];
 
@@ -44,7 +48,14 @@ pub fn check(wit: &Path) -> Result<()> {
         );
     }
     let [.., (last, _)] = FROZEN;
-    let lost = lost(read(&wit.join(last))?, read(wit)?)?;
+    let (released, today) = (read(&wit.join(last))?, read(wit)?);
+    // Built plugins have the exact types of their version, so even an addition breaks them.
+    let (then, now) = (definitions(&released), definitions(&today));
+    ensure!(
+        then == now || package(&then) != package(&now),
+        "wit/ differs from wit/{last}/, which is released, but has its version; start a new contract (wit/README.md)"
+    );
+    let lost = lost(released, today)?;
     ensure!(
         lost.is_empty(),
         "wit/ removes or changes these parts of wit/{last}/, which breaks its plugins; only add (docs/versions-of-the-contract.md):\n{}",
@@ -73,6 +84,21 @@ fn digest(files: &Files) -> String {
         hash.update(format!("{name}\0{text}\0"));
     }
     format!("{:x}", hash.finalize())
+}
+
+/// The lines without comments.
+fn definitions(files: &Files) -> Vec<&str> {
+    let lines = files.iter().flat_map(|(_, text)| text.lines());
+    lines
+        .map(str::trim)
+        .filter(|line| !line.is_empty() && !line.starts_with("//"))
+        .collect()
+}
+
+/// The line with the name and the version.
+fn package<'a>(lines: &[&'a str]) -> Option<&'a str> {
+    let mut lines = lines.iter().copied();
+    lines.find(|line| line.starts_with("package ") && line.ends_with(';'))
 }
 
 /// The parts of the old contract that the new one does not have.
@@ -201,23 +227,51 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_changed_contract_of_a_release_is_refused() {
+    /// The released contracts, and the last one again as today's.
+    fn released() -> tempfile::TempDir {
         let copy = tempfile::tempdir().unwrap();
-        for folder in ["", "v0.1", "v0.1-release-1"] {
-            let target = copy.path().join(folder);
+        let [.., (last, _)] = FROZEN;
+        let folders = FROZEN.map(|(name, _)| (name, name));
+        for (from, to) in folders.into_iter().chain([(last, "")]) {
+            let target = copy.path().join(to);
             fs::create_dir_all(&target).unwrap();
-            for (path, text) in read(&crate::root().join("wit").join(folder)).unwrap() {
+            for (path, text) in read(&crate::root().join("wit").join(from)).unwrap() {
                 fs::write(target.join(path.file_name().unwrap()), text).unwrap();
             }
         }
-        check(copy.path()).unwrap();
-        let log = copy.path().join("v0.1/log.wit");
-        fs::write(&log, fs::read_to_string(&log).unwrap() + "\n").unwrap();
-        let error = check(copy.path()).unwrap_err().to_string();
-        assert!(
-            error.starts_with("wit/v0.1/ belongs to a release"),
-            "{error}"
-        );
+        copy
+    }
+
+    /// Replaces a text in all files of a folder.
+    fn replace(folder: &Path, from: &str, to: &str) {
+        for (path, text) in read(folder).unwrap() {
+            fs::write(path, text.replace(from, to)).unwrap();
+        }
+    }
+
+    #[test]
+    fn a_changed_contract_of_a_release_is_refused() {
+        for (name, _) in FROZEN {
+            let wit = released();
+            replace(&wit.path().join(name), "/// ", "///  ");
+            let error = check(wit.path()).unwrap_err().to_string();
+            let expected = format!("wit/{name}/ belongs to a release");
+            assert!(error.starts_with(&expected), "{error}");
+        }
+    }
+
+    #[test]
+    fn an_addition_needs_a_new_version_and_a_comment_does_not() {
+        let copy = released();
+        let wit = copy.path();
+        let error = || check(wit).unwrap_err().to_string();
+        replace(wit, "/// ", "///  ");
+        check(wit).unwrap();
+        replace(wit, "retryable: bool,", "retryable: bool, url: string,");
+        assert!(error().contains("start a new contract"), "{}", error());
+        replace(wit, "arcus:plugin@0.", "arcus:plugin@9.");
+        check(wit).unwrap();
+        replace(wit, "retryable: bool,", "");
+        assert!(error().contains("retryable: bool"), "{}", error());
     }
 }
