@@ -188,6 +188,20 @@ fn a_plugin_without_the_sdk_is_one_like_any_other() {
                 .all(|trial| trial["outcome"]["result"] == "passed"),
         "{trials:#?}"
     );
+    // Without permission to write, no apply completes. That is no success, although no test can name the fault.
+    let manifest = desk.folder.read("manifest.toml");
+    desk.folder.write(
+        "manifest.toml",
+        &manifest.replace("write = [\"/srv/wat", "write = [\"/srv/other"),
+    );
+    let built = desk.run(&["plugin", "build", "--module", "plugin.wasm"]);
+    assert_eq!(built.code, 0, "{built:?}");
+    let tried = desk.run(&["plugin", "test", "storage-wat.wasm"]);
+    tried.must_fail(6, "plugin.tests-skipped");
+    assert_eq!(
+        tried.json()["trials"].as_array().unwrap().len(),
+        trials.len()
+    );
     // A file that is no module, then a module without the exports of its concern.
     std::fs::write(desk.folder.path().join("text.wasm"), "(module)").unwrap();
     desk.refused(

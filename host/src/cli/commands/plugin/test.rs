@@ -42,17 +42,20 @@ pub fn run(context: &Context, args: &PluginTest) -> Result<(), Fault> {
         failed,
         skipped
     ));
-    if failed == 0 {
-        return Ok(());
+    if failed > 0 {
+        let message = format!("{failed} of {} tests failed", all.len());
+        return Err(Fault::new(Kind::Verification, "plugin.not-conforming", message).help(
+            "the output above shows the reasons; `arcus_sdk::properties!` runs the same tests natively",
+        ));
     }
-    Err(Fault::new(
-        Kind::Verification,
-        "plugin.not-conforming",
-        format!("{failed} of {} tests failed", all.len()),
-    )
-    .help(
-        "the output above shows the reasons; `arcus_sdk::properties!` runs the same tests natively",
-    ))
+    // The skipped apply may have failed because of a fault in the plugin.
+    if skipped > 0 {
+        let message = format!("{skipped} of {} tests could not run", all.len());
+        return Err(Fault::new(Kind::Verification, "plugin.tests-skipped", message).help(
+            "describe the machines and the plugin's commands with `--world FILE`; see docs/plugin-test.md",
+        ));
+    }
+    Ok(())
 }
 
 fn describe(path: &Path) -> Result<Description, Fault> {
