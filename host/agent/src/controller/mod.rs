@@ -11,6 +11,8 @@ mod gauges;
 mod nodes;
 mod phases;
 mod pods;
+#[cfg(test)]
+mod released;
 mod volumes;
 
 use std::time::Duration;
