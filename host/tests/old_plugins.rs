@@ -9,9 +9,10 @@ use std::path::{Path, PathBuf};
 use common::{Folder, Ran};
 
 /// Each release with its two plugins. The operator approved the first, and an approver signed the second.
-const RELEASES: [(u8, [&str; 2]); 2] = [
+const RELEASES: [(u8, [&str; 2]); 3] = [
     (1, ["storage-frozen", "network-mesh"]),
     (2, ["storage-share", "network-mesh"]),
+    (3, ["storage-share", "network-mesh"]),
 ];
 
 fn fixtures(release: u8) -> PathBuf {

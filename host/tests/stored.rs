@@ -1,4 +1,4 @@
-//! The files that release 2 stored open whole. Newer or damaged files are errors, and stay as they are.
+//! The files that the releases stored open whole. Newer or damaged files are errors, and stay as they are.
 
 mod common;
 
@@ -6,24 +6,28 @@ use std::fs;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
+use arcus_bundle::{Bundle, Index, Writer};
 use common::{Folder, Ran};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
+/// Release 1 has other fixtures, and its tests are in `release_1.rs`.
+const RELEASES: [u8; 2] = [2, 3];
+const LAST: u8 = RELEASES[RELEASES.len() - 1];
 const APPLIED: &str = ".arcus/applied-5d1f7c32-9b64-4e0a-8c27-3a6e1f0b9d44.yaml";
 
-fn fixture(name: &str) -> PathBuf {
-    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures/release-2");
-    fixtures.join(name)
+fn fixture(release: u8, name: &str) -> PathBuf {
+    let path = format!("../tests/fixtures/release-{release}/{name}");
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
 }
 
-fn text(name: &str) -> String {
-    fs::read_to_string(fixture(name)).unwrap()
+fn text(release: u8, name: &str) -> String {
+    fs::read_to_string(fixture(release, name)).unwrap()
 }
 
-/// What release 2 printed.
-fn printed(name: &str) -> Value {
-    serde_json::from_str(&text(&format!("output/{name}.json"))).unwrap()
+/// What a release printed.
+fn printed(release: u8, name: &str) -> Value {
+    serde_json::from_str(&text(release, &format!("output/{name}.json"))).unwrap()
 }
 
 fn private_folder(path: &Path) {
@@ -43,23 +47,29 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// The operator's folder as release 2 left it.
-fn small() -> Folder {
-    let folder = Folder::with(&text("small/cluster.yaml"));
+/// The operator's folder as a release left it.
+fn small(release: u8) -> Folder {
+    let folder = Folder::with(&text(release, "small/cluster.yaml"));
     for from in ["small/dot-arcus", "migration/dot-arcus"] {
-        copy(&fixture(from), &folder.path().join(".arcus"));
+        copy(&fixture(release, from), &folder.path().join(".arcus"));
     }
     folder
 }
 
+/// Moves the node whose address ends with `last` to a closed port of this machine.
+fn at_closed_port(file: &str, last: u8) -> String {
+    let address = format!("address: 10.94.0.{last},");
+    let closed = format!("{address} ssh: {{ address: 127.99.0.{last}, port: 9 }},");
+    assert!(file.contains(&address));
+    file.replace(&address, &closed)
+}
+
 /// As [`small`], with nodes at closed ports of this machine.
-fn without_nodes() -> Folder {
-    let folder = small();
+fn without_nodes(release: u8) -> Folder {
+    let folder = small(release);
     let mut file = folder.read("cluster.yaml");
     for last in [11, 12] {
-        let address = format!("address: 10.94.0.{last},");
-        let closed = format!("{address} ssh: {{ address: 127.99.0.{last}, port: 9 }},");
-        file = file.replace(&address, &closed);
+        file = at_closed_port(&file, last);
     }
     folder.write("cluster.yaml", &file);
     folder
@@ -70,8 +80,8 @@ fn json(folder: &Folder, words: &[&str]) -> Ran {
 }
 
 /// Path of the journal of the apply.
-fn journal() -> String {
-    let run = &printed("log")["runs"][0]["run"];
+fn journal(release: u8) -> String {
+    let run = &printed(release, "log")["runs"][0]["run"];
     format!(".arcus/runs/{}.jsonl", run.as_str().unwrap())
 }
 
@@ -96,71 +106,125 @@ fn assert_has(now: &Value, then: &Value, path: &str) {
 }
 
 #[test]
-fn cluster_files_of_release_2_are_valid() {
-    let examples = fs::read_dir(fixture("examples")).unwrap();
-    let mut paths: Vec<PathBuf> = examples.map(|entry| entry.unwrap().path()).collect();
-    assert_eq!(paths.len(), 12);
-    let others = [
-        "init/cluster.yaml",
-        "migration/cluster.yaml",
-        "migration/migrating.yaml",
-    ];
-    paths.extend(others.map(fixture));
-    for path in paths {
-        let file = fs::read_to_string(&path).unwrap();
-        let ran = json(&Folder::with(&file), &["validate"]);
-        assert_eq!(ran.code, 0, "{}: {ran:?}", path.display());
-        let lines = file.lines().map(str::trim_start);
-        let nodes = lines.filter(|line| line.starts_with("- { name:")).count();
-        assert_eq!(ran.json()["cluster"]["nodes"], nodes, "{}", path.display());
-    }
-    let now = json(&small(), &["validate"]).json();
-    assert_has(&now["cluster"], &printed("validate")["cluster"], "cluster");
-}
-
-#[test]
-fn journals_of_release_2_open_whole() {
-    let folder = small();
-    assert_has(&json(&folder, &["log"]).json(), &printed("log"), "log");
-    for name in ["log-apply", "log-drill"] {
-        let then = printed(name);
-        assert!(then["entries"].as_array().unwrap().len() > 4);
-        let now = json(&folder, &["log", then["run"].as_str().unwrap()]);
-        assert_has(&now.json(), &then, name);
+fn cluster_files_of_the_releases_are_valid() {
+    for release in RELEASES {
+        let examples = fs::read_dir(fixture(release, "examples")).unwrap();
+        let mut paths: Vec<PathBuf> = examples.map(|entry| entry.unwrap().path()).collect();
+        assert_eq!(paths.len(), 12);
+        let others = [
+            "init/cluster.yaml",
+            "migration/cluster.yaml",
+            "migration/migrating.yaml",
+        ];
+        paths.extend(others.map(|name| fixture(release, name)));
+        for path in paths {
+            let file = fs::read_to_string(&path).unwrap();
+            let ran = json(&Folder::with(&file), &["validate"]);
+            assert_eq!(ran.code, 0, "{}: {ran:?}", path.display());
+            let lines = file.lines().map(str::trim_start);
+            let nodes = lines.filter(|line| line.starts_with("- { name:")).count();
+            assert_eq!(ran.json()["cluster"]["nodes"], nodes, "{}", path.display());
+        }
+        let now = json(&small(release), &["validate"]).json();
+        assert_has(
+            &now["cluster"],
+            &printed(release, "validate")["cluster"],
+            "cluster",
+        );
     }
 }
 
 #[test]
-fn the_report_has_the_verification_runs_and_drills_of_release_2() {
-    let (now, then) = (json(&small(), &["report"]).json(), printed("report"));
-    assert!(then["verification"].is_object() && then["drills"][0].is_object());
-    for key in [
-        "cluster",
-        "nodes",
-        "addresses",
-        "verification",
-        "runs",
-        "drills",
-    ] {
-        assert_has(&now[key], &then[key], key);
+fn journals_of_the_releases_open_whole() {
+    for release in RELEASES {
+        let folder = small(release);
+        assert_has(
+            &json(&folder, &["log"]).json(),
+            &printed(release, "log"),
+            "log",
+        );
+        for name in ["log-apply", "log-drill"] {
+            let then = printed(release, name);
+            assert!(then["entries"].as_array().unwrap().len() > 4);
+            let now = json(&folder, &["log", then["run"].as_str().unwrap()]);
+            assert_has(&now.json(), &then, name);
+        }
     }
 }
 
 #[test]
-fn the_last_applied_file_of_release_2_describes_its_nodes() {
-    let folder = small();
-    let dir = cap_std::fs::Dir::open_ambient_dir(folder.path(), cap_std::ambient_authority());
-    let dir = dir.unwrap();
-    let file = arcus_cluster::File::read(&dir, "cluster.yaml").unwrap();
-    let (path, last) = arcus_engine::last_applied(&dir, &file.cluster().unwrap()).unwrap();
-    assert_eq!(path, APPLIED);
-    assert_eq!(last.node("two").unwrap().node.address, "10.94.0.12");
+fn the_report_has_the_verification_runs_and_drills_of_a_release() {
+    for release in RELEASES {
+        let (now, then) = (
+            json(&small(release), &["report"]).json(),
+            printed(release, "report"),
+        );
+        assert!(then["verification"].is_object() && then["drills"][0].is_object());
+        for key in [
+            "cluster",
+            "nodes",
+            "addresses",
+            "verification",
+            "runs",
+            "drills",
+        ] {
+            assert_has(&now[key], &then[key], key);
+        }
+    }
+}
+
+#[test]
+fn the_last_applied_file_of_a_release_describes_its_nodes() {
+    for release in RELEASES {
+        let folder = small(release);
+        let dir = cap_std::fs::Dir::open_ambient_dir(folder.path(), cap_std::ambient_authority());
+        let dir = dir.unwrap();
+        let file = arcus_cluster::File::read(&dir, "cluster.yaml").unwrap();
+        let (path, last) = arcus_engine::last_applied(&dir, &file.cluster().unwrap()).unwrap();
+        assert_eq!(path, APPLIED);
+        assert_eq!(last.node("two").unwrap().node.address, "10.94.0.12");
+    }
+}
+
+/// The index of a bundle of release 3. Its archives are too large for a fixture.
+fn bundle_index() -> Value {
+    let end = fs::read(fixture(3, "bundle/end")).unwrap();
+    serde_json::from_slice(&end[..end.len() - 24]).unwrap()
+}
+
+#[test]
+fn the_index_of_a_bundle_of_release_3_opens_whole() {
+    // It finds the index, and misses only the first archive.
+    let error = Bundle::open(&fixture(3, "bundle/end")).unwrap_err();
+    assert_eq!(error.to_string(), "it is damaged after byte 0");
+    let stored = bundle_index();
+    let index: Index = serde_json::from_value(stored.clone()).unwrap();
+    assert_has(&serde_json::to_value(index).unwrap(), &stored, "index");
+}
+
+/// A plugin that needs one more package or image would make the bundles at offline sites useless.
+#[test]
+fn a_bundle_of_release_3_still_fits_its_cluster_file() {
+    let mut file = text(3, "bundle/cluster.yaml");
+    for last in [31, 32] {
+        file = at_closed_port(&file, last);
+    }
+    let folder = Folder::with(&file);
+    let mut index: Index = serde_json::from_value(bundle_index()).unwrap();
+    index.pieces.clear();
+    let writer = Writer::create(&folder.path().join("b"), index);
+    writer.unwrap().finish().unwrap();
+    // It continues to the nodes, which do not answer.
+    let ran = json(&folder, &["plan", "--bundle", "b"]);
+    assert_eq!(ran.code, 4, "{ran:?}");
+    folder.write("cluster.yaml", &file.replace("1.34.3", "1.34.2"));
+    json(&folder, &["plan", "--bundle", "b"]).must_fail(3, "bundle.other-cluster");
 }
 
 /// `known_hosts` pins the recorded keys for the closed ports, and `accepted` is the operator's record.
-fn status_with_keys(accepted: &str) -> Ran {
-    let folder = without_nodes();
-    let mut pins = text("small/known_hosts");
+fn status_with_keys(release: u8, accepted: &str) -> Ran {
+    let folder = without_nodes(release);
+    let mut pins = text(release, "small/known_hosts");
     for last in [11, 12] {
         pins = pins.replace(&format!("10.94.0.{last}"), &format!("[127.99.0.{last}]:9"));
     }
@@ -178,29 +242,31 @@ fn status_with_keys(accepted: &str) -> Ran {
 }
 
 #[test]
-fn host_keys_that_release_2_accepted_stay_accepted() {
-    let stored = text("small/accepted-host-keys.json");
-    let ran = status_with_keys(&stored);
-    assert_eq!(
-        ran.json()["nodes"]["one"]["trouble"]["code"],
-        "node.refused",
-        "{ran:?}"
-    );
+fn host_keys_that_a_release_accepted_stay_accepted() {
+    for release in RELEASES {
+        let stored = text(release, "small/accepted-host-keys.json");
+        let ran = status_with_keys(release, &stored);
+        assert_eq!(
+            ran.json()["nodes"]["one"]["trouble"]["code"],
+            "node.refused",
+            "{ran:?}"
+        );
 
-    let mut record: Value = serde_json::from_str(&stored).unwrap();
-    record["keys"].as_array_mut().unwrap().pop();
-    status_with_keys(&record.to_string()).must_fail(3, "trust.not-accepted");
+        let mut record: Value = serde_json::from_str(&stored).unwrap();
+        record["keys"].as_array_mut().unwrap().pop();
+        status_with_keys(release, &record.to_string()).must_fail(3, "trust.not-accepted");
 
-    let ran = status_with_keys(r#"{"format":2,"hosts":[]}"#);
-    ran.must_fail(3, "trust.unusable-record");
-    assert!(ran.err.contains("newer Arcus"), "{ran:?}");
+        let ran = status_with_keys(release, r#"{"format":2,"hosts":[]}"#);
+        ran.must_fail(3, "trust.unusable-record");
+        assert!(ran.err.contains("newer Arcus"), "{ran:?}");
+    }
 }
 
 #[test]
 fn newer_and_damaged_files_stop_commands_and_stay() {
     let newer = "{\"format\":2,\"other\":[]}\n";
-    let journal = journal();
-    let unknown_end = small().read(&journal) + "{\"event\":\"unknown\"}\n";
+    let journal = journal(LAST);
+    let unknown_end = small(LAST).read(&journal) + "{\"event\":\"unknown\"}\n";
     for (name, content, code) in [
         (&*journal, newer, "state.newer"),
         (&*journal, &*unknown_end, "state.unreadable"),
@@ -213,7 +279,7 @@ fn newer_and_damaged_files_stop_commands_and_stay() {
         (".arcus/asked.json", newer, "state.newer"),
         (".arcus/artifacts.json", newer, "state.newer"),
     ] {
-        let folder = without_nodes();
+        let folder = without_nodes(LAST);
         folder.write(name, content);
         for words in [&["report"][..], &["verify"], &["apply", "--yes"]] {
             let ran = json(&folder, words);
@@ -235,27 +301,30 @@ fn the_log_lists_readable_runs_and_reports_the_others() {
         ("{\"format\":2}\n", "state.newer"),
         ("text\n", "log.unreadable"),
     ] {
-        let folder = small();
+        let folder = small(LAST);
         folder.write(".arcus/runs/other.jsonl", content);
         let ran = json(&folder, &["log"]);
         ran.must_fail(3, code);
-        assert_has(&ran.json()["runs"], &printed("log")["runs"], "runs");
+        assert_has(&ran.json()["runs"], &printed(LAST, "log")["runs"], "runs");
         json(&folder, &["log", "other"]).must_fail(3, code);
     }
 }
 
 #[test]
 fn cut_journals_damaged_caches_and_files_without_a_version_open() {
-    let folder = small();
-    for name in [&*journal(), ".arcus/verified.json"] {
+    let folder = small(LAST);
+    for name in [&*journal(LAST), ".arcus/verified.json"] {
         let content = folder.read(name);
         assert!(content.contains("\"format\":1,"));
         folder.write(name, &content.replace("\"format\":1,", ""));
     }
-    folder.write(&journal(), &(folder.read(&journal()) + "{\"event\":\"int"));
+    folder.write(
+        &journal(LAST),
+        &(folder.read(&journal(LAST)) + "{\"event\":\"int"),
+    );
     folder.write(".arcus/asked.json", "[[");
     folder.write(".arcus/artifacts.json", "text");
-    let (now, then) = (json(&folder, &["report"]).json(), printed("report"));
+    let (now, then) = (json(&folder, &["report"]).json(), printed(LAST, "report"));
     for key in ["verification", "runs"] {
         assert_has(&now[key], &then[key], key);
     }
@@ -263,7 +332,7 @@ fn cut_journals_damaged_caches_and_files_without_a_version_open() {
 
 #[test]
 fn a_newer_cluster_file_has_one_error_at_its_version() {
-    let file = text("small/cluster.yaml");
+    let file = text(LAST, "small/cluster.yaml");
     let validate = |first: &str| json(&Folder::with(&format!("{first}\n{file}")), &["validate"]);
     assert_eq!(validate("format: 1").code, 0);
     validate("format: 0").must_fail(3, "cluster.out-of-range");

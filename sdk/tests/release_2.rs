@@ -1,13 +1,21 @@
-//! Builds the source of a plugin of release 2 with today's SDK, and runs its own tests.
+//! Builds the source of a plugin of each release with today's SDK, and runs its own tests.
 
-// Its tests import it by the name of its crate.
+// Their tests import them by the names of their crates.
+extern crate self as network_mesh;
 extern crate self as storage_share;
 
 #[rustfmt::skip]
 #[path = "../../tests/fixtures/release-2/plugins/storage-share/src/lib.rs"]
-mod source;
+pub mod source_2;
 #[rustfmt::skip]
 #[path = "../../tests/fixtures/release-2/plugins/storage-share/tests/properties.rs"]
-mod properties;
+mod properties_2;
+#[rustfmt::skip]
+#[path = "../../tests/fixtures/release-3/plugins/network-mesh/src/lib.rs"]
+pub mod source_3;
+#[rustfmt::skip]
+#[path = "../../tests/fixtures/release-3/plugins/network-mesh/tests/properties.rs"]
+mod properties_3;
 
-pub use source::*;
+pub use source_2::Share;
+pub use source_3::Mesh;

@@ -9,9 +9,9 @@ use arcus_lab::Base;
 
 use crate::{Running, root};
 
-/// The `arcus` of release 1 or 2, with its built-in plugins.
+/// The `arcus` of a release, with its built-in plugins.
 ///
-/// `$ARCUS_RELEASE_1` or `$ARCUS_RELEASE_2` names it, if set. Otherwise it is built once, which takes many minutes,
+/// `$ARCUS_RELEASE_N` names it, if set. Otherwise it is built once, which takes many minutes,
 /// and stays in the lab's cache.
 ///
 /// # Panics
@@ -25,6 +25,7 @@ fn find_or_build(release: u8) -> Result<PathBuf> {
     let commit = match release {
         1 => "16711a4455cdf52cd6809aa4c64fc76a8346aff2",
         2 => "03c990eba65413b06cb8ee47fcd8c1c2585aede7",
+        3 => "cfc33e9a404c74b7e89e7941d5841be1c176a31b",
         _ => bail!("there is no such release"),
     };
     let variable = format!("ARCUS_RELEASE_{release}");

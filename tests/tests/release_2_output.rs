@@ -1,6 +1,6 @@
-//! Runs each command on a small cluster. Its JSON output must have every key that release 2 printed in the same scene.
+//! Runs each command on a small cluster. Its JSON output must have every key that a release printed in the same scene.
 //!
-//! With `ARCUS_RECORD`, release 2 runs instead, and writes the fixtures: see `tests/fixtures/release-2/README.md`.
+//! With `ARCUS_RECORD`, the last release runs instead, and writes its fixtures: see `tests/fixtures/release-2/README.md`.
 
 mod release_2_output {
     pub mod keys;
@@ -18,24 +18,26 @@ use arcus_tests::{Checkout, releases, root};
 use release_2_output::{keys, record};
 use serde_json::Value;
 
+const RELEASES: [u8; 2] = [2, 3];
+const LAST: u8 = RELEASES[RELEASES.len() - 1];
 /// Longest time for a command, on a busy machine.
 const LIMIT: Duration = Duration::from_secs(900);
 const DRILL: [&str; 5] = ["drill", "vip-stop", "--accept", "outage", "--yes"];
 
 #[test]
-fn json_output_has_all_keys_of_release_2() -> Result<()> {
+fn json_output_has_all_keys_of_the_releases() -> Result<()> {
     let is_recording = match std::env::var("ARCUS_RECORD").as_deref() {
         Err(_) => false,
         Ok("small") => true,
         Ok("migration") => return record::migration(),
         Ok(other) => bail!("ARCUS_RECORD is {other}, not `small` or `migration`"),
     };
-    let file = fixtures().join("small/cluster.yaml");
+    let file = fixtures(LAST).join("small/cluster.yaml");
     let world = arcus_tests::bare(&nodes_of(&file)?, |options| options)?;
     world.wait_ssh(&["one", "two"], LIMIT)?;
     let mut checkout = Checkout::empty(&world)?;
     if is_recording {
-        checkout.use_binary(releases::binary(2));
+        checkout.use_binary(releases::binary(LAST));
     }
     let mut scene = Scene {
         world: &world,
@@ -54,9 +56,14 @@ fn json_output_has_all_keys_of_release_2() -> Result<()> {
     }
     drop(scene);
     world.stop()?;
+    RELEASES
+        .iter()
+        .try_for_each(|release| compare(*release, &printed))
+}
 
+fn compare(release: u8, printed: &BTreeMap<&str, Value>) -> Result<()> {
     let mut missing = Vec::new();
-    let stored = fs::read_dir(fixtures().join("output"))?;
+    let stored = fs::read_dir(fixtures(release).join("output"))?;
     let stored: Vec<PathBuf> = stored
         .map(|entry| Ok(entry?.path()))
         .collect::<Result<_>>()?;
@@ -70,14 +77,14 @@ fn json_output_has_all_keys_of_release_2() -> Result<()> {
     }
     assert!(
         missing.is_empty(),
-        "scripts rely on these keys of release 2; keep them beside the new ones:\n{}",
+        "scripts rely on these keys of release {release}; keep them beside the new ones:\n{}",
         missing.join("\n")
     );
     Ok(())
 }
 
-fn fixtures() -> PathBuf {
-    root().join("tests/fixtures/release-2")
+fn fixtures(release: u8) -> PathBuf {
+    root().join(format!("tests/fixtures/release-{release}"))
 }
 
 struct Scene<'w> {

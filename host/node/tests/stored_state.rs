@@ -1,4 +1,4 @@
-//! The state that release 2 left on nodes opens. Newer or damaged state stops a script before it changes anything.
+//! The state that the releases left on nodes opens. Newer or damaged state stops a script before it changes anything.
 
 mod common;
 
@@ -10,8 +10,22 @@ use arcus_contract::facts::{Fact, Probe};
 use arcus_node::{Batch, Change, Fence, LockOwner, Look, Quiet, Seen};
 use common::{Node, SHELLS, node, task};
 
-const SMALL: &str = include_str!("../../../tests/fixtures/release-2/small/nodes/one.json");
-const MIGRATION: &str = include_str!("../../../tests/fixtures/release-2/migration/nodes/one.json");
+/// A node of the small cluster, of releases 2 and 3.
+const SMALL: [&str; 2] = [
+    include_str!("../../../tests/fixtures/release-2/small/nodes/one.json"),
+    include_str!("../../../tests/fixtures/release-3/small/nodes/one.json"),
+];
+/// A node with jobs of each release, and one of these jobs.
+const JOBS: [(&str, &str); 2] = [
+    (
+        include_str!("../../../tests/fixtures/release-2/migration/nodes/one.json"),
+        "platform-rainbond-5.init:one",
+    ),
+    (
+        include_str!("../../../tests/fixtures/release-3/migration/nodes/m1.json"),
+        "platform-rainbond-5.init:m1",
+    ),
+];
 
 /// A node with the cluster's folder of a fixture, and these files by their path in it.
 async fn restored(shell: &[&str], fixture: &str) -> (Node, BTreeMap<String, String>) {
@@ -48,9 +62,12 @@ fn take(epoch: u64, over: Option<String>) -> Change {
 }
 
 #[tokio::test]
-async fn the_open_drill_lock_and_secret_of_release_2_are_found() {
-    for shell in SHELLS {
-        let (node, files) = restored(shell, SMALL).await;
+async fn the_open_drill_lock_and_secret_of_a_release_are_found() {
+    for (fixture, shell) in SMALL
+        .iter()
+        .flat_map(|one| SHELLS.iter().map(move |shell| (one, shell)))
+    {
+        let (node, files) = restored(shell, fixture).await;
         let Ok(Seen::Lock(lock)) = node.look(Look::Lock).await else {
             panic!("{shell:?}: no lock")
         };
@@ -87,21 +104,24 @@ async fn the_open_drill_lock_and_secret_of_release_2_are_found() {
 
         // The old lock holds until it is taken over. Then the state gets its version.
         assert!(!node.change(take(4, None)).await.is_done());
-        assert!(!fs::exists(node.path("state/format")).unwrap());
+        let has_version = fs::exists(node.path("state/format")).unwrap();
+        assert_eq!(has_version, files.contains_key("format"));
         assert!(node.change(take(4, Some(owner.run))).await.is_done());
         assert_eq!(fs::read(node.path("state/format")).unwrap(), b"1\n");
     }
 }
 
 #[tokio::test]
-async fn the_jobs_of_release_2_are_found() {
-    let (node, _) = restored(&["sh"], MIGRATION).await;
-    let init = Look::Probe(Probe::Job("platform-rainbond-5.init:one".into()));
-    let Ok(Seen::Fact(Fact::Job(Some(job)))) = node.look(init).await else {
-        panic!("no job")
-    };
-    assert_eq!((job.running, job.status), (false, Some(0)));
-    assert!(job.started_s > 0);
+async fn the_jobs_of_a_release_are_found() {
+    for (fixture, id) in JOBS {
+        let (node, _) = restored(&["sh"], fixture).await;
+        let init = Look::Probe(Probe::Job(id.into()));
+        let Ok(Seen::Fact(Fact::Job(Some(job)))) = node.look(init).await else {
+            panic!("no job")
+        };
+        assert_eq!((job.running, job.status), (false, Some(0)));
+        assert!(job.started_s > 0);
+    }
 }
 
 #[tokio::test]
@@ -159,7 +179,7 @@ async fn damaged_records_are_reported_with_their_path() {
         ("lock", Look::Lock),
         ("epoch", Look::Lock),
     ] {
-        let (node, _) = restored(&["sh"], SMALL).await;
+        let (node, _) = restored(&["sh"], SMALL[1]).await;
         let path = node.path(&format!("state/{name}"));
         fs::write(&path, "run\n{\"other\":1}\n").unwrap();
         let problem = node.look(look).await.unwrap_err();

@@ -10,77 +10,86 @@ use arcus_plan::manifest::Manifest;
 use arcus_plugin::{Asker, Failure, Kind, Source, componentize, inspect};
 use support::{Bench, Guest, NOTHING, Parrot, ask, echo, input, manifest, problem};
 
-fn of_release_2(body: &str) -> Guest {
-    Guest::new(body).frozen("v0.1")
+/// The contracts of releases 2 and 3: their folder below `wit/`, and their version.
+const CONTRACTS: [(&str, &str); 2] = [("v0.1", "@0.1.0"), ("v0.2", "@0.2.0")];
+
+#[tokio::test]
+async fn a_plugin_of_a_release_gets_answers() {
+    for (contract, version) in CONTRACTS {
+        let plugin = Bench::new()
+            .load(&Guest::new(&echo()).frozen(contract))
+            .await;
+        assert!(plugin.inspection().imports[0].contains(version));
+        let desired = plugin.plan(Parrot, &input()).await.unwrap();
+        let expected = problem("parrot", "storage-tried asks n1");
+        assert_eq!(desired.warnings, [expected]);
+    }
 }
 
 #[tokio::test]
-async fn a_plugin_of_release_2_gets_answers() {
-    let plugin = Bench::new().load(&of_release_2(&echo())).await;
-    assert!(plugin.inspection().imports[0].contains("@0.1.0"));
-    let desired = plugin.plan(Parrot, &input()).await.unwrap();
-    let expected = problem("parrot", "storage-tried asks n1");
-    assert_eq!(desired.warnings, [expected]);
+async fn permissions_apply_to_a_plugin_of_a_release() {
+    for (contract, _) in CONTRACTS {
+        let mut bench = Bench::new();
+        bench.options.permit = std::sync::Arc::new(|_, _| Err(problem("node.denied", "no")));
+        let plugin = bench.load(&Guest::new(&echo()).frozen(contract)).await;
+        let desired = plugin.plan(Parrot, &input()).await.unwrap();
+        assert_eq!(desired.warnings, [problem("node.denied", "no")]);
+    }
 }
 
 #[tokio::test]
-async fn permissions_apply_to_a_plugin_of_release_2() {
-    let mut bench = Bench::new();
-    bench.options.permit = std::sync::Arc::new(|_, _| Err(problem("node.denied", "no")));
-    let plugin = bench.load(&of_release_2(&echo())).await;
-    let desired = plugin.plan(Parrot, &input()).await.unwrap();
-    assert_eq!(desired.warnings, [problem("node.denied", "no")]);
-}
-
-#[tokio::test]
-async fn limits_apply_to_a_plugin_of_release_2() {
-    let mut bench = Bench::new();
-    let limits = &mut bench.options.limits;
-    (limits.cpu, limits.transfer, limits.requests) = (Duration::from_secs(1), 10_000, 2);
-    // 100 warnings of zeroes.
-    let large = format!(
-        "(i32.store offset=12 (i32.const {NOTHING}) (i32.const 8192))
+async fn limits_apply_to_a_plugin_of_a_release() {
+    for (contract, _) in CONTRACTS {
+        let mut bench = Bench::new();
+        let limits = &mut bench.options.limits;
+        (limits.cpu, limits.transfer, limits.requests) = (Duration::from_secs(1), 10_000, 2);
+        // 100 warnings of zeroes.
+        let large = format!(
+            "(i32.store offset=12 (i32.const {NOTHING}) (i32.const 8192))
          (i32.store offset=16 (i32.const {NOTHING}) (i32.const 100)) (i32.const {NOTHING})"
-    );
-    for (body, kind, message) in [
-        (
-            "(loop $ever (br $ever)) (unreachable)",
-            Kind::Hang,
-            "processor time",
-        ),
-        (
-            "(drop (memory.grow (i32.const 4000))) (unreachable)",
-            Kind::Memory,
-            "bytes of memory",
-        ),
-        (
-            &format!("{} (unreachable)", ask(3)),
-            Kind::Asks,
-            "more than 2 probes",
-        ),
-        (&large, Kind::Output, "too large"),
-    ] {
-        let plugin = bench.load(&of_release_2(body)).await;
-        let Err(Failure::Call(error)) = plugin.plan(Parrot, &input()).await else {
-            panic!("{body} is not stopped");
-        };
-        assert!(
-            error.kind == kind && error.message.contains(message),
-            "{error}"
         );
+        for (body, kind, message) in [
+            (
+                "(loop $ever (br $ever)) (unreachable)",
+                Kind::Hang,
+                "processor time",
+            ),
+            (
+                "(drop (memory.grow (i32.const 4000))) (unreachable)",
+                Kind::Memory,
+                "bytes of memory",
+            ),
+            (
+                &format!("{} (unreachable)", ask(3)),
+                Kind::Asks,
+                "more than 2 probes",
+            ),
+            (&large, Kind::Output, "too large"),
+        ] {
+            let plugin = bench.load(&Guest::new(body).frozen(contract)).await;
+            let Err(Failure::Call(error)) = plugin.plan(Parrot, &input()).await else {
+                panic!("{body} is not stopped");
+            };
+            assert!(
+                error.kind == kind && error.message.contains(message),
+                "{error}"
+            );
+        }
     }
 }
 
 #[tokio::test]
 async fn types_are_compared_with_the_frozen_contract() {
-    let guest = of_release_2("(unreachable)").wit(
-        "fstype: string,\n        /// One mount",
-        "fstype: u32,\n        /// One mount",
-    );
-    let bytes = guest.build();
-    let sandbox = Bench::new().sandbox();
-    let error = sandbox.load(Source::Bytes("tried", &bytes)).await;
-    assert_eq!(error.unwrap_err().fault.code, "plugin.export-type");
+    for (contract, _) in CONTRACTS {
+        let guest = Guest::new("(unreachable)").frozen(contract).wit(
+            "fstype: string,\n        /// One mount",
+            "fstype: u32,\n        /// One mount",
+        );
+        let bytes = guest.build();
+        let sandbox = Bench::new().sandbox();
+        let error = sandbox.load(Source::Bytes("tried", &bytes)).await;
+        assert_eq!(error.unwrap_err().fault.code, "plugin.export-type");
+    }
 }
 
 /// A module without types that exports the functions of a storage plugin of release 1.

@@ -310,34 +310,39 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_of_release_2_opens_and_a_newer_one_is_refused() {
-        let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures/release-2");
-        let path = fixtures.join("small/plan.json");
-        let mut cluster = cluster();
-        cluster.id = "5d1f7c32-9b64-4e0a-8c27-3a6e1f0b9d44".parse().unwrap();
-        let saved = read(&path, &cluster).unwrap();
-        let stored: serde_json::Value =
-            serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
-        assert_eq!(stored["digest"], saved.digest);
-        assert_eq!(stored["steps"].as_array().unwrap().len(), saved.steps.len());
-        assert_eq!(stored["later"].as_array().unwrap().len(), saved.later.len());
-        let first = &saved.steps[0];
-        assert_eq!(
-            [&first.plugin, &first.id, &first.node, &first.what],
-            [
-                "storage-glusterfs",
-                "install:one",
-                "one",
-                "install glusterfs-server"
-            ]
-        );
-        assert!(saved.steps.iter().any(|step| step.diff.is_some()));
-        assert!(saved.plugins.contains_key("gateway-keepalived"));
+    fn plans_of_the_releases_open() {
+        for release in [2, 3] {
+            let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures");
+            let path = fixtures.join(format!("release-{release}/small/plan.json"));
+            let mut cluster = cluster();
+            cluster.id = "5d1f7c32-9b64-4e0a-8c27-3a6e1f0b9d44".parse().unwrap();
+            let saved = read(&path, &cluster).unwrap();
+            let stored: serde_json::Value =
+                serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+            assert_eq!(stored["digest"], saved.digest);
+            assert_eq!(stored["steps"].as_array().unwrap().len(), saved.steps.len());
+            assert_eq!(stored["later"].as_array().unwrap().len(), saved.later.len());
+            let first = &saved.steps[0];
+            assert_eq!(
+                [&first.plugin, &first.id, &first.node, &first.what],
+                [
+                    "storage-glusterfs",
+                    "install:one",
+                    "one",
+                    "install glusterfs-server"
+                ]
+            );
+            assert!(saved.steps.iter().any(|step| step.diff.is_some()));
+            assert!(saved.plugins.contains_key("gateway-keepalived"));
+        }
+    }
 
+    #[test]
+    fn a_newer_plan_is_refused() {
         let temp = tempfile::tempdir().unwrap();
         let path = temp.path().join("plan.json");
         std::fs::write(&path, r#"{"format":2}"#).unwrap();
-        let error = read(&path, &cluster).unwrap_err().troubles.remove(0);
+        let error = read(&path, &cluster()).unwrap_err().troubles.remove(0);
         assert!(error.message.contains("it has format 2"), "{error:?}");
         assert_eq!(error.help.as_deref(), Some(stored::NEWER_HELP));
     }

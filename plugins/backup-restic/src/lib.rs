@@ -2,6 +2,8 @@
 
 mod claim;
 mod nodes;
+#[cfg(test)]
+mod released;
 mod restore;
 mod status;
 mod verify;

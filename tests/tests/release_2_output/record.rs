@@ -1,4 +1,4 @@
-//! Copies what release 2 wrote to `tests/fixtures/release-2`, without the names and paths of this machine.
+//! Copies what the last release wrote to `tests/fixtures/release-N`, without the names and paths of this machine.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -9,7 +9,7 @@ use arcus_lab::{World, nodes_of};
 use arcus_tests::{Checkout, releases};
 use serde_json::Value;
 
-use crate::{LIMIT, fixtures};
+use crate::{LAST, LIMIT, fixtures};
 
 /// Prints the text files of Arcus on a node as one JSON object, by path. Each character of a secret becomes `x`.
 const NODE_FILES: &str = r#"python3 - <<'END'
@@ -32,7 +32,7 @@ pub fn text(name: &str, text: &str) -> Result<()> {
         .replace(&format!("@{host}"), "@desk")
         .replace(&format!("\"{host}\""), "\"desk\"")
         .replace(&format!("\\\"{host}\\\""), "\\\"desk\\\"");
-    let path = fixtures().join(name);
+    let path = fixtures(LAST).join(name);
     fs::create_dir_all(path.parent().context("no folder")?)?;
     Ok(fs::write(path, text)?)
 }
@@ -83,7 +83,7 @@ pub fn nodes(world: &World, cluster: &str, names: &[&str]) -> Result<()> {
 /// The operator's files.
 pub fn small(checkout: &Checkout<'_>) -> Result<()> {
     // Journals have other names in each recording.
-    let _ = fs::remove_dir_all(fixtures().join("small/dot-arcus"));
+    let _ = fs::remove_dir_all(fixtures(LAST).join("small/dot-arcus"));
     for (from, name) in [
         (".arcus", "small/dot-arcus"),
         ("known_hosts", "small/known_hosts"),
@@ -98,11 +98,11 @@ pub fn small(checkout: &Checkout<'_>) -> Result<()> {
 
 /// What the small cluster lacks: jobs, artifacts, fetched files, and a migration that is not confirmed.
 pub fn migration() -> Result<()> {
-    let file = fixtures().join("migration/cluster.yaml");
+    let file = fixtures(LAST).join("migration/cluster.yaml");
     let world = arcus_tests::bare(&nodes_of(&file)?, |options| options)?;
     world.wait_ssh(&["one", "two", "three", "four"], LIMIT)?;
     let mut checkout = Checkout::new(&world, &file)?;
-    checkout.use_binary(releases::binary(2));
+    checkout.use_binary(releases::binary(LAST));
     // Arcus fetches backups when managers join a platform that is in use.
     let grown = checkout.text()?;
     let first = grown.replace("[manage, gateway, storage]", "[storage]");

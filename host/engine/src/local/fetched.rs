@@ -169,26 +169,32 @@ mod tests {
     use crate::local::folder::open_state;
     use crate::testing::{TestEngine, answering, not_simulated};
 
-    const RELEASE_2: &str =
-        include_str!("../../../../tests/fixtures/release-2/migration/dot-arcus/kept/index.jsonl");
-
     #[tokio::test]
-    async fn the_index_of_release_2_opens_and_is_continued() {
-        let engine = TestEngine::new(answering(|_, _| Err(not_simulated()))).await;
-        let state = open_state(&engine.site().folder).unwrap();
-        let mut file = FetchedFiles::begin(&state, "r1", "m1", "new.db").unwrap();
-        state.write(INDEX, RELEASE_2).unwrap();
-        file.write(b"data").unwrap();
-        file.end("ab".into()).unwrap();
+    async fn the_index_of_a_release_opens_and_is_continued() {
+        for index in [
+            include_str!(
+                "../../../../tests/fixtures/release-2/migration/dot-arcus/kept/index.jsonl"
+            ),
+            include_str!(
+                "../../../../tests/fixtures/release-3/migration/dot-arcus/kept/index.jsonl"
+            ),
+        ] {
+            let engine = TestEngine::new(answering(|_, _| Err(not_simulated()))).await;
+            let state = open_state(&engine.site().folder).unwrap();
+            let mut file = FetchedFiles::begin(&state, "r1", "m1", "new.db").unwrap();
+            state.write(INDEX, index).unwrap();
+            file.write(b"data").unwrap();
+            file.end("ab".into()).unwrap();
 
-        let mut lines = read_index(&state).unwrap();
-        let new = lines.pop().unwrap();
-        assert_eq!((new.file.as_str(), new.size), ("r1-m1-new.db", 4));
-        assert_eq!(lines.len(), RELEASE_2.lines().count());
-        for (line, text) in lines.iter().zip(RELEASE_2.lines()) {
-            let mut stored: serde_json::Value = serde_json::from_str(text).unwrap();
-            stored["format"] = 1.into();
-            assert_eq!(serde_json::to_value(line).unwrap(), stored);
+            let mut lines = read_index(&state).unwrap();
+            let new = lines.pop().unwrap();
+            assert_eq!((new.file.as_str(), new.size), ("r1-m1-new.db", 4));
+            assert_eq!(lines.len(), index.lines().count());
+            for (line, text) in lines.iter().zip(index.lines()) {
+                let mut stored: serde_json::Value = serde_json::from_str(text).unwrap();
+                stored["format"] = 1.into();
+                assert_eq!(serde_json::to_value(line).unwrap(), stored);
+            }
         }
     }
 }

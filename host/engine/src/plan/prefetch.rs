@@ -126,20 +126,23 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_list_of_release_2_is_read_and_a_damaged_one_is_rebuilt() {
-        let stored =
-            include_str!("../../../../tests/fixtures/release-2/small/dot-arcus/asked.json");
-        let engine = TestEngine::new(answering(|_, _| Err(not_simulated()))).await;
-        let state = open_state(&engine.site().folder).unwrap();
-        state.write(NAME, stored).unwrap();
-        let known = read(&engine.site().folder);
-        let listed: Vec<serde_json::Value> = serde_json::from_str(stored).unwrap();
-        assert_eq!(known.len(), listed.len());
-        assert!(known.iter().any(|wanted| wanted.request.node == "two"));
+    async fn the_list_of_a_release_is_read_and_a_damaged_one_is_rebuilt() {
+        for stored in [
+            include_str!("../../../../tests/fixtures/release-2/small/dot-arcus/asked.json"),
+            include_str!("../../../../tests/fixtures/release-3/small/dot-arcus/asked.json"),
+        ] {
+            let engine = TestEngine::new(answering(|_, _| Err(not_simulated()))).await;
+            let state = open_state(&engine.site().folder).unwrap();
+            state.write(NAME, stored).unwrap();
+            let known = read(&engine.site().folder);
+            let listed: Vec<serde_json::Value> = serde_json::from_str(stored).unwrap();
+            assert_eq!(known.len(), listed.len());
+            assert!(known.iter().any(|wanted| wanted.request.node == "two"));
 
-        state.write(NAME, "[[").unwrap();
-        assert!(read(&engine.site().folder).is_empty());
-        write(&engine.site().folder, &known);
-        assert_eq!(read(&engine.site().folder).len(), known.len());
+            state.write(NAME, "[[").unwrap();
+            assert!(read(&engine.site().folder).is_empty());
+            write(&engine.site().folder, &known);
+            assert_eq!(read(&engine.site().folder).len(), known.len());
+        }
     }
 }

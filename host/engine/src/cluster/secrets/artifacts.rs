@@ -203,13 +203,19 @@ mod tests {
     use crate::local::folder::state_folder;
 
     #[test]
-    fn the_digests_of_release_2_are_read() {
-        let stored = include_str!(
-            "../../../../../tests/fixtures/release-2/migration/dot-arcus/artifacts.json"
-        );
-        let known: BTreeMap<String, Known> = serde_json::from_str(stored).unwrap();
-        assert_eq!(known["grctl"].sha256.len(), 64);
-        assert_eq!(serde_json::to_string(&known).unwrap(), stored);
+    fn the_digests_of_the_releases_are_read() {
+        for stored in [
+            include_str!(
+                "../../../../../tests/fixtures/release-2/migration/dot-arcus/artifacts.json"
+            ),
+            include_str!(
+                "../../../../../tests/fixtures/release-3/migration/dot-arcus/artifacts.json"
+            ),
+        ] {
+            let known: BTreeMap<String, Known> = serde_json::from_str(stored).unwrap();
+            assert_eq!(known["grctl"].sha256.len(), 64);
+            assert_eq!(serde_json::to_string(&known).unwrap(), stored);
+        }
     }
 
     #[test]
