@@ -1,6 +1,7 @@
-//! Tests that every name of release 2 still exists: commands, flags, settings, check ids and problem codes.
+//! Tests that every name of a release still exists: commands, flags, settings and check ids.
 //!
-//! The stored lists are in `tests/fixtures/release-2/names`. Additions need no entry there.
+//! The stored lists are in `tests/fixtures/release-N/names`. Additions need no entry there. `xtask/contract/src/codes.rs`
+//! tests the problem codes.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,32 +10,36 @@ use std::path::{Path, PathBuf};
 use arcus_plan::manifest::Manifest;
 use serde_json::Value;
 
+const RELEASES: [u8; 2] = [2, 3];
+
 type Names = BTreeSet<String>;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// Fails with the lines of a stored list that no longer hold.
-fn require(list: &str, exists: impl Fn(&str) -> bool) {
-    let path = root().join("tests/fixtures/release-2/names").join(list);
-    let stored = fs::read_to_string(path).unwrap();
-    assert!(!stored.is_empty(), "{list} is empty");
-    let lost: Vec<&str> = stored.lines().filter(|line| !exists(line)).collect();
-    assert!(
-        lost.is_empty(),
-        "users rely on these {list} of release 2; keep them beside the new ones:\n{}",
-        lost.join("\n")
-    );
-}
-
-/// As [`require`]. With `ARCUS_RECORD_NAMES=FOLDER`, also writes today's list there, for the next release.
-fn require_among(list: &str, today: &Names) {
+/// Fails with the lines of a stored list that are not among today's.
+///
+/// With `ARCUS_RECORD_NAMES=FOLDER`, also writes today's list there, for the next release.
+fn require(list: &str, today: &Names) {
     if let Some(folder) = std::env::var_os("ARCUS_RECORD_NAMES") {
         let lines: Vec<&str> = today.iter().map(String::as_str).collect();
         fs::write(Path::new(&folder).join(list), lines.join("\n") + "\n").unwrap();
     }
-    require(list, |line| today.contains(line));
+    for release in RELEASES {
+        let path = root().join(format!("tests/fixtures/release-{release}/names/{list}"));
+        let stored = fs::read_to_string(path).unwrap();
+        assert!(!stored.is_empty(), "{list} is empty");
+        let lost: Vec<&str> = stored
+            .lines()
+            .filter(|line| !today.contains(*line))
+            .collect();
+        assert!(
+            lost.is_empty(),
+            "users rely on these {list} of release {release}; keep them beside the new ones:\n{}",
+            lost.join("\n")
+        );
+    }
 }
 
 fn commands(command: &clap::Command, path: &str, names: &mut Names) {
@@ -84,7 +89,7 @@ fn commands(command: &clap::Command, path: &str, names: &mut Names) {
 fn commands_and_flags_remain() {
     let mut names = Names::new();
     commands(&super::args::command(), "arcus", &mut names);
-    require_among("commands", &names);
+    require("commands", &names);
 }
 
 /// Adds each key below `schema` with its types and values. `top` has the definitions that `$ref` names.
@@ -140,7 +145,7 @@ fn settings_remain() {
         let all = roles.chain(artifacts).chain(secrets);
         names.extend(all.map(|(kind, name)| format!("{plugin} {kind} {name}")));
     }
-    require_among("settings", &names);
+    require("settings", &names);
 }
 
 /// A plugin can report only the checks of its manifest.
@@ -153,73 +158,7 @@ fn check_ids_remain() {
         let relaxable = manifest.relaxable();
         names.extend(relaxable.map(|id| format!("{plugin} {id}: relaxable")));
     }
-    require_among("checks", &names);
-}
-
-/// The Rust and shell code in a file or folder, without tests, simulations and comments.
-fn source(path: &Path) -> String {
-    const ONLY_FOR_TESTS: [&str; 6] = ["tests", "fake", "fuzz", "hostile", "samples", "simulated"];
-    let name = path.file_stem().unwrap_or_default();
-    // It has today's codes only to look up the former ones.
-    let is_table = path.ends_with("compat/json.rs");
-    if name == "target" || is_table || ONLY_FOR_TESTS.iter().any(|other| name == *other) {
-        return String::new();
-    }
-    if path.is_dir() {
-        let entries = fs::read_dir(path).unwrap();
-        return entries
-            .map(|entry| source(&entry.unwrap().path()))
-            .collect();
-    }
-    if path
-        .extension()
-        .is_none_or(|end| end != "rs" && end != "sh")
-    {
-        return String::new();
-    }
-    let text = fs::read_to_string(path).unwrap_or_default();
-    let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
-    let is_comment = |line: &str| line.starts_with("//") || line.starts_with("# ");
-    let lines = code.split_inclusive('\n').map(str::trim_start);
-    lines.filter(|line| !is_comment(line)).collect()
-}
-
-/// Whether the code produces this text: as a string that is not merely compared, or as the result of a task on a node.
-fn produces(source: &str, text: &str) -> bool {
-    let quoted = format!("\"{text}\"");
-    let is_value = |(at, _): (usize, &str)| {
-        let (before, after) = (&source[..at], &source[at + quoted.len()..]);
-        !["== ", "!= ", "| "].iter().any(|end| before.ends_with(end))
-            && ![" =>", " | "].iter().any(|start| after.starts_with(start))
-    };
-    let in_shell = |verb: &&str| source.contains(&format!("{verb} {text} "));
-    source.match_indices(&quoted).any(is_value) || ["failed", "refused"].iter().any(in_shell)
-}
-
-/// Folders of release 2, and where a part of their code is now.
-const MOVED: [(&str, &str); 2] = [
-    ("host/engine/src", "host/adopt/src"),
-    ("plugins", "sdk/network"),
-];
-
-/// A line is `NAME`, or `NAME PATH PART...` if the code in `PATH` joins the name from parts.
-fn require_in_source(list: &str) {
-    let everything = ["host", "plugins", "sdk"].map(|folder| source(&root().join(folder)));
-    let everything = everything.concat();
-    require(list, |line| match line.split(' ').collect::<Vec<_>>()[..] {
-        [_, path, ref parts @ ..] => {
-            let moved = MOVED.iter().filter(|(then, _)| *then == path);
-            let folders = moved.map(|(_, now)| *now).chain([path]);
-            let source: String = folders.map(|folder| source(&root().join(folder))).collect();
-            parts.iter().all(|part| produces(&source, part))
-        }
-        _ => produces(&everything, line),
-    });
-}
-
-#[test]
-fn problem_codes_remain() {
-    require_in_source("codes");
+    require("checks", &names);
 }
 
 #[test]
@@ -231,11 +170,5 @@ fn json_keys_of_adopt_remain() {
         let inner = value.as_object().into_iter().flatten();
         names.extend(inner.map(|(inner, _)| format!("running.{key}.{inner}")));
     }
-    require_among("adopt", &names);
-}
-
-/// The lab test `release_2_output` compares the real output of the other commands.
-#[test]
-fn json_keys_of_commands_outside_the_lab_scene_remain() {
-    require_in_source("keys");
+    require("adopt", &names);
 }

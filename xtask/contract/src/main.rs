@@ -1,6 +1,8 @@
 //! `cargo xtask contract`: generates `sdk/contract/src/*.rs`, `docs/contract.md` and `docs/manifest.md` from `wit/` and
 //! from the code that reads manifests. Fails if the contract or the SDK breaks plugins of a release.
 
+#[cfg(test)]
+mod codes;
 mod manifest;
 mod page;
 mod published;
