@@ -10,6 +10,8 @@ use arcus_sdk::prelude::*;
 
 /// Largest part of `/etc/hosts` that is read, in bytes.
 const HOSTS_BYTES: u32 = 65_536;
+/// A move of the virtual address breaks connections, so a request without an answer is repeated for this time.
+const ADDRESS_MOVES_S: u32 = 15;
 
 pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
     let kubernetes = Kubernetes::of(cluster)?;
@@ -58,9 +60,8 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
                 let check = checks.on(node, "names");
                 check.evaluate(hosts, |hosts| name(cluster, *hosts));
             }
-            checks
-                .on(node, "registry")
-                .evaluate(answer, |answer| self::registry(answer).pending_for(starts));
+            let check = checks.on(node, "registry");
+            check.evaluate(answer, |answer| self::registry(answer, starts));
         }
         if let Some(files) = registries.get(&node.name) {
             checks.on(node, "registries").evaluate(files, containerd);
@@ -164,14 +165,15 @@ fn name(cluster: &Cluster<Config>, hosts: FileMatch) -> Finding {
     }
 }
 
-/// Without a login, the registry answers with 401.
-fn registry(output: &Output) -> Finding {
+/// Without a login, the registry answers with 401. `starts`: seconds that Rainbond still has to start.
+fn registry(output: &Output, starts: Option<u32>) -> Finding {
     match output.text().trim() {
         "200" | "401" => passed("it answers"),
-        "000" | "" => failed(api::reason(output)),
+        "000" | "" => failed(api::reason(output)).pending_for(starts.max(Some(ADDRESS_MOVES_S))),
         code => failed(format!(
             "the gateway answers with {code} instead of the registry"
-        )),
+        ))
+        .pending_for(starts),
     }
 }
 

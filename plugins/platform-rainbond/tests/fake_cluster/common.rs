@@ -103,6 +103,11 @@ pub fn world() -> World {
                     "registry"
                 };
                 let machine = world.at(&run.node);
+                if machine.memory.contains_key("address moves") && key == "registry" {
+                    return Some(
+                        run.fails(35, "curl: (35) Recv failure: Connection reset by peer\n"),
+                    );
+                }
                 let is_broken = machine.memory.contains_key(&format!("broken {key}"));
                 match (world.memory.contains_key("settings"), is_broken) {
                     (true, false) if key == "registry" => run.prints("401"),

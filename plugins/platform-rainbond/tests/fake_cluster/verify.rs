@@ -75,6 +75,21 @@ fn a_lost_registry() {
 }
 
 #[test]
+fn a_broken_connection_to_the_registry_is_tried_again() {
+    let lab = installed("{}");
+    let moves = ("address moves".into(), String::new());
+    lab.world().machine("k2").memory.extend([moves]);
+    let verified = lab.verify().unwrap_or_else(|trouble| panic!("{trouble}"));
+    let checks = verified.checks.iter().filter(|own| own.id == "registry");
+    let bad: Vec<_> = checks
+        .filter(|own| own.outcome != Outcome::Passed)
+        .collect();
+    assert_eq!(bad.len(), 1, "{bad:?}");
+    assert_eq!(bad[0].outcome, Outcome::Pending(15));
+    assert!(bad[0].detail.contains("reset by peer"), "{bad:?}");
+}
+
+#[test]
 fn a_gateway_whose_port_is_taken() {
     finds("gateway", Some("k1"), "nginx uses port 443", |world| {
         let machine = world.machine("k1");
