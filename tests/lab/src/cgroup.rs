@@ -57,21 +57,20 @@ impl Group {
 
     /// Kills all its processes at once and waits until they have ended.
     pub(crate) fn kill(&self) -> Result<()> {
-        if !self.0.exists() {
-            return Ok(());
-        }
-        fs::write(self.0.join("cgroup.kill"), "1")
-            .with_context(|| format!("killing {}", self.0.display()))?;
-        self.wait_empty()
-    }
-
-    pub(crate) fn wait_empty(&self) -> Result<()> {
+        // A process that is just starting can join after the first signal.
         wait_until(
             &format!("the end of all processes in {}", self.0.display()),
             Duration::from_secs(20),
-            || Ok(self.is_empty() || !self.0.exists()),
+            || self.signal().map(|()| self.is_empty() || !self.0.exists()),
         )
         .map(drop)
+    }
+
+    fn signal(&self) -> Result<()> {
+        match fs::write(self.0.join("cgroup.kill"), "1") {
+            Err(_) if !self.0.exists() => Ok(()),
+            sent => sent.with_context(|| format!("killing {}", self.0.display())),
+        }
     }
 
     /// Removes it and all groups below it. They must be empty.
@@ -87,13 +86,14 @@ impl Group {
                 Group(entry.path()).remove()?;
             }
         }
-        // A group can be busy for a moment after its last process has ended.
+        // A group can be busy for a moment after its last process has ended, or because one has joined late.
         let mut last = None;
         let gone = wait_until("rmdir", Duration::from_secs(5), || {
             match fs::remove_dir(&self.0) {
                 Ok(()) => Ok(true),
                 Err(error) => {
                     last = Some(error);
+                    self.signal()?;
                     Ok(!self.0.exists())
                 }
             }
