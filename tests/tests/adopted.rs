@@ -2,7 +2,6 @@
 //! Rainbond 6. Arcus writes its cluster file and makes it highly available, section by section, while an application
 //! answers. It also upgrades the cluster, and restores a snapshot: one cluster for all of this saves minutes.
 
-#[path = "adopted/restore.rs"]
 mod restore;
 
 use std::net::Ipv4Addr;
@@ -108,7 +107,7 @@ fn cluster_of_others_is_adopted_upgraded_and_restored() -> Result<()> {
 }
 
 #[test]
-#[ignore = "a quarter of an hour: cargo xtask test --long adopted"]
+#[ignore = "cargo xtask test --long"]
 fn adopted_cluster_gets_three_control_planes_and_loses_two() -> Result<()> {
     with_adopted_cluster(|cluster| {
         staged(

@@ -1,11 +1,9 @@
 //! Attacks on an operator: a cluster file from a pull request, and hostile nodes. The results are written to
 //! `docs/attacks.md`.
 
-mod attacks {
-    pub mod files;
-    pub mod nodes;
-    pub mod operator;
-}
+mod files;
+mod nodes;
+mod operator;
 
 use arcus_tests::{Scenes, page};
 
@@ -15,7 +13,7 @@ const PAGE: &str = "docs/attacks.md";
 fn hostile_cluster_file_has_no_access_to_the_operators_machine() {
     let mut scenes = Scenes::default();
     let mut rows = Vec::new();
-    attacks::files::play(&mut scenes, &mut rows);
+    files::play(&mut scenes, &mut rows);
     scenes.play("docs/attacks.md is up to date", || {
         page::table(PAGE, "| Cluster file | Defence | Error |", &rows)
     });
@@ -26,7 +24,7 @@ fn hostile_cluster_file_has_no_access_to_the_operators_machine() {
 fn hostile_node_is_reported_and_cannot_control_the_terminal() {
     let mut scenes = Scenes::default();
     let mut rows = Vec::new();
-    attacks::nodes::play(&mut scenes, &mut rows);
+    nodes::play(&mut scenes, &mut rows);
     scenes.play("docs/attacks.md is up to date", || {
         page::table(PAGE, "| Node | Defence | Error |", &rows)
     });

@@ -1,9 +1,7 @@
 //! Adopts a cluster that was built by hand with the commands of Rainbond's guide, including its mistakes. The plan must
 //! explain each difference and change nothing else. `verify` must fail for every fault that the guide checks by hand.
 
-mod built_by_hand {
-    pub mod guide;
-}
+mod guide;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use arcus_lab::{World, nodes_of};
 use arcus_tests::{Checkout, Scenes, bare, root};
-use built_by_hand::guide::{self, COMPUTE, MANAGERS};
+use guide::{COMPUTE, MANAGERS};
 
 /// Longest time for an apply.
 const LIMIT: Duration = Duration::from_secs(240);
@@ -19,7 +17,7 @@ const LIMIT: Duration = Duration::from_secs(240);
 const LOOK: Duration = Duration::from_secs(120);
 
 #[test]
-#[ignore = "minutes: cargo xtask test --long"]
+#[ignore = "cargo xtask test --long"]
 fn adopts_a_cluster_built_by_hand() -> Result<()> {
     let file = root().join("examples/guide/cluster.yaml");
     let world = bare(&nodes_of(&file)?, |options| {

@@ -23,9 +23,13 @@ const SOON: Duration = Duration::from_secs(180);
 const VIP: &str = "10.99.0.100";
 const MANAGERS: [&str; 3] = ["manage01", "manage02", "manage03"];
 
-#[test]
-fn drills_measure_and_restore_every_fault() -> Result<()> {
-    on_applied_example(|scene, scenes| {
+/// The cluster must have the settings of [`with_short_timeouts`].
+pub fn measure_and_restore(
+    world: &World,
+    operator: &Checkout<'_>,
+    scenes: &mut Scenes,
+) -> Result<()> {
+    with_power(world, operator, |scene| {
         scenes.play("drills are refused while a check fails", || scene.refused());
         scenes.play("isolate a storage node while a client writes", || {
             scene.storage()
@@ -54,11 +58,15 @@ fn drills_measure_and_restore_every_fault() -> Result<()> {
     })
 }
 
-/// Slow drills, and those that differ from the test above only in how the node fails.
+/// Slow drills, and those that differ from the others only in how the node fails.
 #[test]
-#[ignore = "ten minutes: cargo xtask test --long"]
+#[ignore = "cargo xtask test --long"]
 fn slow_drills_measure_and_restore_every_fault() -> Result<()> {
-    on_applied_example(|scene, scenes| {
+    let world = ha(|options| options)?;
+    let operator = with_short_timeouts(&world)?;
+    operator.run(&["apply", "--yes"], APPLY)?.code(0)?;
+    let mut scenes = Scenes::default();
+    with_power(&world, &operator, |scene| {
         scenes.play("power off a storage node while a client writes", || {
             scene.storage_without_power()
         });
@@ -69,7 +77,9 @@ fn slow_drills_measure_and_restore_every_fault() -> Result<()> {
                 || scene.killed_and_left_alone(drill, node, has_fault),
             );
         }
-    })
+    })?;
+    scenes.end();
+    world.stop()
 }
 
 /// Drills whose node restores itself, the node, and a command that succeeds during the fault.
@@ -101,25 +111,20 @@ const UNATTENDED: [(&str, &str, &str); 5] = [
     ),
 ];
 
-/// Applies the example, then runs scenes with working power switches.
-fn on_applied_example(play: impl FnOnce(&Scene<'_>, &mut Scenes)) -> Result<()> {
-    let world = ha(|options| options)?;
-    let operator = checkout_with_short_timeouts(&world)?;
-    operator.run(&["apply", "--yes"], APPLY)?.code(0)?;
-    let power = Power::new(&world)?;
+/// Runs scenes with working power switches.
+fn with_power(world: &World, operator: &Checkout<'_>, play: impl FnOnce(&Scene<'_>)) -> Result<()> {
+    let power = Power::new(world)?;
     let scene = Scene {
-        world: &world,
-        operator: &operator,
+        world,
+        operator,
         hook: power.hook(),
     };
-    let mut scenes = Scenes::default();
-    power.while_serving(|| play(&scene, &mut scenes));
-    scenes.end();
-    world.stop()
+    power.while_serving(|| play(&scene));
+    Ok(())
 }
 
-/// A checkout with short storage timeouts.
-fn checkout_with_short_timeouts(world: &World) -> Result<Checkout<'_>> {
+/// The example, with short timeouts of the storage.
+pub fn with_short_timeouts(world: &World) -> Result<Checkout<'_>> {
     let operator = Checkout::new(world, &example())?;
     // Seconds that writes wait for a lost storage node, and between two heals. Both are shorter than the defaults, to
     // save time.

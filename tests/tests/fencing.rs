@@ -1,4 +1,5 @@
 //! Never two writers, and no false alarm: faults of all kinds hit a real MariaDB, and a writer that takes no locks.
+//! At the end, planted faults show that the scenes of CI can fail.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -6,16 +7,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use arcus_lab::users::{ADDRESS, Users};
-use arcus_lab::{Node, World, nodes_of, wait_until};
-use arcus_tests::{Checkout, bare, root, stage};
+use arcus_lab::{Node, World, wait_until};
+use arcus_tests::{Checkout, stage, staged};
+
+use crate::promises::{self, CUT_API, OVERLAP, RESTORE_API};
 
 const LIMIT: Duration = Duration::from_secs(900);
-const FAULTS: u64 = 20;
-/// How long a paused node stays so, and how long an old writer gets to show itself.
+/// How long all processors are busy. A node counts as lost after a few seconds.
+const LOAD: Duration = Duration::from_secs(180);
+/// How long a paused node stays so.
 const PAUSE: Duration = Duration::from_secs(60);
-const OVERLAP: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, Copy)]
 enum Fault {
@@ -39,9 +42,7 @@ impl Fault {
             Self::Power => node.power_off(),
             Self::Isolation => node.cut(),
             Self::Kubelet => node.sh("systemctl stop kubelet").map(drop),
-            Self::Api => node
-                .sh("iptables -I OUTPUT -p tcp --dport 6443 -j DROP")
-                .map(drop),
+            Self::Api => node.sh(CUT_API).map(drop),
             Self::Pause => node.pause(),
         }
     }
@@ -51,9 +52,7 @@ impl Fault {
             Self::Power => node.power_on().map(drop),
             Self::Isolation => node.heal(),
             Self::Kubelet => node.sh("systemctl start kubelet").map(drop),
-            Self::Api => node
-                .sh("iptables -D OUTPUT -p tcp --dport 6443 -j DROP")
-                .map(drop),
+            Self::Api => node.sh(RESTORE_API).map(drop),
             Self::Pause => node.resume(),
         }
     }
@@ -64,159 +63,161 @@ struct Cluster<'w> {
     checkout: Checkout<'w>,
     /// The node that the next requests must avoid.
     victim: Mutex<String>,
+    /// The rows that the database has acknowledged.
+    committed: Mutex<Vec<u32>>,
 }
 
-/// Builds the example, starts both applications, and runs the test.
-fn with_writers(test: impl FnOnce(&Cluster<'_>) -> Result<()>) -> Result<()> {
-    let file = root().join("examples/kubernetes/cluster.yaml");
-    let world = bare(&nodes_of(&file)?, |options| options)?;
+#[test]
+#[ignore = "cargo xtask test --long"]
+fn no_committed_row_is_lost_and_writers_never_overlap() -> Result<()> {
+    let world = promises::lab()?;
     let cluster = Cluster {
-        checkout: Checkout::new(&world, &file)?,
+        checkout: Checkout::new(&world, &promises::example())?,
         world: &world,
         victim: Mutex::default(),
+        committed: Mutex::default(),
     };
-    stage("build the cluster, and start both writers", || {
-        cluster.checkout.converged(&[], LIMIT)?;
-        cluster
-            .users()?
-            .apply(include_str!("../cases/writers.yaml"))?;
-        cluster.users()?.runs("app=writer", "")?;
-        cluster
-            .eventually("CREATE TABLE IF NOT EXISTS test.numbers (n INT PRIMARY KEY)")
-            .map(drop)
-    })?;
-    test(&cluster)?;
+    staged(
+        &cluster,
+        &[
+            ("build the cluster, and start both writers", Cluster::starts),
+            ("a healthy node is never lost", Cluster::has_no_false_alarm),
+            ("each kind of fault", Cluster::survives_faults),
+            (
+                "all machines lose power, and return slowly",
+                Cluster::returns,
+            ),
+            (
+                "CI notices a backup that omits files",
+                Cluster::notices_a_bad_backup,
+            ),
+            (
+                "CI notices a fence that does nothing",
+                Cluster::notices_a_bad_fence,
+            ),
+        ],
+    )?;
     drop(cluster);
     world.stop()
 }
 
-#[test]
-#[ignore = "half an hour: cargo xtask test --long fencing"]
-fn no_committed_row_is_lost_and_writers_never_overlap() -> Result<()> {
-    let seed: u64 = std::env::var("ARCUS_SEED").map_or(Ok(1), |seed| seed.parse())?;
-    with_writers(|cluster| {
-        let (committed, _) = cluster.inserting(|| {
-            let mut kinds = KINDS;
-            let mut random = seed;
-            for number in 0..FAULTS as usize {
-                random = random
-                    .wrapping_mul(6_364_136_223_846_793_005)
-                    .wrapping_add(1);
-                // Each round of five has every kind, in a seeded order.
-                let place = number % kinds.len();
-                kinds.swap(
-                    place,
-                    place + (random >> 33) as usize % (KINDS.len() - place),
-                );
-                let target = ["app=database", "app=writer"][(random >> 63) as usize];
-                let name = format!(
-                    "seed {seed}, fault {number}: {:?} hits {target}",
-                    kinds[place]
-                );
-                stage(&name, || {
-                    cluster.survives(kinds[place], target)?;
-                    ensure!(cluster.overlaps()? == 0, "two writers overlap");
-                    Ok(())
-                })?;
-            }
-            Ok(())
-        })?;
-        stage("all committed rows exist", || cluster.has(&committed))
-    })
-}
-
-/// Shows that the test above can fail. The new database cannot start here, because the old one keeps its locks.
-#[test]
-#[ignore = "five minutes: cargo xtask test --long fencing"]
-fn without_the_fence_two_writers_overlap() -> Result<()> {
-    with_writers(|cluster| {
-        cluster.on_all("printf '#!/bin/sh\\ncat >/dev/null\\n' > /usr/sbin/nft")?;
-        let victim = cluster.injects(Fault::Api, "app=writer")?;
-        cluster.users()?.runs("app=writer", victim.name())?;
-        sleep(OVERLAP);
-        let count = cluster.overlaps()?;
-        eprintln!("   {count} lines of an old writer");
-        ensure!(count > 0, "no overlap was found");
-        Ok(())
-    })
-}
-
-#[test]
-#[ignore = "twenty minutes: cargo xtask test --long fencing"]
-fn a_healthy_node_is_never_lost_and_all_recover_from_a_power_loss() -> Result<()> {
-    with_writers(|cluster| {
-        let pods = "get pods -o jsonpath='{range .items[*]}{.metadata.uid} {.status.containerStatuses[*].restartCount} {end}'";
-        let before = cluster.users()?.until(pods, |_| true)?;
-        let (mut committed, failed) = cluster.inserting(|| {
-            stage("ten minutes of full load", || {
-                cluster.is_busy(Duration::from_secs(600))
-            })
-        })?;
-        ensure!(failed == 0, "{failed} inserts failed under load");
-        // Requests to the virtual address fail while it moves, so only the writer counts here.
-        let (more, _) = cluster.inserting(|| {
-            for node in cluster.world.nodes() {
-                stage(
-                    &format!("a network pause of 3 s on {}", node.name()),
-                    || {
-                        node.cut()?;
-                        sleep(Duration::from_secs(3));
-                        node.heal()?;
-                        sleep(Duration::from_secs(20));
-                        Ok(())
-                    },
-                )?;
-                stage(&format!("a restart of the API on {}", node.name()), || {
-                    node.sh("pkill -KILL -x kube-apiserver")?;
-                    let own = format!("--server https://{}:6443 get --raw /readyz", node.address());
-                    cluster.users()?.until(&own, |_| true).map(drop)
-                })?;
-            }
-            stage("the whole API is down for a minute", || {
-                cluster.on_all("pkill -STOP -x kube-apiserver")?;
-                sleep(PAUSE);
-                cluster.on_all("pkill -CONT -x kube-apiserver")?;
-                sleep(Duration::from_secs(30));
-                Ok(())
-            })
-        })?;
-        committed.extend(more);
-        stage("nothing was evicted, and no write has failed", || {
-            let users = cluster.users()?;
-            let lost = users.until(
-                "get events --field-selector reason=NodeLost -o name",
-                |_| true,
-            )?;
-            ensure!(lost.is_empty(), "{}", users.node.kubectl("get events")?);
-            ensure!(
-                users.until(pods, |_| true)? == before,
-                "a pod was replaced or restarted"
-            );
-            let log = users.until("logs deployment/writer", |_| true)?;
-            ensure!(log.is_empty(), "{log}");
-            Ok(())
-        })?;
-        stage("all machines lose power, and return slowly", || {
-            let nodes = cluster.world.nodes();
-            nodes.iter().try_for_each(Node::power_off)?;
-            for node in nodes.iter().rev() {
-                node.power_on()?;
-                sleep(Duration::from_secs(40));
-            }
-            cluster.has(&committed)?;
-            cluster.users()?.all_have_rejoined()?;
-            ensure!(cluster.overlaps()? == 0, "two writers overlap");
-            // A file that is being written always seems to need healing.
-            cluster
-                .users()?
-                .node
-                .kubectl("delete deployment/writer statefulset/database")?;
-            cluster.checkout.run(&["verify"], LIMIT)?.code(0).map(drop)
-        })
-    })
+/// Fails unless the scene has failed with this message.
+fn fails_with(message: &str, scene: Result<()>) -> Result<()> {
+    let error = scene.err().context("the planted fault was not found")?;
+    ensure!(error.to_string().starts_with(message), "{error:#}");
+    eprintln!(
+        "   {}",
+        error.to_string().lines().next().unwrap_or_default()
+    );
+    Ok(())
 }
 
 impl Cluster<'_> {
+    fn starts(&self) -> Result<()> {
+        self.checkout.converged(&[], LIMIT)?;
+        self.users()?.apply(promises::WRITERS)?;
+        self.users()?.runs("app=writer", "")?;
+        self.eventually("CREATE TABLE IF NOT EXISTS test.numbers (n INT PRIMARY KEY)")
+            .map(drop)
+    }
+
+    fn has_no_false_alarm(&self) -> Result<()> {
+        let users = self.users()?;
+        let pods = "get pods -o jsonpath='{range .items[*]}{.metadata.uid} {.status.containerStatuses[*].restartCount} {end}'";
+        let before = users.until(pods, |_| true)?;
+        let failed = self.inserting(|| stage("full load", || self.is_busy(LOAD)))?;
+        ensure!(failed == 0, "{failed} inserts failed under load");
+        // Requests to the virtual address fail while it moves, so only the writer counts here.
+        self.inserting(|| self.is_disturbed())?;
+        let lost = "get events --field-selector reason=NodeLost -o name";
+        let lost = users.until(lost, |_| true)?;
+        ensure!(lost.is_empty(), "{}", users.node.kubectl("get events")?);
+        ensure!(
+            users.until(pods, |_| true)? == before,
+            "a pod was replaced or restarted"
+        );
+        let log = users.until("logs deployment/writer", |_| true)?;
+        ensure!(log.is_empty(), "{log}");
+        Ok(())
+    }
+
+    /// Faults that must not count as the loss of a node.
+    fn is_disturbed(&self) -> Result<()> {
+        for node in promises::members(self.world) {
+            stage(
+                &format!("a network pause of 3 s on {}", node.name()),
+                || {
+                    node.cut()?;
+                    sleep(Duration::from_secs(3));
+                    node.heal()?;
+                    sleep(Duration::from_secs(20));
+                    Ok(())
+                },
+            )?;
+            stage(&format!("a restart of the API on {}", node.name()), || {
+                node.sh("pkill -KILL -x kube-apiserver")?;
+                let own = format!("--server https://{}:6443 get --raw /readyz", node.address());
+                self.users()?.until(&own, |_| true).map(drop)
+            })?;
+        }
+        stage("the whole API is down for a minute", || {
+            self.on_all("pkill -STOP -x kube-apiserver")?;
+            sleep(PAUSE);
+            self.on_all("pkill -CONT -x kube-apiserver")?;
+            sleep(Duration::from_secs(30));
+            Ok(())
+        })
+    }
+
+    /// Each kind once, in a seeded order. The simulation of the agent tries the combinations.
+    fn survives_faults(&self) -> Result<()> {
+        let seed: u64 = std::env::var("ARCUS_SEED").map_or(Ok(1), |seed| seed.parse())?;
+        let (mut kinds, mut random) = (KINDS.to_vec(), seed);
+        self.inserting(|| {
+            while !kinds.is_empty() {
+                random = random
+                    .wrapping_mul(6_364_136_223_846_793_005)
+                    .wrapping_add(1);
+                let kind = kinds.remove((random >> 33) as usize % kinds.len());
+                let target = ["app=database", "app=writer"][(random >> 63) as usize];
+                stage(&format!("seed {seed}: {kind:?} hits {target}"), || {
+                    self.survives(kind, target)?;
+                    promises::one_writer_at_a_time(&self.users()?)
+                })?;
+            }
+            Ok(())
+        })?;
+        self.has_all_rows()
+    }
+
+    fn returns(&self) -> Result<()> {
+        let nodes = promises::members(self.world);
+        nodes.iter().try_for_each(Node::power_off)?;
+        for node in nodes.iter().rev() {
+            node.power_on()?;
+            sleep(Duration::from_secs(40));
+        }
+        self.has_all_rows()?;
+        let users = self.users()?;
+        users.all_have_rejoined()?;
+        promises::one_writer_at_a_time(&users)?;
+        promises::stop_the_writers(&users)?;
+        self.checkout.run(&["verify"], LIMIT)?.code(0).map(drop)
+    }
+
+    fn notices_a_bad_backup(&self) -> Result<()> {
+        promises::add_backups(self.world, &self.checkout)?;
+        self.on_all("sed -i 's/--tag volumes/& --exclude 2/' /usr/local/sbin/arcus-backup")?;
+        let scene = promises::claim_returns_from_its_backup(&self.users()?, &self.checkout);
+        fails_with(promises::OTHER_FILES, scene)
+    }
+
+    fn notices_a_bad_fence(&self) -> Result<()> {
+        self.on_all("printf '#!/bin/sh\\ncat >/dev/null\\n' > /usr/sbin/nft")?;
+        let scene = promises::fence_stops_a_living_writer(self.world);
+        fails_with(promises::TWO_WRITERS, scene)
+    }
+
     fn users(&self) -> Result<Users<'_>> {
         Users::beside(
             self.world,
@@ -225,7 +226,7 @@ impl Cluster<'_> {
     }
 
     fn on_all(&self, line: &str) -> Result<()> {
-        let nodes = self.world.nodes();
+        let nodes = promises::members(self.world);
         nodes.iter().try_for_each(|node| node.sh(line).map(drop))
     }
 
@@ -246,8 +247,8 @@ impl Cluster<'_> {
         answer.and_then(|answer| waited.map(|_| answer))
     }
 
-    /// Inserts rows while `during` runs. Returns the committed ones, and the number of the others.
-    fn inserting(&self, during: impl FnOnce() -> Result<()>) -> Result<(Vec<u32>, usize)> {
+    /// Inserts rows while `during` runs. Returns how many were not committed.
+    fn inserting(&self, during: impl FnOnce() -> Result<()>) -> Result<usize> {
         let first: u32 = self
             .eventually("SELECT COALESCE(MAX(n), 0) + 100 FROM test.numbers")?
             .trim()
@@ -261,7 +262,11 @@ impl Cluster<'_> {
                     self.sql(&format!("INSERT INTO test.numbers VALUES ({number})"))
                         .is_ok()
                 });
-                (committed, failed.len())
+                self.committed
+                    .lock()
+                    .expect("no panic while held")
+                    .extend(committed);
+                failed.len()
             });
             let result = during();
             stop.store(true, Ordering::Relaxed);
@@ -269,7 +274,8 @@ impl Cluster<'_> {
         })
     }
 
-    fn has(&self, committed: &[u32]) -> Result<()> {
+    fn has_all_rows(&self) -> Result<()> {
+        let committed = self.committed.lock().expect("no panic while held").clone();
         let rows = self.eventually("SELECT n FROM test.numbers")?;
         let rows: BTreeSet<u32> = rows.lines().filter_map(|row| row.parse().ok()).collect();
         let lost: Vec<&u32> = committed.iter().filter(|it| !rows.contains(it)).collect();
@@ -308,29 +314,6 @@ impl Cluster<'_> {
             victim.address()
         );
         users.until(&own, |_| true).map(drop)
-    }
-
-    /// The number of lines that a writer has added after its successor began. The present one must have written.
-    fn overlaps(&self) -> Result<usize> {
-        let users = self.users()?;
-        let lines = users
-            .node
-            .sh("cat /srv/shared/claims/default_writer_*/lines")?;
-        let mut writers: Vec<&str> = Vec::new();
-        let mut late = 0;
-        for line in lines.lines() {
-            match writers.iter().position(|writer| *writer == line) {
-                None => writers.push(line),
-                Some(place) => late += usize::from(place + 1 < writers.len()),
-            }
-        }
-        let pods = users.until("get pods -l app=writer -o name", |_| true)?;
-        let last = writers.last().unwrap_or(&"nobody");
-        ensure!(
-            late > 0 || pods.contains(last),
-            "{last} wrote last, not {pods}"
-        );
-        Ok(late)
     }
 
     /// Keeps all processors busy, with programs on the nodes.

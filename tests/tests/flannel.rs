@@ -15,7 +15,7 @@ const LIMIT: Duration = Duration::from_secs(400);
 const LOOK: Duration = Duration::from_secs(120);
 
 #[test]
-#[ignore = "minutes: cargo xtask test --long"]
+#[ignore = "cargo xtask test --long"]
 fn flannel_connects_pods_of_different_nodes() -> Result<()> {
     let file = root().join("examples/flannel/cluster.yaml");
     let world = bare(&nodes_of(&file)?, |options| options)?;

@@ -11,6 +11,7 @@ use std::{env, fs};
 
 use anyhow::{Context, Result, ensure};
 use arcus_lab::nodes_of;
+use arcus_lab::users::Users;
 use arcus_tests::{Checkout, Ended, Running, bare, root, stage};
 
 /// Longest time for a release build on a slow machine.
@@ -19,6 +20,8 @@ const BUILD: Duration = Duration::from_secs(3 * 3600);
 const LIMIT: Duration = Duration::from_secs(1200);
 /// Name of the repository that is installed from. Cargo names its checkouts after it.
 const REPOSITORY: &str = "arcus-install-test";
+/// The most memory of a process of the agent, in KiB.
+const MEMORY: u32 = 30_000;
 const COMPILING: &str = "compiling built-in plugins";
 
 const CLUSTER: &str = "\
@@ -32,7 +35,7 @@ preflight: { relax: [cpu, memory, disk-size, os, time-sync] }
 ";
 
 #[test]
-#[ignore = "a release build: cargo xtask test --long"]
+#[ignore = "cargo xtask test --long"]
 fn binary_from_a_git_url_works_outside_the_repository() -> Result<()> {
     let user = User::new()?;
     stage("cargo install", || {
@@ -57,7 +60,7 @@ fn binary_from_a_git_url_works_outside_the_repository() -> Result<()> {
 }
 
 #[test]
-#[ignore = "a release build: cargo xtask test --long"]
+#[ignore = "cargo xtask test --long"]
 fn binary_from_the_archive_works_outside_the_repository() -> Result<()> {
     let user = User::new()?;
     stage("cargo xtask dist", || {
@@ -73,7 +76,10 @@ fn binary_from_the_archive_works_outside_the_repository() -> Result<()> {
     stage("plugins come with machine code", || {
         user.arcus(&["validate"])?.never_says(COMPILING).map(drop)
     })?;
-    user.uses_arcus()
+    user.uses_arcus()?;
+    stage("the agent is static, and needs little memory", || {
+        user.runs_the_agent()
+    })
 }
 
 /// A home folder with a cluster file. Arcus is installed as `bin/arcus`.
@@ -172,6 +178,33 @@ impl User {
             addresses.matches("10.99.0.100/").count() == 1,
             "{addresses}"
         );
+        world.stop()
+    }
+
+    /// The other tests have a debug build of the agent, which is larger and needs shared libraries.
+    fn runs_the_agent(&self) -> Result<()> {
+        let file = root().join("examples/kubernetes/cluster.yaml");
+        let world = bare(&nodes_of(&file)?, |options| options)?;
+        let mut checkout = Checkout::new(&world, &file)?;
+        checkout.use_binary(self.binary());
+        checkout.converged(&[], LIMIT)?;
+        let users = Users::on(&world, "k2")?;
+        users.apply(include_str!("../cases/ordinary-app.yaml"))?;
+        users.gets(8080, "any", "shop")?;
+        for node in world.nodes() {
+            node.sh(
+                "for id in $(pidof arcus-agent); do ! grep libc.so /proc/$id/maps || exit 1; done",
+            )?;
+            let peaks = node.sh(
+                "for id in $(pidof arcus-agent); do awk '/VmHWM/ { print $2 }' /proc/$id/status; done",
+            )?;
+            let peaks: Vec<u32> = peaks.lines().filter_map(|line| line.parse().ok()).collect();
+            eprintln!("   memory of the agent and the controller: {peaks:?} KiB");
+            ensure!(
+                peaks.len() == 2 && peaks.iter().all(|peak| *peak < MEMORY),
+                "{peaks:?}"
+            );
+        }
         world.stop()
     }
 }

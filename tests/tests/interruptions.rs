@@ -1,20 +1,17 @@
 //! Interrupts the applies of one cluster in every way: killed, interrupted, disconnected, suspended and overtaken, and
 //! with a changed order of nodes. The next apply must continue, with one initialisation in total.
 //!
-//! It is one test, because each stage needs the state that the previous one left.
+//! Each stage needs the state that the previous one left.
 
-mod interruptions {
-    pub mod gateways;
-    pub mod history;
-}
+mod gateways;
+mod history;
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
 use arcus_lab::{World, wait_until};
-use arcus_tests::{Checkout, Running, example, ha, staged};
-use interruptions::{gateways, history};
+use arcus_tests::{Checkout, Running, staged};
 use rustix::process::Signal;
 
 const APPLY: &[&str] = &["apply", "--yes", "--no-verify"];
@@ -30,13 +27,12 @@ const TOGETHER: Duration = Duration::from_millis(400);
 const AT_ONCE: Duration = Duration::from_secs(3);
 const INIT: &str = "begin   install Rainbond 5.1 on the first node";
 
-#[test]
-fn next_apply_continues_after_every_interruption() -> Result<()> {
-    let world = ha(|options| options.knob("init-waits", "yes\n"))?;
+/// Builds the cluster of this file on bare nodes, which have the knob `init-waits`.
+pub fn next_apply_continues(world: &World, file: &str) -> Result<()> {
     let cluster = Cluster {
-        world: &world,
-        one: Checkout::new(&world, &example())?,
-        other: Checkout::new(&world, &example())?,
+        world,
+        one: Checkout::from_text(world, file)?,
+        other: Checkout::from_text(world, file)?,
     };
     staged(
         &cluster,
@@ -87,8 +83,7 @@ fn next_apply_continues_after_every_interruption() -> Result<()> {
                 Cluster::suspended_until_its_lock_expires,
             ),
         ],
-    )?;
-    world.stop()
+    )
 }
 
 /// Steps that had begun and not ended before the first interrupt, as `TITLE on NODE`.

@@ -1,7 +1,6 @@
 //! A real Kubernetes on three bare machines, each with every role. Arcus is killed while it builds the cluster.
-//! Ordinary applications run there, and survive the loss of a machine.
+//! Ordinary applications run there, survive the loss of a machine, and get their files back from a backup.
 
-#[path = "kubernetes/applications.rs"]
 mod applications;
 
 use std::fs;
@@ -11,8 +10,10 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use arcus_lab::users::Users;
-use arcus_lab::{KUBECTL, World, nodes_of, wait_until};
-use arcus_tests::{Checkout, Ended, Power, Running, Scenes, root};
+use arcus_lab::{KUBECTL, World, wait_until};
+use arcus_tests::{Checkout, Ended, Power, Running, Scenes};
+
+use crate::promises;
 
 /// Longest time for an apply, on a busy machine.
 const APPLY: Duration = Duration::from_secs(600);
@@ -30,11 +31,9 @@ exit 1
 
 #[test]
 fn builds_kubernetes_for_an_application_that_stays_up() {
-    let file = root().join("examples/kubernetes/cluster.yaml");
-    let nodes = nodes_of(&file).expect("the example");
-    let world = arcus_tests::bare(&nodes, |options| options).expect("a lab");
+    let world = promises::lab().expect("a lab");
     let cluster = Cluster {
-        checkout: Checkout::new(&world, &file).expect("a checkout"),
+        checkout: Checkout::new(&world, &promises::example()).expect("a checkout"),
         world: &world,
     };
     let mut scenes = Scenes::default();
@@ -102,6 +101,14 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
     scenes.play("Prometheus can watch the agent", || {
         applications::are_watched(&world, &users)
     });
+    scenes.play("a claim returns from its backup", || {
+        promises::add_backups(&world, &cluster.checkout)?;
+        promises::claim_returns_from_its_backup(&users, &cluster.checkout)
+    });
+    scenes.play(
+        "a fenced node writes nothing, although its writer lives",
+        || promises::fence_stops_a_living_writer(&world),
+    );
     scenes.end();
     world.stop().expect("the end of the lab");
 }

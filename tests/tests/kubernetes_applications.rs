@@ -11,7 +11,7 @@ const LIMIT: Duration = Duration::from_secs(900);
 const GLUSTERFS: &str = "  glusterfs:\n    volume: data\n    brick: /data/brick\n";
 
 #[test]
-#[ignore = "ten minutes: cargo xtask test --long kubernetes_applications"]
+#[ignore = "cargo xtask test --long"]
 fn an_application_keeps_its_volume_through_an_upgrade_a_migration_and_a_loss() -> Result<()> {
     let file = root().join("examples/kubernetes/cluster.yaml");
     // These volumes need a shared directory that only root can change, and MooseFS's is open to all.

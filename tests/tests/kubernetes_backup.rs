@@ -26,7 +26,7 @@ const GIVEN: [&str; 6] = [
 ];
 
 #[test]
-#[ignore = "twenty minutes: cargo xtask test --long kubernetes_backup"]
+#[ignore = "cargo xtask test --long"]
 fn offline_cluster_returns_from_its_backup() -> Result<()> {
     let file = root().join("examples/kubernetes/cluster.yaml");
     let mut nodes = nodes_of(&file)?;

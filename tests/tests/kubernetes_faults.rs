@@ -13,7 +13,7 @@ const SETTINGS: &str = "    names: [api.corp.example]\n    kubelet: { maxPods: 2
 const MANIFESTS: &str = "/etc/kubernetes/manifests";
 
 #[test]
-#[ignore = "a quarter of an hour: cargo xtask test --long"]
+#[ignore = "cargo xtask test --long"]
 fn what_verify_finds_in_kubernetes_has_a_way_out() {
     let file = root().join("examples/kubernetes/cluster.yaml");
     let world = bare(&nodes_of(&file).expect("the example"), |options| options).expect("a lab");
@@ -42,26 +42,9 @@ fn what_verify_finds_in_kubernetes_has_a_way_out() {
     scenes.play("a full etcd and an expired kubelet are repaired", || {
         cluster.is_repaired()
     });
-
     scenes.play("a damaged member of etcd is replaced", || {
         cluster.replaces_a_member()
     });
-    scenes.end();
-    world.stop().expect("the end of the lab");
-}
-
-#[test]
-#[ignore = "ten minutes: cargo xtask test --long"]
-fn applications_survive_a_bad_setting_and_a_killed_client() {
-    let file = root().join("examples/kubernetes/cluster.yaml");
-    let world = bare(&nodes_of(&file).expect("the example"), |options| options).expect("a lab");
-    let cluster = Cluster {
-        checkout: Checkout::new(&world, &file).expect("a checkout"),
-        world: &world,
-    };
-    cluster.checkout.converged(&[], LONG).expect("a cluster");
-
-    let mut scenes = Scenes::default();
     scenes.play("an API server that does not start is restored", || {
         cluster.rolls_back()
     });

@@ -74,7 +74,7 @@ spec:
 "#;
 
 #[test]
-#[ignore = "half an hour, on kernels of their own: cargo xtask test --long"]
+#[ignore = "cargo xtask test --long"]
 fn pods_on_two_nodes_write_to_a_volume_on_nfs() -> Result<()> {
     let image = Image::ensure_with_kubernetes()?;
     // The lab needs one container for its network and registry.

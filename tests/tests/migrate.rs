@@ -1,10 +1,8 @@
 //! Migrates the shared directory to another storage and back, while clients write and Arcus is killed in every phase.
 //! One test uses the kernel's NFS server on virtual machines, the others a GlusterFS volume on the lab's usual nodes.
 
-mod migrate {
-    pub mod guide;
-    pub mod soak;
-}
+mod guide;
+mod soak;
 
 use std::path::Path;
 use std::process::Stdio;
@@ -14,7 +12,6 @@ use anyhow::{Context, Result, ensure};
 use arcus_lab::{NodeSpec, Options, World};
 use arcus_tests::uml::{INSTALL_NFS, Image, Machines};
 use arcus_tests::{Checkout, Running, Scenes, component};
-use migrate::{guide, soak};
 
 /// Runs a shell command on a node, as root.
 type On<'a> = Box<dyn Fn(&str, &str) -> Result<String> + 'a>;
@@ -64,7 +61,7 @@ printf '[Service]\nExecStart=/usr/local/bin/writer %s\nRestart=always\nRestartSe
 systemctl daemon-reload && systemctl enable -q --now "$UNIT""#;
 
 #[test]
-#[ignore = "ten minutes, on kernels of their own: cargo xtask test --long"]
+#[ignore = "cargo xtask test --long"]
 fn migrates_from_nfs_to_glusterfs_and_back() {
     let image = Image::ensure().expect("a disk");
     let shelf = component("tests/shelf-plugin").expect("the platform");
@@ -140,7 +137,7 @@ fn migrates_from_an_existing_mount_to_glusterfs_and_back() {
 /// Compares the guide's `cp -arp`, which stops users during the whole copy, with Arcus: 200 MB in 3,000 files, of which
 /// 1 % change during the copy.
 #[test]
-#[ignore = "figures, and minutes: cargo xtask test --long"]
+#[ignore = "cargo xtask test --long"]
 fn side_by_side_with_the_guide() {
     let mut scenes = Scenes::default();
     on_usual_nodes(
@@ -160,7 +157,7 @@ fn side_by_side_with_the_guide() {
 
 /// Runs for the time that `cargo xtask lab soak` sets.
 #[test]
-#[ignore = "a quarter of an hour: cargo xtask test --long, or cargo xtask lab soak"]
+#[ignore = "cargo xtask test --long"]
 fn killed_at_every_entry_of_the_journal() {
     let bounds = soak::Bounds::from_environment();
     // A small file needs a page of memory on two disks in two volumes.

@@ -1,9 +1,7 @@
 //! Uses a real NFS server as shared directory, on virtual machines, because the host's kernel may not support NFS. The
 //! platform plugin needs only the directory.
 
-mod nas {
-    pub mod examples;
-}
+mod examples;
 
 use std::time::Duration;
 
@@ -32,7 +30,7 @@ preflight: { relax: [cpu, memory, disk-size, os, time-sync] }
 ";
 
 #[test]
-#[ignore = "six minutes, on kernels of their own: cargo xtask test --long"]
+#[ignore = "cargo xtask test --long"]
 fn nfs_server_as_shared_directory() {
     let image = Image::ensure().expect("a disk");
     let shelf = component("tests/shelf-plugin").expect("the platform");
@@ -94,15 +92,15 @@ fn nfs_server_as_shared_directory() {
 }
 
 #[test]
-#[ignore = "six machines with kernels of their own: cargo xtask test --long"]
+#[ignore = "cargo xtask test --long"]
 fn examples_nas() {
-    nas::examples::nas();
+    examples::nas();
 }
 
 #[test]
-#[ignore = "five machines with kernels of their own, and three more: cargo xtask test --long"]
+#[ignore = "cargo xtask test --long"]
 fn examples_nfs_then_glusterfs() {
-    nas::examples::nfs_then_glusterfs();
+    examples::nfs_then_glusterfs();
 }
 
 /// Command that exports a directory over NFS.

@@ -1,13 +1,11 @@
 //! Broken and hostile third-party plugins, as an operator meets them, and the embedded plugins. No node is needed,
 //! because Arcus refuses these plugins before it connects.
 
-mod plugins {
-    pub mod admission;
-    pub mod invalid_files;
-    pub mod on_node;
-    pub mod registry;
-    pub mod test_registries;
-}
+mod admission;
+mod invalid_files;
+mod on_node;
+mod registry;
+mod test_registries;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -18,8 +16,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use arcus_tests::{Ended, Running, Scenes, approved, arcus, component, errors, page, root};
-use plugins::registry::{self, Registries};
-use plugins::{admission, invalid_files, on_node};
+use registry::Registries;
 use serde_json::Value;
 
 const LIMIT: Duration = Duration::from_secs(240);

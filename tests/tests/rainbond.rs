@@ -56,7 +56,7 @@ fn with_rainbond(roles: &str, play: impl FnOnce(&Rainbond<'_>, &mut Scenes)) {
 
 /// With one control plane, because each further one takes a minute.
 #[test]
-#[ignore = "five minutes: cargo xtask test --long rainbond"]
+#[ignore = "cargo xtask test --long"]
 fn rainbond_6_keeps_its_registry_on_every_node() {
     with_rainbond("worker, storage", |rainbond, scenes| {
         scenes.play("the registry accepts only a generated password", || {
@@ -73,8 +73,8 @@ fn rainbond_6_keeps_its_registry_on_every_node() {
 }
 
 #[test]
-#[ignore = "seven minutes: cargo xtask test --long rainbond"]
-fn rainbond_6_gets_a_new_password() {
+#[ignore = "cargo xtask test --long"]
+fn rainbond_6_gets_a_new_password_and_survives_the_loss_of_a_machine() {
     with_rainbond(ALL_ROLES, |rainbond, scenes| {
         scenes.play(
             "a derived password stays until a setting replaces it",
@@ -84,14 +84,6 @@ fn rainbond_6_gets_a_new_password() {
                 rainbond.pull()
             },
         );
-    });
-}
-
-#[test]
-#[ignore = "six minutes: cargo xtask test --long rainbond"]
-fn rainbond_6_survives_the_loss_of_a_machine() {
-    with_rainbond(ALL_ROLES, |rainbond, scenes| {
-        scenes.play("the registry has an image", || rainbond.push());
         for component in ["rbd-db", "rbd-hub"] {
             scenes.play(&format!("the machine of {component} loses power"), || {
                 rainbond.recovers(component)

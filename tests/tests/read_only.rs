@@ -13,8 +13,8 @@ use arcus_tests::{
 
 /// Longest time for a read-only command.
 const LIMIT: Duration = Duration::from_secs(180);
-/// Longest time for the apply.
-const APPLY: Duration = Duration::from_secs(480);
+/// Longest time until the nodes are at rest.
+const SETTLES: Duration = Duration::from_secs(480);
 
 /// Differences that are allowed, with their reasons. At most ten, including those for `verify`.
 const ALLOWED: [Allowed; 6] = [
@@ -145,7 +145,7 @@ fn picture(world: &World, kinds: &[&str]) -> Result<Picture> {
 /// Waits until routes, processes and sockets no longer change.
 fn wait_until_stable(world: &World) -> Result<()> {
     let mut last = Picture::default();
-    wait_until("routes and processes stay as they are", APPLY, || {
+    wait_until("routes and processes stay as they are", SETTLES, || {
         let now = Picture::take(world)?;
         let moving = last.differences(&now).iter().any(|one| {
             ["network ", "process ", "socket ", "file /etc/"]
@@ -199,38 +199,33 @@ fn run_read_only(checkout: &Checkout<'_>) -> Result<()> {
     Ok(())
 }
 
-#[test]
-fn read_only_commands_change_nothing() {
-    let hostile = component("tests/hostile-plugin").expect("the hostile plugin");
-    let world = arcus_tests::ha(|options| options).expect("a lab");
-    let checkout = Checkout::new(&world, &example()).expect("a checkout");
+pub fn on_bare_nodes(world: &World, checkout: &Checkout<'_>, scenes: &mut Scenes) -> Result<()> {
+    let hostile = component("tests/hostile-plugin")?;
     // The first login on a machine creates more files than later ones.
-    log_in(&world).expect("logins");
+    log_in(world)?;
     // The nodes' own processes must have started completely.
-    wait_until_stable(&world).expect("stable nodes");
-    let mut scenes = Scenes::default();
+    wait_until_stable(world)?;
     scenes.play("read-only commands on bare nodes change nothing", || {
-        let compared = compare(&world, &picture(&world, &[])?, READ_ONLY.len(), || {
-            run_read_only(&checkout)
+        let compared = compare(world, &picture(world, &[])?, READ_ONLY.len(), || {
+            run_read_only(checkout)
         })?;
         no_unexplained_changes(compared.found, &compared.control, &ALLOWED)
     });
     scenes.play("a change by a query is detected", || {
-        query_that_writes_is_detected(&world, &hostile)
+        query_that_writes_is_detected(world, &hostile)
     });
-    scenes.play("apply the example", || {
-        checkout
-            .run(&["apply", "--yes", "--no-verify"], APPLY)?
-            .code(0)?;
-        wait_until_stable(&world)
-    });
+    Ok(())
+}
+
+pub fn on_a_cluster(world: &World, checkout: &Checkout<'_>, scenes: &mut Scenes) -> Result<()> {
+    wait_until_stable(world)?;
     let mut later = None;
     scenes.play("read-only commands on a cluster change nothing", || {
         let compared = compare(
-            &world,
-            &picture(&world, &["gluster", "etcd", "sql"])?,
+            world,
+            &picture(world, &["gluster", "etcd", "sql"])?,
             READ_ONLY.len(),
-            || run_read_only(&checkout),
+            || run_read_only(checkout),
         )?;
         let result = no_unexplained_changes(compared.found, &compared.control, &ALLOWED);
         later = Some((compared.control, compared.end));
@@ -241,7 +236,7 @@ fn read_only_commands_change_nothing() {
         let (control, before) = later.take().context("there was no cluster")?;
         checkout.run(&["verify"], LIMIT)?.code(0)?;
         settle();
-        let after = Picture::take(&world)?;
+        let after = Picture::take(world)?;
         let result = no_unexplained_changes(
             before.differences(&after),
             &control,
@@ -261,15 +256,15 @@ fn read_only_commands_change_nothing() {
         );
         settle();
         no_unexplained_changes(
-            before.differences(&Picture::take(&world)?),
+            before.differences(&Picture::take(world)?),
             &control,
             &ALLOWED,
         )
     });
     scenes.play("every kind of change is detected", || {
-        each_kind_is_detected(&world)
+        each_kind_is_detected(world)
     });
-    scenes.end();
+    Ok(())
 }
 
 /// A plugin whose query writes a file. The plan does not show it, but the comparison does.

@@ -29,7 +29,7 @@ const UNITS: [&str; 5] = [
 ];
 
 #[test]
-#[ignore = "builds release 2 and a Kubernetes: cargo xtask test --long"]
+#[ignore = "cargo xtask test --long"]
 fn takes_over_a_cluster_of_release_2() -> Result<()> {
     let release = releases::binary(2);
     let file = root().join("tests/fixtures/release-2/examples/kubernetes.yaml");

@@ -2,10 +2,8 @@
 //!
 //! With `ARCUS_RECORD`, the last release runs instead, and writes its fixtures: see `tests/fixtures/release-2/README.md`.
 
-mod release_2_output {
-    pub mod keys;
-    pub mod record;
-}
+mod keys;
+mod record;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -15,7 +13,6 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use arcus_lab::{World, nodes_of, wait_until};
 use arcus_tests::{Checkout, releases, root};
-use release_2_output::{keys, record};
 use serde_json::Value;
 
 const RELEASES: [u8; 2] = [2, 3];

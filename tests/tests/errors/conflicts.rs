@@ -7,8 +7,8 @@ use arcus_lab::World;
 use arcus_tests::{Allowed, Checkout, Picture, Scenes, component};
 use serde_json::Value;
 
-use crate::files::{GATEWAY, MOUNTED, STORAGE, shared};
-use crate::{LIMIT, errors, has_error, no_node_changed, nothing_changed, runs};
+use super::files::{GATEWAY, MOUNTED, STORAGE, shared};
+use super::{LIMIT, errors, has_error, no_node_changed, nothing_changed, runs};
 
 /// Runs all scenes. The last ones install packages.
 pub fn play(world: &World, scenes: &mut Scenes) {

@@ -10,8 +10,8 @@ use anyhow::{Context, Result, ensure};
 use arcus_lab::{OPSPW_PASSWORD, PLAIN_PASSWORD, World};
 use arcus_tests::{Checkout, Picture, Running, Scenes, new_key};
 
-use crate::files::STORAGE;
-use crate::{LIMIT, errors, has_error, no_node_changed, nothing_changed, runs, word};
+use super::files::STORAGE;
+use super::{LIMIT, errors, has_error, no_node_changed, nothing_changed, runs, word};
 
 /// Runs all scenes.
 pub fn play(world: &World, scenes: &mut Scenes) {

@@ -4,8 +4,8 @@ use anyhow::{Result, ensure};
 use arcus_lab::{Node, World, wait_until};
 use arcus_tests::{Checkout, Scenes};
 
-use crate::LIMIT;
-use crate::files::GATEWAY;
+use super::LIMIT;
+use super::files::GATEWAY;
 
 /// The address of another team.
 const THEIRS: &str = "10.97.0.50";

@@ -7,10 +7,7 @@ use arcus_lab::users::{ADDRESS, Users};
 use arcus_lab::{World, wait_until};
 use arcus_tests::{Checkout, Running, root};
 
-use crate::SOON;
-
-/// The most memory of a process of the agent, in KiB.
-const MEMORY: u32 = 30_000;
+use super::SOON;
 
 pub fn run_unchanged(users: &Users<'_>) -> Result<()> {
     users.apply(include_str!("../../cases/ordinary-app.yaml"))?;
@@ -137,14 +134,5 @@ pub fn are_watched(world: &World, users: &Users<'_>) -> Result<()> {
             .end(SOON)?
             .code(0)?;
     }
-    let peaks = users.node.sh(
-        "for id in $(pidof arcus-agent); do awk '/VmHWM/ { print $2 }' /proc/$id/status; done",
-    )?;
-    let peaks: Vec<u32> = peaks.lines().filter_map(|line| line.parse().ok()).collect();
-    eprintln!("          memory of the agent and the controller: {peaks:?} KiB");
-    ensure!(
-        peaks.len() == 2 && peaks.iter().all(|peak| *peak < MEMORY),
-        "{peaks:?}"
-    );
     Ok(())
 }

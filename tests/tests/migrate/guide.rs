@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use serde_json::Value;
 
-use crate::{COMPUTE, LIMIT, Moving, SERVER, START};
+use super::{COMPUTE, LIMIT, Moving, SERVER, START};
 
 /// The shell code that `arcus migrate` runs on the copying node.
 const LIBRARY: &str = concat!(

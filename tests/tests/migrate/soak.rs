@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
-use crate::{COMPUTE, LIMIT, Moving, ROLLBACK, SERVER, START};
+use super::{COMPUTE, LIMIT, Moving, ROLLBACK, SERVER, START};
 
 /// Limits of the test.
 pub struct Bounds {

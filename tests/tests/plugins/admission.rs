@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use arcus_tests::{Running, approved, page, root, with_manifest};
 use serde_json::Value;
 
-use super::super::{FILE, LIMIT, Operator};
+use super::{FILE, LIMIT, Operator};
 
 /// A row of the table: attack, defence and the errors.
 pub fn row(operator: &Operator, what: &str, stopped: &str, printed: &[&Value]) -> Result<String> {

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use arcus_tests::{page, root, with_manifest};
 use serde_json::Value;
 
-use super::super::Operator;
+use super::Operator;
 
 /// Name, defence, error code, and a function that creates the file.
 struct Offered(

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use arcus_tests::{Ended, Running, Sshd};
 use serde_json::Value;
 
-use super::super::{LIMIT, Operator, row};
+use super::{LIMIT, Operator, row};
 
 const FILE: &str = "\
 cluster: { name: hostile, id: 9b1f7a52-6c0e-4d8e-9f43-5d2b8c7a1e60 }

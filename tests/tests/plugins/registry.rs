@@ -14,7 +14,7 @@ use super::admission::row;
 use super::test_registries::{
     DownloadServer, HERE, HostileRegistry, PASSWORD, Registry, SHELF, USER,
 };
-use crate::{FILE, LIMIT, Operator};
+use super::{FILE, LIMIT, Operator};
 
 /// Keys, components, registries and their network.
 pub struct Registries {

@@ -9,7 +9,7 @@ use arcus_lab::{World, nodes_of};
 use arcus_tests::{Checkout, releases};
 use serde_json::Value;
 
-use crate::{LAST, LIMIT, fixtures};
+use super::{LAST, LIMIT, fixtures};
 
 /// Prints the text files of Arcus on a node as one JSON object, by path. Each character of a secret becomes `x`.
 const NODE_FILES: &str = r#"python3 - <<'END'

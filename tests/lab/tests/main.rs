@@ -1,0 +1,4 @@
+//! Tests of the lab itself. They are one program, because each program takes time to link.
+
+mod nodes;
+mod standins;

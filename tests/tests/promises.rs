@@ -1,0 +1,194 @@
+//! The two promises that matter most: a volume never has two writers, and a claim returns from its backup.
+//!
+//! CI plays these scenes in `kubernetes`. The long test `fencing` shows that each one fails with a planted fault.
+
+use std::fs;
+use std::net::Ipv4Addr;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::PathBuf;
+use std::thread::sleep;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use arcus_lab::users::Users;
+use arcus_lab::{Node, NodeSpec, World, nodes_of, wait_until};
+use arcus_tests::{Checkout, bare, root};
+
+const LIMIT: Duration = Duration::from_secs(600);
+/// How long an old writer gets to show itself.
+pub const OVERLAP: Duration = Duration::from_secs(5);
+/// Cuts a node off from the API. Its pods continue, and still reach the storage.
+pub const CUT_API: &str = "iptables -I OUTPUT -p tcp --dport 6443 -j DROP";
+pub const RESTORE_API: &str = "iptables -D OUTPUT -p tcp --dport 6443 -j DROP";
+/// The messages of broken promises.
+pub const TWO_WRITERS: &str = "two writers overlap";
+pub const OTHER_FILES: &str = "the restored files differ";
+
+/// MariaDB and its Service; then the writer, which takes no locks, with its claim.
+pub const WRITERS: &str = include_str!("../cases/writers.yaml");
+
+/// The machine that stores the backups. It is no part of the cluster.
+const SERVER: &str = "backups";
+const BACKUP: &str =
+    "backup: { use: restic, restic: { repository: 'rest:http://10.99.0.9:8000/one' } }\n";
+const CLAIM: &str = "
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: { name: orders }
+spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } }
+";
+const POD: &str = "
+apiVersion: v1
+kind: Pod
+metadata: { name: orders, labels: { app: orders } }
+spec:
+  terminationGracePeriodSeconds: 0
+  securityContext: { runAsUser: 1001 }
+  volumes: [{ name: files, persistentVolumeClaim: { claimName: orders } }]
+  containers: [{ name: orders, image: busybox, command: [sleep, infinity], volumeMounts: [{ name: files, mountPath: /files }] }]
+";
+
+/// The bare nodes of `examples/kubernetes`, and a machine for backups.
+pub fn lab() -> Result<World> {
+    let mut nodes = nodes_of(&example())?;
+    nodes.push(NodeSpec::new(SERVER, Ipv4Addr::new(10, 99, 0, 9)).like(nodes[0].system));
+    bare(&nodes, |options| options)
+}
+
+pub fn example() -> PathBuf {
+    root().join("examples/kubernetes/cluster.yaml")
+}
+
+/// Starts rclone's REST server, and lets the running cluster save to it.
+pub fn add_backups(world: &World, checkout: &Checkout<'_>) -> Result<()> {
+    world.node(SERVER)?.sh(
+        "apt-get -q update && apt-get -q -y install rclone && mkdir /srv/backup && \
+         systemd-run --unit rest rclone serve restic --addr :8000 /srv/backup",
+    )?;
+    checkout.write(&(checkout.text()? + BACKUP))?;
+    let password = checkout.folder().join("password");
+    fs::write(&password, "a long password")?;
+    fs::set_permissions(password, fs::Permissions::from_mode(0o600))?;
+    let secret = "backup-password=file:password";
+    let apply = ["apply", "--yes", "--no-verify", "--secret", secret];
+    checkout.run(&apply, LIMIT)?.code(0).map(drop)
+}
+
+/// The nodes of the cluster.
+pub fn members(world: &World) -> Vec<Node<'_>> {
+    let mut nodes = world.nodes();
+    nodes.retain(|node| node.name() != SERVER);
+    nodes
+}
+
+/// The node of a writer loses the API. The writer stays alive, but writes nothing after its successor has begun.
+pub fn fence_stops_a_living_writer(world: &World) -> Result<()> {
+    let users = Users::on(world, "k1")?;
+    users.apply(WRITERS.splitn(3, "---\n").nth(2).context("no writer")?)?;
+    let old = world.node(&users.runs("app=writer", "")?)?;
+    let users = Users::beside(world, old.name())?;
+    let first = writes(&users, "")?;
+    old.sh(CUT_API)?;
+    let watch = || {
+        users.runs("app=writer", old.name())?;
+        writes(&users, &first)?;
+        sleep(OVERLAP);
+        // A writer that has ended would prove nothing.
+        old.sh("pgrep -f 'of=/data/line[s]'")?;
+        one_writer_at_a_time(&users)
+    };
+    let watched = watch();
+    old.sh(RESTORE_API)?;
+    watched?;
+    users.all_have_rejoined()?;
+    one_writer_at_a_time(&users)
+}
+
+/// A file that is being written always seems to need healing, so `verify` needs this.
+pub fn stop_the_writers(users: &Users<'_>) -> Result<()> {
+    users.until(
+        "delete deployment/writer statefulset/database --ignore-not-found",
+        |_| true,
+    )?;
+    let pods = "get pods -l 'app in (writer,database)' -o name";
+    users.until(pods, str::is_empty).map(drop)
+}
+
+/// Each line has the name of the pod that wrote it.
+fn lines(users: &Users<'_>) -> Result<String> {
+    users
+        .node
+        .sh("cat /srv/shared/claims/default_writer_*/lines")
+}
+
+/// Waits until a present pod other than `not` has written. Returns its name.
+fn writes(users: &Users<'_>, not: &str) -> Result<String> {
+    let pods = users.until(
+        "get pods -l app=writer -o jsonpath='{.items[*].metadata.name}'",
+        |_| true,
+    )?;
+    let mut found = None;
+    wait_until("a line of the writer", LIMIT / 4, || {
+        let lines = lines(users).unwrap_or_default();
+        found = pods
+            .split(' ')
+            .find(|pod| *pod != not && lines.contains(pod));
+        Ok(found.is_some())
+    })?;
+    Ok(found.unwrap_or_default().to_owned())
+}
+
+/// Fails if a writer has added a line after its successor began, or if the present one has written none.
+pub fn one_writer_at_a_time(users: &Users<'_>) -> Result<()> {
+    let lines = lines(users)?;
+    let mut writers: Vec<&str> = Vec::new();
+    let mut late = 0;
+    for line in lines.lines() {
+        match writers.iter().position(|writer| *writer == line) {
+            None => writers.push(line),
+            Some(place) => late += usize::from(place + 1 < writers.len()),
+        }
+    }
+    ensure!(
+        late == 0,
+        "{TWO_WRITERS}: an old one has added {late} lines"
+    );
+    let pods = users.until("get pods -l app=writer -o name", |_| true)?;
+    let last = writers.last().unwrap_or(&"nobody");
+    ensure!(pods.contains(last), "{last} wrote last, not {pods}");
+    Ok(())
+}
+
+/// An application damages its files after a backup. They return with their content, owner and mode.
+pub fn claim_returns_from_its_backup(users: &Users<'_>, checkout: &Checkout<'_>) -> Result<()> {
+    let in_pod = |line: &str| {
+        let words = format!("exec orders -- sh -euc 'cd /files; {line}'");
+        users.until(&words, |_| true)
+    };
+    let files = || {
+        in_pod(
+            "find . -type f | sort | while read -r it; do stat -c %u:%a $it; sha256sum $it; done",
+        )
+    };
+    users.apply(&format!("{CLAIM}---{POD}"))?;
+    users.runs("app=orders", "")?;
+    in_pod(
+        "mkdir -p old; for n in 1 2 3; do head -c 100000 /dev/urandom > old/$n; done; chmod 600 old/2; sync old/*",
+    )?;
+    let saved = files()?;
+    ensure!(saved.lines().count() == 6, "{saved}");
+    users.node.sh("arcus-backup now")?;
+    in_pod("rm old/1; echo damaged > old/3; touch later")?;
+    users.until("delete pod orders --ignore-not-found", |_| true)?;
+    let restore = ["restore", "--yes", "--claim", "default/orders"];
+    checkout.run(&restore, LIMIT)?.code(0)?;
+    users.apply(POD)?;
+    users.runs("app=orders", "")?;
+    let restored = files()?;
+    users.until("delete pod orders --ignore-not-found", |_| true)?;
+    ensure!(
+        restored == saved,
+        "{OTHER_FILES}:\n{restored}\nsaved:\n{saved}"
+    );
+    Ok(())
+}
