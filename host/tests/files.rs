@@ -1,8 +1,6 @@
 //! The commands that connect to nobody, as the built binary does them.
 
-mod common;
-
-use common::{Folder, GOOD, has_plugins};
+use crate::common::{Folder, GOOD, has_plugins};
 
 #[test]
 fn init_writes_a_file_that_is_valid_and_never_overwrites() {

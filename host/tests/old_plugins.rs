@@ -1,12 +1,10 @@
 //! Plugins, lock files, approvals and policies that the releases wrote: `tests/fixtures/release-N/plugins/`.
 
-mod common;
-
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use common::{Folder, Ran};
+use crate::common::{Folder, Ran};
 
 /// Each release with its two plugins. The operator approved the first, and an approver signed the second.
 const RELEASES: [(u8, [&str; 2]); 3] = [

@@ -1,12 +1,10 @@
 //! `arcus plugin new` without the sources of Arcus. `tests/tests/author.rs` builds the crate.
 
-mod common;
-
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use common::Folder;
+use crate::common::Folder;
 
 const NEW: [&str; 5] = ["plugin", "new", "--concern", "storage", "shelf"];
 

@@ -1,15 +1,13 @@
 //! A plugin of a third party: built without the SDK, approved at a terminal, and known by who signed it.
 
-mod common;
-
 use std::path::PathBuf;
 
+use crate::common::{Folder, Ran, Terminal};
 use arcus_component::componentize;
 use arcus_plan::manifest::Manifest;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use blake2::{Blake2b512, Digest as _};
-use common::{Folder, Ran, Terminal};
 use ed25519_dalek::{Signer as _, SigningKey};
 
 const FILE: &str = "\

@@ -1,12 +1,10 @@
 //! The built binary reads the files, commands and local state of release 1.
 
-mod common;
-
 use std::fs;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use common::{Folder, GOOD};
+use crate::common::{Folder, GOOD};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 

@@ -1,13 +1,11 @@
 //! The files that the releases stored open whole. Newer or damaged files are errors, and stay as they are.
 
-mod common;
-
 use std::fs;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
+use crate::common::{Folder, Ran};
 use arcus_bundle::{Bundle, Index, Writer};
-use common::{Folder, Ran};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 

@@ -1,12 +1,10 @@
 //! On a terminal: interrupts, and what is typed without being shown.
 
-mod common;
-
 use std::io::Read as _;
 use std::net::TcpListener;
 use std::time::{Duration, Instant};
 
-use common::{Folder, GOOD};
+use crate::common::{Folder, GOOD};
 
 /// Takes connections, and says nothing.
 fn silent() -> (TcpListener, Folder) {

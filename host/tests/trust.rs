@@ -1,13 +1,11 @@
 //! `arcus trust` with a real sshd: which keys it shows and pins.
 
-mod common;
-
 use std::net::{TcpListener, TcpStream};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use common::Folder;
+use crate::common::Folder;
 
 /// An OpenSSH server that knows nobody; it goes with the test.
 struct Sshd {

@@ -1,8 +1,6 @@
 //! Arguments: help, misuse, exit codes, and what goes to which output.
 
-mod common;
-
-use common::{Folder, GOOD, has_plugins};
+use crate::common::{Folder, GOOD, has_plugins};
 
 #[test]
 fn the_version_is_one_line() {

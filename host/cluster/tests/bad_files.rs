@@ -1,8 +1,6 @@
 //! Mistakes in cluster files, and how they are reported: schema, rules and YAML.
 
-mod common;
-
-use common::{VALID, edited, findings};
+use crate::common::{VALID, edited, findings};
 
 const CASES: &[(&str, &[(&str, &str)])] = &[
     ("no mistakes", &[]),

@@ -1,8 +1,6 @@
 //! Full-width and invisible characters, as Chinese keyboards and web pages put them into a cluster file.
 
-mod common;
-
-use common::{VALID, cluster, codes, edited, findings};
+use crate::common::{VALID, cluster, codes, edited, findings};
 
 /// An edit of the valid file, and a part of the message. The first character that is not ASCII is the mistake.
 const CASES: &[(&str, &str, &str)] = &[

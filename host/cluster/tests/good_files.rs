@@ -1,9 +1,7 @@
 //! Valid cluster files: defaults, the model, the template, relaxed requirements and settings of plugins.
 
-mod common;
-
+use crate::common::{VALID, cluster, codes, edited, findings};
 use arcus_cluster::{File, Jump, Severity, schema, template};
-use common::{VALID, cluster, codes, edited, findings};
 use serde_json::json;
 use uuid::Uuid;
 

@@ -1,9 +1,7 @@
 //! Arbitrary input never causes a panic, and every reported position is inside the text.
 
-mod common;
-
+use crate::common::{VALID, checked};
 use arcus_cluster::{Diagnostic, File, template};
-use common::{VALID, checked};
 use proptest::prelude::*;
 use serde_json::json;
 use uuid::Uuid;

@@ -1,11 +1,9 @@
 //! Reading cluster files from a folder, and files that cannot be read.
 
-mod common;
-
+use crate::common::codes;
 use arcus_cluster::{File, template};
 use cap_std::ambient_authority;
 use cap_std::fs::Dir;
-use common::codes;
 use uuid::Uuid;
 
 fn folder() -> (tempfile::TempDir, Dir) {

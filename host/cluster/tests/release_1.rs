@@ -1,11 +1,9 @@
 //! Cluster files of release 1 mean what they meant.
 
-mod common;
-
 use std::path::Path;
 
+use crate::common::{checked, cluster, edited};
 use arcus_cluster::{Cluster, File};
-use common::{checked, cluster, edited};
 use serde_json::json;
 
 const RAINBOND_5: &str = "use: rainbond-5, rainbond-5: { version: 5.10 }";

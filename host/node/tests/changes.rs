@@ -1,5 +1,4 @@
 //! Tests of changes on a local node, in each shell.
-mod common;
 
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::sync::Arc;
@@ -7,12 +6,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
+use crate::common::{SHELLS, code, command, done, fact, file, node, task, write};
 use arcus_contract::facts::Fact;
 use arcus_node::{
     Batch, Change, Event, Expect, Failure, Fence, Hidden, LockOwner, Look, Outcome, Quiet, Seen,
     Source,
 };
-use common::{SHELLS, code, command, done, fact, file, node, task, write};
 
 #[tokio::test]
 async fn commands_get_exact_arguments_and_their_own_stdin() {

@@ -1,15 +1,13 @@
 //! What a change of a file runs into, in each shell.
-mod common;
-#[path = "../../../tests/odd_lines.rs"]
-mod odd_lines;
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, chown, symlink};
 use std::process::Command;
 
+use crate::common::{Node, SHELLS, code, done, fact, node, write};
+use crate::odd_lines;
 use arcus_contract::facts::{Fact, FileChange, Probe};
 use arcus_node::{Change, Expect, Look};
-use common::{Node, SHELLS, code, done, fact, node, write};
 
 /// Gives the shell after it a network of its own, with two addresses of a service.
 const ADDRESSES: &str = "ip link set lo up; ip addr add 10.9.0.50/32 dev lo; ip addr add fd00::50/128 dev lo; exec \"$@\"";

@@ -1,18 +1,17 @@
 //! Tests of probes on the local machine and in network namespaces, in each shell.
-mod common;
-#[path = "../../../tests/odd_lines.rs"]
-mod odd_lines;
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use crate::common;
+use crate::common::namespace::Namespace;
+use crate::common::{Node, SHELLS, fact, file, link, node, task};
+use crate::odd_lines;
 use arcus_contract::facts::{Fact, Probe, Reachability, ServiceProbe, Vrrp};
 use arcus_contract::files::{Content, File, Part};
 use arcus_node::{Answer, Batch, Change, Hidden, Layout, Look, Named, Quiet, Seen};
-use common::namespace::Namespace;
-use common::{Node, SHELLS, fact, file, link, node, task};
 
 fn code(answer: &Answer) -> &str {
     &answer.as_ref().expect_err("a problem").code

@@ -1,6 +1,5 @@
 //! Tests of attacks by other users and programs on a node, in real shells. They also write the table "Local users and
 //! programs" in `docs/attacks.md`.
-mod common;
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
@@ -8,11 +7,12 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use crate::common;
+use crate::common::namespace::Namespace;
+use crate::common::{Node, SHELLS, command, done, fact, file, link, node, task, write};
 use arcus_contract::facts::Fact;
 use arcus_node::{Batch, Change, Expect, Failure, Hidden, Layout, Look, MayReplace, Outcome, Seen};
 use arcus_tests::page;
-use common::namespace::Namespace;
-use common::{Node, SHELLS, command, done, fact, file, link, node, task, write};
 
 const HEAD: &str = "| Local users and programs | Defence | Error |";
 

@@ -1,24 +1,21 @@
 //! SSH with a real OpenSSH server: host keys, logins, sudo, jump hosts, and lost connections.
-mod common;
-#[path = "common/login.rs"]
-mod login;
-#[path = "common/sshd.rs"]
-mod sshd;
 
 use std::fs;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+use crate::common;
+use crate::common::{command, done, task};
+use crate::login::{connect, fixed_answer, refused, whoami};
+use crate::sshd;
+use crate::sshd::{Agent, PASSWORD, Sshd, free_port, keygen, run};
 use arcus_contract::facts::{Fact, Probe};
 use arcus_node::{
     Batch, Change, ConnectError, Endpoint, Event, HostKeyTrouble, Identity, KnownHosts, Layout,
     Login, Look, Quiet, Seen, Ssh, Verdict, Wanted,
 };
-use common::{command, done, task};
-use login::{connect, fixed_answer, refused, whoami};
 use secrecy::SecretString;
-use sshd::{Agent, PASSWORD, Sshd, free_port, keygen, run};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 #[tokio::test]

@@ -1,9 +1,4 @@
 //! SSH with servers and settings that operators have: certificates, slow name servers, rate limits, other languages.
-mod common;
-#[path = "common/login.rs"]
-mod login;
-#[path = "common/sshd.rs"]
-mod sshd;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -12,12 +7,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use crate::login::{connect, fixed_answer, refused, whoami};
+use crate::sshd::{Agent, PASSWORD, Sshd, free_port, keygen, run};
 use arcus_node::{
     AgentChoice, ConfigFile, ConnectError, Endpoint, Identity, KnownHosts, Layout, Login, Ssh,
     SshConfig, SshOptions, SshSettings, SshTarget, Transport,
 };
-use login::{connect, fixed_answer, refused, whoami};
-use sshd::{Agent, PASSWORD, Sshd, free_port, keygen, run};
 
 fn unknown_keys(sshd: &Sshd, count: usize) -> Vec<PathBuf> {
     let path = |index| sshd.at(&format!("stranger{index}"));

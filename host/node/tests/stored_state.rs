@@ -1,14 +1,12 @@
 //! The state that the releases left on nodes opens. Newer or damaged state stops a script before it changes anything.
 
-mod common;
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use crate::common::{Node, SHELLS, node, task};
 use arcus_contract::facts::{Fact, Probe};
 use arcus_node::{Batch, Change, Fence, LockOwner, Look, Quiet, Seen};
-use common::{Node, SHELLS, node, task};
 
 /// A node of the small cluster, of releases 2 and 3.
 const SMALL: [&str; 2] = [

@@ -1,10 +1,10 @@
 //! Packages, services, jobs, timers and drills on real nodes with systemd, over SSH.
-mod common;
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use crate::common::{code, command, done, task};
 use arcus_contract::facts::{Fact, JobFact, Probe, ServiceFact, ServiceProbe};
 use arcus_lab::{Base, NodeSpec, Options, System, World};
 use arcus_node::{
@@ -12,7 +12,6 @@ use arcus_node::{
     Look, MayReplace, Outcome, Quiet, Report, Seen, ServiceAction, Source, Ssh, Task, TimerFact,
     Transport, Watch, WatchBeat, Watched,
 };
-use common::{code, command, done, task};
 
 struct Lab<'w> {
     world: &'w World,

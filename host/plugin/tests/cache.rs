@@ -1,15 +1,14 @@
 //! Tests of the cache: a valid entry is used, a damaged or untrusted one is not.
 
-mod support;
-
 use std::{
     fs,
     os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink},
     path::{Path, PathBuf},
 };
 
+use crate::support;
+use crate::support::{Bench, Guest, Parrot, echo, input};
 use arcus_plugin::{Cache, Embedded, Ignored, Plugin, Source, code_of, digest, inspect};
-use support::{Bench, Guest, Parrot, echo, input};
 
 /// Loads the plugin in a new sandbox, like another run of Arcus.
 async fn load(folder: &Path, guest: &Guest) -> Plugin {

@@ -1,16 +1,14 @@
 //! Tests of plugin calls: a correct plugin works, and a harmful one is stopped with a clear error.
 
-mod support;
-
 use std::time::{Duration, Instant};
 
+use crate::support::{Bench, Guest, NOTHING, Parrot, ask, echo, input, problem};
 use arcus_contract::{
     checks::GoalInput,
     facts::{Answer, Request},
     inputs::RequirementSet,
 };
 use arcus_plugin::{Asker, CallError, Export, Failure, Kind, Level, Plugin, ProbeBatch, code_of};
-use support::{Bench, Guest, NOTHING, Parrot, ask, echo, input, problem};
 
 fn broken(failure: Failure) -> CallError {
     match failure {

@@ -1,14 +1,13 @@
 //! Plugins for earlier contracts run in the same sandbox as others.
 
-mod support;
-
 use std::path::Path;
 use std::time::Duration;
 
+use crate::support;
+use crate::support::{Bench, Guest, NOTHING, Parrot, ask, echo, input, manifest, problem};
 use arcus_contract::facts::{Answer, Fact, Request};
 use arcus_plan::manifest::Manifest;
 use arcus_plugin::{Asker, Failure, Kind, Source, componentize, inspect};
-use support::{Bench, Guest, NOTHING, Parrot, ask, echo, input, manifest, problem};
 
 /// The contracts of releases 2 and 3: their folder below `wit/`, and their version.
 const CONTRACTS: [(&str, &str); 2] = [("v0.1", "@0.1.0"), ("v0.2", "@0.2.0")];

@@ -1,12 +1,11 @@
 //! Tests that files which are not usable plugins are refused with a clear error, without running their code.
 
-mod support;
-
 use std::path::Path;
 
+use crate::support;
+use crate::support::{Bench, Guest, echo, manifest, with_section};
 use arcus_plan::manifest::Concern;
 use arcus_plugin::{Fault, MAX_SIZE, Sandbox, Source, code_of, componentize, digest, inspect};
-use support::{Bench, Guest, echo, manifest, with_section};
 
 async fn refused(sandbox: &Sandbox, bytes: &[u8]) -> Fault {
     let error = sandbox

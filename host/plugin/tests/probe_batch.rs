@@ -1,15 +1,13 @@
 //! Tests of [`ProbeBatch`]: few round trips, one answer per probe, and no waiting for calls that ended.
 
-mod support;
-
 use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
 
+use crate::support::{os, problem};
 use arcus_contract::facts::{Answer, Probe, Query, Request};
 use arcus_plugin::{Asker as _, Fetch, ProbeBatch, Wanted};
-use support::{os, problem};
 use tokio::time::timeout;
 
 /// Answers with the number of the fetch. Records the probes.

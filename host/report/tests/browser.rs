@@ -1,9 +1,8 @@
 //! Opens reports in Chromium: nothing is requested, nothing is cut off, and pages break between parts.
 
-mod common;
-
+use crate::common;
+use crate::common::browser::Browser;
 use arcus_report::{Language, Report, redact};
-use common::browser::Browser;
 
 /// Finds text that the page cuts off or draws over other text.
 const FIND_CUT_OFF: &str = include_str!("cut_off.js");

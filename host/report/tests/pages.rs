@@ -1,10 +1,9 @@
 //! Properties of the HTML that need no browser.
 
-mod common;
-
+use crate::common;
+use crate::common::html;
 use arcus_report::{Language, Report, redact};
 use base64::Engine as _;
-use common::html;
 use sha2::{Digest as _, Sha256};
 
 const BOTH: [Language; 2] = [Language::English, Language::Chinese];

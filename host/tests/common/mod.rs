@@ -1,5 +1,4 @@
 //! The built binary, run in a folder of its own with an environment of its own.
-#![allow(dead_code, reason = "each test program uses a part of it")]
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -15,6 +14,7 @@ pub struct Folder(tempfile::TempDir);
 /// What a run left behind.
 #[derive(Debug)]
 pub struct Ran {
+    #[expect(dead_code, reason = "failed assertions print it")]
     pub arguments: Vec<String>,
     pub code: i32,
     pub out: String,

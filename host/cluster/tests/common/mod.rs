@@ -1,5 +1,4 @@
 //! A valid cluster file that the tests change.
-#![allow(dead_code, reason = "each test program uses a part of it")]
 
 use std::collections::{BTreeMap, BTreeSet};
 

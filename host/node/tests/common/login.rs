@@ -1,5 +1,5 @@
 //! Logs in to a server of a test.
-#![allow(dead_code, reason = "each test program uses a part of it")]
+
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 

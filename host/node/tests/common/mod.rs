@@ -1,5 +1,5 @@
 //! A local node for tests. All its files are in a temporary folder.
-#![allow(dead_code, reason = "each test program uses a part of it")]
+
 pub mod namespace;
 pub mod need;
 

@@ -1,5 +1,5 @@
 //! A private OpenSSH server for tests. It runs in a mount namespace with its own users, and ends with the test.
-#![allow(dead_code, reason = "each test program uses a part of it")]
+
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::net::{TcpListener, TcpStream};

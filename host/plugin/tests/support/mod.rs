@@ -1,5 +1,4 @@
 //! Plugins written by hand in WebAssembly text, correct and harmful ones, and a sandbox to run them.
-#![allow(dead_code, reason = "each test program uses a part of it")]
 
 use std::{
     collections::BTreeSet,

@@ -1,5 +1,4 @@
 //! Made-up reports: a complete one, and the unfinished and failed ones that must stay honest.
-#![allow(dead_code, reason = "each test program uses a part of it")]
 
 pub mod browser;
 

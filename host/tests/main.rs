@@ -1,0 +1,14 @@
+//! Tests of the `arcus` binary, without nodes. They are one program, because each program takes time to link.
+
+mod common;
+
+mod files;
+mod manifests;
+mod old_plugins;
+mod plugin_new;
+mod plugins;
+mod release_1;
+mod stored;
+mod terminal;
+mod trust;
+mod usage;
