@@ -22,11 +22,14 @@ fn main() -> ExitCode {
     let tasks = target.join("debug/arcus-tasks");
 
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    // Select all packages but the agent, so that shared dependencies have the same features as in every other build.
+    // Select all packages, so that shared dependencies have the same features as in every other build.
     cargo
         .current_dir(&root)
-        .args(["build", "--workspace", "--exclude", "arcus-agent"])
-        .args(["--bin", "arcus-tasks"]);
+        .args(["build", "--workspace", "--bin", "arcus-tasks"]);
+    // With one compiler from the start, each of our crates is built once.
+    let words: Vec<_> = env::args_os().skip(1).collect();
+    let lints = words.first().is_some_and(|it| it == "test") && words.contains(&"--check".into());
+    cargo.envs(lints.then_some(("RUSTC_WORKSPACE_WRAPPER", "clippy-driver")));
     if tasks.exists() {
         cargo.arg("--quiet");
         std::thread::spawn(|| {
@@ -35,10 +38,10 @@ fn main() -> ExitCode {
         });
     } else {
         eprintln!(
-            "xtask: building the task runner and the libraries that it shares with Arcus (once, up to 11 minutes)"
+            "xtask: building the task runner and the libraries that it shares with Arcus (once, about 5 minutes)"
         );
-        // Most tasks need it next. It keeps the other processors busy while Cranelift compiles on one.
-        cargo.args(["--bin", "arcus-build-plugins"]);
+        // Most tasks need these next. They keep the other processors busy while Cranelift compiles on one.
+        cargo.args(["--bin", "arcus-build-plugins", "--bin", "arcus-agent"]);
     }
     clear(&mut cargo);
     match cargo.status() {
@@ -52,7 +55,8 @@ fn main() -> ExitCode {
 
     let mut tasks_command = Command::new(&tasks);
     clear(&mut tasks_command);
-    let error = tasks_command.args(env::args_os().skip(1)).exec();
+    tasks_command.envs(lints.then_some(("ARCUS_LINTS", "1")));
+    let error = tasks_command.args(words).exec();
     eprintln!("xtask: cannot run {}: {error}", tasks.display());
     ExitCode::FAILURE
 }

@@ -82,7 +82,7 @@ fn every_apply_is_safe_and_the_next_one_converges() {
     println!("{} seeds; faults: {}", faults.len(), counts.join(", "));
     assert!(
         failures.is_empty(),
-        "{}\nto see all events of one: ARCUS_SEEDS=SEED cargo xtask test simulation",
+        "{}\nto see all events of one: ARCUS_SEEDS=SEED cargo xtask test every_apply",
         failures.join("\n")
     );
     if wanted.is_none() {

@@ -12,12 +12,19 @@ pub const HOST: &str = if cfg!(target_arch = "aarch64") {
     "x86_64-unknown-linux-gnu"
 };
 
-/// Selects all packages but the agent. With fewer, cargo would build shared dependencies again with other features.
-pub const WORKSPACE: [&str; 3] = ["--workspace", "--exclude", "arcus-agent"];
+/// Selects all packages. With fewer, cargo would build shared dependencies again with other features.
+pub const WORKSPACE: &str = "--workspace";
+
+/// Whether Clippy compiles our crates, which `cargo xtask test --check` sets. Clippy is rustc with more lints.
+/// `cargo clippy` cannot use the libraries of a build, and would compile all of them again.
+pub fn has_lints() -> bool {
+    std::env::var_os("ARCUS_LINTS").is_some()
+}
 
 /// A command of the cargo that started this task, in the workspace.
 pub fn cargo(root: &Path) -> Command {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    cargo.envs(has_lints().then_some(("RUSTC_WORKSPACE_WRAPPER", "clippy-driver")));
     cargo.current_dir(root);
     cargo
 }
@@ -36,33 +43,34 @@ pub fn target(root: &Path) -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), PathBuf::from)
 }
 
-/// Builds what `arcus` embeds: the plugins and the agent. Together, because each leaves a processor idle at times.
-pub fn embedded(root: &Path) -> Result<()> {
+/// Builds the plugins, the agent and `arcus`. Returns the path of `arcus`.
+pub fn build(root: &Path, release: bool) -> Result<PathBuf> {
+    if !release {
+        return arcus(root, &[]);
+    }
+    // Together, because each leaves a processor idle at times.
     std::thread::scope(|scope| {
         let agent = scope.spawn(|| crate::agent::build(root, HOST, |_| {}));
         plugins(root, HOST, &[])?;
         agent.join().expect("building does not panic")
-    })
+    })?;
+    eprintln!("xtask: building arcus for release (about 10 minutes the first time)");
+    run(release_build(root).args(["--package", "arcus"]))?;
+    Ok(target(root).join("release/arcus"))
 }
 
-/// Builds the plugins, the agent and `arcus`. Returns the path of `arcus`.
-pub fn build(root: &Path, release: bool) -> Result<PathBuf> {
-    embedded(root)?;
-    if release {
-        eprintln!("xtask: building arcus for release (about 10 minutes the first time)");
-        run(release_build(root).args(["--package", "arcus"]))?;
-    } else {
-        eprintln!("xtask: building arcus (about 4 minutes the first time)");
-        program(root, "arcus")?;
-    }
-    Ok(target(root)
-        .join(if release { "release" } else { "debug" })
-        .join("arcus"))
+/// The debug build, with at least the named plugins. Without names, it has all.
+pub fn arcus(root: &Path, names: &[String]) -> Result<PathBuf> {
+    program(root, "arcus-agent")?;
+    crate::agent::take_debug_build(root)?;
+    plugins(root, HOST, names)?;
+    eprintln!("xtask: building arcus (about 2 minutes the first time)");
+    program(root, "arcus")
 }
 
 /// Builds the named plugins, or all, for binaries of an architecture.
 pub fn plugins(root: &Path, machine: &str, names: &[String]) -> Result<()> {
-    eprintln!("xtask: building the plugins (about 4 minutes the first time)");
+    eprintln!("xtask: building the plugins (up to 3 minutes the first time)");
     let builder = if machine.starts_with(std::env::consts::ARCH) {
         program(root, "arcus-build-plugins")?
     } else {
@@ -88,10 +96,7 @@ pub fn contract(root: &Path, check: bool) -> Result<()> {
 
 /// Builds a program of the workspace and returns its path.
 pub fn program(root: &Path, name: &str) -> Result<PathBuf> {
-    run(cargo(root)
-        .arg("build")
-        .args(WORKSPACE)
-        .args(["--bin", name]))?;
+    run(cargo(root).args(["build", WORKSPACE, "--bin", name]))?;
     Ok(target(root).join("debug").join(name))
 }
 

@@ -5,6 +5,7 @@ mod layers;
 mod licences;
 mod links;
 mod messages;
+mod programs;
 mod words;
 
 use std::fs;
@@ -20,12 +21,13 @@ use crate::build::{cargo, run};
 type Check = (&'static str, fn(&Path) -> Result<()>);
 
 /// Fast checks first, and the lints last.
-const CHECKS: [Check; 11] = [
+const CHECKS: [Check; 12] = [
     ("format", format),
     ("links", |root| none(&links::check(root)?)),
     ("words", |root| none(&words::check(root)?)),
     ("messages", |root| none(&messages::check(root)?)),
     ("layers", |root| none(&layers::check(root)?)),
+    ("test programs", |root| none(&programs::check(root)?)),
     ("planted bugs", crate::simulation::check),
     ("scripts", scripts),
     ("Python", python),

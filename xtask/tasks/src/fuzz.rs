@@ -6,20 +6,16 @@ use std::process::Stdio;
 
 use anyhow::{Context, Result, bail};
 
-use crate::build::HOST;
-use crate::test::{self, Suite};
+use crate::test::{self, Program, Selection};
 
 /// The variable that `tests/fuzz` reads.
 const SECONDS: &str = "ARCUS_FUZZ_SECONDS";
 
 /// Runs the tests one after another, even if one fails.
 pub fn fuzz(root: &Path, minutes: u32, words: &[String]) -> Result<()> {
-    crate::build::plugins(root, HOST, &[])?;
+    crate::build::arcus(root, &[])?;
     let mut all = Vec::new();
-    for suite in test::build(root, &[], false)?
-        .into_iter()
-        .filter(|suite| !suite.uses_lab())
-    {
+    for suite in test::build(root, Selection::Others)? {
         let names = names(&suite, words)?;
         all.extend(
             names
@@ -58,24 +54,14 @@ pub fn fuzz(root: &Path, minutes: u32, words: &[String]) -> Result<()> {
 }
 
 /// The names of the fuzz tests of a suite.
-fn names(suite: &Suite, words: &[String]) -> Result<Vec<String>> {
-    let listed = suite
-        .command()
-        .args(["--list", "--format", "terse"])
-        .output()
-        .with_context(|| suite.to_string())?;
-    let text = String::from_utf8_lossy(&listed.stdout).into_owned();
-    let names = text.lines().filter_map(|line| line.strip_suffix(": test"));
-    let is_meant = |name: &&str| name.starts_with("fuzz::") || name.contains("::fuzz::");
-    let is_wanted = |name: &&str| {
+fn names(suite: &Program, words: &[String]) -> Result<Vec<String>> {
+    let names = suite.tests(false)?.into_iter();
+    let is_meant = |name: &String| name.starts_with("fuzz::") || name.contains("::fuzz::");
+    let is_wanted = |name: &String| {
         words.is_empty()
             || words.iter().any(|word| {
                 name.contains(word.as_str()) || suite.to_string().contains(word.as_str())
             })
     };
-    Ok(names
-        .filter(is_meant)
-        .filter(is_wanted)
-        .map(str::to_owned)
-        .collect())
+    Ok(names.filter(is_meant).filter(is_wanted).collect())
 }

@@ -228,13 +228,13 @@ fn soak(root: &Path, files: u32, minutes: u64) -> Result<()> {
     Base::ensure(say)?;
     crate::build::build(root, false)?;
     let mut cargo = crate::build::cargo(root);
-    cargo.arg("test").args(crate::build::WORKSPACE).args([
+    cargo.arg("test").arg(crate::build::WORKSPACE).args([
         "--test",
-        "migrate",
+        "lab",
         "--",
         "--ignored",
         "--exact",
-        "killed_at_every_entry_of_the_journal",
+        "migrate::killed_at_every_entry_of_the_journal",
         "--nocapture",
     ]);
     crate::build::run(

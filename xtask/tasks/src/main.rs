@@ -36,12 +36,12 @@ enum Task {
     },
     /// Run the tests and set up what they need
     Test {
-        /// Only suites and tests whose name contains one of these words
+        /// Only tests whose name, or that of their crate, contains one of these words; with --long, also names of parts
         words: Vec<String>,
-        /// Include tests that take many minutes, on nodes with their own kernel
+        /// Run long tests instead; without a word, list their parts
         #[arg(long)]
         long: bool,
-        /// Also run the checks of `cargo xtask check`, during the build
+        /// Also run the checks of `cargo xtask check`
         #[arg(long)]
         check: bool,
     },

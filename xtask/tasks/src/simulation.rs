@@ -1,4 +1,4 @@
-//! The long runs of `tests/simulation`: many seeds, and bugs that it must find.
+//! The bugs that `tests/simulation` must find.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -64,22 +64,6 @@ pub fn check(root: &Path) -> Result<()> {
     BUGS.iter().try_for_each(|bug| bug.place(root).map(drop))
 }
 
-/// Runs a range of seeds. It uses a release build, which is several times as fast.
-pub fn run(root: &Path, seeds: &str) -> Result<()> {
-    let mut cargo = cargo(root);
-    cargo
-        .args([
-            "test",
-            "--release",
-            "--package",
-            "arcus-simulation",
-            "--",
-            "--nocapture",
-        ])
-        .env("ARCUS_PREBUILT_PLUGINS", "release");
-    crate::build::run(cargo.env("ARCUS_SEEDS", seeds))
-}
-
 /// Puts each bug into the engine's source, until the simulation has found it.
 pub fn plant_bugs(root: &Path) -> Result<()> {
     for bug in BUGS {
@@ -88,7 +72,7 @@ pub fn plant_bugs(root: &Path) -> Result<()> {
         let mut cargo = cargo(root);
         cargo
             .arg("test")
-            .args(WORKSPACE)
+            .arg(WORKSPACE)
             .args(["--test", "simulation", "--", "--nocapture"]);
         // The seeds of CI.
         let output = cargo.env_remove("ARCUS_SEEDS").output();

@@ -65,7 +65,7 @@ fn seeded_faults_break_no_rule() {
     let failures = failures.into_inner().unwrap();
     assert!(
         failures.is_empty(),
-        "{}\nto see all events of one: ARCUS_SEEDS=SEED cargo test -p arcus-agent seeded_faults",
+        "{}\nto see all events of one: ARCUS_SEEDS=SEED cargo xtask test seeded_faults",
         failures.join("\n")
     );
 }

@@ -37,7 +37,7 @@ pub fn failover(root: &Path, repeat: u16) -> Result<()> {
     let (nodes, example) = (nodes_of(&file)?, fs::read_to_string(&file)?);
     // The nodes do the work, so the build of `arcus` does not matter.
     let (arcus, base) = crate::lab::prepare(
-        || crate::build::build(root, false),
+        || crate::build::build(root, true),
         |say| Base::ensure_for(&nodes, say),
     )?;
     let bench = crate::build::target(root).join("bench");

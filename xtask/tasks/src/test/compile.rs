@@ -1,63 +1,65 @@
 //! Builds the programs with tests.
 
-use std::collections::BTreeSet;
+use std::fmt;
 use std::io::{BufRead, BufReader};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 
-use super::Suite;
-use crate::build::{HOST, WORKSPACE, cargo};
+use crate::build::{WORKSPACE, cargo, has_lints};
 
-/// Builds the plugins, `arcus` and the tests. With `lints`, a warning of Clippy is an error.
-pub fn build(root: &Path, words: &[String], lints: bool) -> Result<Vec<Suite>> {
-    crate::build::embedded(root)?;
-    eprintln!("xtask: building the tests (about 4 minutes the first time)");
+/// The name of the programs whose tests run nodes of the lab.
+const LAB: &str = "lab";
+
+/// A program with tests.
+#[derive(Clone)]
+pub struct Program {
+    pub package: String,
+    /// Cargo's name of the target: `fake` for `tests/fake.rs`, or the crate's name for its unit tests.
+    pub name: String,
+    pub path: PathBuf,
+    folder: PathBuf,
+}
+
+/// The tests on nodes take longest, so they are built first and start while the others are built.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Selection {
+    Lab,
+    Others,
+}
+
+/// Builds tests. Call [`crate::build::arcus`] first.
+pub fn build(root: &Path, selection: Selection) -> Result<Vec<Program>> {
     let mut cargo = cargo(root);
-    cargo.args(["test", "--no-run"]).args(WORKSPACE);
-    // The lints need all code.
-    let named = named(root, if lints { &[] } else { words })?;
-    if !named.is_empty() {
-        cargo.args(["--bin", "arcus"]);
+    cargo.args(["test", "--no-run"]).arg(WORKSPACE);
+    if selection == Selection::Lab {
+        cargo.args(["--test", LAB]);
+        return compile(cargo);
     }
-    for name in &named {
-        cargo.args(["--test", name]);
-    }
-    let mut suites = compile(cargo, lints)?;
-    if named.is_empty() {
-        let (mut agent, _) = crate::agent::command(root, "test", HOST);
-        // Its libraries are built already. Optimising the tests would take minutes, on one processor.
-        let unoptimised = "profile.agent.package.arcus-agent.opt-level=0";
-        agent.args(["--no-run", "--config", unoptimised]);
-        suites.extend(compile(agent, lints)?);
-    }
-    Ok(suites)
+    let mut programs = compile(cargo)?;
+    programs.retain(|program| !program.uses_lab());
+    Ok(programs)
 }
 
-/// With `lints`, cargo compiles our crates with Clippy, which is rustc with more lints. `cargo clippy` cannot use the
-/// libraries of a build, and would compile all of them again.
-pub fn choose_compiler(cargo: &mut Command, lints: bool) -> &mut Command {
-    cargo.envs(lints.then_some(("RUSTC_WORKSPACE_WRAPPER", "clippy-driver")))
-}
-
-/// Runs `cargo test --no-run`, and returns what it has built.
-fn compile(mut cargo: Command, lints: bool) -> Result<Vec<Suite>> {
+/// Runs `cargo test --no-run`, and returns what it has built. With lints, a warning is an error.
+fn compile(mut cargo: Command) -> Result<Vec<Program>> {
     // Only the first format lets this program see the warnings.
-    let format = match lints {
+    let format = match has_lints() {
         true => "json",
         false => "json-render-diagnostics",
     };
-    choose_compiler(&mut cargo, lints)
-        .args(["--message-format", format])
-        .stdout(Stdio::piped());
-    let mut child = cargo.spawn().context("running cargo")?;
-    let (mut suites, mut warnings) = (Vec::new(), 0);
+    cargo.args(["--message-format", format]);
+    let mut child = cargo
+        .stdout(Stdio::piped())
+        .spawn()
+        .context("running cargo")?;
+    let (mut programs, mut warnings) = (Vec::new(), 0);
     for line in BufReader::new(child.stdout.take().expect("it is piped")).lines() {
         let message: Value =
             serde_json::from_str(&line?).context("cargo printed something that is not JSON")?;
-        suites.extend(suite(&message));
+        programs.extend(program(&message));
         if let Some(text) = message["message"]["rendered"].as_str() {
             eprint!("{text}");
             warnings += 1;
@@ -71,37 +73,13 @@ fn compile(mut cargo: Command, lints: bool) -> Result<Vec<Suite>> {
         warnings == 0,
         "Clippy printed {warnings} warnings; `cargo xtask check` shows them again"
     );
-    if suites.is_empty() {
-        bail!("cargo built no tests");
-    }
-    Ok(suites)
+    ensure!(!programs.is_empty(), "cargo built no tests");
+    Ok(programs)
 }
 
-/// The integration tests to build: those named by `words` if all words are complete names. Empty: all.
-fn named(root: &Path, words: &[String]) -> Result<BTreeSet<String>> {
-    let metadata = cargo(root)
-        .args(["metadata", "--format-version", "1", "--no-deps"])
-        .output()
-        .context("running cargo metadata")?;
-    let metadata: Value = serde_json::from_slice(&metadata.stdout).context("cargo metadata")?;
-    let all = |value: &Value| value.as_array().cloned().unwrap_or_default();
-    let known: BTreeSet<String> = all(&metadata["packages"])
-        .iter()
-        .flat_map(|package| all(&package["targets"]))
-        .filter(|target| target["kind"][0] == "test")
-        .filter_map(|target| target["name"].as_str().map(str::to_owned))
-        .collect();
-    let names: BTreeSet<String> = words.iter().cloned().collect();
-    Ok(if names.is_subset(&known) {
-        names
-    } else {
-        BTreeSet::new()
-    })
-}
-
-/// Reads a suite from a message of cargo:
+/// Reads a program from a message of cargo:
 /// <https://doc.rust-lang.org/cargo/reference/external-tools.html#artifact-messages>.
-fn suite(message: &Value) -> Option<Suite> {
+fn program(message: &Value) -> Option<Program> {
     if message["reason"] != "compiler-artifact" || message["profile"]["test"] != true {
         return None;
     }
@@ -114,10 +92,58 @@ fn suite(message: &Value) -> Option<Suite> {
         Some((name, _)) => name.to_owned(),
         None => folder.file_name()?.to_string_lossy().into_owned(),
     };
-    Some(Suite {
+    Some(Program {
         package,
         name: message["target"]["name"].as_str()?.into(),
         folder,
-        program: message["executable"].as_str()?.into(),
+        path: message["executable"].as_str()?.into(),
     })
+}
+
+impl Program {
+    pub fn uses_lab(&self) -> bool {
+        self.name == LAB
+    }
+
+    /// A command that runs the tests in the folder and environment that cargo would use.
+    pub fn command(&self) -> Command {
+        self.with_environment(Command::new(&self.path))
+    }
+
+    pub fn with_environment(&self, mut command: Command) -> Command {
+        command
+            .current_dir(&self.folder)
+            .env("CARGO_MANIFEST_DIR", &self.folder);
+        command
+    }
+
+    /// The names of its tests with `#[ignore]`, or of the others.
+    pub fn tests(&self, ignored: bool) -> Result<Vec<String>> {
+        let mut tests = self.list(&["--ignored"])?;
+        if !ignored {
+            let long = std::mem::replace(&mut tests, self.list(&[])?);
+            tests.retain(|test| !long.contains(test));
+        }
+        Ok(tests)
+    }
+
+    fn list(&self, options: &[&str]) -> Result<Vec<String>> {
+        let mut command = self.command();
+        command.args(["--list", "--format", "terse"]).args(options);
+        let listed = command.output().with_context(|| self.to_string())?;
+        ensure!(listed.status.success(), "{self} cannot list its tests");
+        let text = String::from_utf8_lossy(&listed.stdout);
+        let names = text.lines().filter_map(|line| line.strip_suffix(": test"));
+        Ok(names.map(str::to_owned).collect())
+    }
+}
+
+impl fmt::Display for Program {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.name.replace('_', "-") == self.package {
+            f.write_str(&self.package)
+        } else {
+            write!(f, "{}: {}", self.package, self.name)
+        }
+    }
 }

@@ -1,0 +1,192 @@
+//! The parts of the long tests, and what each suite costs.
+
+use anyhow::{Result, ensure};
+
+use super::compile::Program;
+
+/// The sum of the loads of all suites that run together. It allows two labs, of which one has Kubernetes.
+pub const CAPACITY: u32 = 5;
+const KUBERNETES: u32 = 3;
+const LAB: u32 = 2;
+const NO_NODES: u32 = 1;
+
+/// The part that also plants bugs in the engine.
+pub const SIMULATION: &str = "simulation";
+
+/// Long tests that belong together.
+pub struct Part {
+    name: &'static str,
+    /// As measured; CONTRIBUTING.md has the method.
+    minutes: Option<u32>,
+    what: &'static str,
+    content: Content,
+}
+
+enum Content {
+    /// The long tests on nodes whose names begin with one of these.
+    Lab(&'static [&'static str]),
+    /// The simulation in a package, with this range of seeds.
+    Seeds(&'static str, &'static str),
+}
+
+#[rustfmt::skip]
+const PARTS: [Part; 15] = {
+    use Content::{Lab, Seeds};
+    const fn part(name: &'static str, minutes: Option<u32>, what: &'static str, content: Content) -> Part {
+        Part { name, minutes, what, content }
+    }
+    [
+        part("agent", None, "the simulation of the agent", Seeds("arcus-agent", "0..2000")),
+        part("backup", None, "restores of whole clusters, from restic and from a snapshot", Lab(&["kubernetes_backup::", "adopted::"])),
+        part("faults", None, "repairs of Kubernetes; a volume through a migration", Lab(&["kubernetes_faults::", "kubernetes_applications::"])),
+        part("fence", None, "real faults against MariaDB; no false alarm; planted faults", Lab(&["fencing::"])),
+        part("installation", None, "`cargo install` and `cargo xtask dist`", Lab(&["install::"])),
+        part("machines", None, "firewalls, reboots, a reset, a load balancer, a proxy", Lab(&["kubernetes_machines::"])),
+        part("migration", None, "from one storage to another, with kills", Lab(&["migrate::"])),
+        part("nfs", None, "NFS and a NAS, on kernels of their own", Lab(&["kubernetes_nfs::", "nas::"])),
+        part("nodes", None, "add, remove and upgrade nodes; ten machines", Lab(&["kubernetes_nodes::", "kubernetes_large::"])),
+        part("offline", None, "bundles, and Kubernetes from files", Lab(&["bundles::", "kubernetes_offline::"])),
+        part("plugins", None, "the guide, templates and examples for plugin authors", Lab(&["author::", "third_party::"])),
+        part("rainbond-5", None, "5.0, scaling, adoption, flannel, CentOS 7, slow drills",
+            Lab(&["built_by_hand::", "drills::", "el7::", "flannel::", "platform::", "scale::", "standins::"])),
+        part("rainbond-6", None, "its registry, a new password, the loss of a machine", Lab(&["rainbond::"])),
+        part("releases", None, "clusters that earlier releases have built", Lab(&["release_1::", "release_2::"])),
+        part(SIMULATION, None, "the simulation of the engine, and planted bugs", Seeds("arcus-simulation", "0..1000")),
+    ]
+};
+
+/// Loads and rough seconds, by the beginning of a suite's name. The first match counts. Other suites are short.
+const COSTS: [(&str, u32, u32); 21] = [
+    // A busy machine looks like a lost node, and one of its stages makes the machine busy.
+    ("fencing::", CAPACITY, 1500),
+    ("kubernetes", KUBERNETES, 600),
+    ("adopted::", KUBERNETES, 500),
+    ("rainbond::", KUBERNETES, 300),
+    ("release_2::", KUBERNETES, 600),
+    ("bundles::", KUBERNETES, 300),
+    ("nas::", KUBERNETES, 300),
+    ("rainbond_5::", LAB, 600),
+    ("migrate::killed", LAB, 600),
+    ("drills::", LAB, 400),
+    ("migrate::", LAB, 200),
+    ("scale::", LAB, 200),
+    ("machines::", LAB, 150),
+    ("errors::", LAB, 100),
+    ("storage_repair::", LAB, 100),
+    ("arcus-plugin: integration", NO_NODES, 300),
+    ("arcus-node: integration", NO_NODES, 200),
+    ("arcus: integration", NO_NODES, 150),
+    ("plugins::", NO_NODES, 100),
+    ("arcus-kubernetes-kubeadm: fake", NO_NODES, 80),
+    ("arcus-simulation", NO_NODES, 70),
+];
+
+#[derive(Clone, Copy)]
+pub struct Cost {
+    pub load: u32,
+    /// Only for the order.
+    pub seconds: u32,
+}
+
+pub fn cost(program: &Program, suite: &str) -> Cost {
+    let usual = if program.uses_lab() { LAB } else { NO_NODES };
+    let listed = COSTS.iter().find(|it| suite.starts_with(it.0));
+    let (load, seconds) = listed.map_or((usual, 0), |it| (it.1, it.2));
+    Cost { load, seconds }
+}
+
+pub fn named(name: &str) -> Option<&'static Part> {
+    PARTS.iter().find(|part| part.name == name)
+}
+
+impl Part {
+    pub fn has(&self, program: &Program, test: &str) -> bool {
+        match self.content {
+            Content::Lab(_) => program.uses_lab() && self.lists(test),
+            Content::Seeds(package, _) => program.package == package,
+        }
+    }
+
+    fn lists(&self, test: &str) -> bool {
+        matches!(self.content, Content::Lab(names) if names.iter().any(|it| test.starts_with(it)))
+    }
+}
+
+/// Whether one of these parts has tests without nodes.
+pub fn needs_other_programs(names: &[String]) -> bool {
+    let mut parts = names.iter().filter_map(|name| named(name));
+    parts.any(|part| matches!(part.content, Content::Seeds(..)))
+}
+
+/// The seeds of a long run, if this program is a simulation.
+pub fn seeds(program: &Program) -> Option<&'static str> {
+    PARTS.iter().find_map(|part| match part.content {
+        Content::Seeds(package, seeds) => (package == program.package).then_some(seeds),
+        Content::Lab(_) => None,
+    })
+}
+
+/// Fails unless each long test is in one part, and each name in a part has a test. Otherwise nobody would run it.
+pub fn check(long: &[String]) -> Result<()> {
+    for test in long {
+        let count = PARTS.iter().filter(|part| part.lists(test)).count();
+        ensure!(
+            count == 1,
+            "the long test {test} is in {count} parts of {}",
+            file!()
+        );
+    }
+    for part in &PARTS {
+        let Content::Lab(names) = part.content else {
+            continue;
+        };
+        for name in names {
+            let exists = long.iter().any(|test| test.starts_with(name));
+            ensure!(
+                exists,
+                "no long test begins with {name}; change {}",
+                file!()
+            );
+        }
+    }
+    Ok(())
+}
+
+pub fn print() {
+    println!("{:<13} {:>7}  TESTS", "PART", "MINUTES");
+    for part in &PARTS {
+        let minutes = part.minutes.map_or("?".into(), |it| it.to_string());
+        println!("{:<13} {minutes:>7}  {}", part.name, part.what);
+    }
+    println!(
+        "\nrun them with `cargo xtask test --long PART...`; CONTRIBUTING.md says which ones a change needs"
+    );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_test_without_a_part_is_an_error_and_so_is_a_name_without_a_test() {
+        let names = PARTS.iter().flat_map(|part| match part.content {
+            Content::Lab(names) => names,
+            Content::Seeds(..) => &[],
+        });
+        let mut long: Vec<String> = names.map(|name| format!("{name}works")).collect();
+        check(&long).unwrap();
+        let error = check(&long[1..]).unwrap_err().to_string();
+        assert!(error.starts_with("no long test begins with"), "{error}");
+        long.push("forgotten::works".into());
+        let error = check(&long).unwrap_err().to_string();
+        assert!(error.contains("forgotten::works is in 0 parts"), "{error}");
+    }
+
+    #[test]
+    fn the_guide_for_contributors_names_every_part() {
+        let guide = include_str!("../../../../CONTRIBUTING.md");
+        for Part { name, .. } in &PARTS {
+            assert!(guide.contains(&format!("`{name}`")), "{name}");
+        }
+    }
+}
