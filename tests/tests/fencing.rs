@@ -114,6 +114,10 @@ fn fails_with(message: &str, scene: Result<()>) -> Result<()> {
 
 impl Cluster<'_> {
     fn starts(&self) -> Result<()> {
+        // Without this option, the last commit of a fenced database can be lost. `storage_repair` shows how.
+        let brick = "    brick: /data/brick\n";
+        let option = "    options: { cluster.post-op-delay-secs: 0 }\n";
+        self.checkout.replace(brick, &format!("{brick}{option}"))?;
         self.checkout.converged(&[], LIMIT)?;
         self.users()?.apply(promises::WRITERS)?;
         self.users()?.runs("app=writer", "")?;

@@ -1,4 +1,5 @@
 //! Real GlusterFS recovers from a client that was killed, a brick without a port, and a storage node that was reinstalled.
+//! It keeps the last write of a client that is cut off.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -69,7 +70,31 @@ fn glusterfs_recovers_from_a_killed_client_and_a_reinstalled_node() -> Result<()
     stage("repair restores a reinstalled node, with consent", || {
         reinstalled(&world, &operator)
     })?;
+    stage("a synced write survives the loss of its client", || {
+        last_write(&world, &operator)
+    })?;
     world.stop()
+}
+
+/// By default, GlusterFS acknowledges a write a second before it records which brick has missed it. If the client is cut
+/// off in that second, the others read the old content from that brick.
+fn last_write(world: &World, operator: &Checkout<'_>) -> Result<()> {
+    operator.replace("options: { ", "options: { cluster.post-op-delay-secs: 0, ")?;
+    operator
+        .run(&["apply", "--yes", "--no-verify"], LIMIT)?
+        .code(0)?;
+    let two = world.node("two")?;
+    // A running client gets new options only after a moment.
+    two.sh("systemctl restart grdata.mount")?;
+    two.exec([
+        "python3",
+        "-c",
+        include_str!("storage_repair/last_write.py"),
+    ])?
+    .ok()?;
+    let read = world.node("one")?.sh("cat /grdata/row")?;
+    ensure!(read == "new", "the acknowledged write is lost: {read:?}");
+    Ok(())
 }
 
 /// The server stays, so the scenes that follow show that the check's remedy is enough for glusterd.

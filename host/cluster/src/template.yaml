@@ -51,6 +51,8 @@ storage:
   glusterfs:
     volume: data
     brick: /data/brick
+    # Without this, a node that fails can lose its last synced write. Small synced writes are several times slower with it.
+    options: { cluster.post-op-delay-secs: 0 }
     # To format an empty disk, and mount it at /data:
     # disk: /dev/sdb
     # To try Arcus on machines with one disk:
