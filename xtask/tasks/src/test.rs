@@ -49,7 +49,7 @@ pub fn test(root: &Path, words: &[String], long: bool, checks: bool) -> Result<(
     parts::check(&suite::long_tests(&with_nodes)?)?;
 
     let begun = Instant::now();
-    let queue = Queue::new(suite::all(&with_nodes, &wanted, None)?);
+    let queue = Queue::new(suite::all(root, &with_nodes, &wanted, None)?);
     let (mut ends, others) = std::thread::scope(|scope| {
         let background = scope.spawn(|| background(root, &queue, &wanted, checks));
         (
@@ -85,7 +85,7 @@ fn background(root: &Path, queue: &Queue, wanted: &Wanted<'_>, checks: bool) -> 
         ends.push(End::of("build the other tests", || {
             let machine = Arc::new(Machine::new(root)?);
             let programs = build(root, Selection::Others)?;
-            queue.add(suite::all(&programs, wanted, Some(&machine))?);
+            queue.add(suite::all(root, &programs, wanted, Some(&machine))?);
             Ok(())
         }));
     }

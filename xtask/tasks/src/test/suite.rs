@@ -1,6 +1,6 @@
 //! Chooses tests and runs them. A suite is one test on nodes, or all chosen tests of another program.
 
-use std::io::{Read as _, Seek as _};
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -34,14 +34,18 @@ pub struct Suite {
     tests: Vec<String>,
     long: bool,
     machine: Option<Arc<Machine>>,
+    log: PathBuf,
 }
 
 /// The suites with the wanted tests of these programs. They run in `machine`, or without it on this one.
 pub fn all(
+    root: &Path,
     programs: &[Program],
     wanted: &Wanted<'_>,
     machine: Option<&Arc<Machine>>,
 ) -> Result<Vec<Suite>> {
+    let logs = crate::build::target(root).join("tests/logs");
+    fs::create_dir_all(&logs).with_context(|| logs.display().to_string())?;
     let mut suites = Vec::new();
     for program in programs {
         // The long tests of other programs are the ordinary ones, with more seeds.
@@ -49,6 +53,9 @@ pub fn all(
         tests.retain(|test| wanted.has(program, test));
         let suite = |name: String, tests: Vec<String>| Suite {
             cost: parts::cost(program, &name),
+            log: logs
+                .join(name.replace([':', ' '], "-"))
+                .with_extension("log"),
             name,
             program: program.clone(),
             tests,
@@ -96,16 +103,20 @@ impl Suite {
             );
         }
         // The output goes to a file, because a process that a test left running would keep a pipe open.
-        let mut printed =
-            tempfile::tempfile().context("creating a file for the output of the tests")?;
+        let printed = File::create(&self.log).with_context(|| self.log.display().to_string())?;
+        if self.long {
+            eprintln!(
+                "xtask: {} begins; its output is in {}",
+                self.name,
+                self.log.display()
+            );
+        }
         let status = command
             .stdout(printed.try_clone()?)
-            .stderr(printed.try_clone()?)
+            .stderr(printed)
             .status()
             .with_context(|| self.program.path.display().to_string())?;
-        printed.rewind()?;
-        let mut bytes = Vec::new();
-        printed.read_to_end(&mut bytes)?;
+        let bytes = fs::read(&self.log)?;
         Ok((status.success(), String::from_utf8_lossy(&bytes).into()))
     }
 }
