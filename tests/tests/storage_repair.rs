@@ -92,7 +92,17 @@ fn last_write(world: &World, operator: &Checkout<'_>) -> Result<()> {
         include_str!("storage_repair/last_write.py"),
     ])?
     .ok()?;
-    let read = world.node("one")?.sh("cat /grdata/row")?;
+    // Which brick a client reads is chance, so this tests the record itself. A heal removes it.
+    let records = world
+        .node("three")?
+        .sh("getfattr -d -m afr -e hex /data/brick/row")?;
+    let is_recorded = records.contains("client-0=0x") && !records.contains("client-0=0x00000000");
+    let one = world.node("one")?;
+    ensure!(
+        is_recorded || one.sh("cat /data/brick/row")? == "new",
+        "no record says that the first brick has old content:\n{records}"
+    );
+    let read = one.sh("cat /grdata/row")?;
     ensure!(read == "new", "the acknowledged write is lost: {read:?}");
     Ok(())
 }

@@ -2,6 +2,9 @@
 
 import os
 import subprocess
+import time
+from multiprocessing import Pool
+from pathlib import Path
 
 
 def lose(server: str) -> None:
@@ -9,19 +12,19 @@ def lose(server: str) -> None:
     subprocess.run(["ip", "rule", "add", "to", server, *bricks, "prohibit"], check=True)
 
 
-def write(file: int, text: bytes) -> None:
-    os.pwrite(file, text, 0)
-    os.fdatasync(file)
-
-
 def main() -> None:
-    file = os.open("/grdata/row", os.O_RDWR | os.O_CREAT)
-    write(file, b"old")
-    lose("10.99.0.31")
-    # This returns when the client has given up on that brick.
-    os.statvfs("/grdata")
-    write(file, b"new")
-    lose("10.99.0.33")
+    # A process that starts later would close its copy of the file. GlusterFS then updates its records at once.
+    with Pool(1) as other:
+        Path("/grdata/row").write_text("old")
+        # Until the records of this write are complete on all bricks.
+        time.sleep(2)
+        file = os.open("/grdata/row", os.O_RDWR)
+        other.apply(lose, ["10.99.0.31"])
+        # This returns when the client has given up on that brick.
+        os.statvfs("/grdata")
+        os.pwrite(file, b"new", 0)
+        os.fdatasync(file)
+        other.apply(lose, ["10.99.0.33"])
 
 
 main()
