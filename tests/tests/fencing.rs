@@ -317,7 +317,21 @@ impl Cluster<'_> {
             "--server https://{}:6443 get --raw /readyz",
             victim.address()
         );
-        users.until(&own, |_| true).map(drop)
+        users.until(&own, |_| true)?;
+        self.heals()
+    }
+
+    /// GlusterFS heals only while all bricks answer. So an earlier next fault would leave files with one good copy, and
+    /// the database would wait for the lost node.
+    fn heals(&self) -> Result<()> {
+        let is_healed = "! ls /data/brick/.glusterfs/indices/xattrop | grep -v ^xattrop-";
+        wait_until("all copies are healed", LIMIT / 3, || {
+            // This fails while a brick is starting.
+            let _ = self.users()?.node.sh("gluster volume heal data");
+            sleep(Duration::from_secs(3));
+            Ok(self.on_all(is_healed).is_ok())
+        })
+        .map(drop)
     }
 
     /// Keeps all processors busy, with programs on the nodes.
