@@ -32,6 +32,9 @@ fn what_verify_finds_in_kubernetes_has_a_way_out() {
     scenes.play("a test pod runs, except with --read-only", || {
         cluster.starts_pods()
     });
+    scenes.play("an API server that does not start is restored", || {
+        cluster.rolls_back()
+    });
     scenes.play("edited settings are applied", || cluster.takes_settings());
     scenes.play("several faults are found, and one apply ends them", || {
         cluster.is_restored()
@@ -44,9 +47,6 @@ fn what_verify_finds_in_kubernetes_has_a_way_out() {
     });
     scenes.play("a damaged member of etcd is replaced", || {
         cluster.replaces_a_member()
-    });
-    scenes.play("an API server that does not start is restored", || {
-        cluster.rolls_back()
     });
     scenes.play("a failed check shows the log of its program", || {
         cluster.sh("k3", "cp /var/lib/kubelet/config.yaml /tmp && echo 'maxPods: many' >> /var/lib/kubelet/config.yaml && systemctl restart kubelet")?;
