@@ -16,7 +16,7 @@ pub const SIMULATION: &str = "simulation";
 /// Long tests that belong together.
 pub struct Part {
     name: &'static str,
-    /// As measured; CONTRIBUTING.md has the method.
+    /// As measured; CONTRIBUTING.md has the method. `None`: the part has not run whole.
     minutes: Option<u32>,
     what: &'static str,
     content: Content,
@@ -49,7 +49,7 @@ const PARTS: [Part; 15] = {
         part("plugins", None, "the guide, templates and examples for plugin authors", Lab(&["author::", "third_party::"])),
         part("rainbond-5", None, "5.0, scaling, adoption, flannel, CentOS 7, slow drills",
             Lab(&["built_by_hand::", "drills::", "el7::", "flannel::", "platform::", "scale::", "standins::"])),
-        part("rainbond-6", None, "its registry, a new password, the loss of a machine", Lab(&["rainbond::"])),
+        part("rainbond-6", Some(26), "its registry, a new password, the loss of a machine", Lab(&["rainbond::"])),
         part("releases", None, "clusters that earlier releases have built", Lab(&["release_1::", "release_2::"])),
         part(SIMULATION, None, "the simulation of the engine, and planted bugs", Seeds("arcus-simulation", "0..1000")),
     ]
