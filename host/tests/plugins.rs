@@ -173,7 +173,7 @@ fn a_plugin_without_the_sdk_is_one_like_any_other() {
         .json();
     assert_eq!(
         inspected["imports"],
-        serde_json::json!(["arcus:plugin/observe@0.2.0#ask"])
+        serde_json::json!(["arcus:plugin/observe@0.3.0#ask"])
     );
     // Its world is guessed from its manifest: ten machines, of each role.
     let tried = desk.run(&["plugin", "test", "storage-wat.wasm"]);
@@ -227,13 +227,13 @@ fn a_plugin_without_the_sdk_is_one_like_any_other() {
 /// Its offer is a network of its own, and Rainbond's installer brings one always: `validate` knows, whatever the plugin is called.
 #[test]
 fn what_a_platform_cannot_use_of_the_others_offers_is_told_before_any_node_is_asked() {
-    const OFFER: &str = "(func (export \"arcus:plugin/storage@0.2.0#offer\")";
+    const OFFER: &str = "(func (export \"arcus:plugin/storage@0.3.0#offer\")";
     let source = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../tests/wat-plugin");
     let (module, manifest) = ["plugin.wat", "manifest.toml"]
         .map(|name| std::fs::read_to_string(source.join(name)).unwrap())
         .into();
     let other = "(data (i32.const 256) \"mesh\") (data (i32.const 264) \"10.244.0.0/16\")
-      (func (export \"arcus:plugin/network@0.2.0#offer\") (param $input i32) (result i32)
+      (func (export \"arcus:plugin/network@0.3.0#offer\") (param $input i32) (result i32)
         (call $text (i32.add (global.get $result) (i32.const 4)) (i32.const 256) (i32.const 4))
         (call $text (i32.add (global.get $result) (i32.const 12)) (i32.const 264) (i32.const 13))
         (i32.store8 offset=20 (global.get $result) (i32.const BROUGHT))

@@ -1,8 +1,8 @@
-//! The shared directory on its nodes: its mount after a reboot, and how a node leaves the cluster.
+//! The shared directory on its nodes: its mount after a reboot, who reaches its servers, and how a node leaves the cluster.
 
-use crate::{Case, Cluster, Finding, GoalResult, Plan, failed, met, passed, probe, unmet};
+use crate::{Case, Checks, Cluster, Finding, GoalResult, Plan, failed, met, passed, probe, unmet};
 use arcus_contract::facts::{FileUser, Mounted};
-use arcus_contract::inputs::SharedDirectory;
+use arcus_contract::inputs::{SharedDirectory, StorageOffer};
 use arcus_contract::types::Node;
 
 /// Time in which processes must close their files.
@@ -21,6 +21,43 @@ pub fn directory<C>(cluster: &Cluster<C>) -> GoalResult<&SharedDirectory> {
     match &cluster.requirements.shared {
         Some(shared) => Ok(shared),
         None => unmet("the platform needs no shared directory"),
+    }
+}
+
+/// A server of a storage: its address or name, and the first and last of its TCP ports.
+pub type Server<'a> = (&'a str, (u16, u16));
+
+/// The servers that clients of a storage connect to. If the offer lists none, the one in its source. Empty: unknown.
+pub fn servers(offer: &StorageOffer) -> Vec<Server<'_>> {
+    let usual: &[(u16, u16)] = match offer.fstype.trim_start_matches("fuse.") {
+        "nfs" | "nfs4" => &[(2049, 2049)],
+        "glusterfs" => &[(24007, 24007), (49152, 60999)],
+        _ => &[],
+    };
+    let listed = offer.servers.iter();
+    let mut all = Vec::from_iter(listed.map(|(host, port)| (host.as_str(), (*port, *port))));
+    let mut hosts = Vec::from_iter(all.iter().map(|it| it.0));
+    if hosts.is_empty() {
+        let source = &offer.source;
+        let host = source.split_once(":/").or(source.split_once(':'));
+        hosts.extend(host.map(|it| it.0.trim_matches(['[', ']'])));
+    }
+    all.extend(
+        hosts
+            .iter()
+            .flat_map(|host| usual.iter().map(|ports| (*host, *ports))),
+    );
+    all.sort_unstable();
+    all.dedup();
+    all
+}
+
+/// For storage plugins: adds the check `closed` as a warning, if the cluster file leaves the storage open.
+pub fn warn_if_open<C>(cluster: &Cluster<C>, who: &str, checks: &mut Checks) {
+    if cluster.preparation.storage_clients.is_none() {
+        checks.of_cluster("closed").warned(format!(
+            "{who} can mount the storage, and read and change all files; write `machines: {{ close-storage: true }}` in the cluster file"
+        ));
     }
 }
 

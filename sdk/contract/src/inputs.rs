@@ -519,6 +519,10 @@ pub struct FenceGroup {
 
 /// How the servers of a storage shut a node out: they refuse its TCP connections to these ports, also open ones. Only offer it if
 /// a client then cannot change any data, whatever it has cached.
+///
+/// The storage should also refuse the node by itself. For that, install the program /usr/local/sbin/arcus-storage-fence on the
+/// servers. Its arguments are all addresses that this server must refuse, also after a reboot; without any, it refuses none. The
+/// agent runs it at each change, and every two seconds while there are fences. A fence counts only if it succeeds.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(
     feature = "serde",
@@ -916,6 +920,11 @@ pub struct Preparation {
     /// The operator gave `--bundle`. Plan no steps that add repositories, and check no connections to them.
     #[cfg_attr(feature = "host", component(name = "bundle"))]
     pub bundle: Option<crate::inputs::Bundle>,
+    /// The cluster file has `close-storage: true`. Only these addresses and ranges may use the storage: those of all nodes, and
+    /// those of the operator. The plugin `machines` closes the `servers` of each storage offer to all others, and to pods. A
+    /// storage with an access list of its own should set that, too. None: the storage is open.
+    #[cfg_attr(feature = "host", component(name = "storage-clients"))]
+    pub storage_clients: Option<Vec<String>>,
 }
 
 /// The stages of a restore, in their order.

@@ -1,7 +1,7 @@
 //! Command templates: a manifest names the allowed arguments with typed placeholders.
 //!
-//! Each word of a template is literal text, or one placeholder for the whole argument: `<address>`, `<ident>`,
-//! `<uint>`, `<uuid>`, `<cidr>`, `<path:/prefix>`, `<brick:/prefix>` (`address:path`), `<url>` (http or https, without
+//! Each word of a template is literal text, or one placeholder for the whole argument: `<address>`, `<addresses>`
+//! (addresses or ranges, with commas), `<ident>`, `<uint>`, `<uuid>`, `<cidr>`, `<path:/prefix>`, `<brick:/prefix>` (`address:path`), `<url>` (http or https, without
 //! a login), `<enum:a|b>`, `<fstab:/prefix>` (a line of fstab with its mount point below the prefix). `...` after a
 //! placeholder allows several arguments. A value never begins with `-` and has no control characters, quotes or blanks.
 //! Only a line of fstab has blanks.
@@ -12,6 +12,7 @@ use std::net::IpAddr;
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Kind {
     Address,
+    Addresses,
     Ident,
     Uint,
     Uuid,
@@ -68,6 +69,7 @@ fn word(text: &str) -> Result<Word, PatternError> {
     };
     let kind = match name {
         "address" => Kind::Address,
+        "addresses" => Kind::Addresses,
         "ident" => Kind::Ident,
         "uint" => Kind::Uint,
         "uuid" => Kind::Uuid,
@@ -84,14 +86,20 @@ fn word(text: &str) -> Result<Word, PatternError> {
         },
         _ => {
             return Err(error(
-                "use one of address, ident, uint, uuid, cidr, url, path:/prefix, brick:/prefix, fstab:/prefix, enum:a|b",
+                "use one of address, addresses, ident, uint, uuid, cidr, url, path:/prefix, brick:/prefix, fstab:/prefix, enum:a|b",
             ));
         }
     };
     if argument.is_some()
         && matches!(
             kind,
-            Kind::Address | Kind::Ident | Kind::Uint | Kind::Uuid | Kind::Cidr | Kind::Url
+            Kind::Address
+                | Kind::Addresses
+                | Kind::Ident
+                | Kind::Uint
+                | Kind::Uuid
+                | Kind::Cidr
+                | Kind::Url
         )
     {
         return Err(error("it takes no argument"));
@@ -122,6 +130,9 @@ fn accepts(kind: &Kind, text: &str) -> bool {
     }
     match kind {
         Kind::Address => is_address(text),
+        Kind::Addresses => text
+            .split(',')
+            .all(|it| is_address(it) || accepts(&Kind::Cidr, it)),
         Kind::Ident => is_ident(text),
         Kind::Uint => text.parse::<u64>().is_ok() && text.bytes().all(|b| b.is_ascii_digit()),
         Kind::Uuid => {

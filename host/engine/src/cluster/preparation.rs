@@ -1,5 +1,7 @@
 //! The section `machines` as all plugins see it.
 
+use std::collections::BTreeSet;
+
 use arcus_contract::inputs::{Input, Opening, Preparation, Protocol, Proxy};
 use serde::Deserialize;
 
@@ -11,6 +13,8 @@ struct Settings {
     time_sync: bool,
     proxy: Option<String>,
     no_proxy: Vec<String>,
+    close_storage: bool,
+    storage_clients: Vec<String>,
 }
 
 /// `input`: that of the plugin `machines`, with requirements and offers. The plugins can add openings.
@@ -29,6 +33,10 @@ pub fn of(input: &Input) -> Preparation {
         time_sync: settings.time_sync,
         proxy,
         bundle: None,
+        storage_clients: settings.close_storage.then(|| {
+            let nodes = input.nodes.iter().map(|node| node.address.clone());
+            Vec::from_iter(BTreeSet::from_iter(nodes.chain(settings.storage_clients)))
+        }),
     }
 }
 

@@ -16,6 +16,8 @@ pub enum Contract {
     Release1,
     /// `wit/v0.1/`.
     Release2,
+    /// `wit/v0.2/`.
+    Release3,
     /// `wit/`.
     Current,
 }
@@ -29,6 +31,9 @@ impl Contract {
             let Some(name) = InterfaceName::parse(interface) else {
                 continue;
             };
+            if name.has_version(Self::Release3.version()) && found == Self::Current {
+                found = Self::Release3;
+            }
             if !name.has_version(Self::Release2.version()) {
                 continue;
             }
@@ -45,6 +50,7 @@ impl Contract {
     pub fn version(self) -> &'static str {
         match self {
             Self::Release1 | Self::Release2 => "0.1.0",
+            Self::Release3 => "0.2.0",
             Self::Current => CONTRACT_VERSION,
         }
     }
@@ -53,6 +59,7 @@ impl Contract {
         match self {
             Self::Release1 => include!(concat!(env!("OUT_DIR"), "/v0.1-release-1.rs")),
             Self::Release2 => include!(concat!(env!("OUT_DIR"), "/v0.1.rs")),
+            Self::Release3 => include!(concat!(env!("OUT_DIR"), "/v0.2.rs")),
             Self::Current => include!(concat!(env!("OUT_DIR"), "/current.rs")),
         }
     }
@@ -110,6 +117,7 @@ pub(crate) fn build_help(manifest: &Manifest) -> Option<String> {
     let commit = match (&manifest.release_1, manifest.contract.as_str()) {
         (Some(_), _) => "16711a4",
         (None, "0.1") => "03c990eb",
+        (None, "0.2") => "cfc33e9a",
         (None, _) => return None,
     };
     Some(format!(

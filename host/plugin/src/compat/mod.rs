@@ -10,6 +10,7 @@ mod convert;
 pub(crate) mod files;
 mod release_1;
 mod release_2;
+mod release_3;
 #[cfg(test)]
 mod tests;
 mod value;
@@ -102,6 +103,7 @@ impl Release {
         match contract {
             Contract::Release1 => Some(&release_1::RELEASE),
             Contract::Release2 => Some(&release_2::RELEASE),
+            Contract::Release3 => Some(&release_3::RELEASE),
             Contract::Current => None,
         }
     }

@@ -10,7 +10,7 @@ use wit_parser::{Resolve, Type, TypeDefKind};
 
 use super::convert::Conversion;
 use super::value::{Error, Value};
-use super::{Release, release_1, release_2};
+use super::{Release, release_1, release_2, release_3};
 use crate::export::Export;
 
 /// Enough for every case of every variant.
@@ -41,6 +41,10 @@ impl Samples {
 
     fn release_2() -> Self {
         Self::new(&release_2::RELEASE, "v0.1")
+    }
+
+    fn release_3() -> Self {
+        Self::new(&release_3::RELEASE, "v0.2")
     }
 
     fn next(&mut self, limit: usize) -> usize {
@@ -144,8 +148,12 @@ fn leaves(value: &Value) -> Vec<String> {
 }
 
 #[test]
-fn results_of_both_releases_lose_nothing() {
-    for mut samples in [Samples::release_1(), Samples::release_2()] {
+fn results_of_all_releases_lose_nothing() {
+    for mut samples in [
+        Samples::release_1(),
+        Samples::release_2(),
+        Samples::release_3(),
+    ] {
         samples.reaches_host::<today::Request>("request");
         samples.reaches_host::<today::Desired>("desired");
         samples.reaches_host::<today::Verified>("verified");
@@ -158,12 +166,19 @@ fn results_of_both_releases_lose_nothing() {
     Samples::release_1().reaches_host::<today::RequirementSet>("platform-demand");
     Samples::release_2().reaches_host::<today::RequirementSet>("requirement-set");
     Samples::release_2().reaches_host::<today::KubernetesOffer>("kubernetes-offer");
+    let mut samples = Samples::release_3();
+    samples.reaches_host::<today::RequirementSet>("requirement-set");
+    samples.reaches_host::<today::KubernetesOffer>("kubernetes-offer");
+    samples.reaches_host::<today::FenceOffer>("fence-offer");
+    samples.reaches_host::<today::Opening>("opening");
+    samples.reaches_host::<today::DownloadSet>("download-set");
 }
 
 #[test]
-fn arguments_of_both_releases_lose_nothing() {
+fn arguments_of_all_releases_lose_nothing() {
     use release_1::old as first;
     use release_2::old as second;
+    use release_3::old as third;
     let mut samples = Samples::release_1();
     samples.reaches_plugin::<today::Observation, first::checks::Seen>("seen");
     samples.reaches_plugin::<today::GoalInput, first::checks::Weighing>("weighing");
@@ -174,6 +189,12 @@ fn arguments_of_both_releases_lose_nothing() {
     samples.reaches_plugin::<today::Observation, second::checks::Observation>("observation");
     samples.reaches_plugin::<today::GoalInput, second::checks::GoalInput>("goal-input");
     samples.reaches_plugin::<today::Input, second::inputs::Input>("input");
+    let mut samples = Samples::release_3();
+    samples.reaches_plugin::<today::Observation, third::checks::Observation>("observation");
+    samples.reaches_plugin::<today::GoalInput, third::checks::GoalInput>("goal-input");
+    samples.reaches_plugin::<today::Input, third::inputs::Input>("input");
+    samples
+        .reaches_plugin::<today::RestoreRequest, third::inputs::RestoreRequest>("restore-request");
 }
 
 #[test]
