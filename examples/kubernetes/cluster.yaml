@@ -15,12 +15,18 @@ nodes:
 # Applications of a lost machine run elsewhere within seconds.
 failover: fast
 
+# Only the nodes reach the storage: no other machine, and no pod.
+machines:
+  close-storage: true
+
 # Three copies of every file.
 storage:
   use: glusterfs
   glusterfs:
     volume: data
     brick: /data/brick
+    # A node that fails loses no synced write.
+    options: { cluster.post-op-delay-secs: 0 }
 
 # The address of the API and of applications.
 gateway:

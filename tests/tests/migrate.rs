@@ -281,7 +281,8 @@ os.setxattr('tenant/1/2', 'user.a', b'b'); os.chown('tenant/1/3', 1234, 4321)";
         self.checkout
             .run(&["apply", "--yes", "--no-verify"], LIMIT)?
             .code(0)?;
-        self.checkout.write(&moving)?;
+        self.checkout
+            .write(&format!("{moving}machines: {{ close-storage: true }}\n"))?;
         let source = self.on(SERVER, "awk '$2 == \"/grdata\" { print $1 }' /etc/fstab")?;
         self.checkout
             .replace("migrating-from: nfs", "migrating-from: existing")?;
@@ -371,6 +372,10 @@ os.setxattr('tenant/1/2', 'user.a', b'b'); os.chown('tenant/1/3', 1234, 4321)";
                 && phase.contains(&format!("{} is in use", self.old)),
             "{phase}"
         );
+        if !self.is_served() {
+            self.on("storage01", "arcus-close-storage check")
+                .context("the new storage has files, and is open")?;
+        }
         self.killed_at("begin   stop and block")?;
         let phase = self.phase()?;
         ensure!(

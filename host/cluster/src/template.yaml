@@ -37,6 +37,8 @@ failover: fast
 machines:
   # Open the ports of the cluster in firewalld or ufw, if a machine uses one. Internal ports are open to the nodes only.
   firewall: true
+  # Only the nodes reach the storage. Without this, any machine in the network, and any pod, can read and change all volumes.
+  close-storage: true
   # Set up chrony if nothing keeps the time. Without the internet, the control planes serve it.
   time-sync: true
   # A proxy for packages and container images:

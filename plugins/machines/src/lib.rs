@@ -1,9 +1,10 @@
-//! Prepares every machine: firewall, time, proxy and bundle. In a reset, it undoes the steps of all plugins.
+//! Prepares every machine: firewall, access to the storage, time, proxy and bundle. In a reset, it undoes the steps of all plugins.
 
 mod bundle;
 mod ports;
 mod proxy;
 mod reset;
+mod storage;
 mod time;
 
 use arcus_sdk::prelude::*;
@@ -24,9 +25,11 @@ impl Plugin for Machines {
     type Config = Config;
 
     fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
-        let seen = cluster.ask_each(&cluster.nodes, (ports::ask(), time::ask()));
+        storage::check_clients(cluster)?;
+        let seen = cluster.ask_each(&cluster.nodes, (ports::ask(), time::ask(), storage::ask()));
+        let mut closing = Vec::new();
         for (node, unpacked) in cluster.nodes.iter().zip(bundle::plan(cluster, plan)?) {
-            let (ports, time) = seen.of(node);
+            let (ports, time, storage) = seen.of(node);
             let mut folder = Folder { node, step: None };
             let sources = Vec::from_iter(
                 unpacked
@@ -35,7 +38,9 @@ impl Plugin for Machines {
             );
             ports::plan(cluster, ports, &mut folder, plan);
             time::plan(cluster, time, &mut folder, &sources, plan);
+            closing.extend(storage::plan(cluster, storage, &mut folder, &sources, plan));
         }
+        storage::servers_first(&closing);
         Ok(())
     }
 
@@ -51,6 +56,7 @@ impl Plugin for Machines {
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         proxy::verify(cluster, checks);
         ports::verify(cluster, checks);
+        storage::verify(cluster, checks);
         time::verify(cluster, checks);
         Ok(())
     }

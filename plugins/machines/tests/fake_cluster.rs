@@ -20,6 +20,7 @@ fn world() -> World {
     world.write("b", "/etc/ufw/ufw.conf", "# ENABLED=no\nENABLED=yes\n");
     let chrony = Package::new("chrony", "4.3").unit("chrony.service");
     world.offers(chrony.file(CHRONY, "pool pool.ntp.org\n").reads(&[CHRONY]));
+    world.offers(Package::new("nftables", "1.0.6"));
     world.simulate(|world, run| {
         let (node, last) = (&run.node, run.argv.last()?.as_str());
         let own = |key: &str| world.at(node).memory.get(key).cloned();
@@ -29,8 +30,10 @@ fn world() -> World {
                 world.machine(node).memory.insert("open".into(), rules);
                 String::new()
             }
+            "check" if run.argv[0].ends_with("storage") => String::new(),
             "check" if own("open") == world.text(node, RULES) => String::new(),
             "check" => "missing: allow 80/tcp\n".into(),
+            "24007" => own("connections").unwrap_or_default(),
             "tracking" => "0A000001,10.0.0.1,11,0,0,Normal\n".into(),
             "sh" => own("notes").unwrap_or_default(),
             _ => return None,
@@ -61,6 +64,7 @@ fn on(world: World) -> Fixture {
             bundle: None,
             time_sync: true,
             proxy,
+            storage_clients: None,
         };
     })
 }
@@ -150,4 +154,105 @@ fn a_reset_names_what_it_removes_and_what_stays() {
 
     lab.world().machine("c").reachable = false;
     assert_eq!(lab.refusal()[0].code, "node.unreachable");
+}
+
+mod closed {
+    use super::*;
+    use arcus_sdk::contract::facts::{Fact, Probe, Socket};
+
+    fn closed() -> Fixture {
+        bare().given(|given| {
+            let offer = |source: &str, fstype: &str, servers| StorageOffer {
+                source: source.into(),
+                fstype: fstype.into(),
+                servers,
+                ..StorageOffer::default()
+            };
+            given.offers.storage = vec![
+                (
+                    "new".into(),
+                    offer(
+                        "10.0.0.1:/data",
+                        "glusterfs",
+                        vec![("10.0.0.1".into(), 24007)],
+                    ),
+                ),
+                ("old".into(), offer("nas.example:/data", "nfs4", Vec::new())),
+            ];
+            given.preparation.storage_clients = Some(
+                ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.1.0.0/24"]
+                    .map(Into::into)
+                    .to_vec(),
+            );
+        })
+    }
+
+    arcus_sdk::properties!(Machines, closed);
+
+    #[test]
+    fn all_nodes_keep_pods_away_and_servers_also_other_machines() {
+        let mut lab = Lab::<Machines>::new(closed());
+        assert!(
+            lab.step("close-storage:c")
+                .after
+                .contains(&"close-storage:a".into())
+        );
+        lab.apply();
+        let rules =
+            |lab: &Lab<Machines>, node| lab.world().text(node, "/var/lib/arcus-machines/storage");
+        let servers = "server 10.0.0.1 24007\nserver 10.0.0.1 49152-60999\nserver 10.1.0.0/24 24007\n\
+                       server 10.1.0.0/24 49152-60999\nserver nas.example 2049\n";
+        assert_eq!(rules(&lab, "c").unwrap(), servers);
+        let own = "client 10.0.0.1\nclient 10.0.0.2\nclient 10.0.0.3\nclient 10.1.0.0/24\nown 24007\nown 49152-60999\n";
+        assert_eq!(rules(&lab, "a").unwrap(), format!("{own}{servers}"));
+
+        lab.fixture().given.preparation.storage_clients = None;
+        lab.apply();
+        assert!(
+            rules(&lab, "a").is_none() && !lab.world().at("a").runs("arcus-close-storage.service")
+        );
+    }
+
+    #[test]
+    fn pods_are_no_clients() {
+        let network = NetworkOffer {
+            pods: "10.1.0.0/16".into(),
+            ..NetworkOffer::default()
+        };
+        let lab =
+            Lab::<Machines>::new(closed().given(|given| given.offers.network = Some(network)));
+        assert_eq!(lab.refusal()[0].code, "machines.pods-as-clients");
+    }
+
+    #[test]
+    fn a_client_that_would_be_refused_needs_consent() {
+        for (client, needs) in [
+            ("10.0.0.2", false),
+            ("[::ffff:10.1.0.7]", false),
+            ("10.0.0.99", true),
+        ] {
+            let lab = Lab::<Machines>::new(closed());
+            lab.world().on_probe(|_, _, probe| {
+                let socket = Socket {
+                    tcp: true,
+                    address: "*".into(),
+                    port: 24007,
+                    process: "glusterd".into(),
+                };
+                matches!(probe, Probe::Sockets).then(|| Fact::Sockets(vec![socket]))
+            });
+            let listed = format!(
+                "Recv-Q Send-Q Local Address:Port Peer Address:Port\n0 0 10.0.0.1:24007 {client}:49151\n"
+            );
+            lab.world()
+                .machine("a")
+                .memory
+                .insert("connections".into(), listed);
+            assert_eq!(
+                lab.step("storage-rules:a").disrupts == [Disruption::Outage],
+                needs,
+                "{client}"
+            );
+        }
+    }
 }

@@ -53,6 +53,7 @@ impl Plugin for Existing {
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         config::read(cluster)?;
         verify::verify(cluster, checks);
+        shared::warn_if_open(cluster, "any pod", checks);
         Ok(())
     }
 }

@@ -35,6 +35,7 @@ fn with(config: &str) -> Fixture {
     }
     Fixture::new(include_str!("../manifest.toml"), config, world).given(|given| {
         let nodes = NODES.map(str::to_owned).to_vec();
+        given.preparation.storage_clients = Some(vec!["10.0.0.0/8".into()]);
         given.requirements.shared = Some(SharedDirectory {
             path: "/grdata".into(),
             nodes,

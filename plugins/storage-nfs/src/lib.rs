@@ -42,6 +42,7 @@ impl Plugin for Nfs {
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         verify::verify(cluster, &share::read(cluster)?, checks);
+        shared::warn_if_open(cluster, "any pod", checks);
         Ok(())
     }
 }

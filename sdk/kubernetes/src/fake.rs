@@ -96,8 +96,8 @@ pub fn registries(world: &mut World, run: &Invocation) -> Option<Output> {
     })
 }
 
-/// The queries about pods. In the memory of a machine, `pod network` is why its pods reach nothing, and `dead mounts`
-/// has pods.
+/// The queries about pods. In the memory of a machine, `pod network` is why its pods reach nothing, `open storage`
+/// is a server that they reach, and `dead mounts` has pods.
 pub fn pods(world: &mut World, run: &Invocation) -> Option<Output> {
     let words: Vec<&str> = run.argv.iter().map(String::as_str).collect();
     let own = |key: &str| world.at(&run.node).memory.get(key).cloned();
@@ -113,6 +113,7 @@ pub fn pods(world: &mut World, run: &Invocation) -> Option<Output> {
             (_, Some("# in-test-pod")) => {
                 own("pod network").map_or(run.prints(""), |why| run.fails(6, why))
             }
+            (_, Some("# storage-from-pod")) => run.prints(own("open storage").unwrap_or_default()),
             (_, Some("# dead-mounts")) => run.prints(own("dead mounts").unwrap_or_default()),
             ([.., "logs", _] | [.., "job", "arcus-verify", _, _], _) => run.prints(""),
             _ => return None,

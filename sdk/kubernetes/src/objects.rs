@@ -62,11 +62,18 @@ pub fn plan<C>(
     plan: &mut Plan,
 ) {
     let leader = admin.node;
-    if let Some(problem) = moved_volume(cluster, leader, volumes) {
+    let listed =
+        (!volumes.sizes.is_empty()).then(|| cluster.ask_one(leader, probe::query("volumes", [])));
+    let listed = listed
+        .as_ref()
+        .and_then(Observed::known)
+        .map(listed_volumes)
+        .unwrap_or_default();
+    if let Some(problem) = moved_volume(&listed, volumes) {
         plan.problem(problem);
     }
     let mut before = joined.to_vec();
-    before.extend(directories(volumes, leader, plan));
+    before.extend(directories(cluster, volumes, &listed, leader, plan));
     let objects = file(paths::OBJECTS).content(text(cluster, &objects(nodes, volumes)));
     let written = plan
         .file("objects", leader, objects.clone())
@@ -107,15 +114,7 @@ fn listed_volumes(output: &Output) -> BTreeMap<String, String> {
 }
 
 /// Refuses another shared directory for a volume that exists. Kubernetes cannot change its folder.
-fn moved_volume<C>(cluster: &Cluster<C>, leader: &Node, volumes: Volumes<'_>) -> Option<Problem> {
-    if volumes.sizes.is_empty() {
-        return None;
-    }
-    let listed = listed_volumes(
-        cluster
-            .ask_one(leader, probe::query("volumes", []))
-            .known()?,
-    );
+fn moved_volume(listed: &BTreeMap<String, String>, volumes: Volumes<'_>) -> Option<Problem> {
     volumes.sizes.keys().find_map(|name| {
         let old = listed
             .get(name)?
@@ -140,8 +139,15 @@ pub fn settled(returning: Option<&Node>) -> Observed<()> {
     })
 }
 
-/// Creates the folders of the volumes. Pods can run as any user, so all of them may write.
-fn directories(volumes: Volumes<'_>, leader: &Node, plan: &mut Plan) -> Vec<Planned> {
+/// Creates the folders of the volumes. Pods can run as any user, so all of them may write. A volume that the API lists
+/// has had its folder, and an empty one must not replace it.
+fn directories<C>(
+    cluster: &Cluster<C>,
+    volumes: Volumes<'_>,
+    listed: &BTreeMap<String, String>,
+    leader: &Node,
+    plan: &mut Plan,
+) -> Vec<Planned> {
     if volumes.sizes.is_empty() {
         return Vec::new();
     }
@@ -149,15 +155,40 @@ fn directories(volumes: Volumes<'_>, leader: &Node, plan: &mut Plan) -> Vec<Plan
     let parent = plan
         .directory("volumes", leader, &folder, 0o755)
         .needs(milestone::STORAGE_MOUNTED, [leader]);
-    volumes
-        .sizes
-        .keys()
-        .map(|name| {
-            plan.directory("volume", leader, format!("{folder}/{name}"), 0o777)
-                .of(name)
-                .after([&parent])
-        })
-        .collect()
+    let path = |name: &String| format!("{folder}/{name}");
+    let probes = Vec::from_iter(
+        volumes
+            .sizes
+            .keys()
+            .map(|name| probe::directory(path(name))),
+    );
+    let seen = cluster.ask_each([leader], (probe::mounts(), probes));
+    let (mounts, folders) = seen.of(leader);
+    let is_local = cluster
+        .offers
+        .storage
+        .iter()
+        .any(|(_, it)| it.local.contains(&leader.name));
+    let is_mounted =
+        is_local || mounts.is_known_and(|it| it.at(volumes.directory).is_some_and(|it| it.live));
+    let mut steps = Vec::new();
+    for (name, found) in volumes.sizes.keys().zip(folders) {
+        let path = path(name);
+        if !listed.contains_key(name) || found.is_known_and(Option::is_some) {
+            steps.push(
+                plan.directory("volume", leader, path, 0o777)
+                    .of(name)
+                    .after([&parent]),
+            );
+        } else if is_mounted && found.known().is_some() {
+            let message =
+                format!("the folder of the volume {name} is missing, so its pods do not start");
+            plan.warn(problem("kubernetes.folder-missing", message).help(format!(
+                "move it back to {path}, or run `arcus restore --claim`; to begin with no files, run `mkdir -m 777 {path}`"
+            )));
+        }
+    }
+    steps
 }
 
 /// All objects except the record.

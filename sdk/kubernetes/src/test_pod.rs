@@ -2,12 +2,13 @@
 
 use crate::{api, layout, pods};
 use arcus_sdk::prelude::*;
+use std::collections::BTreeMap;
 
 /// Time in seconds in which the network of a new pod must work.
 const CONNECT_S: u32 = 45;
 
-/// What the test needs to know of a cluster. The manifest needs the check `test-pod`, and the queries `test-pods`,
-/// `in-test-pod`, `test-pod-log` and `end-test-pods`.
+/// What the test needs to know of a cluster. The manifest needs the checks `test-pod` and `storage-closed`, and the
+/// queries `test-pods`, `in-test-pod`, `storage-from-pod`, `test-pod-log` and `end-test-pods`.
 #[derive(Clone, Copy)]
 pub struct Test<'a> {
     /// The control plane that runs `kubectl`.
@@ -115,9 +116,46 @@ impl Test<'_> {
                 }
             });
         }
+        verify_closed(cluster, &running, checks);
         // Slow pods stay for the next attempt. Their Job ends them after two minutes.
         if running.len() == nodes.len() {
             cluster.ask_one(leader, probe::query("end-test-pods", []));
         }
+    }
+}
+
+/// Adds the check `storage-closed` for each node with its test pod, if the cluster file closes the storage.
+fn verify_closed<C>(cluster: &Cluster<C>, pods: &[(&Node, &str)], checks: &mut Checks) {
+    let mut hosts = BTreeMap::<u16, Vec<&str>>::new();
+    let offers = cluster.offers.storage.iter();
+    for (host, (first, last)) in offers.flat_map(|(_, offer)| shared::servers(offer)) {
+        if first == last {
+            hosts.entry(first).or_default().push(host);
+        }
+    }
+    if cluster.preparation.storage_clients.is_none() || hosts.is_empty() {
+        return;
+    }
+    let mut batch = cluster.batch();
+    let seen = batch.each_of(pods.iter().map(|(node, pod)| {
+        let query = |(port, hosts): (&u16, &Vec<&str>)| {
+            probe::query(
+                "storage-from-pod",
+                [*pod, &hosts.join(","), &port.to_string()],
+            )
+        };
+        (*node, Vec::from_iter(hosts.iter().map(query)))
+    }));
+    let seen = batch.send().take(seen);
+    for (node, _) in pods {
+        let all: Observed<Vec<Output>> = seen.of(node).iter().cloned().collect();
+        checks.on(node, "storage-closed").evaluate(&all, |all| {
+            let reached = String::from_iter(all.iter().map(OutputText::text));
+            match (reached.lines().next(), all.iter().find(|it| !it.is_ok())) {
+                (Some(server), _) => failed(format!("a pod reaches {server}")),
+                (None, Some(output)) => pending(CONNECT_S, api::reason(output)),
+                (None, None) => passed("a pod reaches no server of the storage"),
+            }
+        });
     }
 }

@@ -60,13 +60,18 @@ impl Plugin for Moose {
     }
 
     fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
-// The master listens for metaloggers, chunk servers and clients. Chunk servers use the last port.
-let ports = 9419..=9422;
-Ok(vec![firewall::internal(&cluster.role("storage"), Protocol::Tcp, ports)])
+        // The master listens for metaloggers, chunk servers and clients. Chunk servers use the last port.
+        let ports = 9419..=9422;
+        Ok(vec![firewall::internal(
+            &cluster.role("storage"),
+            Protocol::Tcp,
+            ports,
+        )])
     }
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         verify::verify(cluster, &layout::read(cluster)?, checks);
+        shared::warn_if_open(cluster, "any pod", checks);
         Ok(())
     }
 

@@ -21,14 +21,18 @@ pub async fn needs(plugins: &PluginSet, file: &File) -> Result<Needs, Fault> {
             .map_err(|failure| failed(file, instance, failure))?;
         refuse_unlisted(instance, &own)?;
         // It is loaded for every run with a bundle, also without its section.
-        let is_idle =
-            plugin.manifest().concern == Concern::Machines && !input.preparation.time_sync;
+        let is_machines = plugin.manifest().concern == Concern::Machines;
+        let is_needed = |name: &&String| match name.as_str() {
+            "chrony" if is_machines => input.preparation.time_sync,
+            "nftables" if is_machines => input.preparation.storage_clients.is_some(),
+            _ => true,
+        };
         for name in plugin
             .manifest()
             .permissions
             .packages
             .iter()
-            .filter(|_| !is_idle)
+            .filter(is_needed)
         {
             let source = own.packages.iter().find(|it| it.name == *name);
             all.packages.insert(Package {

@@ -140,7 +140,8 @@ pub fn refuse(cluster: &Cluster, mode: &PlanMode) -> Result<(), Fault> {
     }
 }
 
-/// Plans a migration. Only the new storage and the migration plugin have steps.
+/// Plans a migration. Only the new storage and the migration plugin have steps; with `close-storage` also the machines,
+/// so that the new storage is closed before it has data.
 pub async fn plan(
     cluster: &Cluster,
     instance: &PluginInstance,
@@ -153,6 +154,11 @@ pub async fn plan(
         .is_some_and(|used| used.plugin == instance.plugin.name());
     match (instance.plugin.manifest().concern, way) {
         (Concern::Storage, _) if new => instance.plugin.plan(handle, &instance.input).await,
+        (Concern::Machines, Direction::Forward)
+            if instance.input.preparation.storage_clients.is_some() =>
+        {
+            instance.plugin.plan(handle, &instance.input).await
+        }
         (Concern::Migration, Direction::Forward) => {
             instance.plugin.plan(handle, &instance.input).await
         }

@@ -35,6 +35,7 @@ pub fn fixture(config: &str) -> Fixture {
 pub fn with(config: &str, world: World) -> Fixture {
     Fixture::new(MANIFEST, config, world).given(|given| {
         let nodes = vec!["manage01".into(), "manage02".into(), "compute01".into()];
+        given.preparation.storage_clients = Some(vec!["10.0.0.0/8".into()]);
         given.requirements.shared = Some(SharedDirectory {
             path: "/grdata".into(),
             nodes,
