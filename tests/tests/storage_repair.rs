@@ -1,6 +1,8 @@
 //! Real GlusterFS recovers from a client that was killed, a brick without a port, and a storage node that was reinstalled.
 //! It keeps the last write of a client that is cut off.
 
+mod access;
+
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
@@ -35,7 +37,12 @@ const CLIENT: &str = "grep -lsxz '/grdat[a]' /proc/[0-9]*/cmdline | cut -d/ -f3"
 fn glusterfs_recovers_from_a_killed_client_and_a_reinstalled_node() -> Result<()> {
     let shelf = component("tests/shelf-plugin")?;
     let node = |name, last| NodeSpec::new(name, Ipv4Addr::new(10, 99, 0, last)).role("storage");
-    let nodes = [node("one", 31), node("two", 32), node("three", 33)];
+    let nodes = [
+        node("one", 31),
+        node("two", 32),
+        node("three", 33),
+        node("stranger", 77),
+    ];
     let world = bare(&nodes, |options| options)?;
     let operator = Checkout::from_text(&world, &format!("{CLUSTER}{}", relaxed(&[])))?;
     operator.approve("platform-shelf", &shelf)?;
@@ -67,11 +74,20 @@ fn glusterfs_recovers_from_a_killed_client_and_a_reinstalled_node() -> Result<()
     stage("an option that leaves the cluster file is reset", || {
         removed_option(&world, &operator)
     })?;
+    stage("one line closes the volume to a stranger", || {
+        access::closes_to_a_stranger(&world, &operator)
+    })?;
+    stage("a running volume gets TLS", || {
+        access::switches_to_tls(&world, &operator)
+    })?;
     stage("repair restores a reinstalled node, with consent", || {
         reinstalled(&world, &operator)
     })?;
     stage("a synced write survives the loss of its client", || {
         last_write(&world, &operator)
+    })?;
+    stage("a reset deletes only bricks", || {
+        access::resets_only_bricks(&world, &operator)
     })?;
     world.stop()
 }

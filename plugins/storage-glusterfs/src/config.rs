@@ -29,6 +29,9 @@ pub struct Config {
     /// Seconds that writes wait when a node disappears.
     #[serde(default = "default_ping_timeout")]
     pub ping_timeout: u32,
+    /// Encrypt the traffic between clients and bricks.
+    #[serde(default)]
+    pub tls: bool,
     /// More volume options.
     #[serde(default)]
     pub options: BTreeMap<String, Setting>,

@@ -3,6 +3,7 @@
 use crate::config::Config;
 use crate::layout::{Layout, storage};
 use crate::state::UNIT;
+use crate::volume::Volume;
 use arcus_sdk::prelude::*;
 
 /// The ports that glusterd gives to bricks, unless `glusterd.vol` has others.
@@ -22,6 +23,10 @@ pub const TIMEOUTS: [(&str, &str); 6] = [
 
 const WATCHDOG: &str = "arcus-bricks.service";
 const PROGRAM: &str = "/usr/local/sbin/arcus-bricks";
+/// The agent runs it, so that the bricks themselves refuse a fenced node.
+pub const FENCE: &str = "/usr/local/sbin/arcus-storage-fence";
+/// With 0, a client records that a brick lacks a write before it acknowledges that write.
+const DELAY: &str = "cluster.post-op-delay-secs";
 
 /// A client needs two bricks of a set, so two that refuse it leave it none. Without a quorum, one brick is enough.
 pub fn fence(layout: &Layout) -> Option<FenceOffer> {
@@ -36,7 +41,7 @@ pub fn fence(layout: &Layout) -> Option<FenceOffer> {
     })
 }
 
-/// Runs the watchdog on each storage node, once the volume is started.
+/// Installs the program for fences on each storage node, and runs the watchdog once the volume is started.
 pub fn plan(cluster: &Cluster<Config>, layout: &Layout, started: &Planned, plan: &mut Plan) {
     for node in storage(cluster) {
         let bricks: Vec<&str> = layout.on(node).map(|brick| brick.path.as_str()).collect();
@@ -48,13 +53,20 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout, started: &Planned, plan:
              \n\
              [Service]\n\
              ExecStart={PROGRAM} {} {}\n\
-             RuntimeDirectory=arcus-metrics\n\
+             ExecStartPre=/bin/mkdir -p /run/arcus-metrics\n\
+             ExecStopPost=/bin/rm -f /run/arcus-metrics/glusterfs.prom\n\
              Restart=always\n\
              \n\
              [Install]\n\
              WantedBy=multi-user.target\n",
             cluster.config.volume,
             bricks.join(" ")
+        );
+        let fence = include_str!("fence.sh").replace("<volume>", &cluster.config.volume);
+        plan.file(
+            "fence-program",
+            node,
+            file(FENCE).content(fence).mode(0o700),
         );
         let program = file(PROGRAM).content(include_str!("watchdog.sh"));
         let program = plan.file("watchdog-program", node, program.mode(0o755));
@@ -66,8 +78,17 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout, started: &Planned, plan:
     }
 }
 
+/// Warns if a fence can lose an acknowledged write. An operator who has set the option knows the risk.
+pub fn verify_last_write(layout: &Layout, volume: &Volume, checks: &mut Checks) {
+    if layout.fast && layout.has_majority() && volume.option(DELAY).is_none() {
+        checks.of_cluster("last-write").warned(format!(
+            "a fenced node can lose its last synced write; add `options: {{ {DELAY}: 0 }}` to `glusterfs` in the cluster file"
+        ));
+    }
+}
+
 pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
-    arcus_sdk::files::verify(cluster, checks, storage(cluster), |_| vec![PROGRAM]);
+    arcus_sdk::files::verify(cluster, checks, storage(cluster), |_| vec![PROGRAM, FENCE]);
     let services = cluster.ask_each(storage(cluster), probe::service_with(WATCHDOG, [PROGRAM]));
     for node in storage(cluster) {
         (checks.on(node, "watchdog")).evaluate(services.of(node), |found| match found {

@@ -1,6 +1,7 @@
 //! The layout of the volume: its bricks, their nodes and their replica sets. It depends on the cluster file only, not
 //! on the order of nodes in it.
 
+use crate::access;
 use crate::config::{self, Config};
 use crate::failover;
 use arcus_sdk::prelude::*;
@@ -41,6 +42,7 @@ pub struct Layout {
 /// The layout, or every mistake that the cluster file shows.
 pub fn read(cluster: &Cluster<Config>) -> Result<Layout, Vec<Problem>> {
     let mut problems = config::option_mistakes(&cluster.config);
+    problems.extend(access::mistake(cluster));
     if cluster
         .config
         .brick

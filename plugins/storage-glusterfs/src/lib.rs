@@ -1,6 +1,7 @@
 //! Storage plugin for GlusterFS: a replicated volume on the storage nodes, mounted where the platform needs its shared
 //! directory.
 
+mod access;
 mod bricks;
 mod clones;
 mod config;
@@ -20,9 +21,11 @@ mod preflight;
 mod remove_node;
 mod repair;
 mod requirements;
+mod reset;
 mod role;
 mod space;
 mod state;
+mod tls;
 mod verify;
 mod volume;
 
@@ -44,12 +47,18 @@ impl Plugin for Gluster {
         Goals::new()
             .on("glusterd", pool::answers)
             .on("format", disk::is_formatted)
-            .on("stop-bricks", maintenance::are_unused)
-            .on("delete", maintenance::is_deleted)
+            .on("stop-bricks", reset::are_unused)
+            .on("delete", reset::is_deleted)
+            .on("unfence", reset::has_no_fences)
             .on("new-id", clones::is_unique)
             .on("peer", pool::has_joined)
             .on("create", volume::is_created)
             .on("options", volume::is_set)
+            .on("allow", access::is_set)
+            .on("tls-key", tls::has_certificate)
+            .on("tls-stop", tls::is_stopped)
+            .on("tls-unmount", tls::is_unmounted)
+            .on("tls", tls::is_set)
             .on("reset", options::is_reset)
             .on("unmark", options::is_unmarked)
             .on("rejoined", repair::has_rejoined)
@@ -81,6 +90,7 @@ impl Plugin for Gluster {
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         verify::verify(cluster, &layout::read(cluster)?, checks);
         disk::verify(cluster, checks);
+        shared::warn_if_open(cluster, "any machine in the network, and any pod,", checks);
         Ok(())
     }
 
@@ -105,7 +115,7 @@ impl Plugin for Gluster {
         delete_data: bool,
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
-        maintenance::reset(cluster, delete_data, plan)
+        reset::plan(cluster, delete_data, plan)
     }
 
     fn before_reboot(

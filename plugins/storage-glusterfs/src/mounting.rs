@@ -95,7 +95,14 @@ pub fn conflict(
 /// Evaluates `mount`: a volume of this name is mounted. The plan has refused those of other pools.
 pub fn is_mounted(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let shared = shared::directory(cluster)?;
-    match case.get::<Vec<Mounted>>(0)?.at(&shared.path) {
+    // The first of two requests is that for a volume whose clients must start again.
+    if case.len() > 1 {
+        crate::tls::is_set(cluster, case)?;
+    }
+    match case
+        .get::<Vec<Mounted>>(case.len().saturating_sub(1))?
+        .at(&shared.path)
+    {
         Some(found) if found.live && server(&cluster.config, found).is_some() => met(),
         Some(found) if found.live => unmet(format!(
             "{} ({}) is mounted instead",

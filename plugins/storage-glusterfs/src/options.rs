@@ -1,5 +1,6 @@
 //! Resets volume options that were removed from the cluster file. A mark on the volume tells which ones Arcus set.
 
+use crate::access;
 use crate::config::{Config, HEAL_OPTION};
 use crate::failover::TIMEOUTS;
 use crate::layout::Layout;
@@ -8,7 +9,7 @@ use crate::volume::{self, Volume};
 use arcus_sdk::prelude::*;
 
 /// Prefix of the marks. GlusterFS stores options below `user.` and ignores them.
-const MARK: &str = "user.arcus.";
+pub const MARK: &str = "user.arcus.";
 /// Options that GlusterFS gives a new replicated volume. A reset would not restore, or not remove them.
 const OF_NEW_VOLUME: [(&str, &str); 4] = [
     ("nfs.disable", "on"),
@@ -31,8 +32,9 @@ pub fn marks(config: &Config, layout: &Layout) -> Vec<String> {
 }
 
 /// Options that Arcus set, and that the cluster file no longer has.
-pub fn removed<'v>(config: &Config, layout: &Layout, volume: &'v Volume) -> Vec<&'v str> {
-    let wanted = layout.options(config);
+pub fn removed<'v>(cluster: &Cluster<Config>, layout: &Layout, volume: &'v Volume) -> Vec<&'v str> {
+    let mut wanted = layout.options(&cluster.config);
+    wanted.extend(access::allowed(cluster).map(|it| (access::OPTION.into(), it)));
     let marks = volume.options.iter().filter(|(_, value)| value == "on");
     marks
         .filter_map(|(name, _)| name.strip_prefix(MARK))
@@ -47,13 +49,13 @@ fn of_new_volume(name: &str) -> Option<&'static str> {
 
 /// Resets the removed options, one after another because each command locks the volume. Returns the last step.
 pub fn plan(
-    config: &Config,
+    cluster: &Cluster<Config>,
     layout: &Layout,
     state: &State,
     mut last: Planned,
     plan: &mut Plan,
 ) -> Planned {
-    let driver = state.driver();
+    let (config, driver) = (&cluster.config, state.driver());
     let Some(found) = driver.volume() else {
         return last;
     };
@@ -62,7 +64,7 @@ pub fn plan(
         let words = ["gluster", "--mode=script", "volume"].iter().chain(words);
         words.map(ToString::to_string).collect()
     };
-    for name in removed(config, layout, found) {
+    for name in removed(cluster, layout, found) {
         let argv = match of_new_volume(name) {
             Some(value) => gluster(&["set", volume, name, value]),
             None => gluster(&["reset", volume, name]),

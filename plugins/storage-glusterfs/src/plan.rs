@@ -5,7 +5,7 @@ use crate::config::Config;
 use crate::conflicts::{self, covering};
 use crate::layout::Layout;
 use crate::state::{Client, Existence, Server, State, UNIT};
-use crate::{bricks, clones, disk, failover, marks, mounting, options, pool, volume};
+use crate::{access, bricks, clones, disk, failover, marks, mounting, options, pool, tls, volume};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeSet;
 
@@ -36,7 +36,8 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout, plan: &mut Plan) {
         let known = state.existence.known();
         members.push(marks::plan(cluster, layout, first, &known, plan));
     }
-    let ready = run_volume(cluster, layout, &state, &members, plan);
+    let keys = tls::keys(cluster, &state, plan);
+    let ready = run_volume(cluster, layout, &state, &members, &keys, plan);
     bricks::plan(cluster, layout, &state, state.driver().node, &ready, plan);
     if cluster.fast_failover {
         failover::plan(cluster, layout, &ready, plan);
@@ -50,7 +51,8 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout, plan: &mut Plan) {
             &ready,
             &mut repositories,
             plan,
-        );
+        )
+        .after(keys.get(&client.node.name));
     }
 }
 
@@ -121,6 +123,7 @@ fn run_volume(
     layout: &Layout,
     state: &State,
     members: &[Planned],
+    keys: &tls::Keys,
     plan: &mut Plan,
 ) -> Planned {
     let (config, driver) = (&cluster.config, state.driver().node);
@@ -183,7 +186,9 @@ fn run_volume(
         .after([&created])
         .known(&known)
         .timeout_s(120);
-    let set = options::plan(config, layout, state, set, plan);
+    let set = options::plan(cluster, layout, state, set, plan);
+    let set = access::plan(cluster, state, set, plan);
+    let set = tls::plan(cluster, state, keys, set, plan);
     plan.command(
         "start",
         driver,
@@ -235,13 +240,17 @@ pub fn mount_client(
         &shared.path,
         &client.mounts,
     );
+    let mut requests = vec![probe::mounts().on(node)];
+    if tls::changes(config, state) {
+        requests.insert(0, volume::ask(config).on(state.driver().node));
+    }
     plan.mount(
         "mount",
         node,
         mount(source, &shared.path, "glusterfs").options(&options),
     )
     .until(
-        [probe::mounts().on(node)],
+        requests,
         format!("{} is a mount of the volume {}", shared.path, config.volume),
         20,
     )

@@ -35,6 +35,7 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(
             .into());
     }
     shared::remove_node(cluster, node, plan);
+    crate::tls::forget(&cluster.config, node, plan);
     Ok(())
 }
 

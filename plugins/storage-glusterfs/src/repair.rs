@@ -69,10 +69,15 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout, plan: &mut Plan) {
         info,
         repositories: Repositories::default(),
     };
+    let keys = crate::tls::keys(cluster, &state, plan);
     let mut before = Vec::new();
     for (server, peer) in &lost {
         repair.report_obstacles(driver, server, plan);
-        before.push(repair.rejoin(driver, server, peer, plan));
+        before.push(
+            repair
+                .rejoin(driver, server, peer, plan)
+                .after(keys.get(&server.node.name)),
+        );
     }
     // One node after another, because the commands lock the volume.
     for (server, _) in &lost {

@@ -7,7 +7,7 @@ use crate::layout::{Layout, storage};
 use crate::mounting::{self, is_ours};
 use crate::state::UNIT;
 use crate::volume::{self, Volume, VolumeInfo};
-use crate::{failover, options, pool, space};
+use crate::{access, failover, options, pool, space, tls};
 use arcus_sdk::{Finding, prelude::*, startup_time_left};
 
 /// Its version is that of GlusterFS, on every system.
@@ -175,15 +175,18 @@ fn verify_volume(
             }
             checks
                 .of_cluster("options")
-                .is(options_finding(&cluster.config, layout, &volume));
+                .is(options_finding(cluster, layout, &volume));
+            failover::verify_last_write(layout, &volume, checks);
             verify_copies(cluster, identity, layout, speaker, starts(seen), checks);
         }
     }
 }
 
-fn options_finding(config: &Config, layout: &Layout, volume: &Volume) -> Finding {
-    let mut other = volume.other_options(config, layout);
-    let removed = options::removed(config, layout, volume).into_iter();
+fn options_finding(cluster: &Cluster<Config>, layout: &Layout, volume: &Volume) -> Finding {
+    let mut other = volume.other_options(&cluster.config, layout);
+    other.extend(access::difference(cluster, volume));
+    other.extend(tls::difference(&cluster.config, volume).map(String::from));
+    let removed = options::removed(cluster, layout, volume).into_iter();
     other.extend(removed.map(|name| format!("{name} is no longer in the cluster file")));
     if other.is_empty() {
         passed("all set")

@@ -261,7 +261,7 @@ pub fn existing(config: &Config, case: &Case<'_>) -> GoalResult<Volume> {
 pub fn is_started(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let volume = existing(&cluster.config, case)?;
     match volume.is_started() {
-        true => met(),
+        true => crate::tls::is_set(cluster, case),
         false => unmet(format!("the volume is {}", volume.status.to_lowercase())),
     }
 }

@@ -9,24 +9,48 @@ folder=/run/arcus-metrics
 metrics=$folder/glusterfs.prom
 registered=' '
 
-# is_registered PORT: new clients ask glusterd for it. It is lost only at the start, so one good answer is enough.
-is_registered() {
-  case $registered in *" $1 "*) return 0 ;; esac
-  timeout 20 gluster --log-file=/dev/null get-state glusterd odir "$folder" file state >/dev/null 2>&1 &&
-    grep -q "\.port: $1\$" "$folder/state" && registered="$registered$1 "
+ask() { timeout 20 gluster --log-file=/dev/null "$@"; }
+
+# is_lost PORT: glusterd says that it does not know it, so no new client finds the brick. No answer proves nothing.
+# It is lost only at the start, so one good answer is enough.
+is_lost() {
+  case $registered in *" $1 "*) return 1 ;; esac
+  rm -f $folder/state
+  ask get-state glusterd odir $folder file state >/dev/null 2>&1 && grep -q '\.port: ' $folder/state || return 1
+  grep -q "\.port: $1\$" $folder/state || return 0
+  registered="$registered$1 "
+  return 1
 }
 
-# Each brick has at least the self-heal daemons as clients.
-serves() {
+# look BRICK: sets `state`. Each brick has at least the self-heal daemons as clients.
+look() {
   port=$(pgrep -af -- "--brick-name $1 " | sed -n 's/.* --brick-port \([0-9]*\).*/\1/p' | head -n 1)
-  [ -n "$port" ] && [ -n "$(ss -Htn state established "sport = :$port")" ] && is_registered "$port"
+  if [ -z "$port" ] || { clients=$(ss -Htn state established "sport = :$port") && [ -z "$clients" ]; }; then
+    state=unused
+  elif is_lost "$port"; then
+    state=lost
+  else
+    state=serves
+  fi
 }
 
 # Not if the operator has stopped it, its disk is missing, or this node is alone.
 should_serve() {
   grep -qx status=1 "/var/lib/glusterd/vols/$volume/info" &&
     getfattr -n trusted.glusterfs.volume-id "$1" >/dev/null 2>&1 &&
-    timeout 20 gluster --log-file=/dev/null peer status | grep -qF '(Connected)'
+    ask peer status --xml | grep -qF '<connected>1<'
+}
+
+# Whether all other bricks are online with a port. Only then its clients can do without this one, and no other
+# watchdog ends a brick with clients at the same time.
+is_spare() {
+  all=$(sed -n 's/^count=//p' "/var/lib/glusterd/vols/$volume/info")
+  good=$(ask --mode=script volume status "$volume" --xml | awk -F '[<>]' '
+    $2 == "path" { is_brick = $3 ~ /^\// }
+    $2 == "status" { is_online = $3 == 1 }
+    $2 == "port" && is_brick && is_online && $3 ~ /^[1-9]/ { good++ }
+    END { print good + 0 }')
+  [ $((good + 1)) = "$all" ]
 }
 
 unserved=0
@@ -35,8 +59,10 @@ while sleep 10; do
   {
     echo '# HELP arcus_storage_serves 1 while clients can use this part of the storage.'
     for brick; do
-      if serves "$brick"; then state=1; else state=0 broken=$brick; fi
-      echo "arcus_storage_serves{brick=\"$brick\"} $state"
+      look "$brick"
+      if [ $state = serves ]; then value=1; else value=0; fi
+      echo "arcus_storage_serves{brick=\"$brick\"} $value"
+      if [ $state != serves ] && should_serve "$brick" && { [ $state = unused ] || is_spare; }; then broken="$broken $brick"; fi
     done
     echo '# HELP arcus_storage_files_to_heal Files here that lack another copy.'
     for brick; do
@@ -45,10 +71,12 @@ while sleep 10; do
     done
   } >"$metrics.new"
   mv "$metrics.new" "$metrics"
-  if [ -n "$broken" ] && should_serve "$broken"; then unserved=$((unserved + 1)); else unserved=0; fi
+  if [ -n "$broken" ]; then unserved=$((unserved + 1)); else unserved=0; fi
   if [ "$unserved" -gt 3 ]; then
-    echo "$broken has not served for 30 s; restarting it and glusterd"
-    pkill -KILL -f -- "--brick-name $broken "
+    for brick in $broken; do
+      echo "$brick has not served for 30 s; restarting it and glusterd"
+      pkill -KILL -f -- "--brick-name $brick "
+    done
     # Its unit allows six starts in an hour. At the seventh, it would stay stopped.
     systemctl reset-failed glusterd.service
     # Unlike `gluster volume start force`, this takes no lock and changes nothing on other nodes.

@@ -32,12 +32,16 @@ pub fn world(storage: usize) -> World {
             boot_file: None,
         });
     }
+    for name in Vec::from_iter(world.machines.keys().cloned()) {
+        world.directory(&name, "/etc/ssl");
+    }
     simulate(&mut world);
     world
 }
 
 pub fn fixture(storage: usize, config: &str) -> Fixture {
     Fixture::new(MANIFEST, config, world(storage)).given(|given| {
+        given.preparation.storage_clients = Some(vec!["10.99.0.0/24".into(), "10.1.0.5".into()]);
         let nodes = vec!["manage01".into(), "compute01".into()];
         given.requirements.shared = Some(SharedDirectory {
             path: "/grdata".into(),

@@ -5,7 +5,11 @@ use arcus_sdk::fake::{Fixture, Lab};
 use arcus_storage_glusterfs::Gluster;
 
 fn fast() -> Fixture {
-    common::ha().given(|given| given.fast_failover = true)
+    common::fixture(
+        3,
+        &common::HA.replace('}', r#", "options": {"cluster.post-op-delay-secs": 0}}"#),
+    )
+    .given(|given| given.fast_failover = true)
 }
 
 arcus_sdk::properties!(Gluster, fast);
@@ -63,4 +67,14 @@ fn verify_names_a_brick_that_clients_cannot_find_or_that_no_fence_closes() {
         };
         assert!(name == "bricks" && check.detail.contains(says), "{check:?}");
     }
+}
+
+#[test]
+fn verify_warns_of_a_volume_that_can_lose_its_last_write() {
+    let mut lab = Lab::<Gluster>::new(common::ha().given(|given| given.fast_failover = true));
+    lab.apply();
+    assert_eq!(
+        Vec::from_iter(lab.bad_checks().into_iter().map(|it| it.0)),
+        ["last-write"]
+    );
 }

@@ -1,5 +1,6 @@
 //! Tests the plugin on the fake cluster. One program builds faster than one for each file.
 
+mod access;
 mod common;
 mod drills;
 mod failover;
@@ -8,5 +9,6 @@ mod programs;
 mod properties;
 mod remove_node;
 mod repair;
+mod reset;
 mod verify;
 mod watchdog;

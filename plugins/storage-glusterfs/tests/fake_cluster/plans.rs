@@ -384,6 +384,7 @@ fn volume_built_by_hand_is_adopted() {
     let report = lab.apply();
     // Only the missing parts are added: options and mounts.
     let wanted = [
+        "allow:data",
         "client:compute01",
         "client:manage01",
         "mount:compute01",
@@ -436,6 +437,7 @@ fn pool_with_other_host_names_is_adopted() {
     assert_eq!(
         performed,
         [
+            "allow:data",
             "client:compute01",
             "client:manage01",
             "mount:compute01",
@@ -891,6 +893,7 @@ fn all_mistakes_are_reported_at_once() {
         [
             "gluster.option-value /options/auth.allow",
             "gluster.option-own /options/network.ping-timeout",
+            "gluster.option-own /options/auth.allow",
             "gluster.split-brain-risk "
         ]
     );
@@ -920,7 +923,7 @@ fn every_plan_warns_of_risks() {
     assert_eq!(
         volume_of(&lab.world(), "storage01", "data")
             .unwrap()
-            .options[1],
+            .options[2],
         ("cluster.quorum-type".into(), "none".into())
     );
 }

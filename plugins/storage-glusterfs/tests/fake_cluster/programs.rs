@@ -58,6 +58,7 @@ pub fn simulate(world: &mut World) {
             .map(|path| format!("# file: {path}\ntrusted.glusterfs.volume-id\n\n"));
         installed.then(|| run.prints(lines.collect::<String>()))
     });
+    world.simulate(others);
     world.on_start(|world, node, unit| {
         if unit == UNIT {
             create_uuid(world, node);
@@ -121,6 +122,34 @@ pub fn simulate(world: &mut World) {
                 .insert("heal".into(), left.saturating_sub(1).to_string());
         }
     });
+}
+
+/// The programs for TLS and for a reset.
+fn others(world: &mut World, run: &Invocation) -> Option<Output> {
+    let node = &run.node;
+    match Vec::from_iter(run.argv.iter().map(String::as_str))[..] {
+        ["openssl", .., "-keyout", key, "-out", certificate] => {
+            world.write(node, key, format!("key of {node}"));
+            world.write(node, certificate, format!("certificate of {node}"));
+        }
+        ["umount", .., path] => world
+            .machine(node)
+            .mounts
+            .iter_mut()
+            .filter(|it| it.target == path)
+            .for_each(|it| it.live = false),
+        ["getfattr", .., "hex", _, _, path] if is_marked(world, node, path) => {
+            let id = world
+                .at(node)
+                .memory
+                .get("other-id")
+                .map_or("0a1b", String::as_str);
+            return Some(run.prints(format!("trusted.glusterfs.volume-id=0x{id}\n")));
+        }
+        ["sh"] | ["/usr/local/sbin/arcus-storage-fence"] => {}
+        _ => return None,
+    }
+    Some(run.prints(""))
 }
 
 /// A volume as glusterd stores it.
@@ -338,6 +367,15 @@ pub fn put_volume(world: &mut World, node: &str, name: &str, volume: &Volume) {
     for member in pool_of(world, node) {
         let directory = format!("/var/lib/glusterd/vols/{name}");
         world.directory(&member, &directory);
+        let bricks = volume
+            .bricks
+            .iter()
+            .map(|it| format!("brick-0={}\n", it.replace('/', "-")));
+        world.write(
+            &member,
+            &format!("{directory}/info"),
+            format!("volume-id=0a-1b\n{}", String::from_iter(bricks)),
+        );
         world
             .machine(&member)
             .memory
@@ -399,7 +437,7 @@ fn gluster(world: &mut World, run: &Invocation) -> Option<Output> {
             ),
             Some(mut volume) => {
                 for pair in options.chunks(2) {
-                    if pair[0].starts_with("user.") {
+                    if is_kept_apart(pair[0]) {
                         world.memory.insert(pair[0].into(), pair[1].into());
                         continue;
                     }
@@ -442,6 +480,14 @@ fn gluster(world: &mut World, run: &Invocation) -> Option<Output> {
                 run.prints(format!("volume start: {name}: success\n"))
             }
         },
+        ["volume", "stop", name] => {
+            let volume = Volume {
+                status: "Stopped".into(),
+                ..volume_of(world, &run.node, name)?
+            };
+            put_volume(world, &run.node, name, &volume);
+            run.prints("volume stop: success\n")
+        }
         ["volume", "start", name, "force"] => start_bricks(world, run, name),
         ["volume", "status", name, "--xml"] => status(world, run, name),
         ["volume", "heal", name, "info"] => heal(world, run, name, "Number of entries", "heal"),
@@ -454,6 +500,11 @@ fn gluster(world: &mut World, run: &Invocation) -> Option<Output> {
         ),
         other => run.fails(1, format!("unrecognized command {other:?}\n")),
     })
+}
+
+/// These options are in the memory of the world, so that a comparison of two worlds can leave them out.
+fn is_kept_apart(option: &str) -> bool {
+    option.starts_with("user.") || option.split('.').any(|part| part == "ssl")
 }
 
 fn peer_status(world: &World, run: &Invocation) -> Output {
@@ -565,7 +616,7 @@ fn info(world: &World, run: &Invocation, name: &str) -> Output {
         .memory
         .clone()
         .into_iter()
-        .filter(|(key, _)| key.starts_with("user."));
+        .filter(|(key, _)| is_kept_apart(key));
     for (option, value) in volume.options.into_iter().chain(usual).chain(marks) {
         text.push_str(&format!(
             "<option>\n<name>{option}</name>\n<value>{value}</value>\n</option>\n"

@@ -50,6 +50,7 @@ fn every_edit_is_applied_or_refused() {
         ("/accept-split-brain-risk", "true"),
         ("/accept-brick-on-root", "true"),
         ("/own-repository", "true"),
+        ("/tls", "true"),
         ("/ping-timeout", "7"),
         ("/options/performance.cache-size", r#""64MB""#),
         ("/options/cluster.heal-timeout", "10"),
@@ -57,7 +58,14 @@ fn every_edit_is_applied_or_refused() {
     arcus_sdk::fake::every_edit_is_applied_or_refused::<Gluster>(
         common::with_disk,
         &edits,
-        &["user.arcus."],
+        // The key and the options of TLS stay when it is switched off.
+        &[
+            "user.arcus.",
+            "ssl.",
+            "client.ssl",
+            "server.ssl",
+            "/etc/ssl/arcus-gluster",
+        ],
     );
 }
 

@@ -10,6 +10,7 @@ mod plugins;
 mod report;
 mod site;
 mod startup;
+mod tls;
 #[path = "../../../../tests/bench-plugin/src/values.rs"]
 mod values;
 pub(crate) mod venv;
@@ -40,6 +41,12 @@ pub enum Bench {
     Failover {
         /// Number of measurements of each; a pair takes 18 minutes
         #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=20))]
+        repeat: u16,
+    },
+    /// Write to GlusterFS and read from it, with and without TLS
+    Tls {
+        /// Number of measurements of each
+        #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=20))]
         repeat: u16,
     },
     /// Load and call plugins in the sandbox, and call the same code natively
@@ -80,6 +87,7 @@ pub fn run(root: &Path, bench: &Bench) -> Result<()> {
         Bench::Kubernetes { repeat } => kubernetes::kubernetes(root, *repeat),
         Bench::Down { repeat } => down::down(root, *repeat),
         Bench::Failover { repeat } => failover::failover(root, *repeat),
+        Bench::Tls { repeat } => tls::tls(root, *repeat),
         Bench::Plugins { debug_build } => plugins::plugins(root, !debug_build),
     }
 }

@@ -1,7 +1,4 @@
 //! The real script of the watchdog: when it restarts a brick, and when it must not.
-//!
-//! A test with `should_panic(expected = "known fault: …")` asserts the right result, and names the wrong one of today.
-//! With the correction, remove that attribute and the line under "Known limits" in the README.
 
 mod node;
 
@@ -68,23 +65,16 @@ fn one_good_answer_of_glusterd_is_enough() {
 }
 
 #[test]
-#[should_panic(expected = "known fault: without an answer of glusterd, the brick is killed")]
 fn a_brick_with_clients_is_left_alone_while_get_state_fails() {
-    let run = watch(&[("get-state-fails", ALWAYS)]);
-    assert!(
-        run.is_left_alone(),
-        "known fault: without an answer of glusterd, the brick is {}",
-        run.brick()
-    );
+    assert!(watch(&[("get-state-fails", ALWAYS)]).is_left_alone());
 }
 
 #[test]
-#[should_panic(expected = "known fault: one of the last two bricks is killed")]
-fn a_brick_whose_clients_need_it_for_their_quorum_is_left_alone() {
-    let run = watch(&[("port-lost", ALWAYS), ("peer-down", ALWAYS)]);
-    assert!(
-        run.is_left_alone(),
-        "known fault: one of the last two bricks is {}",
-        run.brick()
-    );
+fn a_brick_whose_clients_may_need_it_for_their_quorum_is_left_alone() {
+    for cause in ["peer-down", "other-port-lost", "status-fails"] {
+        assert!(
+            watch(&[("port-lost", ALWAYS), (cause, ALWAYS)]).is_left_alone(),
+            "{cause}"
+        );
+    }
 }

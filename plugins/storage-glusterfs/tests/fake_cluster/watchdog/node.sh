@@ -15,6 +15,7 @@ echo 0 >/run/clock
 
 if has-fault volume-stopped; then echo status=2; else echo status=1; fi >/var/lib/glusterd/vols/data/info
 has-fault disk-missing || setfattr -n trusted.glusterfs.volume-id -v 1 "$BRICK"
+echo count=3 >>/var/lib/glusterd/vols/data/info
 # Two files wait for a heal. GlusterFS always has the third entry.
 (cd "$BRICK/.glusterfs/indices/xattrop" && touch 1111 2222 xattrop-0000)
 

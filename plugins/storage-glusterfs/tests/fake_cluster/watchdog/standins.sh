@@ -11,10 +11,15 @@ has_fault() {
   done
   return 1
 }
-# peer NAME FAULT
+# peer FAULT
 peer() {
-  if has_fault "$2" || has_fault alone; then state=Disconnected; else state=Connected; fi
-  printf '\nHostname: %s\nState: Peer in Cluster (%s)\n' "$1" $state
+  if has_fault "$1" || has_fault alone; then state=0; else state=1; fi
+  printf '<peer>\n<connected>%s</connected>\n</peer>\n' $state
+}
+# brick FAULT: with the fault, it has no port.
+brick() {
+  if has_fault "$1"; then port=N/A; else port=49152; fi
+  printf '<node>\n<path>%s</path>\n<status>1</status>\n<port>%s</port>\n</node>\n' "$BRICK" $port
 }
 
 case "${0##*/} $*" in
@@ -23,10 +28,15 @@ case "${0##*/} $*" in
   'sleep '*) [ $((now + $1)) -le "$END" ] && echo $((now + $1)) >/run/clock ;;
   'systemctl '*) echo "systemctl $* at $now s" >>/run/systemctl ;;
   'ss -Htn state established sport = :49152') has_fault no-clients || echo '0 0 10.99.0.31:49152 10.99.0.32:49150' ;;
-  'gluster --log-file=/dev/null peer status')
-    echo 'Number of Peers: 2'
-    peer 10.99.0.32 alone
-    peer 10.99.0.33 peer-down
+  'gluster --log-file=/dev/null peer status --xml')
+    peer alone
+    peer peer-down
+    ;;
+  'gluster --log-file=/dev/null --mode=script volume status data --xml')
+    if has_fault status-fails; then exit 1; fi
+    brick port-lost
+    brick other-port-lost
+    has_fault peer-down || brick never
     ;;
   'gluster --log-file=/dev/null get-state glusterd odir '*' file '*)
     if has_fault get-state-fails; then exit 1; fi
