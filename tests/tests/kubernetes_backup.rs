@@ -61,9 +61,16 @@ fn offline_cluster_returns_from_its_backup() -> Result<()> {
         site.names_faults()
     });
     scenes.play("one claim returns", || site.restores_claim());
+    scenes.play("a backup whose storage ends does not count", || {
+        site.loses_its_client()
+    });
     scenes.play("all returns on reinstalled machines", || {
         site.restores_all()
     });
+    scenes.play(
+        "a deleted claim returns on a storage that has survived",
+        || site.restores_each_volume(),
+    );
     scenes.play("after a reset, the bundle builds a new cluster", || {
         site.starts_over()
     });
@@ -239,6 +246,37 @@ impl Site<'_> {
         self.world.node("k3")?.sh("arcus-backup now").map(drop)
     }
 
+    /// The next scene restores the last backup that counts.
+    fn loses_its_client(&self) -> Result<()> {
+        let node = self.world.node("k3")?;
+        node.sh("cd /srv/shared/claims/default_shop_* && mkdir many && for n in $(seq 300); do echo $n >many/$n; done")?;
+        let saved = node.sh(
+            "(until ls -l /proc/$(pgrep -nx restic)/fd 2>/dev/null | grep -q /many/; do :; done; pkill -KILL -f 'glusterfs .* /srv/share[d]') & \
+             arcus-backup now",
+        );
+        ensure!(format!("{saved:?}").contains("is not saved"), "{saved:?}");
+        Ok(())
+    }
+
+    fn restores_each_volume(&self) -> Result<()> {
+        let node = self.world.node("k1")?;
+        node.sh("! ls /srv/shared/claims/default_shop_*/many && arcus-backup now && echo newer >/srv/shared/volumes/uploads/file")?;
+        self.kubectl("delete deployment/shop pvc/shop")?;
+        self.users
+            .until("get pv -o name", |all| !all.contains("pvc-"))?;
+        self.checkout
+            .run(
+                &["reset", "--yes", "--accept", "data-loss:kubernetes"],
+                APPLY,
+            )?
+            .code(0)?;
+        self.run(&["restore", "--yes"])?
+            .code(0)?
+            .says("because they still have files: volumes/uploads")?;
+        node.sh("grep -x newer /srv/shared/volumes/uploads/file")?;
+        self.has_order()
+    }
+
     fn restores_all(&self) -> Result<()> {
         let kubeconfig = self
             .world
@@ -286,6 +324,13 @@ impl Site<'_> {
             .code(0)?;
         let left = self.on_each("command -v restic; ls -d /var/lib/arcus-* /etc/systemd/system/arcus* /usr/local/sbin/arcus*; :")?;
         ensure!(left.concat().is_empty(), "{left:#?}");
+        self.run(&["apply", "--yes"])?
+            .says("the backups of an earlier cluster")?;
+        self.run(&["apply", "--yes"])?
+            .code(2)?
+            .says("adopt:backups")?;
+        self.run(&["apply", "--yes", "--no-verify", "--accept", "adopt:backups"])?
+            .code(0)?;
         self.runs_application()
     }
 }

@@ -9,6 +9,9 @@ const DRIVER: &str = "volumes.arcus";
 /// Longest argument that the manifest allows.
 const WORD: usize = 128;
 
+/// The goal, before the name of the claim.
+const UNUSED: &str = "no pod uses ";
+
 pub fn plan(
     cluster: &Cluster<Config>,
     request: &RestoreRequest,
@@ -19,18 +22,11 @@ pub fn plan(
 ) -> Result<(), Problem> {
     let backup = restore::last(status, Kind::Volumes, request)?;
     let claim = format!("{namespace}/{name}");
-    let users = ask(cluster, "users", &[namespace])?;
-    let uses = |line: &&str| line.split(' ').skip(1).any(|it| it == name);
-    if let Some(pod) = users
-        .lines()
-        .find(uses)
-        .and_then(|line| line.split(' ').next())
-    {
-        return Err(problem("backup.claim-in-use", format!("the pod {pod} uses {claim}")).help(format!(
-            "stop its application first, for example: kubectl --namespace {namespace} scale deployment NAME --replicas=0"
-        )));
+    let (api, users) = ask(cluster, "users", &[namespace])?;
+    if let Some(problem) = in_use(&users, namespace, name) {
+        return Err(problem);
     }
-    let volumes = ask(cluster, "volumes", &[])?;
+    let (_, volumes) = ask(cluster, "volumes", &[])?;
     let shared = cluster
         .requirements
         .shared
@@ -43,17 +39,70 @@ pub fn plan(
         )
         .help("create the claim again, and wait until `kubectl get pvc` shows it as Bound")
     })?;
-    let mut words = vec!["claim", backup.id, &request.id, parent];
+    // A claim that was created again has another id at the end of its folder's name.
+    let stem = format!(
+        "{parent}/{}",
+        folder.rsplit_once('_').map_or(folder, |it| it.0)
+    );
+    let mut behind = status.behind(backup.id);
+    behind.retain(|(path, _)| path.starts_with(&stem));
+    restore::warn_of_older(&behind, plan);
+    let mut words = vec!["fetch", backup.id, &request.id, parent];
     words.extend(parts(folder));
-    restore::run(&words, node, &format!("restored-{}", request.id), plan).title(format!(
-        "restore {claim} as on {} UTC; its present files move to deleted-claims",
-        backup.time
-    ));
+    let fetched = restore::run(&words, node, &format!("fetched-{}", request.id), plan)
+        .title(format!("download {claim} as on {} UTC", backup.time));
+    // A pod that starts meanwhile would write to the folder that is replaced.
+    let unused = |verb, after: &Planned, plan: &mut Plan| {
+        plan.wait(verb, node, [api.clone()], &format!("{UNUSED}{claim}"), 30)
+            .after([after])
+    };
+    let checked = unused("unused", &fetched, plan);
+    words[0] = "claim";
+    let replaced = restore::run(&words, node, &format!("restored-{}", request.id), plan)
+        .title(format!(
+            "replace the files of {claim}; the present ones move to deleted-claims"
+        ))
+        .after([&fetched, &checked]);
+    unused("still-unused", &replaced, plan);
     Ok(())
 }
 
-/// The answer of the first control plane whose API works.
-fn ask(cluster: &Cluster<Config>, query: &str, arguments: &[&str]) -> Result<String, Problem> {
+/// `users`: the output of that query.
+fn in_use(users: &str, namespace: &str, name: &str) -> Option<Problem> {
+    let line = users
+        .lines()
+        .find(|line| line.split(' ').skip(1).any(|it| it == name))?;
+    let message = format!(
+        "the pod {} uses {namespace}/{name}",
+        line.split(' ').next()?
+    );
+    Some(problem("backup.claim-in-use", message).help(format!(
+        "stop its application first, for example: kubectl --namespace {namespace} scale deployment NAME --replicas=0"
+    )))
+}
+
+/// Evaluates `unused` and `still-unused`.
+pub fn is_unused(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let (users, (namespace, name)) = (
+        case.get::<Output>(0)?,
+        case.expect
+            .trim_start_matches(UNUSED)
+            .split_once('/')
+            .unwrap_or_default(),
+    );
+    match in_use(&users.text(), namespace, name) {
+        Some(problem) => will_fail(problem),
+        None if users.is_ok() => met(),
+        None => unmet("the API of Kubernetes does not answer"),
+    }
+}
+
+/// The request to the first control plane whose API works, and its answer.
+fn ask(
+    cluster: &Cluster<Config>,
+    query: &str,
+    arguments: &[&str],
+) -> Result<(Request, String), Problem> {
     let offer = cluster.offers.kubernetes.iter();
     let mut answers = offer.flat_map(|offer| {
         let all = [offer.kubeconfig.as_str()]
@@ -63,9 +112,10 @@ fn ask(cluster: &Cluster<Config>, query: &str, arguments: &[&str]) -> Result<Str
         cluster
             .named(&offer.nodes)
             .into_iter()
-            .map(move |node| cluster.ask_one(node, probe.clone()))
+            .map(move |node| (probe.on(node), cluster.ask_one(node, probe.clone())))
     });
-    let found = answers.find_map(|it| it.known().filter(|it| it.is_ok()).map(OutputText::text));
+    let found = answers
+        .find_map(|(request, it)| Some((request, it.known().filter(|it| it.is_ok())?.text())));
     found.ok_or_else(|| {
         problem("backup.no-api", "the API of Kubernetes does not answer")
             .help("`arcus verify` shows why")

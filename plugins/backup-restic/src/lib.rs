@@ -15,6 +15,8 @@ use status::{Kind, Status};
 /// Time limit in seconds for a backup or a restore.
 const TRANSFER_S: u32 = 24 * 3600;
 
+const EARLIER: &str = "the repository has the backups of an earlier cluster; to get its data, run `arcus reset` and `arcus restore`; to let new backups replace them, run `arcus apply --accept adopt:backups`";
+
 /// Settings of the plugin in the cluster file. `manifest.toml` describes them.
 #[derive(Debug, serde::Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -25,6 +27,8 @@ pub struct Config {
     every_hours: u32,
     #[serde(default = "number::<14>")]
     keep_days: u32,
+    #[serde(default = "number::<7>")]
+    keep_at_least: u32,
 }
 
 fn number<const N: u32>() -> u32 {
@@ -49,8 +53,13 @@ impl Plugin for Restic {
             return Ok(());
         }
         let (mut connected, mut saved) = (Vec::<(&Node, Planned)>::new(), Vec::new());
+        let owner = seen
+            .iter()
+            .find(|(_, it)| it.is_known_and(Status::is_owner))
+            .map(|it| it.0);
         // Only the first node creates the repository.
-        for node in savers.all() {
+        for (node, status) in &seen {
+            let node = *node;
             let installed = savers.install(node, plan)?;
             let task = if connected.is_empty() {
                 "create"
@@ -73,7 +82,33 @@ impl Plugin for Restic {
                 .title("open the repository; create it if it is new")
                 .timeout_s(600)
                 .after(&installed);
-            connected.push((node, opened.after(connected.first().map(|(_, step)| step))));
+            let opened = opened.after(connected.first().map(|(_, step)| step));
+            let mut last = plan
+                .job("join", node, [PROGRAM, "adopt"])
+                .until(
+                    probe::query("status", [])
+                        .on_each([node].into_iter().chain(owner.filter(|it| *it != node))),
+                    "the node may save backups",
+                    10,
+                )
+                .title("save to the repository of the other nodes")
+                .after([&opened]);
+            if owner.is_none() && status.is_known_and(Status::is_earlier) {
+                last = plan
+                    .job("adopt", node, [PROGRAM, "adopt"])
+                    .until(
+                        [probe::query("status", []).on(node)],
+                        "the node may save backups",
+                        10,
+                    )
+                    .of(format!("backups@{}", node.name))
+                    .title(
+                        "let new backups replace those of the earlier cluster, when these expire",
+                    )
+                    .disrupts(Disruption::Adopt)
+                    .after([&opened]);
+            }
+            connected.push((node, last));
         }
         for kind in Kind::ALL {
             let Some((node, opened)) = connected.iter().find(|(node, _)| savers.saves(node, kind))
@@ -100,7 +135,16 @@ impl Plugin for Restic {
                     step = step.needs(milestone, [*node]);
                 }
             }
-            saved.push(step.after([opened]).after(&saved));
+            // A node that opens the repository after the first backup would take it for that of an earlier cluster.
+            let answering = connected
+                .iter()
+                .zip(&seen)
+                .filter(|(_, it)| it.1.known().is_some());
+            saved.push(
+                step.after([opened])
+                    .after(answering.map(|(it, _)| &it.1))
+                    .after(&saved),
+            );
         }
         for (node, opened) in &connected {
             savers.timer().plan(node, &saved, plan).after([opened]);
@@ -116,6 +160,11 @@ impl Plugin for Restic {
     fn goals() -> Goals<Config> {
         Goals::new()
             .on("connect", is_connected)
+            .on("join", has_joined)
+            .on("adopt", is_owner)
+            .on("fetch", restore::exists)
+            .on("unused", claim::is_unused)
+            .on("still-unused", claim::is_unused)
             .on("save-kubernetes", |cluster, case| {
                 is_saved(cluster, case, Kind::Kubernetes)
             })
@@ -182,6 +231,22 @@ impl Plugin for Restic {
     }
 }
 
+/// Evaluates `join`: the status of the node, then that of another one that may save, if there is one.
+fn has_joined(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match case.len() {
+        1 => met(),
+        _ => is_owner(cluster, case),
+    }
+}
+
+/// Evaluates `adopt`.
+fn is_owner(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match Status::of(case.get(0)?).is_owner() {
+        true => met(),
+        false => unmet("the node does not know whose backups these are"),
+    }
+}
+
 /// Evaluates `connect`. Without its secret, a password counts as unchanged.
 fn is_connected(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let changes = |place| {
@@ -197,9 +262,8 @@ fn is_connected(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 /// Evaluates `save-KIND`: the settings of the node, then the status of all that save this kind.
 fn is_saved(cluster: &Cluster<Config>, case: &Case<'_>, kind: Kind) -> GoalResult {
     let all = (1..case.len()).filter_map(|place| case.get::<Output>(place).ok());
-    let age = all
-        .filter_map(|output| Status::of(output).age_s(kind))
-        .min();
+    let all = Vec::from_iter(all.map(Status::of));
+    let age = status::last(all.iter().filter(|it| it.is_owner()), kind).and_then(|it| it.age_s);
     match *case.get::<FileMatch>(0)? == FileMatch::Same
         && age.is_some_and(|age| !status::is_late(&cluster.config, age))
     {

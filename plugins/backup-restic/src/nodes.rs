@@ -82,12 +82,13 @@ impl<'a> Savers<'a> {
         let storage = cluster.offers.storage.first();
         let mounts = storage.is_some_and(|(_, offer)| !offer.local.contains(&node.name));
         let text = format!(
-            "repository={}\nuser={}\ncluster={}\nevery-hours={}\nkeep-days={}\nkinds={}\nshared={}\nmounted={}\n",
+            "repository={}\nuser={}\ncluster={}\nevery-hours={}\nkeep-days={}\nkeep-at-least={}\nkinds={}\nshared={}\nmounted={}\nkubeconfig={}\n",
             config.repository,
             config.user.as_deref().unwrap_or_default(),
             cluster.cluster_id,
             config.every_hours,
             config.keep_days,
+            config.keep_at_least,
             Vec::from_iter(kinds.map(Kind::word)).join(" "),
             cluster
                 .requirements
@@ -95,6 +96,11 @@ impl<'a> Savers<'a> {
                 .as_ref()
                 .map_or("", |it| &it.path),
             if mounts { "yes" } else { "no" },
+            cluster
+                .offers
+                .kubernetes
+                .as_ref()
+                .map_or("", |it| &it.kubeconfig),
         );
         file(format!("{WANTED}/settings")).content(text).mode(0o600)
     }
@@ -181,5 +187,16 @@ impl<'a> Savers<'a> {
 }
 
 pub fn program() -> FileSpec {
-    file(PROGRAM).content(include_str!("backup.sh")).mode(0o700)
+    let text = concat!(
+        include_str!("script/repository.sh"),
+        "\njson_program='",
+        include_str!("script/json.awk"),
+        "'\n\n",
+        include_str!("script/save.sh"),
+        "\n",
+        include_str!("script/restore.sh"),
+        "\n",
+        include_str!("script/main.sh"),
+    );
+    file(PROGRAM).content(text).mode(0o700)
 }

@@ -49,10 +49,13 @@ pub fn plan(
             let id = chosen.as_ref().and_then(|ids| ids.get(1));
             if let (Some(id), Some(node)) = (id, savers.of_kind(Kind::Volumes).first()) {
                 run(&["files", id], node, &format!("files-{id}"), plan)
-                    .title("restore the files of the volumes, unless the storage has files");
+                    .title("restore the files of the volumes, unless they still have files");
             }
         }
         (RestoreStage::Close, None) => {
+            for (_, status) in &seen {
+                warn_of_volumes(status, plan);
+            }
             // While the first control plane has its download, the restore can continue.
             let mut before = Vec::new();
             for node in savers.of_kind(Kind::Kubernetes).into_iter().rev() {
@@ -66,6 +69,50 @@ pub fn plan(
         }
     }
     Ok(())
+}
+
+/// Names volumes that return from an earlier backup than the chosen one.
+pub fn warn_of_older(behind: &[(&str, &str)], plan: &mut Plan) {
+    if !behind.is_empty() {
+        let all = Vec::from_iter(behind.iter().map(|(path, time)| format!("{path} ({time})")));
+        let message = format!(
+            "this backup could not save all volumes; the last complete ones, in UTC: {}",
+            all.join(", ")
+        );
+        plan.warn(problem("backup.behind", message).help("these return as they were then"));
+    }
+}
+
+/// Names the volumes that the stage `data` has not restored.
+fn warn_of_volumes(status: &Status, plan: &mut Plan) {
+    for (word, code, why, help) in [
+        (
+            "left",
+            "backup.left",
+            "they still have files",
+            "to replace the files of one, run `arcus restore --claim NAMESPACE/NAME`",
+        ),
+        (
+            "lacks",
+            "backup.lacks",
+            "the backup lacks them",
+            "try an earlier backup with `arcus restore --claim NAMESPACE/NAME --before TIME`",
+        ),
+    ] {
+        let paths = status.volumes(word);
+        if !paths.is_empty() {
+            plan.warn(
+                problem(
+                    code,
+                    format!(
+                        "these are not restored, because {why}: {}",
+                        paths.join(", ")
+                    ),
+                )
+                .help(help),
+            );
+        }
+    }
 }
 
 /// `chosen`: a restore that was interrupted continues with the same backups.
@@ -82,6 +129,22 @@ fn download(
         .filter(|kind| chosen.is_none() && !savers.of_kind(*kind).is_empty())
     {
         let backup = last(status, kind, request)?;
+        if let Some(Backup { time, .. }) = status
+            .backups(kind)
+            .pop()
+            .filter(|it| it.is_future && it.id != backup.id)
+        {
+            let message = format!(
+                "a backup of {} is dated {time} UTC, which is in the future for the node",
+                kind.title()
+            );
+            plan.warn(
+                problem("backup.future", message).help(
+                    "to use it, correct the node's clock, or give a later time with --before",
+                ),
+            );
+        }
+        warn_of_older(&status.behind(backup.id), plan);
         title.push(format!("{} as on {} UTC", kind.title(), backup.time));
         ids.push(backup.id);
     }
@@ -118,11 +181,11 @@ pub fn last<'a>(
         Some(oldest) => format!("the oldest is of {} UTC; give a later time", oldest.time),
         None => "`repository` and `cluster.id` must be those of the cluster that was saved".into(),
     };
-    let fits = |it: &Backup<'_>| {
-        request
-            .before
-            .as_deref()
-            .is_none_or(|before| it.time < before)
+    // If all are from the future, the clock of this node is wrong.
+    let has_past = all.iter().any(|it| !it.is_future);
+    let fits = |it: &Backup<'_>| match request.before.as_deref() {
+        Some(before) => it.time < before,
+        None => !(it.is_future && has_past),
     };
     let message = format!("the repository has no such backup of {}", kind.title());
     all.into_iter()

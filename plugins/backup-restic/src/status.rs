@@ -6,6 +6,9 @@ use arcus_sdk::prelude::*;
 /// Time in seconds for the next timer, and for the backup itself.
 const GRACE_S: u64 = 3 * 3600;
 
+/// Seconds by which the clocks of two nodes may differ, as in the script.
+const SKEW_S: u64 = 600;
+
 /// What a backup has. Different nodes can save the two.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Kind {
@@ -37,6 +40,17 @@ pub struct Backup<'a> {
     /// In UTC: `2026-05-01 10:00:00`.
     pub time: &'a str,
     seconds: u64,
+    /// Its time has not come yet, so the clock of some node is or was wrong.
+    pub is_future: bool,
+}
+
+/// The last backup that is not from the future.
+pub struct Last<'a> {
+    seconds: u64,
+    /// Seconds since its oldest part was saved. `None`: a volume was never saved.
+    pub age_s: Option<u64>,
+    /// That part, if the last run could not save it.
+    pub behind: Option<&'a str>,
 }
 
 pub struct Status(String);
@@ -65,7 +79,37 @@ impl Status {
 
     /// Whether the repository has opened with the current settings. Otherwise, no backups are listed.
     pub fn is_connected(&self) -> bool {
-        self.lines("now").next().is_some()
+        self.now().is_some()
+    }
+
+    fn now(&self) -> Option<u64> {
+        self.lines("now").next()?.parse().ok()
+    }
+
+    /// Whether the repository already had backups when this node first opened it, and nobody has adopted them since.
+    pub fn is_earlier(&self) -> bool {
+        self.lines("owner").any(|it| it == "earlier")
+    }
+
+    /// Whether this node may write to the repository.
+    pub fn is_owner(&self) -> bool {
+        self.lines("owner").any(|it| it == "this")
+    }
+
+    /// The result of the last check of the repository. `Err`: what restic has said.
+    pub fn checked(&self) -> Option<Result<(), &str>> {
+        Some(
+            self.lines("checked")
+                .next()?
+                .strip_prefix("failed ")
+                .map_or(Ok(()), Err),
+        )
+    }
+
+    /// The volumes that a restore has `left`, or that its backup `lacks`.
+    pub fn volumes(&self, word: &str) -> Vec<&str> {
+        let all = self.lines("volume").filter_map(|it| it.split_once(' '));
+        all.filter(|it| it.0 == word).map(|it| it.1).collect()
     }
 
     /// Why the last run has failed.
@@ -89,17 +133,47 @@ impl Status {
                 id,
                 time,
                 seconds: seconds.parse().ok()?,
+                is_future: seconds.parse::<u64>().ok()? > self.now()?.saturating_add(SKEW_S),
             }),
             _ => None,
         };
         self.lines("backup").filter_map(read).collect()
     }
 
-    /// Seconds since the last backup.
-    pub fn age_s(&self, kind: Kind) -> Option<u64> {
-        let now: u64 = self.lines("now").next()?.parse().ok()?;
-        Some(now.saturating_sub(self.backups(kind).last()?.seconds))
+    /// Time and path of the oldest volume in a backup. The time is 0 if the backup lacks it.
+    fn oldest(&self, backup: &str) -> Option<(u64, &str)> {
+        let prefix = format!("oldest {backup} ");
+        let (seconds, path) = self
+            .lines("backup")
+            .find_map(|it| it.strip_prefix(&prefix)?.split_once(' '))?;
+        Some((seconds.parse().ok()?, path))
     }
+
+    /// The volumes that the run of this backup could not save, each with the time of its snapshot, or `never`.
+    pub fn behind(&self, backup: &str) -> Vec<(&str, &str)> {
+        let prefix = format!("behind {backup} ");
+        self.lines("backup")
+            .filter_map(|it| it.strip_prefix(&prefix)?.split_once(' '))
+            .collect()
+    }
+
+    fn last(&self, kind: Kind) -> Option<Last<'_>> {
+        let last = self.backups(kind).into_iter().rfind(|it| !it.is_future)?;
+        let (oldest, path) = self.oldest(last.id).unzip();
+        Some(Last {
+            seconds: last.seconds,
+            age_s: (oldest != Some(0))
+                .then_some(self.now()?.saturating_sub(oldest.unwrap_or(last.seconds))),
+            behind: path.filter(|_| !self.behind(last.id).is_empty()),
+        })
+    }
+}
+
+/// The last backup that any of these nodes knows of.
+pub fn last<'a>(all: impl IntoIterator<Item = &'a Status>, kind: Kind) -> Option<Last<'a>> {
+    all.into_iter()
+        .filter_map(|it| it.last(kind))
+        .max_by_key(|it| it.seconds)
 }
 
 /// Whether the timers should have saved a newer backup by now.

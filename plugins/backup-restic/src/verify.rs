@@ -2,7 +2,7 @@
 
 use crate::Config;
 use crate::nodes::{self, Savers};
-use crate::status::{self, Kind, Status};
+use crate::status::{self, Backup, Kind, Status};
 use arcus_sdk::prelude::*;
 
 pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
@@ -15,9 +15,17 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
         checks.on(node, "run").evaluate(status, |status| match status.error() {
             _ if status.is_restoring() => failed("a restore is not finished; run `arcus restore` again"),
             _ if !status.is_connected() => failed("the repository has not opened with the current settings and password; run `arcus apply`"),
+            _ if status.is_earlier() => failed(crate::EARLIER),
             Some(error) => warned(error),
             None => passed("no error"),
         });
+        match status.known().and_then(Status::checked) {
+            Some(Ok(())) => checks
+                .on(node, "repository")
+                .passed("complete, and a sample is readable"),
+            Some(Err(said)) => checks.on(node, "repository").failed(said),
+            None => {}
+        }
     }
     for kind in Kind::ALL {
         let own = Vec::from_iter(
@@ -36,15 +44,23 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
             .find_map(|it| it.error())
             .map(|it| format!(": {it}"))
             .unwrap_or_default();
-        checks.of_cluster(kind.word()).is(
-            match known.iter().filter_map(|it| it.age_s(kind)).min() {
-                None => failed(format!("there is none{why}")),
-                Some(age) if status::is_late(&cluster.config, age) => {
-                    failed(format!("{}{why}", old(age)))
-                }
-                Some(age) => passed(old(age)),
-            },
-        );
+        let future = known
+            .iter()
+            .find_map(|it| it.backups(kind).pop().filter(|it| it.is_future));
+        let last = status::last(known.iter().copied(), kind);
+        checks.of_cluster(kind.word()).is(match (last.map(|it| (it.age_s, it.behind)), future) {
+            (None, _) => failed(format!("there is none{why}")),
+            (Some((None, path)), _) => failed(format!("{} has none{why}", path.unwrap_or("a volume"))),
+            (Some((Some(age), path)), _) if status::is_late(&cluster.config, age) => {
+                failed(format!("{}{}{why}", old(age), path.map(|it| format!(" for {it}")).unwrap_or_default()))
+            }
+            (Some((Some(age), Some(path))), _) => warned(format!("the last run could not save {path}, whose backup is {}{why}", old(age))),
+            (Some((Some(age), None)), Some(Backup { id, time, .. })) => warned(format!(
+                "{}; one is dated {time} UTC, and does not count: correct the clocks, then run `arcus-backup restic forget {id}`",
+                old(age)
+            )),
+            (Some((Some(age), None)), None) => passed(old(age)),
+        });
     }
 }
 

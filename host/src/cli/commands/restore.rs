@@ -97,7 +97,7 @@ async fn restore(
     }
     context
         .console
-        .say("the data is restored; if the rest is interrupted, run `arcus apply`");
+        .say("the data is restored, except for volumes that a warning above names; if the rest is interrupted, run `arcus apply`");
     let rest = Apply {
         saved: None,
         no_preflight: true,

@@ -21,7 +21,7 @@ fn world() -> World {
         match Vec::from_iter(run.argv.iter().map(String::as_str))[..] {
             ["sh"] if world.at(node).memory.get("working") == Some(&wanted) => {
                 text = format!(
-                    "now {now}\n{}",
+                    "owner this\nnow {now}\n{}",
                     world.memory.get("catalog").map_or("", String::as_str)
                 );
             }

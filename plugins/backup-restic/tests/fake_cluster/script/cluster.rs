@@ -47,6 +47,17 @@ impl TestCluster {
         }))
     }
 
+    /// Applies, with consent if the repository already has backups.
+    pub fn adopt(&mut self) {
+        self.lab.failure();
+        self.lab.apply();
+    }
+
+    /// Writes a program.
+    pub fn install(&self, path: &str, text: &str) {
+        self.sandbox.write(path, 0o700, text.as_bytes());
+    }
+
     /// After an apply, which has saved a storage with these files.
     pub fn saved(files: &[(&str, &str)]) -> Self {
         let mut cluster = Self::new();
@@ -93,7 +104,7 @@ impl TestCluster {
         ));
     }
 
-    /// Adds a backup of the storage with this tag and time, such as `2 days ago`.
+    /// Adds a backup of the whole storage, as release 3 did, with this tag and time, such as `2 days ago`.
     pub fn add_backup(&self, kind: &str, time: &str) {
         let host = self.lab.input().cluster_id;
         self.sh(&format!(
@@ -103,13 +114,32 @@ impl TestCluster {
 
     /// The number of backups with this tag, as restic itself reports it.
     pub fn count(&self, kind: &str) -> usize {
-        let all = self.sh(&format!("restic snapshots --no-lock --json --tag {kind}"));
+        let lists = if kind == "volumes" {
+            "--tag volume-list"
+        } else {
+            ""
+        };
+        let all = self.sh(&format!(
+            "restic snapshots --no-lock --json --tag {kind} {lists}"
+        ));
         all.matches("\"short_id\"").count()
     }
 
     /// Runs `arcus-backup now`. Returns whether it succeeded.
     pub fn save_now(&self) -> bool {
         self.sandbox.run(&[PROGRAM, "now"], b"").status == 0
+    }
+
+    /// The messages of the warnings of the next plan.
+    pub fn warnings(&self) -> Vec<String> {
+        Vec::from_iter(
+            self.lab
+                .plan()
+                .unwrap()
+                .warnings
+                .into_iter()
+                .map(|it| it.message),
+        )
     }
 
     /// Runs the command of the installed timer. Returns whether it succeeded.

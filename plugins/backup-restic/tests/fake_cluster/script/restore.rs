@@ -1,6 +1,6 @@
 //! Restores of the whole cluster, and of one claim.
 
-use super::cluster::TestCluster;
+use super::cluster::{NODE, TestCluster};
 use arcus_sdk::prelude::*;
 
 const FILES: [(&str, &str); 2] = [
@@ -10,11 +10,20 @@ const FILES: [(&str, &str); 2] = [
 const ALL: &str = "claims/shop_db_1/rows:one claims/shop_web_2/page:hello";
 
 /// Prepares the last stage of `arcus restore --claim shop/db`. A stand-in for kubectl names the claim's folder.
+/// `starts` in the world's memory is a pod that appears after the download.
 fn open_for_claim(cluster: &mut TestCluster, folder: &str) {
     let volumes = format!("shop/db|Bound|volumes.arcus|{folder}|\n");
-    cluster.lab.world().simulate(move |_, kubectl| {
+    cluster.lab.world().simulate(move |world, kubectl| {
         let lists_volumes = kubectl.matches(["kubectl"])?.contains(&"pv".into());
-        Some(kubectl.prints(if lists_volumes { &volumes } else { "" }))
+        let is_fetched = world
+            .read(NODE, "/var/lib/arcus-backup/notes/fetched-run1")
+            .is_some();
+        let pods = world.memory.get("starts").filter(|_| is_fetched);
+        Some(kubectl.prints(if lists_volumes {
+            &volumes
+        } else {
+            pods.map_or("", String::as_str)
+        }))
     });
     let request = |stage| RestoreRequest {
         stage,
@@ -105,30 +114,136 @@ fn a_claim_that_the_backup_lacks_keeps_its_files() {
 }
 
 #[test]
-#[should_panic(expected = "known fault: the restore brings back ``")]
-fn a_deleted_claim_does_not_stop_the_restore_of_the_others() {
-    let mut cluster = TestCluster::saved(&FILES);
-    cluster.sh("rm -r /srv/shared/claims/*");
-    cluster.write(&[("deleted-claims/2020-01-01/shop_old_3/file", "old")]);
-    cluster.restore_all(None);
-    let files = cluster.files("claims");
-    assert!(
-        files == "shop_db_1/rows:one shop_web_2/page:hello",
-        "known fault: the restore brings back `{files}`"
-    );
+fn a_restore_decides_for_each_volume_and_names_those_that_it_leaves() {
+    for is_of_release_3 in [false, true] {
+        let mut cluster = TestCluster::new();
+        cluster.write(&FILES);
+        cluster.write(&[
+            ("volumes/up/a", "old"),
+            ("other/b", "old"),
+            ("odd name", "old"),
+        ]);
+        if is_of_release_3 {
+            cluster.add_backup("kubernetes", "now");
+            cluster.add_backup("volumes", "now");
+        } else {
+            cluster.lab.apply();
+        }
+        cluster.sh("cd /srv/shared; rm -r claims/shop_db_1 volumes/up/a 'odd name'");
+        cluster.write(&[
+            ("deleted-claims/2020-01-01/shop_db_1/rows", "one"),
+            ("claims/shop_web_2/page", "new"),
+            ("other/b", "new"),
+        ]);
+        cluster.restore(
+            &[RestoreStage::Open, RestoreStage::Keys, RestoreStage::Data],
+            None,
+        );
+        cluster.sh("rm -r /srv/shared/deleted-claims");
+        assert_eq!(
+            cluster.files("."),
+            "claims/shop_db_1/rows:one claims/shop_web_2/page:new odd name:old other/b:new volumes/up/a:old"
+        );
+        cluster.lab.restoring(RestoreRequest {
+            stage: RestoreStage::Close,
+            id: "run1".into(),
+            before: None,
+            claim: None,
+        });
+        assert_eq!(
+            cluster.warnings(),
+            ["these are not restored, because they still have files: claims/shop_web_2, other"]
+        );
+    }
 }
 
 #[test]
-#[should_panic(expected = "known fault: the restore brings back `claims/shop_db_1/rows:one`")]
-fn a_restore_does_not_choose_an_incomplete_backup() {
-    let old = TestCluster::saved(&FILES);
-    old.disconnect("claims/shop_web_2");
-    old.save_now();
+fn a_restore_takes_the_last_complete_backup_of_each_volume() {
+    let old = TestCluster::saved(&[FILES[0], ("claims/shop_web_2/deep/page", "hello")]);
+    old.write(&[
+        ("claims/shop_db_1/rows", "two"),
+        ("claims/shop_web_2/half", "half"),
+    ]);
+    old.disconnect("claims/shop_web_2/deep");
+    assert!(!old.save_now());
     let mut new = old.reinstalled();
     new.restore_all(None);
-    let files = new.files(".");
-    assert!(
-        files == ALL,
-        "known fault: the restore brings back `{files}`"
+    assert_eq!(
+        new.files("."),
+        "claims/shop_db_1/rows:two claims/shop_web_2/deep/page:hello"
     );
+    assert!(new.save_now(), "a restored cluster needs no consent");
+}
+
+#[test]
+fn a_storage_that_ends_during_a_backup_leaves_the_last_one_in_place() {
+    let old = TestCluster::saved(&FILES);
+    old.disconnect(".");
+    assert!(!old.save_now());
+    let mut new = old.reinstalled();
+    new.restore_all(None);
+    assert_eq!(new.files("."), ALL);
+}
+
+#[test]
+fn a_restore_does_not_choose_a_backup_from_the_future() {
+    let old = TestCluster::saved(&FILES);
+    old.write(&[("claims/shop_db_1/rows", "future")]);
+    old.add_backup("volumes", "next year");
+    let mut new = old.reinstalled();
+    new.restore_all(None);
+    assert_eq!(new.files("."), ALL);
+}
+
+#[test]
+fn a_pod_that_starts_during_the_download_keeps_its_files() {
+    let mut cluster = TestCluster::saved(&FILES);
+    cluster.write(&[("claims/shop_db_1/rows", "two")]);
+    open_for_claim(&mut cluster, "shop_db_1");
+    cluster
+        .lab
+        .world()
+        .memory
+        .insert("starts".into(), "db-0 db\n".into());
+    let (_, error) = cluster.lab.failure();
+    assert!(error.contains("the pod db-0 uses shop/db"), "{error}");
+    assert_eq!(cluster.files("claims/shop_db_1"), "rows:two");
+}
+
+#[test]
+fn a_failed_volume_returns_from_a_backup_of_release_3_or_is_named() {
+    let mut old = TestCluster::saved(&[]);
+    old.write(&[
+        ("claims/shop_db_1/deep/rows", "old"),
+        ("claims/.hidden", "a"),
+        ("..dots", "b"),
+    ]);
+    old.sh("sleep 1");
+    old.add_backup("volumes", "now");
+    old.write(&[
+        ("volumes/new/deep/a", ""),
+        ("claims/shop_web_2/page", "hello"),
+    ]);
+    old.disconnect("claims/shop_db_1/deep");
+    old.disconnect("volumes/new/deep");
+    old.sh("sleep 1");
+    assert!(!old.save_now());
+    open_for_claim(&mut old, "shop_db_1");
+    assert!(
+        old.warnings()[0].contains("claims/shop_db_1 (2"),
+        "{:?}",
+        old.warnings()
+    );
+
+    let mut new = old.reinstalled();
+    new.sh("mkdir -p /srv/shared/volumes/new");
+    new.restore(
+        &[RestoreStage::Open, RestoreStage::Keys, RestoreStage::Data],
+        None,
+    );
+    assert_eq!(
+        new.files("."),
+        "..dots:b claims/.hidden:a claims/shop_db_1/deep/rows:old claims/shop_web_2/page:hello"
+    );
+    new.sh("test ! -e /srv/shared/volumes/new && grep -x 'lacks volumes/new' /var/lib/arcus-backup/notes/files-*");
 }

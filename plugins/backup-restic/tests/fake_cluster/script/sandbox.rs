@@ -61,7 +61,7 @@ impl Sandbox {
 
     pub fn write(&self, path: &str, mode: u32, content: &[u8]) {
         self.pipe(
-            &format!("install -D -m {mode:o} /dev/stdin {path}"),
+            &format!("install -D -m {mode:o} /dev/stdin '{path}'"),
             content,
         );
     }

@@ -9,5 +9,6 @@ for folder in /var/lib /run /usr/local /srv /srv/shared /srv/nas; do
   mount -n -t tmpfs tmpfs $folder
 done
 mkdir /usr/local/sbin /var/lib/arcus-kubernetes
+[ -z "${ARCUS_RESTIC:-}" ] || ln -s "$ARCUS_RESTIC" /usr/local/sbin/restic
 # A stand-in: the real one would wait for all disks of this machine.
 ln -s /bin/true /usr/local/sbin/sync

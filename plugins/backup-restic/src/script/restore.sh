@@ -1,0 +1,123 @@
+# shellcheck shell=sh disable=SC2154 # The files of this folder are joined to one program.
+# Restores Kubernetes, all volumes, or one claim. Files appear under their name only when they are complete.
+
+# download KUBERNETES [VOLUMES]: ids of backups.
+download() {
+  [ ! -d "$restoring" ] || return 0
+  rm -rf download "$restoring.new"
+  restic restore --no-lock "$1" --target download
+  echo "$*" >download/backups
+  mv download "$restoring.new"
+  sync
+  mv "$restoring.new" "$restoring"
+}
+
+has_files() {
+  [ -e "$1" ] || [ -L "$1" ] || return 1
+  first=$(find "$1" ! -type d -print -quit) || fail "cannot read $shared/$1"
+  [ -n "$first" ]
+}
+
+# Prints what a restore decides on as a whole, below the current directory: each volume, and each other entry.
+units() {
+  find . -mindepth 1 -maxdepth 1 ! -name '.arcus*' ! -name .trashcan ! -name deleted-claims -printf '%y %f\n' | while IFS= read -r entry; do
+    case " $parents ,$entry" in
+      *" ${entry#? } "*,d\ *) find "${entry#? }" -mindepth 1 -maxdepth 1 ;;
+      *) printf '%s\n' "${entry#? }" ;;
+    esac
+  done
+}
+
+# move_back UNIT: from the download in $work, unless the storage has files there.
+move_back() {
+  has_files "./$1" && return 0
+  case $1 in */*) [ -d "${1%/*}" ] || mkdir -m "$(stat -c %a "$work/${1%/*}")" "./${1%/*}" ;; esac
+  [ ! -d "$1" ] || find "./$1" -depth -type d -exec rmdir {} +
+  printf '%s\n' "$1" >>"$notes/restored"
+  mv -T "$work/$1" "./$1"
+}
+
+# files ID: a volume that has survived has newer files than any backup, so it stays. The result names those that are left.
+files() {
+  sed -n "s/^$1 //p" members >chosen
+  [ -s chosen ] || fail "the repository has no backup $1"
+  touch restored
+  enter
+  units >"$notes/units"
+  : >"$notes/left"
+  while IFS= read -r unit; do
+    if has_files "./$unit"; then printf '%s\n' "$unit" >>"$notes/left"; fi
+  done <"$notes/units"
+  result=$notes/files-$1 work=.arcus-restore
+  while read -r path id _; do
+    if [ "$id" = - ] || grep -qxF "$path" "$notes/left"; then continue; fi
+    set -- --include "/$path"
+    if [ "$path" = . ]; then
+      set --
+      sed 's/[][*?\\]/\\&/g' "$notes/left" >"$notes/units"
+      while IFS= read -r unit; do set -- "$@" --exclude "/$unit"; done <"$notes/units"
+    fi
+    rm -rf $work
+    mkdir $work
+    (umask 022 && restic restore --no-lock "$id" --target $work "$@" </dev/null)
+    (cd $work && units) >"$notes/units"
+    while IFS= read -r unit; do move_back "$unit"; done <"$notes/units"
+  done <"$notes/chosen"
+  rm -rf $work
+  grep -vxFf "$notes/restored" "$notes/left" | LC_ALL=C sort | sed 's/^/left /' >"$notes/result"
+  while read -r path id _; do
+    if grep -qxF "$path" "$notes/left" "$notes/restored" || { [ "$path" = . ] && [ "$id" != - ]; }; then continue; fi
+    echo "lacks $path" >>"$notes/result"
+    # The new cluster can have made an empty folder, on which pods would start.
+    [ "$path" = . ] || [ ! -d "$path" ] || rmdir "$path"
+  done <"$notes/chosen"
+  mv "$notes/result" "$result"
+}
+
+# fetch ID RUN PARENT NAME...: downloads the folder PARENT/NAME of a volume. The words of NAME are joined without blanks.
+# A claim that was created again has another id at the end of its name.
+fetch() {
+  backup=$1 run=$2 parent=$3
+  shift 3
+  name=$(printf %s "$@") work=.arcus-restore pattern=$(printf %s "$@")
+  if [ "$parent" = claims ]; then pattern="${name%_*}_*"; fi
+  sed -n "s/^$backup //p" members >chosen
+  enter
+  rm -rf $work
+  mkdir $work
+  # The rest has the volume only in a backup of release 3, and must not replace a snapshot of its own.
+  while read -r path id _; do
+    [ "$path" != . ] || [ ! -d "$work/$parent" ] || continue
+    # shellcheck disable=SC2254 # A pattern.
+    case $id,$path in
+      -,*) ;;
+      *,. | *,"$parent"/$pattern) restic restore --no-lock "$id" --target $work --include "/$parent/$pattern" </dev/null ;;
+    esac
+  done <"$notes/chosen"
+  found=$work/$parent/$name
+  # shellcheck disable=SC2086 # A pattern.
+  set -- "$work/$parent"/$pattern
+  if [ ! -d "$found" ] && [ $# = 1 ]; then found=$1; fi
+  [ -d "$found" ] || { rm -rf $work && fail "this backup has no single folder $parent/$pattern; choose another one with --before"; }
+  mv "$found" "$work/run-$run"
+  touch "$notes/fetched-$run"
+}
+
+# claim ID RUN PARENT NAME...: replaces the folder by its download.
+claim() {
+  run=$2 parent=$3
+  shift 3
+  name=$(printf %s "$@") work=.arcus-restore
+  enter
+  [ -d "$work/run-$run" ] || fail "the download is gone; run \`arcus restore\` again"
+  if [ -e "$parent/$name" ]; then
+    old=deleted-claims/$(date +%F)
+    mkdir -p "$old"
+    mv "$parent/$name" "$old/$name.$run"
+    echo "the replaced files are in $shared/$old"
+  fi
+  mkdir -p "$parent"
+  mv -T "$work/run-$run" "$parent/$name"
+  rm -rf $work
+  touch "$notes/restored-$run"
+}
