@@ -95,7 +95,7 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
 
 /// Refuses a cluster that has stopped with expired certificates. Most steps of an apply would fail without its API.
 pub fn expired(state: &State<'_>) -> Option<Problem> {
-    let has_expired = |output: &Output| times_left(output).iter().any(|left| left == "<invalid>");
+    let has_expired = |output: &Output| seconds_left(output).iter().any(|left| *left <= 0);
     let members = state.members().iter();
     let names: Vec<&str> = members
         .filter(|node| state.certificates(node).is_known_and(has_expired))
@@ -113,11 +113,19 @@ pub fn expired(state: &State<'_>) -> Option<Problem> {
 
 /// Days until the first certificate expires; 0 if one has expired. `None`: the output has no certificates.
 pub fn days_left(output: &Output) -> Option<u32> {
-    times_left(output).iter().map(|left| days(left)).min()
+    let least = seconds_left(output).into_iter().min()?;
+    Some(u32::try_from(least / DAY_S).unwrap_or(0))
 }
 
-/// The column `RESIDUAL TIME` of the certificates that kubeadm renews.
-fn times_left(output: &Output) -> Vec<String> {
+const DAY_S: i64 = 86_400;
+
+/// The time that is left for each certificate that kubeadm renews. Somebody else renews those that are managed externally.
+fn seconds_left(output: &Output) -> Vec<i64> {
+    if let Some(all) = output.json::<serde_json::Value>() {
+        let all = all["certificates"].as_array().into_iter().flatten();
+        let own = all.filter(|it| it["missing"] != true && it["externallyManaged"] != true);
+        return own.filter_map(|it| it["residualTime"].as_i64()).collect();
+    }
     let text = output.text();
     // The second table has the authorities, which are valid for ten years.
     let own = text
@@ -127,20 +135,18 @@ fn times_left(output: &Output) -> Vec<String> {
     own.filter_map(|line| {
         let (_, rest) = line.split_once(" UTC ")?;
         let words: Vec<&str> = rest.split_whitespace().collect();
-        // Somebody else renews those that are managed externally.
-        (words.last() != Some(&"yes"))
-            .then(|| words.first().copied().unwrap_or_default().to_owned())
+        (words.last() != Some(&"yes")).then(|| seconds(words.first().copied().unwrap_or_default()))
     })
     .collect()
 }
 
-/// Parses `364d`, `2y`, `23h` and `<invalid>`.
-fn days(left: &str) -> u32 {
-    let number = |unit: char| left.strip_suffix(unit)?.parse::<u32>().ok();
+/// Parses the column `RESIDUAL TIME`: `364d`, `2y`, `23h` or `<invalid>`.
+fn seconds(left: &str) -> i64 {
+    let number = |unit: char| left.strip_suffix(unit)?.parse::<u32>().ok().map(i64::from);
     match (number('y'), number('d')) {
-        (Some(years), _) => years.saturating_mul(365),
-        (_, Some(days)) => days,
-        _ => 0,
+        (Some(years), _) => years * 365 * DAY_S,
+        (_, Some(days)) => days * DAY_S,
+        _ => i64::from(left != "<invalid>"),
     }
 }
 
@@ -182,5 +188,9 @@ mod tests {
         assert_eq!(left(&TABLE.replace("29d", "23h")), Some(0));
         assert_eq!(left(&TABLE.replace("29d", "<invalid>")), Some(0));
         assert_eq!(left(""), None);
+        let json = r#"{"certificates": [{"residualTime": 0, "missing": true}, {"residualTime": 9, "externallyManaged": true},
+            {"residualTime": 2505700}], "certificateAuthorities": [{"residualTime": 9}]}"#;
+        assert_eq!(left(json), Some(29));
+        assert_eq!(left(&json.replace("2505700", "-90000")), Some(0));
     }
 }

@@ -42,13 +42,17 @@ pub fn reset(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Probl
                 .mode(0o600);
             let program = plan.file("reset-program", node, program);
             plan.job("reset", node, ["sh", paths::RESET])
+                .stdin(vec![Piece::Text(format!("{}\n", cluster.cluster_id))])
                 .until(
                     [probe::directory(paths::FOLDER).on(node)],
                     "the machine has no Kubernetes",
                     10,
                 )
                 .of(format!("{}@{}", cluster.name, node.name))
-                .title("remove Kubernetes with its pods, images and the data of etcd")
+                .title(format!(
+                    "remove Kubernetes with its pods and images: /etc/kubernetes, {}/var/lib/kubelet, /var/lib/cni, /var/log/pods, /var/log/containers",
+                    if layout::is_control_plane(node) { "/var/lib/etcd, " } else { "" }
+                ))
                 .timeout_s(900)
                 .disrupts(Disruption::Data)
                 .after([&program]);

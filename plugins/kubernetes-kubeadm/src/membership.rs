@@ -134,7 +134,11 @@ pub fn delete(
 
 /// Removes Kubernetes from the machine: its containers, certificates and data.
 pub fn clean(node: &Node, after: &[Planned], plan: &mut Plan) -> Planned {
-    let argv = ["kubeadm", "reset", "--force", "--cri-socket", paths::SOCKET];
+    let mut argv = vec!["kubeadm", "reset", "--force", "--cri-socket", paths::SOCKET];
+    // That phase empties /var/lib/etcd, also on a worker, where it belongs to others.
+    if !crate::layout::is_control_plane(node) {
+        argv.extend(["--skip-phases", "remove-etcd-member"]);
+    }
     plan.job("clean", node, argv)
         .until(
             [

@@ -6,6 +6,13 @@ set -eu
 
 # Prints the days until the first certificate expires. Others renew those that are managed externally.
 days_left() {
+  fields='{range .certificates[*]}{.residualTime} {.externallyManaged} {.missing}{"\n"}{end}'
+  if all=$(kubeadm certs check-expiration --output "jsonpath=$fields" 2>/dev/null); then
+    echo "$all" | awk '/^-?[0-9]+/ && !/true/ && (least == "" || $1 < least) { least = $1 + 0 }
+      END { print int(least / 86400); exit least == "" }'
+    return
+  fi
+  # Before version 1.30, it prints only a table.
   kubeadm certs check-expiration | awk '
     /^CERTIFICATE AUTHORITY/ { exit }
     / UTC / && $NF != "yes" {

@@ -1,15 +1,42 @@
 #!/bin/sh
 # Written by Arcus. Removes Kubernetes from this machine. It can run again after an interruption.
+# Its input is the cluster's id. /var/lib/etcd is deleted only if the machine is a control plane.
 set -eu
+own=/var/lib/arcus-kubernetes
+refuse() {
+  echo "error: $1, so nothing is deleted" >&2
+  exit 1
+}
+read -r cluster
+[ ! -e $own/cluster ] || [ "$(cat $own/cluster)" = "$cluster" ] || refuse 'the Kubernetes of this machine belongs to another cluster'
+# The manifest goes first, so an interrupted run needs the note.
+if grep -qsx ' *- --data-dir=/var/lib/etcd' /etc/kubernetes/manifests/etcd.yaml $own/stopped/etcd.yaml; then
+  touch $own/had-etcd
+fi
+folders='/etc/kubernetes /var/lib/kubelet /var/lib/cni /var/log/pods /var/log/containers'
+
+# The kubelet's folder is often a link to another disk. It must not be the top of one that has other data, too.
+kubelet=$(readlink -m /var/lib/kubelet)
+if [ -L /var/lib/kubelet ] || mountpoint -q /var/lib/kubelet; then
+  for path in "$kubelet"/* "$kubelet"/.[!.]*; do
+    [ -e "$path" ] || continue
+    case ${path##*/} in
+      *_state | config.json | config.yaml | instance-config.yaml | kubeadm-flags.env) ;;
+      checkpoints | device-plugins | image_manager | lost+found | pki | plugins | plugins_registry | pod-resources | pods | seccomp) ;;
+      *) refuse "$path is in the kubelet's folder, but is not the kubelet's; move it away" ;;
+    esac
+  done
+fi
 systemctl disable --now kubelet.service 2>/dev/null || :
 
-# Volumes of applications are mounted below the kubelet's folder. Deleting it must never reach their files.
-mounts() { awk '$2 ~ "^/var/lib/kubelet/" { print $2 }' /proc/mounts | sort -r; }
+# Volumes of applications are mounted below these folders. Deleting must never reach their files.
+mounts() {
+  for folder in $folders; do
+    awk -v top="$(readlink -m "$folder")/" '{ gsub(/\\040/, " ", $2) } index($2, top) == 1 { print $2 }' /proc/mounts
+  done | sort -r
+}
 mounts | while read -r target; do umount -l -c "$target" || :; done
-if [ -n "$(mounts)" ]; then
-  echo "error: cannot unmount $(mounts | head -n 1)" >&2
-  exit 1
-fi
+[ -z "$(mounts)" ] || refuse "cannot unmount $(mounts | head -n 1)"
 
 # Without this file, kubeadm does not wait for the API, and does not try to leave etcd.
 rm -f /etc/kubernetes/admin.conf /etc/kubernetes/super-admin.conf
@@ -34,11 +61,17 @@ for link in cni0 flannel.1; do ip link delete $link 2>/dev/null || :; done
 apt-mark unhold kubeadm kubelet kubectl >/dev/null 2>&1 || :
 
 # Some of these can be disks of their own.
-for folder in /etc/kubernetes /var/lib/etcd /var/lib/kubelet /var/lib/cni /var/log/pods /var/log/containers; do
-  if [ -d $folder ]; then find $folder/ -xdev -mindepth 1 ! -name lost+found -delete; fi
-  rmdir $folder 2>/dev/null || :
+for folder in $folders; do
+  # Nobody has checked where another link leads.
+  if [ -L "$folder" ] && [ "$folder" != /var/lib/kubelet ]; then continue; fi
+  if [ -d "$folder" ]; then find "$folder/" -xdev -mindepth 1 ! -name lost+found -delete; fi
+  rmdir "$folder" 2>/dev/null || :
 done
+if [ -e $own/had-etcd ]; then
+  for name in member new backup.db backup.db.part snapshot.db snapshot.db.part; do rm -rf --one-file-system "/var/lib/etcd/${name:?}"; done
+  rmdir /var/lib/etcd 2>/dev/null || :
+fi
 for package in kubeadm containerd.io; do
   rm -f /etc/apt/sources.list.d/arcus-$package.list /etc/apt/keyrings/arcus-$package.asc /etc/yum.repos.d/arcus-$package.repo
 done
-rm -rf --one-file-system /var/lib/arcus-kubernetes
+rm -rf --one-file-system $own

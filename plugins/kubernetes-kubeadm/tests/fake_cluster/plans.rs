@@ -5,7 +5,7 @@ use crate::common::{
 };
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::actions::{Action, Disruption, Step};
-use arcus_sdk::contract::facts::JobFact;
+use arcus_sdk::contract::facts::{JobFact, Mounted};
 use arcus_sdk::contract::types::Problem;
 use arcus_sdk::fake::{Fixture, Lab, Trouble};
 
@@ -457,6 +457,24 @@ fn volumes_are_folders_of_the_shared_directory() {
     assert_eq!(
         world.at("k1").directories["/srv/shared/volumes/uploads"].0,
         0o777
+    );
+    drop(world);
+
+    // A lost folder is not replaced by an empty one.
+    let mut lost = lab.world().clone();
+    lost.machine("k1")
+        .directories
+        .remove("/srv/shared/volumes/uploads");
+    lost.machine("k1").mounts.push(Mounted {
+        target: "/srv/shared".into(),
+        live: true,
+        ..Mounted::default()
+    });
+    *lab.world() = lost;
+    assert!(lab.apply().performed().is_empty());
+    assert_eq!(
+        lab.plan().unwrap().warnings[0].code,
+        "kubernetes.folder-missing"
     );
 }
 

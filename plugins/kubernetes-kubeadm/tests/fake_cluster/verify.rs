@@ -1,6 +1,6 @@
 //! Tests that `arcus verify` finds what users report.
 
-use crate::common::{FEW, bare, offer, with, world};
+use crate::common::{FEW, bare, offer, storage, with, world};
 use arcus_kubernetes::fake::{finds, registry};
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::inputs::SharedDirectory;
@@ -24,6 +24,26 @@ fn missing_registries_full_disks_and_old_certificates() {
         let memory = &mut world.machine("k2").memory;
         memory.insert("days".into(), "20".into());
     });
+}
+
+#[test]
+fn a_pod_that_reaches_the_closed_storage() {
+    let mut lab = Lab::<Kubeadm>::new(bare().given(|given| {
+        given.offers.storage.push(storage());
+        given.preparation.storage_clients = Some(Vec::new());
+    }));
+    lab.apply();
+    finds(
+        &lab,
+        ("storage-closed", Some("w1")),
+        "a pod reaches 10.99.0.31",
+        |world| {
+            world
+                .machine("w1")
+                .memory
+                .insert("open storage".into(), "10.99.0.31 port 24007\n".into());
+        },
+    );
 }
 
 fn name_server_waits(world: &mut World, why: &str) {

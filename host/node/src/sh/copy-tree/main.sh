@@ -39,6 +39,10 @@ copy_tree() {
   if [ -e "$KEPT/suspect" ]; then set -- "$@" --checksum; fi
   TARGET_EMPTY=0
   if [ -z "$(find "$TARGET" -mindepth 1 -maxdepth 1 ! -name .trashcan -print -quit)" ]; then TARGET_EMPTY=1; fi
+  # A mount point whose storage is gone looks like this, and its copy would be an empty tree.
+  if [ "$mirror$TARGET_EMPTY" = 10 ] && [ -z "$(ls -A -- "$SOURCE")" ] && ! mountpoint -q -- "$SOURCE"; then
+    stop "$SOURCE is empty, and nothing is mounted there; the copy would delete all files in $TARGET"
+  fi
   # In an empty tree, no old file has to be protected by a temporary one.
   if [ "$TARGET_EMPTY$recent_rsync" = 11 ]; then set -- "$@" --inplace --whole-file; fi
   copy_sparse "$@"

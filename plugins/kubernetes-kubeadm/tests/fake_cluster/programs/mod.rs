@@ -439,16 +439,6 @@ fn kubeadm(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Output
             machine.unit("kubelet.service").active = false;
             run.prints("")
         }
-        ["certs", "check-expiration", ..] => {
-            let left = match world.at(&node).memory["days"].as_str() {
-                "expired" => "<invalid>".to_owned(),
-                days => format!("{days}d"),
-            };
-            run.prints(format!(
-                "CERTIFICATE EXPIRES RESIDUAL TIME CERTIFICATE AUTHORITY EXTERNALLY MANAGED\n\
-                 apiserver  Dec 22, 2027 23:39 UTC   {left}   ca   no\n\n"
-            ))
-        }
         _ => return None,
     })
 }

@@ -122,6 +122,13 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
             machine.files.retain(|path, _| !path.starts_with(FOLDER));
             String::new()
         }
+        (["sh"], "# certificates") => match world.at(node).memory.get("days") {
+            Some(days) => {
+                let seconds = days.parse().map_or(-1, |days: i64| days * 86_400);
+                format!(r#"{{"certificates": [{{"residualTime": {seconds}}}]}}"#)
+            }
+            None => return Some(run.fails(1, "no certificates")),
+        },
         (["sh"], "# parts") => {
             own("parts").unwrap_or_default()
                 + "kube-apiserver listens\nkube-controller-manager listens\nkube-scheduler listens\netcd listens\netcd_mvcc_db_total_size_in_bytes 1e+08\netcd_server_quota_backend_bytes 2e+09\n"

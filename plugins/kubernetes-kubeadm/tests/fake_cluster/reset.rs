@@ -1,0 +1,62 @@
+//! The real script of a reset, in temporary folders. It deletes only what belongs to Kubernetes.
+
+use std::process::Command;
+
+/// Runs `prepare` and the script. Returns what it has printed, then the files that are left.
+fn reset(prepare: &str) -> String {
+    let output = Command::new("timeout")
+        .args([
+            "60",
+            "unshare",
+            "--mount",
+            "--net",
+            "sh",
+            "-c",
+            include_str!("reset-node.sh"),
+            "node",
+        ])
+        .args([prepare, include_str!("../../src/reset.sh")])
+        .output()
+        .unwrap();
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        output.status.success(),
+        "{error}\nthis test needs root; run it with `cargo xtask test`"
+    );
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[test]
+fn etcd_is_deleted_only_on_a_control_plane() {
+    assert_eq!(reset(":"), "/var/lib/etcd/member/db\n");
+    assert_eq!(
+        reset("echo '    - --data-dir=/var/lib/etcd' >/etc/kubernetes/manifests/etcd.yaml"),
+        ""
+    );
+}
+
+#[test]
+fn a_volume_below_a_linked_folder_of_the_kubelet_keeps_its_files() {
+    let left = reset(
+        "mv /var/lib/kubelet /srv/kubelet; ln -s /srv/kubelet /var/lib/kubelet; mkdir /srv/data '/srv/kubelet/pods/a b'; \
+         touch /srv/data/rows; ln -s /srv/data /var/log/pods; mount --bind /srv/data '/srv/kubelet/pods/a b'",
+    );
+    assert_eq!(left, "/srv/data/rows\n/var/lib/etcd/member/db\n");
+}
+
+#[test]
+fn nothing_is_deleted_of_another_cluster_or_on_a_disk_with_other_data() {
+    for (prepare, says) in [
+        (
+            "echo other >/var/lib/arcus-kubernetes/cluster",
+            "belongs to another cluster",
+        ),
+        (
+            "mv /var/lib/kubelet/* /srv; rmdir /var/lib/kubelet; ln -s /srv /var/lib/kubelet; touch /srv/.photos",
+            "/srv/.photos is in the kubelet's folder",
+        ),
+    ] {
+        let left = reset(prepare);
+        assert!(left.contains(says) && left.contains("/pods/file"), "{left}");
+    }
+}
