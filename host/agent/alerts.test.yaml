@@ -18,3 +18,20 @@ tests:
           - { labels: '{alertname="ArcusNodeLost"}', value: 1 }
           - { labels: '{alertname="ArcusPodsWaitForFence"}', value: 1 }
           - { labels: '{alertname="ArcusQuorumAtRisk"}', value: 1 }
+  - name: a backup is late only if no node has a recent one
+    input_series:
+      - { series: 'arcus_controller_leads{instance="k1"}', values: "1x30" }
+      - { series: 'arcus_backup_time_seconds{instance="k1",kind="volumes"}', values: "0x30" }
+      - { series: 'arcus_backup_time_seconds{instance="k2",kind="volumes"}', values: "0+60x30" }
+      - { series: 'arcus_backup_time_seconds{instance="k1",kind="kubernetes"}', values: "0x30" }
+      - { series: 'arcus_backup_late_seconds{instance="k1",kind="volumes"}', values: "600x30" }
+      - { series: 'arcus_backup_late_seconds{instance="k1",kind="kubernetes"}', values: "600x30" }
+      - { series: 'arcus_backup_run_succeeded{instance="k1"}', values: "0x30" }
+      - { series: 'arcus_backup_check_succeeded{instance="k1"}', values: "0x30" }
+    promql_expr_test:
+      - expr: 'count by (alertname, kind) (ALERTS{alertstate="firing"})'
+        eval_time: 25m
+        exp_samples:
+          - { labels: '{alertname="ArcusBackupLate",kind="kubernetes"}', value: 1 }
+          - { labels: '{alertname="ArcusBackupFailed"}', value: 1 }
+          - { labels: '{alertname="ArcusBackupDamaged"}', value: 1 }

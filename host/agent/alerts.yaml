@@ -44,3 +44,17 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations: { summary: "files on {{ $labels.instance }} have lacked a copy for 30 minutes" }
+      - alert: ArcusBackupLate
+        # Any node can have saved the last one.
+        expr: time() - max by (kind) (arcus_backup_time_seconds) > max by (kind) (arcus_backup_late_seconds)
+        for: 10m
+        labels: { severity: critical }
+        annotations: { summary: "there is no recent, complete backup of {{ $labels.kind }}; `arcus verify` says why" }
+      - alert: ArcusBackupFailed
+        expr: arcus_backup_run_succeeded == 0
+        labels: { severity: warning }
+        annotations: { summary: "the last backup on {{ $labels.instance }} has failed; see `journalctl -u arcus-backup`" }
+      - alert: ArcusBackupDamaged
+        expr: arcus_backup_check_succeeded == 0
+        labels: { severity: critical }
+        annotations: { summary: "the repository of the backups has failed its check on {{ $labels.instance }}" }

@@ -1,6 +1,8 @@
 //! Never two writers, and no false alarm: faults of all kinds hit a real MariaDB, and a writer that takes no locks.
 //! At the end, planted faults show that the scenes of CI can fail.
 
+mod limits;
+
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -70,7 +72,7 @@ struct Cluster<'w> {
 #[test]
 #[ignore = "cargo xtask test --long"]
 fn no_committed_row_is_lost_and_writers_never_overlap() -> Result<()> {
-    let world = promises::lab()?;
+    let world = promises::lab(&[("k4", 14)])?;
     let cluster = Cluster {
         checkout: Checkout::new(&world, &promises::example())?,
         world: &world,
@@ -88,6 +90,16 @@ fn no_committed_row_is_lost_and_writers_never_overlap() -> Result<()> {
                 Cluster::returns,
             ),
             (
+                "`verify` notices an open storage",
+                Cluster::notices_an_open_storage,
+            ),
+            ("without a fence, pods wait and the quorum stays", |it| {
+                limits::pods_wait_and_the_quorum_stays(it.world).and_then(|()| it.heals())
+            }),
+            ("a removed node writes nothing", |it| {
+                limits::a_removed_node_writes_nothing(it.world, &it.checkout)
+            }),
+            (
                 "CI notices a backup that omits files",
                 Cluster::notices_a_bad_backup,
             ),
@@ -99,6 +111,16 @@ fn no_committed_row_is_lost_and_writers_never_overlap() -> Result<()> {
     )?;
     drop(cluster);
     world.stop()
+}
+
+/// A file that is being written always seems to need healing, so `verify` needs this.
+fn stop_the_writers(users: &Users<'_>) -> Result<()> {
+    users.until(
+        "delete deployment/writer statefulset/database --ignore-not-found",
+        |_| true,
+    )?;
+    let pods = "get pods -l 'app in (writer,database)' -o name";
+    users.until(pods, str::is_empty).map(drop)
 }
 
 /// Fails unless the scene has failed with this message.
@@ -114,10 +136,6 @@ fn fails_with(message: &str, scene: Result<()>) -> Result<()> {
 
 impl Cluster<'_> {
     fn starts(&self) -> Result<()> {
-        // Without this option, the last commit of a fenced database can be lost. `storage_repair` shows how.
-        let brick = "    brick: /data/brick\n";
-        let option = "    options: { cluster.post-op-delay-secs: 0 }\n";
-        self.checkout.replace(brick, &format!("{brick}{option}"))?;
         self.checkout.converged(&[], LIMIT)?;
         self.users()?.apply(promises::WRITERS)?;
         self.users()?.runs("app=writer", "")?;
@@ -205,19 +223,27 @@ impl Cluster<'_> {
         let users = self.users()?;
         users.all_have_rejoined()?;
         promises::one_writer_at_a_time(&users)?;
-        promises::stop_the_writers(&users)?;
+        stop_the_writers(&users)?;
         self.checkout.run(&["verify"], LIMIT)?.code(0).map(drop)
+    }
+
+    fn notices_an_open_storage(&self) -> Result<()> {
+        let node = self.world.node("k1")?;
+        node.sh("systemctl stop arcus-close-storage")?;
+        let verified = self.checkout.run(&["verify"], LIMIT)?;
+        node.sh("systemctl start arcus-close-storage")?;
+        verified.code(6)?.says("a pod reaches 10.99.0.1").map(drop)
     }
 
     fn notices_a_bad_backup(&self) -> Result<()> {
         promises::add_backups(self.world, &self.checkout)?;
-        self.on_all("sed -i 's/--tag volumes/& --exclude 2/' /usr/local/sbin/arcus-backup")?;
+        self.on_all("sed -i 's/--exclude-file/--exclude 2 &/' /usr/local/sbin/arcus-backup")?;
         let scene = promises::claim_returns_from_its_backup(&self.users()?, &self.checkout);
         fails_with(promises::OTHER_FILES, scene)
     }
 
     fn notices_a_bad_fence(&self) -> Result<()> {
-        self.on_all("printf '#!/bin/sh\\ncat >/dev/null\\n' > /usr/sbin/nft")?;
+        self.on_all("printf '#!/bin/sh\\ncat >/dev/null\\n' | tee /usr/sbin/nft /usr/local/sbin/arcus-storage-fence")?;
         let scene = promises::fence_stops_a_living_writer(self.world);
         fails_with(promises::TWO_WRITERS, scene)
     }

@@ -31,7 +31,7 @@ exit 1
 
 #[test]
 fn builds_kubernetes_for_an_application_that_stays_up() {
-    let world = promises::lab().expect("a lab");
+    let world = promises::lab(&[]).expect("a lab");
     let cluster = Cluster {
         checkout: Checkout::new(&world, &promises::example()).expect("a checkout"),
         world: &world,
@@ -42,7 +42,7 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
         || {
             let plan = cluster.checkout.run(&["plan"], SOON)?.code(0)?.stdout;
             ensure!(
-                plan.lines().count() < 40 && !plan.contains("blocked"),
+                plan.lines().count() < 45 && !plan.contains("blocked"),
                 "{plan}"
             );
             Ok(())
@@ -80,6 +80,9 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
     scenes.play("no Service takes a used port", || {
         applications::never_take_a_used_port(&users)
     });
+    scenes.play("the controller cannot change the image of a pod", || {
+        applications::keep_their_image(&users)
+    });
     scenes.play("a claim is mounted on one node during a rollout", || {
         applications::write_on_one_node_at_a_time(&users)
     });
@@ -98,12 +101,15 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
             cluster.stays_up(&power.hook())
         });
     });
-    scenes.play("Prometheus can watch the agent", || {
-        applications::are_watched(&world, &users)
-    });
     scenes.play("a claim returns from its backup", || {
         promises::add_backups(&world, &cluster.checkout)?;
         promises::claim_returns_from_its_backup(&users, &cluster.checkout)
+    });
+    scenes.play("Prometheus can watch the agent", || {
+        applications::are_watched(&world, &users)
+    });
+    scenes.play("a claim with mixed modes has one writer", || {
+        promises::mixed_modes_have_one_writer(&users)
     });
     scenes.play(
         "a fenced node writes nothing, although its writer lives",

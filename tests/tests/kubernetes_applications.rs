@@ -8,7 +8,8 @@ use arcus_lab::{World, nodes_of};
 use arcus_tests::{Checkout, bare, outside, root, stage};
 
 const LIMIT: Duration = Duration::from_secs(900);
-const GLUSTERFS: &str = "  glusterfs:\n    volume: data\n    brick: /data/brick\n";
+const GLUSTERFS: &str = "  glusterfs:\n    volume: data\n    brick: /data/brick\n    \
+    # A node that fails loses no synced write.\n    options: { cluster.post-op-delay-secs: 0 }\n";
 
 #[test]
 #[ignore = "cargo xtask test --long"]

@@ -32,7 +32,10 @@ fn cluster_behind_firewalls_is_rebooted_reset_and_built_again() -> Result<()> {
     firewalls::firewalld(&world.node("k1")?)?;
     firewalls::ufw(&world.node("k2")?)?;
     let checkout = Checkout::new(&world, &file)?;
-    checkout.write(&(checkout.text()? + "machines: { firewall: true, time-sync: true }\n"))?;
+    checkout.replace(
+        "machines:\n",
+        "machines:\n  firewall: true\n  time-sync: true\n",
+    )?;
     let users = Users::on(&world, "k3")?;
     let serves = || {
         users.gets(8080, "any", "shop")?;

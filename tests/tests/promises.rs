@@ -40,7 +40,10 @@ spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } 
 const POD: &str = "
 apiVersion: v1
 kind: Pod
-metadata: { name: orders, labels: { app: orders } }
+metadata:
+  name: orders
+  labels: { app: orders }
+  annotations: { arcus/before-backup: 'cat /files/old/* > /files/dump' }
 spec:
   terminationGracePeriodSeconds: 0
   securityContext: { runAsUser: 1001 }
@@ -48,10 +51,12 @@ spec:
   containers: [{ name: orders, image: busybox, command: [sleep, infinity], volumeMounts: [{ name: files, mountPath: /files }] }]
 ";
 
-/// The bare nodes of `examples/kubernetes`, and a machine for backups.
-pub fn lab() -> Result<World> {
+/// The bare nodes of `examples/kubernetes`, a machine for backups, and these others by the last part of their address.
+pub fn lab(others: &[(&str, u8)]) -> Result<World> {
     let mut nodes = nodes_of(&example())?;
-    nodes.push(NodeSpec::new(SERVER, Ipv4Addr::new(10, 99, 0, 9)).like(nodes[0].system));
+    for (name, last) in [(SERVER, 9)].iter().chain(others) {
+        nodes.push(NodeSpec::new(name, Ipv4Addr::new(10, 99, 0, *last)).like(nodes[0].system));
+    }
     bare(&nodes, |options| options)
 }
 
@@ -74,44 +79,50 @@ pub fn add_backups(world: &World, checkout: &Checkout<'_>) -> Result<()> {
     checkout.run(&apply, LIMIT)?.code(0).map(drop)
 }
 
-/// The nodes of the cluster.
+/// The nodes of the example.
 pub fn members(world: &World) -> Vec<Node<'_>> {
     let mut nodes = world.nodes();
-    nodes.retain(|node| node.name() != SERVER);
+    nodes.retain(|node| ["k1", "k2", "k3"].contains(&node.name()));
     nodes
 }
 
-/// The node of a writer loses the API. The writer stays alive, but writes nothing after its successor has begun.
+/// The writer with its claim.
+pub fn writer() -> Result<&'static str> {
+    WRITERS.splitn(3, "---\n").nth(2).context("no writer")
+}
+
+/// The node of a writer loses the API. The writer stays alive, but writes nothing after its successor has begun: also
+/// when the other nodes lose the rules of the fence, and no agent restores them.
 pub fn fence_stops_a_living_writer(world: &World) -> Result<()> {
     let users = Users::on(world, "k1")?;
-    users.apply(WRITERS.splitn(3, "---\n").nth(2).context("no writer")?)?;
+    users.apply(writer()?)?;
     let old = world.node(&users.runs("app=writer", "")?)?;
     let users = Users::beside(world, old.name())?;
     let first = writes(&users, "")?;
+    let mut others = members(world);
+    others.retain(|node| node.name() != old.name());
+    let on_others = |line| others.iter().try_for_each(|node| node.sh(line).map(drop));
     old.sh(CUT_API)?;
     let watch = || {
         users.runs("app=writer", old.name())?;
         writes(&users, &first)?;
-        sleep(OVERLAP);
+        // A flush that the agent repairs.
+        on_others("nft flush table inet arcus_fence")?;
+        sleep(OVERLAP / 2);
+        one_writer_at_a_time(&users)?;
+        on_others("nft list table inet arcus_fence | grep reject")?;
+        on_others("systemctl stop arcus-agent && nft flush table inet arcus_fence")?;
+        sleep(2 * OVERLAP);
         // A writer that has ended would prove nothing.
         old.sh("pgrep -f 'of=/data/line[s]'")?;
         one_writer_at_a_time(&users)
     };
     let watched = watch();
+    on_others("systemctl start arcus-agent")?;
     old.sh(RESTORE_API)?;
     watched?;
     users.all_have_rejoined()?;
     one_writer_at_a_time(&users)
-}
-
-/// A file that is being written always seems to need healing, so `verify` needs this.
-pub fn stop_the_writers(users: &Users<'_>) -> Result<()> {
-    users.until(
-        "delete deployment/writer statefulset/database --ignore-not-found",
-        |_| true,
-    )?;
-    let pods = "get pods -l 'app in (writer,database)' -o name";
-    users.until(pods, str::is_empty).map(drop)
 }
 
 /// Each line has the name of the pod that wrote it.
@@ -159,7 +170,7 @@ pub fn one_writer_at_a_time(users: &Users<'_>) -> Result<()> {
     Ok(())
 }
 
-/// An application damages its files after a backup. They return with their content, owner and mode.
+/// An application writes a dump before a backup. Then its files are damaged, and lost. They return with their content, owner and mode.
 pub fn claim_returns_from_its_backup(users: &Users<'_>, checkout: &Checkout<'_>) -> Result<()> {
     let in_pod = |line: &str| {
         let words = format!("exec orders -- sh -euc 'cd /files; {line}'");
@@ -175,10 +186,23 @@ pub fn claim_returns_from_its_backup(users: &Users<'_>, checkout: &Checkout<'_>)
     in_pod(
         "mkdir -p old; for n in 1 2 3; do head -c 100000 /dev/urandom > old/$n; done; chmod 600 old/2; sync old/*",
     )?;
-    let saved = files()?;
-    ensure!(saved.lines().count() == 6, "{saved}");
     users.node.sh("arcus-backup now")?;
+    let saved = files()?;
+    ensure!(
+        saved.lines().count() == 8,
+        "the pod's command has written no dump: {saved}"
+    );
     in_pod("rm old/1; echo damaged > old/3; touch later")?;
+    users.until("delete pod orders --ignore-not-found", |_| true)?;
+    // No pod starts on an empty folder in place of one that is gone.
+    users
+        .node
+        .sh("cd /srv/shared && mv claims/default_orders_* .moved")?;
+    users.apply(POD)?;
+    users.until(
+        "get events --field-selector involvedObject.name=orders",
+        |all| all.contains("the folder of this volume is missing"),
+    )?;
     users.until("delete pod orders --ignore-not-found", |_| true)?;
     let restore = ["restore", "--yes", "--claim", "default/orders"];
     checkout.run(&restore, LIMIT)?.code(0)?;
@@ -191,4 +215,35 @@ pub fn claim_returns_from_its_backup(users: &Users<'_>, checkout: &Checkout<'_>)
         "{OTHER_FILES}:\n{restored}\nsaved:\n{saved}"
     );
     Ok(())
+}
+
+/// A claim has `ReadWriteOnce` and `ReadOnlyMany`. One node writes, and the others only read until it has stopped.
+pub fn mixed_modes_have_one_writer(users: &Users<'_>) -> Result<()> {
+    let pod = |name: &str, node: &str, reads: bool| {
+        let pod = POD
+            .replace("claimName: orders", "claimName: mixed")
+            .replace("orders", name);
+        let pod = pod.replace("spec:\n", &format!("spec:\n  nodeName: {node}\n"));
+        users.apply(&pod.replace("/files }", &format!("/files, readOnly: {reads} }}")))
+    };
+    users.apply(
+        &CLAIM
+            .replace("orders", "mixed")
+            .replace("[ReadWriteOnce]", "[ReadOnlyMany, ReadWriteOnce]"),
+    )?;
+    users.until("get pvc mixed", |line| line.contains("Bound"))?;
+    pod("first", "k1", false)?;
+    users.until("exec first -- sh -c 'echo one > /files/row'", |_| true)?;
+    pod("reader", "k2", true)?;
+    users.until("exec reader -- cat /files/row", |row| row == "one\n")?;
+    pod("second", "k2", false)?;
+    users.until(
+        "get events --field-selector involvedObject.name=second",
+        |all| all.contains("may only read the volume"),
+    )?;
+    users.until("delete pod first", |_| true)?;
+    users.until("exec second -- sh -c 'echo two > /files/row'", |_| true)?;
+    users
+        .until("delete pod/reader pod/second --wait=false", |_| true)
+        .map(drop)
 }

@@ -11,6 +11,7 @@ mod controller;
 mod credentials;
 mod metrics;
 mod node;
+mod replaced;
 mod state;
 
 use std::process::ExitCode;
@@ -20,7 +21,7 @@ use anyhow::{Result, bail};
 
 use crate::config::Config;
 
-const USAGE: &str = "usage: arcus-agent controller NODE | node NODE | pause | resume | credentials write|check KUBECONFIG";
+const USAGE: &str = "usage: arcus-agent controller NODE | node NODE | pause | resume | credentials write|check KUBECONFIG | replaced NODE KUBECONFIG";
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
@@ -48,6 +49,7 @@ async fn run(arguments: &[&str]) -> Result<()> {
         ["resume"] => node::pause::end(),
         ["credentials", "write", kubeconfig] => credentials::write(kubeconfig).await,
         ["credentials", "check", kubeconfig] => credentials::check(kubeconfig).await,
+        ["replaced", name, kubeconfig] => replaced::forget(name, kubeconfig).await,
         _ => bail!(USAGE),
     }
 }

@@ -22,6 +22,10 @@ pub const STATE: &str = "state";
 pub const DRIVER: &str = "volumes.arcus";
 /// Annotation with a node's report.
 pub const REPORT: &str = "arcus/report";
+/// In the metadata of an attachment: the node may only read. The value is [`ALL_PODS`], or the ids of the pods that have
+/// asked for no more, with commas. Other pods then wait. Empty: the node may write.
+pub const READERS: &str = "readers";
+pub const ALL_PODS: &str = "all";
 /// Version of all data here. Fields can be added without raising it.
 pub const FORMAT: u32 = 1;
 
@@ -32,6 +36,8 @@ pub struct State {
     pub lost: BTreeMap<String, Lost>,
     /// Folders of deleted volumes, each with the node that moves it away.
     pub deleted: BTreeMap<String, String>,
+    /// Folders of new volumes, each with the node that creates it.
+    pub new: BTreeMap<String, String>,
 }
 
 /// A lost node, until it has returned.
@@ -53,6 +59,8 @@ pub struct Lost {
     pub avoid: bool,
     /// It has the operator's taint, which says that it is off.
     pub declared: bool,
+    /// It is no longer in the cluster file, so it never rejoins.
+    pub removed: bool,
     /// Ids of the pods that were deleted after the fence.
     pub pods: BTreeSet<String>,
 }
@@ -99,6 +107,7 @@ impl State {
         Ok(Self {
             lost: field(map, "lost")?,
             deleted: field(map, "deleted")?,
+            new: field(map, "new")?,
         })
     }
 }
@@ -130,6 +139,8 @@ pub struct Report {
     pub migrated: bool,
     /// Folders of deleted volumes that it has moved away.
     pub archived: BTreeSet<String>,
+    /// Folders of new volumes that it has created.
+    pub created: BTreeSet<String>,
     /// Ports at the virtual address on which programs listen, such as `22/TCP`.
     pub ports: BTreeSet<String>,
     /// kube-proxy runs in the mode IPVS.

@@ -34,6 +34,7 @@ impl Plugin for Agent {
             .on("issue", plan::is_issued)
             .on("works", plan::works)
             .on("declare-off", lost::is_declared_off)
+            .on("replaced", lost::is_forgotten)
             .on("placed", drills::are_placed)
             .on("moved", drills::have_moved)
             .on("rejoined", drills::has_rejoined)
@@ -68,6 +69,7 @@ impl Plugin for Agent {
         node: &Node,
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
+        lost::check_removal(cluster, node)?;
         plan::remove_node(cluster, node, plan);
         Ok(())
     }

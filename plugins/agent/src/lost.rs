@@ -1,7 +1,8 @@
 //! Lost nodes: shows them in `arcus status`, and lets the operator declare that one is off.
 
 use crate::config::Config;
-use crate::state::{self, State};
+use crate::state::{self, Lost, State};
+use crate::units::PROGRAM;
 use arcus_kubernetes::addon::Addon;
 use arcus_kubernetes::{api, layout};
 use arcus_sdk::prelude::*;
@@ -12,14 +13,86 @@ const TAINT: &str = "node.kubernetes.io/out-of-service=nodeshutdown:NoSchedule";
 const FENCED_S: u32 = 60;
 
 pub fn pending(cluster: &Cluster<Config>) -> Result<Vec<Problem>, Vec<Problem>> {
-    let addon = Addon::find(cluster, None)?;
-    let answers = cluster.ask_each([addon.leader], state::ask(addon));
-    let Known(state) = State::of(answers.of(addon.leader), addon.leader) else {
+    let Known(state) = look(cluster, Addon::find(cluster, None)?) else {
         return Ok(Vec::new());
     };
-    let lost = state.lost.iter();
-    let lost = lost.map(|(node, lost)| problem("agent.node-lost", lost.describe(node)));
-    Ok(lost.collect())
+    let lost = state.lost.iter().filter(|(_, lost)| !lost.is_over());
+    Ok(lost
+        .map(|(node, lost)| problem("agent.node-lost", lost.describe(node)))
+        .collect())
+}
+
+fn look(cluster: &Cluster<Config>, addon: Addon<'_>) -> Observed<State> {
+    let answers = cluster.ask_each([addon.leader], state::ask(addon));
+    State::of(answers.of(addon.leader), addon.leader)
+}
+
+/// Lifts the fences that would keep these machines from mounting. They have no agent, so they are not the fenced ones.
+/// `installed`: the step after which the leader has the program.
+pub fn forget_replaced(
+    cluster: &Cluster<Config>,
+    addon: Addon<'_>,
+    bare: &[&Node],
+    installed: &Planned,
+    plan: &mut Plan,
+) {
+    let Known(state) = look(cluster, addon) else {
+        return;
+    };
+    let is_replaced = |lost: &Lost| {
+        bare.iter()
+            .any(|node| lost.addresses.contains(&node.address))
+    };
+    for (name, _) in state
+        .lost
+        .iter()
+        .filter(|(_, lost)| lost.is_fenced() && is_replaced(lost))
+    {
+        let requests = state::ask(addon)
+            .into_iter()
+            .map(|ask| ask.on(addon.leader));
+        plan.command(
+            "replaced",
+            addon.leader,
+            [PROGRAM, "replaced", name, &addon.offer.kubeconfig],
+        )
+        .until(requests, format!("{name} has no fence"), 10)
+        .of(name)
+        .title(format!(
+            "lift the fence of {name}, whose address a new machine has"
+        ))
+        .after([installed]);
+    }
+}
+
+/// Evaluates `replaced`.
+pub fn is_forgotten(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match State::of_goal(case)?.lost.get(case.subject()) {
+        Some(lost) if lost.is_fenced() => unmet("it is fenced"),
+        _ => met(),
+    }
+}
+
+/// Without its node, Kubernetes would replace the pods that wait for a fence.
+pub fn check_removal(cluster: &Cluster<Config>, node: &Node) -> Result<(), Problem> {
+    let name = &node.name;
+    // The plugin for Kubernetes says why its last control plane must stay.
+    let Ok(addon) = Addon::find(cluster, Some(node)) else {
+        return Ok(());
+    };
+    if !look(cluster, addon)
+        .or_problem()?
+        .lost
+        .get(name)
+        .is_some_and(|it| it.blocks_pods)
+    {
+        return Ok(());
+    }
+    let message = format!("{name} is lost, and its pods may still write to their volumes");
+    let help = format!(
+        "switch it off; then, with its line in the cluster file, run `arcus node fence {name}`"
+    );
+    Err(problem("agent.not-fenced", message).on(node).help(help))
 }
 
 pub fn fence_node(
@@ -36,11 +109,7 @@ pub fn fence_node(
     }
     let addon = Addon::find(cluster, Some(node))?;
     let leader = addon.leader;
-    let answers = cluster.ask_each([leader], state::ask(addon));
-    let state = match State::of(answers.of(leader), leader) {
-        Known(state) => state,
-        Unknown(problem) => return Err(vec![problem]),
-    };
+    let state = look(cluster, addon).or_problem()?;
     if state.reports(node) && !state.lost.contains_key(name) {
         let message = format!("{name} still runs: its agent has reported in the last 20 s");
         let help = format!(

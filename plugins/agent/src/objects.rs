@@ -2,6 +2,7 @@
 
 use crate::config::Config;
 use crate::settings;
+use arcus_sdk::net::IpNet;
 use arcus_sdk::prelude::*;
 
 const COMMON: &str = include_str!("objects.yaml");
@@ -45,6 +46,30 @@ metadata: { name: arcus-reserved-ports, labels: { arcus: agent } }
 spec: { policyName: arcus-reserved-ports, validationActions: [Deny] }
 "#;
 
+/// kube-proxy forwards `externalIPs` on every node, whoever has the address. One that exists can keep its port.
+/// An address in an unusual form, such as `10.0.0.011`, counts as one of the cluster.
+const EXTERNAL_ADDRESSES: &str = r#"---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: { name: arcus-external-addresses, labels: { arcus: agent } }
+spec:
+  matchConstraints:
+    resourceRules: [{ apiGroups: [""], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [services], scope: "*" }]
+  validations:
+    - expression: >-
+        (oldObject != null && oldObject.spec == object.spec) ||
+        !object.spec.?externalIPs.orValue([]).exists(it, it in <addresses> || it.matches('(^|[.:])0[0-9]|:.*[.]|^[0:]*:[fF]{4}:')) ||
+        object.spec.?ports.orValue([]).all(it, !<ranges>.exists(range, range[0] <= it.port && it.port <= range[1]))
+      message: the cluster itself uses this port of that address in externalIPs; choose another port
+    - expression: "!('<api>' in object.spec.?externalIPs.orValue([]))"
+      message: pods reach the API at <api>; remove it from externalIPs
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: { name: arcus-external-addresses, labels: { arcus: agent } }
+spec: { policyName: arcus-external-addresses, validationActions: [Deny] }
+"#;
+
 /// Options of `kubectl apply` that delete what the file no longer has. A deleted account loses its token.
 pub const PRUNE: [&str; 8] = [
     "--selector=arcus=agent",
@@ -73,6 +98,20 @@ pub fn text(cluster: &Cluster<Config>) -> String {
     if cluster.config.volumes {
         text += STORAGE_CLASS;
     }
+    let (addresses, ranges) = settings::used_ports(cluster);
+    // The Service `kubernetes` has the first address of its range.
+    let services = cluster
+        .offers
+        .kubernetes
+        .as_ref()
+        .and_then(|it| it.services.parse::<IpNet>().ok());
+    let api = services
+        .and_then(|it| it.hosts().next())
+        .map(|it| it.to_string());
+    text += &EXTERNAL_ADDRESSES
+        .replace("<api>", api.as_deref().unwrap_or("its Service"))
+        .replace("<addresses>", &format!("{addresses:?}"))
+        .replace("<ranges>", &format!("{ranges:?}"));
     if let Some((address, ports)) = settings::load_balancer(cluster) {
         text += &RESERVED_PORTS
             .replace("<address>", address)

@@ -14,10 +14,10 @@ kind: ClusterRole
 metadata: { name: arcus-controller, labels: { arcus: agent } }
 rules:
   - { apiGroups: [""], resources: [nodes], verbs: [get, list, watch, patch] }
-  - { apiGroups: [""], resources: [pods], verbs: [list, delete] }
-  - { apiGroups: [""], resources: [pods/status, services/status], verbs: [patch] }
+  - { apiGroups: [""], resources: [pods], verbs: [list, patch, delete] }
+  - { apiGroups: [""], resources: [nodes/status, pods/status, services/status], verbs: [patch] }
   - { apiGroups: [""], resources: [persistentvolumeclaims, services], verbs: [list, watch] }
-  - { apiGroups: [""], resources: [persistentvolumes], verbs: [list, watch, create, delete] }
+  - { apiGroups: [""], resources: [persistentvolumes], verbs: [list, watch, create, patch, delete] }
   - { apiGroups: [""], resources: [events], verbs: [create] }
   - { apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [list, watch] }
   - { apiGroups: [storage.k8s.io], resources: [volumeattachments], verbs: [list, watch, patch] }
@@ -34,3 +34,24 @@ kind: CSIDriver
 metadata: { name: volumes.arcus, labels: { arcus: agent } }
 # A new folder is open to all. Changing the owner of every file at each start would make a failover slow.
 spec: { attachRequired: true, fsGroupPolicy: None }
+---
+# The controller changes the tolerations of pods. With their images, it could run any program on any node.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: { name: arcus-controller, labels: { arcus: agent } }
+spec:
+  matchConstraints:
+    resourceRules: [{ apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [pods], scope: "*" }]
+  matchConditions:
+    - { name: controller, expression: "request.userInfo.username == 'system:serviceaccount:arcus-system:controller'" }
+  validations:
+    - expression: >-
+        object.spec.containers.map(it, it.image) == oldObject.spec.containers.map(it, it.image) &&
+        object.spec.?initContainers.orValue([]).map(it, it.image) == oldObject.spec.?initContainers.orValue([]).map(it, it.image) &&
+        object.metadata.?annotations.orValue({}) == oldObject.metadata.?annotations.orValue({})
+      message: the controller may change neither images nor annotations
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: { name: arcus-controller, labels: { arcus: agent } }
+spec: { policyName: arcus-controller, validationActions: [Deny] }

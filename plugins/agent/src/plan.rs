@@ -3,7 +3,7 @@
 use crate::config::Config;
 use crate::state::{self, State};
 use crate::units::{self, AGENT, CONTROLLER, FOLDER, PROGRAM, VOLUMES};
-use crate::{objects, settings, verify};
+use crate::{lost, objects, settings, verify};
 use arcus_kubernetes::addon::Addon;
 use arcus_kubernetes::{api, layout};
 use arcus_sdk::prelude::*;
@@ -66,6 +66,11 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
         .title("save the tokens of the agent")
         .timeout_s(120)
         .after([&applied]);
+    let mut bare = nodes.clone();
+    bare.retain(|node| agents.of(node).is_known_and(Option::is_none));
+    if !bare.is_empty() && !bare.contains(&leader) {
+        lost::forget_replaced(cluster, addon, &bare, own, plan);
+    }
     for (node, installed) in nodes.iter().zip(&installed) {
         let is_new = !(agents.of(node)).is_known_and(|it| it.as_ref().is_some_and(|it| it.enabled));
         let started = run(cluster, leader, node, is_new, [installed, &issued], plan);

@@ -5,8 +5,11 @@ use arcus_kubernetes::layout;
 use arcus_sdk::prelude::*;
 use serde_json::json;
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 const SSH_PORT: u16 = 22;
+/// No requirement names these: time, BGP, the tunnels of pod networks, and the health of kube-proxy.
+const FURTHER_PORTS: [u16; 5] = [123, 179, 4789, 8472, 10256];
 
 /// The fence that the agent uses. Without fast failover only the operator declares a node lost, and it still helps.
 pub fn fence(cluster: &Cluster<Config>) -> Option<&FenceOffer> {
@@ -40,6 +43,38 @@ pub fn load_balancer(cluster: &Cluster<Config>) -> Option<(&str, Vec<u16>)> {
     let ports = machines.flat_map(|machine| machine.ports.iter().copied());
     let ports: BTreeSet<u16> = ports.chain([SSH_PORT]).collect();
     Some((gateway.address.split('/').next()?, Vec::from_iter(ports)))
+}
+
+/// The addresses of the cluster and its storage, and the first and last port of each range that they need.
+pub fn used_ports(cluster: &Cluster<Config>) -> (Vec<String>, Vec<[u16; 2]>) {
+    let offers = &cluster.offers;
+    let mut addresses = BTreeSet::from_iter(cluster.nodes.iter().map(|it| it.address.clone()));
+    let gateway = offers
+        .gateway
+        .iter()
+        .flat_map(|it| [&it.address].into_iter().chain(&it.control_plane));
+    addresses.extend(gateway.filter_map(|it| Some(it.split('/').next()?.to_owned())));
+    let ports = cluster
+        .requirements
+        .machines
+        .iter()
+        .flat_map(|it| it.ports.iter().copied());
+    let mut ranges = BTreeSet::from_iter(
+        ports
+            .chain([SSH_PORT])
+            .chain(FURTHER_PORTS)
+            .map(|port| [port, port]),
+    );
+    for (host, (first, last)) in offers
+        .storage
+        .iter()
+        .flat_map(|(_, offer)| shared::servers(offer))
+    {
+        addresses.insert(host.into());
+        ranges.insert([first, last]);
+    }
+    addresses.retain(|it| it.parse::<IpAddr>().is_ok());
+    (Vec::from_iter(addresses), Vec::from_iter(ranges))
 }
 
 /// The content of the file. `host/agent/src/config.rs` reads it.

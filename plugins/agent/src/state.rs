@@ -16,12 +16,15 @@ pub struct State {
 }
 
 #[derive(Debug, Default, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "kebab-case")]
 pub struct Lost {
     since: String,
     phase: String,
     reason: String,
     waits: String,
+    pub blocks_pods: bool,
+    pub addresses: Vec<String>,
+    removed: bool,
 }
 
 /// The probes for [`State::read`].
@@ -92,6 +95,11 @@ impl State {
 impl Lost {
     pub fn is_fenced(&self) -> bool {
         self.phase == "fenced"
+    }
+
+    /// It has left the cluster, and stays fenced. Nothing waits for it.
+    pub fn is_over(&self) -> bool {
+        self.removed && self.is_fenced()
     }
 
     /// Its state, for people.

@@ -4,7 +4,7 @@ use crate::config::Config;
 use crate::state::{self, State};
 use crate::{plan, settings, units};
 use arcus_kubernetes::addon::{self, Addon};
-use arcus_kubernetes::layout;
+use arcus_kubernetes::{api, layout};
 use arcus_sdk::prelude::*;
 use arcus_sdk::{Finding, startup_time_left};
 use std::collections::BTreeSet;
@@ -89,6 +89,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         });
     }
     if let Some(kept) = kept {
+        verify_folders(cluster, addon, checks);
         (checks.of_cluster("deleted-claims")).evaluate(&got.take(kept), |found| match found {
             Some(found) if found.entries > 0 => warned(format!(
                 "{deleted} has a folder for each day with deleted claims: {}; remove those that nobody needs",
@@ -118,14 +119,40 @@ fn trouble(units: &[(&str, &Observed<Option<ServiceFact>>)]) -> Option<Finding> 
 }
 
 fn lost(cluster: &Cluster<Config>, state: &State) -> Finding {
-    let all = state.lost.iter();
-    let all = all.map(|(node, lost)| lost.describe(node));
+    let (over, lost): (Vec<_>, Vec<_>) = state.lost.iter().partition(|(_, lost)| lost.is_over());
     let is_back = |name: &String| cluster.node(name).is_some_and(|node| state.reports(node));
-    match Vec::from_iter(all).join("; ") {
-        text if text.is_empty() => passed("none"),
-        text if state.lost.keys().all(is_back) => pending(START_S, text),
+    let over = String::from_iter(
+        over.iter()
+            .map(|(node, _)| format!("; {node} was removed, and stays fenced")),
+    );
+    match Vec::from_iter(lost.iter().map(|(node, lost)| lost.describe(node))).join("; ") {
+        text if text.is_empty() => passed(format!("none{over}")),
+        text if lost.iter().all(|(name, _)| is_back(name)) => pending(START_S, text),
         text => failed(text),
     }
+}
+
+/// Adds the check `folders`: each volume that has had a folder still has it.
+fn verify_folders(cluster: &Cluster<Config>, addon: Addon<'_>, checks: &mut Checks) {
+    // In this order, so that a volume that is created in between is not missed.
+    let volumes = cluster.ask_one(addon.leader, addon.query("volumes"));
+    let folders = cluster.ask_one(addon.leader, probe::query("folders", []));
+    let both: Observed<Vec<Output>> = [volumes, folders].into_iter().collect();
+    checks.of_cluster("folders").evaluate(&both, |both| {
+        let (volumes, folders) = (both[0].text(), both[1].text());
+        let folders = BTreeSet::from_iter(folders.lines());
+        let bound = Vec::from_iter(
+            volumes
+                .lines()
+                .filter_map(|it| it.strip_prefix("Bound true ")?.split_once(' ')),
+        );
+        let missing = bound.iter().filter(|(_, folder)| !folders.contains(folder));
+        match Vec::from_iter(missing.map(|(claim, folder)| format!("claims/{folder} of {claim}"))) {
+            _ if !both[0].is_ok() => unknown(api::reason(&both[0])),
+            missing if missing.is_empty() => passed(format!("{} of {0}", bound.len())),
+            missing => pending(10, format!("missing: {}", missing.join(", "))),
+        }
+    });
 }
 
 /// Why pods with state will not move by themselves.

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 use arcus_lab::users::{ADDRESS, Users};
-use arcus_lab::{World, wait_until};
+use arcus_lab::{KUBECTL, World, wait_until};
 use arcus_tests::{Checkout, Running, root};
 
 use super::SOON;
@@ -62,6 +62,48 @@ pub fn never_take_a_used_port(users: &Users<'_>) -> Result<()> {
         refused.contains("the cluster itself uses the ports"),
         "{refused}"
     );
+    for (address, port, is_allowed) in [
+        ("10.99.0.100", 6443, false),
+        ("10.99.0.12", 24007, false),
+        ("10.99.0.12", 50000, false),
+        ("10.99.0.12", 4789, false),
+        ("10.96.0.1", 8443, false),
+        ("10.99.0.12", 8443, true),
+        ("192.0.2.1", 6443, true),
+    ] {
+        let expose = format!(
+            "expose deployment shop --name outside --dry-run=server --external-ip {address} --port {port}"
+        );
+        let said = format!("{:?}", users.node.kubectl(&expose));
+        let wanted = if is_allowed {
+            "service/outside exposed"
+        } else {
+            "arcus-external-addresses"
+        };
+        ensure!(said.contains(wanted), "{address}:{port}: {said}");
+    }
+    Ok(())
+}
+
+pub fn keep_their_image(users: &Users<'_>) -> Result<()> {
+    let pod = users.node.kubectl("get pods -l app=shop -o name")?;
+    let patch = |path: &str, value: &str| {
+        let patch = format!(r#"[{{"op":"replace","path":"/spec/{path}","value":{value}}}]"#);
+        // kubectl reads the pod first, which the controller may not.
+        users.node.sh(&format!(
+            "curl -sS --cacert /etc/kubernetes/pki/ca.crt -X PATCH -H 'Content-Type: application/json-patch+json' -d '{patch}' \
+             -H \"Authorization: Bearer $({KUBECTL} -n arcus-system create token controller)\" \
+             'https://10.99.0.100:6443/api/v1/namespaces/default/pods/{}?dryRun=All'",
+            pod.trim().trim_start_matches("pod/")
+        ))
+    };
+    let refused = patch("containers/0/image", "\"other\"")?;
+    ensure!(refused.contains("may change neither images"), "{refused}");
+    let allowed = patch("tolerations/0/tolerationSeconds", "12345")?;
+    ensure!(
+        allowed.contains("12345") && !allowed.contains("Failure"),
+        "{allowed}"
+    );
     Ok(())
 }
 
@@ -108,12 +150,12 @@ pub fn are_watched(world: &World, users: &Users<'_>) -> Result<()> {
     let folder = root().join("host/agent");
     let metrics = users
         .node
-        .sh("curl -sf http://127.0.0.1:9471/metrics http://127.0.0.1:9472/metrics")?;
+        .sh("systemctl start arcus-backup && curl -sf http://127.0.0.1:9471/metrics http://127.0.0.1:9472/metrics")?;
     let rules = std::fs::read_to_string(folder.join("alerts.yaml"))?;
     let words = rules.split(|c: char| !(c.is_ascii_alphanumeric() || c == '_'));
     for name in words.filter(|word| word.starts_with("arcus_")) {
         ensure!(
-            metrics.contains(&format!("\n{name}{{")),
+            metrics.contains(&format!("\n{name}{{")) || metrics.contains(&format!("\n{name} ")),
             "no {name} in:\n{metrics}"
         );
     }

@@ -3,21 +3,26 @@
 //! Kubernetes asks for one attachment of a ReadWriteOnce volume at a time. But after six minutes it gives up on a node
 //! that does not answer. So an attachment stays until its node has unmounted the volume, or is fenced.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use anyhow::Result;
-use k8s_openapi::api::core::v1::{ConfigMap, Node};
+use k8s_openapi::api::core::v1::{ConfigMap, Node, PersistentVolume};
 use k8s_openapi::api::storage::v1::VolumeAttachment;
 use kube::api::{Patch, PatchParams};
 use kube::runtime::reflector::ObjectRef;
 use kube::{Api, ResourceExt as _};
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::Controller;
+use super::access::{self, Access};
+use super::{Controller, pods, volumes};
 use crate::client::{answer, done};
-use crate::state::{DRIVER, Phase, STATE, State};
+use crate::state::{ALL_PODS, DRIVER, Phase, READERS, STATE, State};
 
 const FINALIZER: &str = "arcus/attached";
+/// Annotation with the addresses of the node. Its fence needs them after the node is removed.
+const ADDRESSES: &str = "arcus/addresses";
 
 fn all(own: &Controller) -> Vec<Arc<VolumeAttachment>> {
     let mut all = (own.cache.attachments).state_filter(|it| it.spec.attacher == DRIVER);
@@ -26,15 +31,34 @@ fn all(own: &Controller) -> Vec<Arc<VolumeAttachment>> {
     all
 }
 
-/// Whether volumes of the agent are attached to the node.
-pub fn exist_on(own: &Controller, node: &str) -> bool {
-    let is_there = |it: &Arc<VolumeAttachment>| it.spec.node_name == node && is_exclusive(own, it);
-    all(own).iter().any(is_there)
+/// The nodes with a volume that only one node may write to, each with its addresses.
+pub fn holders(own: &Controller) -> BTreeMap<String, BTreeSet<IpAddr>> {
+    let mut holders = BTreeMap::<_, BTreeSet<_>>::new();
+    for one in all(own)
+        .iter()
+        .filter(|it| is_exclusive(own, it) && !only_reads(it))
+    {
+        let noted = one
+            .annotations()
+            .get(ADDRESSES)
+            .into_iter()
+            .flat_map(|it| it.split(','));
+        let addresses = holders.entry(one.spec.node_name.clone()).or_default();
+        addresses.extend(noted.filter_map(|it| it.parse::<IpAddr>().ok()));
+    }
+    holders
 }
 
-/// Whether this volume is attached anywhere.
+/// Whether this volume is attached anywhere, or about to be.
 pub fn exist_of(own: &Controller, volume: &str) -> bool {
     all(own).iter().any(|it| volume_of(it) == volume)
+}
+
+/// Whether a node can have mounted this volume.
+pub fn is_used(own: &Controller, volume: &str) -> bool {
+    all(own)
+        .iter()
+        .any(|it| volume_of(it) == volume && is_attached(it))
 }
 
 fn volume_of(attachment: &VolumeAttachment) -> &str {
@@ -42,68 +66,198 @@ fn volume_of(attachment: &VolumeAttachment) -> &str {
     name.unwrap_or_default()
 }
 
-fn is_exclusive(own: &Controller, attachment: &VolumeAttachment) -> bool {
-    let volume = own
-        .cache
-        .volumes
-        .get(&ObjectRef::new(volume_of(attachment)));
-    let specs = volume.iter().flat_map(|volume| &volume.spec);
-    let mut modes = specs.flat_map(|spec| spec.access_modes.iter().flatten());
-    !modes.any(|mode| mode.ends_with("Many"))
+fn volume(own: &Controller, one: &VolumeAttachment) -> Option<Arc<PersistentVolume>> {
+    own.cache.volumes.get(&ObjectRef::new(volume_of(one)))
+}
+
+fn is_exclusive(own: &Controller, one: &VolumeAttachment) -> bool {
+    Access::of(volume(own, one).as_deref()).is_exclusive()
+}
+
+fn is_attached(one: &VolumeAttachment) -> bool {
+    one.status.as_ref().is_some_and(|status| status.attached)
+}
+
+fn is_granted(one: &VolumeAttachment) -> bool {
+    one.finalizers().iter().any(|name| name == FINALIZER)
+}
+
+/// The value of [`READERS`]. `None`: the node may write, once it is attached.
+fn readers(one: &VolumeAttachment) -> Option<&str> {
+    let metadata = one.status.as_ref()?.attachment_metadata.as_ref()?;
+    Some(metadata.get(READERS)?.as_str()).filter(|it| !it.is_empty())
+}
+
+fn writes(one: &VolumeAttachment) -> bool {
+    is_attached(one) && readers(one).is_none()
+}
+
+/// It has no right to write, and has not begun to get it.
+fn only_reads(one: &VolumeAttachment) -> bool {
+    readers(one).is_some() && !is_granted(one)
 }
 
 pub async fn reconcile(own: &Controller) -> Result<()> {
-    let all = all(own);
-    let mut result = Ok(());
-    for one in &all {
-        let changed = if one.metadata.deletion_timestamp.is_some() {
-            detach(own, one).await
-        } else if one.status.as_ref().is_some_and(|status| status.attached) {
-            Ok(())
-        } else if let Some(other) = rival(one, &all).filter(|_| is_exclusive(own, one)) {
-            let message = format!("{} may still write to this volume", other.spec.node_name);
-            own.events.complain(&**one, "VolumeInUse", &message);
-            Ok(())
-        } else {
-            attach(own, one).await
-        };
-        result = result.and(changed);
+    reconcile_some(own, false).await
+}
+
+/// Less often, because it lists the pods of each node that only reads.
+pub async fn reconcile_readers(own: &Controller) -> Result<()> {
+    reconcile_some(own, true).await
+}
+
+async fn reconcile_some(own: &Controller, readers: bool) -> Result<()> {
+    let (all, mut result) = (all(own), Ok(()));
+    for one in all.iter().filter(|it| only_reads(it) == readers) {
+        result = result.and(match one.metadata.deletion_timestamp {
+            Some(_) => detach(own, one).await,
+            None => attach(own, one, &all).await,
+        });
     }
     result
 }
 
-/// Another attachment of the same volume that comes first: the granted one, or else the older one.
+/// Another attachment of the same volume that comes first: the one that writes, the granted one, or else the older one.
 fn rival<'a>(
     one: &VolumeAttachment,
     all: &'a [Arc<VolumeAttachment>],
 ) -> Option<&'a VolumeAttachment> {
     let rank = |it: &VolumeAttachment| {
-        let is_granted = it.finalizers().iter().any(|name| name == FINALIZER);
-        (!is_granted, it.creation_timestamp(), it.name_any())
+        (
+            !writes(it),
+            !is_granted(it),
+            it.creation_timestamp(),
+            it.name_any(),
+        )
     };
-    let mut others = all.iter().map(|other| &**other);
+    let mut others = all
+        .iter()
+        .map(|other| &**other)
+        .filter(|other| !only_reads(other));
     others.find(|other| volume_of(other) == volume_of(one) && rank(other) < rank(one))
 }
 
-async fn attach(own: &Controller, one: &VolumeAttachment) -> Result<()> {
-    let api = Api::<VolumeAttachment>::all(own.client.clone());
-    let (name, options) = (one.name_any(), PatchParams::default());
-    // Two rounds: the second begins when the cache has the finalizer, and so has all earlier attachments.
-    if !one.finalizers().iter().any(|name| name == FINALIZER) {
-        let finalizers = [one.finalizers(), &[FINALIZER.to_owned()]].concat();
-        return done(api.patch(&name, &options, &with_finalizers(one, &finalizers))).await;
+async fn attach(
+    own: &Controller,
+    one: &VolumeAttachment,
+    all: &[Arc<VolumeAttachment>],
+) -> Result<()> {
+    if writes(one) {
+        return migrate(own, one).await;
     }
+    let Some(volume) = volume(own, one).filter(|it| volumes::has_folder(it)) else {
+        return Ok(());
+    };
+    let access = Access::of(Some(&volume));
+    let reading = match access {
+        Access::ReadOnly => Some(ALL_PODS.to_owned()),
+        Access::OneWriter if !is_granted(one) => reading_pods(own, one, &volume).await?,
+        _ => None,
+    };
+    if let Some(ids) = reading {
+        return match readers(one) == Some(&ids) {
+            true => Ok(()),
+            false => set_attached(own, one, &ids).await,
+        };
+    }
+    // Two rounds: the second begins when the cache has the finalizer, and so has all earlier ones.
+    let is_other = |it: &&Arc<VolumeAttachment>| {
+        volume_of(it) == volume_of(one) && it.metadata.name != one.metadata.name
+    };
+    match rival(one, all).filter(|_| access.is_exclusive()) {
+        Some(_) if is_granted(one) => release(own, one).await,
+        Some(other) => {
+            let message = format!("{} may still write to this volume", other.spec.node_name);
+            own.events.complain(one, "VolumeInUse", &message);
+            Ok(())
+        }
+        None if !is_granted(one) => grant(own, one).await,
+        // The other one either writes in a moment, or gives way.
+        None if access.is_exclusive() && all.iter().filter(is_other).any(|it| is_granted(it)) => {
+            Ok(())
+        }
+        None => set_attached(own, one, "").await,
+    }
+}
+
+/// The value of [`READERS`] for the pods of the node. `None`: one of them writes.
+async fn reading_pods(
+    own: &Controller,
+    one: &VolumeAttachment,
+    volume: &PersistentVolume,
+) -> Result<Option<String>> {
+    let ids = access::readers(&pods::list(own, &one.spec.node_name).await?, volume);
+    Ok(ids.map(|ids| Vec::from_iter(ids).join(",") + ","))
+}
+
+/// Release 3 noted no addresses, and let all nodes write to a volume with mixed modes.
+async fn migrate(own: &Controller, one: &VolumeAttachment) -> Result<()> {
+    if one.annotations().contains_key(ADDRESSES) {
+        return Ok(());
+    }
+    let reading = match volume(own, one).filter(|it| Access::of(Some(it)) == Access::OneWriter) {
+        Some(volume) => reading_pods(own, one, &volume).await?,
+        None => None,
+    };
+    match reading {
+        Some(_) if is_granted(one) => release(own, one).await,
+        Some(ids) => set_attached(own, one, &ids).await,
+        None => grant(own, one).await,
+    }
+}
+
+/// Adds the finalizer. A node that these settings lack waits for newer ones.
+async fn grant(own: &Controller, one: &VolumeAttachment) -> Result<()> {
+    let Some(member) = own.config.member(&one.spec.node_name) else {
+        return Ok(());
+    };
+    let mut addresses = own.cache.report(&member.name).unwrap_or_default().addresses;
+    addresses.insert(member.address);
+    let addresses = Vec::from_iter(addresses.iter().map(IpAddr::to_string)).join(",");
+    let finalizers = [other_finalizers(one), vec![FINALIZER]].concat();
+    set_metadata(
+        own,
+        one,
+        json!({ "finalizers": finalizers, "annotations": { ADDRESSES: addresses } }),
+    )
+    .await
+}
+
+async fn release(own: &Controller, one: &VolumeAttachment) -> Result<()> {
+    set_metadata(own, one, json!({ "finalizers": other_finalizers(one) })).await
+}
+
+fn other_finalizers(one: &VolumeAttachment) -> Vec<&str> {
+    let all = one.finalizers().iter().map(String::as_str);
+    all.filter(|name| *name != FINALIZER).collect()
+}
+
+/// Changes nothing if the attachment has changed in between.
+async fn set_metadata(own: &Controller, one: &VolumeAttachment, mut metadata: Value) -> Result<()> {
+    metadata["resourceVersion"] = one.resource_version().into();
+    let (api, patch) = (
+        Api::<VolumeAttachment>::all(own.client.clone()),
+        json!({ "metadata": metadata }),
+    );
+    done(api.patch(
+        &one.name_any(),
+        &PatchParams::default(),
+        &Patch::Merge(patch),
+    ))
+    .await
+}
+
+async fn set_attached(own: &Controller, one: &VolumeAttachment, readers: &str) -> Result<()> {
+    let api = Api::<VolumeAttachment>::all(own.client.clone());
     let attached = Patch::Merge(json!({
         "metadata": { "resourceVersion": one.resource_version() },
-        "status": { "attached": true },
+        "status": { "attached": true, "attachmentMetadata": { READERS: readers } },
     }));
-    done(api.patch_status(&name, &options, &attached)).await
+    done(api.patch_status(&one.name_any(), &PatchParams::default(), &attached)).await
 }
 
 async fn detach(own: &Controller, one: &VolumeAttachment) -> Result<()> {
-    let mut finalizers = one.finalizers().to_vec();
-    finalizers.retain(|name| name != FINALIZER);
-    if finalizers.len() == one.finalizers().len() {
+    if !is_granted(one) {
         return Ok(());
     }
     if is_exclusive(own, one) && may_write(own, one).await? {
@@ -112,9 +266,7 @@ async fn detach(own: &Controller, one: &VolumeAttachment) -> Result<()> {
         own.events.complain(one, "VolumeInUse", &message);
         return Ok(());
     }
-    let api = Api::<VolumeAttachment>::all(own.client.clone());
-    let patch = with_finalizers(one, &finalizers);
-    done(api.patch(&one.name_any(), &PatchParams::default(), &patch)).await
+    release(own, one).await
 }
 
 /// Whether the node can still write to the volume. Asks the API, not the cache.
@@ -130,21 +282,15 @@ async fn may_write(own: &Controller, one: &VolumeAttachment) -> Result<bool> {
         return Ok(false);
     }
     let Some(node) = answer(Api::<Node>::all(own.client.clone()).get_opt(name)).await? else {
-        // `arcus node remove` has cleaned a node that is no longer in the cluster file.
-        return Ok(own.config.member(name).is_some());
+        // A node that was removed may only be cut off.
+        return Ok(true);
     };
-    let volume = own.cache.volumes.get(&ObjectRef::new(volume_of(one)));
-    let handle = volume.and_then(|it| Some(it.spec.as_ref()?.csi.as_ref()?.volume_handle.clone()));
+    let handle =
+        volume(own, one).and_then(|it| Some(it.spec.as_ref()?.csi.as_ref()?.volume_handle.clone()));
     // The kubelet adds a volume here before it mounts it.
     let used = node.status.and_then(|status| status.volumes_in_use);
     let id = format!("kubernetes.io/csi/{DRIVER}^{}", handle.unwrap_or_default());
     Ok(used.is_some_and(|used| used.contains(&id)))
-}
-
-fn with_finalizers(one: &VolumeAttachment, finalizers: &[String]) -> Patch<serde_json::Value> {
-    Patch::Merge(json!({
-        "metadata": { "resourceVersion": one.resource_version(), "finalizers": finalizers },
-    }))
 }
 
 #[cfg(test)]
@@ -199,6 +345,44 @@ mod tests {
         });
     }
 
+    #[test]
+    fn a_node_of_release_3_whose_pods_only_read_loses_its_right_to_write() {
+        in_empty_cluster(async {
+            let claim = json!({ "namespace": "default", "name": "a" });
+            let spec =
+                json!({ "accessModes": ["ReadWriteOnce", "ReadOnlyMany"], "claimRef": claim });
+            let create = |resource, value| {
+                drop(world(|world| world.objects.create(resource, value)).unwrap())
+            };
+            create(
+                Resource::Volumes,
+                json!({ "metadata": { "name": "a" }, "spec": spec }),
+            );
+            for (node, reads) in [("k1", false), ("k2", true)] {
+                let volume = json!({ "name": "v", "persistentVolumeClaim": { "claimName": "a", "readOnly": reads } });
+                let spec = json!({ "nodeName": node, "volumes": [volume] });
+                create(
+                    Resource::Pods,
+                    json!({ "metadata": { "name": node, "namespace": "default" }, "spec": spec }),
+                );
+                let mut old = serde_json::to_value(&*attachment(node, "a", 1, true)).unwrap();
+                old["status"] = json!({ "attached": true });
+                create(Resource::Attachments, old);
+            }
+            let (client, _process) = client(0);
+            let own = Controller::new(Box::leak(Box::new(Config::example("k1"))), client);
+            own.cache.filled().await;
+            for _ in 0..3 {
+                reconcile(&own).await.unwrap();
+                tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+            }
+            assert_eq!(
+                holders(&own),
+                [("k1".into(), ["10.99.0.11".parse().unwrap()].into())].into()
+            );
+        });
+    }
+
     fn patch(resource: Resource, name: &str, patch: serde_json::Value) {
         world(|world| world.objects.patch(resource, name, patch)).unwrap();
     }
@@ -236,7 +420,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_kubernetes_does_not_list_may_write() {
+    fn a_node_that_kubernetes_does_not_list_may_write() {
         with_stale_cache(async |own| {
             world(|world| world.objects.remove(Resource::Nodes, "k2")).unwrap();
             assert!(

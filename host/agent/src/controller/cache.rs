@@ -1,5 +1,6 @@
 //! Copies of the objects that the controller needs, kept current by watches. Pods are too many: they are listed by node.
 
+use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +16,8 @@ use kube::runtime::{WatchStreamExt as _, watcher};
 use kube::{Api, Client, Resource};
 use serde::de::DeserializeOwned;
 
-use crate::state::{self, NAMESPACE, Report, STATE, State};
+use crate::config::Config;
+use crate::state::{self, Lost, NAMESPACE, Report, STATE, State};
 
 /// Objects in one answer of the API. Small pages keep the memory low.
 const PAGE: u32 = 100;
@@ -79,6 +81,13 @@ impl Cache {
     /// The last report of a node, however old.
     pub fn report(&self, node: &str) -> Option<Report> {
         Report::of(&*self.lease(node)?)
+    }
+
+    /// The nodes that report the present fence of this one.
+    pub fn enforcers(&self, config: &Config, node: &str, lost: &Lost) -> BTreeSet<String> {
+        let (names, id) = (config.nodes.iter().map(|it| &it.name), lost.id(node));
+        let enforces = |name: &&String| self.report(name).is_some_and(|it| it.fences.contains(&id));
+        names.filter(enforces).cloned().collect()
     }
 
     pub fn state(&self) -> anyhow::Result<State> {

@@ -17,7 +17,7 @@ use super::detector::ROUNDS;
 use super::nodes::{self, Marks};
 use super::phases::{self, Facts};
 use super::pods::{self, Leaves, Placed};
-use super::{Controller, attachments, now};
+use super::{Controller, attachments, now, removed};
 use crate::client::answer;
 use crate::config::{Config, Member};
 use crate::state::{FORMAT, Lost, Phase, Report, STATE, State};
@@ -31,7 +31,7 @@ struct Round<'a> {
     node: Option<Arc<Node>>,
     report: Report,
     facts: Facts,
-    /// Listed only if it is lost or paused.
+    /// Listed only if it is lost, not Ready or paused.
     pods: Vec<Placed>,
     lost: Option<Lost>,
 }
@@ -42,12 +42,13 @@ pub async fn reconcile(own: &Controller) -> Result<()> {
     let before = State::of(&map)?.lost;
     let mut rounds = Vec::new();
     for member in own.config.pod_nodes() {
-        let mut round = Round::observe(own, member, before.get(&member.name)).await?;
+        let mut round = Round::observe(own, member, &before).await?;
         round.decide(own.config, now());
         rounds.push(round);
     }
     let named = |round: &Round<'_>| Some((round.member.name.clone(), round.lost.clone()?));
-    let after: BTreeMap<String, Lost> = rounds.iter().filter_map(named).collect();
+    let mut after = removed::decide(own, &before);
+    after.extend(rounds.iter().filter_map(named));
     if !(before.is_empty() && after.is_empty()) {
         let data = map.data.get_or_insert_default();
         data.insert("format".into(), FORMAT.to_string());
@@ -92,33 +93,44 @@ fn may_declare(own: &Controller) -> bool {
 }
 
 impl<'a> Round<'a> {
-    async fn observe(own: &Controller, member: &'a Member, lost: Option<&Lost>) -> Result<Self> {
+    async fn observe(
+        own: &Controller,
+        member: &'a Member,
+        all_lost: &BTreeMap<String, Lost>,
+    ) -> Result<Self> {
         let name = &member.name;
+        let lost = all_lost.get(name);
         let node = own.cache.node(name);
         let report = own.cache.report(name).unwrap_or_default();
-        let has_volumes = attachments::exist_on(own, name);
+        let has_volumes = attachments::holders(own).contains_key(name);
         let loss = loss(own, name, node.as_deref());
         let declared_off = node.as_deref().is_some_and(nodes::is_declared_off);
         let matters = node.is_some() || has_volumes;
         let begins = declared_off || loss.is_some() && matters && may_declare(own);
         let lost = lost.cloned().or_else(|| begins.then(Lost::default));
-        let pods = match lost.is_some() || report.paused {
+        let is_unready = own.config.fast_failover && node.as_deref().is_some_and(nodes::is_unready);
+        let pods = match lost.is_some() || is_unready || report.paused {
             true => pods::on(own, name).await?,
             false => Vec::new(),
         };
         let has = |leaves| pods.iter().any(|pod| pod.leaves == leaves);
-        let enforces = |server: &&Member| {
-            let both = own.cache.report(&server.name).zip(lost.as_ref());
-            both.is_some_and(|(report, lost)| report.fences.contains(&lost.id(name)))
+        let enforced_by = lost
+            .as_ref()
+            .map(|lost| own.cache.enforcers(own.config, name, lost));
+        let enforced_by = enforced_by.unwrap_or_default();
+        let runs = |server: &&String| {
+            own.config.is_server(server)
+                && !own.detector.is_silent(server)
+                && !all_lost.contains_key(*server)
         };
-        let servers = own.config.nodes.iter().filter(enforces);
         let is_ready = node.as_deref().and_then(nodes::readiness) == Some("True");
         let facts = Facts {
             loss,
             declared_off,
             needs_fence: has_volumes || has(Leaves::AfterFence),
             has_foreign_volumes: has(Leaves::AfterOperator),
-            enforced_by: servers.map(|server| server.name.clone()).collect(),
+            refused_by: enforced_by.iter().filter(runs).cloned().collect(),
+            enforced_by,
             has_pods: pods.iter().any(|pod| is_released(pod, declared_off)),
             is_clean: (lost.as_ref()).is_some_and(|it| report.cleaned == Some(it.cleanup_id())),
             works: is_ready && report.mounted && own.detector.reports(name),
@@ -156,7 +168,7 @@ impl<'a> Round<'a> {
             lost.addresses.insert(self.member.address);
         }
         lost.phase = phase;
-        lost.declared = facts.declared_off;
+        (lost.declared, lost.removed) = (facts.declared_off, false);
         lost.avoid = config.is_server(name) && !facts.enforced_by.contains(name);
         if phase == Phase::Fenced {
             lost.pods.extend(self.released().map(|pod| pod.uid.clone()));
@@ -230,13 +242,24 @@ impl<'a> Round<'a> {
             true => pods::mark_unready(own, &self.pods).await,
             false => Ok(()),
         };
+        let is_unready = self.node.as_deref().is_some_and(nodes::is_unready);
+        let held = match is_unready && own.config.fast_failover {
+            true => pods::hold(own, self.pods.iter().filter(|pod| !leaves(pod))).await,
+            false => Ok(()),
+        };
         if let Some(node) = &self.node {
             nodes::mark(own, node, &marks).await?;
+            if is_fenced && is_lost && !marks.out_of_service {
+                nodes::release_volumes(own, node).await?;
+            }
             if leaving.iter().any(|pod| pod.tolerates_all) {
                 nodes::occupy(own, &self.member.name).await?;
             }
         }
-        pods::delete(own, &leaving, is_fenced).await.and(unready)
+        pods::delete(own, &leaving, is_fenced)
+            .await
+            .and(unready)
+            .and(held)
     }
 }
 

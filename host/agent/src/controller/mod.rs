@@ -1,5 +1,6 @@
 //! The controller: runs without privileges on each control plane. The elected one decides.
 
+mod access;
 mod addresses;
 mod attachments;
 mod cache;
@@ -13,6 +14,7 @@ mod phases;
 mod pods;
 #[cfg(test)]
 mod released;
+mod removed;
 mod volumes;
 
 use std::time::Duration;
@@ -82,6 +84,7 @@ impl Controller {
             self.detector.run(self.config, &self.cache, connects),
             self.lead("failover", 4 * TICK, failover::reconcile),
             self.lead("attachments", TICK, attachments::reconcile),
+            self.lead("readers", 8 * TICK, attachments::reconcile_readers),
             self.lead("volumes", 2 * TICK, volumes::reconcile),
             self.lead("addresses", 2 * TICK, addresses::reconcile),
         );

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::Controller;
 use crate::client::{answer, done};
-use crate::state::NAMESPACE;
+use crate::state::{DRIVER, NAMESPACE};
 
 /// Its value says why: `lost` or `migration`.
 const UNAVAILABLE: &str = "arcus/unavailable";
@@ -44,6 +44,33 @@ pub fn is_declared_off(node: &Node) -> bool {
 pub fn readiness(node: &Node) -> Option<&str> {
     let mut all = node.status.as_ref()?.conditions.iter().flatten();
     Some(&all.find(|condition| condition.type_ == "Ready")?.status)
+}
+
+/// Whether Kubernetes will evict its pods.
+pub fn is_unready(node: &Node) -> bool {
+    readiness(node).is_some_and(|it| it != "True")
+}
+
+/// Lets Kubernetes detach the agent's volumes from a fenced node, and no others.
+pub async fn release_volumes(own: &Controller, node: &Node) -> Result<()> {
+    let used = node
+        .status
+        .as_ref()
+        .and_then(|it| it.volumes_in_use.as_deref());
+    let (used, prefix) = (
+        used.unwrap_or_default(),
+        format!("kubernetes.io/csi/{DRIVER}^"),
+    );
+    let others = Vec::from_iter(used.iter().filter(|it| !it.starts_with(&prefix)));
+    if others.len() == used.len() {
+        return Ok(());
+    }
+    let patch = Patch::Merge(json!({
+        "metadata": { "resourceVersion": node.resource_version() },
+        "status": { "volumesInUse": others },
+    }));
+    let nodes = Api::<Node>::all(own.client.clone());
+    done(nodes.patch_status(&node.name_any(), &PatchParams::default(), &patch)).await
 }
 
 /// Sets and removes the agent's taints. Fails if the node has changed in between.

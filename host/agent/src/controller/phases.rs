@@ -18,6 +18,8 @@ pub struct Facts {
     pub has_foreign_volumes: bool,
     /// Servers that enforce its present fence.
     pub enforced_by: BTreeSet<String>,
+    /// Those of them that still run, and so can be expected to lift it.
+    pub refused_by: Vec<String>,
     /// It has pods that a fence releases.
     pub has_pods: bool,
     /// Its agent has ended all deleted pods and the old mount.
@@ -37,13 +39,13 @@ pub fn next(phase: Phase, facts: &Facts, fence: Option<&Fence>) -> Option<Phase>
         Phase::Lost if facts.needs_fence && fence.is_some() => Phase::Fencing,
         Phase::Fenced if facts.is_clean && !facts.has_pods && !is_lost => Phase::Rejoining,
         Phase::Rejoining if is_lost || facts.declared_off => Phase::Lost,
-        Phase::Rejoining if facts.works => return None,
+        Phase::Rejoining if facts.works && facts.refused_by.is_empty() => return None,
         phase => phase,
     })
 }
 
 /// Whether so many servers refuse the node that it can write nowhere.
-fn holds(fence: Option<&Fence>, enforced_by: &BTreeSet<String>) -> bool {
+pub fn holds(fence: Option<&Fence>, enforced_by: &BTreeSet<String>) -> bool {
     fence.is_some_and(|fence| {
         fence.groups.iter().all(|group| {
             let confirmed = group.nodes.iter().filter(|it| enforced_by.contains(*it));
@@ -75,6 +77,12 @@ pub fn waits(name: &str, lost: &Lost, facts: &Facts, fence: Option<&Fence>) -> S
             "it answers again, and must end its old pods and its old mount".into()
         }
         Phase::Lost | Phase::Fenced => "it rejoins by itself when it answers again".into(),
+        Phase::Rejoining if !facts.refused_by.is_empty() => {
+            format!(
+                "the agent on {} must lift its fence",
+                facts.refused_by.join(", ")
+            )
+        }
         Phase::Rejoining => "it must mount the shared directory, and become Ready".into(),
     }
 }

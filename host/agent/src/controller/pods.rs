@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use futures::{StreamExt as _, TryStreamExt as _};
-use k8s_openapi::api::core::v1::{PersistentVolume, Pod, Volume};
+use k8s_openapi::api::core::v1::{PersistentVolume, Pod, Toleration, Volume};
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, Preconditions};
 use kube::runtime::reflector::ObjectRef;
 use kube::{Api, ResourceExt as _};
@@ -16,6 +16,19 @@ use crate::state::{DRIVER, NAMESPACE};
 
 /// Requests at the same time.
 const PARALLEL: usize = 8;
+/// The taints for which Kubernetes evicts pods after five minutes, although their containers may still run.
+const EVICTING: [&str; 2] = [
+    "node.kubernetes.io/unreachable",
+    "node.kubernetes.io/not-ready",
+];
+
+/// Kinds of inline volumes that outlive their node.
+const FILE_SERVERS: [&str; 5] = ["azureFile", "cephfs", "glusterfs", "nfs", "quobyte"];
+#[rustfmt::skip]
+const DISKS: [&str; 13] = [
+    "awsElasticBlockStore", "azureDisk", "cinder", "fc", "flexVolume", "gcePersistentDisk", "iscsi",
+    "photonPersistentDisk", "portworxVolume", "rbd", "scaleIO", "storageos", "vsphereVolume",
+];
 
 /// When a pod of a lost node is deleted, so that its controller replaces it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,10 +50,14 @@ enum Storage {
     Shared {
         exclusive: bool,
     },
+    /// A path in the shared directory. It has no attachment, so nothing but a fence keeps a second writer away.
+    HostPath,
     /// On the node's own disk.
     Local,
-    /// Of another driver, for one node.
-    Foreign,
+    /// Of another driver or server.
+    Foreign {
+        exclusive: bool,
+    },
 }
 
 /// What the controller needs of a pod.
@@ -54,15 +71,24 @@ pub struct Placed {
     pub tolerates_all: bool,
     pub is_ready: bool,
     pub is_deleted: bool,
+    /// The tolerations that would keep Kubernetes from replacing it before its fence. `None`: it needs no others.
+    hold: Option<Vec<Toleration>>,
 }
 
 /// The pods of a node that have not ended.
-pub async fn on(own: &Controller, node: &str) -> Result<Vec<Placed>> {
+pub async fn list(own: &Controller, node: &str) -> Result<Vec<Pod>> {
     let selector = format!(
         "spec.nodeName={node},status.phase!=Succeeded,status.phase!=Failed,metadata.namespace!={NAMESPACE}"
     );
     let pods = Api::<Pod>::all(own.client.clone());
-    let pods = answer(pods.list(&ListParams::default().fields(&selector))).await?;
+    Ok(answer(pods.list(&ListParams::default().fields(&selector)))
+        .await?
+        .items)
+}
+
+/// The same, with the rules for each.
+pub async fn on(own: &Controller, node: &str) -> Result<Vec<Placed>> {
+    let pods = list(own, node).await?;
     let placed = |pod: &Pod| {
         let volumes = pod
             .spec
@@ -77,16 +103,23 @@ pub async fn on(own: &Controller, node: &str) -> Result<Vec<Placed>> {
 fn place(pod: &Pod, storage: &[Storage]) -> Placed {
     let uses_shared = storage
         .iter()
-        .any(|it| matches!(it, Storage::Shared { .. }));
+        .any(|it| matches!(it, Storage::Shared { .. } | Storage::HostPath));
+    let has_host_path = storage.contains(&Storage::HostPath);
     let mut owners = pod.owner_references().iter();
     let owner = owners.find(|owner| owner.controller == Some(true));
     let leaves = match owner.map(|owner| owner.kind.as_str()) {
         Some("DaemonSet") if uses_shared => Leaves::WithMount,
         None | Some("DaemonSet" | "Node") => Leaves::Never,
-        _ if storage.contains(&Storage::Foreign) => Leaves::AfterOperator,
+        _ if storage.contains(&Storage::Foreign { exclusive: true }) => Leaves::AfterOperator,
+        // Its replacement has the same identity, and the same files.
+        Some("StatefulSet") if storage.contains(&Storage::Foreign { exclusive: false }) => {
+            Leaves::AfterOperator
+        }
         _ if storage.contains(&Storage::Local) && uses_shared => Leaves::WithMount,
         _ if storage.contains(&Storage::Local) => Leaves::Never,
-        _ if storage.contains(&Storage::Shared { exclusive: true }) => Leaves::AfterFence,
+        _ if has_host_path || storage.contains(&Storage::Shared { exclusive: true }) => {
+            Leaves::AfterFence
+        }
         Some("StatefulSet") => Leaves::AfterFence,
         Some(_) => Leaves::AtOnce,
     };
@@ -107,7 +140,57 @@ fn place(pod: &Pod, storage: &[Storage]) -> Placed {
         tolerates_all: tolerations.any(|it| it.key.as_deref().is_none_or(str::is_empty)),
         is_ready: conditions.any(|it| it.type_ == "Ready" && it.status == "True"),
         is_deleted: pod.metadata.deletion_timestamp.is_some(),
+        hold: has_host_path
+            .then(|| for_ever(pod))
+            .flatten()
+            .filter(|_| leaves != Leaves::Never),
     }
+}
+
+/// The tolerations of the pod, without a time limit for a node that is not Ready. `None`: it has these already.
+fn for_ever(pod: &Pod) -> Option<Vec<Toleration>> {
+    let old = pod.spec.as_ref()?.tolerations.clone().unwrap_or_default();
+    let mut new = old.clone();
+    for taint in EVICTING {
+        let applies = |it: &Toleration| {
+            it.key
+                .as_deref()
+                .is_none_or(|key| ["", taint].contains(&key))
+                && it
+                    .effect
+                    .as_deref()
+                    .is_none_or(|effect| ["", "NoExecute"].contains(&effect))
+        };
+        new.iter_mut()
+            .filter(|it| applies(it))
+            .for_each(|it| it.toleration_seconds = None);
+        if !new.iter().any(applies) {
+            new.push(Toleration {
+                key: Some(taint.into()),
+                operator: Some("Exists".into()),
+                effect: Some("NoExecute".into()),
+                ..Toleration::default()
+            });
+        }
+    }
+    (new != old).then_some(new)
+}
+
+/// The name of the claim behind a volume of the pod.
+pub fn claim_of(pod: &Pod, volume: &Volume) -> Option<String> {
+    match (&volume.persistent_volume_claim, &volume.ephemeral) {
+        (Some(claim), _) => Some(claim.claim_name.clone()),
+        (None, Some(_)) => Some(format!("{}-{}", pod.name_any(), volume.name)),
+        (None, None) => None,
+    }
+}
+
+/// A server or disk that the pod names itself, and may write to.
+fn inline(volume: &Volume) -> Option<Storage> {
+    let fields = serde_json::to_value(volume).ok()?;
+    let writes = |kind: &&str| fields[*kind].is_object() && fields[*kind]["readOnly"] != true;
+    let exclusive = DISKS.iter().any(writes);
+    (exclusive || FILE_SERVERS.iter().any(writes)).then_some(Storage::Foreign { exclusive })
 }
 
 /// `None`: the volume does not matter for a failover.
@@ -117,27 +200,29 @@ fn storage(own: &Controller, pod: &Pod, volume: &Volume) -> Option<Storage> {
         shared.is_some_and(|shared| leads_into(Path::new(path), shared))
     };
     if let Some(host) = &volume.host_path {
-        return is_shared(&host.path).then_some(Storage::Shared { exclusive: true });
+        return is_shared(&host.path).then_some(Storage::HostPath);
     }
-    let name = match (&volume.persistent_volume_claim, &volume.ephemeral) {
-        (Some(claim), _) => claim.claim_name.clone(),
-        (None, Some(_)) => format!("{}-{}", pod.name_any(), volume.name),
-        (None, None) => return None,
+    let Some(name) = claim_of(pod, volume) else {
+        return inline(volume);
     };
     let claim = ObjectRef::new(&name).within(&pod.namespace().unwrap_or_default());
     let spec = own.cache.claims.get(&claim).and_then(|it| it.spec.clone());
     let bound = spec.as_ref().and_then(|spec| spec.volume_name.as_deref());
     let Some(bound) = bound.and_then(|name| own.cache.volumes.get(&ObjectRef::new(name))) else {
-        // Unknown, so it waits.
-        return Some(Storage::Foreign);
+        // A pod whose claim is missing has never started. For any other one the volume is unknown, so it waits.
+        let phase = pod.status.as_ref().and_then(|it| it.phase.as_deref());
+        return Some(match phase.is_none_or(|it| it == "Pending") {
+            true => Storage::Shared { exclusive: true },
+            false => Storage::Foreign { exclusive: true },
+        });
     };
     let mut modes = spec.iter().flat_map(|it| it.access_modes.iter().flatten());
     let exclusive = !modes.any(|mode| mode == "ReadWriteMany");
     match path_of(&bound) {
         _ if is_ours(&bound) => Some(Storage::Shared { exclusive }),
-        Some(path) if is_shared(path) => Some(Storage::Shared { exclusive }),
+        Some(path) if is_shared(path) => Some(Storage::HostPath),
         Some(_) => Some(Storage::Local),
-        None => exclusive.then_some(Storage::Foreign),
+        None => Some(Storage::Foreign { exclusive }),
     }
 }
 
@@ -178,6 +263,23 @@ pub async fn mark_unready(own: &Controller, pods: &[Placed]) -> Result<()> {
         done(api.patch_status(&pod.name, &PatchParams::default(), &patch)).await
     };
     each(pods.iter().filter(|pod| pod.is_ready), mark).await
+}
+
+/// Keeps Kubernetes from evicting those of these pods whose replacement would not wait for a fence.
+pub async fn hold<'a>(own: &Controller, pods: impl Iterator<Item = &'a Placed>) -> Result<()> {
+    let hold = async |pod: &Placed| {
+        let patch = json!({ "metadata": { "uid": pod.uid }, "spec": { "tolerations": pod.hold } });
+        done(
+            pod.api(own)
+                .patch(&pod.name, &PatchParams::default(), &Patch::Merge(patch)),
+        )
+        .await
+    };
+    each(
+        pods.filter(|pod| pod.hold.is_some() && !pod.is_deleted),
+        hold,
+    )
+    .await
 }
 
 /// Deletes pods. `force`: without waiting for their kubelet.
@@ -233,18 +335,23 @@ mod tests {
     #[test]
     fn only_pods_without_exclusive_state_leave_before_a_fence() {
         let [once, many] = [true, false].map(|exclusive| Storage::Shared { exclusive });
+        let [disk, server] = [true, false].map(|exclusive| Storage::Foreign { exclusive });
         for (owner, storage, wanted) in [
             (Some("ReplicaSet"), vec![], Leaves::AtOnce),
             (Some("ReplicaSet"), vec![many], Leaves::AtOnce),
             (Some("ReplicaSet"), vec![many, once], Leaves::AfterFence),
             (Some("Job"), vec![once], Leaves::AfterFence),
             (Some("StatefulSet"), vec![], Leaves::AfterFence),
-            (
-                Some("StatefulSet"),
-                vec![once, Storage::Foreign],
-                Leaves::AfterOperator,
-            ),
+            (Some("StatefulSet"), vec![once, disk], Leaves::AfterOperator),
             (Some("StatefulSet"), vec![Storage::Local], Leaves::Never),
+            (Some("StatefulSet"), vec![server], Leaves::AfterOperator),
+            (Some("ReplicaSet"), vec![server], Leaves::AtOnce),
+            (Some("ReplicaSet"), vec![disk], Leaves::AfterOperator),
+            (
+                Some("ReplicaSet"),
+                vec![Storage::HostPath],
+                Leaves::AfterFence,
+            ),
             (Some("DaemonSet"), vec![], Leaves::Never),
             (Some("DaemonSet"), vec![many], Leaves::WithMount),
             (Some("Node"), vec![once], Leaves::Never),
@@ -257,6 +364,25 @@ mod tests {
             let placed = place(&serde_json::from_value(pod).unwrap(), &storage);
             assert_eq!(placed.leaves, wanted, "{owner:?} {storage:?}");
         }
+    }
+
+    #[test]
+    fn a_held_pod_keeps_its_other_tolerations() {
+        let toleration = |key, seconds: Option<u32>| json!({ "key": key, "effect": "NoExecute", "tolerationSeconds": seconds });
+        let pod = |seconds| -> Pod {
+            let all = [
+                toleration("other", Some(5)),
+                toleration(EVICTING[0], seconds),
+                toleration(EVICTING[1], seconds),
+            ];
+            serde_json::from_value(json!({ "spec": { "containers": [], "tolerations": all } }))
+                .unwrap()
+        };
+        assert_eq!(
+            for_ever(&pod(Some(300))),
+            pod(None).spec.unwrap().tolerations
+        );
+        assert_eq!(for_ever(&pod(None)), None);
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! Creates a volume for each claim of the agent's storage classes. When it is deleted, a node moves its files away.
+//! Creates a volume for each claim of the agent's storage classes. A node creates its folder, once, and moves it away
+//! when the volume is deleted.
 
 use std::collections::BTreeMap;
 
@@ -12,17 +13,21 @@ use serde_json::json;
 
 use super::{Controller, attachments, pods};
 use crate::client::{answer, done};
-use crate::state::{DRIVER, STATE};
+use crate::state::{DRIVER, Report, STATE, State};
 
 /// Characters of a claim's name in that of its folder. File names have at most 255.
 const NAME_LIMIT: usize = 120;
+/// Annotation of a volume that has had its folder. It never gets another one, so no pod starts on an empty folder.
+const CREATED: &str = "arcus/folder-created";
 
 pub async fn reconcile(own: &Controller) -> Result<()> {
     let mut result = Ok(());
     for claim in own.cache.claims.state() {
         result = result.and(create(own, &claim).await);
     }
-    result.and(delete_released(own).await)
+    result
+        .and(create_folders(own).await)
+        .and(delete_released(own).await)
 }
 
 async fn create(own: &Controller, claim: &PersistentVolumeClaim) -> Result<()> {
@@ -92,17 +97,70 @@ fn released(volume: &PersistentVolume) -> Option<&str> {
     is_over.then_some(&spec.csi.as_ref()?.volume_handle)
 }
 
+pub fn has_folder(volume: &PersistentVolume) -> bool {
+    volume.annotations().contains_key(CREATED)
+}
+
+/// A node that can use the shared directory, with its report.
+fn helper(own: &Controller, state: &State) -> Option<(&'static String, Report)> {
+    own.config
+        .pod_nodes()
+        .map(|member| &member.name)
+        .find_map(|name| {
+            let report = own.cache.report(name)?;
+            let works = report.mounted && !report.paused && own.detector.reports(name);
+            (works && !state.lost.contains_key(name)).then_some((name, report))
+        })
+}
+
+/// Stores under `key` which node works on which folder.
+async fn ask(
+    own: &Controller,
+    key: &str,
+    asked: &BTreeMap<String, String>,
+    wanted: &BTreeMap<String, String>,
+) -> Result<()> {
+    if wanted != asked {
+        let patch = Patch::Merge(json!({ "data": { key: serde_json::to_string(wanted)? } }));
+        let maps = Api::<ConfigMap>::default_namespaced(own.client.clone());
+        answer(maps.patch(STATE, &PatchParams::default(), &patch)).await?;
+    }
+    Ok(())
+}
+
+/// Asks one node to create the folders of new volumes, and marks each volume when that is done.
+async fn create_folders(own: &Controller) -> Result<()> {
+    let state = own.cache.state()?;
+    let is_new =
+        |it: &PersistentVolume| pods::is_ours(it) && !has_folder(it) && released(it).is_none();
+    let (volumes, mut wanted) = (own.cache.volumes.state_filter(is_new), BTreeMap::new());
+    let node = (!volumes.is_empty()).then(|| helper(own, &state)).flatten();
+    for volume in &volumes {
+        let (name, csi) = (
+            volume.name_any(),
+            volume.spec.as_ref().and_then(|it| it.csi.as_ref()),
+        );
+        let (Some(csi), Some((node, report))) = (csi, &node) else {
+            continue;
+        };
+        // Release 3 created the folder when a pod first used it.
+        if report.created.contains(&csi.volume_handle) || attachments::is_used(own, &name) {
+            let patch = Patch::Merge(json!({ "metadata": { "annotations": { CREATED: "true" } } }));
+            let api = Api::<PersistentVolume>::all(own.client.clone());
+            done(api.patch(&name, &PatchParams::default(), &patch)).await?;
+        } else {
+            wanted.insert(csi.volume_handle.clone(), (*node).clone());
+        }
+    }
+    ask(own, "new", &state.new, &wanted).await
+}
+
 /// Asks one node to move the folders away, and deletes each volume when that is done.
 async fn delete_released(own: &Controller) -> Result<()> {
     let state = own.cache.state()?;
     let volumes = own.cache.volumes.state_filter(|it| released(it).is_some());
     let mut wanted = BTreeMap::new();
-    let usable = own.config.pod_nodes().filter(|_| !volumes.is_empty());
-    let node = usable.map(|member| &member.name).find_map(|name| {
-        let report = own.cache.report(name)?;
-        let works = report.mounted && !report.paused && own.detector.reports(name);
-        (works && !state.lost.contains_key(name)).then_some((name, report))
-    });
+    let node = (!volumes.is_empty()).then(|| helper(own, &state)).flatten();
     for volume in &volumes {
         let (Some(folder), Some((node, report))) = (released(volume), &node) else {
             continue;
@@ -117,12 +175,7 @@ async fn delete_released(own: &Controller) -> Result<()> {
         }
         wanted.insert(folder.to_owned(), (*node).clone());
     }
-    if wanted != state.deleted {
-        let patch = Patch::Merge(json!({ "data": { "deleted": serde_json::to_string(&wanted)? } }));
-        let maps = Api::<ConfigMap>::default_namespaced(own.client.clone());
-        answer(maps.patch(STATE, &PatchParams::default(), &patch)).await?;
-    }
-    Ok(())
+    ask(own, "deleted", &state.deleted, &wanted).await
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Mounts volumes for the kubelet, as a CSI driver. It has six short calls of gRPC on one socket, so it needs no
 //! generated code. Field numbers: `csi.proto` of CSI 1.0, and `pluginregistration/v1/api.proto` of the kubelet.
 
+use std::collections::HashMap;
 use std::convert::Infallible;
 use std::fs;
 use std::io::ErrorKind;
@@ -24,7 +25,7 @@ use super::mount::Mount;
 use super::{KUBELET, folders, kernel, recovery};
 use crate::config::Config;
 use crate::repeat;
-use crate::state::DRIVER;
+use crate::state::{ALL_PODS, DRIVER, READERS};
 
 /// The kubelet sends the socket's path, percent-encoded, as the HTTP authority. That is valid only before an `@`.
 const SOCKET: &str = "plugins_registry/volumes@arcus.sock";
@@ -62,6 +63,9 @@ struct NodeInfo {
 struct Publish {
     #[prost(string, tag = "1")]
     volume: String,
+    /// The metadata of the attachment.
+    #[prost(map = "string, string", tag = "2")]
+    context: HashMap<String, String>,
     #[prost(string, tag = "4")]
     target: String,
     #[prost(bool, tag = "6")]
@@ -189,7 +193,14 @@ fn target(path: &str) -> Result<PathBuf> {
 
 fn publish(mount: &Mount, request: &Publish) -> Result<()> {
     let target = target(&request.target)?;
+    let readers = request.context.get(READERS).filter(|it| !it.is_empty());
     if kernel::mount_at(&target).is_none() {
+        let is_this_pod =
+            |id: &str| id == ALL_PODS || request.target.contains(&format!("/pods/{id}/"));
+        ensure!(
+            request.read_only || readers.is_none_or(|ids| ids.split(',').any(is_this_pod)),
+            "this node may only read the volume; the pod waits until no other node writes to it"
+        );
         let folder = folders::open(mount.usable()?, &request.volume)?;
         fs::create_dir_all(&target)?;
         mount_bind(&folder, &target)
@@ -200,7 +211,7 @@ fn publish(mount: &Mount, request: &Publish) -> Result<()> {
             return Err(why);
         }
     }
-    if request.read_only {
+    if request.read_only || readers.is_some() {
         mount_remount(&target, MountFlags::BIND | MountFlags::RDONLY, "")?;
     }
     Ok(())

@@ -1,124 +1,234 @@
-//! Enforces fences with a table of nftables: a server of the storage refuses connections from a fenced node.
+//! Enforces fences twice: a table of nftables refuses connections from a fenced node, and so does the storage itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::io::Write as _;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 
 use super::FOLDER;
 use super::machine::Machine;
-use crate::config::Config;
+use crate::config::{Config, Group};
 use crate::state::{Lost, Phase};
 
 const TABLE: &str = "inet arcus_fence";
-/// A reload of the firewall can remove the table. It is back after this time.
+/// A reload of the firewall can remove the rules. They are back after this time.
 pub const GUARD: Duration = Duration::from_millis(250);
+
+type ByNode = BTreeMap<String, Lost>;
 
 /// The fences that this node knows. They are on its disk, so that they hold after a reboot without the API.
 pub struct Fences {
     config: &'static Config,
     machine: &'static dyn Machine,
-    /// Held while the rules and the file change.
-    changing: Mutex<()>,
-    /// Those that are in the kernel and on the disk, by node.
-    known: Mutex<BTreeMap<String, Lost>>,
+    /// Held while the rules, the storage and the file change.
+    applied: Mutex<Applied>,
+    /// Those that the kernel must have.
+    known: Mutex<ByNode>,
+    /// The ids of those that are also in the storage and on the disk.
+    confirmed: Mutex<BTreeSet<String>>,
+}
+
+#[derive(Default)]
+struct Applied {
+    /// The last script that `nft` has accepted.
+    script: String,
+    /// Servers whose bricks this node does without.
+    avoided: BTreeSet<IpAddr>,
+    /// The last change has succeeded everywhere.
+    is_complete: bool,
 }
 
 pub fn path() -> PathBuf {
     Path::new(FOLDER).join("fences.json")
 }
 
+fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
+    value.lock().expect("a panic ends the program")
+}
+
+fn addresses(lost: &ByNode) -> BTreeSet<IpAddr> {
+    lost.values()
+        .flat_map(|it| &it.addresses)
+        .copied()
+        .collect()
+}
+
 impl Fences {
     /// Enforces what was known before this program started.
     pub fn restore(config: &'static Config, machine: &'static dyn Machine) -> Result<Self> {
-        let known = match machine.read_fences() {
+        let known: ByNode = match machine.read_fences() {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => BTreeMap::new(),
             read => serde_json::from_slice(&read?)
                 .with_context(|| format!("{} is damaged; remove it", path().display()))?,
         };
-        load(config, machine, &known)?;
-        Ok(Self {
+        let fences = Self {
             config,
             machine,
-            changing: Mutex::new(()),
-            known: Mutex::new(known),
-        })
+            applied: Mutex::default(),
+            confirmed: Mutex::new(known.iter().map(|(node, lost)| lost.id(node)).collect()),
+            known: Mutex::new(known.clone()),
+        };
+        fences.load(&mut lock(&fences.applied), &known)?;
+        Ok(fences)
     }
 
     /// Enforces the fences of these nodes, and no others.
-    pub fn set(&self, mut lost: BTreeMap<String, Lost>) -> Result<()> {
+    pub fn set(&self, mut lost: ByNode) -> Result<()> {
         lost.retain(|_, lost| lost.is_blocked());
-        if *self.known() != lost {
-            let _changing = self.changing.lock();
-            load(self.config, self.machine, &lost)?;
-            self.machine.store_fences(&serde_json::to_vec(&lost)?)?;
-            *self.known() = lost;
+        let mut applied = lock(&self.applied);
+        let old = lock(&self.known).clone();
+        if old == lost && applied.is_complete {
+            return Ok(());
         }
-        Ok(())
+        applied.is_complete = false;
+        // A client that the storage refuses can end. So the rules come first, and go last.
+        let (before, after) = (addresses(&old), addresses(&lost));
+        let lifted = match before.is_subset(&after) {
+            true => Ok(()),
+            false => self.refuse(&(&before & &after)),
+        };
+        if lifted.is_err() {
+            lost = old.into_iter().chain(lost).collect();
+        }
+        let ids = BTreeSet::from_iter(lost.iter().map(|(node, lost)| lost.id(node)));
+        lock(&self.confirmed).retain(|id| ids.contains(id));
+        lock(&self.known).clone_from(&lost);
+        self.choose_avoided(&mut applied, &lost);
+        self.load(&mut applied, &lost)?;
+        // A server that has started in between may have accepted a connection.
+        self.load(&mut applied, &lost)?;
+        self.refuse(&addresses(&lost))?;
+        self.machine.store_fences(&serde_json::to_vec(&lost)?)?;
+        *lock(&self.confirmed) = ids;
+        applied.is_complete = lifted.is_ok();
+        lifted
     }
 
     /// The ids of the enforced fences.
     pub fn enforced(&self) -> BTreeSet<String> {
-        let known = self.known();
-        known.iter().map(|(node, lost)| lost.id(node)).collect()
+        lock(&self.confirmed).clone()
     }
 
     /// Since when this node itself is lost, if it is fenced.
     pub fn own(&self) -> Option<String> {
-        let known = self.known();
+        let known = lock(&self.known);
         let own = known.get(&self.config.own)?;
         (own.phase == Phase::Fenced).then(|| own.since.clone())
     }
 
-    /// Puts the rules back whenever others have removed them.
+    /// Puts the fences back whenever others have removed them.
     pub fn guard(&self) {
-        loop {
+        let mut last = None;
+        for round in 0.. {
             std::thread::sleep(GUARD);
-            self.reload_if_missing();
-        }
-    }
-
-    /// One round of [`Self::guard`].
-    pub fn reload_if_missing(&self) {
-        let _changing = self.changing.lock();
-        let known = self.known().clone();
-        let is_needed = !known.is_empty() && self.config.fence.is_some();
-        if is_needed && self.machine.nft(&format!("list table {TABLE}\n")).is_err() {
-            match load(self.config, self.machine, &known) {
-                Ok(()) => eprintln!("the rules of the fence were missing, and are back"),
-                Err(error) => eprintln!("{error:#}"),
+            let error = self.repair(round).err().map(|error| format!("{error:#}"));
+            if let Some(error) = error.filter(|error| last.as_ref() != Some(error)) {
+                eprintln!("{error}");
+                last = Some(error);
             }
         }
     }
 
-    fn known(&self) -> MutexGuard<'_, BTreeMap<String, Lost>> {
-        self.known.lock().expect("a panic ends the program")
+    /// One round of [`Self::guard`].
+    pub fn repair(&self, round: u64) -> Result<()> {
+        let mut applied = lock(&self.applied);
+        let known = lock(&self.known).clone();
+        // The fence of a removed node stays for ever, and must not keep the machine busy.
+        let is_urgent = known.values().any(|it| !it.removed);
+        let is_slow_round = round.is_multiple_of(8);
+        if known.is_empty() || !is_urgent && !is_slow_round {
+            return Ok(());
+        }
+        if round.is_multiple_of(4) {
+            self.choose_avoided(&mut applied, &known);
+        }
+        self.load(&mut applied, &known)?;
+        match is_slow_round {
+            true => self.refuse(&addresses(&known)),
+            false => Ok(()),
+        }
     }
-}
 
-/// Replaces the rules in one transaction.
-fn load(config: &Config, machine: &dyn Machine, lost: &BTreeMap<String, Lost>) -> Result<()> {
-    if config.fence.is_none() {
-        return Ok(());
+    fn refuse(&self, addresses: &BTreeSet<IpAddr>) -> Result<()> {
+        match self.config.is_server(&self.config.own) {
+            true => self.machine.refuse(addresses),
+            false => Ok(()),
+        }
     }
-    let before = machine.listening()?;
-    machine.nft(&rules(config, lost, &before))?;
-    // A server that has started in between may have accepted a connection.
-    let after = machine.listening()?;
-    if !lost.is_empty() && !after.is_subset(&before) {
-        machine.nft(&rules(config, lost, &after))?;
+
+    /// This node avoids the brick of a lost one only while it is connected to enough others to keep its quorum.
+    fn choose_avoided(&self, applied: &mut Applied, lost: &ByNode) {
+        applied.avoided.clear();
+        let Some(fence) = self
+            .config
+            .fence
+            .as_ref()
+            .filter(|_| lost.values().any(|it| it.avoid))
+        else {
+            return;
+        };
+        let connected = self.machine.connected(&fence.ports).unwrap_or_default();
+        let address = |name: &String| Some(self.config.member(name)?.address);
+        let serves = |name: &&String| {
+            !lost.get(*name).is_some_and(|it| it.avoid)
+                && address(name).is_some_and(|it| connected.contains(&it))
+        };
+        let has_quorum = |group: &Group| {
+            group.nodes.iter().filter(serves).count() + group.needed > group.nodes.len()
+        };
+        for (name, _) in lost.iter().filter(|(_, lost)| lost.avoid) {
+            if fence
+                .groups
+                .iter()
+                .filter(|it| it.nodes.contains(name))
+                .all(has_quorum)
+            {
+                applied.avoided.extend(address(name));
+            }
+        }
     }
-    Ok(())
+
+    /// Replaces the rules in one transaction, unless the kernel has them.
+    fn load(&self, applied: &mut Applied, lost: &ByNode) -> Result<()> {
+        if self.config.fence.is_none() {
+            return Ok(());
+        }
+        let script = rules(
+            self.config,
+            lost,
+            &self.machine.listening()?,
+            &applied.avoided,
+        );
+        let is_same = script == applied.script;
+        let count = |text: &str| text.matches("reject").count();
+        let listed = || {
+            self.machine
+                .nft(&format!("list table {TABLE}\n"))
+                .unwrap_or_default()
+        };
+        if is_same && count(&listed()) == count(&script) {
+            return Ok(());
+        }
+        self.machine.nft(&script)?;
+        if is_same {
+            eprintln!("the rules of the fence were missing, and are back");
+        }
+        applied.script = script;
+        Ok(())
+    }
 }
 
 /// `listening`: the TCP ports of this machine's programs.
-fn rules(config: &Config, lost: &BTreeMap<String, Lost>, listening: &BTreeSet<u16>) -> String {
+fn rules(
+    config: &Config,
+    lost: &ByNode,
+    listening: &BTreeSet<u16>,
+    avoided: &BTreeSet<IpAddr>,
+) -> String {
     let mut text = format!("table {TABLE}\ndelete table {TABLE}\n");
     let Some(fence) = config.fence.as_ref().filter(|_| !lost.is_empty()) else {
         return text;
@@ -145,7 +255,10 @@ fn rules(config: &Config, lost: &BTreeMap<String, Lost>, listening: &BTreeSet<u1
                 let _ = writeln!(input, "{from} {port} {refuse}");
             }
         }
-        if let Some(server) = config.member(name).filter(|_| lost.avoid) {
+        if let Some(server) = config
+            .member(name)
+            .filter(|it| avoided.contains(&it.address))
+        {
             let to = format!("{} daddr {}", family(&server.address), server.address);
             let _ = writeln!(
                 output,
@@ -163,24 +276,6 @@ fn rules(config: &Config, lost: &BTreeMap<String, Lost>, listening: &BTreeSet<u1
     text + "}\n"
 }
 
-pub fn nft(script: &str) -> Result<()> {
-    let mut child = Command::new("timeout")
-        .args(["10", "nft", "--file", "-"])
-        .stdin(Stdio::piped())
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped())
-        .spawn()
-        .context("cannot run nft")?;
-    let written = child
-        .stdin
-        .take()
-        .map(|mut it| it.write_all(script.as_bytes()));
-    let output = child.wait_with_output()?;
-    let printed = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "nft failed: {}", printed.trim());
-    Ok(written.unwrap_or(Ok(()))?)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -195,7 +290,12 @@ mod tests {
             ..Lost::default()
         };
         let (config, listening) = (Config::example("k1"), BTreeSet::from([22, 50000]));
-        let text = rules(&config, &BTreeMap::from([("k3".into(), lost)]), &listening);
+        let text = rules(
+            &config,
+            &BTreeMap::from([("k3".into(), lost)]),
+            &listening,
+            &BTreeSet::new(),
+        );
         for address in ["10.99.0.13", "10.1.0.13"] {
             assert!(text.contains(&format!("saddr {address} tcp dport 50000 reject")));
             assert!(text.contains(&format!("saddr {address} tcp dport 49152-60999 tcp flags")));
@@ -204,7 +304,7 @@ mod tests {
             !text.contains("dport 22") && !text.contains("daddr"),
             "{text}"
         );
-        assert!(!rules(&config, &BTreeMap::new(), &listening).contains("reject"));
+        assert!(!rules(&config, &BTreeMap::new(), &listening, &BTreeSet::new()).contains("reject"));
     }
 
     /// Starts the agent of k1.
@@ -223,7 +323,7 @@ mod tests {
     }
 
     fn refuses_k3() -> bool {
-        world(|world| world.refuses(0, 2))
+        world(|world| world.nodes[0].table.has_rules())
     }
 
     fn remove_table() {
@@ -258,7 +358,10 @@ mod tests {
             fences.set(k3_is(Phase::Fenced)).unwrap();
             remove_table();
             assert!(!refuses_k3());
-            fences.reload_if_missing();
+            fences.repair(1).unwrap();
+            assert!(refuses_k3());
+            world(|world| world.nodes[0].table.flush());
+            fences.repair(1).unwrap();
             assert!(refuses_k3());
             remove_table();
             assert_eq!(restore().enforced(), fences.enforced());

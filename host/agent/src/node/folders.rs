@@ -29,8 +29,20 @@ fn private(path: &Path) -> Result<()> {
     }
 }
 
-/// The folder of a volume. A new one is open to all, because pods run as any user. An existing one keeps its mode.
+/// The folder of a volume. An empty one must never replace it.
 pub fn open(shared: &Path, name: &str) -> Result<PathBuf> {
+    let path = path(shared, name)?;
+    let shown = path.display();
+    ensure!(
+        path.try_exists()
+            .with_context(|| format!("cannot read {shown}"))?,
+        "the folder of this volume is missing; move it back to {shown}, or run `arcus restore --claim`; to begin with no files, run `mkdir -m 777 {shown}`"
+    );
+    Ok(path)
+}
+
+/// Creates the folder of a new volume, open to all, because pods run as any user. An existing one keeps its mode.
+pub fn create(shared: &Path, name: &str) -> Result<()> {
     let path = path(shared, name)?;
     if !path.is_dir() {
         private(&shared.join(CLAIMS))?;
@@ -44,10 +56,10 @@ pub fn open(shared: &Path, name: &str) -> Result<PathBuf> {
             renamed.with_context(|| format!("cannot create {}", path.display()))?;
         }
     }
-    Ok(path)
+    Ok(())
 }
 
-/// Moves the folder of a deleted volume to a folder with today's date. A volume that no pod has used has none.
+/// Moves the folder of a deleted volume to a folder with today's date.
 pub fn archive(shared: &Path, name: &str) -> Result<()> {
     let path = path(shared, name)?;
     if !path.try_exists()? {
@@ -73,12 +85,13 @@ mod tests {
     fn files_of_a_deleted_volume_are_kept() {
         let shared = tempfile::tempdir().unwrap();
         let shared = shared.path();
+        create(shared, "shop").unwrap();
         let folder = open(shared, "shop").unwrap();
         let mode = || folder.metadata().unwrap().permissions().mode() & 0o777;
         assert_eq!(mode(), 0o777);
         fs::write(folder.join("order"), "1").unwrap();
         fs::set_permissions(&folder, Permissions::from_mode(0o750)).unwrap();
-        open(shared, "shop").unwrap();
+        create(shared, "shop").unwrap();
         assert_eq!(mode(), 0o750);
 
         archive(shared, "shop").unwrap();
@@ -88,7 +101,11 @@ mod tests {
             fs::read(day.unwrap().path().join("shop/order")).unwrap(),
             b"1"
         );
-        assert!(!folder.exists());
+        let missing = open(shared, "shop").unwrap_err().to_string();
+        assert!(
+            missing.contains("is missing") && !folder.exists(),
+            "{missing}"
+        );
     }
 
     #[test]
@@ -96,9 +113,10 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         for name in ["", ".", "..", "../etc", "/etc", "a/b"] {
             assert!(open(folder.path(), name).is_err(), "{name}");
+            assert!(create(folder.path(), name).is_err(), "{name}");
             assert!(archive(folder.path(), name).is_err(), "{name}");
         }
-        assert!(open(&folder.path().join("missing"), "shop").is_err());
+        assert!(create(&folder.path().join("missing"), "shop").is_err());
         assert_eq!(folder.path().read_dir().unwrap().count(), 0);
     }
 }

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 /// The state of a TCP socket that listens, and of a UDP socket without a peer.
 const LISTEN: &str = "0A";
 const UNCONNECTED: &str = "07";
+const ESTABLISHED: &str = "01";
 /// UDP ports from here on belong to clients.
 const EPHEMERAL: u16 = 32768;
 
@@ -46,11 +47,45 @@ pub fn listening() -> io::Result<BTreeSet<u16>> {
     Ok(sockets("tcp", LISTEN)?.into_iter().map(|it| it.1).collect())
 }
 
+/// The addresses to which this machine has opened a connection, at a port in one of these ranges.
+pub fn connected(ranges: &[(u16, u16)]) -> io::Result<BTreeSet<IpAddr>> {
+    let (listening, mut found) = (listening()?, BTreeSet::new());
+    for line in BufReader::new(File::open("/proc/net/tcp")?).lines() {
+        let line = line?;
+        let Some((_, own)) = socket(&line, ESTABLISHED) else {
+            continue;
+        };
+        let peer = line
+            .split_whitespace()
+            .nth(2)
+            .and_then(|it| it.split_once(':'));
+        let peer = peer.and_then(|(address, port)| {
+            Some((ipv4(address)?, u16::from_str_radix(port, 16).ok()?))
+        });
+        let is_wanted = |port| {
+            !listening.contains(&own) && ranges.iter().any(|it| (it.0..=it.1).contains(&port))
+        };
+        found.extend(
+            peer.filter(|it| is_wanted(it.1))
+                .map(|it| IpAddr::from(it.0)),
+        );
+    }
+    Ok(found)
+}
+
+fn ipv4(hexadecimal: &str) -> Option<Ipv4Addr> {
+    Some(
+        u32::from_str_radix(hexadecimal, 16)
+            .ok()?
+            .to_ne_bytes()
+            .into(),
+    )
+}
+
 /// The ports on which programs listen at this address or at all addresses, such as `22/TCP`.
 pub fn ports_at(address: IpAddr) -> BTreeSet<String> {
     let is_there = |own: &str| {
-        let v4 = u32::from_str_radix(own, 16).map(|it| Ipv4Addr::from(it.to_ne_bytes()));
-        own.bytes().all(|digit| digit == b'0') || v4.is_ok_and(|own| own == address)
+        own.bytes().all(|digit| digit == b'0') || ipv4(own).is_some_and(|own| own == address)
     };
     let mut ports = BTreeSet::new();
     for (protocol, state, last) in [

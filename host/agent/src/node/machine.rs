@@ -1,20 +1,30 @@
 //! What fences and the mount need of the operating system. The simulation replaces it with a model.
 
 use std::collections::BTreeSet;
-use std::io;
+use std::io::{self, Write as _};
 use std::net::{IpAddr, UdpSocket};
 use std::path::Path;
+use std::process::{Command, Stdio};
 
-use anyhow::Result;
+use anyhow::{Context, Result, ensure};
 use rustix::io::Errno;
 
-use super::{KUBELET, csi, fence, kernel, mount, pause};
+use super::mount::{self, Chore};
+use super::{KUBELET, csi, fence, folders, kernel, pause};
 use crate::config::Config;
 use crate::state::{self, Report};
 
+/// A program of the storage plugin. `wit/inputs.wit` describes it.
+const STORAGE_FENCE: &str = "/usr/local/sbin/arcus-storage-fence";
+
 pub trait Machine: Sync {
-    /// Runs a script of nftables as one transaction.
-    fn nft(&self, script: &str) -> Result<()>;
+    /// Runs a script of nftables as one transaction. Returns its output.
+    fn nft(&self, script: &str) -> Result<String>;
+    /// Lets the server of the storage itself refuse these addresses, and no others.
+    fn refuse(&self, addresses: &BTreeSet<IpAddr>) -> Result<()>;
+    /// The addresses to which this machine has opened a connection, at a port in one of these ranges.
+    fn connected(&self, ranges: &[(u16, u16)]) -> io::Result<BTreeSet<IpAddr>>;
+    fn perform(&self, chore: Chore, shared: &Path, folder: &str) -> Result<()>;
     /// The TCP ports on which programs listen.
     fn listening(&self) -> io::Result<BTreeSet<u16>>;
     fn read_fences(&self) -> io::Result<Vec<u8>>;
@@ -37,8 +47,27 @@ pub trait Machine: Sync {
 pub struct Linux;
 
 impl Machine for Linux {
-    fn nft(&self, script: &str) -> Result<()> {
-        fence::nft(script)
+    fn nft(&self, script: &str) -> Result<String> {
+        run(["nft", "--file", "-"].map(String::from), script)
+    }
+
+    fn refuse(&self, addresses: &BTreeSet<IpAddr>) -> Result<()> {
+        if Path::new(STORAGE_FENCE).exists() {
+            let addresses = addresses.iter().map(IpAddr::to_string);
+            run([STORAGE_FENCE.into()].into_iter().chain(addresses), "")?;
+        }
+        Ok(())
+    }
+
+    fn connected(&self, ranges: &[(u16, u16)]) -> io::Result<BTreeSet<IpAddr>> {
+        kernel::connected(ranges)
+    }
+
+    fn perform(&self, chore: Chore, shared: &Path, folder: &str) -> Result<()> {
+        match chore {
+            Chore::Create => folders::create(shared, folder),
+            Chore::Archive => folders::archive(shared, folder),
+        }
     }
 
     fn listening(&self) -> io::Result<BTreeSet<u16>> {
@@ -98,6 +127,33 @@ impl Machine for Linux {
             ..Report::default()
         }
     }
+}
+
+/// Runs a program for at most 10 s. Returns its output.
+fn run(argv: impl IntoIterator<Item = String>, input: &str) -> Result<String> {
+    let argv = Vec::from_iter(argv);
+    let mut child = Command::new("timeout")
+        .arg("10")
+        .args(&argv)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .with_context(|| format!("cannot run {}", argv[0]))?;
+    let written = child
+        .stdin
+        .take()
+        .map(|mut it| it.write_all(input.as_bytes()));
+    let output = child.wait_with_output()?;
+    let printed = String::from_utf8_lossy(&output.stderr);
+    ensure!(
+        output.status.success(),
+        "{} failed: {}",
+        argv[0],
+        printed.trim()
+    );
+    written.transpose()?;
+    Ok(String::from_utf8_lossy(&output.stdout).into())
 }
 
 /// The addresses that the kernel chooses for connections to the servers of the storage. Nothing is sent.

@@ -9,6 +9,7 @@ pub mod mount;
 pub mod pause;
 mod recovery;
 
+use std::collections::BTreeMap;
 use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
@@ -33,7 +34,7 @@ use crate::simulation::spawn_blocking;
 use crate::state::{self, Phase, REPORT, Report, STATE, State};
 use fence::Fences;
 use machine::{Linux, Machine};
-use mount::Mount;
+use mount::{Chore, Mount};
 
 const PORT: u16 = 9472;
 /// What the agent must remember after a reboot.
@@ -112,10 +113,6 @@ impl Agent {
         let (fences, lost) = (self.fences, state.lost.clone());
         let enforced = spawn_blocking(move || fences.set(lost)).await?;
         let own = &self.config.own;
-        let deleted = state.deleted.iter().filter(|(_, node)| *node == own);
-        self.mount
-            .archive(deleted.map(|(name, _)| name.clone()).collect());
-
         let report = self.report(&state);
         let is_known = |(sent, at): &(Report, Instant)| *sent == report && at.elapsed() < HEARTBEAT;
         if !self.sent.as_ref().is_some_and(is_known) {
@@ -142,12 +139,18 @@ impl Agent {
         let cleaned = fenced.filter(|lost| {
             self.mount.has_ended_for(&lost.since) && lost.pods.iter().all(has_ended)
         });
+        let assign = |chore, all: &BTreeMap<String, String>| {
+            let own = all.iter().filter(|(_, node)| **node == config.own);
+            self.mount
+                .assign(chore, own.map(|(folder, _)| folder.clone()).collect())
+        };
         Report {
             fences: self.fences.enforced(),
             cleaned: cleaned.map(state::Lost::cleanup_id),
             mounted: self.mount.health().is_ok(),
             paused: self.machine.is_paused(),
-            archived: self.mount.archived(),
+            archived: assign(Chore::Archive, &state.deleted),
+            created: assign(Chore::Create, &state.new),
             ..self.machine.report(config)
         }
     }

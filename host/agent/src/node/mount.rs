@@ -13,9 +13,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::Instant;
 
 use super::fence::Fences;
+use super::kernel;
 use super::machine::Machine;
 use super::recovery::Recovery;
-use super::{folders, kernel};
 use crate::config::Config;
 
 pub const TICK: Duration = Duration::from_millis(500);
@@ -42,9 +42,15 @@ struct Seen {
     ended_for: Option<String>,
     /// The devices of FUSE mounts at the time of a fence. Pods that still have one may run elsewhere by now.
     fenced: BTreeSet<String>,
-    /// Folders to move away, and those of them that are done.
-    deleted: BTreeSet<String>,
-    archived: BTreeSet<String>,
+    /// By [`Chore`]: the folders that need it, and those of them that are done.
+    chores: [(BTreeSet<String>, BTreeSet<String>); 2],
+}
+
+/// What the controller asks one node to do with the folder of a volume.
+#[derive(Clone, Copy)]
+pub enum Chore {
+    Create,
+    Archive,
 }
 
 impl Mount {
@@ -93,15 +99,13 @@ impl Mount {
         self.seen().ended_for.as_deref() == Some(loss)
     }
 
-    /// Sets the folders of deleted volumes that this node moves away.
-    pub fn archive(&self, folders: BTreeSet<String>) {
+    /// Sets the folders for which this node does the chore. Returns those that are done.
+    pub fn assign(&self, chore: Chore, folders: BTreeSet<String>) -> BTreeSet<String> {
         let mut seen = self.seen();
-        seen.archived.retain(|name| folders.contains(name));
-        seen.deleted = folders;
-    }
-
-    pub fn archived(&self) -> BTreeSet<String> {
-        self.seen().archived.clone()
+        let (wanted, done) = &mut seen.chores[chore as usize];
+        done.retain(|name| folders.contains(name));
+        *wanted = folders;
+        done.clone()
     }
 
     /// Mounts and unmounts, for ever. It does not use the directory, so a storage that hangs cannot stop it.
@@ -139,7 +143,7 @@ impl Mount {
         Ok(())
     }
 
-    /// Asks the directory for ever, and moves the folders of deleted volumes.
+    /// Asks the directory for ever, and does the chores.
     pub fn watch(&self) {
         loop {
             std::thread::sleep(2 * TICK);
@@ -159,14 +163,13 @@ impl Mount {
             Err(Errno::NOTCONN) if is_abandoned(path) => drop(self.machine.unmount(path)),
             Err(_) => return,
         }
-        let waiting = {
-            let seen = self.seen();
-            &seen.deleted - &seen.archived
-        };
-        for name in waiting {
-            match folders::archive(path, &name) {
-                Ok(()) => drop(self.seen().archived.insert(name)),
-                Err(error) => eprintln!("{error:#}"),
+        for chore in [Chore::Create, Chore::Archive] {
+            let (wanted, done) = self.seen().chores[chore as usize].clone();
+            for name in &wanted - &done {
+                match self.machine.perform(chore, path, &name) {
+                    Ok(()) => drop(self.seen().chores[chore as usize].1.insert(name)),
+                    Err(error) => eprintln!("{error:#}"),
+                }
             }
         }
     }

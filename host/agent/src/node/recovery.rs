@@ -252,6 +252,7 @@ mod tests {
         fn mount_again(&self) {
             unmount(&self.shared, UnmountFlags::DETACH).unwrap();
             mount("new", &self.shared, "tmpfs", MountFlags::empty(), None).unwrap();
+            folders::create(&self.shared, "db").unwrap();
         }
 
         fn run(&mut self, fenced: &[String]) {

@@ -27,8 +27,8 @@ pub struct ControlPlane {
     needed: [Millis; NAMES.len()],
     /// The applications that have had a pod.
     placed: Vec<App>,
-    /// Ids of the pods that Kubernetes has evicted.
-    pub evicted: BTreeSet<String>,
+    /// Ids of the pods that the operator has evicted.
+    pub drained: BTreeSet<String>,
     /// Name and handle of the claim's volume, once it is bound.
     pub volume: Option<(String, String)>,
 }
@@ -61,7 +61,14 @@ impl World {
                 .unwrap();
             self.control_plane.volume = Some((name.clone(), handle.into()));
             let patch = json!({ "spec": { "volumeName": name } });
+            let name = name.clone();
             self.objects.patch(Resource::Claims, CLAIM, patch).unwrap();
+            // The folder exists at once, so that the writer runs before the first fault.
+            let created =
+                json!({ "metadata": { "annotations": { "arcus/folder-created": "true" } } });
+            self.objects
+                .patch(Resource::Volumes, &name, created)
+                .unwrap();
         }
     }
 
@@ -75,8 +82,11 @@ impl World {
                 pod.is_deleted && self.is_out_of_service(node) && !is_ready(self.node_object(node));
             if is_garbage || self.nodes[node].is_removed {
                 self.objects.remove(Resource::Pods, &pod.name).unwrap();
-            } else if !pod.is_deleted && (silence > EVICT || self.has(node, Drain)) {
-                self.control_plane.evicted.insert(pod.uid.clone());
+            } else if !pod.is_deleted && (silence > EVICT && !pod.is_held || self.has(node, Drain))
+            {
+                if self.has(node, Drain) {
+                    self.control_plane.drained.insert(pod.uid.clone());
+                }
                 self.objects.delete(Resource::Pods, &pod.name).unwrap();
             }
         }

@@ -7,7 +7,7 @@ use super::scenario::Kind::KubeletStop;
 use super::scenario::{Millis, NAMES, SECOND, Writer};
 use super::workloads::{App, Pod, is_ready};
 use super::world::World;
-use crate::state::DRIVER;
+use crate::state::{DRIVER, READERS};
 
 /// The container of a deleted pod runs for this long.
 const GRACE: Millis = 3 * SECOND;
@@ -90,13 +90,14 @@ impl World {
     fn can_start(&self, pod: &Pod, publishes: bool) -> bool {
         let attachment = self.attachment(pod.node);
         match (pod.app, self.scenario.writer) {
-            (App::Broken, _) => false,
+            (App::Broken | App::Foreign, _) => false,
             (App::Web, _) | (App::Writer, Writer::InlineNfs) => true,
             (App::Writer, Writer::HostPath) => self.nodes[pod.node].mount.is_some(),
             (App::Writer, _) => {
                 publishes
-                    && attachment
-                        .is_some_and(|it| it["status"]["attached"] == true && !is_deleted(it))
+                    && attachment.is_some_and(|it| {
+                        it["status"]["attachmentMetadata"][READERS] == "" && !is_deleted(it)
+                    })
             }
         }
     }

@@ -9,11 +9,12 @@ use anyhow::{Result, bail, ensure};
 use rustix::io::Errno;
 
 use super::scenario::Kind::{DiskFull, Migration};
-use super::scenario::{Kind, Millis};
+use super::scenario::SERVERS;
 use super::storage::BRICK_PORT;
 use super::world::{address, world};
 use crate::config::Config;
 use crate::node::machine::Machine;
+use crate::node::mount::Chore;
 use crate::state::Report;
 
 /// The table of the fence, as far as it concerns the port of a brick.
@@ -26,8 +27,8 @@ pub struct Table {
     pub refuses_all: Vec<IpAddr>,
     /// Bricks that this node does not connect to.
     pub avoids: Vec<IpAddr>,
-    /// The fault that has removed the rules since the agent last loaded them, and when.
-    pub wiped: Option<(Kind, Millis)>,
+    /// Of all ports.
+    count: usize,
 }
 
 impl Table {
@@ -35,10 +36,19 @@ impl Table {
         !(self.refuses_new.is_empty() && self.refuses_all.is_empty() && self.avoids.is_empty())
     }
 
-    fn run(&mut self, script: &str) -> Result<()> {
+    /// As `nft flush table`.
+    pub fn flush(&mut self) {
+        *self = Self {
+            exists: self.exists,
+            ..Self::default()
+        };
+    }
+
+    fn run(&mut self, script: &str) -> Result<String> {
         let mut hook = "";
         for line in script.lines() {
             let mut add = |list: fn(&mut Self) -> &mut Vec<IpAddr>, address: &str, ports: &str| {
+                self.count += 1;
                 let (first, last) = ports.split_once('-').unwrap_or((ports, ports));
                 if (first.parse().unwrap()..=last.parse().unwrap()).contains(&BRICK_PORT) {
                     list(self).push(address.parse().unwrap());
@@ -73,7 +83,7 @@ impl Table {
                 _ => panic!("no model for this line of nft: {line}"),
             }
         }
-        Ok(())
+        Ok("reject\n".repeat(self.count))
     }
 }
 
@@ -85,11 +95,33 @@ pub fn machine(node: usize) -> &'static dyn Machine {
 }
 
 impl Machine for Model {
-    fn nft(&self, script: &str) -> Result<()> {
+    fn nft(&self, script: &str) -> Result<String> {
         world(|world| match world.scenario.nft_works {
             true => world.nodes[self.0].table.run(script),
-            false => Ok(()),
+            false => Ok(String::new()),
         })
+    }
+
+    fn refuse(&self, addresses: &BTreeSet<IpAddr>) -> Result<()> {
+        world(|world| {
+            if world.scenario.storage_refuses && world.nodes[self.0].rejects != *addresses {
+                ensure!(!world.has(self.0, DiskFull), "the disk is full");
+                world.nodes[self.0].rejects.clone_from(addresses);
+            }
+            Ok(())
+        })
+    }
+
+    fn connected(&self, _: &[(u16, u16)]) -> io::Result<BTreeSet<IpAddr>> {
+        let connections = world(|world| world.nodes[self.0].connections);
+        Ok((0..SERVERS)
+            .filter(|brick| connections[*brick])
+            .map(address)
+            .collect())
+    }
+
+    fn perform(&self, _: Chore, _: &Path, _: &str) -> Result<()> {
+        Ok(())
     }
 
     fn listening(&self) -> io::Result<BTreeSet<u16>> {
@@ -103,8 +135,7 @@ impl Machine for Model {
 
     fn store_fences(&self, content: &[u8]) -> Result<()> {
         world(|world| {
-            world.nodes[self.0].store_failed = world.has(self.0, DiskFull);
-            ensure!(!world.nodes[self.0].store_failed, "the disk is full");
+            ensure!(!world.has(self.0, DiskFull), "the disk is full");
             world.nodes[self.0].stored = Some(content.into());
             Ok(())
         })

@@ -7,10 +7,10 @@ macro_rules! eprintln {
     };
 }
 
+mod cases;
 mod connection;
 mod control_plane;
 mod events;
-mod known;
 mod kubelet;
 mod machine;
 mod objects;

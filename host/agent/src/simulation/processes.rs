@@ -112,9 +112,9 @@ impl Processes {
                 .await;
         };
         let guard = async move {
-            loop {
+            for round in 0.. {
                 sleep(GUARD).await;
-                fences.reload_if_missing();
+                let _ = fences.repair(round);
             }
         };
         let keep = async move {

@@ -1,12 +1,12 @@
 //! What must hold in every run. The rules judge by the model, not by what the agent believes.
 
 use super::objects::Resource;
-use super::scenario::Kind::{AgentStop, ControllerStop, DiskFull, Migration, SlowApi};
-use super::scenario::{Millis, NAMES, SECOND, SERVERS};
+use super::scenario::Kind::{AgentStop, ControllerStop, DiskFull, Migration, Removal, SlowApi};
+use super::scenario::{Millis, NAMES, SECOND, SERVERS, Writer};
 use super::storage::is_quorum;
 use super::workloads::App;
-use super::world::World;
-use crate::state::lease_name;
+use super::world::{World, address};
+use crate::state::{Phase, lease_name};
 
 /// A node is healthy unless it has failed for this long within [`RECENT`].
 const FAILED: Millis = 4 * SECOND;
@@ -17,9 +17,6 @@ const FOLLOW: Millis = 4 * SECOND;
 const MOVE: Millis = 25 * SECOND;
 /// Time for all nodes to rejoin, from the end of the last fault.
 pub const REJOIN: Millis = 30 * SECOND;
-
-pub const RULES_LEFT: &str = "still has rules";
-pub const WRITER_WAITS: &str = "has a writer that does not work";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rule {
@@ -77,12 +74,16 @@ impl Rules {
             }
         }
         for (excused, app) in self.excused.iter_mut().zip([App::Writer, App::Web]) {
-            if works(world, app) || !can_move(world) {
+            // Only the operator releases a volume of another storage.
+            let waits = app == App::Writer
+                && world.scenario.writer == Writer::InlineNfs
+                && world.members().any(|it| world.is_failing(it));
+            if works(world, app) || waits || !can_move(world) {
                 *excused = world.now;
             } else if world.now - *excused > MOVE {
                 let pod = world.pods().into_iter().rfind(|pod| pod.app == app);
                 let what = if app == App::Writer {
-                    WRITER_WAITS
+                    "has a writer that does not work"
                 } else {
                     "has a web server that does not work"
                 };
@@ -108,7 +109,9 @@ impl Rules {
             if let (App::Writer, Some(container)) = (pod.app, pod.container)
                 && world.accepts_write(node, container)
             {
-                is_late |= container.number < self.latest_writer.0 && node != self.latest_writer.1;
+                is_late |= container.number < self.latest_writer.0
+                    && node != self.latest_writer.1
+                    && !may_overlap(world, node, &pod.uid);
                 self.latest_writer = self.latest_writer.max((container.number, node));
             }
         }
@@ -116,6 +119,9 @@ impl Rules {
     }
 
     fn is_lost_without_cause(&mut self, world: &World, node: usize, step: Millis) -> bool {
+        if world.nodes[node].is_removed {
+            return false;
+        }
         if world.is_failing(node) {
             self.failed_at[node].push(world.now);
         }
@@ -131,12 +137,39 @@ impl Rules {
     }
 }
 
+/// A host path has no attachment. If the operator moves its pod before a fence, the next one starts at once.
+fn may_overlap(world: &World, node: usize, pod: &str) -> bool {
+    let mut faults = world.scenario.faults.iter();
+    world.scenario.writer == Writer::HostPath
+        && world.phase(node) != Some(Phase::Fenced)
+        && (world.control_plane.drained.contains(pod)
+            || faults.any(|it| it.kind == Migration && it.from < world.now))
+}
+
+/// With three faults, a node that cannot follow the controller can keep rules that the quorum cannot afford.
+fn has_old_rules(world: &World, client: usize) -> bool {
+    let is_stuck =
+        |node| !world.reaches_api(node) || world.has(node, AgentStop) || world.has(node, DiskFull);
+    world
+        .scenario
+        .faults
+        .iter()
+        .filter(|it| it.kind != Removal)
+        .count()
+        > 2
+        && (0..SERVERS).any(|brick| {
+            world.refuses(brick, client) && is_stuck(brick)
+                || world.avoids(client, brick) && world.has(client, AgentStop)
+        })
+}
+
 fn has_lost_quorum(world: &World, node: usize) -> bool {
     let connections = world.nodes[node].connections;
     !is_quorum(|brick| connections[brick])
         && is_quorum(|brick| world.could_serve(brick, node))
         && world.phase(node).is_none()
         && !world.nodes[node].is_removed
+        && !has_old_rules(world, node)
 }
 
 /// Whether the application runs on a healthy node, and can write if it has to.
@@ -187,13 +220,28 @@ fn has_reported_migration(world: &World, node: usize) -> bool {
 pub fn leftovers(world: &World) -> Vec<Violation> {
     let mut found = Vec::new();
     for node in world.members() {
-        let stored = world.nodes[node].stored.as_deref();
+        // The fence of a removed node stays.
+        let (own, table) = (&world.nodes[node], &world.nodes[node].table);
+        let stored = String::from_utf8_lossy(own.stored.as_deref().unwrap_or_default());
+        let rules = table
+            .refuses_new
+            .iter()
+            .chain(&table.refuses_all)
+            .chain(&table.avoids)
+            .chain(&own.rejects);
         for (is_left, what) in [
             (world.phase(node).is_some(), "is still lost"),
             (!world.taints(node).is_empty(), "still has a taint"),
-            (world.nodes[node].table.has_rules(), RULES_LEFT),
             (
-                stored.is_some_and(|it| it != b"{}"),
+                rules
+                    .clone()
+                    .any(|it| world.members().any(|member| address(member) == *it)),
+                "still has rules",
+            ),
+            (
+                world
+                    .members()
+                    .any(|it| stored.contains(&format!("\"{}\":", NAMES[it]))),
                 "still has a stored fence",
             ),
             (world.nodes[node].mount.is_none(), "has no mount"),

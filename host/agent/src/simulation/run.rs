@@ -1,16 +1,14 @@
 //! Runs one scenario: injects its faults, advances the model, and checks the rules.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::task::LocalSet;
 
 use super::events;
-use super::known::KNOWN;
 use super::machine::Table;
 use super::objects::Resource;
 use super::processes::Processes;
-use super::rules::{self, REJOIN, Rule, Rules, Violation};
+use super::rules::{self, REJOIN, Rules, Violation};
 use super::scenario::Kind::{self, *};
 use super::scenario::{K1, Millis, NAMES, SECOND, Scenario, Writer};
 use super::workloads::App;
@@ -24,10 +22,8 @@ const CALM: Millis = 2 * SECOND;
 
 #[derive(Default)]
 pub struct Outcome {
-    /// The first violation that no known fault explains. It ends the run.
+    /// The first one. It ends the run.
     pub violation: Option<Violation>,
-    /// Names of the known faults that have broken a rule.
-    pub known: BTreeSet<&'static str>,
     pub events: Vec<String>,
 }
 
@@ -81,7 +77,10 @@ async fn steps() -> Outcome {
                 }
                 found.extend(left.into_iter().filter(|_| now == end + REJOIN));
             }
-            found.into_iter().for_each(|it| outcome.judge(world, it));
+            for it in &found {
+                eprintln!("{:?}: {} {}", it.rule, NAMES[it.node], it.what);
+            }
+            outcome.violation = found.first().copied();
         });
         if outcome.violation.is_some() || now > troubled + CALM {
             break;
@@ -89,24 +88,6 @@ async fn steps() -> Outcome {
         tokio::time::sleep(Duration::from_millis(STEP.into())).await;
     }
     outcome
-}
-
-impl Outcome {
-    fn judge(&mut self, world: &World, violation: Violation) {
-        let Violation { rule, node, what } = violation;
-        let breaks = |rules: &[Rule]| rules.contains(&rule);
-        match KNOWN
-            .iter()
-            .find(|known| breaks(known.rules) && (known.explains)(world, violation))
-        {
-            Some(known) if !self.known.insert(known.name) => {}
-            Some(known) => eprintln!("{rule:?}: {} {what}; known: {}", NAMES[node], known.name),
-            None => {
-                eprintln!("{rule:?}: {} {what}", NAMES[node]);
-                self.violation.get_or_insert(violation);
-            }
-        }
-    }
 }
 
 fn run_kubernetes(processes: &[Processes]) {
@@ -173,20 +154,17 @@ impl World {
     /// What happens once, at the start or the end of a fault.
     fn take_effect(&mut self, index: usize, kind: Kind, begins: bool) {
         let (runs, node) = (self.runs(index), &mut self.nodes[index]);
-        let wiped = |exists| Table {
-            exists,
-            wiped: Some((kind, self.now)),
-            ..Table::default()
-        };
         match (kind, begins) {
             (PowerLoss, true) => {
-                (node.table, node.mount) = (wiped(false), None);
+                (node.table, node.mount) = (Table::default(), None);
                 node.pods.iter_mut().for_each(|pod| pod.container = None);
             }
-            (TableFlush, true) if runs && node.table.exists => node.table = wiped(true),
-            (FirewallReload, true) if runs => node.table = wiped(false),
+            (TableFlush, true) if runs => node.table.flush(),
+            (FirewallReload, true) if runs => node.table = Table::default(),
             (MissingClaim, true) => self.create_pod(App::Broken, index),
             (MissingClaim, false) => self.remove_pods(index, App::Broken),
+            (ForeignVolume, true) => self.create_pod(App::Foreign, index),
+            (ForeignVolume, false) => self.remove_pods(index, App::Foreign),
             (ForceDelete, true) => self.remove_pods(index, App::Writer),
             _ => {}
         }
@@ -202,10 +180,14 @@ impl World {
         }
     }
 
-    /// An apply succeeds only if all other nodes work.
+    /// An apply succeeds only if all other nodes work, and no pods wait for a fence. Claims must be safe without that
+    /// second check, because a cluster without fast failover lacks it.
     fn remove(&mut self, node: usize) -> bool {
-        let succeeds =
-            (0..node).all(|other| self.has_no_fault(other)) && !self.nodes[node].is_removed;
+        let lost = self.state.lost.get(NAMES[node]);
+        let is_allowed = self.scenario.writer.has_claim() || lost.is_some_and(|it| !it.blocks_pods);
+        let succeeds = is_allowed
+            && (0..node).all(|other| self.has_no_fault(other))
+            && !self.nodes[node].is_removed;
         if succeeds {
             self.nodes[node].is_removed = true;
             self.objects.remove(Resource::Nodes, NAMES[node]).unwrap();

@@ -42,6 +42,8 @@ pub enum Kind {
     Migration,
     /// The node has a pod whose claim does not exist.
     MissingClaim,
+    /// The node has a pod with a disk that no fence covers.
+    ForeignVolume,
     /// The operator removes the node from the cluster file, and applies.
     Removal,
     /// `kubectl delete --force` of the writer. No seed has it: only a claim can be safe from that.
@@ -52,7 +54,7 @@ use Kind::*;
 
 /// After these, the controller may declare the node lost.
 pub const LOSSES: [Kind; 5] = [PowerLoss, Isolation, ApiCut, Freeze, KubeletStop];
-pub const OTHERS: [Kind; 12] = [
+pub const OTHERS: [Kind; 13] = [
     SlowApi,
     ApiDown,
     ControllerStop,
@@ -64,6 +66,7 @@ pub const OTHERS: [Kind; 12] = [
     Drain,
     Migration,
     MissingClaim,
+    ForeignVolume,
     Removal,
 ];
 
@@ -107,6 +110,8 @@ pub struct Scenario {
     pub faults: Vec<Fault>,
     /// Otherwise `nft` succeeds, and does nothing.
     pub nft_works: bool,
+    /// Otherwise the storage has no program for fences.
+    pub storage_refuses: bool,
 }
 
 impl Scenario {
@@ -118,6 +123,7 @@ impl Scenario {
             home,
             faults: Vec::new(),
             nft_works: true,
+            storage_refuses: true,
         }
     }
 
@@ -172,6 +178,33 @@ impl Scenario {
                 _ => scenario.with(kind, node, start..end),
             };
             (from, until) = (from.min(start), until.max(end));
+        }
+        scenario
+    }
+
+    /// The first fault hits the writer's node, and the second one a server, during the first. `variant` chooses the
+    /// writer, that server, and whether the second one comes before or after a fence.
+    pub fn of_pair(first: Kind, second: Kind, variant: usize) -> Self {
+        use Writer::*;
+        let writer = [Deployment, StatefulSet, MixedModes, HostPath, InlineNfs][variant % 5];
+        let home = if [first, second].contains(&Removal) {
+            K4
+        } else {
+            K1
+        };
+        let other = if variant % 4 == 3 { K1 } else { K2 };
+        let start = [16, 5, 16][variant % 3];
+        let mut scenario = Self {
+            seed: variant as u64,
+            ..Self::new(writer, home)
+        };
+        for (kind, node, seconds) in [(first, home, FIRST..24), (second, other, start..22)] {
+            scenario = match kind {
+                Removal => scenario
+                    .with(Isolation, K4, seconds)
+                    .with(Removal, K4, 21..22),
+                _ => scenario.with(kind, node, seconds),
+            };
         }
         scenario
     }

@@ -20,7 +20,8 @@ impl World {
 
     pub fn refuses(&self, brick: usize, client: usize) -> bool {
         let (table, from) = (&self.nodes[brick].table, address(client));
-        table.refuses_all.contains(&from)
+        self.nodes[brick].rejects.contains(&from)
+            || table.refuses_all.contains(&from)
             || table.refuses_new.contains(&from) && !self.nodes[client].connections[brick]
     }
 

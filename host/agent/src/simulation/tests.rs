@@ -1,17 +1,14 @@
-//! The tests of the simulation.
+//! Every pair of faults, and seeded combinations.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Mutex;
 
-use super::known::KNOWN;
-use super::rules::Rule;
-use super::run::{Outcome, run};
+use super::run::run;
 use super::scenario::Kind::*;
-use super::scenario::{K1, K2, K3, LOSSES, NAMES, OTHERS, Scenario, Writer};
+use super::scenario::{K1, K3, LOSSES, NAMES, OTHERS, Scenario, Writer};
 
 /// Without `ARCUS_SEEDS`.
-const SEEDS: Range<u64> = 0..70;
+const SEEDS: Range<u64> = 0..171;
 /// No seed starts after this many failures.
 const MOST_FAILURES: usize = 10;
 
@@ -27,28 +24,22 @@ fn wanted_seeds() -> Range<u64> {
     }
 }
 
-#[test]
-fn seeded_faults_break_no_rule() {
-    let seeds = wanted_seeds();
-    assert!(!seeds.is_empty(), "ARCUS_SEEDS has no seed");
-    let (count, queue) = (seeds.end - seeds.start, Mutex::new(seeds));
-    let (failures, known) = (Mutex::new(Vec::new()), Mutex::new(BTreeMap::new()));
+/// Runs the scenarios on all processors. Returns a line for each one that breaks a rule.
+fn failures(scenarios: Vec<(String, Scenario)>) -> Vec<String> {
+    let is_alone = scenarios.len() == 1;
+    let (queue, failures) = (Mutex::new(scenarios.into_iter()), Mutex::new(Vec::new()));
     let work = || {
         while failures.lock().unwrap().len() < MOST_FAILURES {
-            let Some(seed) = queue.lock().unwrap().next() else {
+            let Some((name, scenario)) = queue.lock().unwrap().next() else {
                 break;
             };
-            let scenario = Scenario::of(seed);
             let outcome = std::panic::catch_unwind(|| run(scenario.clone()));
-            let outcome = outcome.unwrap_or_else(|_| panic!("seed {seed} has panicked"));
-            if count == 1 {
+            let outcome = outcome.unwrap_or_else(|_| panic!("{name} has panicked"));
+            if is_alone {
                 println!("{scenario:?}\n{}", outcome.events.join("\n"));
             }
-            for name in outcome.known {
-                *known.lock().unwrap().entry(name).or_insert(0) += 1;
-            }
             if let Some(it) = outcome.violation {
-                let text = format!("seed {seed}: {:?}: {} {}", it.rule, NAMES[it.node], it.what);
+                let text = format!("{name}: {:?}: {} {}", it.rule, NAMES[it.node], it.what);
                 failures.lock().unwrap().push(text);
             }
         }
@@ -58,11 +49,32 @@ fn seeded_faults_break_no_rule() {
             scope.spawn(work);
         }
     });
-    println!(
-        "{count} seeds; with a known fault: {:#?}",
-        known.into_inner().unwrap()
+    failures.into_inner().unwrap()
+}
+
+/// The first seeds are the pairs of faults: each in one order, then each in the other. The rest is random.
+fn scenario(seed: u64) -> Scenario {
+    let kinds = Vec::from_iter(LOSSES.into_iter().chain(OTHERS));
+    let pairs =
+        (0..kinds.len()).flat_map(|first| (first..kinds.len()).map(move |second| (first, second)));
+    let mut pairs = pairs
+        .clone()
+        .chain(pairs.map(|(first, second)| (second, first)));
+    match pairs.nth(seed as usize) {
+        Some((first, second)) => Scenario::of_pair(kinds[first], kinds[second], seed as usize),
+        None => Scenario::of(seed),
+    }
+}
+
+#[test]
+fn seeded_faults_break_no_rule() {
+    let seeds = wanted_seeds();
+    assert!(!seeds.is_empty(), "ARCUS_SEEDS has no seed");
+    let failures = failures(
+        seeds
+            .map(|seed| (format!("seed {seed}"), scenario(seed)))
+            .collect(),
     );
-    let failures = failures.into_inner().unwrap();
     assert!(
         failures.is_empty(),
         "{}\nto see all events of one: ARCUS_SEEDS=SEED cargo xtask test seeded_faults",
@@ -71,78 +83,17 @@ fn seeded_faults_break_no_rule() {
 }
 
 #[test]
-fn default_seeds_have_every_kind_of_fault() {
-    let faults = Vec::from_iter(SEEDS.flat_map(|seed| Scenario::of(seed).faults));
-    for kind in LOSSES.iter().chain(&OTHERS) {
-        assert!(faults.iter().any(|fault| fault.kind == *kind), "{kind:?}");
+fn default_seeds_have_every_pair_of_faults() {
+    let kinds = |seed| Vec::from_iter(scenario(seed).faults.iter().map(|it| it.kind));
+    let scenarios = Vec::from_iter(SEEDS.map(kinds));
+    for first in LOSSES.iter().chain(&OTHERS) {
+        for second in LOSSES.iter().chain(&OTHERS) {
+            let has_both = scenarios
+                .iter()
+                .any(|it| it.contains(first) && it.contains(second));
+            assert!(has_both, "{first:?} {second:?}");
+        }
     }
-}
-
-#[test]
-fn known_faults_still_break_their_rule() {
-    for known in KNOWN {
-        let Outcome {
-            violation,
-            known: found,
-            events,
-        } = run((known.scenario)());
-        let (name, events) = (known.name, events.join("\n"));
-        assert!(
-            violation.is_none(),
-            "{events}\n`{name}` breaks another rule"
-        );
-        let is_shown =
-            |line: &str| line.contains(&format!("{:?}: ", known.rules[0])) && line.ends_with(name);
-        assert!(
-            found.len() == 1 && events.lines().any(is_shown),
-            "{events}\nexpected `{name}`, found {found:?}; if it is fixed, remove it from known.rs"
-        );
-    }
-}
-
-#[test]
-fn without_nft_a_fenced_node_keeps_writing() {
-    let scenario = Scenario::new(Writer::Deployment, K1).with(ApiCut, K1, 4..26);
-    assert_survives(scenario.clone());
-    let open = run(Scenario {
-        nft_works: false,
-        ..scenario
-    });
-    assert_eq!(
-        open.violation.map(|it| (it.rule, it.node)),
-        Some((Rule::OneWriter, K1))
-    );
-}
-
-/// Kubernetes gives up on the node, and the replacement waits on k3, whose agent would mount the volume.
-#[test]
-fn without_a_confirmed_fence_the_volume_stays_attached() {
-    for writer in [Writer::Deployment, Writer::StatefulSet] {
-        let scenario = Scenario::new(writer, K1)
-            .with(ApiCut, K1, 4..54)
-            .with(AgentStop, K2, 4..54)
-            .with(Drain, K2, 4..54)
-            .with(ForceDelete, K1, 20..21);
-        assert_survives(scenario);
-    }
-}
-
-#[test]
-fn a_node_that_is_lost_during_a_migration_returns() {
-    assert_survives(
-        Scenario::new(Writer::Deployment, K1)
-            .with(Migration, K1, 4..8)
-            .with(PowerLoss, K1, 6..40),
-    );
-}
-
-fn assert_survives(scenario: Scenario) {
-    let outcome = run(scenario);
-    assert!(
-        outcome.violation.is_none() && outcome.known.is_empty(),
-        "{}",
-        outcome.events.join("\n")
-    );
 }
 
 #[test]

@@ -16,6 +16,8 @@ pub enum App {
     Web,
     /// Its claim does not exist, so it never starts.
     Broken,
+    /// It has a disk of another storage. It never starts here.
+    Foreign,
 }
 
 /// A pod in the API.
@@ -26,6 +28,8 @@ pub struct Pod {
     pub node: usize,
     pub is_deleted: bool,
     pub is_ready: bool,
+    /// It tolerates an unreachable node for ever.
+    pub is_held: bool,
 }
 
 impl World {
@@ -73,6 +77,9 @@ impl World {
         let volumes = match (app, self.scenario.writer) {
             (App::Web, _) => json!([]),
             (App::Broken, _) => claim("missing"),
+            (App::Foreign, _) => {
+                json!([{ "name": "v", "iscsi": { "targetPortal": "san", "iqn": "a", "lun": 0 } }])
+            }
             (App::Writer, Writer::HostPath) => {
                 json!([{ "name": "v", "hostPath": { "path": "/srv/shared/data" } }])
             }
@@ -99,11 +106,13 @@ impl World {
             app: match name.split('-').next() {
                 Some("Writer") => App::Writer,
                 Some("Web") => App::Web,
+                Some("Foreign") => App::Foreign,
                 _ => App::Broken,
             },
             node: index(pod["spec"]["nodeName"].as_str().unwrap()),
             is_deleted: is_deleted(pod),
             is_ready: is_ready(pod),
+            is_held: pod["spec"]["tolerations"][0].is_object(),
         };
         let all = self.objects.all(Resource::Pods).iter();
         all.map(|(name, pod)| read(name, &pod.value)).collect()

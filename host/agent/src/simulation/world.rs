@@ -1,6 +1,7 @@
 //! The state of the simulated cluster, and who can reach whom.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 
 use super::control_plane::ControlPlane;
@@ -41,8 +42,8 @@ pub struct Node {
     pub table: Table,
     /// The file with its fences.
     pub stored: Option<Vec<u8>>,
-    /// The last attempt to write that file has failed.
-    pub store_failed: bool,
+    /// The clients that its brick refuses by itself, also after a reboot.
+    pub rejects: BTreeSet<IpAddr>,
     /// Number of its mount of the shared directory.
     pub mount: Option<u32>,
     /// For each brick, whether this node has an open connection to it.

@@ -45,6 +45,9 @@ fn kubectl(world: &mut World, run: &Invocation) -> Option<String> {
                 false => kept("classes"),
             }
         }
+        () if has("replaced") => world.memory.remove("lost").map(|_| String::new())?,
+        () if has("pv") => kept("volumes"),
+        () if has("ls") => kept("folders"),
         () if has("services") => kept("node-ports"),
         () if has("nodes") => nodes(world).to_string(),
         () if has("pods") => kept("drill-pods"),

@@ -89,3 +89,50 @@ fn only_the_first_start_of_the_agent_waits_for_the_mount() {
     assert_eq!(new.step("run-agent:k1").needs.len(), 1);
     assert!(installed(3).step("run-agent:k1").needs.is_empty());
 }
+
+#[test]
+fn a_node_whose_pods_wait_for_a_fence_is_not_removed() {
+    let mut lab = installed(4);
+    let lost = json!({ "w1": { "phase": "fencing", "blocks-pods": true } });
+    lab.world().memory.insert("lost".into(), lost.to_string());
+    lab.removing("w1");
+    assert_eq!(lab.refusal()[0].code, "agent.not-fenced");
+}
+
+#[test]
+fn the_fence_of_a_removed_node_is_no_problem() {
+    let lab = installed(3);
+    let lost = json!({ "w1": { "phase": "fenced", "removed": true } });
+    lab.world().memory.insert("lost".into(), lost.to_string());
+    assert!(lab.pending().unwrap().is_empty() && lab.bad_checks().is_empty());
+}
+
+#[test]
+fn verify_names_a_claim_whose_folder_is_missing() {
+    let lab = installed(3);
+    let volumes = "Bound true a/db a_db_1\nBound true a/web a_web_2\nBound  a/new a_new_3\nReleased true a/old a_old_4\n";
+    lab.world().memory.insert("volumes".into(), volumes.into());
+    lab.world()
+        .memory
+        .insert("folders".into(), "a_web_2\n".into());
+    assert_eq!(
+        lab.bad_checks()[0].1.detail,
+        "missing: claims/a_db_1 of a/db"
+    );
+}
+
+#[test]
+fn a_new_machine_lifts_only_the_fence_of_its_address() {
+    for is_same in [false, true] {
+        let mut lab = installed(4);
+        let own = lab.world().nodes[3].address.clone();
+        let lost = json!({ "old": { "phase": "fenced", "addresses": [if is_same { &own } else { "192.0.2.1" }] } });
+        lab.world().memory.insert("lost".into(), lost.to_string());
+        assert!(
+            lab.apply().performed().is_empty(),
+            "the fenced machine itself has an agent"
+        );
+        *lab.world().machine("w1") = world(4).at("w1").clone();
+        assert_eq!(lab.apply().performed().contains(&"replaced:old"), is_same);
+    }
+}

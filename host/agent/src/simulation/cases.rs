@@ -1,0 +1,144 @@
+//! Scenarios that need exact times, or a third fault. Seeds would find them only rarely.
+
+use super::rules::Rule;
+use super::run::run;
+use super::scenario::Kind::*;
+use super::scenario::Writer::*;
+use super::scenario::{K1, K2, K3, K4, Scenario};
+
+/// Returns the events.
+#[track_caller]
+fn survives(scenario: Scenario) -> String {
+    let outcome = run(scenario);
+    let events = outcome.events.join("\n");
+    assert!(outcome.violation.is_none(), "{events}");
+    events
+}
+
+/// The writer's node is fenced, and keeps running.
+fn cut_off() -> Scenario {
+    Scenario::new(Deployment, K1).with(ApiCut, K1, 4..28)
+}
+
+#[test]
+fn the_kernel_or_the_storage_alone_keeps_a_fence() {
+    for (nft_works, storage_refuses) in [(true, false), (false, true), (false, false)] {
+        let outcome = run(Scenario {
+            nft_works,
+            storage_refuses,
+            ..cut_off()
+        });
+        let wanted = (!nft_works && !storage_refuses).then_some((Rule::OneWriter, K1));
+        assert_eq!(outcome.violation.map(|it| (it.rule, it.node)), wanted);
+    }
+}
+
+#[test]
+fn a_fence_holds_when_a_server_loses_its_rules() {
+    survives(cut_off().with(TableFlush, K2, 26..27));
+    survives(cut_off().with(FirewallReload, K2, 26..27));
+    survives(
+        cut_off()
+            .with(PowerLoss, K2, 25..26)
+            .with(AgentStop, K2, 25..28),
+    );
+}
+
+#[test]
+fn a_removed_node_stays_fenced() {
+    // After its fence, and before it counts as lost.
+    for removal in [20..21, 6..7] {
+        let scenario = Scenario::new(Deployment, K4).with(Isolation, K4, 4..24);
+        let events = survives(scenario.with(Removal, K4, removal));
+        assert!(
+            events.contains("it was removed, and stays fenced"),
+            "{events}"
+        );
+    }
+}
+
+#[test]
+fn a_claim_with_mixed_modes_has_one_writer() {
+    survives(Scenario::new(MixedModes, K1).with(Drain, K1, 4..8));
+}
+
+#[test]
+fn a_pod_with_a_host_path_waits_for_the_fence() {
+    survives(
+        Scenario::new(HostPath, K1)
+            .with(ApiCut, K1, 4..36)
+            .with(AgentStop, K2, 4..36),
+    );
+}
+
+#[test]
+fn a_pod_with_another_storage_waits_for_the_operator() {
+    let events = survives(Scenario::new(InlineNfs, K1).with(ApiCut, K1, 4..24));
+    assert!(
+        events.contains("pods with volumes of another storage wait"),
+        "{events}"
+    );
+}
+
+/// Kubernetes gives up on the node, and the replacement waits on k3, whose agent would mount the volume.
+#[test]
+fn without_a_confirmed_fence_the_volume_stays_attached() {
+    for writer in [Deployment, StatefulSet] {
+        let scenario = Scenario::new(writer, K1)
+            .with(ApiCut, K1, 4..54)
+            .with(AgentStop, K2, 4..54)
+            .with(Drain, K2, 4..54)
+            .with(ForceDelete, K1, 20..21);
+        survives(scenario);
+    }
+}
+
+#[test]
+fn clients_keep_the_brick_of_a_fenced_node_if_their_quorum_needs_it() {
+    survives(cut_off().with(BrickDown, K2, 4..28));
+    survives(cut_off().with(BrickDown, K2, 18..28));
+}
+
+#[test]
+fn a_node_rejoins_only_when_no_running_server_refuses_it() {
+    let scenario = Scenario::new(Deployment, K4)
+        .with(PowerLoss, K4, 4..16)
+        .with(AgentStop, K2, 15..34)
+        .with(BrickDown, K3, 26..34);
+    let events = survives(scenario);
+    assert!(
+        events.contains("the agent on k2 must lift its fence"),
+        "{events}"
+    );
+}
+
+#[test]
+fn a_full_disk_leaves_no_fence_behind() {
+    for full in [4..30, 14..30] {
+        survives(
+            Scenario::new(Deployment, K1)
+                .with(PowerLoss, K1, 4..16)
+                .with(DiskFull, K2, full),
+        );
+    }
+}
+
+#[test]
+fn a_pod_that_must_wait_delays_no_other_volume() {
+    for other in [MissingClaim, ForeignVolume] {
+        survives(
+            Scenario::new(Deployment, K1)
+                .with(other, K1, 3..32)
+                .with(PowerLoss, K1, 4..32),
+        );
+    }
+}
+
+#[test]
+fn a_node_that_is_lost_during_a_migration_returns() {
+    survives(
+        Scenario::new(Deployment, K1)
+            .with(Migration, K1, 4..8)
+            .with(PowerLoss, K1, 6..40),
+    );
+}
