@@ -77,6 +77,9 @@ fn glusterfs_recovers_from_a_killed_client_and_a_reinstalled_node() -> Result<()
     stage("one line closes the volume to a stranger", || {
         access::closes_to_a_stranger(&world, &operator)
     })?;
+    stage("a brick that has started during a fence lifts it", || {
+        access::lifts_a_fence(&world, &operator)
+    })?;
     stage("a running volume gets TLS", || {
         access::switches_to_tls(&world, &operator)
     })?;

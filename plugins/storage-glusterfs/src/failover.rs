@@ -9,10 +9,13 @@ use arcus_sdk::prelude::*;
 /// The ports that glusterd gives to bricks, unless `glusterd.vol` has others.
 pub const PORTS: (u16, u16) = (49152, 60999);
 
-/// Timeouts in seconds. TCP repeats a packet after about 3.3 s and 6.6 s, so 5 is the least that survives a pause of 3.
+/// Timeouts are in seconds. TCP repeats a packet after about 3.3 s and 6.6 s, so 5 is the least that survives a pause of 3.
 /// An idle connection ends when the timeout passes without an answer, so its probes must begin early. Servers wait
 /// longer, because they then release the client's locks.
-pub const TIMEOUTS: [(&str, &str); 6] = [
+pub const OPTIONS: [(&str, &str); 7] = [
+    // This refuses nobody. If its file lacks the option, a brick keeps the value that it has started with. So one that
+    // starts during a fence would refuse the node for ever.
+    ("auth.reject", "0.0.0.0"),
     ("client.keepalive-interval", "1"),
     ("client.keepalive-time", "1"),
     ("client.tcp-user-timeout", "5"),

@@ -165,9 +165,9 @@ impl Layout {
         let own = config::own_options(config, self.has_majority(), self.fast)
             .into_iter()
             .map(|(name, value, _)| (name.to_owned(), value));
-        let timeouts = failover::TIMEOUTS.into_iter().filter(|_| self.fast);
-        let timeouts = timeouts.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        timeouts.chain([usual]).chain(given).chain(own).collect()
+        let fast = failover::OPTIONS.into_iter().filter(|_| self.fast);
+        let fast = fast.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        fast.chain([usual]).chain(given).chain(own).collect()
     }
 
     /// The type in the output of `gluster volume info`.

@@ -2,7 +2,7 @@
 
 use crate::access;
 use crate::config::{Config, HEAL_OPTION};
-use crate::failover::TIMEOUTS;
+use crate::failover;
 use crate::layout::Layout;
 use crate::state::State;
 use crate::volume::{self, Volume};
@@ -22,7 +22,7 @@ const OF_NEW_VOLUME: [(&str, &str); 4] = [
 /// difference, so a volume of an earlier release needs no change.
 pub fn marks(config: &Config, layout: &Layout) -> Vec<String> {
     let is_optional = |name: &String| {
-        config.options.contains_key(name) || TIMEOUTS.iter().any(|(timeout, _)| timeout == name)
+        config.options.contains_key(name) || failover::OPTIONS.iter().any(|(fast, _)| fast == name)
     };
     let names = layout.options(config).into_keys().filter(is_optional);
     names

@@ -46,15 +46,41 @@ pub fn closes_to_a_stranger(world: &World, operator: &Checkout<'_>) -> Result<()
     on_servers(world, "systemctl start arcus-close-storage")
 }
 
-/// The stranger may connect now, but has no key.
-pub fn switches_to_tls(world: &World, operator: &Checkout<'_>) -> Result<()> {
+/// With `failover: fast`, the plugin sets the option and installs the script. The stranger is an allowed client from here on.
+pub fn lifts_a_fence(world: &World, operator: &Checkout<'_>) -> Result<()> {
+    operator.replace("options: { ", "options: { auth.reject: 0.0.0.0, ")?;
     operator.replace(
         "close-storage: true",
         "close-storage: true, storage-clients: [10.99.0.64/26]",
     )?;
     operator.run(&APPLY[..3], LIMIT)?.code(0)?;
     let stranger = world.node("stranger")?;
-    stranger.sh(&format!("umount -l /mnt; {MOUNT} && umount /mnt"))?;
+    let three = world.node("three")?;
+    let mounts = || {
+        stranger.sh(&format!(
+            "umount -l /mnt; {MOUNT} && sleep 2 && cat /mnt/old/file && umount /mnt"
+        ))
+    };
+    mounts()?;
+    let script = include_str!("../../../plugins/storage-glusterfs/src/fence.sh");
+    let script = script.replace("<volume>", "data");
+    three
+        .exec(["sh", "-c", &script, "fence", "10.99.0.77"])?
+        .ok()?;
+    three.sh("pkill -9 glusterfsd && sleep 1 && gluster volume start data force")?;
+    wait_until("the brick refuses the client", LIMIT / 10, || {
+        Ok(mounts().is_err())
+    })?;
+    three.exec(["sh", "-c", &script])?.ok()?;
+    mounts()?;
+    // This makes glusterd write the files of the bricks again.
+    three.sh("gluster volume set data network.ping-timeout 3")?;
+    mounts().map(drop)
+}
+
+/// The stranger may connect, but has no key.
+pub fn switches_to_tls(world: &World, operator: &Checkout<'_>) -> Result<()> {
+    let stranger = world.node("stranger")?;
     operator.replace("    ping-timeout", "    tls: true\n    ping-timeout")?;
     operator.run(&APPLY, LIMIT)?.code(0)?;
     world

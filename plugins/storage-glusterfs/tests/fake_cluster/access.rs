@@ -66,6 +66,15 @@ fn tls_stops_a_running_volume_with_consent_and_gives_all_nodes_one_key() {
 }
 
 #[test]
+fn with_fast_failover_the_volume_always_has_a_list_of_refused_clients() {
+    let mut lab = converged();
+    assert_eq!(option(&lab, "auth.reject"), None);
+    lab.fixture().given.fast_failover = true;
+    lab.apply();
+    assert_eq!(option(&lab, "auth.reject").unwrap(), "0.0.0.0");
+}
+
+#[test]
 fn ranges_are_split_at_whole_bytes() {
     let mut lab = converged();
     let set = |lab: &mut Lab<Gluster>, all: &[&str]| {
