@@ -59,13 +59,17 @@ pub fn plan(
     let seen = batch.each_of(state.servers.iter().filter_map(|it| {
         Some((
             it.node,
-            (signatures(it.node)?, probe::directory(target(config))),
+            (
+                signatures(it.node)?,
+                probe::directory(target(config)),
+                probe::query("labelled", [label(cluster, it.node).as_str()]),
+            ),
         ))
     }));
     let seen = batch.send().take(seen);
     for server in &mut state.servers {
         let (node, target) = (server.node, target(config));
-        let (Some(device), Some((found, folder))) =
+        let (Some(device), Some((found, folder, labelled))) =
             (device(config, &node.name), seen.get(&node.name))
         else {
             continue;
@@ -73,10 +77,25 @@ pub fn plan(
         let label = label(cluster, node);
         let has_files = folder.is_known_and(|it| it.as_ref().is_some_and(|it| it.entries > 0));
         let is_new = found.is_known_and(|it| !it.text().contains(&label));
+        // The names of disks can change at any boot.
+        let renamed = labelled.known().filter(|it| is_new && it.is_ok());
+        let renamed = renamed.map(|it| it.text().trim().to_owned());
         let hides =
             || (is_new && has_files).then(|| format!("it would hide the files in {target}"));
         if let (Known(found), Known(mounts)) = (found, &mut server.mounts) {
-            if let Some(why) = obstacle(found, &label, mounts.at(target)).or_else(hides) {
+            if let Some(now) = &renamed {
+                let message = format!(
+                    "the disk of the brick on {} is {now} now, so Arcus leaves {device} alone",
+                    node.name
+                );
+                let help = "write its name in /dev/disk/by-id, which never changes";
+                plan.warn(
+                    problem("gluster.disk-renamed", message)
+                        .on(node)
+                        .at("/disk")
+                        .help(help),
+                );
+            } else if let Some(why) = obstacle(found, &label, mounts.at(target)).or_else(hides) {
                 let help = "name another disk, or remove `disk` and mount one yourself; `wipefs --all DEVICE` empties a disk whose data nobody needs";
                 let message = format!("{device} on {} cannot be used: {why}", node.name);
                 plan.problem(
@@ -94,8 +113,8 @@ pub fn plan(
         }
         let installed = plan.package("xfsprogs", node, "xfsprogs");
         // Without `-f`, it refuses a disk that has got a signature since the plan.
-        let formatted = plan
-            .job(
+        let formatted = renamed.is_none().then(|| {
+            plan.job(
                 "format",
                 node,
                 ["mkfs.xfs", "-i", "size=512", "-L", &label, device],
@@ -113,14 +132,20 @@ pub fn plan(
             .title(format!("format {device} with XFS"))
             .disrupts(Disruption::Data)
             .known(found)
-            .after([&installed]);
+            .known(labelled)
+            .after([&installed])
+        });
         // Without its disk, the machine still boots, and GlusterFS refuses the empty directory.
         let options = ["defaults", "nofail", &format!("x-systemd.before={UNIT}")];
         let disk = mount(format!("LABEL={label}"), target, "xfs").options(options);
-        let step = plan
-            .mount("mount-disk", node, disk)
-            .title(format!("mount {device} on {target}"));
-        mounted.insert(node.name.clone(), step.after([&formatted]));
+        let step = plan.mount("mount-disk", node, disk).title(format!(
+            "mount {} on {target}",
+            renamed.as_deref().unwrap_or(device)
+        ));
+        mounted.insert(
+            node.name.clone(),
+            step.after([&formatted.unwrap_or(installed)]),
+        );
     }
     mounted
 }

@@ -80,6 +80,10 @@ pub fn with_disk() -> Fixture {
         match run.argv[0].as_str() {
             "mkfs.xfs" => drop(labels.insert(device.clone(), run.argv[4].clone())),
             "wipefs" => {}
+            "blkid" => {
+                let found = labels.iter().find(|(_, label)| *label == device);
+                return Some(found.map_or(run.fails(2, ""), |(disk, _)| run.prints(disk)));
+            }
             _ => return None,
         }
         Some(

@@ -65,6 +65,8 @@ fn every_edit_is_applied_or_refused() {
             "client.ssl",
             "server.ssl",
             "/etc/ssl/arcus-gluster",
+            // Another `disk` looks like a disk that has got another name. That is a warning.
+            "/dev/vd",
         ],
     );
 }
@@ -95,6 +97,34 @@ fn only_options_that_arcus_set_are_reset() {
             .any(|(name, _)| name == "performance.cache-size")
     );
     assert!(lab.bad_checks().is_empty());
+}
+
+#[test]
+fn a_disk_that_has_another_name_after_a_boot_stays_in_use() {
+    let mut lab = arcus_sdk::fake::Lab::<Gluster>::new(common::with_disk());
+    lab.apply();
+    for other in [None, Some("system")] {
+        {
+            let mut world = lab.world();
+            let labels = &mut world.machine("storage03").memory;
+            if let Some(ours) = labels.remove("/dev/vdb") {
+                labels.insert("/dev/vdc".into(), ours);
+            }
+            labels.extend(other.map(|it| ("/dev/vdb".into(), it.into())));
+        }
+        let before = lab.world().machine("storage03").memory.clone();
+        lab.apply();
+        assert_eq!(lab.world().machine("storage03").memory, before);
+        let warning =
+            "the disk of the brick on storage03 is /dev/vdc now, so Arcus leaves /dev/vdb alone";
+        assert!(
+            lab.plan()
+                .unwrap()
+                .warnings
+                .iter()
+                .any(|it| it.message == warning)
+        );
+    }
 }
 
 #[test]
