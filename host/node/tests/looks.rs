@@ -103,6 +103,27 @@ fn read(path: &str) -> String {
 }
 
 #[tokio::test]
+async fn files_of_the_kernel_are_read_although_their_size_is_wrong() {
+    // The first has the size 0, and the second 4096.
+    for path in ["/proc/filesystems", "/sys/devices/system/cpu/possible"] {
+        let whole = fs::read(path).unwrap();
+        assert_ne!(fs::metadata(path).unwrap().len(), whole.len() as u64);
+        for (shell, limit) in SHELLS
+            .iter()
+            .flat_map(|&it| [1, 1024, 65536].map(|limit| (it, limit)))
+        {
+            let answers = look(&node(shell).await, vec![file(path, limit)]).await;
+            let Fact::File(Some(found)) = fact(&answers[0]) else {
+                panic!("{shell:?} {answers:?}")
+            };
+            let sent = whole.len().min(limit as usize);
+            assert_eq!(found.content, whole[..sent], "{path}");
+            assert_eq!(found.size_bytes > sent as u64, sent < whole.len(), "{path}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn files_and_folders() {
     for shell in SHELLS {
         let node = node(shell).await;

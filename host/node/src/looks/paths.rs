@@ -78,7 +78,7 @@ fn files(all: &mut ProbeScript, sorted: &Sorted, stat: u32, followed: u32, reque
         let links = Links::read(parts, followed, private);
         let sums = parts.get(digests).map(|part| sums(&part.text()));
         let one = |path: &str, wanted: u32| -> Result<Option<FileFact>, Problem> {
-            let Some(stat) = stats.as_ref().map_err(Clone::clone)?.file(path)? else {
+            let Some(mut stat) = stats.as_ref().map_err(Clone::clone)?.file(path)? else {
                 return Ok(None);
             };
             let (id, limit) = contents[path];
@@ -92,6 +92,10 @@ fn files(all: &mut ProbeScript, sorted: &Sorted, stat: u32, followed: u32, reque
                 (_, Ok(part)) => return Err(not_read(part)),
                 (_, Err(missing)) => return Err(missing),
             };
+            if limit > 0 && (path.starts_with("/proc/") || path.starts_with("/sys/")) {
+                // `stat` does not know the size. Content that reaches the limit may go on.
+                stat.size = content.len() as u64 + u64::from(content.len() == limit as usize);
+            }
             // The node hashes only the files whose content it does not send completely. It never hashes large files, but
             // it knows the digests of those that Arcus wrote.
             let sha256 = match sums.as_ref().map_err(Clone::clone)?.get(path) {

@@ -68,6 +68,8 @@ one_file() {
   local id="$1" bytes="$2" path="$3" size content
   size_of "$path" || return 0
   size=$REPLY
+  # The kernel gives 0 or 4096 for its own files, so they can be longer than BYTES.
+  case $path in /proc/* | /sys/*) size=$((bytes + 1)) ;; esac
   if is_large "$size"; then
     if stored_digest "$path" "$path"; then STORED="$STORED$REPLY  $path
 "; fi
