@@ -167,7 +167,7 @@ impl<'w> Machines<'w> {
         // busy machine. On one processor, no switch has to wake up another.
         let processor = self.next_processor()?;
         let line = format!(
-            "/sbin/ip tuntap add uml-{name} mode tap && /sbin/ip link set uml-{name} master br0 up && exec taskset -c {processor} nice -n -10 /usr/bin/linux.uml mem={memory} umid={name} \
+            "{{ /sbin/ip link show uml-{name} >/dev/null 2>&1 || /sbin/ip tuntap add uml-{name} mode tap; }} && /sbin/ip link set uml-{name} master br0 up && exec taskset -c {processor} nice -n -10 /usr/bin/linux.uml mem={memory} umid={name} \
              uml_dir={dir}/uml root=/dev/ubda ubd0={dir}/{name}.cow,{image} rw vec0:transport=tap,ifname=uml-{name},depth=64,gro=1 \
              lab.address={address} lab.name={name} lab.key={key} systemd.machine_id={id} con=null con0=null,fd:1 ssl=null",
             image = self.image.path.display(),
@@ -184,6 +184,23 @@ impl<'w> Machines<'w> {
         self.children
             .push(command.spawn().context("starting user-mode-linux")?);
         Ok(())
+    }
+
+    /// Cuts the power of the node that was started last, which loses its page cache. Then it boots again.
+    ///
+    /// # Errors
+    /// If it does not come back.
+    pub fn lose_power(&mut self, name: &str, address: &str) -> Result<()> {
+        let mut child = self.children.pop().context("no node runs")?;
+        // Its kernel consists of several processes, which all have this argument.
+        let disk = format!("ubd0={}/{name}.cow", self.world.dir().display());
+        wait_until(&format!("the end of {name}"), BOOT_LIMIT, || {
+            let killed = Command::new("pkill").args(["-9", "-f", &disk]).status()?;
+            Ok(!killed.success())
+        })?;
+        child.wait()?;
+        self.boot(name, address)?;
+        self.wait(&[address])
     }
 
     /// The nodes take the processors in turn.

@@ -26,6 +26,7 @@ mod migrate;
 mod nas;
 mod platform;
 mod plugins;
+mod power;
 mod promises;
 mod rainbond;
 mod rainbond_5;

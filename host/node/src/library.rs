@@ -57,7 +57,10 @@ pub static PIECES: LazyLock<Vec<(Piece, String)>> = LazyLock::new(|| {
         (Piece::JobRuns, include_str!("sh/job-runs.sh")),
         (Piece::JobLook, include_str!("sh/job-look.sh")),
         (Piece::StateLook, include_str!("sh/state-look.sh")),
-        (Piece::Replace, include_str!("sh/replace.sh")),
+        (
+            Piece::Replace,
+            concat!(include_str!("sh/flush.sh"), include_str!("sh/replace.sh")),
+        ),
         (
             Piece::Task,
             concat!(include_str!("sh/task.sh"), include_str!("sh/installed.sh")),
@@ -84,6 +87,7 @@ pub static PIECES: LazyLock<Vec<(Piece, String)>> = LazyLock::new(|| {
 pub static JOB_WRAPPER: LazyLock<String> = LazyLock::new(|| {
     without_comments(concat!(
         include_str!("sh/proxies.sh"),
+        include_str!("sh/flush.sh"),
         include_str!("sh/job-wrapper.sh")
     ))
 });

@@ -12,4 +12,4 @@ LC_ALL=C HOME=/root USER=root LOGNAME=root
 export PATH LC_ALL HOME USER LOGNAME
 # With `machines.proxy`, only packages and images use a proxy. kubeadm would copy it into the pods of Kubernetes.
 [ -e /etc/arcus-proxy ] || use_proxies /etc/environment
-date +%s >"$1/began.new" && mv "$1/began.new" "$1/began" || exit 1
+date +%s >"$1/began.new" && flush "$1" && mv "$1/began.new" "$1/began" && flush "$1" || exit 1

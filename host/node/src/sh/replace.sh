@@ -6,7 +6,8 @@ replace_file() {
   local file="$1" new="$1$2"
   shift 2
   # COMMAND fails on a full disk, but the printf of dash does not name the reason. `tee` does.
-  if { { "$@" >"$new"; } 2>/dev/null || "$@" | tee "$new" >/dev/null; } && move_over "$new" "$file" "$file"; then
+  if { { "$@" >"$new"; } 2>/dev/null || "$@" | tee "$new" >/dev/null; } && flush "${file%/*}" &&
+    move_over "$new" "$file" "$file"; then
     return 0
   fi
   rm -f -- "$new"

@@ -88,7 +88,7 @@ keep_secret() {
     rm -f "$new"
     [ "$RESULT" = 'done' ]
   else
-    mv -nT "$new" "$1" || failed state.failed "$1 cannot be written"
+    { flush "$STATE" && mv -nT "$new" "$1"; } || failed state.failed "$1 cannot be written"
   fi
 }
 

@@ -4,7 +4,7 @@
 # has taken over.
 begin() {
   if [ "$TOKEN" != 0 ] && [ -e "$STATE/steps/$RUN.stop" ]; then finish; fi
-  TASK=$1 RESULT='done' CODE=- STATUS=0 MESSAGE='' KILL_IF_LOST=0
+  TASK=$1 RESULT='done' CODE=- STATUS=0 MESSAGE='' KILL_IF_LOST=0 FOLDER=''
   : >"$OUTPUT"
   frame b "$TASK" 0 '' || exit 71
   if [ "$TOKEN" != 0 ]; then
@@ -13,7 +13,7 @@ begin() {
   fi
 }
 
-# end ID: reports the result, records a task that is done, and fails if the next task must not run.
+# end ID: records a task that is done, writes it to the disk, reports the result, and fails if the next task must not run.
 end() {
   local output=''
   if [ -s "$OUTPUT" ]; then
@@ -24,12 +24,18 @@ end() {
     )
     output=${output%.}
   fi
-  if [ "$RESULT" = 'done' ] && [ "$TOKEN" != 0 ]; then printf '%s\n' "$1" >>"$STATE/steps/$RUN"; fi
+  if [ "$RESULT" = 'done' ] && [ "$TOKEN" != 0 ]; then
+    printf '%s\n' "$1" >>"$STATE/steps/$RUN"
+    flush_task
+  fi
   frame r "$TASK" "$STATUS" "$RESULT $CODE
 $MESSAGE
 $output" || exit 71
   [ "$RESULT" = 'done' ]
 }
+
+# flush_task: the task fails unless its changes so far are on the disk.
+flush_task() { flush "$STATE" "$FOLDER" || failed state.failed "cannot write the changes to the disk; see dmesg"; }
 
 # failed CODE MESSAGE [STATUS], refused CODE MESSAGE [STATUS]
 failed() {

@@ -112,7 +112,7 @@ place() {
   if has_content; then
     keep_original && set_owner "$FILE"
   else
-    write_new && keep_original && keep_for_reset && record_digest && rename_new
+    write_new && keep_original && keep_for_reset && record_digest && flush_task && rename_new
   fi || {
     rm -f -- "./$NEW" "./$NEW.o"
     return 1
@@ -172,8 +172,6 @@ write_new() {
     return
   fi
   if is_large "$size"; then
-    # Its digest is trusted from now on, so the content must survive a power loss.
-    sync -- "./$NEW"
     version_of "./$NEW"
     version=$REPLY
   fi

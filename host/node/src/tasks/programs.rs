@@ -36,12 +36,12 @@ impl TreeCopy<'_> {
     }
 }
 
-/// A command in the wrapper of a job, which records its exit status.
+/// A command in the wrapper of a job, which records its exit status when its changes are on the disk.
 fn wrapped(command: &str) -> String {
     format!(
         r#"{}{command} <"$1/stdin" >"$1/output" 2>&1 9>&-
 status=$?
-printf '%s\n' "$status" >"$1/status.new" && mv "$1/status.new" "$1/status"
+printf '%s\n' "$status" >"$1/status.new" && flush "$1" && mv "$1/status.new" "$1/status" && flush "$1"
 exit 0
 "#,
         *JOB_WRAPPER

@@ -43,7 +43,7 @@ const PARTS: [Part; 15] = {
         part("installation", None, "`cargo install` and `cargo xtask dist`", Lab(&["install::"])),
         part("machines", None, "firewalls, reboots, a reset, a load balancer, a proxy", Lab(&["kubernetes_machines::"])),
         part("migration", None, "from one storage to another, with kills", Lab(&["migrate::"])),
-        part("nfs", None, "NFS and a NAS, on kernels of their own", Lab(&["kubernetes_nfs::", "nas::"])),
+        part("nfs", None, "NFS, a NAS and a power loss, on kernels of their own", Lab(&["kubernetes_nfs::", "nas::", "power::"])),
         part("nodes", None, "add, remove and upgrade nodes; ten machines", Lab(&["kubernetes_nodes::", "kubernetes_large::"])),
         part("offline", None, "bundles, and Kubernetes from files", Lab(&["bundles::", "kubernetes_offline::"])),
         part("plugins", None, "the guide, templates and examples for plugin authors", Lab(&["author::", "third_party::"])),
