@@ -238,7 +238,8 @@ impl Cluster<'_> {
     fn notices_a_bad_backup(&self) -> Result<()> {
         promises::add_backups(self.world, &self.checkout)?;
         self.on_all("sed -i 's/--exclude-file/--exclude 2 &/' /usr/local/sbin/arcus-backup")?;
-        let scene = promises::claim_returns_from_its_backup(&self.users()?, &self.checkout);
+        let scene =
+            promises::claim_returns_from_its_backup(self.world, &self.users()?, &self.checkout);
         fails_with(promises::OTHER_FILES, scene)
     }
 

@@ -103,7 +103,7 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
     });
     scenes.play("a claim returns from its backup", || {
         promises::add_backups(&world, &cluster.checkout)?;
-        promises::claim_returns_from_its_backup(&users, &cluster.checkout)
+        promises::claim_returns_from_its_backup(&world, &users, &cluster.checkout)
     });
     scenes.play("Prometheus can watch the agent", || {
         applications::are_watched(&world, &users)

@@ -171,7 +171,11 @@ pub fn one_writer_at_a_time(users: &Users<'_>) -> Result<()> {
 }
 
 /// An application writes a dump before a backup. Then its files are damaged, and lost. They return with their content, owner and mode.
-pub fn claim_returns_from_its_backup(users: &Users<'_>, checkout: &Checkout<'_>) -> Result<()> {
+pub fn claim_returns_from_its_backup(
+    world: &World,
+    users: &Users<'_>,
+    checkout: &Checkout<'_>,
+) -> Result<()> {
     let in_pod = |line: &str| {
         let words = format!("exec orders -- sh -euc 'cd /files; {line}'");
         users.until(&words, |_| true)
@@ -198,6 +202,15 @@ pub fn claim_returns_from_its_backup(users: &Users<'_>, checkout: &Checkout<'_>)
     users
         .node
         .sh("cd /srv/shared && mv claims/default_orders_* .moved")?;
+    // Other nodes remember the old name for a second, and would give the pod the folder that has moved.
+    let folder = users.until(
+        "get pv -o jsonpath='{.items[?(@.spec.claimRef.name==\"orders\")].spec.csi.volumeHandle}'",
+        |it| !it.is_empty(),
+    )?;
+    wait_until("no node finds the folder", LIMIT / 10, || {
+        let is_gone = format!("[ ! -e /srv/shared/claims/{folder} ]");
+        Ok(members(world).iter().all(|node| node.sh(&is_gone).is_ok()))
+    })?;
     users.apply(POD)?;
     users.until(
         "get events --field-selector involvedObject.name=orders",
