@@ -76,11 +76,9 @@ pub fn a_removed_node_writes_nothing(world: &World, checkout: &Checkout<'_>) -> 
     users.until("get node k4", |line| line.contains("NotReady"))?;
     checkout.replace(LINE, "")?;
     checkout
-        .run(
-            &["apply", "--yes", "--no-verify", "--accept", "data-loss:k4"],
-            LIMIT,
-        )?
-        .code(0)?;
+        .run(&["apply", "--yes", "--no-verify"], LIMIT)?
+        .code(4)?
+        .says("removed k4")?;
     let state = "-n arcus-system get configmap state -o jsonpath='{.data.lost}'";
     users.until(state, |lost| {
         lost.contains("it was removed, and stays fenced")
