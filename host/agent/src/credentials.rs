@@ -5,7 +5,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::ListParams;
@@ -28,7 +28,7 @@ pub struct Credentials {
     pub token: String,
 }
 
-/// Writes a file for each service account.
+/// Writes a file for each service account, and removes all others.
 pub async fn write(kubeconfig: &str) -> Result<()> {
     let mut files = wanted(kubeconfig).await;
     for _ in 0..FILLED_S {
@@ -40,19 +40,35 @@ pub async fn write(kubeconfig: &str) -> Result<()> {
     }
     let mut folder = DirBuilder::new();
     folder.recursive(true).mode(0o700).create(FOLDER)?;
-    for (path, content) in files? {
-        state::store(&path, &content)?;
+    let files = files?;
+    for (path, content) in &files {
+        state::store(path, content)?;
+    }
+    for path in unwanted(&files)? {
+        fs::remove_file(path)?;
     }
     Ok(())
 }
 
 /// Fails unless all files have the current tokens.
 pub async fn check(kubeconfig: &str) -> Result<()> {
-    for (path, content) in wanted(kubeconfig).await? {
-        let is_current = fs::read(&path).is_ok_and(|found| found == content);
+    let files = wanted(kubeconfig).await?;
+    for (path, content) in &files {
+        let is_current = fs::read(path).is_ok_and(|found| found == *content);
         ensure!(is_current, "{} lacks the current token", path.display());
     }
-    Ok(())
+    match unwanted(&files)?.first() {
+        Some(path) => bail!("{} is of a deleted account", path.display()),
+        None => Ok(()),
+    }
+}
+
+/// The files of deleted accounts. A new node with the name of a removed one would get such a token.
+fn unwanted(wanted: &[(PathBuf, Vec<u8>)]) -> Result<Vec<PathBuf>> {
+    let paths = fs::read_dir(FOLDER)?.map(|entry| Ok(entry?.path()));
+    let mut paths: Vec<PathBuf> = paths.collect::<Result<_>>()?;
+    paths.retain(|path| wanted.iter().all(|(own, _)| own != path));
+    Ok(paths)
 }
 
 /// Path and content of all files.
