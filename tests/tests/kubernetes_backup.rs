@@ -325,9 +325,11 @@ impl Site<'_> {
         let left = self.on_each("command -v restic; ls -d /var/lib/arcus-* /etc/systemd/system/arcus* /usr/local/sbin/arcus*; :")?;
         ensure!(left.concat().is_empty(), "{left:#?}");
         self.run(&["apply", "--yes"])?
-            .says("the backups of an earlier cluster")?;
+            .code(2)?
+            .says("those of the earlier cluster")?;
         self.run(&["apply", "--yes"])?
             .code(2)?
+            .says("run `arcus reset` and `arcus restore`")?
             .says("adopt:backups")?;
         self.run(&["apply", "--yes", "--no-verify", "--accept", "adopt:backups"])?
             .code(0)?;

@@ -57,6 +57,13 @@ impl Plugin for Restic {
             .iter()
             .find(|(_, it)| it.is_known_and(Status::is_owner))
             .map(|it| it.0);
+        if owner.is_none()
+            && seen
+                .iter()
+                .any(|(_, it)| it.is_known_and(Status::is_earlier))
+        {
+            plan.warn(problem("backup.earlier", EARLIER));
+        }
         // Only the first node creates the repository.
         for (node, status) in &seen {
             let node = *node;

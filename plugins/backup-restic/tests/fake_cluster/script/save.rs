@@ -197,6 +197,7 @@ fn a_new_cluster_needs_consent_to_write_to_the_repository_of_an_earlier_one() {
     assert!(error.contains("--accept adopt:backups"), "{error}");
     assert!(!new.save_now());
     assert_eq!(counts(&new), [1, 1]);
+    assert!(new.warnings()[0].contains("`arcus restore`"));
     assert_eq!(
         new.lab.step("adopt:backups@k1").disrupts,
         [Disruption::Adopt]
