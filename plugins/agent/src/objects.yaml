@@ -17,7 +17,7 @@ rules:
   - { apiGroups: [""], resources: [pods], verbs: [list, patch, delete] }
   - { apiGroups: [""], resources: [nodes/status, pods/status, services/status], verbs: [patch] }
   - { apiGroups: [""], resources: [persistentvolumeclaims, services], verbs: [list, watch] }
-  - { apiGroups: [""], resources: [persistentvolumes], verbs: [list, watch, create, patch, delete] }
+  - { apiGroups: [""], resources: [persistentvolumes], verbs: [get, list, watch, create, patch, delete] }
   - { apiGroups: [""], resources: [events], verbs: [create] }
   - { apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [list, watch] }
   - { apiGroups: [storage.k8s.io], resources: [volumeattachments], verbs: [list, watch, patch] }

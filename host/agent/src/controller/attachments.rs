@@ -23,6 +23,8 @@ use crate::state::{ALL_PODS, DRIVER, Phase, READERS, STATE, State};
 const FINALIZER: &str = "arcus/attached";
 /// Annotation with the addresses of the node. Its fence needs them after the node is removed.
 const ADDRESSES: &str = "arcus/addresses";
+/// Annotation of a volume. This node has lost its attachment while it may have mounted the volume, so no other gets one.
+const KEPT_FOR: &str = "arcus/kept-for";
 
 fn all(own: &Controller) -> Vec<Arc<VolumeAttachment>> {
     let mut all = (own.cache.attachments).state_filter(|it| it.spec.attacher == DRIVER);
@@ -171,7 +173,10 @@ async fn attach(
             own.events.complain(one, "VolumeInUse", &message);
             Ok(())
         }
-        None if !is_granted(one) => grant(own, one).await,
+        None if !is_granted(one) => match access.is_exclusive() && is_kept(own, one).await? {
+            true => Ok(()),
+            false => grant(own, one).await,
+        },
         // The other one either writes in a moment, or gives way.
         None if access.is_exclusive() && all.iter().filter(is_other).any(|it| is_granted(it)) => {
             Ok(())
@@ -260,8 +265,15 @@ async fn detach(own: &Controller, one: &VolumeAttachment) -> Result<()> {
     if !is_granted(one) {
         return Ok(());
     }
-    if is_exclusive(own, one) && may_write(own, one).await? {
-        let node = &one.spec.node_name;
+    let node = &one.spec.node_name;
+    if !is_exclusive(own, one) || !may_write(own, one).await? {
+        if volume(own, one).is_some_and(|it| it.annotations().get(KEPT_FOR) == Some(node)) {
+            keep_for(own, one, None).await?;
+        }
+    } else if is_healthy(own, node).await? {
+        // A new pod on the same node has asked for the volume, and waits for a new attachment.
+        keep_for(own, one, Some(node)).await?;
+    } else {
         let message = format!("{node} has not unmounted this volume, and is not fenced");
         own.events.complain(one, "VolumeInUse", &message);
         return Ok(());
@@ -269,16 +281,51 @@ async fn detach(own: &Controller, one: &VolumeAttachment) -> Result<()> {
     release(own, one).await
 }
 
+async fn keep_for(own: &Controller, one: &VolumeAttachment, node: Option<&str>) -> Result<()> {
+    let patch = Patch::Merge(json!({ "metadata": { "annotations": { KEPT_FOR: node } } }));
+    let api = Api::<PersistentVolume>::all(own.client.clone());
+    answer(api.patch(volume_of(one), &PatchParams::default(), &patch))
+        .await
+        .map(drop)
+}
+
+/// Whether the volume is kept for another node that can still write to it. Asks the API, not the cache.
+async fn is_kept(own: &Controller, one: &VolumeAttachment) -> Result<bool> {
+    let api = Api::<PersistentVolume>::all(own.client.clone());
+    let volume = answer(api.get(volume_of(one))).await?;
+    let other = volume.annotations().get(KEPT_FOR);
+    let Some(other) = other.filter(|it| **it != one.spec.node_name) else {
+        return Ok(false);
+    };
+    let mut theirs = one.clone();
+    theirs.spec.node_name.clone_from(other);
+    if may_write(own, &theirs).await? {
+        let message = format!("{other} may still write to this volume");
+        own.events.complain(one, "VolumeInUse", &message);
+        return Ok(true);
+    }
+    keep_for(own, one, None).await.map(|()| false)
+}
+
+async fn phase(own: &Controller, node: &str) -> Result<Option<Phase>> {
+    let maps = Api::<ConfigMap>::default_namespaced(own.client.clone());
+    let state = State::of(&answer(maps.get(STATE)).await?)?;
+    Ok(state.lost.get(node).map(|it| it.phase))
+}
+
+/// Any other node keeps its attachment, because the fence of a removed node needs it.
+async fn is_healthy(own: &Controller, name: &str) -> Result<bool> {
+    let node = answer(Api::<Node>::all(own.client.clone()).get_opt(name)).await?;
+    let conditions = node.and_then(|it| it.status?.conditions);
+    let is_ready =
+        (conditions.iter().flatten()).any(|it| it.type_ == "Ready" && it.status == "True");
+    Ok(is_ready && phase(own, name).await?.is_none())
+}
+
 /// Whether the node can still write to the volume. Asks the API, not the cache.
 async fn may_write(own: &Controller, one: &VolumeAttachment) -> Result<bool> {
     let name = &one.spec.node_name;
-    let maps = Api::<ConfigMap>::default_namespaced(own.client.clone());
-    let state = State::of(&answer(maps.get(STATE)).await?)?;
-    if state
-        .lost
-        .get(name)
-        .is_some_and(|it| it.phase == Phase::Fenced)
-    {
+    if phase(own, name).await? == Some(Phase::Fenced) {
         return Ok(false);
     }
     let Some(node) = answer(Api::<Node>::all(own.client.clone()).get_opt(name)).await? else {
@@ -416,6 +463,31 @@ mod tests {
                     "{folder} {phase}"
                 );
             }
+        });
+    }
+
+    #[test]
+    fn a_volume_that_a_healthy_node_asks_for_again_goes_to_no_other() {
+        with_stale_cache(async |own| {
+            let uses = |used: Value| {
+                let ready = json!([{ "type": "Ready", "status": "True" }]);
+                let status = json!({ "volumesInUse": used, "conditions": ready });
+                patch(Resource::Nodes, "k2", json!({ "status": status }));
+            };
+            uses(json!([format!("kubernetes.io/csi/{DRIVER}^folder")]));
+            let old = serde_json::to_value(&*attachment("k2", "a", 1, true)).unwrap();
+            world(|world| world.objects.create(Resource::Attachments, old)).unwrap();
+            let api = Api::<VolumeAttachment>::all(own.client.clone());
+            detach(own, &api.get("a-k2").await.unwrap()).await.unwrap();
+            assert!(!is_granted(&api.get("a-k2").await.unwrap()));
+            let waits = async |node| {
+                is_kept(own, &attachment(node, "a", 2, false))
+                    .await
+                    .unwrap()
+            };
+            assert!(!waits("k2").await && waits("k3").await);
+            uses(json!([]));
+            assert!(!waits("k3").await);
         });
     }
 

@@ -184,7 +184,11 @@ fn merge(target: &mut Value, patch: Value) {
     match patch {
         Value::Object(fields) => {
             for (key, value) in fields {
-                merge(&mut target[key], value);
+                match (value, target.as_object_mut()) {
+                    (Value::Null, Some(fields)) => drop(fields.remove(&key)),
+                    (Value::Null, None) => {}
+                    (value, _) => merge(&mut target[key], value),
+                }
             }
         }
         other => *target = other,

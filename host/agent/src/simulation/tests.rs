@@ -82,6 +82,13 @@ fn seeded_faults_break_no_rule() {
     );
 }
 
+/// In these, a pod returns to its node while the attachment of the last one is being deleted.
+#[test]
+fn a_pod_that_returns_to_its_node_at_once_gets_its_volume() {
+    let scenarios = [818, 1587, 1794].map(|seed| (format!("seed {seed}"), scenario(seed)));
+    assert_eq!(failures(scenarios.into()), [""; 0]);
+}
+
 #[test]
 fn default_seeds_have_every_pair_of_faults() {
     let kinds = |seed| Vec::from_iter(scenario(seed).faults.iter().map(|it| it.kind));
