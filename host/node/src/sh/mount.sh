@@ -99,20 +99,28 @@ mount_now() {
 # mount_by_systemd: lets systemd mount a file system that is a program. Started from here, that program would belong to
 # the SSH session, and end with it. After a failure FSTAB is as before, and `mount` can report the reason.
 mount_by_systemd() {
-  local before="$FSTAB_FIELDS" unit
+  local before="$FSTAB_FIELDS" unit last
   case $type in glusterfs | moosefs | fuse | fuse.*) ;; *) return 1 ;; esac
   [ "$persist" = 1 ] && [ "$FSTAB" = /etc/fstab ] && [ -d /run/systemd/system ] || return 1
   fstab_fields "$line"
   if [ "$before" != "$REPLY" ]; then set_fstab_line "$line" || return; fi
   unit=$(systemd-escape --path --suffix=mount -- "$target")
   timeout 60 systemctl daemon-reload </dev/null 3>&- 4>&-
-  watch "$seconds" - systemctl start --job-mode=ignore-dependencies -- "$unit"
-  read_mount_point
-  if [ -n "$MOUNTED_SOURCE" ] && [ "$RESULT" = 'done' ]; then
-    STATUS=0
-    return 0
-  fi
-  systemctl reset-failed -- "$unit" 2>/dev/null
+  uptime_s
+  last=$((REPLY + seconds / 2))
+  # The servers can still refuse a new client: steps on other nodes let it in, or lift the fence of its address.
+  while :; do
+    watch "$seconds" - systemctl start --job-mode=ignore-dependencies -- "$unit"
+    read_mount_point
+    if [ -n "$MOUNTED_SOURCE" ] && [ "$RESULT" = 'done' ]; then
+      STATUS=0
+      return 0
+    fi
+    systemctl reset-failed -- "$unit" 2>/dev/null
+    uptime_s
+    if [ -n "$before" ] || [ "$RESULT" != 'done' ] || [ "$REPLY" -ge "$last" ]; then break; fi
+    watch 10 - sleep 3
+  done
   if [ -z "$before" ]; then
     set_fstab_line ''
     read_mount_point
