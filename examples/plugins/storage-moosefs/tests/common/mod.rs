@@ -146,6 +146,7 @@ pub fn disk() -> Mounted {
 pub fn with(config: &str, world: World) -> Fixture {
     Fixture::new(MANIFEST, config, world).given(|given| {
         given.lock_nodes = vec!["manage01".into()];
+        given.preparation.storage_clients = Some(vec!["10.99.0.0/24".into()]);
         let nodes = CLIENTS.map(str::to_owned).to_vec();
         given.requirements.shared = Some(SharedDirectory {
             path: "/grdata".into(),
