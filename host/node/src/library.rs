@@ -41,7 +41,10 @@ pub enum Piece {
 /// The text of each piece, without comments, because it travels with every batch.
 pub static PIECES: LazyLock<Vec<(Piece, String)>> = LazyLock::new(|| {
     [
-        (Piece::Core, include_str!("sh/core.sh")),
+        (
+            Piece::Core,
+            concat!(include_str!("sh/core.sh"), include_str!("sh/noexec.sh")),
+        ),
         (Piece::Digests, include_str!("sh/digests.sh")),
         (Piece::Paths, include_str!("sh/paths.sh")),
         (Piece::FileChange, include_str!("sh/file-change.sh")),
@@ -88,6 +91,7 @@ pub static JOB_WRAPPER: LazyLock<String> = LazyLock::new(|| {
     without_comments(concat!(
         include_str!("sh/proxies.sh"),
         include_str!("sh/flush.sh"),
+        include_str!("sh/noexec.sh"),
         include_str!("sh/job-wrapper.sh")
     ))
 });

@@ -56,6 +56,49 @@ async fn commands_get_exact_arguments_and_their_own_stdin() {
 }
 
 #[tokio::test]
+async fn programs_start_on_a_file_system_with_noexec() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = |name: &str| format!("{}/{name}", folder.path().display());
+    fs::write(at("script"), "#!/bin/sh -e\necho \"${0##*/} $1\"\n").unwrap();
+    fs::copy(at("script"), at("text")).unwrap();
+    fs::set_permissions(at("script"), fs::Permissions::from_mode(0o700)).unwrap();
+    fs::copy("/usr/bin/echo", at("binary")).unwrap();
+    let mount = r#"mount --bind "$0" "$0" && mount -o remount,bind,noexec "$0" && mount -t tmpfs none /usr/local && exec "$@""#;
+    for shell in SHELLS {
+        let node = node(
+            &[
+                &["unshare", "--mount", "sh", "-c", mount, &at("")][..],
+                shell,
+            ]
+            .concat(),
+        )
+        .await;
+        for (name, wanted) in [("script", "script a b\n"), ("binary", "a b\n")] {
+            let ran = node.change(command(&[&at(name), "a b"])).await;
+            assert_eq!(done(&ran), wanted.as_bytes(), "{shell:?}");
+            let look = Look::Command {
+                argv: vec![at(name), "a b".into()],
+                stdin: String::new(),
+                timeout_s: 60,
+                limit: 100,
+            };
+            let Fact::Query(output) = fact(&node.look(look).await) else {
+                panic!("no output")
+            };
+            assert_eq!(output.stdout, wanted.as_bytes(), "{shell:?}");
+        }
+        assert!(matches!(
+            node.change(command(&[&at("text")])).await,
+            Outcome::Failed(_) | Outcome::Refused(_)
+        ));
+        assert_eq!(
+            done(&node.change(command(&["ls", "-A", "/usr/local"])).await),
+            b""
+        );
+    }
+}
+
+#[tokio::test]
 async fn a_batch_stops_at_the_first_failed_task() {
     for shell in SHELLS {
         let node = node(shell).await;

@@ -64,7 +64,7 @@ packages() {
 }
 
 files() {
-  if [ -x /var/lib/arcus-machines/firewall ]; then /var/lib/arcus-machines/firewall close; fi
+  if [ -e /var/lib/arcus-machines/firewall ]; then sh /var/lib/arcus-machines/firewall close; fi
   rm -rf /var/lib/arcus-machines /var/lib/arcus-bundle/*
   notes file | while read -r name digest path; do
     # Large files are artifacts, which nobody edits.

@@ -8,7 +8,7 @@ mod mounts;
 mod network;
 mod packages;
 mod paths;
-mod query;
+pub(crate) mod query;
 mod services;
 mod slow;
 mod state;

@@ -17,6 +17,13 @@ pub struct Command<'a> {
     pub limit: u32,
 }
 
+/// Whether a command has passed its own time limit, while its node answers.
+pub fn is_late_query(problem: &Problem) -> bool {
+    problem.code == "node.timeout" && problem.message.contains(LATE)
+}
+
+const LATE: &str = "took longer than";
+
 pub fn render(all: &mut ProbeScript, commands: &[Command<'_>]) {
     if commands.len() > 1 {
         all.line(Piece::Query, "open_queue");
@@ -75,7 +82,7 @@ fn read(
         "timeout" => {
             return Err(problem(
                 "node.timeout",
-                format!("{program} took longer than {timeout_s} s"),
+                format!("{program} {LATE} {timeout_s} s"),
                 true,
             ));
         }

@@ -10,7 +10,7 @@ open_queue() {
 # ask ID SECONDS LIMIT STDIN COMMAND...: starts a command. The answer has three parts: exit status, stdout, stderr. The
 # command is killed if it prints more than LIMIT bytes or takes longer than SECONDS.
 ask() {
-  if ! command -v "$5" >/dev/null 2>&1; then
+  if ! command -v "$5" >/dev/null 2>&1 && ! is_on_noexec "$5"; then
     say "$1" 127 missing
   elif [ -p "$TEMP_DIR/ended" ]; then
     send_answers 3
@@ -36,6 +36,7 @@ run_query() {
     printf %s "$4" >"$input"
   fi
   shift 4
+  if is_on_noexec "$1"; then set -- sh -c "$WITHOUT_EXEC" "$@"; fi
   uptime_s
   begun=$REPLY
   # 5 is the pipe of stdout, while the inner pipe carries stderr.

@@ -150,7 +150,9 @@ report_progress() {
 run() {
   local seconds="$1" feed="$2" ignore_status="$3"
   shift 3
-  if ! command -v "$1" >/dev/null 2>&1; then
+  if is_on_noexec "$1"; then
+    set -- sh -c "$WITHOUT_EXEC" "$@"
+  elif ! command -v "$1" >/dev/null 2>&1; then
     refused tool.missing "there is no program $1 on this node" 127
     return
   fi

@@ -8,7 +8,7 @@ use crate::watch::{Watch, WatchBeat};
 
 /// A job that runs one command.
 pub fn job(argv: &[String]) -> Result<String, Problem> {
-    Ok(wrapped(&command(argv)?))
+    Ok(wrapped(&format!("launch {}", command(argv)?)))
 }
 
 /// A job that copies a directory tree.
