@@ -23,6 +23,7 @@ const EARLIER: &str = "the repository has the backups of an earlier cluster; to 
 pub struct Config {
     repository: String,
     user: Option<String>,
+    s3_region: Option<String>,
     #[serde(default = "number::<24>")]
     every_hours: u32,
     #[serde(default = "number::<14>")]

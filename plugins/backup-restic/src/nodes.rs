@@ -102,6 +102,8 @@ impl<'a> Savers<'a> {
                 .as_ref()
                 .map_or("", |it| &it.kubeconfig),
         );
+        let region = config.s3_region.iter();
+        let text = region.fold(text, |text, it| format!("{text}s3-region={it}\n"));
         file(format!("{WANTED}/settings")).content(text).mode(0o600)
     }
 

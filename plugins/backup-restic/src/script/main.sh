@@ -30,7 +30,7 @@ task=${1:-}
 [ $# = 0 ] || shift
 if [ "$task" = restic ]; then
   use_repository
-  exec restic "$@"
+  exec restic "$lookup" "$@"
 fi
 mkdir -p "$notes"
 cd "$notes" || exit

@@ -41,6 +41,9 @@ use_repository() {
       ;;
   esac
   export RESTIC_REPOSITORY="$repository"
+  region=$(setting s3-region)
+  lookup=--option=s3.bucket-lookup=auto
+  if [ -n "$region" ]; then lookup=--option=s3.bucket-lookup=dns && export AWS_DEFAULT_REGION="$region"; fi
 }
 
 # Reads the repository into three files, the oldest backup first.
@@ -52,7 +55,7 @@ use_repository() {
 #               behind ID PATH DATE TIME   for each volume that this run could not save; `never` if it has no snapshot
 # The README describes the tags.
 list() {
-  timeout 300 restic snapshots --no-lock --json --host "$cluster" >listed || fail "restic cannot read the repository"
+  timeout 300 restic "$lookup" snapshots --no-lock --json --host "$cluster" >listed || fail "restic cannot read the repository"
   json <listed >fields || fail "restic does not list its snapshots as JSON"
   awk -F '[/\t]' '{ value = substr($0, index($0, "\t") + 1) }
     $3 == "time" { time[$2] = value; count = $2 + 1 }
@@ -96,16 +99,16 @@ last() {
 connect() {
   from=$folder/wanted
   use_repository
-  if ! said=$(timeout 120 restic cat config --no-lock 2>&1); then
+  if ! said=$(timeout 120 restic "$lookup" cat config --no-lock 2>&1); then
     case ${1:-},$said in
       *'wrong password'*) fail "the repository has another password; give the secret backup-password of its first backup" ;;
-      create,*) timeout 120 restic init ;;
+      create,*) timeout 120 restic "$lookup" init ;;
       *) fail "cannot open the repository: $(echo "$said" | head -n 1)" ;;
     esac
   fi
   list
   # Backups that exist before a node first opens this repository can be those of an earlier cluster. The plugin decides.
-  opened="$(timeout 120 restic cat config --no-lock --quiet | json | sed -n 's|^/id.||p') $cluster"
+  opened="$(timeout 120 restic "$lookup" cat config --no-lock --quiet | json | sed -n 's|^/id.||p') $cluster"
   if [ ! -s catalog ]; then
     rm -f earlier
   elif [ -e opened ]; then
@@ -137,21 +140,21 @@ expire() {
     }
     END { for (id in spare) if (!(id in named)) print id }' >expired
   [ -s expired ] || return 0
-  xargs restic forget --quiet <expired >/dev/null
-  restic prune --quiet >/dev/null
+  xargs restic "$lookup" forget --quiet <expired >/dev/null
+  restic "$lookup" prune --quiet >/dev/null
   list
 }
 
 # Whether no other node works on the repository.
 is_idle() {
-  restic unlock --quiet
-  locks=$(restic list locks --quiet --no-lock)
+  restic "$lookup" unlock --quiet
+  locks=$(restic "$lookup" list locks --quiet --no-lock)
   [ -z "$locks" ]
 }
 
 # The file `checked` has the result. Without a lock, it stops no backup; with one, it cannot meet a deletion.
 check() {
-  if said=$(restic check --quiet --no-lock --read-data-subset=500M 2>&1 || restic check --quiet --read-data-subset=500M 2>&1); then
+  if said=$(restic "$lookup" check --quiet --no-lock --read-data-subset=500M 2>&1 || restic "$lookup" check --quiet --read-data-subset=500M 2>&1); then
     echo passed >checked
     return
   fi

@@ -5,7 +5,7 @@
 download() {
   [ ! -d "$restoring" ] || return 0
   rm -rf download "$restoring.new"
-  restic restore --no-lock "$1" --target download
+  restic "$lookup" restore --no-lock "$1" --target download
   echo "$*" >download/backups
   mv download "$restoring.new"
   sync
@@ -59,7 +59,7 @@ files() {
     fi
     rm -rf $work
     mkdir $work
-    (umask 022 && restic restore --no-lock "$id" --target $work "$@" </dev/null)
+    (umask 022 && restic "$lookup" restore --no-lock "$id" --target $work "$@" </dev/null)
     (cd $work && units) >"$notes/units"
     while IFS= read -r unit; do move_back "$unit"; done <"$notes/units"
   done <"$notes/chosen"
@@ -91,7 +91,7 @@ fetch() {
     # shellcheck disable=SC2254 # A pattern.
     case $id,$path in
       -,*) ;;
-      *,. | *,"$parent"/$pattern) restic restore --no-lock "$id" --target $work --include "/$parent/$pattern" </dev/null ;;
+      *,. | *,"$parent"/$pattern) restic "$lookup" restore --no-lock "$id" --target $work --include "/$parent/$pattern" </dev/null ;;
     esac
   done <"$notes/chosen"
   found=$work/$parent/$name

@@ -24,7 +24,7 @@ volumes() {
 # snapshot ARGUMENT...: succeeds only if restic has read every file that still exists.
 snapshot() {
   status=0
-  restic backup --quiet --host "$cluster" "$@" 2>"$notes/unread" </dev/null || status=$?
+  restic "$lookup" backup --quiet --host "$cluster" "$@" 2>"$notes/unread" </dev/null || status=$?
   [ $status != 0 ] || return 0
   grep -v -e ': no such file or directory$' -e '^Warning: at least one source file' "$notes/unread" >&2 && return 1
   [ $status = 3 ] && grep -q ': no such file or directory$' "$notes/unread"
@@ -33,7 +33,9 @@ snapshot() {
 save_kubernetes() {
   rm -rf kubernetes
   mkdir kubernetes
-  /var/lib/arcus-kubernetes/save "$notes/kubernetes" >&2
+  set -- /var/lib/arcus-kubernetes/save "$notes/kubernetes"
+  # /var/lib can have `noexec`.
+  if [ -x "$1" ]; then "$@"; else sh "$@"; fi >&2
   (cd kubernetes && snapshot --tag kubernetes .)
   rm -r kubernetes
 }
@@ -164,7 +166,7 @@ save_volumes() {
     $0 in old && time[$0] >= whole_time + 0 { print "--tag=" old[$0]; next }
     { print "--tag=" (whole == "" ? "lacks" : whole) "=" $0 }' saved snapshots members wanted >tags
   # shellcheck disable=SC2046 # Plain words.
-  restic backup --quiet --host "$cluster" --tag volume-list --tag "full=$full" $(cat tags) --stdin --stdin-filename volumes <wanted
+  restic "$lookup" backup --quiet --host "$cluster" --tag volume-list --tag "full=$full" $(cat tags) --stdin --stdin-filename volumes <wanted
   touch has-saved
   cmp -s todo saved
 }
