@@ -78,6 +78,10 @@ pub(crate) struct Client {
 impl Client {
     /// `tls` is false for a registry without TLS.
     pub(crate) fn open(network: &Network, tls: bool) -> Result<Self, Fault> {
+        Self::with(network, tls, if tls { proxy(network)? } else { None })
+    }
+
+    fn with(network: &Network, tls: bool, proxy: Option<Proxy>) -> Result<Self, Fault> {
         let config = Agent::config_builder()
             .http_status_as_error(false)
             // The caller checks each redirect.
@@ -88,19 +92,25 @@ impl Client {
             .timeout_global(Some(network.patience))
             .max_response_header_size(MAX_HEADERS)
             // With TLS, never use plain HTTP.
-            .https_only(tls);
+            .https_only(tls)
+            .proxy(proxy);
         let config = if tls {
             let tls = TlsConfig::builder()
                 .unversioned_rustls_crypto_provider(Arc::new(ring::default_provider()))
                 .root_certs(authorities(network)?)
                 .build();
-            config.proxy(proxy(network)?).tls_config(tls)
+            config.tls_config(tls)
         } else {
-            config.proxy(None)
+            config
         };
         Ok(Self {
             agent: config.build().into(),
         })
+    }
+
+    /// Without TLS, for a host that is not the registry. It uses the proxy.
+    pub(crate) fn plain_elsewhere(network: &Network) -> Result<Self, Fault> {
+        Self::with(network, false, proxy(network)?)
     }
 
     /// Sends a request, and reads at most `most` bytes of the answer.
@@ -327,11 +337,25 @@ pub(crate) fn refused_redirect(from: &str, location: &str, why: &str) -> Fault {
     )
 }
 
-/// Resolves a `Location` header. Another host needs `elsewhere` and HTTPS.
+/// Which other hosts a redirect may lead to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Elsewhere {
+    Never,
+    WithTls,
+    /// For a layer of an image, whose digest is checked. Aliyun's registry sends them without TLS. A host name is needed
+    /// then, because services of a machine or a cloud are at fixed addresses.
+    AlsoPlain,
+}
+
+/// Resolves a `Location` header.
 ///
 /// # Errors
 /// If the redirect is not allowed.
-pub fn resolve_redirect(from: &str, location: &str, elsewhere: bool) -> Result<Redirect, Fault> {
+pub fn resolve_redirect(
+    from: &str,
+    location: &str,
+    elsewhere: Elsewhere,
+) -> Result<Redirect, Fault> {
     let refused = |why: &str| refused_redirect(from, location, why);
     let here: Uri = from
         .parse()
@@ -376,12 +400,17 @@ pub fn resolve_redirect(from: &str, location: &str, elsewhere: bool) -> Result<R
             same: true,
         });
     }
-    if !elsewhere {
+    if elsewhere == Elsewhere::Never {
         return Err(refused(
             "another host, which is not allowed for this request",
         ));
     }
-    if to.0 != "https" {
+    let top = to.1.rsplit_once('.').map_or("", |it| it.1);
+    let is_public_name = !top.is_empty()
+        && top.bytes().all(|it| it.is_ascii_alphabetic())
+        && !["localhost", "local", "internal"].contains(&top);
+    let allows_plain = elsewhere == Elsewhere::AlsoPlain && is_public_name && to.2 == 80;
+    if to.0 != "https" && !(to.0 == "http" && allows_plain) {
         return Err(refused("another host without TLS"));
     }
     Ok(Redirect {
@@ -422,13 +451,30 @@ mod tests {
             ),
         ] {
             assert_eq!(
-                resolve_redirect(FROM, location, true).unwrap(),
+                resolve_redirect(FROM, location, Elsewhere::WithTls).unwrap(),
                 Redirect {
                     to: to.into(),
                     same
                 },
                 "{location}"
             );
+        }
+    }
+
+    #[test]
+    fn a_layer_may_come_from_a_public_name_without_tls() {
+        let of = |to| resolve_redirect(FROM, to, Elsewhere::AlsoPlain).map(|it| it.same);
+        assert_eq!(of("http://cdn.example.net/y").ok(), Some(false));
+        assert_eq!(of("http://registry.example.org/y").ok(), Some(false));
+        for location in [
+            "http://192.0.2.1/y",
+            "http://0xc0.0x0.0x2.0x1/y",
+            "http://localhost/y",
+            "http://store.internal/y",
+            "http://cdn.example.net:2379/y",
+            "ftp://cdn.example.net:80/y",
+        ] {
+            assert!(of(location).is_err(), "{location}");
         }
     }
 
@@ -449,27 +495,31 @@ mod tests {
             "/v2/ y",
         ] {
             assert_eq!(
-                resolve_redirect(FROM, location, true).unwrap_err().code,
+                resolve_redirect(FROM, location, Elsewhere::WithTls)
+                    .unwrap_err()
+                    .code,
                 "registry.redirect",
                 "{location}"
             );
         }
         // Uploads and lists stay on the registry.
         assert_eq!(
-            resolve_redirect(FROM, "https://cdn.example.net/y", false)
+            resolve_redirect(FROM, "https://cdn.example.net/y", Elsewhere::Never)
                 .unwrap_err()
                 .code,
             "registry.redirect"
         );
         let plain = "http://localhost:5000/v2/x";
         assert!(
-            resolve_redirect(plain, "http://localhost:5000/y", true)
+            resolve_redirect(plain, "http://localhost:5000/y", Elsewhere::WithTls)
                 .unwrap()
                 .same
         );
         for location in ["http://localhost:5001/y", "http://127.0.0.2:5000/y"] {
             assert_eq!(
-                resolve_redirect(plain, location, true).unwrap_err().code,
+                resolve_redirect(plain, location, Elsewhere::WithTls)
+                    .unwrap_err()
+                    .code,
                 "registry.redirect",
                 "{location}"
             );

@@ -115,7 +115,8 @@ fn redirects() {
             "registry.example.org",
         ],
         |text| {
-            let Ok(redirect) = client::resolve_redirect(from, text, true) else {
+            let Ok(redirect) = client::resolve_redirect(from, text, client::Elsewhere::WithTls)
+            else {
                 return;
             };
             assert!(

@@ -7,7 +7,9 @@ use secrecy::SecretString;
 use serde::Deserialize;
 
 use crate::artefact::{Artefact, Contents, MANIFEST, MAX_MANIFEST};
-use crate::client::{Client, Method, Network, Reply, refused_redirect, resolve_redirect};
+use crate::client::{
+    Client, Elsewhere, Method, Network, Reply, refused_redirect, resolve_redirect,
+};
 use crate::digest;
 use crate::fault::Fault;
 use crate::login::{Login, Logins};
@@ -131,7 +133,7 @@ impl<'a> Registry<'a> {
             let Some(next) = reply.header("link").and_then(next_page) else {
                 break;
             };
-            url = resolve_redirect(&url, next, false)?.to;
+            url = resolve_redirect(&url, next, Elsewhere::Never)?.to;
         }
         versions.sort();
         Ok(versions)
@@ -292,7 +294,7 @@ impl<'a> Registry<'a> {
         let to = reply
             .header("location")
             .ok_or_else(|| self.nonsense(&url, "it names no upload location"))?;
-        let to = resolve_redirect(&url, to, false)?.to;
+        let to = resolve_redirect(&url, to, Elsewhere::Never)?.to;
         let reply = self.request(
             &Method::Put(content, "application/octet-stream"),
             &to,
@@ -323,9 +325,15 @@ impl<'a> Registry<'a> {
             } else {
                 None
             };
-            let reply =
-                self.client_for(&url)?
-                    .send(method, &url, query, authorization.as_ref(), most)?;
+            let plain;
+            let client = match !on_registry && url.starts_with("http://") {
+                true => {
+                    plain = Client::plain_elsewhere(self.network)?;
+                    &plain
+                }
+                false => self.client_for(&url)?,
+            };
+            let reply = client.send(method, &url, query, authorization.as_ref(), most)?;
             match reply.status {
                 401 if on_registry && !refused => {
                     refused = true;
@@ -343,6 +351,11 @@ impl<'a> Registry<'a> {
                     if redirects > MAX_REDIRECTS {
                         return Err(refused_redirect(&url, to, "after too many redirects"));
                     }
+                    let elsewhere = match method {
+                        _ if !elsewhere => Elsewhere::Never,
+                        Method::Save(_) => Elsewhere::AlsoPlain,
+                        _ => Elsewhere::WithTls,
+                    };
                     let redirect = resolve_redirect(&url, to, elsewhere)?;
                     // After a redirect to another host, the login is never sent again.
                     on_registry = on_registry && redirect.same;
@@ -416,7 +429,7 @@ impl<'a> Registry<'a> {
         service: Option<&str>,
         scope: Option<&str>,
     ) -> Result<SecretString, Fault> {
-        let to = resolve_redirect(&self.base, realm, true)?;
+        let to = resolve_redirect(&self.base, realm, Elsewhere::WithTls)?;
         let host = to
             .to
             .split('/')
