@@ -72,8 +72,8 @@ fn dnf_makes_and_installs_a_bundle() -> Result<()> {
 fn second_bundle_upgrades_kubernetes() -> Result<()> {
     let world = site(&[node("k1", 11, System::Kubernetes)], System::Kubernetes)?;
     let checkout = Checkout::from_text(&world, ONE_NODE)?;
-    for version in ["1.33.4", "1.34.3"] {
-        checkout.write(&ONE_NODE.replace("1.34.3", version))?;
+    for (written, version) in [("1.33.4", "1.33.4"), ("1.34", "1.34.3")] {
+        checkout.write(&ONE_NODE.replace("1.34.3", written))?;
         create(&world, &checkout, "")?;
         checkout.converged(&[&GIVEN[..], &["--accept", "outage"]].concat(), APPLY)?;
         let found = world.node("k1")?.kubectl(

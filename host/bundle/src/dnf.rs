@@ -87,6 +87,15 @@ impl Dnf {
     }
 }
 
+/// What `$releasever` means in the repositories of others. Systems that count differently, such as openEuler, use 8.
+fn red_hat_release() -> &'static str {
+    let text = fs::read_to_string("/etc/os-release").unwrap_or_default();
+    let version = text.lines().find_map(|it| it.strip_prefix("VERSION_ID="));
+    let major = version.and_then(|it| it.trim_matches('"').split('.').next());
+    let known = ["7", "9", "10"].into_iter().find(|it| Some(*it) == major);
+    known.unwrap_or("8")
+}
+
 fn word(package: &Package) -> String {
     package.word().replacen('=', "-", 1)
 }
@@ -107,6 +116,7 @@ impl Manager for Dnf {
         let (name, Some((url, key))) = (&package.name, &package.rpm) else {
             return Ok(false);
         };
+        let url = url.replace("$releasever", red_hat_release());
         let text = format!(
             "[arcus-bundle-{name}]\nname={name}\nbaseurl={url}\ngpgcheck=1\ngpgkey={key}\nskip_if_unavailable=False\n"
         );

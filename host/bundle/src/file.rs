@@ -1,6 +1,6 @@
 //! Writes and reads the file.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufWriter, Read, Seek as _, SeekFrom, Write};
 use std::os::unix::fs::FileExt as _;
@@ -25,6 +25,9 @@ pub struct Index {
     pub needs: Needs,
     /// Names of all packages, with the dependencies.
     pub packages: BTreeSet<String>,
+    /// The version of each package that `needs` has one for, without epoch and revision.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub versions: BTreeMap<String, String>,
     /// Pieces of the archives: `packages-0000`, `images-0000`.
     pub pieces: Vec<Part>,
     /// The operator's artifacts.

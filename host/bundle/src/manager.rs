@@ -35,6 +35,14 @@ pub struct Downloaded {
     pub packages: BTreeMap<String, String>,
 }
 
+impl Downloaded {
+    /// The version of a package without epoch and revision, from the name of its file.
+    pub fn version(&self, package: &str) -> Option<&str> {
+        let rest = self.packages.get(package)?.get(package.len() + 1..)?;
+        rest.split(['-', '_']).find(|part| part.contains('.'))
+    }
+}
+
 /// Downloads the packages. Also returns those without a version that no repository has.
 ///
 /// # Errors

@@ -624,7 +624,7 @@ pub struct GatewayOffer {
     component(record)
 )]
 pub struct KubernetesOffer {
-    /// Version of Kubernetes, for example `1.34.3`.
+    /// Version of Kubernetes, for example `1.34.3`. Only `1.34`, if the cluster file names no patch release.
     #[cfg_attr(feature = "host", component(name = "version"))]
     pub version: String,
     /// URL of the API, for example `https://10.0.0.100:6443`.
@@ -706,6 +706,9 @@ pub struct Bundle {
     /// Names and sizes in bytes of the artifacts that have its packages and images, in their order.
     #[cfg_attr(feature = "host", component(name = "pieces"))]
     pub pieces: Vec<(String, u64)>,
+    /// Names and versions of the packages that were asked for with a version, without epoch and revision: `1.34.3`.
+    #[cfg_attr(feature = "host", component(name = "versions"))]
+    pub versions: Vec<(String, String)>,
 }
 
 /// A package, and where to find it if the repositories of the system lack it.
@@ -728,7 +731,7 @@ pub struct PackageSource {
     /// Its name.
     #[cfg_attr(feature = "host", component(name = "name"))]
     pub name: String,
-    /// As in a package step. None: any, and a system without the package does not need it.
+    /// As in a package step, or a beginning like `1.35.*` for the newest. None: any, and a system without the package does not need it.
     #[cfg_attr(feature = "host", component(name = "version"))]
     pub version: Option<String>,
     /// For apt: URLs of a flat repository and of its key.
@@ -763,8 +766,9 @@ pub struct DownloadSet {
     #[cfg_attr(feature = "host", component(name = "images"))]
     pub images: Vec<String>,
     /// Commands that print more images: one in each line, or Kubernetes objects. The program is a file in `packages`, such as
-    /// /usr/bin/kubeadm. The word `artifact:NAME` is the file of this artifact, and can be the program too. It runs on the
-    /// operator's machine, so the host accepts this only from its own plugins.
+    /// /usr/bin/kubeadm. The word `artifact:NAME` is the file of this artifact, and can be the program too. The word
+    /// `version:NAME` is the version that this package has in the bundle. It runs on the operator's machine,
+    /// so the host accepts this only from its own plugins.
     #[cfg_attr(feature = "host", component(name = "image-lists"))]
     pub image_lists: Vec<Vec<String>>,
     /// URLs to try before a registry, by its name. `_default` is for all others.

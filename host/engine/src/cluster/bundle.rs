@@ -25,6 +25,8 @@ pub async fn needs(plugins: &PluginSet, file: &File) -> Result<Needs, Fault> {
         let is_needed = |name: &&String| match name.as_str() {
             "chrony" if is_machines => input.preparation.time_sync,
             "nftables" if is_machines => input.preparation.storage_clients.is_some(),
+            // For the connections to public servers, which a bundle replaces.
+            "ca-certificates" => instance.outside.is_some(),
             _ => true,
         };
         for name in plugin
@@ -107,6 +109,7 @@ pub async fn offer(
             .iter()
             .map(|it| (it.name.clone(), it.size))
             .collect(),
+        versions: index.versions.clone().into_iter().collect(),
     };
     for instance in plugins.instances.iter_mut().chain(&mut plugins.preflight) {
         instance.input.preparation.bundle = Some(offered.clone());

@@ -25,6 +25,8 @@ use crate::safe;
 
 /// The beginning of a word that stands for the file of an artifact.
 const ARTIFACT: &str = "artifact:";
+/// The same for the version of a package.
+const VERSION: &str = "version:";
 /// Largest file in which images are searched, in bytes.
 const MAX_OBJECTS: u64 = 16 << 20;
 
@@ -100,8 +102,12 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
     let store = download_images(context, &needs, &images, work.join("images"))?;
 
     console.say(safe!("writing the bundle"));
+    let pinned = needs.packages.iter().filter(|it| it.version.is_some());
     let index = Index {
         system,
+        versions: pinned
+            .filter_map(|it| Some((it.name.clone(), packages.version(&it.name)?.to_owned())))
+            .collect(),
         needs: needs.clone(),
         packages: packages.packages.keys().cloned().collect(),
         ..Index::default()
@@ -196,6 +202,10 @@ fn listed_images(
         }
         let words = words
             .iter()
+            .map(|word| {
+                let package = word.strip_prefix(VERSION);
+                package.and_then(|it| packages.version(it)).unwrap_or(word)
+            })
             .map(|word| artifact(word).map_or(word.as_ref(), |it| it.as_os_str()));
         let printed = manager::output(Command::new(program).args(words))?;
         images.extend(match printed.contains("kind: ") {
