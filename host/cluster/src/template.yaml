@@ -72,7 +72,8 @@ gateway:
 kubernetes:
   use: kubeadm
   kubeadm:
-    version: 1.34.3
+    # The first apply takes the newest patch release, which then stays. To upgrade, write a newer version.
+    version: "1.36"
     # To download packages and images from mirrors in China:
     # region: china
 

@@ -19,4 +19,5 @@ pub mod scope;
 pub mod secrets;
 mod shortcuts;
 pub mod site;
+pub mod support;
 pub mod vrrp;

@@ -8,4 +8,5 @@ pub mod reboot;
 pub mod report;
 pub mod status;
 pub mod stored;
+pub mod support_bundle;
 pub mod verify;

@@ -2,12 +2,13 @@
 
 use std::sync::Mutex;
 
-use arcus_cluster::{Cluster, File};
+use arcus_cluster::{Cluster, Diagnostic, File};
 use arcus_node::Hidden;
 use arcus_report::Report;
 
 use crate::cluster::lock::Holder;
 use crate::cluster::site::{Setup, Site};
+use crate::cluster::support;
 use crate::commands::apply::{Apply, ApplyOptions, keep_file};
 use crate::commands::drill::{DrillOptions, Drills, PowerHook};
 use crate::commands::kubeconfig::kubeconfig;
@@ -16,6 +17,7 @@ use crate::commands::reboot::Reboot;
 use crate::commands::report::{redacted_report, report};
 use crate::commands::status::{Status, StatusReader};
 use crate::commands::stored::check_stored;
+use crate::commands::support_bundle;
 use crate::commands::verify::{VerifyOptions, verify};
 use crate::local::applied;
 use crate::model::applied::Applied;
@@ -213,8 +215,25 @@ impl Engine {
     /// # Errors
     /// If a node has newer or damaged state. None for nodes that are down; the result lists them.
     pub async fn status(&self) -> Result<Status, Fault> {
+        self.site.fleet.hurry();
         let (site, planner) = (&self.site, self.planner());
         StatusReader { site, planner }.status().await
+    }
+
+    /// Names and contents of the files for `arcus support-bundle`. `arcus` is the version of Arcus.
+    pub async fn support_bundle(&self, arcus: &str) -> Vec<(String, String)> {
+        self.site.fleet.hurry();
+        support_bundle::collect(&self.site, self.planner(), arcus).await
+    }
+
+    /// Warnings about versions in the cluster file that are no longer maintained.
+    pub fn unmaintained(&self) -> Vec<Diagnostic> {
+        let all = self.site.plugins.instances.iter();
+        let warning = |it: support::Ended| {
+            let found = (self.site.file).diagnose("config.unmaintained", &it.pointer, it.message);
+            found.help(it.help).warning()
+        };
+        all.filter_map(support::ended).map(warning).collect()
     }
 
     /// Who holds the lock. Does not take the lock.

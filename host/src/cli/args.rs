@@ -263,7 +263,7 @@ pub enum Command {
     /// Inject a fault, measure the outage, and restore
     #[command(after_help = "Example:\n  arcus drill vip --accept outage")]
     Drill(Drill),
-    /// Repair what apply cannot: members, databases, reinstalled nodes
+    /// Repair what apply cannot, such as etcd or a reinstalled node
     #[command(
         after_help = "Examples:\n  arcus repair --dry-run\n  arcus repair --artifact etcd-snapshot=FILE"
     )]
@@ -288,7 +288,7 @@ pub enum Command {
         #[command(flatten)]
         flags: ApplyFlags,
     },
-    /// Collect all downloads in one file, for machines without a network
+    /// Collect all downloads in one file, for offline machines
     #[command(
         subcommand,
         after_help = "Example:\n  arcus bundle create cluster.bundle --images-of shop.yaml"
@@ -308,6 +308,13 @@ pub enum Command {
     /// Write a report of the cluster as one HTML file
     #[command(after_help = "Example:\n  arcus report --lang zh --out cluster.html")]
     Report(Report),
+    /// Write versions, checks and logs to a file, without secrets
+    #[command(after_help = "Example:\n  arcus support-bundle --out support.tar")]
+    SupportBundle {
+        /// File to write. Default: CLUSTER-support.tar
+        #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+        out: Option<PathBuf>,
+    },
     /// Manage plugins
     #[command(
         subcommand,

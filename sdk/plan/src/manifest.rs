@@ -33,6 +33,10 @@ pub struct Manifest {
     /// Systems it was tested on, such as `debian 12`. Shown, not enforced.
     #[serde(default)]
     pub tested_on: Vec<String>,
+    /// The last day of fixes for each minor version that the setting `version` can have: `"1.34" = "2026-10-27"`. The
+    /// oldest entry also stands for all before it. After that day, `validate` warns, and so does the check `maintained`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub maintained_until: BTreeMap<String, String>,
     /// JSON Schema of the plugin's section in the cluster file; see [`crate::schema`].
     #[serde(default = "any_schema")]
     pub schema: serde_json::Value,

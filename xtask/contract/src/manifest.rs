@@ -248,6 +248,7 @@ fn plain(ty: &Type) -> Result<String> {
         "bool" => "`true` or `false`".into(),
         "Vec" => format!("list of {}", inner()?.concat()),
         "Option" => format!("{}, optional", inner()?.concat()),
+        "BTreeMap" if inner().is_ok_and(|it| it == ["text", "text"]) => "text by name".into(),
         "BTreeMap" => "tables by name, below".into(),
         "Value" => "table".into(),
         "Concern" => "[one of these](#concerns)".into(),

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use arcus_contract::facts::NetworkInterface;
@@ -19,7 +20,12 @@ pub struct Fleet {
     transport: Arc<dyn Transport>,
     connections: BTreeMap<String, NodeConnection>,
     events: Events,
+    /// See [`Fleet::hurry`].
+    is_hurried: AtomicBool,
 }
+
+/// The longest time for the second attempt of a query.
+const PATIENCE_S: u32 = 120;
 
 struct NodeConnection {
     endpoint: Endpoint,
@@ -46,7 +52,13 @@ impl Fleet {
             transport,
             connections: endpoints.into_iter().map(connection).collect(),
             events,
+            is_hurried: AtomicBool::new(false),
         }
+    }
+
+    /// From now on, a query that passes its time limit gets no second attempt.
+    pub fn hurry(&self) {
+        self.is_hurried.store(true, Ordering::Relaxed);
     }
 
     /// Names of all nodes, sorted.
@@ -133,7 +145,7 @@ impl Fleet {
         }
         let batches = by_node.into_iter().map(|(node, asks)| async move {
             let (indices, looks): (Vec<usize>, Vec<Look>) = asks.into_iter().unzip();
-            let answers = self.look_at(&node, looks).await;
+            let answers = self.look_patiently(&node, looks).await;
             (indices, answers)
         });
         let mut answers = HashMap::with_capacity(total);
@@ -158,6 +170,27 @@ impl Fleet {
     pub async fn look_on_each(&self, nodes: &[String], look: &Look) -> Vec<Answer> {
         let asks = nodes.iter().map(|node| (node.clone(), look.clone()));
         self.look(asks.collect()).await
+    }
+
+    /// On a slow or busy machine, a query can pass its time limit without a fault. So it runs again, with more time.
+    async fn look_patiently(&self, node: &str, looks: Vec<Look>) -> Vec<Answer> {
+        let mut answers = self.look_at(node, looks.clone()).await;
+        let with_more_time = |(place, (mut look, answer)): (usize, (Look, &Answer))| {
+            let Look::Command { timeout_s, .. } = &mut look else {
+                return None;
+            };
+            let is_late = answer.as_ref().is_err_and(arcus_node::is_late_query);
+            let before = std::mem::replace(timeout_s, timeout_s.saturating_mul(4).min(PATIENCE_S));
+            (is_late && before < PATIENCE_S).then_some((place, look))
+        };
+        let all = looks.into_iter().zip(&answers).enumerate();
+        let (places, late): (Vec<usize>, Vec<Look>) = all.filter_map(with_more_time).unzip();
+        if !late.is_empty() && !self.is_hurried.load(Ordering::Relaxed) {
+            for (place, answer) in places.into_iter().zip(self.look_at(node, late).await) {
+                answers[place] = answer;
+            }
+        }
+        answers
     }
 
     async fn look_at(&self, node: &str, looks: Vec<Look>) -> Vec<Answer> {

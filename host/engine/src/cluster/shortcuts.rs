@@ -135,6 +135,7 @@ mod tests {
     use std::sync::Arc;
 
     use arcus_contract::facts::{Output, Probe, Query, Request};
+    use arcus_contract::types::Problem;
     use arcus_node::{Report, Simulated};
     use arcus_plan::manifest::Manifest;
     use arcus_plugin::Wanted;
@@ -157,6 +158,36 @@ mod tests {
         needs = "up"
         argv = ["list", "<ident>", "<ident>"]
     "#;
+
+    #[tokio::test]
+    async fn a_slow_query_gets_more_time_unless_the_command_hurries() {
+        // The command needs 15 s.
+        let transport = answering(|_, look| match look {
+            Look::Command {
+                timeout_s: 15.., ..
+            } => Ok(Seen::Fact(Fact::Query(Output {
+                status: 0,
+                stdout: vec![],
+                stderr: vec![],
+                truncated: false,
+            }))),
+            _ => Err(Problem::new(
+                "node.timeout",
+                "gluster took longer than 10 s",
+            )),
+        });
+        let engine = TestEngine::new(transport).await;
+        let look = Look::Command {
+            argv: vec!["gluster".into()],
+            stdin: String::new(),
+            timeout_s: 10,
+            limit: 10,
+        };
+        let fleet = &engine.site().fleet;
+        assert!(fleet.look_one("m1", look.clone()).await.is_ok());
+        fleet.hurry();
+        assert!(fleet.look_one("m1", look).await.is_err());
+    }
 
     /// Each of `failures` happens once: a command, its exit status and its message. Returns the commands that ran, and
     /// the exit status in each answer.

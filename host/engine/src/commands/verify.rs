@@ -13,6 +13,7 @@ use futures::future::join_all;
 
 use crate::cluster::migration;
 use crate::cluster::site::Site;
+use crate::cluster::support;
 use crate::commands::verify::causes::{add_logs, blame};
 use crate::commands::verify::checks::{deny_untitled, report};
 use crate::commands::verify::deadlines::{CheckKey, Deadlines};
@@ -104,6 +105,7 @@ async fn verify_once(
                     }
                     checks.push(report(instance, check, &[]));
                 }
+                checks.extend(support::ended(instance).map(|it| report(instance, it.check(), &[])));
                 witnesses.extend(
                     found
                         .witnesses

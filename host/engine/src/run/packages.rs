@@ -44,13 +44,52 @@ pub async fn check_available(site: &Site, evaluated: &EvaluatedPlan) -> Result<(
             continue;
         };
         let missing = String::from_utf8_lossy(&output.stdout).into_owned();
-        for (name, item) in missing.lines().filter_map(|it| packages.get_key_value(it)) {
-            let message =
-                format!("no package {name} in the repositories of {node}; nothing was changed");
-            let help = "add a repository that has it, or choose another plugin; docs/systems.md lists what each system lacks";
+        let system = missing.lines().find_map(|it| it.strip_prefix("system: "));
+        for line in missing.lines() {
+            let (name, lacks) = line.split_once(' ').unwrap_or((line, ""));
+            let Some(item) = packages.get(name) else {
+                continue;
+            };
+            let message = match lacks {
+                "" => format!("no package {name} in the repositories of {node}"),
+                _ => format!("{name} needs {lacks}, which no repository of {node} has"),
+            };
+            let (message, help) = (message + "; nothing was changed", help(name, system));
             let problem = item.step.problem("package.not-found", message).help(help);
             troubles.push(ErrorDetail::of_step(item, problem));
         }
     }
     Fault::many(Kind::Step, troubles).into_result()
+}
+
+/// `system`: `ID` and `VERSION_ID` of os-release.
+fn help(package: &str, system: Option<&str>) -> String {
+    let (id, version) = system.and_then(|it| it.split_once(' ')).unwrap_or_default();
+    let is_rebuild = ["rocky", "almalinux", "centos"].contains(&id);
+    let commands = match (package, version.split('.').next()) {
+        ("glusterfs-server", Some("8")) if is_rebuild => {
+            "dnf install centos-release-gluster11 dnf-plugins-core && dnf config-manager --set-enabled powertools"
+        }
+        ("glusterfs-server", Some("9")) if is_rebuild => {
+            "dnf install centos-release-gluster11 dnf-plugins-core && dnf config-manager --set-enabled crb"
+        }
+        ("restic", _) if is_rebuild => "dnf install epel-release",
+        _ => return "add a repository that has it, or choose another plugin; docs/systems.md lists what each system lacks".into(),
+    };
+    format!("on the node, run `{commands}`; then run `arcus apply` again")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::help;
+
+    #[test]
+    fn rebuilds_of_red_hat_get_the_commands_for_their_version() {
+        assert!(help("glusterfs-server", Some("rocky 9.5")).contains("--set-enabled crb`"));
+        assert!(help("glusterfs-server", Some("almalinux 8.10")).contains("powertools`"));
+        assert!(help("restic", Some("rocky 9.5")).contains("epel-release"));
+        for system in [None, Some("debian 12"), Some("openEuler 22.03")] {
+            assert!(help("restic", system).starts_with("add a repository"));
+        }
+    }
 }

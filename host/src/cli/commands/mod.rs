@@ -22,6 +22,7 @@ mod reset;
 mod restore;
 mod schema;
 mod status;
+mod support_bundle;
 mod trust;
 mod unlock;
 mod validate;
@@ -75,6 +76,7 @@ pub fn run(context: &Context, command: Command) -> Result<(), Fault> {
         Command::Unlock(args) => block_on(unlock::run(context, &args)),
         Command::Log(args) => log::run(context, &args),
         Command::Report(args) => block_on(report::run(context, &args)),
+        Command::SupportBundle { out } => block_on(support_bundle::run(context, out)),
         Command::Plugin(command) => plugin::run(context, command),
         Command::Schema => schema::run(),
         Command::Man { folder } => man::run(&folder),

@@ -55,6 +55,9 @@ pub fn run(context: &Context, path: Option<PathBuf>) -> Result<(), Fault> {
     let engine = block_on(open_offline(context, folder));
     let mut cluster = engine.as_ref().map_or(&cluster, Engine::cluster).clone();
     cluster.notes.extend(open_to_all.map(Diagnostic::warning));
+    cluster
+        .notes
+        .extend(engine.iter().flat_map(Engine::unmaintained));
     notes(context, &cluster);
     valid(context, engine?.cluster());
     Ok(())

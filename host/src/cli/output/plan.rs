@@ -140,6 +140,36 @@ fn later_and_blocked(preview: &PlanPreview, view: View) -> Safe {
                 .sum::<usize>()
         ));
     }
+    text.push(&may_run(preview, view));
+    text
+}
+
+/// Blocked steps on nodes that were reached. The apply runs them if a later answer shows that they are needed.
+fn may_run(preview: &PlanPreview, view: View) -> Safe {
+    let mut titles: Vec<(&str, Vec<&str>)> = Vec::new();
+    let is_reached = |node: &String| !preview.missing.contains_key(node);
+    let is_late = preview.unanswered.keys().any(is_reached);
+    for one in (preview.blocked.iter()).filter(|one| is_late && is_reached(&one.node)) {
+        match titles.iter_mut().find(|it| it.0 == one.title) {
+            Some((_, nodes)) => nodes.push(&one.node),
+            None => titles.push((&one.title, vec![&one.node])),
+        }
+    }
+    let mut text = Safe::new();
+    if !titles.is_empty() {
+        text.line(
+            &view
+                .paint
+                .yellow("these steps can run once the answers arrive:"),
+        );
+    }
+    for (title, nodes) in titles {
+        text.line(&safe!(
+            "  {}  {}",
+            Untrusted::line(title),
+            names(&nodes, 30)
+        ));
+    }
     text
 }
 
@@ -351,6 +381,21 @@ mod tests {
         }
         assert!(!shown.as_str().contains("/etc/9"));
         assert!(plan(&preview, true, View::PAGE).as_str().contains("/etc/9"));
+    }
+
+    #[test]
+    fn a_step_that_waits_for_a_slow_answer_is_named() {
+        let mut preview = samples::preview();
+        preview.blocked[0].title = "create the cluster".into();
+        let node = preview.blocked[0].node.clone();
+        preview.missing.clear();
+        preview.unanswered = [(node, ErrorDetail::default())].into();
+        let shown = plan(&preview, false, View::PAGE);
+        assert!(
+            shown.as_str().contains("\n  create the cluster  "),
+            "{}",
+            shown.as_str()
+        );
     }
 
     #[test]

@@ -1,0 +1,32 @@
+# shellcheck shell=sh
+# Prints the versions and the state of a machine. It reads no network file system, which could hang.
+show() {
+  command -v "$1" >/dev/null || return 0
+  printf '\n== %s\n' "$*"
+  timeout 10 "$@" | tail -n 3000
+}
+show cat /etc/os-release
+show uname -a
+show systemd-detect-virt
+show date -u
+show uptime
+show free -m
+show cat /proc/swaps /sys/fs/cgroup/cgroup.controllers
+show getenforce
+show df -h --local
+show lsblk --fs
+show grep -v -e /kubelet/pods/ -e /containerd/ /proc/mounts
+show ip address
+show ip route
+show ss -ltunp
+show systemctl --no-pager --failed
+show systemctl --no-pager --all list-units -- "$@"
+show dpkg-query --show
+show rpm --query --all
+show gluster peer status
+show gluster volume status
+for file in /etc/kubernetes/admin.conf /etc/rancher/rke2/rke2.yaml; do
+  [ -e $file ] || continue
+  PATH=$PATH:/var/lib/rancher/rke2/bin
+  show kubectl --kubeconfig $file --request-timeout=5s get nodes,pods,pvc,events --all-namespaces --output wide
+done
