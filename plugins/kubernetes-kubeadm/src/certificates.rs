@@ -24,7 +24,8 @@ fn timer(cluster: &Cluster<Config>) -> Hourly<'_> {
     Hourly {
         name: "arcus-certificates",
         description: "Renew the certificates of Kubernetes before they expire",
-        command: format!("{} when-due {}", paths::RENEW, addresses.join(" ")),
+        // SELinux and `noexec` let systemd start no program in /var/lib.
+        command: format!("/bin/sh {} when-due {}", paths::RENEW, addresses.join(" ")),
         nodes,
     }
 }
@@ -51,8 +52,17 @@ pub fn remove_timer(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) {
     }
 }
 
-/// Adds the check `renewal`.
+/// Adds the checks `renewal` and `renewal-run`.
 pub fn verify_timers(cluster: &Cluster<Config>, checks: &mut Checks) {
+    let nodes = layout::control_planes(cluster);
+    let service = probe::service("arcus-certificates.service");
+    let services = cluster.ask_each(nodes.iter().copied(), service);
+    for node in nodes {
+        (checks.on(node, "renewal-run")).evaluate(services.of(node), |it| match it {
+            Some(service) if service.failed => failed("it has failed, so nothing is renewed"),
+            _ => passed("no failure"),
+        });
+    }
     timer(cluster).verify(cluster, "renewal", &[program()], checks);
 }
 

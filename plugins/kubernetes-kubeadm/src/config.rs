@@ -1,5 +1,6 @@
 //! Settings of the plugin in the cluster file.
 
+use crate::version::Version;
 use arcus_kubernetes::objects::Volumes;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -96,15 +97,31 @@ impl Config {
     pub fn mirrors(&self) -> BTreeMap<String, Vec<String>> {
         let mut mirrors = self.mirrors.clone();
         if self.region == Some(Region::China) && !mirrors.contains_key("_default") {
-            let public = || vec!["https://docker.m.daocloud.io".to_owned()];
-            mirrors.entry("docker.io".into()).or_insert_with(public);
+            for name in ["docker", "ghcr", "quay"] {
+                let public = || vec![format!("https://{name}.m.daocloud.io")];
+                mirrors.entry(format!("{name}.io")).or_insert_with(public);
+            }
         }
         mirrors
     }
 
+    /// `None`: the cluster file names no patch release.
+    pub(crate) fn exact_version(&self) -> Option<Version> {
+        let package = self.package_version.as_deref();
+        Version::parse(&self.version).or_else(|| Version::parse(package?.rsplit(':').next()?))
+    }
+
+    /// Whether this release is the version of the cluster file.
+    pub(crate) fn accepts(&self, release: Version) -> bool {
+        match self.exact_version() {
+            Some(exact) => exact == release,
+            None => self.version == format!("1.{}", release.minor),
+        }
+    }
+
     /// The version of the packages. Without the setting, each node finds the revision.
-    pub fn packages(&self) -> String {
-        let any = || format!("{}-*", self.version);
+    pub(crate) fn packages(&self, version: Version) -> String {
+        let any = || format!("{version}-*");
         self.package_version.clone().unwrap_or_else(any)
     }
 

@@ -28,6 +28,55 @@ pub fn drop_in(cluster: &Cluster<Config>) -> String {
     )
 }
 
+/// Whether Arcus takes the package of this system. Earlier openEuler and Kylin have only containerd 1.2.
+pub fn is_in_system(os: &Os) -> bool {
+    let major = os.version.trim_start_matches(['V', 'v']).split('.').next();
+    let major = major.and_then(|it| it.parse().ok()).unwrap_or(0);
+    match os.id.to_ascii_lowercase().as_str() {
+        _ if Family::of(os) != Some(Family::RedHat) => true,
+        "fedora" => true,
+        "openeuler" => major >= 24,
+        "kylin" => major >= 11,
+        _ => false,
+    }
+}
+
+/// Adds the preflight check `containerd-version`, on nodes where the version is known.
+pub fn inspect(cluster: &Cluster<Config>, version: Version, nodes: &[&Node], checks: &mut Checks) {
+    let probes = (
+        probe::os(),
+        probe::package(crate::machine::CONTAINERD_IO),
+        probe::package("containerd"),
+        probe::service(crate::machine::CONTAINERD_UNIT),
+        probe::query("offered", ["containerd", "any"]),
+    );
+    let seen = cluster.ask_each(nodes.iter().copied(), probes);
+    let least = (1, if version.minor < 26 { 3 } else { 6 });
+    let numbers = |text: &str| {
+        let mut parts = text.rsplit(':').next()?.split('.').map(str::parse::<u32>);
+        Some((parts.next()?.ok()?, parts.next()?.ok()?))
+    };
+    for node in nodes {
+        let (os, dockers, own, unit, offered) = seen.of(node);
+        let installed = [dockers, own]
+            .into_iter()
+            .find_map(|it| it.known()?.clone());
+        let takes_it = os.is_known_and(is_in_system) && unit.is_known_and(Option::is_none);
+        let offered = offered.known().filter(|it| takes_it && it.is_ok());
+        let text = installed.or(offered.map(OutputText::text));
+        let Some(found) = text.and_then(|it| it.lines().filter_map(numbers).max()) else {
+            continue;
+        };
+        let name = format!("containerd {}.{}", found.0, found.1);
+        checks
+            .on(node, "containerd-version")
+            .is(match found >= least {
+                true => passed(name),
+                false => failed(format!("{name}, but this Kubernetes needs 1.{}", least.1)),
+            });
+    }
+}
+
 fn key(line: &str) -> Option<&str> {
     Some(line.split_once('=')?.0.trim()).filter(|key| !key.starts_with('#'))
 }
@@ -58,6 +107,11 @@ pub fn text(config: &Config, version: Version, found: &str) -> String {
     ));
     let [programs, cni, mirrors] =
         [config.cni_programs.as_str(), paths::CNI, paths::MIRRORS].map(quoted);
+    // containerd 2.4 has only the second key. It needs none for its default.
+    let folders = match config.cni_programs.as_str() {
+        "/opt/cni/bin" => String::new(),
+        _ => format!("\n  bin_dirs = [{programs}]"),
+    };
     let systemd = config.cgroup_driver == CgroupDriver::Systemd;
     format!(
         r#"{HEADER} It overwrites manual changes. The original file is {path}.arcus-original.
@@ -67,7 +121,7 @@ version = 2
   sandbox_image = {pause}
 
 [plugins."io.containerd.grpc.v1.cri".cni]
-  bin_dir = {programs}
+  bin_dir = {programs}{folders}
   conf_dir = {cni}
 
 [plugins."io.containerd.grpc.v1.cri".registry]

@@ -25,13 +25,17 @@ mod parts;
 mod paths;
 mod pending;
 mod preflight;
+mod published;
 mod reconfigure;
 mod remove_node;
 mod repair;
 mod repository;
 mod requirements;
+mod resolve;
 mod restore;
 mod settings;
+mod shutdown;
+mod signing_key;
 mod signs;
 mod state;
 mod system_pods;
@@ -57,8 +61,8 @@ impl Plugin for Kubeadm {
     type Config = Config;
 
     fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
-        let version = Version::supported(&cluster.config.version)?;
         let state = State::look(cluster, Endpoint::of(cluster)?);
+        let version = resolve::version(cluster, &state)?;
         let nodes = layout::all(cluster);
         let mut refused = state.foreign(cluster, &nodes);
         refused.extend(state.split());
@@ -160,6 +164,7 @@ impl Plugin for Kubeadm {
             .on("swapoff", machine::is_without_swap)
             .on("repository", repository::is_offered)
             .on("docker-repository", repository::is_offered)
+            .on("renew-key", repository::has_valid_key)
             .on("reset", maintenance::is_reset)
             .on("rebooted", upgrade::is_restarted)
             .on("settle", admin::has_settled)

@@ -4,7 +4,7 @@ use crate::config::Config;
 use crate::signs::Signs;
 use crate::state::State;
 use crate::version::Version;
-use crate::{containerd, failover, obstacles, paths, repository};
+use crate::{containerd, failover, obstacles, paths, repository, shutdown};
 use arcus_kubernetes::mark;
 use arcus_sdk::prelude::*;
 
@@ -23,8 +23,6 @@ pub const PROGRAMS: [&str; 3] = ["kubeadm", "kubelet", "kubectl"];
 const CONFIG_LIMIT: u32 = 65_536;
 /// Docker's package of containerd.
 pub const CONTAINERD_IO: &str = "containerd.io";
-/// Systems of the Red Hat family that have a package of their own.
-const WITH_CONTAINERD: [&str; 3] = ["fedora", "kylin", "openeuler"];
 
 pub const CONTAINERD_UNIT: &str = "containerd.service";
 /// Nodes that have joined restart containerd one at a time, so that a wrong setting stops only the first one.
@@ -137,7 +135,10 @@ impl Facts {
         } else if target.is_some_and(|unit| unit.masked) {
             passed("off, also after a reboot")
         } else {
-            failed("the next boot turns on the swap in /etc/fstab, and the kubelet will not start")
+            failed(format!(
+                "the next boot turns on swap, and the kubelet will not start: {}",
+                signs.first("swap").unwrap_or_default()
+            ))
         }
     }
 
@@ -211,7 +212,7 @@ impl Facts {
     }
 
     /// Whether the node has joined a cluster, as far as it answered.
-    fn has_joined(&self) -> bool {
+    pub fn has_joined(&self) -> bool {
         self.kubelet.is_known_and(Option::is_some)
     }
 }
@@ -284,11 +285,18 @@ pub fn plan(
     let folder = plan.directory("folder", node, paths::FOLDER, 0o700);
     let mut sources = repository::Sources::new(cluster, node, &facts.os, &folder);
     let mut installed = packages(config, version, node, facts, &mut sources, plan);
+    let downloads = cluster.preparation.bundle.is_none() && !config.image_bundle;
+    if downloads && signs.first("no-authorities").is_some() && !facts.has_joined() {
+        installed.push(plan.package("authorities", node, "ca-certificates"));
+    }
     let has_version = facts
         .kubelet_package()
         .is_some_and(|own| present || own == version);
     let source = (!config.artifacts && !has_version && cluster.preparation.bundle.is_none())
         .then(|| sources.kubernetes(version, &installed, plan));
+    if source.is_none() && cluster.preparation.bundle.is_none() {
+        sources.renew_key(version, &signs, plan);
+    }
     done.extend(source.clone());
     installed.extend(
         PROGRAMS
@@ -296,7 +304,9 @@ pub fn plan(
             .filter(|_| programs != Programs::Upgraded)
             // A file has only the wanted version.
             .filter(|name| !(present && config.artifacts && *name == "kubelet"))
-            .map(|name| program(config, node, name, !present, plan).after(&source)),
+            .map(|name| {
+                program(config, node, name, (!present).then_some(version), plan).after(&source)
+            }),
     );
     if !config.artifacts && facts.family() != Some(Family::RedHat) {
         plan.command(
@@ -323,7 +333,9 @@ pub fn plan(
     } else if facts.has_files() {
         plan.problem(obstacles::fixed("`artifacts`", "true", "false").on(node));
     }
-    done.push(mark::write(cluster, node, adopts, &folder, plan));
+    let marked = mark::write(cluster, node, adopts, &folder, plan);
+    shutdown::plan(cluster, node, std::slice::from_ref(&marked), plan);
+    done.push(marked);
     if cluster.config.image_bundle {
         done.push(images(node, &folder, &runtime, plan));
     }
@@ -396,15 +408,21 @@ fn command(argv: &[&str]) -> Action {
     })
 }
 
-/// Installs kubeadm, the kubelet or kubectl. `pinned`: in the version of the cluster file.
-pub fn program(config: &Config, node: &Node, name: &str, pinned: bool, plan: &mut Plan) -> Planned {
+/// Installs kubeadm, the kubelet or kubectl. Without a version, an installed one stays.
+pub fn program(
+    config: &Config,
+    node: &Node,
+    name: &str,
+    version: Option<Version>,
+    plan: &mut Plan,
+) -> Planned {
     if config.artifacts {
         return artifact(node, name, plan);
     }
     let step = plan.package(name, node, name);
-    match pinned {
-        true => step.version(config.packages()),
-        false => step,
+    match version {
+        Some(version) => step.version(config.packages(version)),
+        None => step,
     }
 }
 
@@ -428,11 +446,7 @@ fn packages(
     let is_debian = facts.family() != Some(Family::RedHat);
     let has_dockers = facts.packages[0].is_known_and(Option::is_some);
     let is_in_system = facts.packages[1].is_known_and(Option::is_some)
-        || facts.os.is_known_and(|os| {
-            WITH_CONTAINERD
-                .iter()
-                .any(|id| os.id.eq_ignore_ascii_case(id))
-        });
+        || facts.os.is_known_and(containerd::is_in_system);
     let (mut names, mut installed) = (Vec::new(), Vec::new());
     if !facts.has_own_containerd() {
         if has_dockers {

@@ -80,7 +80,7 @@ pub fn plan(
             );
             done.push(restart.title("restart kube-proxy, whose rules were removed"));
         }
-        let wanted = Version::parse(&config.version).map(|version| version.minor);
+        let wanted = Version::supported(&config.version).ok().map(|it| it.minor);
         if !config.artifacts
             && newer_kubelet(state, node).is_some_and(|own| Some(own.minor) > wanted)
         {
@@ -198,7 +198,7 @@ pub fn is_older(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     match api::find(&api::nodes_of(case, 0)?, case.subject()) {
         Some(listed)
             if listed.not_ready.is_none()
-                && Version::parse(&listed.version) == Version::parse(&cluster.config.version) =>
+                && Version::parse(&listed.version).is_some_and(|it| cluster.config.accepts(it)) =>
         {
             met()
         }

@@ -40,23 +40,27 @@ impl Preflight for Kubeadm {
                 checks.on(node, "kernel-version").evaluate(os, kernel);
             }
         }
+        crate::containerd::inspect(cluster, version, &nodes, checks);
         if cluster.preparation.bundle.is_some() {
             return Ok(());
         }
         if !config.image_bundle {
-            let images = config.image_repository();
+            let image = format!("{}/pause:{}", config.image_repository(), version.pause());
+            let mirrors = config.mirrors();
             let private = config.private_registry.as_deref();
-            registry::inspect(
-                cluster,
-                &nodes,
-                images,
-                &config.mirrors(),
-                (private, cluster.preparation.proxy.as_ref()),
-                checks,
-            );
+            let access = (private, cluster.preparation.proxy.as_ref());
+            registry::inspect(cluster, &nodes, &image, &mirrors, access, checks);
+            let network = cluster.offers.network.as_ref();
+            let mut others = vec!["docker.io/library/busybox:latest"];
+            others.extend(network.and_then(|it| match it.kind.as_str() {
+                "calico" => Some("quay.io/calico/node:latest"),
+                "flannel" => Some("ghcr.io/flannel-io/flannel:latest"),
+                _ => None,
+            }));
+            registry::inspect_others(cluster, &nodes, &others, &mirrors, access, checks);
         }
         if !config.artifacts {
-            crate::repository::inspect(cluster, version, &nodes, checks);
+            crate::published::inspect(cluster, version, &nodes, checks);
         }
         Ok(())
     }

@@ -6,7 +6,6 @@ use crate::config::Config;
 use crate::layout::{self, Endpoint};
 use crate::signs::Signs;
 use crate::state::{Standing, State};
-use crate::version::Version;
 use crate::{certificates, etcd, join, kubeadm, membership, paths, restore};
 use arcus_sdk::prelude::*;
 
@@ -220,7 +219,7 @@ fn new_certificates(
     }
     let gate = join::invite(
         cluster,
-        Version::supported(&cluster.config.version)?,
+        crate::resolve::version(cluster, state)?,
         state,
         false,
         &[],

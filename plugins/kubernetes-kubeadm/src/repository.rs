@@ -2,34 +2,14 @@
 
 use crate::config::{Config, Region};
 use crate::machine::CONTAINERD_IO;
-use crate::paths;
+use crate::published::{self, is_red_hat};
+use crate::signs::Signs;
 use crate::version::Version;
-use arcus_kubernetes::{api, registry};
-use arcus_sdk::Finding;
+use crate::{paths, signing_key};
 use arcus_sdk::prelude::*;
 
 /// Stands for every version, in the query `offered` and in `repository.sh`.
 const ANY: &str = "any";
-
-/// The signed repository of this minor version, with a final slash.
-fn kubernetes_url(config: &Config, version: Version, is_rpm: bool) -> String {
-    let base = match config.region {
-        Some(Region::China) => "https://mirrors.aliyun.com/kubernetes-new/core/stable",
-        None => "https://pkgs.k8s.io/core:/stable:",
-    };
-    let kind = if is_rpm { "rpm" } else { "deb" };
-    format!("{base}/v1.{}/{kind}/", version.minor)
-}
-
-/// That repository and its key.
-fn kubernetes_source(config: &Config, version: Version, is_rpm: bool) -> (String, String) {
-    let url = kubernetes_url(config, version, is_rpm);
-    let key = match is_rpm {
-        true => format!("{url}repodata/repomd.xml.key"),
-        false => format!("{url}Release.key"),
-    };
-    (url, key)
-}
 
 /// Docker's repository for the Red Hat family, and its key.
 fn docker_source(config: &Config, release: &str, arch: &str) -> (String, String) {
@@ -41,10 +21,6 @@ fn docker_source(config: &Config, release: &str, arch: &str) -> (String, String)
         format!("{base}/{release}/{arch}/stable/"),
         format!("{base}/gpg"),
     )
-}
-
-fn is_red_hat(os: &Observed<Os>) -> bool {
-    os.known().and_then(Family::of) == Some(Family::RedHat)
 }
 
 /// The steps that add repositories to one node.
@@ -72,18 +48,35 @@ impl<'a> Sources<'a> {
         }
     }
 
-    /// `after`: the steps that install curl.
+    /// `after`: the steps that install the certificates of authorities.
     pub fn kubernetes(&mut self, version: Version, after: &[Planned], plan: &mut Plan) -> Planned {
-        let (url, key) = kubernetes_source(&self.cluster.config, version, is_red_hat(self.os));
-        self.add(
-            "repository",
-            ["kubeadm", &version.to_string(), &url, &key],
-            plan,
-        )
-        .title(format!(
-            "find the packages of Kubernetes {version}; add their repository if needed"
-        ))
-        .after(after)
+        self.add("repository", &self.of_kubernetes(version), plan)
+            .title(format!(
+                "find the packages of Kubernetes {version}; add their repository if needed"
+            ))
+            .after(after)
+    }
+
+    /// With an expired key, `apt-get update` fails for the operator too. If no key is valid, the repository is removed.
+    pub fn renew_key(&mut self, version: Version, signs: &Signs, plan: &mut Plan) {
+        if has_expired_key(signs) {
+            let signs = [probe::query("signs", []).on(self.node)];
+            let program = self.program(plan);
+            plan.job("renew-key", self.node, argv(&self.of_kubernetes(version)))
+                .ignore_exit_status()
+                .until(signs, "the node has no expired key", 10)
+                .timeout_s(600)
+                .after([&program])
+                .title("renew the expired key of Kubernetes' package repository");
+        }
+    }
+
+    fn of_kubernetes(&self, version: Version) -> Vec<String> {
+        let (config, is_rpm) = (&self.cluster.config, is_red_hat(self.os));
+        let url = published::url(config, version.minor, is_rpm);
+        let mut arguments = vec!["kubeadm".into(), version.to_string(), url];
+        arguments.extend(published::keys(config, version.minor, is_rpm));
+        arguments
     }
 
     /// Docker's repository for the Red Hat family. None: the bundle has the package.
@@ -95,39 +88,58 @@ impl<'a> Sources<'a> {
         let (release, arch) = os.map_or(("", ""), |os| {
             (os.version.split('.').next().unwrap_or_default(), &os.arch)
         });
-        let (url, key) = docker_source(&self.cluster.config, release, arch);
-        let found = self.add("docker-repository", [CONTAINERD_IO, ANY, &url, &key], plan);
+        // Docker has no folders for systems that count differently, such as openEuler and Anolis 23.
+        let release = ["7", "9", "10"].into_iter().find(|it| *it == release);
+        let (url, key) = docker_source(&self.cluster.config, release.unwrap_or("8"), arch);
+        let arguments = [CONTAINERD_IO.into(), ANY.into(), url, key];
+        let found = self.add("docker-repository", &arguments, plan);
         Some(found.title("find the package of containerd; add Docker's repository if needed"))
     }
 
-    /// `arguments`: those of `repository.sh`.
-    fn add(&mut self, verb: &str, arguments: [&str; 4], plan: &mut Plan) -> Planned {
-        let node = self.node;
-        let program = self.program.get_or_insert_with(|| {
-            let program = file(paths::REPOSITORY).content(include_str!("repository.sh"));
-            plan.file("repository-program", node, program.mode(0o700))
-                .after([self.folder])
-        });
-        let [name, version, ..] = arguments;
-        plan.job(verb, node, [paths::REPOSITORY].into_iter().chain(arguments))
+    fn add(&mut self, verb: &str, arguments: &[String], plan: &mut Plan) -> Planned {
+        let (name, version) = (arguments[0].as_str(), arguments[1].as_str());
+        let program = self.program(plan);
+        plan.job(verb, self.node, argv(arguments))
             .until(
-                [probe::query("offered", [name, version]).on(node)],
+                [probe::query("offered", [name, version]).on(self.node)],
                 format!("the node can install {name}"),
                 10,
             )
             .timeout_s(600)
             .known(self.os)
-            .after([&*program])
+            .after([&program])
     }
+
+    fn program(&mut self, plan: &mut Plan) -> Planned {
+        let written = self.program.get_or_insert_with(|| {
+            let program = file(paths::REPOSITORY).content(include_str!("repository.sh"));
+            plan.file("repository-program", self.node, program.mode(0o700))
+                .after([self.folder])
+        });
+        written.clone()
+    }
+}
+
+/// `arguments`: those of `repository.sh`.
+fn argv(arguments: &[String]) -> impl Iterator<Item = &str> {
+    std::iter::once(paths::REPOSITORY).chain(arguments.iter().map(String::as_str))
 }
 
 /// What a bundle needs.
 pub fn downloads(config: &Config, version: Version) -> DownloadSet {
+    let (packages, release) = match config.exact_version() {
+        Some(exact) => (config.packages(exact), format!("v{exact}")),
+        None => (format!("1.{}.*", version.minor), "version:kubeadm".into()),
+    };
+    let public = |is_rpm| {
+        let key = published::keys(config, version.minor, is_rpm).remove(0);
+        Some((published::url(config, version.minor, is_rpm), key))
+    };
     let source = |name: &str| PackageSource {
         name: name.into(),
-        version: Some(config.packages()),
-        deb: Some(kubernetes_source(config, version, false)),
-        rpm: Some(kubernetes_source(config, version, true)),
+        version: Some(packages.clone()),
+        deb: public(false),
+        rpm: public(true),
     };
     let mut packages = crate::machine::PROGRAMS.map(source).to_vec();
     packages.push(PackageSource {
@@ -138,7 +150,7 @@ pub fn downloads(config: &Config, version: Version) -> DownloadSet {
     });
     let images = config.image_repository();
     let list = format!(
-        "/usr/bin/kubeadm config images list --kubernetes-version v{version} --image-repository {images}"
+        "/usr/bin/kubeadm config images list --kubernetes-version {release} --image-repository {images}"
     );
     DownloadSet {
         packages,
@@ -159,57 +171,16 @@ pub fn is_offered(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
 }
 
-/// Adds the preflight check `packages`: the node's repositories have the version, or the public one has it.
-pub fn inspect(cluster: &Cluster<Config>, version: Version, nodes: &[&Node], checks: &mut Checks) {
-    let offered = probe::query("offered", ["kubeadm", version.to_string().as_str()]);
-    let seen = cluster.ask_each(nodes.iter().copied(), (probe::os(), offered));
-    let index = |node: &Node| {
-        let os = &seen.of(node).0;
-        let name = if is_red_hat(os) {
-            "repodata/repomd.xml"
-        } else {
-            "Packages"
-        };
-        kubernetes_url(&cluster.config, version, is_red_hat(os)) + name
-    };
-    let proxy = cluster.preparation.proxy.as_ref();
-    let lacking = nodes
-        .iter()
-        .filter(|node| !seen.of(node).1.is_known_and(OutputText::is_ok));
-    let mut batch = cluster.batch();
-    let indexes = batch
-        .each_of(lacking.map(|node| (*node, registry::request("download", &index(node), proxy))));
-    let indexes = batch.send().take(indexes);
-    for node in nodes {
-        checks
-            .on(node, "packages")
-            .evaluate(&seen.of(node).1, |own| match indexes.get(&node.name) {
-                None => passed("in the repositories of the node"),
-                Some(Known(output)) => public(&index(node), version, output, own),
-                Some(Unknown(problem)) if problem.code == "query.missing" => {
-                    warned("unknown until curl is installed")
-                }
-                Some(Unknown(problem)) => unknown(problem.message.as_str()),
-            });
-    }
+fn has_expired_key(signs: &Signs) -> bool {
+    let key = Vec::from_iter(signs.all("key")).join("\n");
+    let now = signs.first("seconds").and_then(|it| it.parse().ok());
+    (signing_key::expiry(&key).zip(now)).is_some_and(|(end, now)| end <= now)
 }
 
-/// `own`: the query `offered`, which names repositories of the operator that look like those of Kubernetes.
-fn public(url: &str, version: Version, index: &Output, own: &Output) -> Finding {
-    let why = match index.is_ok() {
-        // The index of an rpm repository lists no versions.
-        true if url.ends_with(".xml")
-            || index.text().contains(&format!("\nVersion: {version}-")) =>
-        {
-            return passed(format!("from {}", registry::authority(url)));
-        }
-        true => format!("{url} has no version {version}"),
-        false => format!("{url}: {}", api::reason(index)),
-    };
-    match own.text().lines().next() {
-        Some(file) => warned(format!(
-            "{why}; the apply fails unless the repository in {file} has it"
-        )),
-        None => failed(why),
+/// Evaluates `renew-key`.
+pub fn has_valid_key(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match has_expired_key(&Signs::of(case.get::<Output>(0)?)) {
+        true => unmet("the key has expired"),
+        false => met(),
     }
 }

@@ -1,14 +1,15 @@
 #!/bin/sh
 # Written by Arcus. Adds a signed package repository, unless the node's own repositories have the package.
-# Arguments: PACKAGE VERSION URL KEY-URL. VERSION has no revision, and can be `any`.
+# Arguments: PACKAGE VERSION URL KEY-URL... VERSION has no revision, and can be `any`. The first key that works stays.
 set -eu
-package=$1 version=$2 url=$3 key=$4
+package=$1 version=$2 url=$3 said=''
+shift 3
+keyring=/etc/apt/keyrings/arcus-$package.asc
 # shellcheck disable=SC1091 # Written by Arcus.
 if [ -e /etc/arcus-proxy ]; then set -a && . /etc/arcus-proxy && set +a; fi
 
 if command -v apt-get >/dev/null; then
   file=/etc/apt/sources.list.d/arcus-$package.list
-  keyring=/etc/apt/keyrings/arcus-$package.asc
   is_offered() {
     # Another program, such as apt-daily, can have the lock. A repository that fails does not matter here.
     tries=60
@@ -21,7 +22,9 @@ if command -v apt-get >/dev/null; then
   }
   add() {
     mkdir -p "${keyring%/*}"
-    curl -fsSL --max-time 60 --retry 2 --output "$keyring" "$key"
+    rm -f "$keyring"
+    /usr/lib/apt/apt-helper -qq -o Acquire::http::Timeout=30 download-file "$key" "$keyring" || return
+    chmod 644 "$keyring"
     echo "deb [signed-by=$keyring] $url /" >"$file"
   }
 else
@@ -33,16 +36,26 @@ else
   }
   # With `exclude`, no system update changes Kubernetes.
   add() {
+    curl -fsSL --max-time 60 --retry 2 --output /dev/null "$key" || return
     printf '%s\n' '# Written by Arcus.' "[arcus-$package]" "name=$package" "baseurl=$url" gpgcheck=1 "gpgkey=$key" \
       'exclude=kubeadm kubelet kubectl' >"$file"
   }
 fi
 
 # That of an earlier version.
-rm -f "$file"
+rm -f "$file" "$keyring"
 if is_offered; then exit; fi
-add
-if is_offered; then exit; fi
-rm "$file"
-echo "error: neither $url nor the repositories of this node have $package $version; correct the version, or add a repository" >&2
+why="cannot download the key of $url; check the connection, or write \`region: china\`"
+for key; do
+  add || continue
+  if is_offered; then exit; fi
+  if echo "$said" | grep -F "${url%/}" | grep -qE 'GPG error|signature|is not signed'; then
+    why="no key verifies the signature of $url; check the node's clock, or use a maintained version"
+  else
+    why="neither $url nor the repositories of this node have $package $version; correct the version, or add a repository"
+    break
+  fi
+done
+rm -f "$file" "$keyring"
+echo "error: $why" >&2
 exit 1

@@ -94,6 +94,18 @@ fn mistakes(cluster: &Cluster<Config>) -> Vec<Problem> {
                 .help("write the version that the package manager shows, such as 1.34.3-1.1"),
         );
     }
+    if (config.artifacts || config.image_bundle) && config.exact_version().is_none() {
+        let message = format!(
+            "{} does not say which release your files have",
+            config.version
+        );
+        let help = format!("write the whole version, such as {}.1", config.version);
+        found.push(
+            problem("kubernetes.version", message)
+                .at("/version")
+                .help(help),
+        );
+    }
     found.extend(net::network(&config.services, "/services").err());
     if let Some(pods) = &config.pods {
         found.extend(net::network(pods, "/pods").err());

@@ -22,7 +22,7 @@ if [ -L /var/lib/kubelet ] || mountpoint -q /var/lib/kubelet; then
     [ -e "$path" ] || continue
     case ${path##*/} in
       *_state | config.json | config.yaml | instance-config.yaml | kubeadm-flags.env) ;;
-      checkpoints | device-plugins | image_manager | lost+found | pki | plugins | plugins_registry | pod-resources | pods | seccomp) ;;
+      checkpoints | device-plugins | image_manager | lost+found | pki | plugins | plugins_registry | pod-resources | pods | pods-api | seccomp) ;;
       *) refuse "$path is in the kubelet's folder, but is not the kubelet's; move it away" ;;
     esac
   done

@@ -43,7 +43,7 @@ fn difference(config: &Config, node: &Node, nodes: &[Listed]) -> Option<String> 
         // Before 1.24, this taint had another name.
         false => {
             is_kept_free
-                || Version::parse(&config.version).is_some_and(|version| version.minor < 24)
+                || Version::supported(&config.version).is_ok_and(|version| version.minor < 24)
         }
     };
     let has_role = !layout::is_control_plane(node) || listed.labels.contains_key(CONTROL_PLANE);

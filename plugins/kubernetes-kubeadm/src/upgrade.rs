@@ -249,7 +249,7 @@ fn programs(
     plan: &mut Plan,
 ) -> Planned {
     let config = &cluster.config;
-    let installed = machine::program(config, node, "kubeadm", true, plan)
+    let installed = machine::program(config, node, "kubeadm", Some(version), plan)
         .rolling(GROUP)
         .after(before);
     let version_text = format!("v{version}");
@@ -288,7 +288,7 @@ fn programs(
         .drain(node, &[upgraded], plan)
         .rolling(GROUP);
     let kubelet = ["kubelet", "kubectl"].map(|name| {
-        machine::program(config, node, name, true, plan)
+        machine::program(config, node, name, Some(version), plan)
             .rolling(GROUP)
             .after([&drained])
     });
@@ -343,9 +343,9 @@ pub fn others_are_healthy(
 
 /// Evaluates `upgrade`. The requests are the job; then the API's version and the cluster's settings for a control plane,
 /// or the list of nodes for a worker.
-pub fn is_upgraded(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let version = Version::supported(&cluster.config.version)?;
-    let name = case.subject().split('@').next().unwrap_or_default();
+pub fn is_upgraded(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let (name, version) = case.subject().split_once('@').unwrap_or_default();
+    let version = Version::supported(version)?;
     let job = case.get::<Option<JobFact>>(0)?.as_ref();
     if let Some(running) = job.filter(|job| job.running) {
         return unmet(job::progress("kubeadm", running));

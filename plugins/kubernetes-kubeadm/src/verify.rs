@@ -115,13 +115,13 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
             checks.asset(node, "Kubernetes", AssetKind::Certificate(expires));
         }
     }
-    let wanted = Version::supported(&cluster.config.version)?;
     checks
         .of_cluster("version")
         .evaluate(&state.installed, |installed| {
-            version(installed.version, wanted)
+            version(installed.version, &cluster.config)
         });
     check_members(cluster, &state, checks);
+    crate::shutdown::verify(cluster, &all, checks);
     system_pods::verify(cluster, &state, checks);
     check_test_pods(cluster, &state, checks);
     arcus_sdk::files::verify(cluster, checks, all.iter().copied(), |node| {
@@ -148,17 +148,18 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     Ok(())
 }
 
-fn version(installed: Version, wanted: Version) -> arcus_sdk::Finding {
-    if installed != wanted {
+fn version(installed: Version, config: &Config) -> arcus_sdk::Finding {
+    if !config.accepts(installed) {
         failed(format!(
-            "{installed}, not {wanted}; `arcus apply` upgrades it"
+            "{installed}, not {}; `arcus apply` upgrades it",
+            config.version
         ))
-    } else if wanted.minor == 34 && wanted.patch < 2 {
+    } else if installed.minor == 34 && installed.patch < 2 {
         warned(format!(
-            "Kubernetes {wanted}, whose etcd cannot restore a snapshot; `arcus repair` must download the image etcd:3.6.5-0 for that"
+            "Kubernetes {installed}, whose etcd cannot restore a snapshot; `arcus repair` must download the image etcd:3.6.5-0 for that"
         ))
     } else {
-        passed(format!("Kubernetes {wanted}"))
+        passed(format!("Kubernetes {installed}"))
     }
 }
 

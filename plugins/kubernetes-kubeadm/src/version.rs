@@ -51,7 +51,7 @@ const RELEASES: [Release; 10] = [
 ];
 
 /// The oldest and the newest minor version that this plugin knows.
-const KNOWN: (u32, u32) = (20, 37);
+pub const KNOWN: (u32, u32) = (20, 37);
 /// The first minor version whose kubeadm needs neither `crictl` nor `conntrack`.
 const NO_CRICTL: u32 = 32;
 
@@ -74,7 +74,7 @@ impl Version {
         })
     }
 
-    /// The version in the cluster file, or why it is not supported.
+    /// The version in the cluster file, or why it is not supported. For a minor version, its first release.
     pub fn supported(text: &str) -> Result<Self, Problem> {
         let refused = |message: String| {
             let (oldest, newest) = KNOWN;
@@ -82,7 +82,7 @@ impl Version {
                 .at("/version")
                 .help(format!("use a version from 1.{oldest} to 1.{newest}"))
         };
-        match Self::parse(text) {
+        match Self::parse(text).or_else(|| Self::parse(&format!("{text}.0"))) {
             Some(version) if (KNOWN.0..=KNOWN.1).contains(&version.minor) => Ok(version),
             Some(version) => Err(refused(format!(
                 "this plugin does not know Kubernetes 1.{}",

@@ -13,6 +13,13 @@ impl Preflight for Rke2 {
         let (config, nodes) = (&cluster.config, layout::all(cluster));
         let release = Release::supported(&config.version)?;
         preflight::inspect(cluster, &nodes, release.minor, checks);
+        let mounts = cluster.ask_each(nodes.iter().copied(), probe::mounts());
+        for node in &nodes {
+            if let Some(target) = mounts.of(node).known().and_then(|it| without_exec(it)) {
+                let why = format!("{target} has `noexec`, so RKE2 cannot start its programs");
+                checks.on(node, "noexec").failed(why);
+            }
+        }
         if !config.image_bundle {
             let own = config.settings.get("system-default-registry");
             let images = own.and_then(|own| own.as_str()).unwrap_or("docker.io");
@@ -28,4 +35,12 @@ impl Preflight for Rke2 {
         }
         Ok(())
     }
+}
+
+/// The mount point above RKE2's programs, if it lets none run.
+fn without_exec(mounts: &[Mounted]) -> Option<&str> {
+    let programs = std::path::Path::new("/var/lib/rancher/rke2");
+    let above = (mounts.iter()).filter(|it| it.live && programs.starts_with(&it.target));
+    let nearest = above.max_by_key(|it| it.target.len())?;
+    (nearest.options.iter().any(|it| it == "noexec")).then_some(&nearest.target)
 }

@@ -2,7 +2,6 @@
 //! installed.
 
 use crate::api;
-use arcus_sdk::Finding;
 use arcus_sdk::contract::inputs::Proxy;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
@@ -21,6 +20,14 @@ pub fn authority(url: &str) -> &str {
 
 /// The query with this id for a URL. If the URL needs the proxy, the query is `ID-by-proxy`.
 pub fn request(id: &str, url: &str, proxy: Option<&Proxy>) -> Ask<Output> {
+    match way(url, proxy) {
+        [way, proxy] if way == "proxy" => probe::query(format!("{id}-by-proxy"), [&proxy, url]),
+        _ => probe::query(id, [url]),
+    }
+}
+
+/// Two arguments for a script: `proxy` with its URL, or `direct` with this one.
+pub fn way(url: &str, proxy: Option<&Proxy>) -> [String; 2] {
     let host = crate::layout::host_of(authority(url));
     let is_direct = |entry: &String| {
         let domain = entry.trim_start_matches('.');
@@ -33,71 +40,108 @@ pub fn request(id: &str, url: &str, proxy: Option<&Proxy>) -> Ask<Output> {
             || range.is_some_and(|(range, own)| range.contains(&own))
     };
     match proxy.filter(|proxy| !proxy.direct.iter().any(is_direct)) {
-        Some(proxy) => probe::query(
-            format!("{id}-by-proxy"),
-            [format!("{}/", proxy.url).as_str(), url],
-        ),
-        None => probe::query(id, [url]),
+        Some(proxy) => ["proxy".into(), format!("{}/", proxy.url)],
+        None => ["direct".into(), url.into()],
     }
 }
 
-/// Adds the check `registry`. One of the mirrors, or the registry of the images, must answer. `private`: the registry
-/// that has a login. The check does not try it. `proxy`: the one that containerd uses.
+/// Adds the check `registry`. One of the mirrors, or the registry of `images`, must answer. That is a repository, or an
+/// image with its tag. `private`: the registry that has a login. The check does not try it. `proxy`: that of containerd.
 pub fn inspect<C>(
     cluster: &Cluster<C>,
     nodes: &[&Node],
     images: &str,
     mirrors: &Mirrors,
-    (private, proxy): (Option<&str>, Option<&Proxy>),
+    access: (Option<&str>, Option<&Proxy>),
     checks: &mut Checks,
 ) {
-    let urls = urls(images, mirrors);
-    let probes: Vec<Ask<Output>> = urls
-        .iter()
-        .map(|url| request("registry", url, proxy))
-        .collect();
-    let answers = cluster.ask_each(nodes.iter().copied(), probes);
-    for node in nodes {
-        checks
-            .on(node, "registry")
-            .is(evaluate(&urls, private, answers.of(node)));
+    let found = reach(cluster, nodes, &urls(images, mirrors), access);
+    for (node, found) in nodes.iter().zip(found) {
+        checks.on(node, "registry").evaluate(&found, |it| match it {
+            Ok(url) => passed(url.as_str()),
+            Err(why) => failed(format!(
+                "{why}; for another source, write `mirrors` or `image-bundle: true`"
+            )),
+        });
     }
 }
 
-fn evaluate(urls: &[String], private: Option<&str>, answers: &[Observed<Output>]) -> Finding {
-    let mut refusals = Vec::new();
-    for (url, answer) in urls.iter().zip(answers) {
-        match answer {
-            Known(output) => match refusal(authority(url), private, output) {
-                None => return passed(url.as_str()),
-                Some(why) => refusals.push(format!("{url}: {why}")),
-            },
-            Unknown(problem) if problem.code == "query.missing" => {
-                return warned("unknown until curl is installed");
+/// Adds the check `other-registries`, for the images that other plugins usually need. It only warns, because the operator
+/// can have chosen others.
+pub fn inspect_others<C>(
+    cluster: &Cluster<C>,
+    nodes: &[&Node],
+    images: &[&str],
+    mirrors: &Mirrors,
+    access: (Option<&str>, Option<&Proxy>),
+    checks: &mut Checks,
+) {
+    let of_image = |image: &&str| reach(cluster, nodes, &urls(image, mirrors), access);
+    let found = Vec::from_iter(images.iter().map(of_image));
+    for (place, node) in nodes.iter().enumerate() {
+        let why = found.iter().find_map(|it| it[place].known()?.clone().err());
+        let all: Observed<Vec<_>> = found.iter().map(|it| it[place].clone()).collect();
+        (checks.on(node, "other-registries")).evaluate(&all, |_| match &why {
+            None => passed("they answer"),
+            Some(why) => warned(format!(
+                "{why}; pods with images from there will not start: write `mirrors`, or in China `region: china`"
+            )),
+        });
+    }
+}
+
+/// For each node, the first of the URLs that answers, or why none does.
+fn reach<C>(
+    cluster: &Cluster<C>,
+    nodes: &[&Node],
+    urls: &[String],
+    (private, proxy): (Option<&str>, Option<&Proxy>),
+) -> Vec<Observed<Result<String, String>>> {
+    let with_curl = Vec::from_iter(urls.iter().map(|url| request("registry", url, proxy)));
+    let with_curl = cluster.ask_each(nodes.iter().copied(), with_curl);
+    let lacks_curl = |node: &&Node| matches!(with_curl.of(node).first(), Some(Unknown(it)) if it.code == "query.missing");
+    let with_apt = Vec::from_iter(urls.iter().map(|url| {
+        let [way, proxy] = way(url, proxy);
+        probe::query("registry-by-apt", [way.as_str(), &proxy, url])
+    }));
+    let with_apt = cluster.ask_each(nodes.iter().copied().filter(lacks_curl), with_apt);
+    let of_node = |node: &&Node| {
+        let answers = with_apt.get(&node.name).unwrap_or(with_curl.of(node));
+        let mut refusals = Vec::new();
+        for (url, answer) in urls.iter().zip(answers) {
+            let registry = url.split_inclusive("/v2/").next().unwrap_or(url);
+            match answer {
+                Known(output) => match refusal(authority(url), private, output) {
+                    None => return Known(Ok(registry.to_owned())),
+                    Some(why) => refusals.push(format!("{registry}: {why}")),
+                },
+                Unknown(problem) => return Unknown(problem.clone()),
             }
-            Unknown(problem) => return unknown(problem.message.as_str()),
         }
-    }
-    failed(format!(
-        "{}; for another source, write `mirrors` or `image-bundle: true`",
-        refusals.join("; ")
-    ))
+        Known(Err(refusals.join("; ")))
+    };
+    nodes.iter().map(of_node).collect()
 }
 
-/// Where containerd looks for images such as `registry.example.com/k8s`, in its order.
+/// Where containerd looks for images, in its order. A registry can answer itself, and send the request for a manifest on
+/// to a host that is blocked.
 fn urls(images: &str, mirrors: &Mirrors) -> Vec<String> {
-    let registry = images.split('/').next().unwrap_or_default();
+    let (registry, name) = images.split_once('/').unwrap_or((images, ""));
     let own = match registry {
         "docker.io" => "registry-1.docker.io",
         other => other,
     };
+    let manifest = name.rsplit_once(':');
+    let path = manifest.map_or(String::new(), |(name, tag)| {
+        format!("{name}/manifests/{tag}")
+    });
     let mirrors = mirrors.get(registry).or(mirrors.get("_default"));
     let mirrors = mirrors
         .into_iter()
         .flatten()
         .map(|url| url.trim_end_matches('/').to_owned());
     let all = mirrors.chain([format!("https://{own}")]);
-    all.map(|url| format!("{url}/v2/")).collect()
+    all.map(|url| format!("{url}/v2/{path}")).collect()
 }
 
 /// Why images cannot come from the registry on this host, with this answer.

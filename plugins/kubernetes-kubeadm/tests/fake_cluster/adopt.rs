@@ -59,6 +59,7 @@ fn a_cluster_is_adopted_with_consent_and_keeps_its_settings() {
             "apply-objects:",
             "save-program:",
             "timer-",
+            "end-pods-",
         ]
         .iter()
         .any(|verb| id.starts_with(verb))

@@ -107,6 +107,21 @@ fn swap_that_returns_with_the_next_boot_is_found_and_ended() {
 }
 
 #[test]
+fn a_failed_run_of_the_renewal_is_found() {
+    finds(
+        &installed(),
+        ("renewal-run", Some("k2")),
+        "failed",
+        |world| {
+            world
+                .machine("k2")
+                .unit("arcus-certificates.service")
+                .failed = true;
+        },
+    );
+}
+
+#[test]
 fn verify_names_what_only_the_operator_can_change() {
     let lab = installed();
     let loopback = "loopback /etc/resolv.conf:nameserver 127.0.0.53\n";

@@ -13,6 +13,7 @@ mod plans;
 mod preflight;
 mod programs;
 mod properties;
+mod repository;
 mod reset;
 mod restore;
 mod upgrade;

@@ -82,3 +82,21 @@ fn selinux_and_a_kernel_that_kubeadm_refuses_are_reported() {
     let ignored = r#"{"version": "1.33.4", "ignore-preflight-errors": ["SystemVerification"]}"#;
     assert!(!of(ignored).contains("kernel-version") && !of(CONFIG).contains("kernel-version"));
 }
+
+#[test]
+fn an_old_containerd_is_refused_and_older_openeuler_gets_that_of_docker() {
+    let mut machines = world(&FEW);
+    machines.offers(
+        arcus_sdk::fake::Package::new("containerd.io", "1.6.32").unit("containerd.service"),
+    );
+    let os = &mut machines.machine("w1").os;
+    (os.id, os.version, os.like) = ("openEuler".into(), "22.03".into(), vec![]);
+    let plan = Lab::<Kubeadm>::new(with(CONFIG, machines.clone()))
+        .plan()
+        .unwrap();
+    assert!(format!("{plan:?}").contains("download.docker.com/linux/centos/8/"));
+    (machines.machine("w1").packages).insert("containerd".into(), "1.2.0-310.oe2203".into());
+    let found = findings(with(CONFIG, machines));
+    let refused = "containerd-version w1: containerd 1.2, but this Kubernetes needs 1.6";
+    assert!(found.iter().any(|it| it == refused), "{found:#?}");
+}

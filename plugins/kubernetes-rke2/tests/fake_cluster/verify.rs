@@ -59,7 +59,12 @@ fn a_deleted_line_does_not_remove_the_node() {
 #[test]
 fn machines_that_kubernetes_refuses_are_found_before_the_first_change() {
     let config = r#"{"version": "1.35.7+rke2r1"}"#;
-    let checks = inspect::<Rke2>(with(config, world(&FEW))).unwrap();
+    let mut machines = world(&FEW);
+    machines.simulate(|_, run| {
+        let is_apt = run.stdin.starts_with(b"# registry-by-apt");
+        is_apt.then(|| run.prints("HTTP/1.1 200\n"))
+    });
+    let checks = inspect::<Rke2>(with(config, machines)).unwrap();
     let of_w1 = checks
         .iter()
         .filter(|check| check.node.as_deref() == Some("w1"));
@@ -68,7 +73,7 @@ fn machines_that_kubernetes_refuses_are_found_before_the_first_change() {
         details,
         [
             "version 1, which Kubernetes 1.35 refuses; boot with systemd.unified_cgroup_hierarchy=1",
-            "unknown until curl is installed"
+            "https://registry-1.docker.io/v2/"
         ]
     );
 }

@@ -37,6 +37,7 @@ pub fn simulate(world: &mut World) {
             .reads(&["/etc/containerd/config.toml"])
             .started(),
     );
+    world.offers(Package::new("ca-certificates", "20230311"));
     world.offers(Package::new("curl", "7.88.1"));
     world.offers(Package::new("conntrack", "1.4.7"));
     world.offers(Package::new("iptables", "1.8.9"));
@@ -80,7 +81,7 @@ pub fn simulate(world: &mut World) {
             }
             ["/var/lib/arcus-kubernetes/restore", what] => Some(restore(world, run, what)),
             ["curl", .., "--dump-header", "-", url] => {
-                let answers = url.starts_with("https://registry.k8s.io/");
+                let answers = url.contains("registry.k8s.io/") || url.contains("docker.io/");
                 Some(match answers {
                     true => run.prints("HTTP/1.1 200 OK\r\n"),
                     false => run.fails(60, "curl: (60) SSL certificate problem\n"),

@@ -98,21 +98,25 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
         (["sh"], "# signs") => signs(world, node),
         (["sh"], "# offered") => {
             let version = stdin.split_once("version=")?.1.lines().next()?;
-            let has = own("repository").is_some_and(|it| it.starts_with(&format!("{version} ")));
-            return Some(if has {
-                run.prints("")
-            } else {
-                run.fails(1, "")
-            });
+            let has = own("repository").and_then(|it| Some(it.split_once(' ')?.0.to_owned()));
+            return Some(
+                match has.filter(|it| format!("{it}.").starts_with(&format!("{version}."))) {
+                    Some(version) => run.prints(format!("{version}-1.1\n")),
+                    None => run.fails(1, ""),
+                },
+            );
         }
-        (["/var/lib/arcus-kubernetes/repository", _, version, url, _], _) => {
-            world
-                .machine(node)
-                .memory
-                .insert("repository".into(), format!("{version} {url}"));
+        (["/var/lib/arcus-kubernetes/repository", _, version, url, ..], _) => {
+            let memory = &mut world.machine(node).memory;
+            memory.insert("repository".into(), format!("{version} {url}"));
+            memory.remove("key");
             String::new()
         }
-        (["curl", "-fsSL", ..], _) => "Package: kubeadm\nVersion: 1.34.3-1.1\n".into(),
+        (_, "# registry-by-apt") => "HTTP/1.1 200\n".into(),
+        (_, "# published") => {
+            let published = world.memory.get("published").map(String::as_str);
+            published.unwrap_or("1.34.3-1.1\n1.34.0-1.1\n").into()
+        }
         (["sh", "/run/arcus-kubernetes-reset"], _) => {
             world.remove(node, KUBELET);
             let machine = world.machine(node);
@@ -156,7 +160,12 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
 fn signs(world: &World, node: &str) -> String {
     let machine = world.at(node);
     let mut text = machine.memory.get("signs").cloned().unwrap_or_default()
-        + "now 20261226000000\nkube-proxy runs\n";
+        + "now 20261226000000\nseconds 1798243200\nkube-proxy runs\n";
+    let key = machine.memory.get("key").into_iter();
+    text.extend(
+        key.flat_map(|it| it.lines())
+            .map(|it| format!("key {it}\n")),
+    );
     if world.read(node, KUBELET).is_some() {
         let end = machine
             .memory

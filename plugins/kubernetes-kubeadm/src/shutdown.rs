@@ -1,0 +1,78 @@
+//! Lets a node end its pods before systemd takes the shared directory, the storage and the network away.
+
+use crate::config::Config;
+use arcus_sdk::prelude::*;
+
+const UNIT: &str = "arcus-end-pods.service";
+const PROGRAM: &str = "/var/lib/arcus-kubernetes/end-pods";
+
+pub fn plan(cluster: &Cluster<Config>, node: &Node, before: &[Planned], plan: &mut Plan) {
+    let shared = cluster.requirements.shared.as_ref();
+    let mount = shared.map(|it| format!(" {}", mount_unit(&it.path)));
+    // systemd stops units in the opposite order. Nothing starts after this one, so it delays no boot.
+    let unit = format!(
+        "# Written by Arcus.\n\
+         [Unit]\n\
+         Description=End the pods in order before a shutdown\n\
+         Wants=network-online.target\n\
+         After=network-online.target remote-fs.target dbus.service containerd.service arcus-agent.service arcus-volumes.service{}\n\
+         \n\
+         [Service]\n\
+         Type=oneshot\n\
+         RemainAfterExit=yes\n\
+         ExecStop=-/bin/sh {PROGRAM} {}\n\
+         TimeoutStopSec=150\n\
+         \n\
+         [Install]\n\
+         WantedBy=multi-user.target\n",
+        mount.unwrap_or_default(),
+        node.name
+    );
+    let program = file(PROGRAM).content(include_str!("end-pods.sh"));
+    let unit = file(format!("/etc/systemd/system/{UNIT}")).content(unit);
+    let written = [
+        (plan.file("end-pods-program", node, program.mode(0o700))).after(before),
+        plan.file("end-pods-unit", node, unit).after(before),
+    ];
+    plan.service("end-pods", node, UNIT).after(&written);
+}
+
+/// Adds the check `end-pods`.
+pub fn verify(cluster: &Cluster<Config>, nodes: &[&Node], checks: &mut Checks) {
+    let seen = cluster.ask_each(nodes.iter().copied(), probe::service(UNIT));
+    for node in nodes {
+        (checks.on(node, "end-pods")).evaluate(seen.of(node), |unit| match unit {
+            Some(unit) if unit.active && unit.enabled => {
+                passed("before the storage and the network")
+            }
+            // At a boot, it waits for the shared directory.
+            Some(unit) if unit.enabled => pending(120, format!("{UNIT} does not run")),
+            _ => warned(format!(
+                "{UNIT} is not enabled, so a reboot kills pods; run `arcus apply`"
+            )),
+        });
+    }
+}
+
+/// As `systemd-escape --path --suffix=mount`.
+fn mount_unit(path: &str) -> String {
+    let mut name = String::new();
+    for (place, byte) in path.trim_matches('/').bytes().enumerate() {
+        match byte {
+            b'/' => name.push('-'),
+            b'.' if place > 0 => name.push('.'),
+            b'_' | b':' | b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' => name.push(byte.into()),
+            _ => name += &format!("\\x{byte:02x}"),
+        }
+    }
+    name + ".mount"
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_mount_has_the_name_that_systemd_gives_it() {
+        assert_eq!(super::mount_unit("/srv/shared"), "srv-shared.mount");
+        assert_eq!(super::mount_unit("/.a/b-c.d"), r"\x2ea-b\x2dc.d.mount");
+    }
+}
