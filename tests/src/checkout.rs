@@ -22,6 +22,7 @@ pub struct Checkout<'w> {
     login: Vec<OsString>,
     grctl: &'static str,
     artifacts: Vec<OsString>,
+    variables: Vec<(&'static str, &'static str)>,
 }
 
 impl<'w> Checkout<'w> {
@@ -73,6 +74,7 @@ impl<'w> Checkout<'w> {
             login,
             grctl: "grctl-5.1",
             artifacts: Vec::new(),
+            variables: Vec::new(),
         })
     }
 
@@ -80,6 +82,13 @@ impl<'w> Checkout<'w> {
     #[must_use]
     pub fn with_login<S: Into<OsString>>(mut self, arguments: impl IntoIterator<Item = S>) -> Self {
         self.login = arguments.into_iter().map(Into::into).collect();
+        self
+    }
+
+    /// Sets an environment variable for all commands.
+    #[must_use]
+    pub fn with_variable(mut self, name: &'static str, value: &'static str) -> Self {
+        self.variables.push((name, value));
         self
     }
 
@@ -193,6 +202,7 @@ impl<'w> Checkout<'w> {
             .env_remove("SSH_AUTH_SOCK")
             .env("XDG_CACHE_HOME", cache())
             .env("XDG_STATE_HOME", self.side.path())
+            .envs(self.variables.iter().copied())
             .env("NO_COLOR", "1");
         command.arg("-f").arg(self.file()).args(&self.login);
         command

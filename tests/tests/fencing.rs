@@ -113,16 +113,6 @@ fn no_committed_row_is_lost_and_writers_never_overlap() -> Result<()> {
     world.stop()
 }
 
-/// A file that is being written always seems to need healing, so `verify` needs this.
-fn stop_the_writers(users: &Users<'_>) -> Result<()> {
-    users.until(
-        "delete deployment/writer statefulset/database --ignore-not-found",
-        |_| true,
-    )?;
-    let pods = "get pods -l 'app in (writer,database)' -o name";
-    users.until(pods, str::is_empty).map(drop)
-}
-
 /// Fails unless the scene has failed with this message.
 fn fails_with(message: &str, scene: Result<()>) -> Result<()> {
     let error = scene.err().context("the planted fault was not found")?;
@@ -223,7 +213,7 @@ impl Cluster<'_> {
         let users = self.users()?;
         users.all_have_rejoined()?;
         promises::one_writer_at_a_time(&users)?;
-        stop_the_writers(&users)?;
+        promises::stop_the_writers(&users)?;
         self.checkout.run(&["verify"], LIMIT)?.code(0).map(drop)
     }
 
@@ -348,17 +338,8 @@ impl Cluster<'_> {
         self.heals()
     }
 
-    /// GlusterFS heals only while all bricks answer. So an earlier next fault would leave files with one good copy, and
-    /// the database would wait for the lost node.
     fn heals(&self) -> Result<()> {
-        let is_healed = "! ls /data/brick/.glusterfs/indices/xattrop | grep -v ^xattrop-";
-        wait_until("all copies are healed", LIMIT / 3, || {
-            // This fails while a brick is starting.
-            let _ = self.users()?.node.sh("gluster volume heal data");
-            sleep(Duration::from_secs(3));
-            Ok(self.on_all(is_healed).is_ok())
-        })
-        .map(drop)
+        promises::heals(self.users()?.node, &promises::members(self.world))
     }
 
     /// Keeps all processors busy, with programs on the nodes.

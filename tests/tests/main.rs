@@ -37,3 +37,4 @@ mod release_2_output;
 mod scale;
 mod storage_repair;
 mod third_party;
+mod vm;

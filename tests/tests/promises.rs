@@ -91,6 +91,29 @@ pub fn writer() -> Result<&'static str> {
     WRITERS.splitn(3, "---\n").nth(2).context("no writer")
 }
 
+/// A file that is being written always seems to need healing, so `verify` needs this.
+pub fn stop_the_writers(users: &Users<'_>) -> Result<()> {
+    users.until(
+        "delete deployment/writer statefulset/database --ignore-not-found",
+        |_| true,
+    )?;
+    let pods = "get pods -l 'app in (writer,database)' -o name";
+    users.until(pods, str::is_empty).map(drop)
+}
+
+/// GlusterFS heals only while all bricks answer. So an earlier next fault would leave files with one good copy, and the
+/// database would wait for the lost node.
+pub fn heals(from: Node<'_>, bricks: &[Node<'_>]) -> Result<()> {
+    let is_healed = "! ls /data/brick/.glusterfs/indices/xattrop | grep -v ^xattrop-";
+    wait_until("all copies are healed", LIMIT / 2, || {
+        // This fails while a brick is starting.
+        let _ = from.sh("gluster volume heal data");
+        sleep(Duration::from_secs(3));
+        Ok(bricks.iter().all(|node| node.sh(is_healed).is_ok()))
+    })
+    .map(drop)
+}
+
 /// The node of a writer loses the API. The writer stays alive, but writes nothing after its successor has begun: also
 /// when the other nodes lose the rules of the fence, and no agent restores them.
 pub fn fence_stops_a_living_writer(world: &World) -> Result<()> {

@@ -96,6 +96,7 @@ const PREPARE: &str = include_str!("../base/prepare.sh");
 const EL7: &str = include_str!("../base/el7.sh");
 const KUBERNETES: &str = include_str!("../base/kubernetes.sh");
 const DEBIAN_13: &str = include_str!("../base/debian-13.sh");
+const VM: &str = include_str!("../base/vm.sh");
 const CONTAINERS: &str = include_str!("../base/containers.sh");
 const PROVISIONER: &str = include_str!("../../standins/lib/local-path-provisioner.sh");
 
@@ -103,7 +104,7 @@ const PROVISIONER: &str = include_str!("../../standins/lib/local-path-provisione
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Base {
     root: PathBuf,
-    /// Layers with the differences of other systems. That of Debian 13 is a whole system.
+    /// Layers with the differences of other systems. Those of Debian 13 and of virtual machines are whole systems.
     #[serde(default)]
     layers: BTreeMap<System, PathBuf>,
 }
@@ -116,7 +117,7 @@ impl Base {
 
     /// The overlay's lower folders for this system, with the topmost first.
     pub(crate) fn below(&self, system: System) -> Result<OsString> {
-        if system == System::Debian13 {
+        if matches!(system, System::Debian13 | System::Vm) {
             return Ok(self.layer(system)?.into());
         }
         let mut folders = OsString::new();
@@ -183,6 +184,10 @@ impl Base {
             System::Debian12 => return Ok(self),
             System::El7 => ("el7", EL7, "the layer for nodes like CentOS 7"),
             System::Kubernetes => ("kubernetes", &*kubernetes, "the layer with Kubernetes"),
+            System::Vm => {
+                crate::install(&["qemu-system-x86", "fdisk"], say)?;
+                ("vm", VM, "the system of virtual machines")
+            }
             System::Debian13 => {
                 // It has the packages and images.
                 self = self.with(System::Kubernetes, say)?;
@@ -194,6 +199,7 @@ impl Base {
             let digest = digest_of(&[&Self::digest(), &script]);
             let build = |archive: &Path| match system {
                 System::Debian13 => self.build_debian_13(&script, archive),
+                System::Vm => self.build_vm(&script, archive),
                 _ => self.build_layer(&script, archive),
             };
             let layer = cached(kind, &digest, what, build, say)?;
@@ -216,6 +222,21 @@ impl Base {
 
     fn build(archive: &Path) -> Result<()> {
         prepared(mmdebstrap(INSTALLED), SUITE, &[PREPARE], archive)
+    }
+
+    /// What Debian's installer installs with only the task "SSH server", without a boot loader.
+    fn build_vm(&self, script: &str, archive: &Path) -> Result<()> {
+        let mut command = mmdebstrap(&[
+            "linux-image-amd64",
+            "apparmor",
+            "dbus",
+            "libpam-systemd",
+            "openssh-server",
+            "sudo",
+        ]);
+        command.arg("--variant=important");
+        command.env("LAB_BASE", &self.root);
+        prepared(command, SUITE, &[script], archive)
     }
 
     fn build_debian_13(&self, script: &str, archive: &Path) -> Result<()> {

@@ -2,6 +2,7 @@
 
 import http.server
 import os
+import re
 import ssl
 import sys
 
@@ -22,6 +23,8 @@ class Handler(http.server.SimpleHTTPRequestHandler):
         if self.headers["Host"] == "mirrors.aliyun.com":
             start = next((it for it in MIRRORED if path.startswith(it)), None)
             path = path.replace(start, MIRRORED[start], 1) if start else "/none"
+        # As upstream, all folders have the same key, also those of versions that the lab lacks.
+        path = re.sub(r"/v1\.3[5-7](?=/.*\.key$)", "/v1.34", path)
         found = ""
         for self.directory in FOLDERS:
             found = super().translate_path(path)

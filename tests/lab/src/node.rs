@@ -12,12 +12,13 @@ use anyhow::{Context, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::clusterfile::NodeSpec;
+use crate::system::System;
 use crate::world::{World, run};
 
 /// `kubectl` with the rights of the administrator, on a control plane.
 pub const KUBECTL: &str = "kubectl --kubeconfig=/etc/kubernetes/admin.conf";
 /// Maximum time from power-on until SSH answers.
-const ON_LIMIT: Duration = Duration::from_secs(180);
+const ON_LIMIT: Duration = Duration::from_secs(420);
 /// Interval for continuing a stopped `nsenter`; see [`output`].
 const CONTINUE_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -107,7 +108,12 @@ impl Node<'_> {
 
     /// Whether the node is running. SSH may not answer yet.
     pub fn is_on(&self) -> bool {
-        self.init().is_ok()
+        match self.spec.system {
+            System::Vm => {
+                self.group_path().exists() && !self.world.group_of(self.name()).is_empty()
+            }
+            _ => self.init().is_ok(),
+        }
     }
 
     /// Simulates a power loss: cuts the network first, then ends all processes at once. No address answers afterwards.
@@ -272,12 +278,30 @@ impl Node<'_> {
         Ok(command)
     }
 
-    /// Runs a program on the node as root, without SSH, for at most three minutes.
+    /// Runs a program on the node as root, for at most three minutes. Only a virtual machine needs SSH for that.
     pub fn exec<S: AsRef<OsStr>>(&self, argv: impl IntoIterator<Item = S>) -> Result<Answer> {
-        let mut command = self.command("timeout")?;
+        let limit = ["--kill-after=5", "180"];
+        let mut command;
+        if self.spec.system == System::Vm {
+            let quoted = |word: S| {
+                format!(
+                    "'{}'",
+                    word.as_ref().to_string_lossy().replace('\'', r"'\''")
+                )
+            };
+            command = self.world.operator("timeout");
+            command
+                .args(limit)
+                .args(["ssh", "-oConnectTimeout=60"])
+                .args(self.world.ssh_args());
+            command
+                .arg(format!("root@{}", self.address()))
+                .args(argv.into_iter().map(quoted));
+        } else {
+            command = self.command("timeout")?;
+            command.args(limit).args(argv);
+        }
         command
-            .args(["--kill-after=5", "180"])
-            .args(argv)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());

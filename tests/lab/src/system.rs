@@ -15,6 +15,8 @@ pub enum System {
     Kubernetes,
     /// Debian 13 on which Kubernetes can be installed and run.
     Debian13,
+    /// A virtual machine with Debian 12 and its own kernel. Kubernetes can be installed if another node is of that system.
+    Vm,
 }
 
 impl System {

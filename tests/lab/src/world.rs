@@ -31,8 +31,9 @@ pub const PLAIN_PASSWORD: &str = "labplain";
 
 const IN_WORLD: &str = include_str!("world.sh");
 const RUN_NODE: &str = include_str!("node.sh");
-/// Maximum time until all nodes answer by SSH. A hundred nodes take 20 s on two idle cores.
-const BOOT_LIMIT: Duration = Duration::from_secs(180);
+const RUN_VM: &str = include_str!("vm.sh");
+/// Maximum time until all nodes answer by SSH. A hundred nodes take 20 s on two idle cores; an emulated one, minutes.
+const BOOT_LIMIT: Duration = Duration::from_secs(420);
 
 /// Running nodes. Dropping the value stops them and removes everything that belongs to them, unless the world is kept.
 pub struct World {
@@ -514,7 +515,6 @@ impl World {
             fs::create_dir_all(group.path().join(part))
                 .with_context(|| format!("creating {}", group.path().display()))?;
         }
-        let disks = self.disks_of(name);
         let log = File::options()
             .create(true)
             .append(true)
@@ -530,8 +530,33 @@ impl World {
                 "-p",
                 "--",
             ])
-            .args(["/bin/bash", "-c", RUN_NODE, "lab"])
-            .arg(format!("arcus-lab-{}/{name}", self.saved.id))
+            .args(["/bin/bash", "-c"]);
+        let (spec, group) = (
+            self.spec(name)?,
+            format!("arcus-lab-{}/{name}", self.saved.id),
+        );
+        if spec.system == System::Vm {
+            let address = spec.address.to_string();
+            command
+                .args([RUN_VM, "lab", &group, name, &address])
+                .arg(self.dir());
+        } else {
+            self.as_container(command.args([RUN_NODE, "lab", &group]), name)?;
+        }
+        let child = command
+            .stdin(Stdio::null())
+            .stdout(log.try_clone()?)
+            .stderr(log)
+            .spawn()
+            .context("running nsenter")?;
+        self.children().insert(name.to_owned(), child);
+        Ok(())
+    }
+
+    /// Adds the arguments of systemd-nspawn.
+    fn as_container(&self, command: &mut Command, name: &str) -> Result<()> {
+        let disks = self.disks_of(name);
+        command
             .args([
                 "--quiet",
                 "--boot",
@@ -568,13 +593,6 @@ impl World {
                     disks.join("containerd").display()
                 ));
         }
-        let child = command
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .spawn()
-            .context("running nsenter")?;
-        self.children().insert(name.to_owned(), child);
         Ok(())
     }
 

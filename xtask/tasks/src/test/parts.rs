@@ -30,7 +30,7 @@ enum Content {
 }
 
 #[rustfmt::skip]
-const PARTS: [Part; 15] = {
+const PARTS: [Part; 17] = {
     use Content::{Lab, Seeds};
     const fn part(name: &'static str, minutes: Option<u32>, what: &'static str, content: Content) -> Part {
         Part { name, minutes, what, content }
@@ -41,22 +41,24 @@ const PARTS: [Part; 15] = {
         part("faults", None, "repairs of Kubernetes; a volume through a migration", Lab(&["kubernetes_faults::", "kubernetes_applications::"])),
         part("fence", None, "real faults against MariaDB; no false alarm; planted faults", Lab(&["fencing::"])),
         part("installation", None, "`cargo install` and `cargo xtask dist`", Lab(&["install::"])),
-        part("machines", None, "firewalls, reboots, a reset, a load balancer, a proxy", Lab(&["kubernetes_machines::"])),
+        part("firewalls", Some(35), "firewalls, reboots and a reset on Debian 13", Lab(&["kubernetes_machines::cluster_behind"])),
+        part("machines", None, "a load balancer and a proxy", Lab(&["kubernetes_machines::cluster_works"])),
         part("migration", None, "from one storage to another, with kills", Lab(&["migrate::"])),
         part("nfs", None, "NFS, a NAS and a power loss, on kernels of their own", Lab(&["kubernetes_nfs::", "nas::", "power::"])),
         part("nodes", None, "add, remove and upgrade nodes; ten machines", Lab(&["kubernetes_nodes::", "kubernetes_large::"])),
-        part("offline", None, "bundles, and Kubernetes from files", Lab(&["bundles::", "kubernetes_offline::"])),
+        part("offline", Some(25), "bundles, and Kubernetes from files", Lab(&["bundles::", "kubernetes_offline::"])),
         part("plugins", None, "the guide, templates and examples for plugin authors", Lab(&["author::", "third_party::"])),
         part("rainbond-5", None, "5.0, scaling, adoption, flannel, CentOS 7, slow drills",
             Lab(&["built_by_hand::", "drills::", "el7::", "flannel::", "platform::", "scale::", "standins::"])),
         part("rainbond-6", Some(26), "its registry, a new password, the loss of a machine", Lab(&["rainbond::"])),
         part("releases", None, "clusters that earlier releases have built", Lab(&["release_1::", "release_2::"])),
         part(SIMULATION, None, "the simulation of the engine, and planted bugs", Seeds("arcus-simulation", "0..1000")),
+        part("vm", None, "a virtual machine: swap, a reboot, power losses", Lab(&["vm::"])),
     ]
 };
 
 /// Loads and rough seconds, by the beginning of a suite's name. The first match counts. Other suites are short.
-const COSTS: [(&str, u32, u32); 21] = [
+const COSTS: [(&str, u32, u32); 22] = [
     // A busy machine looks like a lost node, and one of its stages makes the machine busy.
     ("fencing::", CAPACITY, 1500),
     ("kubernetes", KUBERNETES, 600),
@@ -65,6 +67,7 @@ const COSTS: [(&str, u32, u32); 21] = [
     ("release_2::", KUBERNETES, 600),
     ("bundles::", KUBERNETES, 300),
     ("nas::", KUBERNETES, 300),
+    ("vm::", CAPACITY, 900),
     ("rainbond_5::", LAB, 600),
     ("migrate::killed", LAB, 600),
     ("drills::", LAB, 400),
