@@ -25,7 +25,8 @@ link set tap master cable up
 link set cable up
 X
 accel=(-accel 'tcg,thread=multi,tb-size=1024' -cpu Nehalem)
-if [ -w /dev/kvm ] && [ -z "${ARCUS_LAB_EMULATE:-}" ]; then accel=(-accel kvm -cpu host); fi
+# Inside of another virtual machine, KVM can exist and still boot no stock kernel.
+if [ -w /dev/kvm ] && ! grep -qw hypervisor /proc/cpuinfo; then accel=(-accel kvm -cpu host); fi
 exec nsenter --net="/run/netns/$name" qemu-system-x86_64 -nodefaults -display none -serial stdio "${accel[@]}" -smp 2 -m 3072 \
   -kernel "$root/vmlinuz" -initrd "$root/initrd.img" \
   -append 'root=LABEL=root ro console=ttyS0 quiet systemd.show_status=true mitigations=off systemd.default_timeout_start_sec=300' \
