@@ -23,6 +23,9 @@ use crate::cluster::secrets::store::{Known, NodeFiles, SecretStore};
 use crate::cluster::shortcuts::{self, Shortcuts};
 use crate::cluster::vrrp::VrrpCache;
 
+/// The largest file that is copied from one node to another, in bytes.
+pub const NODE_FILE_LIMIT: u64 = 8 << 20;
+
 /// Probes nodes for one plan. Requested secrets and node files are read in the next round trip.
 pub struct Observer {
     fleet: Arc<Fleet>,
@@ -345,7 +348,7 @@ impl Observer {
                 node.clone(),
                 Look::Content {
                     path: path.clone(),
-                    limit: 8 << 20,
+                    limit: NODE_FILE_LIMIT,
                 },
             )
         }));

@@ -7,7 +7,8 @@ use std::time::Duration;
 use arcus_contract::actions::{Action, Fetch, Step};
 use arcus_contract::checks::Verdict;
 use arcus_contract::facts::{Answer, Probe, Request};
-use arcus_node::{Batch, Change, Event as NodeEvent, Look, Outcome, Quiet, Task};
+use arcus_contract::files::Content;
+use arcus_node::{Batch, Change, Event as NodeEvent, Look, Outcome, Quiet, Seen, Task};
 use arcus_plan::rounds::is_probed_again;
 use arcus_plan::sequence::Item;
 use arcus_plan::status::StepStatus;
@@ -15,7 +16,7 @@ use arcus_plugin::Wanted;
 use tokio::time::Instant;
 
 use crate::cluster::goals::evaluate_goal;
-use crate::cluster::observer::Observer;
+use crate::cluster::observer::{NODE_FILE_LIMIT, Observer};
 use crate::cluster::plugins::PluginInstance;
 use crate::cluster::secrets::store::NodeFiles;
 use crate::local::journal::Entry;
@@ -63,10 +64,13 @@ impl Executor<'_> {
         &self,
         instance: usize,
         items: Vec<(usize, Item, Vec<Answer>)>,
-        node_files: NodeFiles,
+        mut node_files: NodeFiles,
     ) -> Result<Vec<Ended>, Fault> {
         let instance = &self.plugins.instances[instance];
         let begun = Instant::now();
+        for (_, item, _) in &items {
+            self.read_source_again(&item.step, &mut node_files).await;
+        }
         let (tasks, sent, mut ends) = self.prepare(instance, items, &node_files, begun).await?;
         // The probes above take time. Meanwhile the operator may have interrupted the run.
         if self.stop.is_cancelled() || self.held.fenced().is_cancelled() {
@@ -82,6 +86,23 @@ impl Executor<'_> {
             ends.extend(self.run_tasks(instance, tasks, &sent, begun).await?);
         }
         Ok(ends)
+    }
+
+    /// A step before this one can have changed the file that it copies.
+    async fn read_source_again(&self, step: &Step, node_files: &mut NodeFiles) {
+        let Action::File(file) = &step.action else {
+            return;
+        };
+        let Content::NodeFile((node, path)) = &file.content else {
+            return;
+        };
+        let look = Look::Content {
+            path: path.clone(),
+            limit: NODE_FILE_LIMIT,
+        };
+        if let Ok(Seen::Content(Some(content))) = self.fleet.look_one(node, look).await {
+            node_files.insert((node.clone(), path.clone()), Some(content.bytes));
+        }
     }
 
     /// Converts steps into tasks. Also returns the steps that ended without one, because they are in sync or cannot run.
