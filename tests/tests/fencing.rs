@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use arcus_lab::users::{ADDRESS, Users};
 use arcus_lab::{Node, World, wait_until};
-use arcus_tests::{Checkout, stage, staged};
+use arcus_tests::{Checkout, stage};
 
 use crate::promises::{self, CUT_API, OVERLAP, RESTORE_API};
 
@@ -72,6 +72,44 @@ struct Cluster<'w> {
 #[test]
 #[ignore = "cargo xtask test --long"]
 fn no_committed_row_is_lost_and_writers_never_overlap() -> Result<()> {
+    on_a_cluster(&[
+        ("build the cluster, and start both writers", |it| {
+            it.starts()
+        }),
+        ("a healthy node is never lost", |it| it.has_no_false_alarm()),
+        ("each kind of fault", |it| it.survives_faults()),
+        ("all machines lose power, and return slowly", |it| {
+            it.returns()
+        }),
+    ])
+}
+
+#[test]
+#[ignore = "cargo xtask test --long"]
+fn limits_of_the_fence_hold_and_planted_faults_are_found() -> Result<()> {
+    on_a_cluster(&[
+        ("build the cluster", |it| it.checkout.converged(&[], LIMIT)),
+        ("`verify` notices an open storage", |it| {
+            it.notices_an_open_storage()
+        }),
+        ("without a fence, pods wait and the quorum stays", |it| {
+            limits::pods_wait_and_the_quorum_stays(it.world).and_then(|()| it.heals())
+        }),
+        ("a removed node writes nothing", |it| {
+            limits::a_removed_node_writes_nothing(it.world, &it.checkout)
+        }),
+        ("CI notices a backup that omits files", |it| {
+            it.notices_a_bad_backup()
+        }),
+        ("CI notices a fence that does nothing", |it| {
+            it.notices_a_bad_fence()
+        }),
+    ])
+}
+
+type Stage = fn(&Cluster<'_>) -> Result<()>;
+
+fn on_a_cluster(stages: &[(&str, Stage)]) -> Result<()> {
     let world = promises::lab(&[("k4", 14)])?;
     let cluster = Cluster {
         checkout: Checkout::new(&world, &promises::example())?,
@@ -79,36 +117,9 @@ fn no_committed_row_is_lost_and_writers_never_overlap() -> Result<()> {
         victim: Mutex::default(),
         committed: Mutex::default(),
     };
-    staged(
-        &cluster,
-        &[
-            ("build the cluster, and start both writers", Cluster::starts),
-            ("a healthy node is never lost", Cluster::has_no_false_alarm),
-            ("each kind of fault", Cluster::survives_faults),
-            (
-                "all machines lose power, and return slowly",
-                Cluster::returns,
-            ),
-            (
-                "`verify` notices an open storage",
-                Cluster::notices_an_open_storage,
-            ),
-            ("without a fence, pods wait and the quorum stays", |it| {
-                limits::pods_wait_and_the_quorum_stays(it.world).and_then(|()| it.heals())
-            }),
-            ("a removed node writes nothing", |it| {
-                limits::a_removed_node_writes_nothing(it.world, &it.checkout)
-            }),
-            (
-                "CI notices a backup that omits files",
-                Cluster::notices_a_bad_backup,
-            ),
-            (
-                "CI notices a fence that does nothing",
-                Cluster::notices_a_bad_fence,
-            ),
-        ],
-    )?;
+    for (what, run) in stages {
+        stage(what, || run(&cluster))?;
+    }
     drop(cluster);
     world.stop()
 }
