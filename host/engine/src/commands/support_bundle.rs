@@ -15,6 +15,7 @@ use crate::local::folder::existing_state_folder;
 use crate::local::journal::Journal;
 use crate::model::error::Fault;
 use crate::model::mode::PlanMode;
+use crate::model::preview::PlanPreview;
 use crate::plan::Planner;
 
 /// So many of the last runs are included.
@@ -66,7 +67,7 @@ pub async fn collect(site: &Site, planner: Planner<'_>, arcus: &str) -> Vec<(Str
 }
 
 /// The differences of files would show what others have written on the nodes.
-fn without_files(mut plan: crate::PlanPreview) -> crate::PlanPreview {
+fn without_files(mut plan: PlanPreview) -> PlanPreview {
     for step in &mut plan.steps {
         step.diff = None;
     }

@@ -127,7 +127,8 @@ report_progress() {
   while sleep 1 >/dev/null 2>&1 3>&-; do
     line=''
     # Read only what is new: several nodes may share one machine, and every process per second counts there.
-    if [ "$reads" = 0 ] || [ "$OUTPUT" -nt "$OUTPUT.seen" ]; then
+    # BusyBox compares whole seconds, so the same time can hide a change.
+    if [ "$reads" = 0 ] || ! [ "$OUTPUT.seen" -nt "$OUTPUT" ]; then
       : >"$OUTPUT.seen"
       reads=$((reads + 1))
       if [ $((reads % 5)) = 0 ] && [ "$(wc -c <"$OUTPUT")" -gt 16777216 ]; then : >"$OUTPUT"; fi
