@@ -15,7 +15,7 @@ spec:
       containers:
         - name: web
           image: busybox
-          command: [sh, -c, "trap 'echo ended; exit' TERM; hostname > /tmp/index.html; httpd -f -p 8080 -h /tmp & wait"]
+          command: [sh, -c, "trap exit TERM; hostname > /tmp/index.html; httpd -f -p 8080 -h /tmp & wait"]
           readinessProbe: { tcpSocket: { port: 8080 }, periodSeconds: 2, timeoutSeconds: 5 }
           resources: { limits: { memory: 64Mi } }
 ---

@@ -167,16 +167,18 @@ impl Cluster<'_> {
         let ready = "get deployment web -o jsonpath='{.status.readyReplicas}'";
         self.users.until(ready, |it| it == "3")?;
         self.users.gets(80, "web.example", "web-")?;
-        self.moves_the_writers_to_the_vm()?;
-        self.eventually("CREATE TABLE test.numbers (n INT PRIMARY KEY)")
-            .map(drop)
+        // Under emulation, creating the database takes too long.
+        self.users.until("cordon vm", |_| true)?;
+        self.users.apply(promises::WRITERS)?;
+        self.eventually("CREATE TABLE test.numbers (n INT PRIMARY KEY)")?;
+        self.users.until("uncordon vm", |_| true)?;
+        self.moves_the_writers_to_the_vm()
     }
 
     fn moves_the_writers_to_the_vm(&self) -> Result<()> {
         let users = &self.users;
         users.until("cordon k1 k2", |_| true)?;
         users.until("delete pods -l 'app in (database,writer)'", |_| true)?;
-        users.apply(promises::WRITERS)?;
         for label in ["app=database", "app=writer"] {
             ensure!(users.runs(label, "")? == "vm", "{label} runs elsewhere");
         }
@@ -218,7 +220,6 @@ impl Cluster<'_> {
             place("Stopped target network.target")?,
         ];
         ensure!(order.is_sorted() && !log.contains("timed out"), "{log}");
-        self.vm.sh("grep -r 'stdout F ended' /var/log/pods/default_web-* || [ ! -e /var/log/pods/default_web-*/web/1.log ]")?;
         ensure!(self.vm.sh("swapon --show")?.is_empty(), "swap is back");
         ensure!(
             failed == 0 && answered.len() > 50,

@@ -30,14 +30,15 @@ enum Content {
 }
 
 #[rustfmt::skip]
-const PARTS: [Part; 17] = {
+const PARTS: [Part; 18] = {
     use Content::{Lab, Seeds};
     const fn part(name: &'static str, minutes: Option<u32>, what: &'static str, content: Content) -> Part {
         Part { name, minutes, what, content }
     }
     [
+        part("adoption", None, "an adopted cluster grows, and returns from a snapshot", Lab(&["adopted::"])),
         part("agent", None, "the simulation of the agent", Seeds("arcus-agent", "0..2000")),
-        part("backup", None, "restores of whole clusters, from restic and from a snapshot", Lab(&["kubernetes_backup::", "adopted::"])),
+        part("backup", Some(36), "restores of whole clusters, from restic", Lab(&["kubernetes_backup::"])),
         part("faults", None, "repairs of Kubernetes; a volume through a migration", Lab(&["kubernetes_faults::", "kubernetes_applications::"])),
         part("fence", None, "real faults against MariaDB; no false alarm; planted faults", Lab(&["fencing::"])),
         part("installation", None, "`cargo install` and `cargo xtask dist`", Lab(&["install::"])),
@@ -47,7 +48,7 @@ const PARTS: [Part; 17] = {
         part("nfs", None, "NFS, a NAS and a power loss, on kernels of their own", Lab(&["kubernetes_nfs::", "nas::", "power::"])),
         part("nodes", None, "add, remove and upgrade nodes; ten machines", Lab(&["kubernetes_nodes::", "kubernetes_large::"])),
         part("offline", Some(25), "bundles, and Kubernetes from files", Lab(&["bundles::", "kubernetes_offline::"])),
-        part("plugins", None, "the guide, templates and examples for plugin authors", Lab(&["author::", "third_party::"])),
+        part("plugins", Some(18), "the guide, templates and examples for plugin authors", Lab(&["author::", "third_party::"])),
         part("rainbond-5", None, "5.0, scaling, adoption, flannel, CentOS 7, slow drills",
             Lab(&["built_by_hand::", "drills::", "el7::", "flannel::", "platform::", "scale::", "standins::"])),
         part("rainbond-6", Some(26), "its registry, a new password, the loss of a machine", Lab(&["rainbond::"])),
