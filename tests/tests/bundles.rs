@@ -53,8 +53,12 @@ fn dnf_makes_and_installs_a_bundle() -> Result<()> {
         "gateway: { use: keepalived, keepalived: { vip: 10.99.0.100/24 } }",
     );
     let checkout = Checkout::from_text(&world, &text)?;
-    let said = create(&world, &checkout, "")?;
-    ensure!(said.contains("kube-proxy:v1.34.3"), "{said}");
+    // The repository also has 1.34.4. The second bundle keeps the release of the first.
+    for version in ["1.34.3", "1.34"] {
+        checkout.write(&text.replace("1.34.3", version))?;
+        let said = create(&world, &checkout, "")?;
+        ensure!(said.contains("kube-proxy:v1.34.3"), "{said}");
+    }
     let apply = [&["apply", "--yes", "--no-preflight"][..], &GIVEN].concat();
     let ended = checkout.run(&apply, APPLY)?.code(1)?;
     let found = world.node("k1")?.sh("rpm -q kubeadm kubelet kubectl containerd.io && keepalived --version && ! ls /etc/yum.repos.d/arcus*");

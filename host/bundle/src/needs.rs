@@ -38,6 +38,20 @@ impl Package {
 }
 
 impl Needs {
+    /// The packages. One with a version like `1.35.*` keeps the release that an earlier bundle has.
+    pub fn packages_after(&self, earlier: &BTreeMap<String, String>) -> BTreeSet<Package> {
+        let kept = |package: &Package| {
+            let start = package.version.as_ref()?.strip_suffix('*')?;
+            let had = earlier.get(&package.name)?;
+            had.starts_with(start).then(|| format!("{had}-*"))
+        };
+        let packages = self.packages.iter().map(|package| Package {
+            version: kept(package).or_else(|| package.version.clone()),
+            ..package.clone()
+        });
+        packages.collect()
+    }
+
     /// What is needed here, but was not when `had` was recorded.
     pub fn beyond(&self, had: &Self) -> Vec<String> {
         let words = |needs: &Self| {
@@ -57,5 +71,33 @@ impl Needs {
             .into_iter()
             .filter(|it| !had.contains(it))
             .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_open_patch_release_follows_the_earlier_bundle() {
+        let earlier = BTreeMap::from([("kubeadm".to_owned(), "1.35.2".to_owned())]);
+        for (wanted, chosen) in [
+            ("1.35.*", "1.35.2-*"),
+            ("1.36.*", "1.36.*"),
+            ("1.3.*", "1.3.*"),
+            ("1.35.4-*", "1.35.4-*"),
+        ] {
+            let with = |version: &str| Package {
+                name: "kubeadm".into(),
+                version: Some(version.into()),
+                deb: None,
+                rpm: None,
+            };
+            let needs = Needs {
+                packages: [with(wanted)].into(),
+                ..Needs::default()
+            };
+            assert_eq!(needs.packages_after(&earlier), [with(chosen)].into());
+        }
     }
 }

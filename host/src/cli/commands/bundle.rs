@@ -10,7 +10,7 @@ use std::process::Command;
 use arcus_bundle::apt::Apt;
 use arcus_bundle::dnf::Dnf;
 use arcus_bundle::manager::{self, Downloaded, Manager};
-use arcus_bundle::{Index, Needs, Writer};
+use arcus_bundle::{Bundle, Index, Needs, Package, Writer};
 use arcus_engine::{Fault, Kind};
 use arcus_registry::{Image, Place, Store};
 
@@ -34,8 +34,9 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
     let console = &context.console;
     let engine = open_offline(context, Folder::open(&context.global.file)?).await?;
     let (needs, system) = (engine.downloads().await?, system()?);
-    let artifacts =
-        bindings::bindings(&context.global.bind, &context.environment, console)?.artifacts;
+    let bound = bindings::bindings(&context.global.bind, &context.environment, console)?;
+    let wanted = packages(&needs, bound.bundle.as_deref(), &args.out);
+    let artifacts = bound.artifacts;
     let mut images = needs.images.clone();
     images.extend(args.image.iter().cloned());
     for path in &args.images_of {
@@ -84,7 +85,7 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
         true => Box::new(Apt::open(&work.join("apt")).map_err(failed)?),
         false => Box::new(Dnf::open(&work.join("dnf")).map_err(failed)?),
     };
-    let (packages, unknown) = manager::download(&*manager, &needs.packages).map_err(failed)?;
+    let (packages, unknown) = manager::download(&*manager, &wanted).map_err(failed)?;
     let listed = listed_images(
         &needs,
         (&*manager, &packages),
@@ -173,6 +174,15 @@ fn system() -> Result<String, Fault> {
         value("ID="),
         std::env::consts::ARCH
     ))
+}
+
+/// The earlier bundle is the given one, or the file that is replaced.
+fn packages(needs: &Needs, given: Option<&Bundle>, out: &Path) -> BTreeSet<Package> {
+    let earlier = match given {
+        Some(bundle) => Some(bundle.index.versions.clone()),
+        None => Bundle::open(out).ok().map(|it| it.index.versions),
+    };
+    needs.packages_after(&earlier.unwrap_or_default())
 }
 
 fn has_apt() -> bool {
