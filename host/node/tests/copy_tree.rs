@@ -444,6 +444,17 @@ fn every_difference_is_found_and_leaves_no_receipt() {
 }
 
 #[test]
+fn an_empty_folder_without_a_mount_deletes_nothing_in_the_target() {
+    let trees = Trees::new();
+    trees.write("to/kept", "data");
+    let script = format!("rm -rf from && mkdir from\n{}", trees.call(false));
+    let ended = trees.sh(&["sh"], &script);
+    let said = &ended.output;
+    assert!(said.contains("nothing is mounted there"), "{said}");
+    assert_eq!((ended.status, entries(&trees.at("to"))), (1, 1));
+}
+
+#[test]
 fn too_little_space_is_an_error_before_the_copy() {
     let trees = Trees::new();
     let full = "df() { printf 'Avail\\n1000\\n'; }";

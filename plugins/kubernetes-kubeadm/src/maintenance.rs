@@ -37,10 +37,7 @@ pub fn reset(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Probl
             let help = "if nobody needs that Kubernetes, run `kubeadm reset` on the node, then `arcus reset` again";
             plan.problem(problem("reset.adopted", message).on(node).help(help));
         } else if folder.is_known_and(Option::is_some) {
-            let program = file(paths::RESET)
-                .content(include_str!("reset.sh"))
-                .mode(0o600);
-            let program = plan.file("reset-program", node, program);
+            let program = reset_program(node, plan);
             plan.job("reset", node, ["sh", paths::RESET])
                 .stdin(vec![Piece::Text(format!("{}\n", cluster.cluster_id))])
                 .until(
@@ -50,7 +47,7 @@ pub fn reset(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Probl
                 )
                 .of(format!("{}@{}", cluster.name, node.name))
                 .title(format!(
-                    "remove Kubernetes with its pods and images: /etc/kubernetes, {}/var/lib/kubelet, /var/lib/cni, /var/log/pods, /var/log/containers",
+                    "remove Kubernetes with its pods and images: /etc/kubernetes, {}/var/lib/kubelet, /var/lib/cni, /var/log/pods, /var/log/containers, /var/lib/arcus-kubernetes",
                     if layout::is_control_plane(node) { "/var/lib/etcd, " } else { "" }
                 ))
                 .timeout_s(900)
@@ -59,6 +56,14 @@ pub fn reset(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Probl
         }
     }
     Ok(())
+}
+
+/// Writes the script that checks the folders of Kubernetes, and deletes them.
+pub fn reset_program(node: &Node, plan: &mut Plan) -> Planned {
+    let program = file(paths::RESET)
+        .content(include_str!("reset.sh"))
+        .mode(0o600);
+    plan.file("reset-program", node, program)
 }
 
 /// Evaluates `reset`.

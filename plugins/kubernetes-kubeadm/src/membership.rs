@@ -134,12 +134,12 @@ pub fn delete(
 
 /// Removes Kubernetes from the machine: its containers, certificates and data.
 pub fn clean(node: &Node, after: &[Planned], plan: &mut Plan) -> Planned {
-    let mut argv = vec!["kubeadm", "reset", "--force", "--cri-socket", paths::SOCKET];
-    // That phase empties /var/lib/etcd, also on a worker, where it belongs to others.
-    if !crate::layout::is_control_plane(node) {
-        argv.extend(["--skip-phases", "remove-etcd-member"]);
-    }
-    plan.job("clean", node, argv)
+    let (role, etcd) = match crate::layout::is_control_plane(node) {
+        true => ("control-plane", ", /var/lib/etcd"),
+        false => ("worker", ""),
+    };
+    let program = crate::maintenance::reset_program(node, plan);
+    plan.job("clean", node, ["sh", paths::RESET, role])
         .until(
             [
                 probe::file(paths::KUBELET).on(node),
@@ -148,9 +148,12 @@ pub fn clean(node: &Node, after: &[Planned], plan: &mut Plan) -> Planned {
             "the machine has no Kubernetes",
             30,
         )
-        .title(format!("remove Kubernetes from {}", node.name))
+        .title(format!(
+            "remove Kubernetes from {}: its files in /etc/kubernetes, /var/lib/kubelet{etcd}",
+            node.name
+        ))
         .timeout_s(600)
-        .after(after)
+        .after(after.iter().chain([&program]))
 }
 
 /// Evaluates `clean`.

@@ -74,7 +74,7 @@ pub const RECONFIGURE: &str = "/var/lib/arcus-kubernetes/reconfigure";
 pub const SETTINGS: &str = "/var/lib/arcus-kubernetes/settings.json";
 /// The program that adds a package repository.
 pub const REPOSITORY: &str = "/var/lib/arcus-kubernetes/repository";
-/// The program that removes Kubernetes in a reset.
+/// The program that removes Kubernetes from a machine.
 pub const RESET: &str = "/run/arcus-kubernetes-reset";
 /// The program for repairs.
 pub const REPAIR: &str = "/var/lib/arcus-kubernetes/repair";

@@ -1,17 +1,21 @@
 #!/bin/sh
 # Written by Arcus. Removes Kubernetes from this machine. It can run again after an interruption.
 # Its input is the cluster's id. /var/lib/etcd is deleted only if the machine is a control plane.
+# With the argument `worker` or `control-plane`, only this node leaves: it makes the checks, then runs `kubeadm reset`.
 set -eu
 own=/var/lib/arcus-kubernetes
 refuse() {
   echo "error: $1, so nothing is deleted" >&2
   exit 1
 }
-read -r cluster
-[ ! -e $own/cluster ] || [ "$(cat $own/cluster)" = "$cluster" ] || refuse 'the Kubernetes of this machine belongs to another cluster'
-# The manifest goes first, so an interrupted run needs the note.
-if grep -qsx ' *- --data-dir=/var/lib/etcd' /etc/kubernetes/manifests/etcd.yaml $own/stopped/etcd.yaml; then
-  touch $own/had-etcd
+leaves=${1:-}
+if [ -z "$leaves" ]; then
+  read -r cluster
+  [ ! -e $own/cluster ] || [ "$(cat $own/cluster)" = "$cluster" ] || refuse 'the Kubernetes of this machine belongs to another cluster'
+  # The manifest goes first, so an interrupted run needs the note.
+  if grep -qsx ' *- --data-dir=/var/lib/etcd' /etc/kubernetes/manifests/etcd.yaml $own/stopped/etcd.yaml; then
+    touch $own/had-etcd
+  fi
 fi
 folders='/etc/kubernetes /var/lib/kubelet /var/lib/cni /var/log/pods /var/log/containers'
 
@@ -27,7 +31,7 @@ if [ -L /var/lib/kubelet ] || mountpoint -q /var/lib/kubelet; then
     esac
   done
 fi
-systemctl disable --now kubelet.service 2>/dev/null || :
+systemctl stop kubelet.service 2>/dev/null || :
 
 # Volumes of applications are mounted below these folders. Deleting must never reach their files.
 mounts() {
@@ -38,11 +42,19 @@ mounts() {
 mounts | while read -r target; do umount -l -c "$target" || :; done
 [ -z "$(mounts)" ] || refuse "cannot unmount $(mounts | head -n 1)"
 
+set -- reset --force --cri-socket unix:///run/containerd/containerd.sock
+case $leaves in
+  control-plane) exec kubeadm "$@" ;;
+  # That phase empties /var/lib/etcd, also on a worker, where it belongs to others.
+  worker) exec kubeadm "$@" --skip-phases remove-etcd-member ;;
+esac
+
+systemctl disable kubelet.service 2>/dev/null || :
 # Without this file, kubeadm does not wait for the API, and does not try to leave etcd.
 rm -f /etc/kubernetes/admin.conf /etc/kubernetes/super-admin.conf
 if [ -e /etc/kubernetes/kubelet.conf ] || [ -n "$(ls /etc/kubernetes/manifests 2>/dev/null)" ]; then
   systemctl start containerd.service
-  kubeadm reset --force --cri-socket unix:///run/containerd/containerd.sock --skip-phases remove-etcd-member
+  kubeadm "$@" --skip-phases remove-etcd-member
 fi
 
 if systemctl --quiet is-active containerd.service; then

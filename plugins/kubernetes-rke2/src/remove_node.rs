@@ -68,7 +68,7 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(
             "the machine has no RKE2",
             30,
         )
-        .title("uninstall RKE2, with all data of pods on this machine")
+        .title("uninstall RKE2, with all data of pods on this machine: /etc/rancher/rke2, /etc/rancher/node, /etc/cni, /opt/cni/bin, /var/lib/kubelet, /var/lib/rancher/rke2")
         .timeout_s(900)
         .disrupts(Disruption::Data)
         .after(&after);

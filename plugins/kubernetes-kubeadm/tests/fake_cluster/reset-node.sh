@@ -1,5 +1,5 @@
 #!/bin/sh
-# Usage: reset-node.sh PREPARE SCRIPT. It needs its own namespace for mounts: empty folders in memory hide all that a reset
+# Usage: reset-node.sh PREPARE SCRIPT ARGUMENT. It needs its own namespace for mounts: empty folders in memory hide all that a reset
 # deletes. Stand-ins that do nothing replace the programs.
 set -eu
 [ "$(readlink /proc/self/ns/mnt)" != "$(readlink "/proc/$PPID/ns/mnt")" ]
@@ -13,5 +13,5 @@ mkdir -p /etc/kubernetes/manifests /var/lib/arcus-kubernetes /var/lib/etcd/membe
 touch /var/lib/etcd/member/db /var/lib/kubelet/pods/file
 echo own >/var/lib/arcus-kubernetes/cluster
 sh -ec "$1"
-echo own | sh -c "$2" 2>&1 || :
+echo own | sh -c "$2" reset "$3" 2>&1 || :
 find /etc /srv /var/lib -type f | sort

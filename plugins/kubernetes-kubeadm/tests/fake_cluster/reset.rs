@@ -4,6 +4,10 @@ use std::process::Command;
 
 /// Runs `prepare` and the script. Returns what it has printed, then the files that are left.
 fn reset(prepare: &str) -> String {
+    run(prepare, "")
+}
+
+fn run(prepare: &str, role: &str) -> String {
     let output = Command::new("timeout")
         .args([
             "60",
@@ -15,7 +19,7 @@ fn reset(prepare: &str) -> String {
             include_str!("reset-node.sh"),
             "node",
         ])
-        .args([prepare, include_str!("../../src/reset.sh")])
+        .args([prepare, include_str!("../../src/reset.sh"), role])
         .output()
         .unwrap();
     let error = String::from_utf8_lossy(&output.stderr);
@@ -59,4 +63,18 @@ fn nothing_is_deleted_of_another_cluster_or_on_a_disk_with_other_data() {
         let left = reset(prepare);
         assert!(left.contains(says) && left.contains("/pods/file"), "{left}");
     }
+}
+
+#[test]
+fn a_node_that_leaves_has_the_same_checks_and_a_worker_keeps_the_folder_of_etcd() {
+    let kubeadm = "ln -sf /bin/echo /run/programs/kubeadm";
+    for (role, skips) in [("worker", true), ("control-plane", false)] {
+        let said = run(kubeadm, role);
+        assert!(said.starts_with("reset --force"), "{said}");
+        assert_eq!(said.contains("--skip-phases remove-etcd-member"), skips);
+    }
+    let disk = "mount -t tmpfs tmpfs /var/lib/kubelet; touch /var/lib/kubelet/photos";
+    let said = run(&format!("{kubeadm}; {disk}"), "worker");
+    assert!(said.starts_with("error: /var/lib/kubelet/photos"), "{said}");
+    assert!(!said.contains("--force"), "{said}");
 }

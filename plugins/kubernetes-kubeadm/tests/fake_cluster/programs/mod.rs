@@ -428,18 +428,6 @@ fn kubeadm(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Output
             }
             run.prints("[upgrade] SUCCESS!\n")
         }
-        ["reset", ..] => {
-            for path in [KUBELET, KUBELET_CONFIG, ADMIN, AUTHORITY, SNAPSHOT] {
-                world.remove(&node, path);
-            }
-            world.remove(&node, ETCD);
-            let machine = world.machine(&node);
-            machine.directories.remove(DATA);
-            machine.memory.remove("etcd");
-            machine.sockets.retain(|socket| socket.port != 6443);
-            machine.unit("kubelet.service").active = false;
-            run.prints("")
-        }
         _ => return None,
     })
 }

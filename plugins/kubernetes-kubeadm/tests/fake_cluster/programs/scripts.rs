@@ -3,7 +3,7 @@
 //! A test adds lines to the queries with `signs` and `parts` in the memory of a machine. With `fails`, it
 //! names a word of the queries that fail.
 
-use super::{DATA, KUBELET, KUBELET_CONFIG};
+use super::{ADMIN, AUTHORITY, DATA, ETCD, KUBELET, KUBELET_CONFIG, SNAPSHOT};
 use arcus_kubernetes::{fake, yaml};
 use arcus_sdk::contract::facts::Output;
 use arcus_sdk::fake::{Invocation, World};
@@ -116,6 +116,17 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
         (_, "# published") => {
             let published = world.memory.get("published").map(String::as_str);
             published.unwrap_or("1.34.3-1.1\n1.34.0-1.1\n").into()
+        }
+        (["sh", "/run/arcus-kubernetes-reset", _], _) => {
+            for path in [KUBELET, KUBELET_CONFIG, ADMIN, AUTHORITY, SNAPSHOT, ETCD] {
+                world.remove(node, path);
+            }
+            let machine = world.machine(node);
+            machine.directories.remove(DATA);
+            machine.memory.remove("etcd");
+            machine.sockets.retain(|socket| socket.port != 6443);
+            machine.unit("kubelet.service").active = false;
+            String::new()
         }
         (["sh", "/run/arcus-kubernetes-reset"], _) => {
             world.remove(node, KUBELET);
