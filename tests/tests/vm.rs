@@ -14,7 +14,8 @@ use arcus_tests::{Checkout, Scenes, bare, stage};
 
 use crate::promises;
 
-const LIMIT: Duration = Duration::from_secs(1500);
+/// Under emulation on a busy machine, the first apply takes half an hour.
+const LIMIT: Duration = Duration::from_secs(3000);
 /// The checks of sizes.
 const SMALL: [&str; 3] = ["cpu", "memory", "disk-size"];
 
@@ -73,7 +74,10 @@ fn virtual_machine_joins_reboots_and_loses_its_power() -> Result<()> {
     let checkout = Checkout::from_text(&world, FILE)?;
     let cluster = Cluster {
         checkout: checkout.with_variable("ARCUS_SUDO_PASSWORD", OPSPW_PASSWORD),
-        users: Users::on(&world, "k1")?,
+        users: Users {
+            limit: LIMIT / 4,
+            ..Users::on(&world, "k1")?
+        },
         vm: world.node("vm")?,
         world: &world,
     };
@@ -133,7 +137,12 @@ impl Cluster<'_> {
         // As most guides say. systemd finds the partition again.
         self.vm
             .sh("! command -v curl && swapoff -a && sed -i /swap/d /etc/fstab")?;
-        self.passes("preflight", &["cgroups", "registry", "packages"])?;
+        // The hardware clock counts whole seconds, so the node boots behind the others. The apply sets up chrony.
+        self.passes(
+            "preflight",
+            &["cgroups", "registry", "packages"],
+            "time-offset",
+        )?;
         self.checkout.converged(
             &["--accept", "data-loss:vm:scsi-0QEMU_QEMU_HARDDISK_data"],
             LIMIT,
@@ -144,16 +153,19 @@ impl Cluster<'_> {
         self.users
             .node
             .sh("systemctl start arcus-certificates.service")?;
-        self.passes("verify", &["swap", "test-pod"])
+        self.passes("preflight", &["time-offset"], "")?;
+        self.passes("verify", &["swap", "test-pod"], "")
     }
 
-    /// Every check of the virtual machine passes, except those of sizes. `some` must be among them.
-    fn passes(&self, command: &str, some: &[&str]) -> Result<()> {
+    /// Every check of the virtual machine passes, except those of sizes and `except`. `some` must be among them.
+    fn passes(&self, command: &str, some: &[&str], except: &str) -> Result<()> {
         let printed = self.checkout.json(&[command], 0, LIMIT)?;
         let checks = printed["checks"].as_array().context("no checks")?.iter();
         let own = Vec::from_iter(checks.filter(|it| it["node"] == "vm"));
         let is_bad = |it: &&&serde_json::Value| {
-            it["result"] != "passed" && !SMALL.iter().any(|id| it["id"] == *id)
+            it["result"] != "passed"
+                && it["id"] != except
+                && !SMALL.iter().any(|id| it["id"] == *id)
         };
         let bad = Vec::from_iter(own.iter().filter(is_bad));
         ensure!(bad.is_empty(), "{command}: {}", serde_json::json!(bad));
@@ -170,7 +182,7 @@ impl Cluster<'_> {
         // Under emulation, creating the database takes too long.
         self.users.until("cordon vm", |_| true)?;
         self.users.apply(promises::WRITERS)?;
-        self.eventually("CREATE TABLE test.numbers (n INT PRIMARY KEY)")?;
+        self.eventually("CREATE TABLE IF NOT EXISTS test.numbers (n INT PRIMARY KEY)")?;
         self.users.until("uncordon vm", |_| true)?;
         self.moves_the_writers_to_the_vm()
     }
@@ -188,6 +200,9 @@ impl Cluster<'_> {
     fn reboots(&self) -> Result<()> {
         let boot = || self.vm.sh("cat /proc/sys/kernel/random/boot_id");
         let before = boot()?;
+        let ids = "jsonpath={..containerStatuses[*].containerID}";
+        let ids = format!("get pods --field-selector spec.nodeName=vm -o '{ids}'");
+        let containers = self.users.until(&ids, |it| it.split(' ').count() == 3)?;
         let request = |_| users::get(80, "web.example").is_some();
         let (answered, failed) = repeating(
             |number| self.world.in_network(|| request(number)).unwrap_or(false),
@@ -206,20 +221,25 @@ impl Cluster<'_> {
             "          {failed} requests failed, {} did not",
             answered.len()
         );
-        let log = self
-            .vm
-            .sh("journalctl -b -1 -o short-monotonic _PID=1 | tail -n 150")?;
-        let place = |text| {
+        let log = self.vm.sh(
+            "journalctl -b -1 -o short-monotonic _PID=1 | sed -n '/Stopping arcus-end-pods/,$p'",
+        )?;
+        let place = |text: &str| {
             log.rfind(text)
                 .with_context(|| format!("no `{text}` in\n{log}"))
         };
-        let order = [
-            place("Stopped arcus-end-pods")?,
-            place("Unmounted srv-shared")?,
-            place("Stopping glusterd")?,
-            place("Stopped target network.target")?,
-        ];
-        ensure!(order.is_sorted() && !log.contains("timed out"), "{log}");
+        // Under emulation, the shutdown can take so long that the node is fenced. That ends its mount, too.
+        for id in containers.replace("containerd://", "").split(' ') {
+            let order = [
+                place("Stopped kubelet")?,
+                place(&format!("{id}.scope: Deactivated"))?,
+                place("Unmounted srv-shared")?,
+                place("Stopping glusterd")?,
+                place("Stopped target network.target")?,
+            ];
+            ensure!(order.is_sorted(), "{id} in\n{log}");
+        }
+        ensure!(!log.contains("timed out"), "{log}");
         ensure!(self.vm.sh("swapon --show")?.is_empty(), "swap is back");
         ensure!(
             failed == 0 && answered.len() > 50,
@@ -251,7 +271,7 @@ impl Cluster<'_> {
         self.is_back()?;
         promises::one_writer_at_a_time(&self.users)?;
         promises::stop_the_writers(&self.users)?;
-        self.passes("verify", &["swap"])
+        self.passes("verify", &["swap"], "")
     }
 
     fn gives_a_support_bundle(&self) -> Result<()> {

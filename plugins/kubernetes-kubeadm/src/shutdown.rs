@@ -5,6 +5,8 @@ use arcus_sdk::prelude::*;
 
 const UNIT: &str = "arcus-end-pods.service";
 const PROGRAM: &str = "/var/lib/arcus-kubernetes/end-pods";
+/// Settings for the units of all containers.
+const CONTAINERS: &str = "/etc/systemd/system/cri-containerd-.scope.d";
 
 pub fn plan(cluster: &Cluster<Config>, node: &Node, before: &[Planned], plan: &mut Plan) {
     let shared = cluster.requirements.shared.as_ref();
@@ -30,7 +32,12 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, before: &[Planned], plan: &m
     );
     let program = file(PROGRAM).content(include_str!("end-pods.sh"));
     let unit = file(format!("/etc/systemd/system/{UNIT}")).content(unit);
+    // Otherwise, systemd signals the containers at once, while they still get requests.
+    let order = format!("# Written by Arcus.\n[Unit]\nBefore={UNIT}\n");
+    let order = file(format!("{CONTAINERS}/30-arcus-end-pods.conf")).content(order);
+    let folder = (plan.directory("end-pods-folder", node, CONTAINERS, 0o755)).after(before);
     let written = [
+        plan.file("end-pods-order", node, order).after([&folder]),
         (plan.file("end-pods-program", node, program.mode(0o700))).after(before),
         plan.file("end-pods-unit", node, unit).after(before),
     ];

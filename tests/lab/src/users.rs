@@ -21,12 +21,15 @@ const SETTLES: Duration = Duration::from_secs(300);
 pub struct Users<'w> {
     pub world: &'w World,
     pub node: Node<'w>,
+    /// Longest time for each wait.
+    pub limit: Duration,
 }
 
 impl<'w> Users<'w> {
     pub fn on(world: &'w World, control_plane: &str) -> Result<Self> {
         let node = world.node(control_plane)?;
-        Ok(Self { world, node })
+        let limit = SETTLES;
+        Ok(Self { world, node, limit })
     }
 
     /// From the first node that is not this one.
@@ -38,7 +41,7 @@ impl<'w> Users<'w> {
     /// Repeats `kubectl` until it succeeds and `accept` takes its output. The API may be down meanwhile.
     pub fn until(&self, words: &str, accept: impl Fn(&str) -> bool) -> Result<String> {
         let mut last = Ok(String::new());
-        let waited = wait_until(&format!("`kubectl {words}`"), SETTLES, || {
+        let waited = wait_until(&format!("`kubectl {words}`"), self.limit, || {
             last = self.node.kubectl(&format!("--request-timeout=10s {words}"));
             let is_done = last.as_deref().is_ok_and(&accept);
             if !is_done {
@@ -78,7 +81,7 @@ impl<'w> Users<'w> {
 
     /// Waits until the page at this port has this text.
     pub fn gets(&self, port: u16, host: &str, text: &str) -> Result<Duration> {
-        wait_until(&format!("{text:?} from {host}:{port}"), SETTLES, || {
+        wait_until(&format!("{text:?} from {host}:{port}"), self.limit, || {
             let page = self.world.in_network(|| get(port, host))?;
             Ok(page.is_some_and(|page| page.contains(text)))
         })
