@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use arcus_lab::{Node, NodeSpec, System, World};
+use arcus_lab::{Node, NodeSpec, System, World, wait_until};
 use arcus_tests::{Checkout, Scenes, bare, firewalls};
 
 const LIMIT: Duration = Duration::from_secs(400);
@@ -93,6 +93,9 @@ fn machines_are_prepared_and_a_reset_undoes_it() -> Result<()> {
     });
     scenes.play("the rules survive a reload, and lost ones return", || {
         site.keeps_its_rules()
+    });
+    scenes.play("an address that another program removes returns", || {
+        site.keeps_its_address()
     });
     scenes.play(
         "an interrupted reset continues, and leaves the machines as they were",
@@ -199,6 +202,20 @@ impl Site<'_> {
         let failing = self.checkout.failing(LIMIT)?;
         ensure!(failing == ["firewall@s1", "firewall@s2"], "{failing:?}");
         self.checkout.converged(&[], LIMIT)
+    }
+
+    /// `ip` stands in for a restart of systemd-networkd, which removes the addresses that it did not add.
+    fn keeps_its_address(&self) -> Result<()> {
+        let holder = || {
+            let has = |node: &Node<'_>| node.sh("ip -4 address | grep -q 10.99.0.100/").is_ok();
+            self.world.nodes().into_iter().find(has)
+        };
+        wait_until("the address", LIMIT, || Ok(holder().is_some()))?;
+        let first = holder().context("the address has gone")?;
+        first.sh("ip address delete 10.99.0.100/24 dev eth0")?;
+        let took = wait_until("its return", LIMIT, || Ok(holder().is_some()))?;
+        eprintln!("          it is back after {took:.1?}");
+        self.checkout.run(&["verify"], LIMIT)?.code(0).map(drop)
     }
 
     fn is_reset(&self) -> Result<()> {
