@@ -15,9 +15,9 @@ const CLUSTER: &str = "\
 cluster: { name: tls, id: 5d0c7a1e-2b4f-4c86-9a37-e1f08b6d4c25 }
 ssh: { user: root }
 nodes:
-  - { name: s1, address: 10.99.0.31, roles: [storage] }
-  - { name: s2, address: 10.99.0.32, roles: [storage] }
-  - { name: s3, address: 10.99.0.33, roles: [storage] }
+  - { name: s1, address: 10.99.0.31, roles: [manage, storage] }
+  - { name: s2, address: 10.99.0.32, roles: [manage, storage] }
+  - { name: s3, address: 10.99.0.33, roles: [manage, storage] }
 storage: { use: glusterfs, glusterfs: { brick: /data/brick, tls: SWITCH } }
 ";
 const ROWS: [(&str, &str); 4] = [
