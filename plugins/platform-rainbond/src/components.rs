@@ -1,7 +1,7 @@
 //! The components of Rainbond, and all pods of the cluster.
 
 use crate::config::Config;
-use crate::layout::Kubernetes;
+use crate::layout::{self, Kubernetes};
 use crate::requirements::PORTS;
 use crate::{release, storage};
 use arcus_kubernetes::pods::{self, Pod};
@@ -14,6 +14,7 @@ const READY_S: u32 = 3600;
 const FOLLOWS_S: u32 = 20;
 /// Component that is not used with an external registry. It never gets ready then.
 const HUB: &str = "rbd-hub";
+const GATEWAY: &str = "rbd-gateway";
 const NAMESPACES: [&str; 2] = [release::NAMESPACE, storage::NAMESPACE];
 /// Deployments that steps of this plugin start. They are no components.
 const DEPLOYMENTS: [&str; 2] = ["rainbond-operator", storage::NAMESPACE];
@@ -43,8 +44,20 @@ pub fn are_ready(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
     match waiting(cluster, case.get::<Output>(0)?) {
         (0, _) => unmet("Rainbond has no components yet"),
-        (_, waiting) if waiting.is_empty() => met(),
+        (_, waiting) if waiting.is_empty() => gateways_run(cluster, case.get::<Output>(1)?),
         (_, waiting) => unmet(format!("waiting for {}", waiting.join(", "))),
+    }
+}
+
+/// Until Rainbond's operator has read new settings, the workloads look ready with the old ones.
+fn gateways_run(cluster: &Cluster<Config>, pods: &Output) -> GoalResult {
+    let mut pods = pods::current(pods)?;
+    pods.retain(|pod| pod.name.starts_with(GATEWAY) && pod.is_ready);
+    let mut lacking = layout::gateways(cluster);
+    lacking.retain(|node| pods.iter().all(|pod| pod.node != node.name));
+    match layout::names(&lacking).as_str() {
+        "" => met(),
+        names => unmet(format!("waiting for {GATEWAY} on {names}")),
     }
 }
 

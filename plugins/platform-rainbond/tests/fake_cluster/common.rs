@@ -313,7 +313,11 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
             "error: the server doesn't have a resource type \"rbdcomponents\"\n",
         ),
         ["--namespace", namespace, "get", "pods", ..] => {
-            let pods = of("pods");
+            let settings = of("settings");
+            let names = world.memory.get("old gateways").map(String::as_str);
+            let names = names.or(settings.split('|').nth(1)).unwrap_or_default();
+            let gateway = |node| format!("rbd-system\trbd-gateway-x\t{node}\tRunning\tTrue\t\t\n");
+            let pods = names.split_whitespace().map(gateway).collect::<String>() + &of("pods");
             let own = pods
                 .split_inclusive('\n')
                 .filter(|pod| pod.starts_with(namespace));

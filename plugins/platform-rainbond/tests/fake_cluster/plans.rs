@@ -189,6 +189,18 @@ fn rainbond_of_others_gets_the_virtual_address_and_keeps_its_settings() {
 }
 
 #[test]
+fn apply_waits_until_a_new_gateway_node_has_its_gateway() {
+    let mut world = foreign();
+    world.memory.insert("old gateways".into(), "k1".into());
+    let mut lab = Lab::<Rainbond>::new(with(EXISTING, world));
+    let (_, trouble) = lab.failure();
+    assert!(
+        trouble.contains("waiting for rbd-gateway on k2"),
+        "{trouble}"
+    );
+}
+
+#[test]
 fn rainbond_of_others_changes_only_for_a_virtual_address() {
     let fixture = with(EXISTING, foreign()).given(|given| given.offers.gateway = None);
     let mut lab = Lab::<Rainbond>::new(fixture);
