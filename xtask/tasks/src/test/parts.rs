@@ -30,31 +30,32 @@ enum Content {
 }
 
 #[rustfmt::skip]
-const PARTS: [Part; 18] = {
+const PARTS: [Part; 19] = {
     use Content::{Lab, Seeds};
     const fn part(name: &'static str, minutes: Option<u32>, what: &'static str, content: Content) -> Part {
         Part { name, minutes, what, content }
     }
     [
-        part("adoption", None, "an adopted cluster grows, and returns from a snapshot", Lab(&["adopted::"])),
-        part("agent", None, "the simulation of the agent", Seeds("arcus-agent", "0..2000")),
+        part("adoption", Some(19), "an adopted cluster grows, and returns from a snapshot", Lab(&["adopted::"])),
+        part("agent", Some(10), "the simulation of the agent", Seeds("arcus-agent", "0..2000")),
         part("backup", Some(36), "restores of whole clusters, from restic", Lab(&["kubernetes_backup::"])),
-        part("faults", None, "repairs of Kubernetes; a volume through a migration", Lab(&["kubernetes_faults::", "kubernetes_applications::"])),
-        part("fence", None, "real faults against MariaDB; no false alarm; planted faults", Lab(&["fencing::"])),
+        part("faults", Some(38), "repairs of Kubernetes; a volume through a migration", Lab(&["kubernetes_faults::", "kubernetes_applications::"])),
+        part("fence", Some(35), "real faults against MariaDB; no false alarm; planted faults", Lab(&["fencing::"])),
         part("installation", None, "`cargo install` and `cargo xtask dist`", Lab(&["install::"])),
-        part("firewalls", Some(35), "firewalls, reboots and a reset on Debian 13", Lab(&["kubernetes_machines::cluster_behind"])),
-        part("machines", None, "a load balancer and a proxy", Lab(&["kubernetes_machines::cluster_works"])),
-        part("migration", None, "from one storage to another, with kills", Lab(&["migrate::"])),
-        part("nfs", None, "NFS, a NAS and a power loss, on kernels of their own", Lab(&["kubernetes_nfs::", "nas::", "power::"])),
-        part("nodes", None, "add, remove and upgrade nodes; ten machines", Lab(&["kubernetes_nodes::", "kubernetes_large::"])),
+        part("firewalls", Some(26), "firewalls, reboots and a reset on Debian 13", Lab(&["kubernetes_machines::cluster_behind"])),
+        part("machines", Some(3), "a load balancer and a proxy", Lab(&["kubernetes_machines::cluster_works"])),
+        part("migration", Some(29), "from one storage to another, with kills", Lab(&["migrate::"])),
+        part("nfs", Some(44), "NFS and a NAS, on kernels of their own", Lab(&["kubernetes_nfs::", "nas::"])),
+        part("nodes", Some(38), "add, remove and upgrade nodes; ten machines", Lab(&["kubernetes_nodes::", "kubernetes_large::"])),
         part("offline", Some(25), "bundles, and Kubernetes from files", Lab(&["bundles::", "kubernetes_offline::"])),
         part("plugins", Some(18), "the guide, templates and examples for plugin authors", Lab(&["author::", "third_party::"])),
-        part("rainbond-5", None, "5.0, scaling, adoption, flannel, CentOS 7, slow drills",
+        part("power", Some(12), "power losses during and after an apply", Lab(&["power::", "vm::an_apply"])),
+        part("rainbond-5", Some(31), "5.0, scaling, adoption, flannel, CentOS 7, slow drills",
             Lab(&["built_by_hand::", "drills::", "el7::", "flannel::", "platform::", "scale::", "standins::"])),
         part("rainbond-6", Some(26), "its registry, a new password, the loss of a machine", Lab(&["rainbond::"])),
-        part("releases", None, "clusters that earlier releases have built", Lab(&["release_1::", "release_2::"])),
+        part("releases", Some(9), "clusters that earlier releases have built", Lab(&["release_1::", "release_2::"])),
         part(SIMULATION, None, "the simulation of the engine, and planted bugs", Seeds("arcus-simulation", "0..1000")),
-        part("vm", None, "a virtual machine: swap, a reboot, power losses", Lab(&["vm::"])),
+        part("vm", Some(51), "a virtual machine in a cluster: swap, a reboot, a power loss", Lab(&["vm::virtual"])),
     ]
 };
 
