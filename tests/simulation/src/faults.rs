@@ -36,15 +36,27 @@ pub struct Fault {
     delay: Duration,
 }
 
+/// In this seed, the first node loses its power when only it has a secret. By chance, that takes thousands of seeds.
+pub const LONE_SECRET: u64 = 5503;
+
 /// One to three faults. `changes`: how many an apply without faults makes.
 pub fn choose(state: &State, changes: u64) -> Vec<Fault> {
+    let unanswered = node::CHANGE_TIME + Duration::from_millis(1);
+    if state.seed == LONE_SECRET {
+        return vec![Fault {
+            kind: Kind::Reboot,
+            // After three locks and four fences.
+            change: 7,
+            delay: unanswered,
+        }];
+    }
     let fault = |number: u64| Fault {
         kind: KINDS[state.dice(format!("kind {number}"), KINDS.len() as u64) as usize],
         change: state.dice(format!("change {number}"), changes),
         // Before the change, between the change and its answer, or while Arcus waits for a job or a goal.
         delay: match state.dice(format!("moment {number}"), 3) {
             0 => Duration::ZERO,
-            1 => node::CHANGE_TIME + Duration::from_millis(1),
+            1 => unanswered,
             _ => state.seconds(format!("delay {number}"), 0, 10),
         },
     };

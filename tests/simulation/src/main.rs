@@ -20,7 +20,7 @@ const TIME: Duration = Duration::from_secs(60);
 /// But at least these seeds run, which have all scenarios.
 const AT_LEAST: u64 = scenario::PERIOD;
 /// Seeds that have found a bug. They run first.
-const KNOWN: [u64; 5] = [245, 293, 312, 503, 5503];
+const KNOWN: [u64; 5] = [245, 293, 312, 503, faults::LONE_SECRET];
 /// The test ends after this many failures.
 const MOST_FAILURES: usize = 3;
 

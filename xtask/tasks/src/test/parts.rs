@@ -54,7 +54,7 @@ const PARTS: [Part; 19] = {
             Lab(&["built_by_hand::", "drills::", "el7::", "flannel::", "platform::", "scale::", "standins::"])),
         part("rainbond-6", Some(26), "its registry, a new password, the loss of a machine", Lab(&["rainbond::"])),
         part("releases", Some(9), "clusters that earlier releases have built", Lab(&["release_1::", "release_2::"])),
-        part(SIMULATION, None, "the simulation of the engine, and planted bugs", Seeds("arcus-simulation", "0..1000")),
+        part(SIMULATION, Some(36), "the simulation of the engine, and planted bugs", Seeds("arcus-simulation", "0..1000")),
         part("vm", Some(51), "a virtual machine in a cluster: swap, a reboot, a power loss", Lab(&["vm::virtual"])),
     ]
 };
