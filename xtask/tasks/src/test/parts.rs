@@ -30,7 +30,7 @@ enum Content {
 }
 
 #[rustfmt::skip]
-const PARTS: [Part; 19] = {
+const PARTS: [Part; 20] = {
     use Content::{Lab, Seeds};
     const fn part(name: &'static str, minutes: Option<u32>, what: &'static str, content: Content) -> Part {
         Part { name, minutes, what, content }
@@ -38,10 +38,11 @@ const PARTS: [Part; 19] = {
     [
         part("adoption", Some(19), "an adopted cluster grows, and returns from a snapshot", Lab(&["adopted::"])),
         part("agent", Some(10), "the simulation of the agent", Seeds("arcus-agent", "0..2000")),
+        part("archive", None, "`cargo xtask dist`, and its agent", Lab(&["install::binary_from_the_archive"])),
         part("backup", Some(36), "restores of whole clusters, from restic", Lab(&["kubernetes_backup::"])),
         part("faults", Some(38), "repairs of Kubernetes; a volume through a migration", Lab(&["kubernetes_faults::", "kubernetes_applications::"])),
         part("fence", Some(35), "real faults against MariaDB; no false alarm; planted faults", Lab(&["fencing::"])),
-        part("installation", None, "`cargo install` and `cargo xtask dist`", Lab(&["install::"])),
+        part("installation", Some(59), "`cargo install`", Lab(&["install::binary_from_a_git"])),
         part("firewalls", Some(26), "firewalls, reboots and a reset on Debian 13", Lab(&["kubernetes_machines::cluster_behind"])),
         part("machines", Some(3), "a load balancer and a proxy", Lab(&["kubernetes_machines::cluster_works"])),
         part("migration", Some(29), "from one storage to another, with kills", Lab(&["migrate::"])),
