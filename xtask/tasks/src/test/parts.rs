@@ -16,8 +16,8 @@ pub const SIMULATION: &str = "simulation";
 /// Long tests that belong together.
 pub struct Part {
     name: &'static str,
-    /// As measured; CONTRIBUTING.md has the method. `None`: the part has not run whole.
-    minutes: Option<u32>,
+    /// As measured; CONTRIBUTING.md has the method.
+    minutes: u32,
     what: &'static str,
     content: Content,
 }
@@ -32,31 +32,31 @@ enum Content {
 #[rustfmt::skip]
 const PARTS: [Part; 20] = {
     use Content::{Lab, Seeds};
-    const fn part(name: &'static str, minutes: Option<u32>, what: &'static str, content: Content) -> Part {
+    const fn part(name: &'static str, minutes: u32, what: &'static str, content: Content) -> Part {
         Part { name, minutes, what, content }
     }
     [
-        part("adoption", Some(19), "an adopted cluster grows, and returns from a snapshot", Lab(&["adopted::"])),
-        part("agent", Some(10), "the simulation of the agent", Seeds("arcus-agent", "0..2000")),
-        part("archive", None, "`cargo xtask dist`, and its agent", Lab(&["install::binary_from_the_archive"])),
-        part("backup", Some(36), "restores of whole clusters, from restic", Lab(&["kubernetes_backup::"])),
-        part("faults", Some(38), "repairs of Kubernetes; a volume through a migration", Lab(&["kubernetes_faults::", "kubernetes_applications::"])),
-        part("fence", Some(35), "real faults against MariaDB; no false alarm; planted faults", Lab(&["fencing::"])),
-        part("installation", Some(59), "`cargo install`", Lab(&["install::binary_from_a_git"])),
-        part("firewalls", Some(26), "firewalls, reboots and a reset on Debian 13", Lab(&["kubernetes_machines::cluster_behind"])),
-        part("machines", Some(3), "a load balancer and a proxy", Lab(&["kubernetes_machines::cluster_works"])),
-        part("migration", Some(29), "from one storage to another, with kills", Lab(&["migrate::"])),
-        part("nfs", Some(44), "NFS and a NAS, on kernels of their own", Lab(&["kubernetes_nfs::", "nas::"])),
-        part("nodes", Some(38), "add, remove and upgrade nodes; ten machines", Lab(&["kubernetes_nodes::", "kubernetes_large::"])),
-        part("offline", Some(25), "bundles, and Kubernetes from files", Lab(&["bundles::", "kubernetes_offline::"])),
-        part("plugins", Some(18), "the guide, templates and examples for plugin authors", Lab(&["author::", "third_party::"])),
-        part("power", Some(12), "power losses during and after an apply", Lab(&["power::", "vm::an_apply"])),
-        part("rainbond-5", Some(31), "5.0, scaling, adoption, flannel, CentOS 7, slow drills",
+        part("adoption", 19, "an adopted cluster grows, and returns from a snapshot", Lab(&["adopted::"])),
+        part("agent", 10, "the simulation of the agent", Seeds("arcus-agent", "0..2000")),
+        part("archive", 44, "`cargo xtask dist`, and its agent", Lab(&["install::binary_from_the_archive"])),
+        part("backup", 36, "restores of whole clusters, from restic", Lab(&["kubernetes_backup::"])),
+        part("faults", 38, "repairs of Kubernetes; a volume through a migration", Lab(&["kubernetes_faults::", "kubernetes_applications::"])),
+        part("fence", 35, "real faults against MariaDB; no false alarm; planted faults", Lab(&["fencing::"])),
+        part("installation", 59, "`cargo install`", Lab(&["install::binary_from_a_git"])),
+        part("firewalls", 26, "firewalls, reboots and a reset on Debian 13", Lab(&["kubernetes_machines::cluster_behind"])),
+        part("machines", 3, "a load balancer and a proxy", Lab(&["kubernetes_machines::cluster_works"])),
+        part("migration", 29, "from one storage to another, with kills", Lab(&["migrate::"])),
+        part("nfs", 44, "NFS and a NAS, on kernels of their own", Lab(&["kubernetes_nfs::", "nas::"])),
+        part("nodes", 38, "add, remove and upgrade nodes; ten machines", Lab(&["kubernetes_nodes::", "kubernetes_large::"])),
+        part("offline", 25, "bundles, and Kubernetes from files", Lab(&["bundles::", "kubernetes_offline::"])),
+        part("plugins", 18, "the guide, templates and examples for plugin authors", Lab(&["author::", "third_party::"])),
+        part("power", 12, "power losses during and after an apply", Lab(&["power::", "vm::an_apply"])),
+        part("rainbond-5", 31, "5.0, scaling, adoption, flannel, CentOS 7, slow drills",
             Lab(&["built_by_hand::", "drills::", "el7::", "flannel::", "platform::", "scale::", "standins::"])),
-        part("rainbond-6", Some(26), "its registry, a new password, the loss of a machine", Lab(&["rainbond::"])),
-        part("releases", Some(9), "clusters that earlier releases have built", Lab(&["release_1::", "release_2::"])),
-        part(SIMULATION, Some(36), "the simulation of the engine, and planted bugs", Seeds("arcus-simulation", "0..1000")),
-        part("vm", Some(51), "a virtual machine in a cluster: swap, a reboot, a power loss", Lab(&["vm::virtual"])),
+        part("rainbond-6", 26, "its registry, a new password, the loss of a machine", Lab(&["rainbond::"])),
+        part("releases", 9, "clusters that earlier releases have built", Lab(&["release_1::", "release_2::"])),
+        part(SIMULATION, 36, "the simulation of the engine, and planted bugs", Seeds("arcus-simulation", "0..1000")),
+        part("vm", 51, "a virtual machine in a cluster: swap, a reboot, a power loss", Lab(&["vm::virtual"])),
     ]
 };
 
@@ -161,8 +161,7 @@ pub fn check(long: &[String]) -> Result<()> {
 pub fn print() {
     println!("{:<13} {:>7}  TESTS", "PART", "MINUTES");
     for part in &PARTS {
-        let minutes = part.minutes.map_or("?".into(), |it| it.to_string());
-        println!("{:<13} {minutes:>7}  {}", part.name, part.what);
+        println!("{:<13} {:>7}  {}", part.name, part.minutes, part.what);
     }
     println!(
         "\nrun them with `cargo xtask test --long PART...`; CONTRIBUTING.md says which ones a change needs"
