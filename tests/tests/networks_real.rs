@@ -1,0 +1,1 @@
+//! The real flannel and Calico, from the lab's folder of images.

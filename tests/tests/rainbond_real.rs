@@ -1,0 +1,1 @@
+//! The real Rainbond, from the lab's folder of images.
