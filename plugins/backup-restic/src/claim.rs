@@ -6,6 +6,8 @@ use arcus_sdk::prelude::*;
 
 /// The driver of the agent, whose volumes are in `claims` of the shared directory.
 const DRIVER: &str = "volumes.arcus";
+/// A link to `rainbond` in the shared directory, with which the paths of Rainbond's own provisioner begin.
+const RAINBOND: &str = "/var/lib/arcus-volumes/";
 /// Longest argument that the manifest allows.
 const WORD: usize = 128;
 
@@ -39,13 +41,9 @@ pub fn plan(
         )
         .help("create the claim again, and wait until `kubectl get pvc` shows it as Bound")
     })?;
-    // A claim that was created again has another id at the end of its folder's name.
-    let stem = format!(
-        "{parent}/{}",
-        folder.rsplit_once('_').map_or(folder, |it| it.0)
-    );
     let mut behind = status.behind(backup.id);
-    behind.retain(|(path, _)| path.starts_with(&stem));
+    let own = format!("{parent}/{folder}");
+    behind.retain(|(path, _)| without_id(path) == without_id(&own));
     restore::warn_of_older(&behind, plan);
     let mut words = vec!["fetch", backup.id, &request.id, parent];
     words.extend(parts(folder));
@@ -129,10 +127,13 @@ fn folder<'a>(volumes: &'a str, claim: &str, shared: &str) -> Option<(&'a str, &
             .lines()
             .find_map(|line| match line.split('|').collect::<Vec<_>>()[..] {
                 [own, "Bound", DRIVER, handle, _] if own == claim => Some(("claims", handle)),
-                [own, "Bound", "", _, path] if own == claim => path
-                    .strip_prefix(shared)?
-                    .strip_prefix('/')?
-                    .split_once('/'),
+                [own, "Bound", "", _, path] if own == claim => match path.strip_prefix(RAINBOND) {
+                    Some(name) => Some(("rainbond", name)),
+                    None => path
+                        .strip_prefix(shared)?
+                        .strip_prefix('/')?
+                        .split_once('/'),
+                },
                 _ => None,
             })?;
     // Anybody who may create a volume chooses these.
@@ -143,6 +144,13 @@ fn folder<'a>(volumes: &'a str, claim: &str, shared: &str) -> Option<(&'a str, &
                 .all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b))
     };
     (is_plain(parent) && is_plain(name)).then_some((parent, name))
+}
+
+/// What stays of a volume's path when its claim is created again.
+fn without_id(path: &str) -> &str {
+    let agents = || Some(path.strip_prefix("claims/")?.rsplit_once('_')?.0);
+    let rainbonds = || Some(path.strip_prefix("rainbond/pvc-")?.split_once('_')?.1);
+    agents().or_else(rainbonds).unwrap_or(path)
 }
 
 /// Splits a long name into arguments, each of which begins with a letter or digit.

@@ -54,6 +54,7 @@ impl Plugin for Restic {
             return Ok(());
         }
         let (mut connected, mut saved) = (Vec::<(&Node, Planned)>::new(), Vec::new());
+        let mut files = Vec::new();
         let owner = seen
             .iter()
             .find(|(_, it)| it.is_known_and(Status::is_owner))
@@ -116,6 +117,10 @@ impl Plugin for Restic {
                     .disrupts(Disruption::Adopt)
                     .after([&opened]);
             }
+            if savers.saves(node, Kind::Kubernetes) {
+                let step = save_files(&savers, node, &last, plan);
+                files.extend(status.known().map(|_| step));
+            }
             connected.push((node, last));
         }
         for kind in Kind::ALL {
@@ -151,6 +156,7 @@ impl Plugin for Restic {
             saved.push(
                 step.after([opened])
                     .after(answering.map(|(it, _)| &it.1))
+                    .after(&files)
                     .after(&saved),
             );
         }
@@ -170,6 +176,7 @@ impl Plugin for Restic {
             .on("connect", is_connected)
             .on("join", has_joined)
             .on("adopt", is_owner)
+            .on("save-files", are_files_saved)
             .on("fetch", restore::exists)
             .on("unused", claim::is_unused)
             .on("still-unused", claim::is_unused)
@@ -236,6 +243,29 @@ impl Plugin for Restic {
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
         Ok(restore::plan(cluster, request, plan)?)
+    }
+}
+
+/// Saves the files that other plugins have listed on a control plane.
+fn save_files(savers: &Savers<'_>, node: &Node, opened: &Planned, plan: &mut Plan) -> Planned {
+    let requests = [
+        probe::query("status", []).on(node),
+        probe::file_is(savers.settings(node)).on(node),
+    ];
+    plan.job("save-files", node, [PROGRAM, "save-files"])
+        .until(requests, "the files of the plugins are saved", 10)
+        .title("save the files that plugins need for a restore")
+        .timeout_s(TRANSFER_S)
+        .after([opened])
+        .needs(milestone::KUBERNETES_JOINED, [node])
+}
+
+/// Evaluates `save-files`. With new settings, the repository can be another one.
+fn are_files_saved(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match Status::of(case.get(0)?).are_files_saved() {
+        None => met(),
+        Some(true) if *case.get::<FileMatch>(1)? == FileMatch::Same => met(),
+        Some(_) => unmet("they have changed"),
     }
 }
 

@@ -104,6 +104,10 @@ impl<'a> Savers<'a> {
         );
         let region = config.s3_region.iter();
         let text = region.fold(text, |text, it| format!("{text}s3-region={it}\n"));
+        let text = match self.saves(node, Kind::Kubernetes) {
+            true => format!("{text}node={}\n", node.name),
+            false => text,
+        };
         file(format!("{WANTED}/settings")).content(text).mode(0o600)
     }
 

@@ -96,6 +96,11 @@ impl Status {
         self.lines("owner").any(|it| it == "this")
     }
 
+    /// Whether the files that plugins have listed on this node are saved. `None`: there are none.
+    pub fn are_files_saved(&self) -> Option<bool> {
+        Some(self.lines("files").next()? == "saved")
+    }
+
     /// The result of the last check of the repository. `Err`: what restic has said.
     pub fn checked(&self) -> Option<Result<(), &str>> {
         Some(

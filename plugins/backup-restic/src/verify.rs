@@ -34,9 +34,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
                 .map(|(_, it)| it),
         );
         let known = Vec::from_iter(own.iter().filter_map(|it| it.known()));
-        let Some(first) = own.first() else { continue };
-        if let (Unknown(problem), true) = (first, known.is_empty()) {
-            checks.of_cluster(kind.word()).unanswered(problem);
+        if own.is_empty() {
             continue;
         }
         let why = known
@@ -48,6 +46,21 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
             .iter()
             .find_map(|it| it.backups(kind).pop().filter(|it| it.is_future));
         let last = status::last(known.iter().copied(), kind);
+        // Nodes read the list of backups once an hour, so the one that does not answer can have saved a newer one.
+        let silent = own.iter().find_map(|it| match it {
+            Unknown(problem) => Some(problem),
+            Known(_) => None,
+        });
+        let is_old = last.as_ref().is_none_or(|it| {
+            it.behind.is_none()
+                && it
+                    .age_s
+                    .is_some_and(|age| status::is_late(&cluster.config, age))
+        });
+        if let Some(problem) = silent.filter(|_| is_old && why.is_empty()) {
+            checks.of_cluster(kind.word()).unanswered(problem);
+            continue;
+        }
         checks.of_cluster(kind.word()).is(match (last.map(|it| (it.age_s, it.behind)), future) {
             (None, _) => failed(format!("there is none{why}")),
             (Some((None, path)), _) => failed(format!("{} has none{why}", path.unwrap_or("a volume"))),

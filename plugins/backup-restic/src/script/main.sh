@@ -47,11 +47,19 @@ case $task in
   adopt) rm -f earlier ;;
   due | check) noted "$task" ;;
   now) noted save 0 ;;
+  save-files)
+    with_repository may_save
+    list
+    save_files
+    ;;
   download | files | fetch | claim) with_repository "$task" "$@" ;;
   close)
     rm -rf files-* restored earlier
     rm -rf "$restoring"
     ;;
-  forget) rm -rf "$restoring" "$restoring.new" "$notes" "$folder/wanted" /run/arcus-metrics/backup.prom ;;
+  forget)
+    remove_placed
+    rm -rf "$restoring" "$restoring.new" "$notes" "$folder/wanted" /run/arcus-metrics/backup.prom
+    ;;
   *) fail "unknown task \`$task\`; use now, check or restic" ;;
 esac

@@ -117,6 +117,7 @@ connect() {
     # Release 3 did not note the repository's id.
     grep -qsxF "repository=$(setting repository)" working/settings || touch earlier
   fi
+  grep -qsxF "$opened" opened || rm -f saved-files
   echo "$opened" >opened
   rm -rf working error
   cp -r "$from" working
@@ -128,6 +129,8 @@ expire() {
   tac snapshots | awk -v now="$(date +%s)" -v skew=$skew -v days="$(setting keep-days)" -v least="${least:-7}" '
     { kind = $5 == "volume-list" ? "volumes" : $5 }
     kind == "volume" { if ($1 < now - 7 * 86400) spare[$4] }
+    # The files of a node: the last ones, and those that a kept backup of Kubernetes needs.
+    kind == "files" && has_files[$6]++ { spare[$4] }
     kind == "kubernetes" || kind == "volumes" {
       keeps = $1 > now + skew
       if (!keeps) {
@@ -135,6 +138,7 @@ expire() {
         if (++count[kind] <= least || $1 > newest[kind] - days * 86400) keeps = 1
         if (!day[kind, $2]++ && ++dates[kind] <= least) keeps = 1
       }
+      if (keeps && kind == "kubernetes") split("", has_files)
       if (!keeps) spare[$4]
       else for (tag = 6; tag <= NF; tag++) named[substr($tag, 1, 8)]
     }

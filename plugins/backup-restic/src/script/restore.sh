@@ -6,10 +6,47 @@ download() {
   [ ! -d "$restoring" ] || return 0
   rm -rf download "$restoring.new"
   restic "$lookup" restore --no-lock "$1" --target download
+  place_secrets
+  place_files "$1"
   echo "$*" >download/backups
   mv download "$restoring.new"
   sync
   mv "$restoring.new" "$restoring"
+}
+
+# Arcus reads them here, and gives them to the other nodes. Backups of release 3 have none.
+place_secrets() {
+  [ -d download/secrets ] || return 0
+  install -d -m 700 "/var/lib/arcus/$cluster/secrets"
+  for secret in download/secrets/*; do
+    [ ! -f "$secret" ] || install -m 600 "$secret" "/var/lib/arcus/$cluster/secrets"
+  done
+}
+
+# place_files KUBERNETES: the files that this node had at the time of that backup, or else its first ones.
+place_files() {
+  id=$(awk -v backup="$1" -v node="node=$(setting node)" '
+    $4 == backup { is_later = 1 }
+    $5 == "files" && $6 == node && (!is_later || id == "") { id = $4 }
+    END { print id }' snapshots)
+  [ -n "$id" ] || return 0
+  restic "$lookup" restore --no-lock "$id" --target download/node
+  for saved in download/node/var/lib/arcus-*/*; do
+    path=${saved#download/node}
+    [ -d "${path%/*}" ] || mkdir -m "$(stat -c %a "${saved%/*}")" "${path%/*}"
+    echo "$path" >>placed
+    mv -T "$saved" "$path"
+  done
+  rm -r download/node
+}
+
+# A reset deletes only the files that steps have written.
+remove_placed() {
+  [ -e placed ] || return 0
+  while read -r path; do
+    rm -f "$path"
+    rmdir "${path%/*}" 2>/dev/null || :
+  done <placed
 }
 
 has_files() {
@@ -65,6 +102,8 @@ files() {
   done <"$notes/chosen"
   rm -rf $work
   grep -vxFf "$notes/restored" "$notes/left" | LC_ALL=C sort | sed 's/^/left /' >"$notes/result"
+  # Other plugins leave these volumes alone, too.
+  sed 's/^left //' "$notes/result" >"$restoring/kept"
   while read -r path id _; do
     if grep -qxF "$path" "$notes/left" "$notes/restored" || { [ "$path" = . ] && [ "$id" != - ]; }; then continue; fi
     echo "lacks $path" >>"$notes/result"
@@ -74,31 +113,36 @@ files() {
   mv "$notes/result" "$result"
 }
 
+# The downloaded folders that fit the patterns of `fetch`.
+matches() { find "$work" -mindepth 2 -maxdepth 2 -type d \( -path "$work/$one" -o -path "$work/$other" \); }
+
 # fetch ID RUN PARENT NAME...: downloads the folder PARENT/NAME of a volume. The words of NAME are joined without blanks.
-# A claim that was created again has another id at the end of its name.
+# A claim that was created again has another id in its name, and can have moved from Rainbond's volumes to the agent's.
 fetch() {
   backup=$1 run=$2 parent=$3
   shift 3
-  name=$(printf %s "$@") work=.arcus-restore pattern=$(printf %s "$@")
-  if [ "$parent" = claims ]; then pattern="${name%_*}_*"; fi
+  name=$(printf %s "$@") work=.arcus-restore
+  case $parent/$name in
+    claims/*) one="claims/${name%_*}_*" other="rainbond/pvc-*_${name%_*}" ;;
+    rainbond/pvc-*_*_*) one="rainbond/pvc-*_${name#*_}" other="claims/${name#*_}_*" ;;
+    *) one=$parent/$name other=$parent/$name ;;
+  esac
   sed -n "s/^$backup //p" members >chosen
   enter
   rm -rf $work
   mkdir $work
   # The rest has the volume only in a backup of release 3, and must not replace a snapshot of its own.
   while read -r path id _; do
-    [ "$path" != . ] || [ ! -d "$work/$parent" ] || continue
-    # shellcheck disable=SC2254 # A pattern.
+    [ "$path" != . ] || [ -z "$(matches)" ] || continue
+    # shellcheck disable=SC2254 # Patterns.
     case $id,$path in
       -,*) ;;
-      *,. | *,"$parent"/$pattern) restic "$lookup" restore --no-lock "$id" --target $work --include "/$parent/$pattern" </dev/null ;;
+      *,. | *,$one | *,$other) restic "$lookup" restore --no-lock "$id" --target $work --include "/$one" --include "/$other" </dev/null ;;
     esac
   done <"$notes/chosen"
   found=$work/$parent/$name
-  # shellcheck disable=SC2086 # A pattern.
-  set -- "$work/$parent"/$pattern
-  if [ ! -d "$found" ] && [ $# = 1 ]; then found=$1; fi
-  [ -d "$found" ] || { rm -rf $work && fail "this backup has no single folder $parent/$pattern; choose another one with --before"; }
+  [ -d "$found" ] || found=$(matches)
+  [ -d "$found" ] || { rm -rf $work && fail "this backup has no single folder $one; choose another one with --before"; }
   mv "$found" "$work/run-$run"
   touch "$notes/fetched-$run"
 }

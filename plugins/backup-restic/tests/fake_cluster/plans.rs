@@ -117,3 +117,18 @@ fn a_restore_needs_a_backup_before_its_time() {
             .contains("2026-05-01 10:00:00 UTC")
     );
 }
+
+#[test]
+fn the_last_backup_is_unknown_while_a_node_that_can_have_saved_it_is_down() {
+    let lab = applied();
+    let outcome = |lab: &Lab<Restic>| {
+        let checks = lab.checks();
+        let found = checks.iter().find(|(_, it)| it.id == "kubernetes");
+        found.unwrap().1.outcome.word()
+    };
+    // As for nodes that have read the list before the first backup.
+    lab.world().memory.remove("catalog");
+    assert_eq!(outcome(&lab), "failed");
+    lab.world().machine("k1").reachable = false;
+    assert_eq!(outcome(&lab), "unknown");
+}

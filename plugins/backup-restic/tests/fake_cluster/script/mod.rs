@@ -3,6 +3,7 @@
 
 mod cluster;
 mod hooks;
+mod plugins;
 mod restore;
 mod sandbox;
 mod save;

@@ -12,7 +12,10 @@ const ALL: &str = "claims/shop_db_1/rows:one claims/shop_web_2/page:hello";
 /// Prepares the last stage of `arcus restore --claim shop/db`. A stand-in for kubectl names the claim's folder.
 /// `starts` in the world's memory is a pod that appears after the download.
 fn open_for_claim(cluster: &mut TestCluster, folder: &str) {
-    let volumes = format!("shop/db|Bound|volumes.arcus|{folder}|\n");
+    let volumes = match folder.starts_with('/') {
+        true => format!("shop/db|Bound|||{folder}\n"),
+        false => format!("shop/db|Bound|volumes.arcus|{folder}|\n"),
+    };
     cluster.lab.world().simulate(move |world, kubectl| {
         let lists_volumes = kubectl.matches(["kubectl"])?.contains(&"pv".into());
         let is_fetched = world
@@ -104,6 +107,25 @@ fn a_claim_that_was_created_again_gets_the_files_of_the_old_one() {
 }
 
 #[test]
+fn a_claim_of_rainbond_returns_also_if_it_was_created_again() {
+    let link = |id: &str| format!("/var/lib/arcus-volumes/pvc-{id}_shop_db");
+    for (volume, folder) in [
+        (link("1"), "rainbond/pvc-1_shop_db"),
+        (link("9"), "rainbond/pvc-9_shop_db"),
+        ("shop_db_9".into(), "claims/shop_db_9"),
+    ] {
+        let mut cluster = TestCluster::saved(&[
+            ("rainbond/pvc-1_shop_db/rows", "one"),
+            ("rainbond/pvc-2_myshop_db/rows", "other"),
+        ]);
+        cluster.sh("rm -r /srv/shared/rainbond/*");
+        open_for_claim(&mut cluster, &volume);
+        cluster.lab.apply();
+        assert_eq!(cluster.files("."), format!("{folder}/rows:one"));
+    }
+}
+
+#[test]
 fn a_claim_that_the_backup_lacks_keeps_its_files() {
     let mut cluster = TestCluster::saved(&FILES[1..]);
     cluster.write(&FILES);
@@ -139,6 +161,8 @@ fn a_restore_decides_for_each_volume_and_names_those_that_it_leaves() {
             &[RestoreStage::Open, RestoreStage::Keys, RestoreStage::Data],
             None,
         );
+        let kept = cluster.sh("cat /var/lib/arcus-restore/kept");
+        assert_eq!(kept, "claims/shop_web_2\nother");
         cluster.sh("rm -r /srv/shared/deleted-claims");
         assert_eq!(
             cluster.files("."),
