@@ -4,9 +4,11 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
+use ipnet::IpNet;
 use serde::Deserialize;
 
 const PATH: &str = "/etc/arcus-agent/config.json";
+pub const KUBELET_PORT: u16 = 10250;
 
 /// Settings of the cluster.
 #[derive(Debug, Default, Deserialize)]
@@ -20,6 +22,9 @@ pub struct Config {
     /// Notice lost nodes, and move their pods. Otherwise only the operator declares a node lost.
     pub fast_failover: bool,
     pub nodes: Vec<Member>,
+    /// The address ranges of Kubernetes. Release 3 wrote none.
+    pub pods: Option<IpNet>,
+    pub services: Option<IpNet>,
     /// Mount point of the shared directory.
     pub shared: Option<PathBuf>,
     pub load_balancer: Option<LoadBalancer>,

@@ -26,6 +26,8 @@ pub const REPORT: &str = "arcus/report";
 /// asked for no more, with commas. Other pods then wait. Empty: the node may write.
 pub const READERS: &str = "readers";
 pub const ALL_PODS: &str = "all";
+/// Before the name of a folder in [`State::deleted`] that is a host path of Rainbond. It is also its place.
+pub const OF_RAINBOND: &str = "rainbond/";
 /// Version of all data here. Fields can be added without raising it.
 pub const FORMAT: u32 = 1;
 
@@ -63,6 +65,10 @@ pub struct Lost {
     pub removed: bool,
     /// Ids of the pods that were deleted after the fence.
     pub pods: BTreeSet<String>,
+    /// It gives no sign at all. A node that has only lost the API is not silent.
+    pub silent: bool,
+    /// The addresses that its pods had when it became silent.
+    pub pod_addresses: BTreeSet<IpAddr>,
 }
 
 /// How far the failover of a node is.
@@ -112,7 +118,7 @@ impl State {
     }
 }
 
-fn field<T: DeserializeOwned + Default>(map: &ConfigMap, key: &str) -> Result<T> {
+pub fn field<T: DeserializeOwned + Default>(map: &ConfigMap, key: &str) -> Result<T> {
     let text = map.data.as_ref().and_then(|data| data.get(key));
     let value = text.map(|text| serde_json::from_str(text)).transpose();
     let value = value.with_context(|| format!("`{key}` in the ConfigMap {STATE} is damaged"))?;

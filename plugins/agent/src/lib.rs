@@ -29,7 +29,8 @@ impl Plugin for Agent {
     fn goals() -> Goals<Config> {
         Goals::new()
             .on("apply", addon::is_applied)
-            .on("unfence", reset::has_no_fences)
+            .on("unfence", reset::has_no_table)
+            .on("unreject", reset::has_no_table)
             .on("clean", reset::is_clean)
             .on("issue", plan::is_issued)
             .on("works", plan::works)

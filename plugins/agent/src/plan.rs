@@ -141,7 +141,7 @@ fn install(
         plan.file("program", node, program).known(os).timeout_s(600),
         plan.directory("folder", node, FOLDER, 0o755),
     ];
-    if settings::fence(cluster).is_some() {
+    if settings::fence(cluster).is_some() || cluster.fast_failover {
         done.push(plan.package("nftables", node, "nftables"));
     }
     plan.file("settings", node, file(units::SETTINGS).content(settings))

@@ -1,4 +1,4 @@
-//! Removes what the agent itself has created: fences, tokens and its state.
+//! Removes what the agent itself has created: its tables of nftables, tokens and its state.
 
 use crate::config::Config;
 use crate::units::{self, FOLDER};
@@ -10,27 +10,35 @@ const STATE: &str = "/var/lib/arcus-agent";
 pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) {
     let nodes = settings::nodes(cluster);
     let seen = cluster.ask_each(nodes.iter().copied(), probe::directory(FOLDER));
+    let tables = [
+        settings::fence(cluster).map(|_| ("unfence", "fences", "arcus_fence", "remove the fences")),
+        cluster.fast_failover.then_some((
+            "unreject",
+            "rejections",
+            "arcus_lost",
+            "remove the rules for pods of lost nodes",
+        )),
+    ];
     for node in nodes {
         if !seen.of(node).is_known_and(Option::is_some) {
             continue;
         }
         let stopped = plan::stop(cluster, node, plan);
         // While Kubernetes ends, the agent can still take other nodes for lost.
-        let unfenced = settings::fence(cluster).map(|_| {
+        let mut before = stopped.clone();
+        for (verb, query, table, title) in tables.iter().flatten() {
             let requests = [
-                probe::query("fences", []).on(node),
+                probe::query(*query, []).on(node),
                 probe::service(units::AGENT).on(node),
             ];
-            plan.command(
-                "unfence",
-                node,
-                ["nft", "delete", "table", "inet", "arcus_fence"],
-            )
-            .ignore_exit_status()
-            .until(requests, "the node has no fences", 10)
-            .title("remove the fences")
-            .after(&stopped)
-        });
+            let removed = plan
+                .command(verb, node, ["nft", "delete", "table", "inet", table])
+                .ignore_exit_status()
+                .until(requests, format!("the node has no table {table}"), 10)
+                .title(*title)
+                .after(&stopped);
+            before.push(removed);
+        }
         plan.command(
             "clean",
             node,
@@ -42,18 +50,18 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) {
             10,
         )
         .title("remove the tokens and the state of the agent")
-        .after(stopped.iter().chain(&unfenced));
+        .after(&before);
     }
 }
 
-/// Evaluates `unfence`. A node without `nft` has no fences.
-pub fn has_no_fences(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+/// Evaluates `unfence` and `unreject`. A node without `nft` has no tables.
+pub fn has_no_table(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let runs = case
         .get::<Option<ServiceFact>>(1)?
         .as_ref()
         .is_some_and(|it| it.active);
     match runs || case.get::<Output>(0).is_ok_and(OutputText::is_ok) {
-        true => unmet("the node can have fences"),
+        true => unmet("the node can have this table"),
         false => met(),
     }
 }

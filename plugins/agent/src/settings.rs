@@ -2,6 +2,8 @@
 
 use crate::config::Config;
 use arcus_kubernetes::layout;
+use arcus_sdk::contract::inputs::KubernetesOffer;
+use arcus_sdk::net::IpNet;
 use arcus_sdk::prelude::*;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -100,10 +102,16 @@ pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
         })
     });
     let balancer = load_balancer(cluster);
+    let range = |of: fn(&KubernetesOffer) -> &String| {
+        let offer = cluster.offers.kubernetes.as_ref();
+        offer.map(of).filter(|it| it.parse::<IpNet>().is_ok())
+    };
     let all = json!({
         "api": api,
         "fast-failover": cluster.fast_failover,
         "nodes": Vec::from_iter(nodes(cluster).into_iter().map(node)),
+        "pods": range(|offer| &offer.pods),
+        "services": range(|offer| &offer.services),
         "shared": cluster.requirements.shared.as_ref().map(|shared| &shared.path),
         "load-balancer": balancer.map(|(address, ports)| json!({ "address": address, "reserved": ports })),
         "fence": fence,

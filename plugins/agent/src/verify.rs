@@ -24,7 +24,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     let addon = Addon::find(cluster, None)?;
     let writer = Addon::with_file(cluster, plan::OBJECTS)?.leader;
     let (leader, nodes) = (addon.leader, settings::nodes(cluster));
-    let deleted = format!("{}/deleted-claims", cluster.config.shared_directory);
+    let deleted = format!("{}/deleted-claims", shared(cluster).unwrap_or_default());
     let mut batch = cluster.batch();
     let services = batch.each_of(nodes.iter().map(|node| {
         let units = plan::units_of(cluster, node).into_iter();
@@ -33,7 +33,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     }));
     let state = batch.one(leader, state::ask(addon));
     let difference = batch.one(writer, addon.query("difference"));
-    let kept = (cluster.config.volumes).then(|| batch.one(leader, probe::directory(&deleted)));
+    let kept = shared(cluster).map(|_| batch.one(leader, probe::directory(&deleted)));
     let mut got = batch.send();
     let (services, state, difference) = (got.take(services), got.take(state), got.take(difference));
     let state = State::of(&state, leader);
@@ -162,6 +162,11 @@ pub fn missing_fence(cluster: &Cluster<Config>) -> Option<&'static str> {
     )
 }
 
+/// Where the agent has volumes. Also without `volumes`, the storage class of a platform can use it.
+fn shared(cluster: &Cluster<Config>) -> Option<&str> {
+    Some(&cluster.requirements.shared.as_ref()?.path)
+}
+
 pub fn needs_driver(cluster: &Cluster<Config>, node: &Node) -> bool {
-    cluster.config.volumes && layout::runs_pods(node)
+    shared(cluster).is_some() && layout::runs_pods(node)
 }

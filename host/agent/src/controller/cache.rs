@@ -90,9 +90,13 @@ impl Cache {
         names.filter(enforces).cloned().collect()
     }
 
-    pub fn state(&self) -> anyhow::Result<State> {
+    pub fn state_map(&self) -> Arc<ConfigMap> {
         let map = self.maps.get(&ObjectRef::new(STATE).within(NAMESPACE));
-        State::of(&map.unwrap_or_default())
+        map.unwrap_or_default()
+    }
+
+    pub fn state(&self) -> anyhow::Result<State> {
+        State::of(&self.state_map())
     }
 }
 

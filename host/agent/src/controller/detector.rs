@@ -12,9 +12,8 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::cache::Cache;
-use crate::config::{Config, Member};
+use crate::config::{Config, KUBELET_PORT, Member};
 
-const KUBELET_PORT: u16 = 10250;
 const ROUND: Duration = Duration::from_secs(1);
 /// Rounds without both signs until a node is lost. Rounds are counted, not seconds: this process may be paused, too.
 pub const ROUNDS: u32 = 7;

@@ -49,6 +49,11 @@ pub async fn reconcile(own: &Controller) -> Result<()> {
     let named = |round: &Round<'_>| Some((round.member.name.clone(), round.lost.clone()?));
     let mut after = removed::decide(own, &before);
     after.extend(rounds.iter().filter_map(named));
+    // Not in a round that begins a phase, because users wait for that.
+    let phases = |all: &BTreeMap<String, Lost>| Vec::from_iter(all.values().map(|it| it.phase));
+    if phases(&before) == phases(&after) {
+        forget_moved_addresses(own, &mut after).await;
+    }
     if !(before.is_empty() && after.is_empty()) {
         let data = map.data.get_or_insert_default();
         data.insert("format".into(), FORMAT.to_string());
@@ -62,6 +67,24 @@ pub async fn reconcile(own: &Controller) -> Result<()> {
         result = result.and(round.act(own).await.context(name.clone()));
     }
     result
+}
+
+/// Some pod networks let a pod take its address to another node. Each round looks at the pods of one such node.
+async fn forget_moved_addresses(own: &Controller, lost: &mut BTreeMap<String, Lost>) {
+    let others = own.config.pod_nodes();
+    let others = Vec::from_iter(others.filter(|it| !lost.contains_key(&it.name)));
+    let turn = now().as_second().unsigned_abs() as usize % others.len().max(1);
+    let is_needed = lost.values().any(|it| !it.pod_addresses.is_empty());
+    let Some(other) = others.get(turn).filter(|_| is_needed) else {
+        return;
+    };
+    // The failover must not depend on this.
+    let pods = pods::list(own, &other.name).await.unwrap_or_default();
+    for address in pods.iter().filter_map(pods::address) {
+        for lost in lost.values_mut() {
+            lost.pod_addresses.remove(&address);
+        }
+    }
 }
 
 /// Why a node counts as lost.
@@ -125,6 +148,8 @@ impl<'a> Round<'a> {
         };
         let is_ready = node.as_deref().and_then(nodes::readiness) == Some("True");
         let facts = Facts {
+            // Without its object, other nodes can get its range of addresses.
+            is_silent: loss.is_some() && node.is_some() && own.detector.is_silent(name),
             loss,
             declared_off,
             needs_fence: has_volumes || has(Leaves::AfterFence),
@@ -167,7 +192,10 @@ impl<'a> Round<'a> {
             };
             lost.addresses.insert(self.member.address);
         }
-        lost.phase = phase;
+        if facts.is_silent && !lost.silent {
+            (lost.pod_addresses).extend(self.pods.iter().filter_map(|pod| pod.address));
+        }
+        (lost.phase, lost.silent) = (phase, facts.is_silent);
         (lost.declared, lost.removed) = (facts.declared_off, false);
         lost.avoid = config.is_server(name) && !facts.enforced_by.contains(name);
         if phase == Phase::Fenced {
@@ -274,6 +302,7 @@ fn is_released(pod: &Placed, declared_off: bool) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::simulation::{Resource, client, in_empty_cluster, world};
 
     const EARLIER: &str = "1970-01-01T00:00:01Z";
     const NOW: &str = "1970-01-01T00:01:00Z";
@@ -365,6 +394,31 @@ mod tests {
     fn the_fence_of_the_old_storage_proves_nothing_after_a_migration() {
         let lost = decide(earlier(Phase::Fencing), silent(&["k2", "k3"]), true).unwrap();
         assert_eq!(lost.phase, Phase::Fencing);
+    }
+
+    #[test]
+    fn an_address_that_a_pod_of_another_node_has_is_no_longer_rejected() {
+        in_empty_cluster(async {
+            let pod = serde_json::json!({
+                "metadata": { "name": "moved" },
+                "spec": { "nodeName": "k3" },
+                "status": { "podIP": "10.244.0.5" },
+            });
+            world(|world| world.objects.create(Resource::Pods, pod)).unwrap();
+            let (client, _process) = client(1);
+            let own = Controller::new(Box::leak(Box::new(Config::example("k2"))), client);
+            let [moved, other] = ["10.244.0.5", "10.244.0.6"].map(|it| it.parse().unwrap());
+            let lost = Lost {
+                pod_addresses: [moved, other].into(),
+                ..Lost::default()
+            };
+            let mut lost = BTreeMap::from([("k1".into(), lost)]);
+            for _ in 0..3 {
+                forget_moved_addresses(&own, &mut lost).await;
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
+            assert_eq!(lost["k1"].pod_addresses, [other].into());
+        });
     }
 
     #[test]

@@ -12,6 +12,7 @@ mod gauges;
 mod nodes;
 mod phases;
 mod pods;
+mod rainbond;
 #[cfg(test)]
 mod released;
 mod removed;
@@ -86,6 +87,7 @@ impl Controller {
             self.lead("attachments", TICK, attachments::reconcile),
             self.lead("readers", 8 * TICK, attachments::reconcile_readers),
             self.lead("volumes", 2 * TICK, volumes::reconcile),
+            self.lead("host paths", 2 * TICK, rainbond::protect),
             self.lead("addresses", 2 * TICK, addresses::reconcile),
         );
     }

@@ -10,6 +10,8 @@ use crate::state::{Lost, Phase};
 pub struct Facts {
     /// Why it counts as lost. `None`: it does not.
     pub loss: Option<String>,
+    /// It neither reports nor accepts a connection.
+    pub is_silent: bool,
     /// The operator has declared that it is off.
     pub declared_off: bool,
     /// It has pods or volumes that must not be in two places.

@@ -1,5 +1,6 @@
 //! The pods of one node: when each may leave it, and the requests that make it leave.
 
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
@@ -10,6 +11,7 @@ use kube::runtime::reflector::ObjectRef;
 use kube::{Api, ResourceExt as _};
 use serde_json::json;
 
+use super::access::Access;
 use super::{Controller, now};
 use crate::client::{answer, done};
 use crate::state::{DRIVER, NAMESPACE};
@@ -50,7 +52,8 @@ enum Storage {
     Shared {
         exclusive: bool,
     },
-    /// A path in the shared directory. It has no attachment, so nothing but a fence keeps a second writer away.
+    /// A path in the shared directory. It has no attachment, so nothing but a fence keeps a second writer away. The same
+    /// holds for a claim that asks for one node, and whose volume allows all.
     HostPath,
     /// On the node's own disk.
     Local,
@@ -71,6 +74,7 @@ pub struct Placed {
     pub tolerates_all: bool,
     pub is_ready: bool,
     pub is_deleted: bool,
+    pub address: Option<IpAddr>,
     /// The tolerations that would keep Kubernetes from replacing it before its fence. `None`: it needs no others.
     hold: Option<Vec<Toleration>>,
 }
@@ -121,6 +125,7 @@ fn place(pod: &Pod, storage: &[Storage]) -> Placed {
             Leaves::AfterFence
         }
         Some("StatefulSet") => Leaves::AfterFence,
+        Some(_) if storage.is_empty() && serves_its_node(pod) => Leaves::Never,
         Some(_) => Leaves::AtOnce,
     };
     let mut tolerations = pod
@@ -140,11 +145,30 @@ fn place(pod: &Pod, storage: &[Storage]) -> Placed {
         tolerates_all: tolerations.any(|it| it.key.as_deref().is_none_or(str::is_empty)),
         is_ready: conditions.any(|it| it.type_ == "Ready" && it.status == "True"),
         is_deleted: pod.metadata.deletion_timestamp.is_some(),
+        address: address(pod),
         hold: has_host_path
             .then(|| for_ever(pod))
             .flatten()
             .filter(|_| leaves != Leaves::Never),
     }
+}
+
+fn has_host_network(pod: &Pod) -> bool {
+    pod.spec.as_ref().and_then(|it| it.host_network) == Some(true)
+}
+
+/// `None`: it has none of its own.
+pub fn address(pod: &Pod) -> Option<IpAddr> {
+    let address = pod.status.as_ref()?.pod_ip.as_ref()?;
+    address.parse().ok().filter(|_| !has_host_network(pod))
+}
+
+/// Whether it is like a pod of a DaemonSet, as Rainbond's gateway is: it has the ports of its node, and tolerates every
+/// taint for ever. A replacement would find the ports of other nodes taken.
+fn serves_its_node(pod: &Pod) -> bool {
+    let is_empty = |text: &Option<String>| text.as_deref().is_none_or(str::is_empty);
+    let mut tolerations = (pod.spec.iter()).flat_map(|it| it.tolerations.iter().flatten());
+    has_host_network(pod) && tolerations.any(|it| is_empty(&it.key) && is_empty(&it.effect))
 }
 
 /// The tolerations of the pod, without a time limit for a node that is not Ready. `None`: it has these already.
@@ -219,6 +243,9 @@ fn storage(own: &Controller, pod: &Pod, volume: &Volume) -> Option<Storage> {
     let mut modes = spec.iter().flat_map(|it| it.access_modes.iter().flatten());
     let exclusive = !modes.any(|mode| mode == "ReadWriteMany");
     match path_of(&bound) {
+        _ if is_ours(&bound) && exclusive && Access::of(Some(&bound)) == Access::AllNodes => {
+            Some(Storage::HostPath)
+        }
         _ if is_ours(&bound) => Some(Storage::Shared { exclusive }),
         Some(path) if is_shared(path) => Some(Storage::HostPath),
         Some(_) => Some(Storage::Local),
@@ -363,6 +390,25 @@ mod tests {
             let pod = json!({ "metadata": { "name": "a", "ownerReferences": owners } });
             let placed = place(&serde_json::from_value(pod).unwrap(), &storage);
             assert_eq!(placed.leaves, wanted, "{owner:?} {storage:?}");
+        }
+    }
+
+    #[test]
+    fn a_pod_stays_if_it_has_the_ports_of_its_node_and_tolerates_everything() {
+        let owner = json!({ "kind": "ReplicaSet", "controller": true });
+        for (host_network, key, wanted) in [
+            (true, None, Leaves::Never),
+            (true, Some("other"), Leaves::AtOnce),
+            (false, None, Leaves::AtOnce),
+        ] {
+            let pod = json!({
+                "metadata": { "ownerReferences": [owner] },
+                "spec": { "hostNetwork": host_network, "tolerations": [{ "key": key, "operator": "Exists" }] },
+                "status": { "podIP": "10.0.0.1" },
+            });
+            let placed = place(&serde_json::from_value(pod).unwrap(), &[]);
+            assert_eq!(placed.leaves, wanted, "{host_network} {key:?}");
+            assert_eq!(placed.address.is_none(), host_network);
         }
     }
 

@@ -59,6 +59,9 @@ pub fn decide(own: &Controller, before: &BTreeMap<String, Lost>) -> BTreeMap<Str
         lost.blocks_pods = lost.phase != Phase::Fenced;
         (lost.removed, lost.avoid) = (true, false);
         lost.pods.clear();
+        // Other nodes can get the addresses of its pods.
+        lost.silent = false;
+        lost.pod_addresses.clear();
         Some((name.clone(), lost))
     };
     names.into_iter().filter_map(decide).collect()

@@ -11,7 +11,7 @@ use kube::runtime::reflector::ObjectRef;
 use kube::{Api, Resource as _, ResourceExt as _};
 use serde_json::json;
 
-use super::{Controller, attachments, pods};
+use super::{Controller, attachments, pods, rainbond};
 use crate::client::{answer, done};
 use crate::state::{DRIVER, Report, STATE, State};
 
@@ -38,7 +38,11 @@ async fn create(own: &Controller, claim: &PersistentVolumeClaim) -> Result<()> {
     let asked = claim
         .annotations()
         .get("volume.kubernetes.io/storage-provisioner");
-    let Some(class) = class.filter(|_| asked.is_some_and(|name| name == DRIVER)) else {
+    let is_asked = |class: &StorageClass| match rainbond::is_served(class) {
+        true => asked == Some(&class.provisioner),
+        false => asked.is_some_and(|name| name == DRIVER),
+    };
+    let Some(class) = class.filter(|it| is_asked(it)) else {
         return Ok(());
     };
     if let Some(why) = refusal(claim) {
@@ -72,13 +76,17 @@ fn volume_for(claim: &PersistentVolumeClaim, class: &StorageClass) -> Result<Per
     let uid = uid.unwrap_or_default();
     let name: String = claim.name_any().chars().take(NAME_LIMIT).collect();
     let folder = format!("{}_{name}_{uid}", claim.namespace().unwrap_or_default());
+    let mut modes = spec.access_modes.unwrap_or_default();
+    if rainbond::is_shared(claim, class) {
+        modes.push("ReadWriteMany".into());
+    }
     Ok(serde_json::from_value(json!({
         "metadata": {
             "name": format!("pvc-{uid}"),
             "annotations": { "pv.kubernetes.io/provisioned-by": DRIVER },
         },
         "spec": {
-            "accessModes": spec.access_modes,
+            "accessModes": modes,
             "capacity": spec.resources.and_then(|resources| resources.requests),
             "claimRef": claim.object_ref(&()),
             "storageClassName": class.name_any(),
@@ -88,13 +96,19 @@ fn volume_for(claim: &PersistentVolumeClaim, class: &StorageClass) -> Result<Per
     }))?)
 }
 
-/// The folder of a volume whose claim is deleted, unless the volume must be kept.
-fn released(volume: &PersistentVolume) -> Option<&str> {
-    let (spec, status) = (volume.spec.as_ref()?, volume.status.as_ref()?);
-    let is_over = pods::is_ours(volume)
-        && status.phase.as_deref() == Some("Released")
-        && spec.persistent_volume_reclaim_policy.as_deref() == Some("Delete");
-    is_over.then_some(&spec.csi.as_ref()?.volume_handle)
+/// Whether the claim of the volume is deleted, and the volume need not be kept.
+fn is_released(volume: &PersistentVolume) -> bool {
+    let (spec, status) = (volume.spec.as_ref(), volume.status.as_ref());
+    status.and_then(|it| it.phase.as_deref()) == Some("Released")
+        && spec.and_then(|it| it.persistent_volume_reclaim_policy.as_deref()) == Some("Delete")
+}
+
+/// `None`: the agent does not look after this volume.
+fn folder(own: &Controller, volume: &PersistentVolume) -> Option<String> {
+    match pods::is_ours(volume) {
+        true => Some(volume.spec.as_ref()?.csi.as_ref()?.volume_handle.clone()),
+        false => rainbond::folder(own, volume),
+    }
 }
 
 pub fn has_folder(volume: &PersistentVolume) -> bool {
@@ -131,8 +145,7 @@ async fn ask(
 /// Asks one node to create the folders of new volumes, and marks each volume when that is done.
 async fn create_folders(own: &Controller) -> Result<()> {
     let state = own.cache.state()?;
-    let is_new =
-        |it: &PersistentVolume| pods::is_ours(it) && !has_folder(it) && released(it).is_none();
+    let is_new = |it: &PersistentVolume| pods::is_ours(it) && !has_folder(it) && !is_released(it);
     let (volumes, mut wanted) = (own.cache.volumes.state_filter(is_new), BTreeMap::new());
     let node = (!volumes.is_empty()).then(|| helper(own, &state)).flatten();
     for volume in &volumes {
@@ -158,22 +171,22 @@ async fn create_folders(own: &Controller) -> Result<()> {
 /// Asks one node to move the folders away, and deletes each volume when that is done.
 async fn delete_released(own: &Controller) -> Result<()> {
     let state = own.cache.state()?;
-    let volumes = own.cache.volumes.state_filter(|it| released(it).is_some());
+    let volumes = own.cache.volumes.state_filter(is_released);
     let mut wanted = BTreeMap::new();
     let node = (!volumes.is_empty()).then(|| helper(own, &state)).flatten();
     for volume in &volumes {
-        let (Some(folder), Some((node, report))) = (released(volume), &node) else {
+        let (Some(folder), Some((node, report))) = (folder(own, volume), &node) else {
             continue;
         };
         let name = volume.name_any();
         if attachments::exist_of(own, &name) {
             continue;
         }
-        if report.archived.contains(folder) {
+        if report.archived.contains(&folder) {
             let api = Api::<PersistentVolume>::all(own.client.clone());
             done(api.delete(&name, &DeleteParams::default())).await?;
         }
-        wanted.insert(folder.to_owned(), (*node).clone());
+        wanted.insert(folder, (*node).clone());
     }
     ask(own, "deleted", &state.deleted, &wanted).await
 }
@@ -200,10 +213,10 @@ mod tests {
                 ..StorageClass::default()
             };
             let mut volume = volume_for(&claim, &class).unwrap();
-            assert_eq!(released(&volume), None);
+            assert!(!is_released(&volume));
             volume.status = serde_json::from_value(json!({ "phase": "Released" })).unwrap();
-            let folder = released(&volume);
-            assert_eq!(folder.is_some_and(|it| it.len() <= 255), is_deleted);
+            assert_eq!(is_released(&volume), is_deleted);
+            assert!(volume.spec.unwrap().csi.unwrap().volume_handle.len() <= 255);
         }
     }
 

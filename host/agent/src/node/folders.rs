@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 use jiff::Timestamp;
 
+use crate::state::OF_RAINBOND;
+
 /// Only root can enter these two. Pods get their own folder as a mount.
 const CLAIMS: &str = "claims";
 const DELETED: &str = "deleted-claims";
@@ -15,10 +17,10 @@ const DELETED: &str = "deleted-claims";
 const OF_DRILLS: &str = "arcus-drill_";
 
 /// Anybody who may create a volume chooses its name.
-fn path(shared: &Path, name: &str) -> Result<PathBuf> {
+fn path(parent: &Path, name: &str) -> Result<PathBuf> {
     let is_plain = !name.is_empty() && !name.starts_with('.') && !name.contains('/');
     ensure!(is_plain, "{name:?} is not the name of a folder");
-    Ok(shared.join(CLAIMS).join(name))
+    Ok(parent.join(name))
 }
 
 /// Does not create the shared directory itself.
@@ -31,7 +33,7 @@ fn private(path: &Path) -> Result<()> {
 
 /// The folder of a volume. An empty one must never replace it.
 pub fn open(shared: &Path, name: &str) -> Result<PathBuf> {
-    let path = path(shared, name)?;
+    let path = path(&shared.join(CLAIMS), name)?;
     let shown = path.display();
     ensure!(
         path.try_exists()
@@ -43,7 +45,7 @@ pub fn open(shared: &Path, name: &str) -> Result<PathBuf> {
 
 /// Creates the folder of a new volume, open to all, because pods run as any user. An existing one keeps its mode.
 pub fn create(shared: &Path, name: &str) -> Result<()> {
-    let path = path(shared, name)?;
+    let path = path(&shared.join(CLAIMS), name)?;
     if !path.is_dir() {
         private(&shared.join(CLAIMS))?;
         // Under another name first, so that no interruption leaves a folder that pods cannot write to.
@@ -61,7 +63,11 @@ pub fn create(shared: &Path, name: &str) -> Result<()> {
 
 /// Moves the folder of a deleted volume to a folder with today's date.
 pub fn archive(shared: &Path, name: &str) -> Result<()> {
-    let path = path(shared, name)?;
+    let (parent, name) = match name.strip_prefix(OF_RAINBOND) {
+        Some(name) => (OF_RAINBOND, name),
+        None => (CLAIMS, name),
+    };
+    let path = path(&shared.join(parent), name)?;
     if !path.try_exists()? {
         return Ok(());
     }
@@ -109,9 +115,31 @@ mod tests {
     }
 
     #[test]
+    fn a_host_path_of_rainbond_is_kept_too_but_never_mounted() {
+        let shared = tempfile::tempdir().unwrap();
+        let (shared, name) = (shared.path(), "rainbond/pvc-1_shop_files");
+        fs::create_dir_all(shared.join(name).join("order")).unwrap();
+        assert!(open(shared, name).is_err());
+        archive(shared, name).unwrap();
+        let day = shared.join(DELETED).read_dir().unwrap().next().unwrap();
+        assert!(day.unwrap().path().join("pvc-1_shop_files/order").exists());
+        assert!(!shared.join(name).exists());
+    }
+
+    #[test]
     fn nothing_is_created_outside_the_shared_directory() {
         let folder = tempfile::tempdir().unwrap();
-        for name in ["", ".", "..", "../etc", "/etc", "a/b"] {
+        for name in [
+            "",
+            ".",
+            "..",
+            "../etc",
+            "/etc",
+            "a/b",
+            "rainbond/",
+            "rainbond/..",
+            "rainbond/a/b",
+        ] {
             assert!(open(folder.path(), name).is_err(), "{name}");
             assert!(create(folder.path(), name).is_err(), "{name}");
             assert!(archive(folder.path(), name).is_err(), "{name}");

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
 
@@ -71,6 +71,38 @@ pub fn connected(ranges: &[(u16, u16)]) -> io::Result<BTreeSet<IpAddr>> {
         );
     }
     Ok(found)
+}
+
+/// Own and other end of the open TCP connections over IPv4, in the network namespace of this thread.
+pub fn connections() -> io::Result<Vec<(SocketAddrV4, SocketAddrV4)>> {
+    let mut found = Vec::new();
+    for version in ["", "6"] {
+        let file = match File::open(format!("/proc/thread-self/net/tcp{version}")) {
+            Err(_) if version == "6" => continue,
+            file => file?,
+        };
+        for line in BufReader::new(file).lines() {
+            found.extend(connection(&line?));
+        }
+    }
+    Ok(found)
+}
+
+fn connection(line: &str) -> Option<(SocketAddrV4, SocketAddrV4)> {
+    // A socket of IPv6 can have an address of IPv4.
+    let mapped = format!("{:024X}", u32::from_ne_bytes([0, 0, 0xff, 0xff]));
+    let end = |field: &str| {
+        let (address, port) = field.split_once(':')?;
+        let address = address.strip_prefix(&mapped).unwrap_or(address);
+        let address = ipv4(address).filter(|_| address.len() == 8)?;
+        Some(SocketAddrV4::new(
+            address,
+            u16::from_str_radix(port, 16).ok()?,
+        ))
+    };
+    let mut fields = line.split_whitespace();
+    let ends = (end(fields.nth(1)?)?, end(fields.next()?)?);
+    (fields.next()? == ESTABLISHED).then_some(ends)
 }
 
 fn ipv4(hexadecimal: &str) -> Option<Ipv4Addr> {
@@ -181,6 +213,20 @@ mod tests {
         let line = "   0: 0B00630A:C350 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1";
         assert_eq!(socket(line, LISTEN), Some(("0B00630A".into(), 50000)));
         assert_eq!(socket(&line.replace(" 0A ", " 01 "), LISTEN), None);
+    }
+
+    #[test]
+    fn connections_over_ipv4_are_found_in_sockets_of_both_versions() {
+        let ends = ["10.244.0.5:50000", "10.96.0.9:3306"].map(|it| it.parse().unwrap());
+        for (prefix, state, is_found) in [
+            ("", "01", true),
+            ("0000000000000000FFFF0000", "01", true),
+            ("000000000000000000000000", "01", false),
+            ("", "06", false),
+        ] {
+            let line = format!("   0: {prefix}0500F40A:C350 {prefix}0900600A:0CEA {state} 0:0");
+            assert_eq!(connection(&line), is_found.then_some(ends.into()), "{line}");
+        }
     }
 
     #[test]

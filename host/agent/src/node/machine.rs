@@ -2,20 +2,24 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, Write as _};
-use std::net::{IpAddr, UdpSocket};
+use std::net::{IpAddr, TcpStream, UdpSocket};
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use ipnet::IpNet;
 use rustix::io::Errno;
 
 use super::mount::{self, Chore};
-use super::{KUBELET, csi, fence, folders, kernel, pause};
-use crate::config::Config;
+use super::{KUBELET, csi, fence, folders, kernel, pause, wake};
+use crate::config::{Config, KUBELET_PORT};
 use crate::state::{self, Report};
 
 /// A program of the storage plugin. `wit/inputs.wit` describes it.
 const STORAGE_FENCE: &str = "/usr/local/sbin/arcus-storage-fence";
+/// Time for another node to answer.
+const ANSWER: Duration = Duration::from_millis(400);
 
 pub trait Machine: Sync {
     /// Runs a script of nftables as one transaction. Returns its output.
@@ -24,6 +28,10 @@ pub trait Machine: Sync {
     fn refuse(&self, addresses: &BTreeSet<IpAddr>) -> Result<()>;
     /// The addresses to which this machine has opened a connection, at a port in one of these ranges.
     fn connected(&self, ranges: &[(u16, u16)]) -> io::Result<BTreeSet<IpAddr>>;
+    /// Those of these nodes that accept or refuse a connection.
+    fn answering(&self, nodes: &[IpAddr]) -> BTreeSet<IpAddr>;
+    /// Makes each open TCP connection to these addresses send a packet, also those of pods.
+    fn wake(&self, peers: &[IpNet]) -> Result<()>;
     fn perform(&self, chore: Chore, shared: &Path, folder: &str) -> Result<()>;
     /// The TCP ports on which programs listen.
     fn listening(&self) -> io::Result<BTreeSet<u16>>;
@@ -61,6 +69,22 @@ impl Machine for Linux {
 
     fn connected(&self, ranges: &[(u16, u16)]) -> io::Result<BTreeSet<IpAddr>> {
         kernel::connected(ranges)
+    }
+
+    fn answering(&self, nodes: &[IpAddr]) -> BTreeSet<IpAddr> {
+        let answer = |node: IpAddr| {
+            let error = TcpStream::connect_timeout(&(node, KUBELET_PORT).into(), ANSWER).err();
+            let answers = error.is_none_or(|it| it.kind() == io::ErrorKind::ConnectionRefused);
+            answers.then_some(node)
+        };
+        std::thread::scope(|scope| {
+            let all = Vec::from_iter(nodes.iter().map(|it| scope.spawn(move || answer(*it))));
+            all.into_iter().filter_map(|it| it.join().ok()?).collect()
+        })
+    }
+
+    fn wake(&self, peers: &[IpNet]) -> Result<()> {
+        wake::connections_to(peers)
     }
 
     fn perform(&self, chore: Chore, shared: &Path, folder: &str) -> Result<()> {

@@ -8,6 +8,8 @@ pub mod machine;
 pub mod mount;
 pub mod pause;
 mod recovery;
+pub mod unreachable;
+mod wake;
 
 use std::collections::BTreeMap;
 use std::os::unix::net::UnixDatagram;
@@ -35,6 +37,7 @@ use crate::state::{self, Phase, REPORT, Report, STATE, State};
 use fence::Fences;
 use machine::{Linux, Machine};
 use mount::{Chore, Mount};
+use unreachable::Unreachable;
 
 const PORT: u16 = 9472;
 /// What the agent must remember after a reboot.
@@ -53,6 +56,7 @@ pub struct Agent {
     client: Client,
     fences: &'static Fences,
     mount: &'static Mount,
+    unreachable: &'static Unreachable,
     /// The last report that the API has, and its time.
     sent: Option<(Report, Instant)>,
 }
@@ -60,14 +64,16 @@ pub struct Agent {
 pub async fn run(config: &'static Config) -> Result<()> {
     let fences: &Fences = Box::leak(Box::new(Fences::restore(config, &Linux)?));
     let mount: &Mount = Box::leak(Box::new(Mount::new(config, &Linux, fences)));
+    let unreachable: &Unreachable = Box::leak(Box::new(Unreachable::new(config, &Linux)));
     let client = client::connect(&config.api).await?;
-    let agent = Agent::new(config, &Linux, client, fences, mount);
+    let agent = Agent::new(config, &Linux, client, fences, mount, unreachable);
     notify_systemd()?;
     // These have threads of their own, because the storage and `nft` can hang.
     std::thread::spawn(|| fences.guard());
     std::thread::spawn(|| mount.keep());
     std::thread::spawn(|| mount.watch());
     std::thread::spawn(|| mount.recover());
+    std::thread::spawn(|| unreachable.keep());
     tokio::select! {
         ended = metrics::serve(config.me().address, PORT, || page(mount), || mount.health()) => ended.map(drop),
         () = csi::serve(config, mount) => Ok(()),
@@ -90,6 +96,7 @@ impl Agent {
         client: Client,
         fences: &'static Fences,
         mount: &'static Mount,
+        unreachable: &'static Unreachable,
     ) -> Self {
         Self {
             config,
@@ -97,6 +104,7 @@ impl Agent {
             client,
             fences,
             mount,
+            unreachable,
             sent: None,
         }
     }
@@ -110,6 +118,7 @@ impl Agent {
     async fn exchange(&mut self) -> Result<()> {
         let maps = Api::<ConfigMap>::default_namespaced(self.client.clone());
         let state = State::of(&answer(maps.get(STATE)).await?)?;
+        self.unreachable.set(&state.lost);
         let (fences, lost) = (self.fences, state.lost.clone());
         let enforced = spawn_blocking(move || fences.set(lost)).await?;
         let own = &self.config.own;

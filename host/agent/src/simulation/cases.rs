@@ -142,3 +142,11 @@ fn a_node_that_is_lost_during_a_migration_returns() {
             .with(PowerLoss, K1, 6..40),
     );
 }
+
+#[test]
+fn pods_are_rejected_while_their_machine_is_off_but_not_if_it_only_lost_the_api() {
+    let off = survives(Scenario::new(Deployment, K1).with(PowerLoss, K1, 4..34));
+    assert!(off.contains(r#"\"pod-addresses\":[\"10.244.0."#), "{off}");
+    assert!(off.contains("rejects connections to the pods of 10.99.0.11"));
+    assert!(!survives(cut_off()).contains("rejects connections"));
+}

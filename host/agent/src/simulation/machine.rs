@@ -6,15 +6,17 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use anyhow::{Result, bail, ensure};
+use ipnet::IpNet;
 use rustix::io::Errno;
 
 use super::scenario::Kind::{DiskFull, Migration};
-use super::scenario::SERVERS;
+use super::scenario::{Millis, SERVERS};
 use super::storage::BRICK_PORT;
-use super::world::{address, world};
+use super::world::{World, address, world};
 use crate::config::Config;
 use crate::node::machine::Machine;
 use crate::node::mount::Chore;
+use crate::node::unreachable::EXPIRY;
 use crate::state::Report;
 
 /// The table of the fence, as far as it concerns the port of a brick.
@@ -27,6 +29,8 @@ pub struct Table {
     pub refuses_all: Vec<IpAddr>,
     /// Bricks that this node does not connect to.
     pub avoids: Vec<IpAddr>,
+    /// The addresses in the other table, `arcus_lost`, and when they were written.
+    rejected: (Vec<IpAddr>, Millis),
     /// Of all ports.
     count: usize,
 }
@@ -40,6 +44,7 @@ impl Table {
     pub fn flush(&mut self) {
         *self = Self {
             exists: self.exists,
+            rejected: std::mem::take(&mut self.rejected),
             ..Self::default()
         };
     }
@@ -56,7 +61,10 @@ impl Table {
             };
             match (hook, &Vec::from_iter(line.split(' '))[..]) {
                 (_, ["list", "table", ..]) => ensure!(self.exists, "nft failed: no such table"),
-                (_, ["delete", "table", ..]) => *self = Self::default(),
+                (_, ["delete", "table", ..]) => {
+                    self.flush();
+                    self.exists = false;
+                }
                 (_, ["table", ..]) => self.exists = true,
                 (_, ["type", "filter", "hook", name, ..]) => hook = name,
                 (_, ["chain", ..] | ["}"]) => {}
@@ -87,6 +95,17 @@ impl Table {
     }
 }
 
+impl World {
+    /// The addresses of lost nodes and their pods that this node rejects.
+    pub fn rejected(&self, node: usize) -> &[IpAddr] {
+        let (addresses, since) = &self.nodes[node].table.rejected;
+        match u128::from(self.now - since) < EXPIRY.as_millis() {
+            true => addresses,
+            false => &[],
+        }
+    }
+}
+
 struct Model(usize);
 
 pub fn machine(node: usize) -> &'static dyn Machine {
@@ -97,6 +116,11 @@ pub fn machine(node: usize) -> &'static dyn Machine {
 impl Machine for Model {
     fn nft(&self, script: &str) -> Result<String> {
         world(|world| match world.scenario.nft_works {
+            _ if script.contains("arcus_lost") => {
+                let addresses = script.split(' ').filter_map(|it| it.parse().ok());
+                world.nodes[self.0].table.rejected = (addresses.collect(), world.now);
+                Ok(String::new())
+            }
             true => world.nodes[self.0].table.run(script),
             false => Ok(String::new()),
         })
@@ -118,6 +142,20 @@ impl Machine for Model {
             .filter(|brick| connections[*brick])
             .map(address)
             .collect())
+    }
+
+    fn answering(&self, nodes: &[IpAddr]) -> BTreeSet<IpAddr> {
+        world(|world| {
+            let reached = (0..world.nodes.len()).filter(|it| world.reaches(self.0, *it));
+            reached
+                .map(address)
+                .filter(|it| nodes.contains(it))
+                .collect()
+        })
+    }
+
+    fn wake(&self, _: &[IpNet]) -> Result<()> {
+        Ok(())
     }
 
     fn perform(&self, _: Chore, _: &Path, _: &str) -> Result<()> {

@@ -21,6 +21,7 @@ use crate::controller::Controller;
 use crate::node::Agent;
 use crate::node::fence::{Fences, GUARD};
 use crate::node::mount::{Mount, RETRY, TICK};
+use crate::node::unreachable::{self, Applied, Unreachable};
 
 /// Those of one node.
 #[derive(Default)]
@@ -105,9 +106,10 @@ impl Processes {
         let (config, machine) = (config(node), machine(node));
         let fences: &Fences = Box::leak(Box::new(Fences::restore(config, machine).unwrap()));
         let mount: &Mount = Box::leak(Box::new(Mount::new(config, machine, fences)));
+        let unreachable: &Unreachable = Box::leak(Box::new(Unreachable::new(config, machine)));
         let report = async move {
             let (client, _process) = client(node);
-            Agent::new(config, machine, client, fences, mount)
+            Agent::new(config, machine, client, fences, mount, unreachable)
                 .work()
                 .await;
         };
@@ -128,7 +130,15 @@ impl Processes {
                 mount.probe();
             }
         };
+        let reject = async move {
+            let mut applied = Applied::default();
+            loop {
+                unreachable.converge(&mut applied).unwrap();
+                sleep(unreachable::TICK).await;
+            }
+        };
         let tasks = vec![
+            self.spawn(node, "agent", reject),
             self.spawn(node, "agent", report),
             self.spawn(node, "agent", guard),
             self.spawn(node, "agent", keep),

@@ -1,5 +1,7 @@
 //! What must hold in every run. The rules judge by the model, not by what the agent believes.
 
+use std::net::IpAddr;
+
 use super::objects::Resource;
 use super::scenario::Kind::{AgentStop, ControllerStop, DiskFull, Migration, Removal, SlowApi};
 use super::scenario::{Millis, NAMES, SECOND, SERVERS, Writer};
@@ -13,6 +15,8 @@ const FAILED: Millis = 4 * SECOND;
 const RECENT: Millis = 20 * SECOND;
 /// Nodes get this time to follow a decision of the controller.
 const FOLLOW: Millis = 4 * SECOND;
+/// Time to reject the pods of a lost node. A controller that has just started needs most of it.
+const REJECT: Millis = 12 * SECOND;
 /// Time for a pod to work again, from the last start or end of a fault.
 const MOVE: Millis = 25 * SECOND;
 /// Time for all nodes to rejoin, from the end of the last fault.
@@ -28,6 +32,10 @@ pub enum Rule {
     Quorum,
     /// A pod works again in time, if the remaining nodes allow it.
     Moves,
+    /// A node that answers is never rejected.
+    Reachable,
+    /// Connections to the pods of a machine that is off fail at once.
+    Rejected,
     /// After all faults, no node is lost, and no taint, rule or stored fence is left.
     Clean,
 }
@@ -49,6 +57,8 @@ pub struct Rules {
     /// `since` of the last loss of each node.
     losses: [String; NAMES.len()],
     had_quorum: [Millis; NAMES.len()],
+    /// When [`rejects_wrongly`] and [`fails_to_reject`] were last false for each node.
+    rejected_rightly: [[Millis; 2]; NAMES.len()],
     /// When the writer and the web server last worked, or had a reason not to.
     excused: [Millis; 2],
 }
@@ -64,6 +74,17 @@ impl Rules {
             }
             if self.is_lost_without_cause(world, node, step) {
                 broken(Rule::HealthyStays, "is healthy, and was declared lost");
+            }
+            let [reachable, rejected] = &mut self.rejected_rightly[node];
+            if !rejects_wrongly(world, node) {
+                *reachable = world.now;
+            } else if world.now - *reachable > SECOND {
+                broken(Rule::Reachable, "rejects a node that answers");
+            }
+            if !fails_to_reject(world, node) {
+                *rejected = world.now;
+            } else if world.now - *rejected > REJECT {
+                broken(Rule::Rejected, "does not reject a machine that is off");
             }
             if !has_lost_quorum(world, node) {
                 self.had_quorum[node] = world.now;
@@ -135,6 +156,34 @@ impl Rules {
             .filter(|time| world.now - **time < RECENT);
         recent.count() as Millis * step < FAILED
     }
+}
+
+/// Whether this is the address of the node, or of one of its pods.
+fn belongs_to(it: &IpAddr, node: usize) -> bool {
+    *it == address(node) || it.to_string().starts_with(&format!("10.244.{node}."))
+}
+
+/// Without an agent, the rules stay until they expire.
+fn rejects_wrongly(world: &World, node: usize) -> bool {
+    let answers = |it: &IpAddr| {
+        (world.members()).any(|other| belongs_to(it, other) && world.reaches(node, other))
+    };
+    !world.has(node, AgentStop) && world.rejected(node).iter().any(answers)
+}
+
+fn fails_to_reject(world: &World, node: usize) -> bool {
+    let is_missing = |other: usize| {
+        let lost = world.state.lost.get(NAMES[other]);
+        let Some(lost) = lost.filter(|_| !world.runs(other)) else {
+            return false;
+        };
+        let mut all = lost.pod_addresses.iter().copied().chain([address(other)]);
+        all.any(|it| !world.rejected(node).contains(&it))
+    };
+    world.members().any(is_missing)
+        && world.has_no_fault(node)
+        && world.reaches_api(node)
+        && can_move(world)
 }
 
 /// A host path has no attachment. If the operator moves its pod before a fence, the next one starts at once.
@@ -244,6 +293,7 @@ pub fn leftovers(world: &World) -> Vec<Violation> {
                     .any(|it| stored.contains(&format!("\"{}\":", NAMES[it]))),
                 "still has a stored fence",
             ),
+            (!world.rejected(node).is_empty(), "still rejects pods"),
             (world.nodes[node].mount.is_none(), "has no mount"),
         ] {
             found.extend(is_left.then_some(Violation {

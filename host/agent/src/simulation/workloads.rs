@@ -88,6 +88,7 @@ impl World {
             }
             (App::Writer, _) => claim(CLAIM),
         };
+        let address = format!("10.244.{node}.{}", self.next_number() % 256);
         let pod = json!({
             "metadata": {
                 "name": format!("{app:?}-{number}"),
@@ -95,6 +96,7 @@ impl World {
                 "ownerReferences": [{ "kind": owner, "controller": true }],
             },
             "spec": { "nodeName": NAMES[node], "volumes": volumes },
+            "status": { "podIP": address },
         });
         self.objects.create(Resource::Pods, pod).unwrap();
     }

@@ -97,6 +97,8 @@ pub fn with(config: &str, world: World) -> Fixture {
     let names: Vec<&str> = nodes.iter().map(String::as_str).collect();
     (fixture.provided(milestone::STORAGE_MOUNTED, &names)).given(|given| {
         given.fast_failover = true;
+        let kubernetes = given.offers.kubernetes.as_mut().unwrap();
+        (kubernetes.pods, kubernetes.services) = ("10.244.0.0/16".into(), "10.96.0.0/16".into());
         given.requirements.shared = Some(SharedDirectory {
             path: "/srv/shared".into(),
             nodes: nodes.clone(),
