@@ -49,11 +49,11 @@ for name in vm/overcommit_memory vm/panic_on_oom kernel/panic kernel/panic_on_oo
   own=/run/lab-kernel/$(echo $name | tr / .)
   cat /proc/sys/$name > "$own" && mount --bind "$own" /proc/sys/$name
 done
-# A container's /sys lacks the list of kernel modules.
+# A container's /sys lacks the list of kernel modules, and a folder that Calico's pods mount.
 mkdir /run/lab-kernel/sys
 mount -t sysfs -o ro sysfs /run/lab-kernel/sys
 mount -o remount,rw /sys
-mkdir /sys/module
+mkdir -p /sys/module /sys/fs/bpf
 mount --bind /run/lab-kernel/sys/module /sys/module
 mount -o remount,ro /sys
 umount /run/lab-kernel/sys

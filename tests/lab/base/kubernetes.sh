@@ -179,7 +179,7 @@ shell() {
 }
 
 shell
-image 'library/busybox:latest goodrain/alpine:3 goodrain/apisix:3.9.1-debian-fix goodrain/rainbond:v6.9.3-release' '"/bin/sh"'
+image 'library/busybox:latest goodrain/alpine:3 goodrain/rbd-api:v6.9.3-release' '"/bin/sh"'
 # For the other parts of the stand-in for Rainbond's chart. `base.rs` inserts the program.
 shell
 program "$work/disk/1.34.3/bin/kubectl"
@@ -187,7 +187,8 @@ cat > "$files/usr/local/bin/local-path-provisioner" << 'END'
 LOCAL_PATH_PROVISIONER
 END
 chmod 755 "$files/usr/local/bin/local-path-provisioner"
-image 'goodrain/rainbond-operator:v6.9.3-release goodrain/local-path-provisioner:v0.0.30' '"/bin/sh"'
+image 'goodrain/rainbond-operator:v6.9.3-release goodrain/local-path-provisioner:v0.0.30
+  goodrain/apisix:3.9.1-debian-fix goodrain/rbd-worker:v6.9.3-release' '"/bin/sh"'
 program "$work/disk/debian/usr/bin/docker-registry"
 image goodrain/registry:2.6.2 ''
 program "$work/disk/1.34.3/bin/traefik"
@@ -196,13 +197,15 @@ image library/traefik:v3.7.1 '"traefik"'
 shell
 mkdir -p "$files/usr/share"
 cp -r "$root/usr/share/mysql" "$files/usr/share/"
-for name in sbin/mariadbd bin/mariadb bin/mariadb-install-db bin/my_print_defaults bin/resolveip; do
+for name in sbin/mariadbd bin/mariadb bin/mariadb-dump bin/mariadb-install-db bin/my_print_defaults bin/resolveip; do
   install -D -m 755 "$root/usr/$name" "$files/usr/$name"
 done
-for name in $(in_root ldd /usr/sbin/mariadbd /usr/bin/mariadb | awk '$2 == "=>" { print $1 }' | sort -u); do
+ln -s mariadb "$files/usr/bin/mysql"
+ln -s mariadb-dump "$files/usr/bin/mysqldump"
+for name in $(in_root ldd /usr/sbin/mariadbd /usr/bin/mariadb /usr/bin/mariadb-dump | awk '$2 == "=>" { print $1 }' | sort -u); do
   install -D -m 755 "$root$libraries/$name" "$files$libraries/$name"
 done
-image lab/mariadb:10.11 '"/bin/sh"'
+image 'lab/mariadb:10.11 goodrain/rbd-db:8.0.19 goodrain/rainbond:v6.9.3-release' '"/bin/sh"'
 
 for version in 1.33.4 1.34.3; do
   for name in $("$work/disk/$version/bin/kubeadm" config images list --kubernetes-version "v$version"); do
@@ -230,14 +233,14 @@ X
         image "$name" ''
         ;;
       coredns/*)
-        # CoreDNS 1.8 does not know one option of the cache in kubeadm's settings.
+        # kubeadm's settings exclude the cluster's names from the cache. CoreDNS 1.8 cannot do that, so it gets no cache.
         program "$work/disk/1.34.3/bin/coredns" coredns.real
         cat > "$files/coredns" << 'X'
 #!/usr/lib/lab/busybox sh
 # Before kube-proxy has set its rules, a connection to the API would take 30 s to fail.
 until /usr/lib/lab/busybox nc -w 1 "$KUBERNETES_SERVICE_HOST" "$KUBERNETES_SERVICE_PORT" < /dev/null; do :; done
 exec /usr/local/bin/coredns.real -conf /dev/fd/3 3<< Y
-$(/usr/lib/lab/busybox sed '/^ *disable /d; /^ *reload/d' /etc/coredns/Corefile)
+$(/usr/lib/lab/busybox sed '/^ *cache .*{/,/}/d; /^ *reload/d' /etc/coredns/Corefile)
 Y
 X
         chmod 755 "$files/coredns"

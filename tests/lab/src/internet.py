@@ -1,4 +1,7 @@
-"""A stand-in for public package repositories. Arguments: ADDRESS BASE FOLDER..."""
+"""A stand-in for public package repositories, and for the hosts that a test has published.
+
+Arguments: ADDRESS BASE PUBLISHED FOLDER...
+"""
 
 import http.server
 import os
@@ -6,7 +9,8 @@ import re
 import ssl
 import sys
 
-ADDRESS, BASE, *FOLDERS = sys.argv[1:]
+ADDRESS, BASE, PUBLISHED, *FOLDERS = sys.argv[1:]
+KEY = f"{BASE}/srv/internet.key"
 # The paths of Aliyun's mirrors, and those of their origins.
 MIRRORED = {
     "/kubernetes-new/core/stable/": "/core:/stable:/",
@@ -19,7 +23,26 @@ class Handler(http.server.SimpleHTTPRequestHandler):
 
     protocol_version = "HTTP/1.1"
 
+    def is_published(self) -> bool:
+        return os.path.isdir(f"{PUBLISHED}/{self.headers['Host']}")
+
+    def send_head(self):
+        if self.is_published():
+            os.write(1, f"https://{self.headers['Host']}{self.path}\n".encode())
+        redirect = self.translate_path(self.path) + ".redirect"
+        if not os.path.exists(redirect):
+            return super().send_head()
+        self.send_response(302)
+        with open(redirect) as file:
+            self.send_header("Location", file.read())
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+        return None
+
     def translate_path(self, path: str) -> str:
+        if self.is_published():
+            self.directory = f"{PUBLISHED}/{self.headers['Host']}"
+            return super().translate_path(path)
         if self.headers["Host"] == "mirrors.aliyun.com":
             start = next((it for it in MIRRORED if path.startswith(it)), None)
             path = path.replace(start, MIRRORED[start], 1) if start else "/none"
@@ -33,10 +56,19 @@ class Handler(http.server.SimpleHTTPRequestHandler):
         return found
 
 
-context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-context.load_cert_chain(
-    f"{BASE}/usr/local/share/ca-certificates/lab.crt", f"{BASE}/srv/internet.key"
-)
+def with_certificate(file: str) -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(file, KEY)
+    return context
+
+
+def choose_certificate(connection, host, _context) -> None:
+    if os.path.exists(f"{PUBLISHED}/{host}.crt"):
+        connection.context = with_certificate(f"{PUBLISHED}/{host}.crt")
+
+
+context = with_certificate(f"{BASE}/usr/local/share/ca-certificates/lab.crt")
+context.sni_callback = choose_certificate
 server = http.server.ThreadingHTTPServer((ADDRESS, 443), Handler)
 server.socket = context.wrap_socket(
     server.socket, server_side=True, do_handshake_on_connect=False

@@ -5,6 +5,8 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use crate::folder::Folder;
+
 /// Options for [`crate::World::start`].
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Options {
@@ -18,6 +20,8 @@ pub struct Options {
     pub data_disk: String,
     /// Settings of stand-ins: files in `/etc/arcus-lab/` on every node, by name. They exist before the node boots.
     pub knobs: BTreeMap<String, String>,
+    /// The registry serves the images of this folder instead of its own of the same name.
+    pub folder: Option<Folder>,
 }
 
 impl Default for Options {
@@ -28,11 +32,19 @@ impl Default for Options {
             root_disk: "4g".into(),
             data_disk: "2g".into(),
             knobs: BTreeMap::new(),
+            folder: None,
         }
     }
 }
 
 impl Options {
+    /// Adds the images of a folder, and makes the disks large enough for them.
+    pub fn folder(mut self, folder: &Folder) -> Self {
+        self.folder = Some(folder.clone());
+        self.root_disk = "8g".into();
+        self
+    }
+
     /// Adds a setting for stand-ins.
     pub fn knob(mut self, name: &str, content: &str) -> Self {
         self.knobs.insert(name.to_owned(), content.to_owned());

@@ -18,6 +18,7 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use crate::base::Base;
 use crate::cgroup::{Group, Root};
 use crate::clusterfile::NodeSpec;
+use crate::images::Store;
 use crate::options::Options;
 use crate::saved::{Saved, network_of};
 use crate::standins::standins_dir;
@@ -221,11 +222,15 @@ impl World {
 
     /// Starts the registry with the images of Kubernetes. It ends with the world.
     fn serve_images(&self) -> Result<()> {
-        let images = self
-            .saved
-            .base
-            .layer(System::Kubernetes)?
-            .join("srv/registry");
+        let mut images = self.base().layer(System::Kubernetes)?.join("srv/registry");
+        if let Some(folder) = &self.options().folder {
+            let below = std::mem::replace(&mut images, self.dir().join("registry"));
+            let store = Store::on_top_of(&below, &images)?;
+            for archive in folder.archives()? {
+                let added = store.add(&archive);
+                added.with_context(|| format!("reading {}", archive.display()))?;
+            }
+        }
         let config = serde_json::json!({
             "version": "0.1",
             "log": { "level": "error", "accesslog": { "disabled": true } },
@@ -265,6 +270,7 @@ impl World {
             .args(["python3", "-c", include_str!("internet.py")])
             .arg(self.operator_address()?.to_string())
             .arg(base.root())
+            .arg(self.published())
             .args(folders)
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
@@ -373,6 +379,10 @@ impl World {
         &self.saved.options.knobs
     }
 
+    pub(crate) fn base(&self) -> &Base {
+        &self.saved.base
+    }
+
     pub(crate) fn specs(&self) -> &[NodeSpec] {
         &self.saved.nodes
     }
@@ -393,8 +403,16 @@ impl World {
             .arg(self.group.path().join("operator/cgroup.procs"))
             .arg("nsenter")
             .arg(format!("--net=/proc/{}/ns/net", self.saved.init))
-            .arg("--")
-            .arg(program);
+            .arg("--");
+        if self.hosts().exists() {
+            let with_hosts = "mount --bind \"$0\" /etc/hosts && exec \"$@\"";
+            command
+                .args(["unshare", "--mount", "sh", "-c", with_hosts])
+                .arg(self.hosts())
+                .env("SSL_CERT_FILE", self.authority())
+                .env("CURL_CA_BUNDLE", self.authority());
+        }
+        command.arg(program);
         command
     }
 

@@ -1,4 +1,5 @@
 //! Tests of the lab itself. They are one program, because each program takes time to link.
 
+mod brought;
 mod nodes;
 mod standins;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
-use arcus_lab::{Base, Node, Options, World, nodes_of, standin};
+use arcus_lab::{Base, Folder, Node, Options, World, nodes_of, standin};
 use clap::Subcommand;
 
 /// Commands of `cargo xtask lab`.
@@ -22,6 +22,9 @@ pub enum Lab {
         /// Duration of the stand-in for `grctl init`, in seconds
         #[arg(long, default_value_t = 5)]
         init_seconds: u32,
+        /// Folder with real images, which replace those of the lab; CONTRIBUTING.md names its layout
+        #[arg(long)]
+        folder: Option<PathBuf>,
     },
     /// Run a command on a node, or on this machine in the lab's network
     Exec {
@@ -88,7 +91,14 @@ pub fn run(root: &Path, lab: Lab) -> Result<()> {
             file,
             version,
             init_seconds,
-        } => up(&dir, &file, &version, init_seconds),
+            folder,
+        } => {
+            let mut options = Options::default().knob("init-seconds", &format!("{init_seconds}\n"));
+            if let Some(folder) = folder {
+                options = options.folder(&Folder::at(&folder)?);
+            }
+            up(&dir, &file, &version, options)
+        }
         Lab::Exec { node, command } => {
             let (program, args) = command.split_first().context("the command is missing")?;
             let world = World::attach(&dir)?;
@@ -162,7 +172,7 @@ fn on(dir: &Path, name: &str, act: impl FnOnce(&Node<'_>) -> Result<()>) -> Resu
     act(&world.node(name)?).with_context(|| name.to_owned())
 }
 
-fn up(dir: &Path, file: &Path, version: &str, init_seconds: u32) -> Result<()> {
+fn up(dir: &Path, file: &Path, version: &str, options: Options) -> Result<()> {
     if World::attach(dir).is_ok() {
         bail!(
             "a lab is already running; see `cargo xtask lab status`, or stop it with `cargo xtask lab down`"
@@ -177,11 +187,8 @@ fn up(dir: &Path, file: &Path, version: &str, init_seconds: u32) -> Result<()> {
     let options = Options {
         dir: Some(dir.to_owned()),
         keep: true,
-        ..Options::default()
+        ..options.knob("version", &format!("{version}\n"))
     };
-    let options = options
-        .knob("init-seconds", &format!("{init_seconds}\n"))
-        .knob("version", &format!("{version}\n"));
     let world = World::start(&base, &nodes, &options)?;
     eprintln!(
         "lab: {} nodes are ready after {:.1} s",

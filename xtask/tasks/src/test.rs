@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail, ensure};
-use arcus_lab::{Base, System};
+use arcus_lab::{Base, Folder, System};
 pub use compile::{Program, Selection, build};
 use queue::{End, Queue};
 use suite::{Machine, Wanted};
@@ -20,6 +20,8 @@ use crate::build::{WORKSPACE, cargo, run};
 
 /// A test builds a third-party plugin for this target.
 const THIRD_PARTY_TARGET: &str = "wasm32-wasip2";
+/// How the names of the parts begin that need the folder with real programs.
+const REAL: &str = "real-";
 /// Priority of the background, as for `nice`.
 const LOW_PRIORITY: i32 = 15;
 
@@ -29,6 +31,10 @@ pub fn test(root: &Path, words: &[String], long: bool, checks: bool) -> Result<(
     if long && words.is_empty() {
         parts::print();
         return Ok(());
+    }
+    let is_real = |word: &String| word.starts_with(REAL) && parts::named(word).is_some();
+    if long && words.iter().any(is_real) {
+        Folder::from_env()?;
     }
     let wanted = Wanted { words, long };
     let (with_nodes, ()) = crate::lab::prepare(
