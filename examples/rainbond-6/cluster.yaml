@@ -42,7 +42,7 @@ network:
   routes:
     pods: 10.244.0.0/16
 
-# Needs `--artifact helm=PATH --artifact rainbond-chart=PATH`.
+# Arcus downloads Helm and the chart.
 platform:
   use: rainbond
 

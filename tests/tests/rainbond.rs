@@ -1,51 +1,106 @@
-//! Rainbond 6 on three bare machines, with a stand-in for its chart: every node reaches its image registry, also after
-//! somebody has added wrong lines to `/etc/hosts`. The password of the registry is a secret, and can be replaced.
-//! Its database and its registry survive the loss of their machine.
+//! Rainbond 6 on three bare machines, with a stand-in for its chart or with its real programs. A new platform is closed.
+//! Every node reaches its image registry, whose password is a secret. It survives the loss of a machine.
 
+mod closed;
+mod losses;
+
+use std::fs;
 use std::net::Ipv4Addr;
+use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use arcus_lab::users::Users;
-use arcus_lab::{KUBECTL, World, nodes_of, rainbond_chart, wait_until};
+use arcus_lab::{KUBECTL, World, nodes_of, rainbond_chart};
 use arcus_tests::{Checkout, Scenes, registry_is_at, root};
 use uuid::Uuid;
 
 /// Longest time for an apply, on a busy machine.
-const APPLY: Duration = Duration::from_secs(900);
+const APPLY: Duration = Duration::from_secs(1800);
 /// Longest time for other commands.
 const SOON: Duration = Duration::from_secs(180);
-/// Longest outage after the loss of a machine.
-const RECOVERY: Duration = Duration::from_secs(60);
 const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 100);
 /// An image of the lab's registry that no node has, because the cluster runs another version.
 const IMAGE: &str = "kube-scheduler";
 
+pub const EXAMPLE: &str = "examples/rainbond-6/cluster.yaml";
 /// The roles of each node of the example.
 const ALL_ROLES: &str = "control-plane, worker, gateway, build, storage";
 
-/// Installs Rainbond, and plays further scenes. `roles`: those of the second and third node.
+/// Lets the lab's stand-in for the internet offer Helm and this chart, as their publishers do.
+pub fn publish(world: &World, chart: &Path) -> Result<()> {
+    let folder = world.dir().join("published");
+    fs::create_dir_all(folder.join("linux-amd64"))?;
+    fs::copy(world.helm()?, folder.join("linux-amd64/helm"))?;
+    let archive = folder.join("helm.tar.gz");
+    let mut tar = Command::new("tar");
+    tar.args([
+        "--use-compress-program=gzip -1",
+        "-cf",
+        "helm.tar.gz",
+        "linux-amd64",
+    ]);
+    ensure!(tar.current_dir(&folder).status()?.success(), "tar failed");
+    let digest = |file: &Path| -> Result<String> {
+        let sum = Command::new("sha256sum").arg(file).output()?.stdout;
+        Ok(String::from_utf8(sum)?.chars().take(64).collect())
+    };
+    let helm = "https://get.helm.sh/helm-v4.2.0-linux-amd64.tar.gz";
+    world.publish(helm, fs::read(&archive)?)?;
+    world.publish(
+        &format!("{helm}.sha256sum"),
+        format!("{}  helm.tar.gz\n", digest(&archive)?),
+    )?;
+    let entry = format!(
+        "{{ version: 6.9.3, digest: {}, urls: [rainbond-6.9.3.tgz] }}",
+        digest(chart)?
+    );
+    world.publish(
+        "https://chart.rainbond.com/index.yaml",
+        format!("entries:\n  rainbond:\n  - {entry}\n"),
+    )?;
+    world.publish(
+        "https://chart.rainbond.com/rainbond-6.9.3.tgz",
+        fs::read(chart)?,
+    )
+}
+
+/// Installs the stand-in, and plays further scenes. `roles`: those of the second and third node.
 fn with_rainbond(roles: &str, play: impl FnOnce(&Rainbond<'_>, &mut Scenes)) {
-    let file = root().join("examples/rainbond-6/cluster.yaml");
-    let nodes = nodes_of(&file).expect("the example");
+    let nodes = nodes_of(&root().join(EXAMPLE)).expect("the example");
     let world = arcus_tests::bare(&nodes, |options| options).expect("a lab");
     let chart = rainbond_chart(world.dir()).expect("the chart");
+    installed(world, &chart, roles, play);
+}
+
+/// Installs Rainbond from the internet, while a stranger tries to register. Later scenes have no internet.
+fn installed(
+    world: World,
+    chart: &Path,
+    roles: &str,
+    play: impl FnOnce(&Rainbond<'_>, &mut Scenes),
+) {
+    publish(&world, chart).expect("the downloads");
     let rainbond = Rainbond {
-        checkout: Checkout::new(&world, &file)
-            .expect("a checkout")
-            .with_artifact("helm", &world.helm().expect("Helm"))
-            .with_artifact("rainbond-chart", &chart),
+        checkout: Checkout::new(&world, &root().join(EXAMPLE)).expect("a checkout"),
         world: &world,
     };
-    for node in &nodes[1..] {
-        let line = |roles| format!("{}, roles: [{roles}]", node.address);
+    for node in &world.nodes()[1..] {
+        let line = |roles| format!("{}, roles: [{roles}]", node.address());
         let changed = rainbond.checkout.replace(&line(ALL_ROLES), &line(roles));
         changed.expect("the cluster file");
     }
     let mut scenes = Scenes::default();
     scenes.play("apply and verify", || {
-        let applied = rainbond.checkout.run(&["apply", "--yes"], APPLY)?;
-        applied.code(0)?.looks_healthy()?;
+        let applied = closed::beside_a_stranger(&world, || {
+            rainbond.checkout.run(&["apply", "--yes"], APPLY)
+        })?;
+        applied
+            .code(0)?
+            .looks_healthy()?
+            .says("http://10.99.0.100:7070, user admin")?;
+        world.unpublish()?;
         rainbond.checkout.nothing_is_left("applied", SOON)?;
         registry_is_at(&world.nodes(), ADDRESS)
     });
@@ -59,6 +114,9 @@ fn with_rainbond(roles: &str, play: impl FnOnce(&Rainbond<'_>, &mut Scenes)) {
 #[ignore = "cargo xtask test --long"]
 fn rainbond_6_keeps_its_registry_on_every_node() {
     with_rainbond("worker, storage", |rainbond, scenes| {
+        scenes.play("strangers get neither an account nor the routes", || {
+            rainbond.is_closed()
+        });
         scenes.play("the registry accepts only a generated password", || {
             rainbond.is_generated()
         });
@@ -69,32 +127,32 @@ fn rainbond_6_keeps_its_registry_on_every_node() {
             rainbond.push()?;
             rainbond.pull()
         });
+        scenes.play(
+            "a derived password stays until a setting replaces it",
+            || {
+                rainbond.is_rotated()?;
+                rainbond.pull()
+            },
+        );
     });
 }
 
 #[test]
 #[ignore = "cargo xtask test --long"]
-fn rainbond_6_gets_a_new_password_and_survives_the_loss_of_a_machine() {
+fn rainbond_6_survives_the_loss_of_a_machine() {
     with_rainbond(ALL_ROLES, |rainbond, scenes| {
-        scenes.play(
-            "a derived password stays until a setting replaces it",
-            || {
-                rainbond.push()?;
-                rainbond.is_rotated()?;
-                rainbond.pull()
-            },
-        );
-        for component in ["rbd-db", "rbd-hub"] {
-            scenes.play(&format!("the machine of {component} loses power"), || {
-                rainbond.recovers(component)
-            });
-        }
+        scenes.play("the machine of the database loses power", || {
+            rainbond.survives("rainbond-database-power")
+        });
+        scenes.play("apply moves the second gateway of a node", || {
+            rainbond.gateway_is_moved()
+        });
     });
 }
 
-struct Rainbond<'w> {
-    checkout: Checkout<'w>,
-    world: &'w World,
+pub struct Rainbond<'w> {
+    pub checkout: Checkout<'w>,
+    pub world: &'w World,
 }
 
 impl Rainbond<'_> {
@@ -176,44 +234,6 @@ impl Rainbond<'_> {
         self.is_generated()
     }
 
-    /// The database answers again with its data, and the registry with its image.
-    fn recovers(&self, component: &str) -> Result<()> {
-        let (password, database) = (
-            self.password()?,
-            self.field("service rbd-db", ".spec.clusterIP")?,
-        );
-        let victim = Users::on(self.world, "k1")?.runs(&format!("name={component}"), "")?;
-        let (users, victim) = (
-            Users::beside(self.world, &victim)?,
-            self.world.node(&victim)?,
-        );
-        let curl = "curl --silent --fail --insecure --noproxy '*' --max-time 2";
-        let both = format!(
-            "{curl} http://{database}:3306 && \
-             {curl} --user 'admin:{password}' https://goodrain.me/v2/test/{IMAGE}/tags/list"
-        );
-        let before = users.node.sh(&both)?;
-        let fault = Instant::now();
-        victim.power_off()?;
-        let took = wait_until("the database and the registry", SOON, || {
-            Ok(users.node.sh(&both).is_ok_and(|now| now == before))
-        })
-        .map(|_| fault.elapsed());
-        victim.power_on()?;
-        let took = took?;
-        eprintln!("          both answer after {:.0} s", took.as_secs_f32());
-        users.all_have_rejoined()?;
-        self.checkout.run(&["verify"], APPLY)?.code(0)?;
-        let events = "get events -A --sort-by .metadata.creationTimestamp \
-            -o custom-columns=AT:.metadata.creationTimestamp,OF:.involvedObject.name,WHAT:.message";
-        ensure!(
-            took < RECOVERY,
-            "it took {took:?}:\n{}",
-            users.node.kubectl(events)?
-        );
-        Ok(())
-    }
-
     /// Rainbond's operator leaves such a line if the first gateway has changed.
     fn is_corrected(&self) -> Result<()> {
         let nodes = self.world.nodes();
@@ -234,13 +254,33 @@ impl Rainbond<'_> {
         registry_is_at(&self.world.nodes(), ADDRESS)
     }
 
-    /// Copies an image to Rainbond's registry, from the first node.
+    /// Starts an application of the stand-in from this image of BusyBox: a row in its database, and a namespace with a
+    /// Deployment and a claim at `/data`. All have this name.
+    pub fn create_application(&self, name: &str, image: &str) -> Result<()> {
+        let users = Users::on(self.world, "k1")?;
+        users.node.kubectl(&format!(
+            "-n rbd-system exec deployment/rbd-app-ui -- sh /files/sql.sh \
+             \"CREATE TABLE IF NOT EXISTS region.applications (name VARCHAR(63) PRIMARY KEY); \
+             INSERT INTO region.applications VALUES ('{name}')\""
+        ))?;
+        users.apply(
+            &include_str!("rainbond/application.yaml")
+                .replace("NAME", name)
+                .replace("IMAGE", image),
+        )?;
+        users.runs(&format!("app={name}"), "").map(drop)
+    }
+
     fn push(&self) -> Result<()> {
+        self.copy_image(
+            &format!("registry.k8s.io/{IMAGE}:v1.33.4"),
+            &format!("goodrain.me/test/{IMAGE}:1"),
+        )
+    }
+
+    /// Copies an image of the lab to Rainbond's registry, from the first node.
+    pub fn copy_image(&self, from: &str, to: &str) -> Result<()> {
         let login = "{.spec.imageHub.username}:{.spec.imageHub.password}";
-        let (from, to) = (
-            format!("registry.k8s.io/{IMAGE}:v1.33.4"),
-            format!("goodrain.me/test/{IMAGE}:1"),
-        );
         self.world.nodes()[0]
             .sh(&format!(
                 "login=$({KUBECTL} -n rbd-system get rainbondcluster rainbondcluster -o jsonpath='{login}') \

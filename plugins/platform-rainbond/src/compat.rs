@@ -87,10 +87,6 @@ pub fn values(cluster: &Cluster<Config>) -> Option<FileSpec> {
     if config.storage_class.is_none() {
         own["replicas"] = json!(layout::all(cluster).len().min(2));
     }
-    Some(values::file_of(
-        cluster,
-        &own,
-        true,
-        Some(&password(cluster)),
-    ))
+    let values = values::of(cluster, &own, true);
+    Some(values::file_of(&values, Some(&password(cluster))))
 }

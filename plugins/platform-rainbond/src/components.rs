@@ -3,36 +3,62 @@
 use crate::config::Config;
 use crate::layout::{self, Kubernetes};
 use crate::requirements::PORTS;
-use crate::{release, storage};
+use crate::{release, storage, values};
 use arcus_kubernetes::pods::{self, Pod};
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 
 /// Time in seconds until all components run. Their images have several GB.
-const READY_S: u32 = 3600;
+pub const READY_S: u32 = 3600;
 /// Time in seconds until a workload reports the state of its pods.
 const FOLLOWS_S: u32 = 20;
 /// Component that is not used with an external registry. It never gets ready then.
 const HUB: &str = "rbd-hub";
-const GATEWAY: &str = "rbd-gateway";
+pub const GATEWAY: &str = "rbd-gateway";
+pub const CONSOLE: &str = "rbd-app-ui";
+pub const DATABASE: &str = "rbd-db";
 const NAMESPACES: [&str; 2] = [release::NAMESPACE, storage::NAMESPACE];
 /// Deployments that steps of this plugin start. They are no components.
 const DEPLOYMENTS: [&str; 2] = ["rainbond-operator", storage::NAMESPACE];
 
-/// Waits until Rainbond runs.
-pub fn wait(kubernetes: Kubernetes<'_>, installed: &Planned, plan: &mut Plan) -> Planned {
+/// The requests of the goal `ready`.
+pub fn requests(kubernetes: Kubernetes<'_>) -> Vec<Request> {
     let leader = kubernetes.leader;
     let pods = |namespace| probe::query("pods-of", [kubernetes.kubeconfig, namespace]).on(leader);
     let mut requests = vec![kubernetes.query("components").on(leader)];
     requests.extend(NAMESPACES.map(pods));
+    requests
+}
+
+/// Waits until Rainbond runs.
+pub fn wait(kubernetes: Kubernetes<'_>, before: &[Planned], plan: &mut Plan) -> Planned {
+    let expect = "all components of Rainbond run";
     plan.wait(
         "ready",
-        leader,
-        requests,
-        "all components of Rainbond run",
+        kubernetes.leader,
+        requests(kubernetes),
+        expect,
         READY_S,
     )
-    .after([installed])
+    .after(before)
+}
+
+/// Evaluates `started`.
+pub fn has_started(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let listed = case.get::<Output>(0)?;
+    let all = objects(listed);
+    match pair(&all, CONSOLE) {
+        Some((wanted, found))
+            if found.image == wanted.image && found.is_current && found.ready > 0 =>
+        {
+            met()
+        }
+        _ if lacks_console(listed) => met(),
+        _ => unmet(format!(
+            "waiting for {CONSOLE}; see `kubectl -n {} get pods`",
+            release::NAMESPACE
+        )),
+    }
 }
 
 /// Evaluates `ready`. The requests are the components, then the pods of each namespace.
@@ -42,14 +68,51 @@ pub fn are_ready(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         own.retain(|pod| pod.name.starts_with(deployment));
         pods::are_ready(&own)?;
     }
-    match waiting(cluster, case.get::<Output>(0)?) {
+    let listed = case.get::<Output>(0)?;
+    match waiting(cluster, listed) {
         (0, _) => unmet("Rainbond has no components yet"),
-        (_, waiting) if waiting.is_empty() => gateways_run(cluster, case.get::<Output>(1)?),
+        (_, waiting) if waiting.is_empty() => {
+            gateways_run(cluster, case.get::<Output>(1)?)?;
+            operator_has_acted(cluster, &objects(listed))
+        }
         (_, waiting) => unmet(format!("waiting for {}", waiting.join(", "))),
     }
 }
 
 /// Until Rainbond's operator has read new settings, the workloads look ready with the old ones.
+fn operator_has_acted(cluster: &Cluster<Config>, all: &[Object]) -> GoalResult {
+    let has_address = !cluster.config.existing || cluster.offers.gateway.is_some();
+    for wanted in all.iter().filter(|it| it.is_component) {
+        let Some((_, found)) = pair(all, &wanted.name) else {
+            continue;
+        };
+        let is_placed = !wanted.placement.is_empty();
+        let mut lags = is_placed && wanted.is_spread && !found.is_spread;
+        if wanted.name == CONSOLE {
+            let is_own = !wanted
+                .variables
+                .iter()
+                .any(|name| name == "REGION_TCP_DOMAIN");
+            lags |= has_address
+                && is_own
+                && !["", layout::address(cluster)].contains(&found.address.as_str());
+            // The operator sets this variable twice until its first restart, which then restarts the console.
+            let ids = found
+                .variables
+                .iter()
+                .filter(|name| *name == "ENTERPRISE_ID");
+            lags |= is_placed && (found.wanted < wanted.wanted || ids.count() > 1);
+        }
+        if lags {
+            return unmet(format!(
+                "Rainbond's operator has not updated {} yet",
+                wanted.name
+            ));
+        }
+    }
+    met()
+}
+
 fn gateways_run(cluster: &Cluster<Config>, pods: &Output) -> GoalResult {
     let mut pods = pods::current(pods)?;
     pods.retain(|pod| pod.name.starts_with(GATEWAY) && pod.is_ready);
@@ -62,56 +125,114 @@ fn gateways_run(cluster: &Cluster<Config>, pods: &Output) -> GoalResult {
 }
 
 /// A line of the query `components`: a component, or a Deployment, StatefulSet or DaemonSet.
-struct Object {
-    is_component: bool,
-    name: String,
-    /// All wanted copies are ready.
-    runs: bool,
+pub struct Object {
+    pub is_component: bool,
+    pub name: String,
+    /// Numbers of copies.
+    ready: usize,
+    pub wanted: usize,
     /// No copy has older settings.
     is_current: bool,
+    /// The id of the rules that Arcus has applied.
+    pub placement: String,
+    pub priority: String,
+    /// It has a rule that keeps its copies apart.
+    is_spread: bool,
+    pub image: String,
+    /// Names of its variables, and the address of the gateways in one of them.
+    variables: Vec<String>,
+    address: String,
 }
 
 impl Object {
     fn parse(line: &str) -> Option<Self> {
         let fields: Vec<&str> = line.split('|').collect();
-        let [
-            kind,
-            name,
-            ready,
-            wanted,
-            updated,
-            all,
-            generation,
-            observed,
-        ] = fields[..]
-        else {
-            return None;
-        };
+        let (
+            [
+                kind,
+                name,
+                ready,
+                wanted,
+                updated,
+                all,
+                generation,
+                observed,
+            ],
+            more,
+        ) = fields.split_first_chunk()?;
         // Kubernetes omits a count of 0.
-        let count = |text: &str| text.parse::<u64>().unwrap_or_default();
+        let count = |text: &str| text.parse::<usize>().unwrap_or_default();
+        let more = |place: usize| more.get(place).copied().unwrap_or_default().to_owned();
+        // The database gets new settings only with its next pod.
+        let is_updated = count(updated) >= count(wanted).max(count(all)) || *name == DATABASE;
         Some(Object {
-            is_component: kind == "RbdComponent",
-            name: name.to_owned(),
-            runs: count(ready) >= count(wanted).max(1),
-            is_current: count(observed) >= count(generation)
-                && count(updated) >= count(wanted).max(count(all)),
+            is_component: *kind == "RbdComponent",
+            name: (*name).to_owned(),
+            ready: count(ready),
+            wanted: count(wanted),
+            is_current: count(observed) >= count(generation) && is_updated,
+            placement: more(0),
+            priority: more(1),
+            is_spread: !more(2).is_empty(),
+            image: more(3),
+            variables: more(4).split_whitespace().map(str::to_owned).collect(),
+            address: more(5),
         })
     }
+
+    /// All wanted copies are ready.
+    fn runs(&self) -> bool {
+        self.ready >= self.wanted.max(1)
+    }
+}
+
+/// All lines of the query `components`.
+pub fn objects(output: &Output) -> Vec<Object> {
+    output.text().lines().filter_map(Object::parse).collect()
+}
+
+/// The component of this name.
+pub fn component(output: &Output, name: &str) -> Option<Object> {
+    objects(output)
+        .into_iter()
+        .find(|it| it.is_component && it.name == name)
+}
+
+/// A component and its workload.
+fn pair<'a>(all: &'a [Object], name: &str) -> Option<(&'a Object, &'a Object)> {
+    let find = |is_component| {
+        all.iter()
+            .find(|it| it.is_component == is_component && it.name == name)
+    };
+    find(true).zip(find(false))
+}
+
+/// Rainbond is installed without its console: a value of the chart switches it off.
+pub fn lacks_console(output: &Output) -> bool {
+    component(output, GATEWAY).is_some() && component(output, CONSOLE).is_none()
+}
+
+/// The console has variables that neither the chart nor Arcus has set. `Some(true)`: they leave its reports on.
+pub fn other_variables(output: &Output) -> Option<bool> {
+    let names = component(output, CONSOLE)?.variables;
+    let own = values::NO_REPORTS.map(|(name, _)| name);
+    let is_other = |name: &String| name != "DB_TYPE" && !own.contains(&name.as_str());
+    let reports = own.iter().any(|own| !names.iter().any(|name| name == own));
+    names.iter().any(is_other).then_some(reports)
 }
 
 /// The number of components, and the names of those that are not ready.
 ///
 /// Rainbond's operator stops counting once a component is ready, so the workload of the same name decides.
 fn waiting(cluster: &Cluster<Config>, output: &Output) -> (usize, Vec<String>) {
-    let text = output.text();
-    let objects = text.lines().filter_map(Object::parse);
+    let objects = objects(output).into_iter();
     let (components, workloads): (Vec<_>, Vec<_>) = objects.partition(|one| one.is_component);
     let is_ready =
         |component: &Object| match workloads.iter().find(|one| one.name == component.name) {
             _ if component.name == HUB && cluster.config.registry.is_some() => true,
-            Some(workload) => workload.runs && workload.is_current,
+            Some(workload) => workload.runs() && workload.is_current,
             // Workloads of other components can have other names.
-            None => !component.name.starts_with("rbd-") && component.runs,
+            None => !component.name.starts_with("rbd-") && component.runs(),
         };
     let waiting = components.iter().filter(|one| !is_ready(one));
     (

@@ -4,7 +4,7 @@
 #[derive(Debug, serde::Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Config {
-    /// Always 6. The schema refuses others, with the name of the plugin for version 5.
+    /// `6`, or the version of the chart. The schema refuses others, with the name of the plugin for version 5.
     pub version: Option<String>,
     /// Others have installed Rainbond. Arcus changes only its address and nodes.
     #[serde(default)]
@@ -15,6 +15,8 @@ pub struct Config {
     pub registry: Option<Registry>,
     /// None: generated, unless the nodes have the derived one.
     pub hub_password: Option<HubPassword>,
+    #[serde(default)]
+    pub admin: Admin,
     /// None: no, but a running operator is not restarted for it.
     pub vendor_reports: Option<bool>,
     /// Where Rainbond's own images come from.
@@ -24,6 +26,8 @@ pub struct Config {
     pub storage_class: Option<String>,
     #[serde(default = "default_shared_directory")]
     pub shared_directory: String,
+    #[serde(default = "default_drill_image")]
+    pub drill_image: String,
 }
 
 impl Config {
@@ -46,6 +50,32 @@ pub enum HubPassword {
     Generated,
     /// It follows from the id of the cluster.
     Derived,
+}
+
+/// The administrator of the console.
+#[derive(Debug, serde::Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Admin {
+    pub user: String,
+    pub password: AdminPassword,
+}
+
+impl Default for Admin {
+    fn default() -> Self {
+        Admin {
+            user: "admin".into(),
+            password: AdminPassword::Generated,
+        }
+    }
+}
+
+/// Where the administrator's password comes from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum AdminPassword {
+    Generated,
+    /// It is the operator's secret `admin-password`.
+    Given,
 }
 
 /// An external MySQL.
@@ -73,6 +103,9 @@ fn default_images() -> String {
 }
 fn default_shared_directory() -> String {
     "/srv/shared".into()
+}
+fn default_drill_image() -> String {
+    "busybox".into()
 }
 fn default_port() -> u16 {
     3306

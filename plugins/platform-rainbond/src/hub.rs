@@ -53,6 +53,7 @@ pub fn wait(
     cluster: &Cluster<Config>,
     kubernetes: Kubernetes<'_>,
     fallback: Option<&str>,
+    folders: &[(&Node, Planned)],
     ready: &Planned,
     plan: &mut Plan,
 ) {
@@ -63,18 +64,14 @@ pub fn wait(
     let options = text!["header = \"Authorization: Basic ", login, "\"\n"];
     let options = file(paths::HUB_LOGIN).content(with_fallback(options, fallback));
     let leader = kubernetes.leader;
-    let mut before = Vec::new();
+    let mut before = vec![ready.clone()];
     // Nodes store the secrets that they use. So the password outlives the leader, whatever installs Kubernetes.
-    for node in cluster.named(kubernetes.names) {
-        let folder = match node.name == leader.name {
-            true => ready.clone(),
-            false => plan.directory("folder", node, paths::FOLDER, 0o700),
-        };
+    for (node, folder) in folders {
         let written = plan.file("hub-login", node, options.clone().mode(0o600));
         before.push(
             written
                 .title("write the login of Rainbond's registry")
-                .after([&folder]),
+                .after([folder]),
         );
     }
     let request = probe::query("login", []).on(leader);

@@ -1,6 +1,7 @@
 //! What runs on which node. From the cluster file alone.
 
 use crate::config::Config;
+use crate::release::NAMESPACE;
 pub use arcus_kubernetes::layout::runs_pods;
 use arcus_kubernetes::layout::{CONTROL_PLANE, WORKER, by_name};
 use arcus_sdk::prelude::*;
@@ -16,6 +17,11 @@ pub fn all(cluster: &Cluster<Config>) -> Vec<&Node> {
 /// Where Rainbond's gateway runs, by name.
 pub fn gateways(cluster: &Cluster<Config>) -> Vec<&Node> {
     by_name(cluster.role(GATEWAY))
+}
+
+/// Where applications and most components run, by name.
+pub fn workers(cluster: &Cluster<Config>) -> Vec<&Node> {
+    by_name(cluster.role(WORKER))
 }
 
 /// Where applications are built, by name.
@@ -79,6 +85,18 @@ impl<'a> Kubernetes<'a> {
             "--filename",
             path,
         ]
+    }
+
+    /// A command of `kubectl` in Rainbond's namespace.
+    pub fn command(self, arguments: &[&'a str]) -> Vec<&'a str> {
+        let start = [
+            "kubectl",
+            "--kubeconfig",
+            self.kubeconfig,
+            "--namespace",
+            NAMESPACE,
+        ];
+        [&start, arguments].concat()
     }
 
     /// A query of the manifest that runs `kubectl` or Helm.

@@ -1,14 +1,21 @@
 //! Installs Rainbond 6 on Kubernetes with its Helm chart, and prepares the nodes for it.
 
+mod backup;
+mod capacity;
+mod chart;
 mod compat;
 mod components;
 mod config;
+mod console;
+mod drills;
 mod existing;
 mod helm;
 mod hub;
 mod layout;
 mod names;
 mod paths;
+mod placement;
+mod ports;
 mod release;
 mod requirements;
 mod storage;
@@ -31,7 +38,9 @@ impl Plugin for Rainbond {
         let nodes = layout::all(cluster);
         let mut batch = cluster.batch();
         let hosts = batch.each(nodes.iter().copied(), probe::file_change(paths::HOSTS));
+        let units = batch.each(nodes.iter().copied(), ports::ask());
         let observed = batch.one(kubernetes.leader, Observations::ask(cluster, kubernetes));
+        let charts = batch.each(cluster.named(kubernetes.names), chart::ask(cluster));
         let derived = batch.each(compat::searched(cluster), compat::search(cluster));
         let mut got = batch.send();
         let fallback = compat::fallback(cluster, &got.take(derived), plan);
@@ -39,6 +48,9 @@ impl Plugin for Rainbond {
 
         let config = &cluster.config;
         let has_volumes = config.has_volumes();
+        if has_volumes {
+            storage::refuse_folders(cluster, &nodes, plan);
+        }
         for node in nodes {
             if names::is_managed(cluster) {
                 names::plan(cluster, node, hosts.of(node), plan);
@@ -47,17 +59,28 @@ impl Plugin for Rainbond {
                 storage::prepare(cluster, node, plan);
             }
         }
+        backup::plan(cluster, kubernetes, plan);
         if !config.existing {
-            release::plan(cluster, kubernetes, &observed, fallback.as_deref(), plan);
+            let closed = ports::plan(cluster, &got.take(units), plan);
+            let mut answering = layout::gateways(cluster);
+            answering.retain(|node| hosts.of(node).known().is_some());
+            let gateways = (closed, answering.as_slice());
+            release::plan(
+                cluster,
+                kubernetes,
+                (&observed, &got.take(charts)),
+                fallback.as_deref(),
+                gateways,
+                plan,
+            );
         } else if let Some(pointed) = existing::plan(cluster, kubernetes, &observed, plan) {
-            components::wait(kubernetes, &pointed, plan);
+            components::wait(kubernetes, &[pointed], plan);
         }
         if config.database.is_none() {
             let message = "Rainbond's database runs in the cluster, without a copy: if its files are damaged, users, settings and applications of Rainbond are lost";
-            plan.warn(
-                problem("rainbond.database", message)
-                    .help("set `database` to a MySQL with backups, or save this one regularly"),
-            );
+            plan.warn(problem("rainbond.database", message).help(
+                "set `database` to a MySQL with copies; a section `backup` saves a dump of either",
+            ));
         }
         Ok(())
     }
@@ -71,6 +94,16 @@ impl Plugin for Rainbond {
             .on("recover", release::is_recovered)
             .on("install", release::is_installed)
             .on("point", existing::is_pointed)
+            .on("started", components::has_started)
+            .on("place", placement::is_placed)
+            .on("prioritise", placement::has_priority)
+            .on("spread", placement::is_spread)
+            .on("move-gateway", placement::has_moved)
+            .on("admin", console::has_admin)
+            .on("test-login", drills::is_prepared)
+            .on("test-registry", drills::is_prepared)
+            .on("answers", drills::all_answer)
+            .on("load-database", backup::is_loaded)
             .on("ready", components::are_ready)
             .on("login", hub::is_accepted)
     }
@@ -87,6 +120,18 @@ impl Plugin for Rainbond {
         verify::verify(cluster, checks)
     }
 
+    fn restore(
+        cluster: &Cluster<Config>,
+        request: &RestoreRequest,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        Ok(backup::restore(cluster, request, plan)?)
+    }
+
+    fn drills(cluster: &Cluster<Config>) -> Result<Vec<Drill>, Vec<Problem>> {
+        drills::drills(cluster)
+    }
+
     fn requirements(cluster: &Cluster<Config>) -> Result<RequirementSet, Vec<Problem>> {
         Ok(requirements::all(cluster))
     }
@@ -100,4 +145,4 @@ impl Plugin for Rainbond {
     }
 }
 
-arcus_sdk::export!(platform + requirements + downloads + firewall: Rainbond);
+arcus_sdk::export!(platform + requirements + downloads + firewall + drills + restore: Rainbond);

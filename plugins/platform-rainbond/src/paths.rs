@@ -14,6 +14,14 @@ pub const VALUES: &str = "/var/lib/arcus-rainbond/values.yaml";
 pub const HUB_LOGIN: &str = "/var/lib/arcus-rainbond/hub-login";
 /// Address and nodes of a Rainbond that others have installed, for `kubectl apply`.
 pub const EXISTING: &str = "/var/lib/arcus-rainbond/existing.yaml";
+/// Rules for the copies of components, and for the gateways, for `kubectl apply`.
+pub const PLACEMENT: &str = "/var/lib/arcus-rainbond/placement.yaml";
+pub const GATEWAYS: &str = "/var/lib/arcus-rainbond/gateways.yaml";
+/// Creates the console's administrator with this password. It leaves the first mark at its start, the second at its end.
+pub const CREATE_ADMIN: &str = "/var/lib/arcus-rainbond/create-admin";
+pub const ADMIN_PASSWORD: &str = "/var/lib/arcus-rainbond/admin-password";
+pub const ADMIN_PENDING: &str = "/var/lib/arcus-rainbond/admin-pending";
+pub const ADMIN_CREATED: &str = "/var/lib/arcus-rainbond/admin-created";
 /// The storage class and its provisioner, for `kubectl apply`.
 pub const STORAGE: &str = "/var/lib/arcus-rainbond/storage.yaml";
 /// A symbolic link to the volumes in the shared directory, on every node.

@@ -3,7 +3,11 @@
 use crate::config::Config;
 use crate::layout::{self, Kubernetes};
 use crate::requirements::PORTS;
-use crate::{compat, components, existing, helm, hub, paths, storage, values};
+use crate::{
+    backup, chart, compat, components, console, existing, helm, hub, paths, placement, storage,
+    values,
+};
+use arcus_kubernetes::layout::by_name;
 use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
 
@@ -14,9 +18,6 @@ const HELM_S: u32 = 900;
 /// What the leader knows.
 pub struct Observations {
     helm: Observed<Option<FileFact>>,
-    chart: Observed<Option<FileFact>>,
-    /// Compares the chart with the operator's. Empty: the operator gives none.
-    new_chart: Vec<Observed<FileMatch>>,
     /// Compares the settings with those of [`compat::values`]. Empty: there are none.
     old_values: Vec<Observed<FileMatch>>,
     job: Observed<Option<JobFact>>,
@@ -31,24 +32,29 @@ pub struct Observations {
     used_class: Observed<Output>,
     /// When the chart changed, in its first line.
     changed: Observed<Output>,
+    pub components: Observed<Output>,
+    /// Rainbond's own pods.
+    pub pods: Observed<Output>,
+    pub console: Observed<Output>,
+    /// The marks of [`paths::CREATE_ADMIN`].
+    admin_pending: Observed<Option<FileFact>>,
+    admin_created: Observed<Option<FileFact>>,
 }
 
 type Probes = (
-    (Ask<Option<FileFact>>, Ask<Option<FileFact>>),
-    (Vec<Ask<FileMatch>>, Vec<Ask<FileMatch>>),
+    Ask<Option<FileFact>>,
+    Vec<Ask<FileMatch>>,
     Ask<Option<JobFact>>,
     (Ask<Output>, Ask<Output>, Ask<Output>, Ask<Output>),
     (Ask<Output>, Ask<Output>),
+    (
+        (Ask<Output>, Ask<Output>, Ask<Output>),
+        (Ask<Option<FileFact>>, Ask<Option<FileFact>>),
+    ),
 );
 
-/// Name of the chart in the manifest.
-const CHART: &str = "rainbond-chart";
 /// Name of Helm in the manifest.
 const HELM: &str = "helm";
-
-fn chart() -> FileSpec {
-    file(paths::CHART).artifact(CHART)
-}
 
 /// The operator gives artifacts for an installation or an upgrade. At other times, the node has them.
 fn is_given(cluster: &Cluster<Config>, name: &str) -> bool {
@@ -57,14 +63,10 @@ fn is_given(cluster: &Cluster<Config>, name: &str) -> bool {
 
 impl Observations {
     pub fn ask(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>) -> Probes {
-        let new_chart = is_given(cluster, CHART).then(|| probe::file_is(chart()));
         let old_values = compat::values(cluster).filter(|_| !cluster.config.existing);
         (
-            (probe::file(paths::HELM), probe::file(paths::CHART)),
-            (
-                new_chart.into_iter().collect(),
-                old_values.into_iter().map(probe::file_is).collect(),
-            ),
+            probe::file(paths::HELM),
+            old_values.into_iter().map(probe::file_is).collect(),
             probe::job(format!("install:{}", kubernetes.leader.name)),
             (
                 kubernetes.query("releases"),
@@ -73,21 +75,31 @@ impl Observations {
                 kubernetes.query("class"),
             ),
             (kubernetes.query("used-class"), probe::query("changed", [])),
+            (
+                (
+                    kubernetes.query("components"),
+                    probe::query("pods-of", [kubernetes.kubeconfig, NAMESPACE]),
+                    kubernetes.query("console"),
+                ),
+                (
+                    probe::file(paths::ADMIN_PENDING),
+                    probe::file(paths::ADMIN_CREATED),
+                ),
+            ),
         )
     }
 
     pub fn of(answers: <Probes as arcus_sdk::Probes>::Answers) -> Self {
         let (
-            (helm, chart),
-            (new_chart, old_values),
+            helm,
+            old_values,
             job,
             (releases, settings, operator, class),
             (used_class, changed),
+            ((components, pods, console), (admin_pending, admin_created)),
         ) = answers;
         Observations {
             helm,
-            chart,
-            new_chart,
             old_values,
             job,
             releases,
@@ -96,6 +108,19 @@ impl Observations {
             class,
             used_class,
             changed,
+            components,
+            pods,
+            console,
+            admin_pending,
+            admin_created,
+        }
+    }
+
+    /// Arcus must create the console's administrator, or may have to.
+    fn lacks_admin(&self) -> bool {
+        match console::State::known(&self.console) {
+            Some(state) => !state.has_user || self.admin_pending.is_known_and(Option::is_some),
+            None => !self.admin_created.is_known_and(Option::is_some),
         }
     }
 
@@ -105,8 +130,8 @@ impl Observations {
         self.releases.is_known_and(is_missing)
     }
 
-    /// Rainbond is installed, and Helm has not run with this chart yet.
-    fn is_upgrade(&self) -> bool {
+    /// Rainbond is installed, and Helm has not run with this chart yet. `is_new`: it is not on the node yet.
+    fn is_upgrade(&self, is_new: bool) -> bool {
         let changed = self
             .changed
             .known()
@@ -116,9 +141,7 @@ impl Observations {
                 .zip(changed)
                 .is_some_and(|(job, changed)| changed <= job.started_s)
         };
-        let is_new =
-            self.new_chart.contains(&Known(FileMatch::Differs)) || !self.job.is_known_and(is_used);
-        is_new
+        (is_new || !self.job.is_known_and(is_used))
             && self
                 .releases
                 .is_known_and(|output| status(output).is_some())
@@ -132,21 +155,20 @@ impl Observations {
         self.releases.is_known_and(is_pending) && !self.job.is_known_and(is_running)
     }
 
-    /// The operator restarts all gateways at the same time if their nodes or images change.
+    /// The operator restarts all gateways at the same time if their nodes or the repository of their images change.
     fn restarts_gateways(&self, cluster: &Cluster<Config>) -> bool {
         let names = layout::names(&layout::gateways(cluster));
         let wanted = format!("{}|{names}|", cluster.config.images);
-        let is_upgraded = self.new_chart.contains(&Known(FileMatch::Differs));
         let differs = |output: &Output| {
             let found = output.text();
-            !found.trim().is_empty() && (!found.starts_with(&wanted) || is_upgraded)
+            !found.trim().is_empty() && !found.starts_with(&wanted)
         };
         self.settings.is_known_and(differs)
     }
 }
 
 /// The status of the last release, from the query `releases`: lines with a number and a status.
-fn status(output: &Output) -> Option<String> {
+pub fn status(output: &Output) -> Option<String> {
     let text = output.text();
     let releases = text.lines().filter_map(|line| {
         let (number, status) = line.split_once(' ')?;
@@ -155,21 +177,65 @@ fn status(output: &Output) -> Option<String> {
     releases.max().map(|(_, status)| status)
 }
 
-/// Adds the steps until Rainbond runs. `fallback`: the password that its own registry already has.
+/// Adds the steps until Rainbond runs. `fallback`: the password that its own registry already has. `closed`: the steps
+/// that close the ports of the gateways. `answering`: the gateways that answer.
+///
+/// Other modules get `folders`: the step that creates Arcus's folder on each control plane, first on the leader.
 pub fn plan(
     cluster: &Cluster<Config>,
     kubernetes: Kubernetes<'_>,
-    observed: &Observations,
+    (observed, charts): (&Observations, &chart::Charts),
     fallback: Option<&str>,
+    (closed, answering): (Vec<Planned>, &[&Node]),
     plan: &mut Plan,
 ) {
+    let mut folders = Vec::new();
+    for node in by_name(cluster.named(kubernetes.names)) {
+        folders.push((node, plan.directory("folder", node, paths::FOLDER, 0o700)));
+    }
     let is_old = observed.old_values.contains(&Known(FileMatch::Same));
     let old = compat::values(cluster).filter(|_| is_old);
-    let values = old.unwrap_or_else(|| values::file(cluster, fallback));
-    let installed = install(cluster, kubernetes, observed, values, plan);
-    let ready = components::wait(kubernetes, &installed, plan);
+    let variables = observed
+        .components
+        .known()
+        .and_then(components::other_variables);
+    if variables == Some(true) && cluster.config.vendor_reports != Some(true) {
+        let message = "Rainbond's console sends reports to its vendor, because Arcus keeps the variables that others have given it";
+        let [first, second] = values::NO_REPORTS.map(|(name, value)| format!("{name}={value}"));
+        let help = format!(
+            "add {first} and {second} to `Component.rbd_app_ui.env` with Helm, or write `vendor-reports: true`"
+        );
+        plan.warn(problem("rainbond.reports", message).help(help));
+    }
+    let values = old.unwrap_or_else(|| values::file(cluster, fallback, variables.is_some()));
+    let chart = chart::plan(cluster, kubernetes, charts, &folders, plan);
+    let (installed, helm) = install(
+        cluster,
+        kubernetes,
+        observed,
+        (chart, values),
+        (&folders[0].1, closed),
+        plan,
+    );
+    let mut last = vec![installed.clone()];
+    last.extend(placement::move_gateway(
+        kubernetes, observed, answering, plan,
+    ));
+    if !is_old {
+        last.extend(placement::plan(
+            cluster,
+            kubernetes,
+            observed,
+            (&installed, helm),
+            plan,
+        ));
+    }
+    let ready = components::wait(kubernetes, &last, plan);
     if cluster.config.has_hub() && !is_old {
-        hub::wait(cluster, kubernetes, fallback, &ready, plan);
+        hub::wait(cluster, kubernetes, fallback, &folders, &ready, plan);
+    }
+    if observed.lacks_admin() {
+        console::plan(cluster, kubernetes, &folders, &ready, plan);
     }
 }
 
@@ -190,14 +256,15 @@ fn refuse_programs_on_ports(cluster: &Cluster<Config>, plan: &mut Plan) {
     }
 }
 
-/// Adds the steps that install the chart with these settings, and returns the last one.
+/// Adds the steps that install the chart with these settings, and returns the last one with the requests of its goal.
 fn install(
     cluster: &Cluster<Config>,
     kubernetes: Kubernetes<'_>,
     observed: &Observations,
-    values: FileSpec,
+    (chart, values): (chart::Copied, FileSpec),
+    (folder, mut before): (&Planned, Vec<Planned>),
     plan: &mut Plan,
-) -> Planned {
+) -> (Planned, Vec<Request>) {
     let leader = kubernetes.leader;
     if observed.operator.is_known_and(existing::is_of_others) {
         let message = "others have installed Rainbond on this Kubernetes";
@@ -216,34 +283,30 @@ fn install(
         refuse_programs_on_ports(cluster, plan);
     }
     storage::refuse_other_class(cluster, kubernetes, &observed.used_class, plan);
-    let folder = plan.directory("folder", leader, paths::FOLDER, 0o700);
-    let mut before = Vec::new();
+    backup::list_files(leader, folder, plan);
     if cluster.config.has_volumes() {
         let class = &observed.class;
-        before.push(storage::plan(cluster, kubernetes, class, &folder, plan));
+        before.push(storage::plan(cluster, kubernetes, class, folder, plan));
     }
     let mut compared = vec![probe::file_is(values.clone()).on(leader)];
     let copied =
         (is_given(cluster, HELM) || !observed.helm.is_known_and(Option::is_some)).then(|| {
             let program = file(paths::HELM).artifact(HELM).mode(0o755);
             let copied = plan.file("helm", leader, program).timeout_s(600);
-            copied.title("copy Helm to the node").after([&folder])
+            copied.title("copy Helm to the node").after([folder])
         });
     before.push(helm::check(leader, copied.as_ref(), plan));
     before.extend(copied);
-    if is_given(cluster, CHART) || !observed.chart.is_known_and(Option::is_some) {
-        compared.push(probe::file_is(chart()).on(leader));
-        let copied = plan.file("chart", leader, chart());
-        before.push(copied.title("copy the chart to the node").after([&folder]));
-    }
+    before.extend(chart.step);
+    compared.extend(chart.compared.clone());
     let written = plan
         .file("values", leader, values)
         .title("write the settings of Rainbond")
-        .after([&folder]);
+        .after([folder]);
     before.push(written);
-    if observed.is_upgrade() {
-        let is_copied = is_given(cluster, CHART).then(|| probe::file_is(chart()).on(leader));
-        before.push(helm::define(kubernetes, is_copied, &before, plan));
+    let is_upgrade = observed.is_upgrade(chart.is_new);
+    if is_upgrade {
+        before.push(helm::define(kubernetes, chart.compared, &before, plan));
     }
     if observed.is_interrupted() {
         before.push(recover(kubernetes, plan));
@@ -272,19 +335,33 @@ fn install(
         probe::query("changed", []).on(leader),
     ];
     requests.extend(compared);
-    let installed = plan
-        .job("install", leader, argv)
-        .until(requests, "Helm has installed the chart", 30)
+    let mut restarts = observed.restarts_gateways(cluster);
+    let installed = if is_upgrade && chart.is_new && !restarts {
+        let message = "if the new chart has other images for the gateways, all of them restart at the same time";
+        let help = "add `--accept outage` to allow this; otherwise, `arcus apply` then stops before the upgrade";
+        plan.warn(problem("rainbond.new-chart", message).help(help));
+        plan.deferred("install", leader, "the node has the chart", &["job"])
+    } else {
+        // Without a chart, the leader is new. It gets the chart that Rainbond already has.
+        let has_chart = observed.changed.is_known_and(OutputText::is_ok);
+        restarts = restarts
+            || is_upgrade
+                && has_chart
+                && chart::changes_gateway(cluster, leader, &observed.components);
+        let job = plan.job("install", leader, argv);
+        job.until(requests.clone(), "Helm has installed the chart", 30)
+            .timeout_s(HELM_S)
+    };
+    let installed = installed
         .title("install Rainbond with Helm")
-        .timeout_s(HELM_S)
         .after(&before)
         .needs(milestone::KUBERNETES_JOINED, [leader])
         // Rainbond's gateway must run on each of them before Arcus continues, and they may join through this control plane.
         .needs(milestone::KUBERNETES_JOINED, layout::gateways(cluster))
         .provides(milestone::PLATFORM_INITIALISED);
-    match observed.restarts_gateways(cluster) {
-        true => installed.disrupts(Disruption::Outage),
-        false => installed,
+    match restarts {
+        true => (installed.disrupts(Disruption::Outage), requests),
+        false => (installed, requests),
     }
 }
 
@@ -322,6 +399,11 @@ pub fn is_recovered(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 ///
 /// A replaced node has no job, so Helm runs once more there.
 pub fn is_installed(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    has_run(case, case.len())
+}
+
+/// As [`is_installed`], with this number of first requests.
+pub fn has_run(case: &Case<'_>, count: usize) -> GoalResult {
     let Some(job) = case.get::<Option<JobFact>>(0)? else {
         return unmet("Helm has not run yet");
     };
@@ -341,7 +423,7 @@ pub fn is_installed(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         .lines()
         .filter_map(|line| line.trim().parse::<u64>().ok());
     let mut is_changed = times.any(|time| time > job.started_s);
-    for place in 3..case.len() {
+    for place in 3..count {
         is_changed |= *case.get::<FileMatch>(place)? != FileMatch::Same;
     }
     match is_changed {
@@ -376,11 +458,16 @@ pub fn downloads(config: &Config) -> DownloadSet {
         return DownloadSet::default();
     }
     let list = format!(
-        "artifact:{HELM} template rainbond artifact:{CHART} --set-string Cluster.rainbondImageRepository={}",
+        "artifact:{HELM} template rainbond artifact:{} --set-string Cluster.rainbondImageRepository={}",
+        chart::ARTIFACT,
         config.images
     );
     DownloadSet {
-        images: crate::storage::images(&config.images).into(),
+        images: [
+            &storage::images(&config.images)[..],
+            std::slice::from_ref(&config.drill_image),
+        ]
+        .concat(),
         image_lists: vec![list.split(' ').map(str::to_owned).collect()],
         ..DownloadSet::default()
     }

@@ -7,8 +7,15 @@ use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
 
+/// Variables that end the console's reports to the vendor. The second has no switch, so its address leads nowhere.
+pub const NO_REPORTS: [(&str, &str); 2] = [
+    ("RAINBOND_TELEMETRY_DISABLED", "true"),
+    ("FIRST_DEPLOY_REPORT_URL", "http://127.0.0.1:1/"),
+];
+
 /// The file with these settings. `fallback`: the password that Rainbond's own registry already has.
-pub fn file(cluster: &Cluster<Config>, fallback: Option<&str>) -> FileSpec {
+/// `keeps_variables`: the console has variables of others, which a list in this file would replace.
+pub fn file(cluster: &Cluster<Config>, fallback: Option<&str>, keeps_variables: bool) -> FileSpec {
     // The operator reads `RBD_HUB_PASSWORD` only once. This also changes the password of a registry that runs.
     let hub = json!({
         "enable": true,
@@ -18,7 +25,13 @@ pub fn file(cluster: &Cluster<Config>, fallback: Option<&str>) -> FileSpec {
         "password": hub::password(cluster),
     });
     let reports = cluster.config.vendor_reports == Some(true);
-    file_of(cluster, &own(cluster, hub), reports, fallback)
+    let mut values = of(cluster, &own(cluster, hub), reports);
+    if !keeps_variables {
+        let variables = NO_REPORTS.iter().filter(|_| !reports);
+        let variables = variables.map(|(name, value)| json!({ "name": name, "value": value }));
+        values["Component"]["rbd_app_ui"]["env"] = variables.collect();
+    }
+    file_of(&values, fallback)
 }
 
 /// The nodes of the gateway, as Rainbond's settings have them.
@@ -56,13 +69,8 @@ pub fn own(cluster: &Cluster<Config>, hub: Value) -> Value {
     own
 }
 
-/// The file with these values below `Cluster`, and with those of the operator. `reports`: it may send reports.
-pub fn file_of(
-    cluster: &Cluster<Config>,
-    own: &Value,
-    reports: bool,
-    fallback: Option<&str>,
-) -> FileSpec {
+/// These values below `Cluster`, and those of the operator. `reports`: it may send reports.
+pub fn of(cluster: &Cluster<Config>, own: &Value, reports: bool) -> Value {
     let config = &cluster.config;
     // The operator updates all components only when it starts. So it must restart after each change.
     let id = cluster.stable_uuid(&yaml::document(own));
@@ -79,14 +87,17 @@ pub fn file_of(
     if !reports {
         environment.push(json!({ "name": "DISABLE_LOG", "value": "true" }));
     }
-    let pieces = yaml::pieces(&json!({ "Cluster": own, "operator": { "env": environment } }));
-    let content = hub::with_fallback(pieces, fallback);
+    json!({ "Cluster": own, "operator": { "env": environment } })
+}
+
+pub fn file_of(values: &Value, fallback: Option<&str>) -> FileSpec {
+    let content = hub::with_fallback(yaml::pieces(values), fallback);
     arcus_sdk::file(paths::VALUES).content(content).mode(0o600)
 }
 
 /// Copies of the components that can have several. The registry's copies need the same volume on two nodes.
-/// The operator expects this number of gateways too, but starts only one on each gateway node.
-fn replicas(cluster: &Cluster<Config>) -> usize {
+/// The operator starts as many gateways as there are gateway nodes, whatever this number is.
+pub fn replicas(cluster: &Cluster<Config>) -> usize {
     match cluster.config.storage_class {
         None => layout::gateways(cluster).len().min(2),
         Some(_) => 1,

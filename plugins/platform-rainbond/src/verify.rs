@@ -3,8 +3,11 @@
 use crate::config::Config;
 use crate::layout::{self, Kubernetes};
 use crate::requirements::PORTS;
-use crate::{compat, components, names, paths, release, storage};
+use crate::{
+    capacity, compat, components, console, names, paths, placement, ports, release, storage,
+};
 use arcus_kubernetes::api;
+use arcus_kubernetes::pods::{self, Pod};
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 
@@ -43,17 +46,57 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         ),
     );
     let first = if is_existing { "settings" } else { "releases" };
-    let queries = [first, "components", "pods", "class", "classes"];
+    let queries = [
+        first,
+        "components",
+        "pods",
+        "class",
+        "classes",
+        "allocatable",
+        "console",
+    ];
     let queries = queries.map(|id| kubernetes.query(id)).to_vec();
     let answers = batch.each(cluster.named(kubernetes.names), queries);
+    let created = batch.each(
+        cluster.named(kubernetes.names),
+        probe::file(paths::ADMIN_CREATED),
+    );
+    let units = batch.each(
+        layout::gateways(cluster)
+            .into_iter()
+            .filter(|_| !is_existing),
+        ports::ask(),
+    );
+    let mut tried = Vec::new();
+    for node in &nodes {
+        if let Some((gateway, tries)) = ports::tries(cluster, node) {
+            tried.push((gateway, batch.one(node, tries)));
+        }
+    }
     let mut got = batch.send();
+    for (gateway, answers) in tried {
+        if let Some(finding) = ports::finding(cluster, &got.take(answers)) {
+            checks.on(gateway, "private-ports").is(finding);
+        }
+    }
+    let (created, units) = (got.take(created), got.take(units));
+    let creator = created
+        .iter()
+        .find(|(_, mark)| mark.is_known_and(Option::is_some));
+    let address = console::address(cluster, creator.map(|(node, _)| node));
     let (registry, links) = (got.take(registry), got.take(links));
     let (registries, hosts) = (got.take(registries), got.take(hosts));
     let (gateways, answers) = (got.take(gateways), got.take(answers));
     let derived = got.take(derived);
 
     let listed = answers.iter().filter_map(|(_, all)| all.get(2)?.known());
-    let starts = listed.filter_map(components::starts).max();
+    let listed: Vec<&Output> = listed.filter(|output| output.is_ok()).collect();
+    let starts = listed.iter().copied().filter_map(components::starts).max();
+    let all_pods = listed
+        .first()
+        .map(|output| pods::all(output))
+        .unwrap_or_default();
+    let doubled = placement::doubled(&all_pods);
     for node in &nodes {
         if let Some((hosts, answer)) = registry.get(&node.name) {
             if names::is_managed(cluster) {
@@ -71,6 +114,10 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
                 .on(node, "hub-password")
                 .evaluate(files, compat::finding);
         }
+        if let Some(unit) = units.get(&node.name) {
+            let check = checks.on(node, "port-rules");
+            check.evaluate(unit, |unit| ports::unit_finding(unit.as_ref()));
+        }
         if let Some(link) = links.get(&node.name) {
             let check = checks.on(node, "volumes");
             check.evaluate(link, |link| volumes(cluster, link));
@@ -78,31 +125,35 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         if let Some((answer, proxy, sockets)) = gateways.get(&node.name) {
             let check = checks.on(node, "gateway");
             match proxy {
-                Known(proxy) => check.evaluate(answer, |answer| {
-                    gateway(answer, proxy, sockets).pending_for(starts)
+                Known(proxy) => check.evaluate(answer, |answer| match &doubled {
+                    Some(pod) if answer.text().trim() != "200" => elsewhere(cluster, pod),
+                    _ => gateway(answer, proxy, sockets).pending_for(starts),
                 }),
                 Unknown(problem) => check.unanswered(problem),
             }
         }
     }
-    check_cluster(cluster, &answers, &hosts, checks);
+    check_cluster(cluster, &answers, &hosts, address, checks);
+    storage::verify_deleted(cluster, kubernetes, checks);
     Ok(())
 }
 
 /// Checks what every node with `kubectl` can tell. `answers`: releases, or the settings of a Rainbond that others have
-/// installed; components, pods, Arcus's storage class, and the names of all classes. `hosts`: see [`check_names`].
+/// installed; components, pods, Arcus's storage class, the names of all classes, the sizes of nodes, and the console.
+/// `hosts`: see [`check_names`]. `address`: where users log in.
 fn check_cluster(
     cluster: &Cluster<Config>,
     answers: &PerNode<Vec<Observed<Output>>>,
     hosts: &PerNode<Observed<Option<FileFact>>>,
+    address: Finding,
     checks: &mut Checks,
 ) {
     let is_ok = |answer: &Observed<Output>| answer.is_known_and(OutputText::is_ok);
     let mut nodes: Vec<&Vec<Observed<Output>>> =
         answers.iter().map(|(_, answers)| answers).collect();
-    // The first one that works.
-    nodes.sort_by_key(|answers| !answers.iter().all(is_ok));
-    let Some([first, running, pods, class, classes]) =
+    // The first one that works best.
+    nodes.sort_by_key(|answers| answers.iter().filter(|it| !is_ok(it)).count());
+    let Some([first, running, pods, class, classes, sizes, console]) =
         nodes.first().map(|answers| answers.as_slice())
     else {
         return;
@@ -131,6 +182,31 @@ fn check_cluster(
     check("storage-class", class, &|output| {
         storage_class(cluster, output, classes)
     });
+    let workers = layout::workers(cluster);
+    if let Some(listed) = pods
+        .known()
+        .filter(|listed| listed.is_ok() && workers.len() > 1)
+    {
+        check("copies", pods, &placement::finding);
+        check("capacity", sizes, &|sizes| {
+            capacity::finding(&workers, listed, sizes)
+        });
+    }
+    if running.is_known_and(components::lacks_console) {
+        return;
+    }
+    checks
+        .of_cluster("web-address")
+        .evaluate(console, |output| match console::State::of(output) {
+            Ok(_) => address,
+            // The check of the components decides whether it is a failure.
+            Err(why) => warned(format!("it does not answer: {why}")),
+        });
+    if let Some(state) = console::State::known(console) {
+        checks
+            .of_cluster("registration")
+            .is(console::finding(cluster, state));
+    }
 }
 
 /// Checks the files `/etc/hosts` that Arcus does not change, because there is no virtual address.
@@ -193,6 +269,18 @@ fn volumes(cluster: &Cluster<Config>, link: &Output) -> Finding {
         true => passed("it leads to the shared directory"),
         false => failed("it is missing, so pods with volumes cannot start; run `arcus apply`"),
     }
+}
+
+/// The node has no gateway, because this one is the second on another node.
+fn elsewhere(cluster: &Cluster<Config>, pod: &Pod) -> Finding {
+    let remedy = match cluster.config.existing {
+        true => format!("kubectl -n {} delete pod {}", release::NAMESPACE, pod.name),
+        false => "arcus apply".into(),
+    };
+    failed(format!(
+        "it has none, and {} has two; run `{remedy}`",
+        pod.node
+    ))
 }
 
 /// The gateway's health. If it does not run, another program may use its ports.

@@ -15,6 +15,8 @@ use crate::safe;
 
 /// Order of the results. The most important ones come last, next to the totals.
 const ORDER: [&str; 5] = ["passed", "warned", "pending", "unknown", "failed"];
+/// The check that says where users log in. It is shown even if it has passed.
+const WEB_ADDRESS: &str = "web-address";
 /// Columns before a check's title.
 const INDENT: usize = 8;
 
@@ -25,6 +27,7 @@ pub fn checks(verified: &Verified, relaxed: &[String], view: View) -> Safe {
     let mut rows = rows(
         verified.checks.iter().filter(|check| {
             view.details
+                || check.id == WEB_ADDRESS && check.cause.is_none()
                 || (check.result != "passed" && !is_relaxed(check) && check.cause.is_none())
         }),
         view,

@@ -1,10 +1,11 @@
 //! A fake cluster with simulations of Helm, `kubectl` and Rainbond.
 
+use crate::operator;
 use arcus_kubernetes::fake;
 use arcus_platform_rainbond::Rainbond;
 use arcus_sdk::contract::facts::Output;
 use arcus_sdk::contract::inputs::{GatewayOffer, KubernetesOffer, SharedDirectory, StorageOffer};
-use arcus_sdk::fake::{Fixture, Invocation, Lab, World};
+use arcus_sdk::fake::{Fixture, Invocation, Lab, Package, World};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 pub const MANIFEST: &str = include_str!("../../manifest.toml");
@@ -12,7 +13,6 @@ pub const VALUES: &str = "/var/lib/arcus-rainbond/values.yaml";
 pub const CHART: &str = "/var/lib/arcus-rainbond/rainbond-chart.tgz";
 /// Lets containerd use Rainbond's registry.
 pub const MIRROR: &str = "/etc/containerd/certs.d/goodrain.me/hosts.toml";
-const COMPONENTS: &str = "rbdcomponents,deployments,statefulsets,daemonsets";
 const LINK: &str = "/var/lib/arcus-volumes";
 const IMAGES: &str = "registry.cn-hangzhou.aliyuncs.com/goodrain";
 
@@ -38,7 +38,11 @@ pub fn world() -> World {
         world.directory(name, "/srv/shared");
         world.write(name, "/etc/hosts", "127.0.0.1 localhost\n");
     }
+    for name in ["curl", "iptables"] {
+        world.offers(Package::new(name, "1"));
+    }
     world.simulate(fake::registries);
+    world.simulate(operator::programs);
     world.simulate(|world, run| {
         let words: Vec<&str> = run.argv.iter().map(String::as_str).collect();
         Some(match words.as_slice() {
@@ -51,6 +55,12 @@ pub fn world() -> World {
                 Some(target) => run.prints(format!("{target}\n")),
                 None => run.fails(1, ""),
             },
+            ["find", LINK, ..] => {
+                match world.at(&run.node).memory.contains_key("folder in the way") {
+                    true => run.prints(format!("{LINK}\n")),
+                    false => run.prints(""),
+                }
+            }
             ["stat", "--format=%Y", paths @ ..] => {
                 let changed = |path: &&str| Some(world.read(&run.node, path)?.changed);
                 let times = paths.iter().filter_map(changed);
@@ -143,6 +153,7 @@ pub fn foreign() -> World {
         ("settings", "example.com/own|k1|10.99.0.11 10.99.0.11|w1"),
         ("operator", "rainbond-operator||"),
         ("class", "rancher.io/local-path "),
+        ("console", "open"),
     ] {
         world.memory.insert(key.into(), value.into());
     }
@@ -184,7 +195,7 @@ fn set_hub_password(world: &mut World, values: &str) {
 }
 
 /// The values of a field in a list of a YAML file.
-fn listed(text: &str, list: &str, field: &str) -> String {
+pub fn listed(text: &str, list: &str, field: &str) -> String {
     let items = text.split(list).nth(1).unwrap_or_default();
     let items = items.lines().skip(1);
     let items = items.take_while(|line| line.starts_with("    "));
@@ -214,6 +225,7 @@ fn helm(world: &mut World, run: &Invocation) -> Output {
         return run.fails(137, error);
     }
     set_hub_password(world, &values);
+    operator::installs(world, &values);
     let chart = world.text(&run.node, CHART).expect("the chart");
     let definitions = world
         .memory
@@ -245,7 +257,9 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
         .copied()
         .filter(|word| !word.starts_with("--request-timeout"))
         .collect();
-    let is_installed = world.memory.contains_key("settings");
+    if let Some(output) = operator::kubectl(world, run, &words) {
+        return output;
+    }
     let of = |key: &str| world.memory.get(key).cloned().unwrap_or_default();
     match words.as_slice() {
         ["apply", .., path] => {
@@ -298,20 +312,6 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
         ] => run.prints(of("claims")),
         [.., output] if output.contains("STORAGE_CLASS_NAME") => run.prints(of("used class")),
         ["--namespace", "rbd-system", "get", "deployment", ..] => run.prints(of("operator")),
-        ["--namespace", "rbd-system", "get", COMPONENTS, ..] if is_installed => {
-            // As the operator does: old numbers for a component that was ready, and the chart's number for one gateway.
-            let components = "RbdComponent|rbd-api|2|2||2|1|\nRbdComponent|rbd-gateway|1|2||2|1|\nRbdComponent|rbd-chaos|2|||2|1|\n";
-            let others = "Deployment|rbd-gateway|1|1|1|1|1|1\nDaemonSet|rbd-chaos|2|2|2||1|1\n";
-            let api = world
-                .memory
-                .get("broken api")
-                .map_or("Deployment|rbd-api|2|2|2|2|1|1", String::as_str);
-            run.prints(format!("{components}{others}{api}\n"))
-        }
-        ["--namespace", "rbd-system", "get", COMPONENTS, ..] => run.fails(
-            1,
-            "error: the server doesn't have a resource type \"rbdcomponents\"\n",
-        ),
         ["--namespace", namespace, "get", "pods", ..] => {
             let settings = of("settings");
             let names = world.memory.get("old gateways").map(String::as_str);

@@ -1,8 +1,15 @@
 //! Tests the plugin on the fake cluster. One program builds faster than one for each file.
 
+mod backup;
+mod closed;
 mod common;
+mod drills;
 mod files;
+mod operator;
 mod passwords;
+mod placement;
 mod plans;
 mod properties;
+mod storage;
 mod verify;
+mod versions;

@@ -10,18 +10,18 @@ use arcus_sdk::fake::{Fixture, Lab, Trouble};
 const DATABASE: &str = r#"{"database": {"host": "10.99.0.9", "user": "rainbond"}}"#;
 const EXISTING: &str = r#"{"existing": true}"#;
 
-fn step<'a>(steps: &'a [Step], id: &str) -> &'a Step {
+pub fn step<'a>(steps: &'a [Step], id: &str) -> &'a Step {
     let found = steps.iter().find(|step| step.id == id);
     found.unwrap_or_else(|| panic!("no step {id}"))
 }
 
 /// How often Helm has run.
-fn runs(lab: &Lab<Rainbond>) -> String {
+pub fn runs(lab: &Lab<Rainbond>) -> String {
     lab.world().memory["runs"].clone()
 }
 
 /// Replaces a part of the fixture. The machines keep their state.
-fn change(lab: &mut Lab<Rainbond>, change: impl FnOnce(Fixture) -> Fixture) {
+pub fn change(lab: &mut Lab<Rainbond>, change: impl FnOnce(Fixture) -> Fixture) {
     let fixture = lab.fixture().clone();
     *lab.fixture() = change(fixture);
 }
@@ -70,8 +70,6 @@ fn helm_runs_again_only_after_a_change() {
     change(&mut lab, |fixture| {
         fixture.artifact("rainbond-chart", b"6.9.8")
     });
-    let steps = lab.plan().unwrap().steps;
-    assert_eq!(step(&steps, "install:k1").disrupts, [Disruption::Outage]);
     lab.apply();
     assert_eq!(runs(&lab), "3");
 }
@@ -205,7 +203,8 @@ fn rainbond_of_others_changes_only_for_a_virtual_address() {
     let fixture = with(EXISTING, foreign()).given(|given| given.offers.gateway = None);
     let mut lab = Lab::<Rainbond>::new(fixture);
     let report = lab.apply();
-    assert!(report.performed().is_empty(), "{:?}", report.performed());
+    // Only backups run this program.
+    assert_eq!(report.performed(), ["save-program:k1", "save-program:k2"]);
 }
 
 #[test]

@@ -29,6 +29,8 @@ fn every_edit_is_applied_or_refused() {
             r#"{"host": "registry.example.com", "namespace": "apps", "user": "robot"}"#,
         ),
         ("/hub-password", r#""derived""#),
+        ("/admin", r#"{"user": "chief"}"#),
+        ("/drill-image", r#""example.com/busybox""#),
         ("/vendor-reports", "true"),
         ("/images", r#""registry.example.com/goodrain""#),
         ("/storage-class", r#""nfs""#),
@@ -36,6 +38,7 @@ fn every_edit_is_applied_or_refused() {
         ("/nodes/k2/roles", r#"["control-plane", "worker"]"#),
     ];
     // With an external registry, the name and login of Rainbond's own stay: older images are still there.
-    let history = ["runs", "/etc/hosts", "/hub-login"];
+    // So do the first user, and the database that is no longer used.
+    let history = ["runs", "/etc/hosts", "/hub-login", "admin", "priority"];
     arcus_sdk::fake::every_edit_is_applied_or_refused::<Rainbond>(bare, &edits, &history);
 }

@@ -25,3 +25,16 @@ spec:
       storage: true
       subresources: { status: {} }
       schema: { openAPIV3Schema: { type: object, x-kubernetes-preserve-unknown-fields: true } }
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: { name: apisixroutes.apisix.apache.org }
+spec:
+  group: apisix.apache.org
+  scope: Namespaced
+  names: { kind: ApisixRoute, listKind: ApisixRouteList, plural: apisixroutes, singular: apisixroute }
+  versions:
+    - name: v2
+      served: true
+      storage: true
+      schema: { openAPIV3Schema: { type: object, x-kubernetes-preserve-unknown-fields: true } }

@@ -3,7 +3,10 @@
 # - `goodrain.me` leads to one gateway, and lines in /etc/hosts are only added, never corrected;
 # - gateways need ports 80 and 443, and the address in the values is not used to choose them;
 # - a component wants the chart's number of copies, also if there are fewer gateways; once ready, it keeps its status;
-# - the database tolerates all taints, so Kubernetes never takes it from a lost node.
+# - the database tolerates all taints, so Kubernetes never takes it from a lost node, and its Service is headless;
+# - no workload keeps its copies apart, unless its component has an `affinity`; all gateways restart at the same time;
+# - it overwrites each Deployment, but never changes the database;
+# - until its first restart, the console has one variable twice.
 set -eu
 
 # Each pass is a process, so that an error ends only this pass.
@@ -16,8 +19,12 @@ fi
 
 api() { kubectl --namespace "$RBD_NAMESPACE" "$@"; }
 set_spec() { api patch rainbondcluster rainbondcluster --type merge --patch "{\"spec\":{$1}}"; }
-replicas() { api get rbdcomponent "$1" --output 'jsonpath={.spec.replicas}'; }
-image() { api get rbdcomponent "$1" --output 'jsonpath={.spec.image}'; }
+field() { api get rbdcomponent "$1" --output "jsonpath={.spec.$2}"; }
+exists() { echo "$components" | grep -q "^$1 "; }
+own_password=standin1
+common='resources: { requests: { cpu: 100m, memory: 256Mi } }'
+files='{ name: files, mountPath: /files }'
+scripts='{ name: files, configMap: { name: rainbond-operator } }'
 
 # Nodes with an annotation, or the first two; but none where another program uses a port of the gateway.
 choose_gateways() {
@@ -49,46 +56,61 @@ spec:
 X
 }
 
-service() { # name, port
+service() { # name, component, port, further field
   cat << X
 ---
 apiVersion: v1
 kind: Service
 metadata: { name: $1 }
-spec: { selector: { name: $1 }, sessionAffinity: ClientIP, ports: [{ port: $2 }] }
+spec: { selector: { name: $2 }, ports: [{ name: http, port: $3 }], ${4:-} }
 X
 }
 
-hub() { # address of the first gateway
-  claim rbd-hub "${HUB_DATA_STORAGE_REQUEST:-200}"
-  service rbd-hub 5000
-  count=$(kubectl get nodes --output name | wc -l)
+# The start of a Deployment, up to the fields of its container.
+deployment() { # component, copies, affinity without one of the component, strategy
+  affinity=$(field "$1" affinity)
   cat << X
 ---
 apiVersion: apps/v1
 kind: Deployment
-metadata: { name: rbd-hub }
+metadata: { name: $1 }
 spec:
-  replicas: $(replicas rbd-hub)
-  selector: { matchLabels: { name: rbd-hub } }
+  replicas: ${2:-$(field "$1" replicas)}
+  selector: { matchLabels: { name: $1 } }
+  strategy: { type: ${4:-RollingUpdate} }
   template:
-    metadata: { labels: { name: rbd-hub } }
+    metadata: { labels: { name: $1 } }
     spec:
+      serviceAccountName: rainbond-operator
       terminationGracePeriodSeconds: 0
+      affinity: ${affinity:-${3:-null}}
       containers:
-        - name: rbd-hub
-          image: $(image rbd-hub)
+        - name: $1
+          image: $(field "$1" image)
+          $common
+X
+}
+
+hub() {
+  deployment rbd-hub
+  cat << X
           command: [docker-registry, serve, /files/hub.yaml]
           volumeMounts:
-            - { name: files, mountPath: /files }
+            - $files
             - { name: tls, mountPath: /tls }
             - { name: auth, mountPath: /auth }
             - { name: data, mountPath: /var/lib/registry }
       volumes:
-        - { name: files, configMap: { name: rainbond-operator } }
+        - $scripts
         - { name: tls, secret: { secretName: hub-image-repository } }
         - { name: auth, secret: { secretName: hub-password } }
         - { name: data, persistentVolumeClaim: { claimName: rbd-hub } }
+X
+}
+
+hosts() { # address of the first gateway
+  count=$(kubectl get nodes --output name | wc -l)
+  cat << X
 ---
 apiVersion: batch/v1
 kind: Job
@@ -117,84 +139,64 @@ X
 }
 
 gateway() { # names of the gateways
+  nodes="{ key: kubernetes.io/hostname, operator: In, values: [$(echo "$1" | tr ' ' ,)] }"
+  nodes="{ nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [{ matchExpressions: [$nodes] }] } } }"
+  deployment rbd-gateway "$(echo "$1" | wc -w)" "$nodes" Recreate
   cat << X
----
-apiVersion: apps/v1
-kind: Deployment
-metadata: { name: rbd-gateway }
-spec:
-  replicas: $(echo "$1" | wc -w)
-  selector: { matchLabels: { name: rbd-gateway } }
-  strategy: { rollingUpdate: { maxUnavailable: 1, maxSurge: 0 } }
-  template:
-    metadata: { labels: { name: rbd-gateway } }
-    spec:
+          command: [sh, /files/gateway.sh]
+          readinessProbe: { exec: { command: [test, -e, /tmp/started] }, periodSeconds: 3 }
+          volumeMounts: [$files]
+      volumes: [$scripts]
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
-      terminationGracePeriodSeconds: 0
       tolerations: [{ operator: Exists }]
-      affinity:
-        nodeAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            nodeSelectorTerms:
-              - matchExpressions: [{ key: kubernetes.io/hostname, operator: In, values: [$(echo "$1" | tr ' ' ,)] }]
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { name: rbd-gateway } } }
-      containers:
-        - name: gateway
-          image: $(image rbd-gateway)
-          # Without a free port, it cannot start.
-          command:
-            - sh
-            - -euc
-            - |
-              mkdir -p /www
-              echo "gateway of a stand-in for Rainbond" > /www/index.html
-              echo ok > /www/healthz
-              httpd -p 80 -h /www
-              httpd -p 7080 -h /www
-              nc -ll -p 7070 -e nc rbd-app-ui 7070 &
-              exec nc -ll -p 443 -e nc rbd-hub 5000
-          readinessProbe: { httpGet: { path: /healthz, port: 7080 } }
 X
 }
 
-console() {
-  claim rbd-app-ui-data "${APP_UI_DATA_STORAGE_REQUEST:-5}"
-  service rbd-app-ui 7070
+console() { # address of the gateways
+  login=$(api get rainbondcluster rainbondcluster --output 'jsonpath={.spec.uiDatabase.host} {.spec.uiDatabase.port} {.spec.uiDatabase.username} {.spec.uiDatabase.password}')
+  read -r host port user password << X
+$login
+X
+  deployment rbd-app-ui
+  cat << X
+          command: [sh, /files/console.sh]
+          env:
+$(field rbd-app-ui 'env[*]' | sed 's/} {/}\n{/g' | sed 's/^/            - /')
+            - { name: MYSQL_HOST, value: "${host:-rbd-db-rw}" }
+            - { name: MYSQL_PORT, value: "${port:-3306}" }
+            - { name: MYSQL_USER, value: "${user:-root}" }
+            - { name: MYSQL_PASS, value: "${password:-$own_password}" }
+            - { name: REGION_TCP_DOMAIN, value: "$1" }
+            - { name: ENTERPRISE_ID, value: standin }
+            $([ ! -e /tmp/first ] || echo '- { name: ENTERPRISE_ID, value: standin }')
+          readinessProbe: { httpGet: { path: /console/config/info, port: 7070 }, timeoutSeconds: 3, periodSeconds: 3, failureThreshold: 6 }
+          volumeMounts: [$files, { name: data, mountPath: /data }]
+      volumes: [$scripts, { name: data, persistentVolumeClaim: { claimName: rbd-app-ui-data } }]
+X
+}
+
+others() {
+  deployment rbd-api
+  echo '          command: [sleep, infinity]'
+  deployment rbd-worker
+  printf '          %s\n' 'command: [sh, /files/worker.sh]' "volumeMounts: [$files]"
+  echo "      volumes: [$scripts]"
+}
+
+database() {
+  service rbd-db-rw rbd-db 3306 'clusterIP: None'
   cat << X
 ---
-apiVersion: apps/v1
-kind: Deployment
-metadata: { name: rbd-app-ui }
-spec:
-  selector: { matchLabels: { name: rbd-app-ui } }
-  template:
-    metadata: { labels: { name: rbd-app-ui } }
-    spec:
-      terminationGracePeriodSeconds: 0
-      containers:
-        - name: rbd-app-ui
-          image: $(image rbd-app-ui)
-          command: [sh, -euc, "echo 'console of a stand-in for Rainbond' > /data/index.html && exec httpd -f -p 7070 -h /data"]
-          readinessProbe: { httpGet: { path: /, port: 7070 } }
-          volumeMounts: [{ name: data, mountPath: /data }]
-      volumes: [{ name: data, persistentVolumeClaim: { claimName: rbd-app-ui-data } }]
-X
-}
-
-# Serves the time of its first start.
-database() {
-  claim rbd-db 21
-  service rbd-db 3306
-  cat << X
+apiVersion: v1
+kind: Secret
+metadata: { name: rbd-db }
+stringData: { mysql-user: root, mysql-password: $own_password }
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: { name: rbd-db }
 spec:
-  serviceName: rbd-db
   selector: { matchLabels: { name: rbd-db } }
   template:
     metadata: { labels: { name: rbd-db } }
@@ -203,16 +205,24 @@ spec:
       tolerations: [{ operator: Exists }]
       containers:
         - name: rbd-db
-          image: $(image rbd-db)
-          command: [sh, -euc, "[ -s /data/index.html ] || date > /data/index.html; exec httpd -f -p 3306 -h /data"]
-          readinessProbe: { httpGet: { path: /, port: 3306 }, periodSeconds: 2 }
-          volumeMounts: [{ name: data, mountPath: /data }]
-      volumes: [{ name: data, persistentVolumeClaim: { claimName: rbd-db } }]
+          image: $(field rbd-db image)
+          $common
+          command: [sh, /files/database.sh]
+          env: [{ name: MYSQL_ROOT_PASSWORD, valueFrom: { secretKeyRef: { name: rbd-db, key: mysql-password } } }]
+          readinessProbe: { exec: { command: [mysql, -uroot, -p$own_password, -e, SELECT 1] }, periodSeconds: 2, timeoutSeconds: 2 }
+          volumeMounts: [$files, { name: rbd-db, mountPath: /var/lib/mysql }]
+      volumes: [$scripts]
+  volumeClaimTemplates:
+    - metadata: { name: rbd-db }
+      spec:
+        storageClassName: ${STORAGE_CLASS_NAME:-local-path}
+        accessModes: [ReadWriteOnce]
+        resources: { requests: { storage: 5Gi } }
 X
 }
 
-spec=$(api get rainbondcluster rainbondcluster --output 'jsonpath={.spec.imageHub.domain}|{.spec.nodesForGateway[0].internalIP}|{.spec.nodesForGateway[*].name}')
-IFS='|' read -r domain address names << X
+spec=$(api get rainbondcluster rainbondcluster --output 'jsonpath={.spec.imageHub.domain}|{.spec.nodesForGateway[0].internalIP}|{.spec.nodesForGateway[*].name}|{.metadata.annotations.enterprise_id}')
+IFS='|' read -r domain address names id << X
 $spec
 X
 if [ -z "$names" ]; then
@@ -223,15 +233,36 @@ if [ -z "$domain" ]; then
   set_spec "\"imageHub\":{\"domain\":\"goodrain.me\",\"username\":\"admin\",\"password\":\"${RBD_HUB_PASSWORD:-admin1234}\"}"
   exit
 fi
-if [ "$spec" != "$(cat /tmp/applied 2> /dev/null)" ]; then
+if [ -z "$id" ]; then
+  touch /tmp/first
+  api annotate rainbondcluster rainbondcluster enterprise_id=standin
+  exit
+fi
+components=$(api get rbdcomponents --output 'jsonpath={range .items[*]}{.metadata.name} {.metadata.generation}{"\n"}{end}')
+if [ "$spec $components" != "$(cat /tmp/applied 2> /dev/null)" ]; then
   {
-    if [ "$domain" = goodrain.me ]; then hub "$address"; fi
+    if [ "$domain" = goodrain.me ]; then hub; fi
     gateway "$names"
-    if api get rbdcomponent rbd-app-ui > /dev/null; then console; fi
-    if api get rbdcomponent rbd-db > /dev/null; then database; fi
+    if exists rbd-app-ui; then console "$address"; fi
+    others
+  } > /tmp/deployments.yaml
+  {
+    if [ "$domain" = goodrain.me ]; then
+      claim rbd-hub "${HUB_DATA_STORAGE_REQUEST:-200}"
+      service rbd-hub rbd-hub 5000 'sessionAffinity: ClientIP'
+      hosts "$address"
+    fi
+    if exists rbd-app-ui; then
+      claim rbd-app-ui-data "${APP_UI_DATA_STORAGE_REQUEST:-5}"
+      service rbd-app-ui rbd-app-ui 7070
+    fi
+    if exists rbd-db; then database; fi
+    cat /tmp/deployments.yaml
   } > /tmp/objects.yaml
-  api apply --filename /tmp/objects.yaml
-  echo "$spec" > /tmp/applied
+  # Only those that are missing.
+  if api create --filename /tmp/objects.yaml 2>&1 | grep -v 'already exists$\| created$\|^Warning'; then exit 1; fi
+  api replace --filename /tmp/deployments.yaml
+  echo "$spec $components" > /tmp/applied
 fi
 
 state=$(api get deployments,statefulsets --output 'jsonpath={range .items[*]}{.metadata.name} {.status.readyReplicas}{"\n"}{end}')
@@ -239,7 +270,7 @@ if [ "$state" != "$(cat /tmp/state 2> /dev/null)" ]; then
   echo "$state" | grep '^rbd-' | while read -r name ready; do
     was_ready=$(api get rbdcomponent "$name" --output 'jsonpath={.status.conditions[0].status}')
     [ "$was_ready" != True ] || continue
-    replicas=$(replicas "$name")
+    replicas=$(field "$name" replicas)
     if [ "${ready:-0}" -ge "$replicas" ]; then is_ready=True; else is_ready=False; fi
     api patch rbdcomponent "$name" --subresource status --type merge --patch \
       "{\"status\":{\"replicas\":$replicas,\"readyReplicas\":${ready:-0},\"conditions\":[{\"type\":\"Ready\",\"status\":\"$is_ready\"}]}}"

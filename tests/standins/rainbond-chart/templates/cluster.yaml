@@ -22,11 +22,14 @@ spec:
   {{- end }}
   {{- end }}
 {{- $components := dict "rbd-gateway" "apisix:3.9.1-debian-fix" "rbd-hub" "registry:2.6.2" }}
+{{- range list "rbd-api" "rbd-worker" }}
+{{- $_ := set $components . (printf "%s:%s" . $cluster.installVersion) }}
+{{- end }}
 {{- if .Values.Component.rbd_app_ui.enable }}
 {{- $_ := set $components "rbd-app-ui" (printf "rainbond:%s" $cluster.installVersion) }}
 {{- end }}
 {{- if not $cluster.regionDatabase.enable }}
-{{- $_ := set $components "rbd-db" "alpine:3" }}
+{{- $_ := set $components "rbd-db" "rbd-db:8.0.19" }}
 {{- end }}
 {{- range $name, $image := $components }}
 ---
@@ -37,4 +40,7 @@ spec:
   image: {{ $cluster.rainbondImageRepository }}/{{ $image }}
   imagePullPolicy: {{ $cluster.imagePullPolicy }}
   replicas: {{ list "rbd-app-ui" "rbd-db" | has $name | ternary 1 $cluster.replicas }}
+  {{- if eq $name "rbd-app-ui" }}
+  env: {{ prepend ($.Values.Component.rbd_app_ui.env | default list) (dict "name" "DB_TYPE" "value" "mysql") | toJson }}
+  {{- end }}
 {{- end }}

@@ -53,7 +53,7 @@ const PARTS: [Part; 20] = {
         part("power", 12, "power losses during and after an apply", Lab(&["power::", "vm::an_apply"])),
         part("rainbond-5", 31, "5.0, scaling, adoption, flannel, CentOS 7, slow drills",
             Lab(&["built_by_hand::", "drills::", "el7::", "flannel::", "platform::", "scale::", "standins::"])),
-        part("rainbond-6", 26, "its registry, a new password, the loss of a machine", Lab(&["rainbond::"])),
+        part("rainbond-6", 26, "its administrator and registry, the loss of a machine", Lab(&["rainbond::rainbond_6"])),
         part("releases", 9, "clusters that earlier releases have built", Lab(&["release_1::", "release_2::"])),
         part(SIMULATION, 36, "the simulation of the engine, and planted bugs", Seeds("arcus-simulation", "0..1000")),
         part("vm", 51, "a virtual machine in a cluster: swap, a reboot, a power loss", Lab(&["vm::virtual"])),

@@ -1,0 +1,145 @@
+//! Tests that Rainbond's pods are placed so that it survives the loss of a node.
+
+use crate::closed::{check, of_release_3, warns};
+use crate::common::{installed, with, world};
+use crate::plans::step;
+use arcus_platform_rainbond::Rainbond;
+use arcus_sdk::contract::actions::Disruption;
+use arcus_sdk::contract::checks::Outcome;
+use arcus_sdk::fake::Lab;
+
+const PLACEMENT: &str = "/var/lib/arcus-rainbond/placement.yaml";
+
+fn set(lab: &Lab<Rainbond>, key: &str, value: &str) {
+    lab.world().memory.insert(key.into(), value.into());
+}
+
+#[test]
+fn the_second_console_returns_after_each_run_of_helm() {
+    let mut lab = installed("{}");
+    lab.fixture().config = r#"{"vendor-reports": true}"#.into();
+    let report = lab.apply();
+    assert!(
+        report.performed().ends_with(&["place:k1"]),
+        "{:?}",
+        report.performed()
+    );
+    assert_eq!(lab.world().memory["consoles"], "2");
+    assert_eq!(lab.world().memory["priority"], "arcus-platform");
+}
+
+#[test]
+fn copies_must_be_apart_only_if_an_update_has_a_further_node() {
+    let rules = |lab: &Lab<Rainbond>, kind| {
+        lab.world()
+            .text("k1", PLACEMENT)
+            .unwrap()
+            .matches(kind)
+            .count()
+    };
+    assert_eq!(rules(&installed("{}"), "requiredDuring"), 4);
+    let mut two = world();
+    two.nodes.pop();
+    let mut lab = Lab::<Rainbond>::new(with("{}", two));
+    lab.apply();
+    assert_eq!(
+        (
+            rules(&lab, "requiredDuring"),
+            rules(&lab, "preferredDuring")
+        ),
+        (0, 4)
+    );
+}
+
+#[test]
+fn gateways_with_users_restart_only_with_consent() {
+    let mut lab = of_release_3();
+    lab.apply();
+    assert!(!lab.world().memory.contains_key("gateway rule"));
+    set(&lab, "gateway rule", "wanted");
+    let steps = lab.plan().unwrap().steps;
+    assert_eq!(step(&steps, "spread:k1").disrupts, [Disruption::Outage]);
+    lab.apply();
+    assert_ne!(lab.world().memory["gateway rule"], "wanted");
+}
+
+#[test]
+fn apply_moves_the_second_gateway_of_a_node() {
+    let mut lab = installed("{}");
+    set(&lab, "old gateways", "k1");
+    let first = "rbd-system\trbd-gateway-a\tk1\tRunning\tTrue\t\t\n";
+    set(
+        &lab,
+        "pods",
+        &format!("{first}rbd-system\trbd-gateway-b\tk1\tRunning\tFalse\tCrashLoopBackOff\t\n"),
+    );
+    lab.world()
+        .machine("k2")
+        .memory
+        .insert("broken gateway".into(), String::new());
+    let checks = lab.verify().unwrap().checks;
+    assert!(
+        checks
+            .iter()
+            .any(|it| it.detail == "it has none, and k1 has two; run `arcus apply`")
+    );
+    assert!(lab.apply().performed().contains(&"move-gateway:k1"));
+}
+
+#[test]
+fn apply_waits_until_the_console_has_the_new_settings() {
+    for console in [
+        "2|2|2|2|1|1||||ui|A|10.99.0.9",
+        "2|2|2|2|1|1||||ui|ENTERPRISE_ID ENTERPRISE_ID|",
+        "1|1|1|1|1|1||||ui",
+    ] {
+        let mut lab = installed("{}");
+        set(
+            &lab,
+            "old console",
+            &format!("Deployment|rbd-app-ui|{console}"),
+        );
+        let (_, why) = lab.failure();
+        assert!(why.contains("operator has not updated rbd-app-ui"), "{why}");
+    }
+}
+
+#[test]
+fn verify_warns_of_copies_on_one_node() {
+    let lab = installed("{}");
+    set(
+        &lab,
+        "pods",
+        "rbd-system\trbd-api-y\tk1\tRunning\tTrue\t\t\n",
+    );
+    warns(&lab, "copies", "all copies of rbd-api run on k1");
+}
+
+#[test]
+fn verify_warns_if_the_other_workers_are_too_full() {
+    let lab = installed("{}");
+    let pod = |node, owner, cpu, memory| {
+        format!("team\tapp\t{node}\tRunning\tTrue\t\t\t\t{owner}\t{cpu}\t{memory}\n")
+    };
+    let others = pod("k1", "ReplicaSet", "2 500m", "1Gi") + &pod("k2", "ReplicaSet", "2500m", "");
+    set(
+        &lab,
+        "pods",
+        &(others.clone() + &pod("w1", "ReplicaSet", "2", "")),
+    );
+    assert_eq!(check(&lab, "capacity").0, Outcome::Passed);
+    set(&lab, "pods", &(others + &pod("w1", "DaemonSet", "3", "")));
+    warns(
+        &lab,
+        "capacity",
+        "the pods of k1 request 2.5 processors, and the other workers have 2.0 free",
+    );
+    set(
+        &lab,
+        "pods",
+        &(pod("k1", "StatefulSet", "", "7Gi")
+            + &pod("k2", "Node", "", "7Gi")
+            + &pod("w1", "Node", "", "7Gi")),
+    );
+    warns(&lab, "capacity", "7.0 GiB of memory");
+}

@@ -1,0 +1,23 @@
+#!/bin/sh
+# Starts MariaDB as the image of MySQL starts its server: on an empty volume, it begins a new database.
+set -eu
+options='--datadir=/var/lib/mysql --user=root --innodb-buffer-pool-size=32M --innodb-log-file-size=8M'
+mkdir -p /etc /run/mysqld
+[ -e /etc/passwd ] || echo 'root:x:0:0::/root:/bin/sh' > /etc/passwd
+if [ ! -e /var/lib/mysql/initialised ]; then
+  find /var/lib/mysql -mindepth 1 -delete
+  # The shared directory is slow for many small files.
+  # shellcheck disable=SC2086 # Several options.
+  mariadb-install-db $options --datadir=/tmp/new --skip-test-db --skip-name-resolve --auth-root-authentication-method=normal
+  cp -r /tmp/new/. /var/lib/mysql
+  touch /var/lib/mysql/initialised
+fi
+cat > /tmp/init.sql << X
+CREATE DATABASE IF NOT EXISTS console;
+CREATE DATABASE IF NOT EXISTS region;
+GRANT ALL ON *.* TO root@'%' IDENTIFIED BY '$MYSQL_ROOT_PASSWORD' WITH GRANT OPTION;
+GRANT ALL ON *.* TO root@'127.0.0.1' IDENTIFIED BY '$MYSQL_ROOT_PASSWORD';
+GRANT ALL ON *.* TO root@localhost IDENTIFIED BY '$MYSQL_ROOT_PASSWORD';
+X
+# shellcheck disable=SC2086 # Several options.
+exec mariadbd $options --bind-address=0.0.0.0 --skip-name-resolve --init-file=/tmp/init.sql
