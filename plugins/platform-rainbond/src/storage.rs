@@ -3,6 +3,8 @@
 //! Rainbond's code names the storage class `local-path` for volumes of applications. The class that its operator creates
 //! ties each volume to one node. But the operator keeps a class that exists. So Arcus creates it first, with the same
 //! program as provisioner, and lets it use the shared directory.
+//!
+//! If the cluster has the agent, that serves the class in place of this program: `host/agent/src/controller/rainbond.rs`.
 
 use crate::config::Config;
 use crate::layout::Kubernetes;
@@ -15,13 +17,40 @@ pub const CLASS: &str = "local-path";
 pub const PROVISIONER: &str = "arcus/shared-directory";
 /// Namespace and name of all other objects.
 pub const NAMESPACE: &str = "arcus-storage";
+/// Where the provisioner's pods have the shared directory.
+const IN_POD: &str = "/shared";
+
+fn has_agent(cluster: &Cluster<Config>) -> bool {
+    let mut machines = cluster.requirements.machines.iter();
+    machines.any(|it| it.installed_unit.as_deref() == Some("arcus-agent.service"))
+}
+
+/// Refuses a node that has something else in the place of the link. The kubelet creates a folder there if a pod starts
+/// before the link exists. `found`: the answer to the query `no-link`.
+pub fn refuse_folder(
+    cluster: &Cluster<Config>,
+    node: &Node,
+    found: &Observed<Output>,
+    plan: &mut Plan,
+) {
+    if found.is_known_and(|it| !it.stdout.is_empty()) {
+        let (link, name) = (paths::VOLUMES, &node.name);
+        let message = format!(
+            "{link} on {name} is a folder or file, and must be a link to {}: pods may have written to the node's own disk",
+            target(cluster)
+        );
+        plan.problem(problem("rainbond.link", message).on(node).help(format!(
+            "run `mv {link} {link}.local` on {name}, then `arcus apply`; then delete the pods of {name} that have volumes, and copy what you need from that folder"
+        )));
+    }
+}
 
 /// Prepares a node, so that its pods find the volumes.
 pub fn prepare(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) {
     // Where the shared directory is not mounted, the link leads nowhere. So pods wait there, and do not write to the
     // machine's own disk.
     let target = target(cluster);
-    let argv = ["ln", "--symbolic", "--force", "--no-dereference"];
+    let argv = ["ln", "--symbolic", "--force", "--no-target-directory"];
     plan.command(
         "link",
         node,
@@ -142,13 +171,34 @@ pub fn is_applied(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
 }
 
+/// Adds the check `deleted-claims`, unless the agent's plugin has it.
+pub fn verify_deleted(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, checks: &mut Checks) {
+    if !cluster.config.has_volumes() || has_agent(cluster) {
+        return;
+    }
+    let deleted = format!("{}/deleted-claims", cluster.config.shared_directory);
+    let found = cluster.ask_one(kubernetes.leader, probe::directory(&deleted));
+    (checks.of_cluster("deleted-claims")).evaluate(&found, |found| match found {
+        Some(found) if found.entries > 0 => warned(format!(
+            "{deleted} has a folder for each day with deleted claims: {}; remove those that nobody needs",
+            found.entries
+        )),
+        _ => passed("none"),
+    });
+}
+
 /// The storage class comes last, and has an id of all other objects.
 fn text(cluster: &Cluster<Config>) -> String {
     let objects = objects(cluster);
+    let mut annotations = json!({ "arcus": cluster.stable_uuid(&objects) });
+    // The provisioner of a class cannot change. And while the class is deleted, the operator would create its own.
+    if has_agent(cluster) {
+        annotations["arcus/served-by"] = "agent".into();
+    }
     let class = yaml::document(&json!({
         "apiVersion": "storage.k8s.io/v1",
         "kind": "StorageClass",
-        "metadata": { "name": CLASS, "annotations": { "arcus": cluster.stable_uuid(&objects) } },
+        "metadata": { "name": CLASS, "annotations": annotations },
         "provisioner": PROVISIONER,
         "reclaimPolicy": "Delete",
         // A healthy node creates the folder: the one that the first pod runs on.
@@ -163,8 +213,8 @@ fn objects(cluster: &Cluster<Config>) -> String {
     let mut all =
         vec![json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": NAMESPACE } })];
     all.extend(permissions());
-    all.push(settings(&helper));
-    all.push(deployment(&provisioner));
+    all.push(settings(&helper, &cluster.config.shared_directory));
+    all.push(deployment(&provisioner, u8::from(!has_agent(cluster))));
     let all: Vec<String> = all.iter().map(yaml::document).collect();
     all.join("---\n")
 }
@@ -218,12 +268,21 @@ fn permissions() -> [Value; 5] {
 }
 
 /// Settings of the provisioner. It runs a pod for each volume that it creates or deletes.
-fn settings(helper: &str) -> Value {
+fn settings(helper: &str, shared: &str) -> Value {
     let pod = json!({
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": { "name": "volume" },
-        "spec": { "containers": [{ "name": "volume", "image": helper, "imagePullPolicy": "IfNotPresent" }] },
+        "spec": {
+            "containers": [{
+                "name": "volume",
+                "image": helper,
+                "imagePullPolicy": "IfNotPresent",
+                "env": [{ "name": "SHARED", "value": IN_POD }],
+                "volumeMounts": [{ "name": "shared", "mountPath": IN_POD }],
+            }],
+            "volumes": [{ "name": "shared", "hostPath": { "path": shared, "type": "Directory" } }],
+        },
     });
     json!({
         "apiVersion": "v1",
@@ -234,13 +293,13 @@ fn settings(helper: &str) -> Value {
             "helperPod.yaml": yaml::document(&pod),
             // Pods can run as any user.
             "setup": "#!/bin/sh\nset -eu\nmkdir -m 0777 -p \"$VOL_DIR\"\n",
-            "teardown": "#!/bin/sh\nset -eu\nrm -rf \"$VOL_DIR\"\n",
+            "teardown": include_str!("teardown.sh"),
         },
     })
 }
 
 /// The provisioner. Rainbond needs the same image, so it is wherever Rainbond's images are.
-fn deployment(provisioner: &str) -> Value {
+fn deployment(provisioner: &str, replicas: u8) -> Value {
     let labels = json!({ "name": NAMESPACE });
     let own_namespace = json!({ "fieldRef": { "fieldPath": "metadata.namespace" } });
     json!({
@@ -248,7 +307,7 @@ fn deployment(provisioner: &str) -> Value {
         "kind": "Deployment",
         "metadata": metadata(),
         "spec": {
-            "replicas": 1,
+            "replicas": replicas,
             "selector": { "matchLabels": labels },
             "strategy": { "type": "Recreate" },
             "template": {
