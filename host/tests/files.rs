@@ -69,6 +69,22 @@ fn init_with_addresses_writes_a_file_that_needs_no_edit() {
 }
 
 #[test]
+fn init_writes_a_valid_file_for_each_network_and_for_rainbond() {
+    for network in ["routes", "flannel", "calico"] {
+        for platform in [&[][..], &["--platform", "rainbond"]] {
+            let folder = Folder::new();
+            let ran = folder.run(&[&["init", "--network", network], platform].concat());
+            assert_eq!(ran.code, 0, "{ran:?}");
+            let text = folder.read("cluster.yaml");
+            assert!(text.contains(&format!("\n  use: {network}\n")), "{text}");
+            assert_eq!(text.contains("\nplatform:"), !platform.is_empty(), "{text}");
+            let checked = folder.run(&["validate"]);
+            assert_eq!(checked.code == 0, has_plugins(&folder), "{checked:?}");
+        }
+    }
+}
+
+#[test]
 fn init_with_wrong_addresses_writes_nothing() {
     let folder = Folder::new();
     let three = "10.0.0.11,10.0.0.12,10.0.0.13";

@@ -11,4 +11,4 @@ pub mod manager;
 mod needs;
 
 pub use file::{Bundle, Index, Part, Writer};
-pub use needs::{Needs, Package};
+pub use needs::{ARTIFACT, Needs, Package};

@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+/// The beginning of a word that stands for the file of an artifact.
+pub const ARTIFACT: &str = "artifact:";
+
 /// What the plugins of a cluster download. A bundle records it, so that it is not used for another cluster file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Needs {
@@ -11,6 +14,9 @@ pub struct Needs {
     pub images: BTreeSet<String>,
     /// Commands that print more images.
     pub image_lists: BTreeSet<Vec<String>>,
+    /// Artifacts that the bundle must have, by name.
+    #[serde(skip)]
+    pub artifacts: BTreeSet<String>,
     /// URLs to try before a registry, by its name or `_default`.
     #[serde(skip)]
     pub mirrors: BTreeMap<String, Vec<String>>,

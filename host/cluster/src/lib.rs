@@ -43,4 +43,4 @@ pub use model::{Cluster, Concern, Jump, Member, Migrating, Relaxation, Ssh, Use}
 pub use requirements::relax_count;
 pub use schema::schema;
 pub use source::{Source, Span};
-pub use template::{FIRST_NODES, template, template_for};
+pub use template::{Choices, FIRST_NODES, template, template_for};

@@ -7,14 +7,57 @@ use uuid::Uuid;
 /// So many machines get every role. Further ones are workers.
 pub const FIRST_NODES: usize = 3;
 
-/// A cluster file with this name and id. Its addresses are reserved for examples.
-pub fn template(name: &str, id: Uuid) -> String {
-    let nodes = [11, 12, 13].map(|last| Ipv4Addr::new(192, 0, 2, last));
-    template_for(name, id, &nodes, "192.0.2.100/24")
+const INGRESS: &str = "\
+# Brings HTTP and HTTPS at the virtual address to applications that have an Ingress.
+ingress:
+  use: traefik
+
+# Rainbond is a platform for applications. It has its own gateway: to install it, delete the section `ingress`.
+# platform:
+#   use: rainbond";
+
+const RAINBOND: &str = "\
+# Rainbond, a platform for applications. Its gateway serves HTTP and HTTPS, so this file has no section `ingress`.
+# Arcus downloads Helm and Rainbond's chart from their publishers.
+platform:
+  use: rainbond";
+
+/// What the operator chooses for a new cluster file.
+#[derive(Debug, Clone)]
+pub struct Choices {
+    pub nodes: Vec<Ipv4Addr>,
+    /// The virtual address.
+    pub vip: String,
+    /// `routes`, `flannel` or `calico`.
+    pub network: String,
+    pub rainbond: bool,
 }
 
-/// A cluster file for these machines, and this virtual address.
-pub fn template_for(name: &str, id: Uuid, nodes: &[Ipv4Addr], vip: &str) -> String {
+/// The addresses are reserved for examples.
+impl Default for Choices {
+    fn default() -> Self {
+        Self {
+            nodes: [11, 12, 13]
+                .map(|last| Ipv4Addr::new(192, 0, 2, last))
+                .into(),
+            vip: "192.0.2.100/24".into(),
+            network: "routes".into(),
+            rainbond: false,
+        }
+    }
+}
+
+/// A cluster file with this name and id, and the default choices.
+pub fn template(name: &str, id: Uuid) -> String {
+    template_for(name, id, &Choices::default())
+}
+
+/// A cluster file with these choices.
+pub fn template_for(name: &str, id: Uuid, choices: &Choices) -> String {
+    let (nodes, applications) = (
+        &choices.nodes,
+        if choices.rainbond { RAINBOND } else { INGRESS },
+    );
     let line = |(number, address): (usize, &Ipv4Addr)| {
         let roles = match number <= FIRST_NODES {
             true => "control-plane, worker, gateway, storage",
@@ -24,7 +67,9 @@ pub fn template_for(name: &str, id: Uuid, nodes: &[Ipv4Addr], vip: &str) -> Stri
     };
     include_str!("template.yaml")
         .replace("{nodes}\n", &(1..).zip(nodes).map(line).collect::<String>())
-        .replace("{vip}", vip)
+        .replace("{vip}", &choices.vip)
+        .replace("{network}", &choices.network)
+        .replace("{applications}", applications)
         .replace("{id}", &id.to_string())
         .replace("{name}", name)
 }

@@ -77,15 +77,18 @@ kubernetes:
     # To download packages and images from mirrors in China:
     # region: china
 
-# Network of the pods. Each node gets a /24 of this range, which nothing else may use.
+# Network of the pods. Choose it now: only a reset can change it.
+#   routes    needs no images, but all nodes in one network segment. It does not enforce network policies
+#   flannel   has tunnels between segments. It does not enforce network policies
+#   calico    enforces network policies
+# Arcus downloads the manifest of flannel or Calico from its publisher.
 network:
-  use: routes
-  routes:
+  use: {network}
+  {network}:
+    # Addresses of the pods. Nothing else may use this range.
     pods: 10.244.0.0/16
 
-# Brings HTTP and HTTPS at the virtual address to applications that have an Ingress.
-ingress:
-  use: traefik
+{applications}
 
 # A small program on each node. It needs no registry.
 agent:

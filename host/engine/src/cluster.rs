@@ -3,6 +3,7 @@
 pub mod admission;
 pub mod bundle;
 pub mod compat;
+pub mod downloads;
 pub mod endpoints;
 pub mod goals;
 pub mod lock;

@@ -6,7 +6,9 @@ use arcus_cluster::{Cluster, Diagnostic, File};
 use arcus_node::Hidden;
 use arcus_report::Report;
 
+use crate::cluster::downloads::{self, Internet, MayDownload, Published};
 use crate::cluster::lock::Holder;
+use crate::cluster::restore;
 use crate::cluster::site::{Setup, Site};
 use crate::cluster::support;
 use crate::commands::apply::{Apply, ApplyOptions, keep_file};
@@ -22,7 +24,7 @@ use crate::commands::verify::{VerifyOptions, verify};
 use crate::local::applied;
 use crate::model::applied::Applied;
 use crate::model::drill::DrillReport;
-use crate::model::error::Fault;
+use crate::model::error::{ErrorDetail, Fault};
 use crate::model::mode::PlanMode;
 use crate::model::preview::PlanPreview;
 use crate::model::verified::Verified;
@@ -132,6 +134,18 @@ impl Engine {
         self.planner().plan(mode).await
     }
 
+    /// What would stop the apply at the end of a restore: artifacts and secrets that the operator must give, and conflicts.
+    ///
+    /// # Errors
+    /// Same as [`Engine::plan`].
+    pub async fn obstacles(&self) -> Result<Vec<ErrorDetail>, Fault> {
+        let planner = self.planner();
+        let evaluated = planner.evaluate_plan(&PlanMode::Plan).await?;
+        let mut all = planner.preview(&evaluated, PlanMode::Plan).await.refused;
+        all.extend(restore::missing_secrets(&self.site, &evaluated));
+        Ok(all)
+    }
+
     /// Like [`Engine::plan`], for a plan that [`Engine::apply`] will run. If nobody else changes the cluster and
     /// `apply` follows within seconds, `apply` reuses this plan.
     ///
@@ -172,6 +186,25 @@ impl Engine {
     /// If a plugin fails, or asks for what it may not.
     pub async fn downloads(&self) -> Result<arcus_bundle::Needs, Fault> {
         crate::cluster::bundle::needs(&self.site.plugins, &self.site.file).await
+    }
+
+    /// Limits the downloads of the next plans.
+    pub fn allow_downloads(&self, may: MayDownload) {
+        self.site.downloads.allow(may);
+    }
+
+    /// Downloads an artifact for a bundle. Without an explicit version, it keeps the one of the `earlier` bundle.
+    /// None: Arcus does not download this artifact.
+    ///
+    /// # Errors
+    /// If the download fails.
+    pub fn published(
+        &self,
+        name: &str,
+        internet: &dyn Internet,
+        earlier: Option<&arcus_bundle::Bundle>,
+    ) -> Result<Option<Published>, Fault> {
+        downloads::for_bundle(&self.site, name, internet, earlier)
     }
 
     /// Deletes that copy after a reset: the machines are new again.
@@ -216,6 +249,7 @@ impl Engine {
     /// If a node has newer or damaged state. None for nodes that are down; the result lists them.
     pub async fn status(&self) -> Result<Status, Fault> {
         self.site.fleet.hurry();
+        self.site.downloads.allow(MayDownload::Nothing);
         let (site, planner) = (&self.site, self.planner());
         StatusReader { site, planner }.status().await
     }
@@ -223,6 +257,7 @@ impl Engine {
     /// Names and contents of the files for `arcus support-bundle`. `arcus` is the version of Arcus.
     pub async fn support_bundle(&self, arcus: &str) -> Vec<(String, String)> {
         self.site.fleet.hurry();
+        self.site.downloads.allow(MayDownload::Nothing);
         support_bundle::collect(&self.site, self.planner(), arcus).await
     }
 

@@ -35,6 +35,7 @@ mod testing;
 
 pub use arcus_contract as contract;
 pub use cluster::admission::{Admission, refused};
+pub use cluster::downloads::{Internet, MayDownload, Published};
 pub use cluster::endpoints::{endpoint, ssh_targets};
 pub use cluster::lock::Holder;
 pub use cluster::nodes::interface_with;

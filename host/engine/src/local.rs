@@ -2,6 +2,7 @@
 
 pub mod applied;
 pub mod compat;
+pub mod downloaded;
 pub mod fetched;
 pub mod folder;
 pub mod history;

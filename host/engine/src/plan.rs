@@ -7,6 +7,7 @@
 
 pub mod cached;
 pub mod change;
+mod downloads;
 pub mod evaluated;
 mod explain;
 pub mod prefetch;

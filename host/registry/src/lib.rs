@@ -20,6 +20,7 @@ mod artefact;
 mod bundle;
 mod client;
 mod fault;
+mod file;
 #[cfg(test)]
 mod fuzz;
 mod image;
@@ -31,6 +32,7 @@ pub use artefact::{Artefact, Described};
 pub use bundle::{Bundled, is_bundle, read, write};
 pub use client::Network;
 pub use fault::Fault;
+pub use file::get_file;
 pub use image::{Image, Store};
 pub use login::{Login, Logins};
 pub use place::{Place, Version};

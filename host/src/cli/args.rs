@@ -357,6 +357,12 @@ pub struct Init {
     /// An unused address in their network, for applications and the API
     #[arg(long, value_name = "ADDRESS", requires = "nodes")]
     pub vip: Option<String>,
+    /// Network of the pods. Only `calico` enforces network policies
+    #[arg(long, value_name = "NAME", value_parser = ["routes", "flannel", "calico"], default_value = "routes")]
+    pub network: String,
+    /// A platform for applications. It replaces the ingress
+    #[arg(long, value_name = "NAME", value_parser = ["rainbond"])]
+    pub platform: Option<String>,
 }
 
 #[derive(Debug, Args)]

@@ -12,6 +12,7 @@ use crate::cli::args::Bind;
 use crate::cli::console::Console;
 use crate::cli::environment::{Environment, binding_name};
 use crate::cli::login::first_line;
+use crate::cli::registries::Publishers;
 use crate::cli::untrusted::Untrusted;
 use crate::safe;
 
@@ -27,6 +28,7 @@ pub fn bindings(
     let mut bindings = Bindings {
         built_in: arcus_embedded::artifacts(),
         bundle: bind.bundle.as_deref().map(bundle).transpose()?,
+        internet: Some(std::sync::Arc::new(Publishers::of(environment))),
         ..Bindings::default()
     };
     for (name, path) in environment.with_prefix("ARCUS_ARTIFACT_") {

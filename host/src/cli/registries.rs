@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Fault, Internet, Kind};
 use arcus_registry::{Login, Logins, Network, Place, Registry};
 use serde::Deserialize;
 
@@ -40,19 +40,9 @@ impl Registries {
         {
             logins.insert(&place.host, login);
         }
-        let text = |names: [&str; 2]| {
-            names
-                .into_iter()
-                .find_map(|name| environment.text(name))
-                .map(str::to_owned)
-        };
-        let path = |name: &str| environment.get(name).map(Into::into);
         let network = Network {
-            proxy: text(["HTTPS_PROXY", "https_proxy"]),
-            no_proxy: text(["NO_PROXY", "no_proxy"]),
-            authorities: (path("SSL_CERT_FILE"), path("SSL_CERT_DIR")),
             plain: policy(context)?.plain_http,
-            ..Network::default()
+            ..network(environment)
         };
         Ok(Self { logins, network })
     }
@@ -67,6 +57,45 @@ impl Registries {
     /// Prepares the access. Does not connect yet.
     pub fn open(&self, place: &Place) -> Result<Registry<'_>, Fault> {
         Registry::open(place, &self.logins, &self.network).map_err(to_fault)
+    }
+}
+
+/// The operator's proxy and trusted certificates.
+fn network(environment: &Environment) -> Network {
+    let text = |names: [&str; 2]| {
+        names
+            .into_iter()
+            .find_map(|name| environment.text(name))
+            .map(str::to_owned)
+    };
+    let path = |name: &str| environment.get(name).map(Into::into);
+    Network {
+        proxy: text(["HTTPS_PROXY", "https_proxy"]),
+        no_proxy: text(["NO_PROXY", "no_proxy"]),
+        authorities: (path("SSL_CERT_FILE"), path("SSL_CERT_DIR")),
+        ..Network::default()
+    }
+}
+
+/// Downloads public files with the same network settings, and without logins.
+pub struct Publishers(Network);
+
+impl Publishers {
+    pub fn of(environment: &Environment) -> Self {
+        Self(network(environment))
+    }
+}
+
+/// The proxy's address can have a password.
+impl std::fmt::Debug for Publishers {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str("Publishers")
+    }
+}
+
+impl Internet for Publishers {
+    fn get(&self, url: &str, most: u64) -> Result<Vec<u8>, String> {
+        arcus_registry::get_file(&self.0, url, most)
     }
 }
 

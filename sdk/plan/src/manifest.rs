@@ -49,6 +49,9 @@ pub struct Manifest {
     /// Roles of nodes that the plugin declares, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub roles: BTreeMap<String, Role>,
+    /// Where artifacts are published, by their name in `permissions.artifacts`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub publishers: BTreeMap<String, Publisher>,
     /// The plugin's permissions.
     #[serde(default)]
     pub permissions: Permissions,
@@ -106,6 +109,33 @@ pub struct Role {
     /// If no node has this role, nodes with that one get it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fallback: Option<String>,
+}
+
+/// Where an artifact is published. If a step needs the artifact and the operator gives none, Arcus downloads it for a
+/// built-in plugin. For other plugins, the error names the file and the page. In `url`, `checksum` and `member`,
+/// `<version>` is the version, and `<arch>` the node's processor: `amd64` or `arm64`. A bundle includes the artifact if
+/// `downloads` has the word `artifact:NAME` in its `images` or `image-lists`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct Publisher {
+    /// The page where people find the file.
+    pub page: String,
+    /// URL of the file, with `https://`. With `chart`, that of the repository's `index.yaml`.
+    pub url: String,
+    /// The default version, such as `1.2.3`.
+    pub version: String,
+    /// The setting that chooses another version, if it has three numbers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub setting: Option<String>,
+    /// URL of the file's SHA-256, as `sha256sum` prints it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checksum: Option<String>,
+    /// The file is the Helm chart of this name. The repository's index has its URL and SHA-256.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chart: Option<String>,
+    /// The file is a `.tar.gz`, and the artifact is this path in it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub member: Option<String>,
 }
 
 fn any_schema() -> serde_json::Value {
@@ -437,6 +467,23 @@ impl Manifest {
                 return wrong(
                     "checks",
                     format!("the `log` {unit:?} is not in `permissions.services`"),
+                );
+            }
+        }
+        for (name, publisher) in &self.publishers {
+            if !plain(name) || !self.permissions.artifacts.contains(name) {
+                return wrong(
+                    "publishers",
+                    format!("{name:?} is not a plain name in `permissions.artifacts`"),
+                );
+            }
+            let mut urls = [&publisher.page, &publisher.url]
+                .into_iter()
+                .chain(&publisher.checksum);
+            if let Some(url) = urls.find(|url| !url.starts_with("https://")) {
+                return wrong(
+                    "publishers",
+                    format!("{url:?} does not begin with `https://`"),
                 );
             }
         }

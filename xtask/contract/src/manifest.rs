@@ -36,6 +36,7 @@ pub fn page(root: &Path) -> Result<String> {
     for (heading, name) in [
         ("Top level", "Manifest"),
         ("`[roles.NAME]`", "Role"),
+        ("`[publishers.NAME]`", "Publisher"),
         ("`[checks]`", "Title"),
         ("`[[acceptance]]`", "Acceptance"),
         ("`[permissions]`", "Permissions"),

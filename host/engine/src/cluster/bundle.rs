@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use arcus_bundle::{Bundle, Needs, Package};
+use arcus_bundle::{ARTIFACT, Bundle, Needs, Package};
 use arcus_cluster::File;
 use arcus_contract::inputs;
 use arcus_plan::manifest::{Concern, Manifest};
@@ -44,7 +44,15 @@ pub async fn needs(plugins: &PluginSet, file: &File) -> Result<Needs, Fault> {
                 rpm: source.and_then(|it| it.rpm.clone()),
             });
         }
-        all.images.extend(own.images);
+        for image in own.images {
+            match image.strip_prefix(ARTIFACT) {
+                Some(name) => all.artifacts.insert(name.to_owned()),
+                None => all.images.insert(image),
+            };
+        }
+        let words = own.image_lists.iter().flatten();
+        let used = words.filter_map(|word| word.strip_prefix(ARTIFACT));
+        all.artifacts.extend(used.map(str::to_owned));
         all.image_lists.extend(own.image_lists);
         all.mirrors.extend(own.mirrors);
     }

@@ -6,6 +6,7 @@ use arcus_plan::sequence::Item;
 use crate::model::error::{Fault, Kind};
 
 /// The nodes and plugins that may change something.
+#[cfg_attr(test, derive(Default))]
 pub struct Scope {
     /// Empty: all nodes.
     nodes: Vec<String>,

@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::cluster::admission::Admission;
 use crate::cluster::compat::accepts_any_secret;
+use crate::cluster::downloads::Downloads;
 use crate::cluster::endpoints::endpoint;
 use crate::cluster::lock::Lock;
 use crate::cluster::nodes::Fleet;
@@ -67,6 +68,7 @@ pub struct Site {
     pub plugins: PluginSet,
     pub fleet: Arc<Fleet>,
     pub store: Arc<SecretStore>,
+    pub downloads: Downloads,
     pub prober: Prober,
     pub scope: Scope,
     /// Maximum number of steps that run at the same time.
@@ -131,6 +133,7 @@ impl Site {
                 .filter(|name| setup.bindings.has_artifact(name));
             instance.input.artifacts = given.cloned().collect();
         }
+        let downloads = Downloads::new(setup.bindings.internet.clone());
         let store = Arc::new(SecretStore::new(setup.bindings, folder));
         for instance in &plugins.instances {
             if let Err(fault) = store.check(instance.plugin.manifest())
@@ -153,6 +156,7 @@ impl Site {
             plugins,
             fleet,
             store,
+            downloads,
             jobs: setup.jobs.max(1),
 
             operator: setup.operator,

@@ -76,7 +76,10 @@ impl Apply<'_> {
             }
             Err(fault) => self.site.emit(Event::Note(fault.to_string())),
         }
-        let result = match run.rounds(self.planner, approved, cached).await {
+        let result = match run
+            .rounds(self.planner, approved, &options.accept, cached)
+            .await
+        {
             Err(fault) if fault.kind == Kind::Step && approved.mode == PlanMode::Plan => {
                 Err(self.repair_membership(fault, options, &run).await)
             }
@@ -150,7 +153,7 @@ impl Apply<'_> {
             .filter(|step| step.action != "wait")
             .map(|step| format!("{} on {}", step.title, step.node))
             .collect();
-        match run.rounds(self.planner, &preview, None).await {
+        match run.rounds(self.planner, &preview, &[], None).await {
             Ok(_) => {
                 let message = format!(
                     "the interrupted membership change was repaired: {}",

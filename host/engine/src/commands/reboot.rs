@@ -77,7 +77,7 @@ impl Reboot<'_> {
             return Err(Fault::new(Kind::Pending, "reboot.risk", message)
                 .help("`arcus node reboot --dry-run` shows the step"));
         }
-        let applied = run.rounds(self.planner, &preview, None).await?;
+        let applied = run.rounds(self.planner, &preview, &[], None).await?;
         match applied.nodes.iter().find(|(_, end)| **end != NodeEnd::Done) {
             Some((node, _)) => Err(unfinished(
                 Kind::Unreachable,

@@ -23,6 +23,8 @@ pub enum PlanMode {
     AfterReboot(String),
     /// One stage of a restore from a backup.
     Restore(RestoreRequest),
+    /// Gives the empty machines of a restore what the other plugins need there before pods start.
+    Prepare,
     /// Builds the empty cluster that a restore fills.
     Rebuild,
 }
@@ -55,7 +57,11 @@ impl PlanMode {
     pub fn is_all_or_nothing(&self) -> bool {
         matches!(
             self,
-            Self::Reset(_) | Self::BeforeReboot(_) | Self::Restore(_) | Self::Rebuild
+            Self::Reset(_)
+                | Self::BeforeReboot(_)
+                | Self::Restore(_)
+                | Self::Prepare
+                | Self::Rebuild
         )
     }
 
@@ -65,7 +71,7 @@ impl PlanMode {
             Self::Plan => "apply".into(),
             Self::Repair => "repair".into(),
             Self::Reset(_) => "reset".into(),
-            Self::Restore(_) | Self::Rebuild => "restore".into(),
+            Self::Restore(_) | Self::Prepare | Self::Rebuild => "restore".into(),
             Self::BeforeReboot(_) | Self::AfterReboot(_) => "node reboot".into(),
             Self::Leave(node) => format!("node remove {node}"),
             Self::Fence(node) => format!("node fence {node}"),

@@ -136,7 +136,7 @@ impl PlanPreview {
         let lacks_artifact = self
             .refused
             .iter()
-            .any(|one| one.code == "artifact.missing");
+            .any(|one| one.code.starts_with("artifact."));
         self.conflicts()
             .filter(|_| lacks_artifact || self.runnable == 0 || self.mode.is_all_or_nothing())
     }

@@ -66,7 +66,7 @@ impl Planner<'_> {
                 && !item.step.once
                 && self.site.scope.within_limit(item)
             {
-                refused.push(ErrorDetail::of_step(item, problem.clone()));
+                self.add_refusal(&mut refused, item, problem);
             }
             if item.state == State::Waiting && self.site.scope.within_limit(item) {
                 runnable += 1;

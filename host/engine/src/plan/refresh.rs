@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use arcus_cluster::Concern;
 use arcus_contract::actions::{Action, Desired, Step};
 use arcus_contract::facts::{Answer, Request};
+use arcus_contract::files::Piece;
 use arcus_plan::sequence::{GraphError, Sequence};
 use arcus_plan::status::StepStatus;
 use arcus_plan::{status, vet};
@@ -43,7 +44,9 @@ impl Planner<'_> {
         loop {
             let evaluated = self.evaluate(batch, mode, &mut conflicts).await;
             refuse_unreadable(self.site.fleet.missing().await.values())?;
-            if let Some(evaluated) = evaluated? {
+            if let Some(evaluated) = evaluated?
+                && !self.download_missing(&evaluated).await?
+            {
                 return Ok(evaluated);
             }
             batch = self.site.prober.batch_without(conflicts.0.keys());
@@ -112,7 +115,12 @@ impl Planner<'_> {
             for step in &desired.steps {
                 for name in request_contents(&observer, manifest, step) {
                     let entry = secrets.entry((manifest.name.clone(), name.to_owned()));
-                    entry.or_default().insert(step.node.clone());
+                    let users = entry.or_default();
+                    users.insert(step.node.clone());
+                    for node in restore::secret_keepers(self.site, instance) {
+                        observer.want_secrets(manifest, &[Piece::Secret(name.into())], node);
+                        users.insert(node.clone());
+                    }
                 }
             }
         }
@@ -131,13 +139,16 @@ impl Planner<'_> {
         let _ = arcus_plugin::Fetch::fetch(&*observer, Vec::new()).await;
         let node_files = observer.node_files();
         self.refuse_conflicts(&secrets)?;
-        let of_plugins = self.site.plugins.instances.iter().zip(&plans);
-        self.site
-            .store
-            .set_fallbacks(of_plugins.flat_map(|(instance, desired)| {
-                let steps = desired.steps.iter();
-                steps.map(move |step| (instance.plugin.name(), step))
-            }));
+        // These plans lack the steps of the platform, so the fallbacks of its preparation stay.
+        if !matches!(mode, PlanMode::Rebuild | PlanMode::Restore(_)) {
+            let of_plugins = self.site.plugins.instances.iter().zip(&plans);
+            self.site
+                .store
+                .set_fallbacks(of_plugins.flat_map(|(instance, desired)| {
+                    let steps = desired.steps.iter();
+                    steps.map(move |step| (instance.plugin.name(), step))
+                }));
+        }
 
         let (mut asked, mut count) = (Vec::new(), 0);
         let mut unanswered = BTreeMap::new();
@@ -179,7 +190,9 @@ impl Planner<'_> {
                 plugins.reverse();
                 sequence.take_turns(&plugins)
             }
-            PlanMode::Repair | PlanMode::Fence(_) | PlanMode::Migrate(_) => Ok(()),
+            PlanMode::Repair | PlanMode::Prepare | PlanMode::Fence(_) | PlanMode::Migrate(_) => {
+                Ok(())
+            }
         };
         ordered.map_err(|error| tangled(&error))?;
         Ok(Some(EvaluatedPlan {
@@ -291,6 +304,10 @@ impl Planner<'_> {
                         plugin.plan(handle, input).await
                     }
                     PlanMode::Restore(request) => plugin.restore(handle, input, request).await,
+                    PlanMode::Prepare => match restore::is_prepared(plugin.manifest().concern) {
+                        true => plugin.plan(handle, input).await.map(restore::preparation),
+                        false => Ok(Desired::default()),
+                    },
                     PlanMode::Rebuild => {
                         match restore::REBUILT.contains(&plugin.manifest().concern) {
                             true => plugin.plan(handle, input).await,

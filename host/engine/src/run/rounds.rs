@@ -1,10 +1,13 @@
 //! The rounds of an apply. [`arcus_plan::rounds`] has the rules that the fake cluster shares.
 
+use arcus_contract::actions::{Disruption, Step};
+use arcus_plan::envelope::{Envelope, Outside};
 use arcus_plan::rounds::{MAX_ROUNDS, Repeats, hold_back_incomplete_groups};
 use arcus_plan::sequence::State;
 use arcus_plan::status::StepStatus;
 
 use crate::cluster::lock::taken_over;
+use crate::cluster::restore;
 use crate::model::applied::Applied;
 use crate::model::error::{ErrorDetail, Fault, Kind};
 use crate::model::event::Event;
@@ -22,11 +25,12 @@ use crate::run::unfinished::settle_open_steps;
 
 impl Run<'_> {
     /// Runs the approved steps and plans again, until nothing is left or something prevents progress. The first round uses
-    /// `cached`, if it is still valid.
+    /// `cached`, if it is still valid. `accepted`: the risks that the operator has accepted.
     pub async fn rounds(
         &self,
         planner: Planner<'_>,
         approved: &PlanPreview,
+        accepted: &[String],
         cached: Option<CachedPlan>,
     ) -> Result<Applied, Fault> {
         let (site, held, planner) = (self.site, &self.held, planner.running());
@@ -34,6 +38,7 @@ impl Run<'_> {
         let mut total = 0;
         let mut repeats = Repeats::default();
         let mut number = 0;
+        let mut backup = (site.cluster.backup.as_ref()).filter(|_| approved.mode == PlanMode::Plan);
 
         let mut reusable = cached.and_then(|plan| plan.take(&approved.digest, held.fence().epoch));
         loop {
@@ -46,11 +51,14 @@ impl Run<'_> {
             if number == 1 && matches!(approved.mode, PlanMode::Plan | PlanMode::Rebuild) {
                 settle_open_steps(site, &evaluated, &self.journal).await?;
             }
-            check_approved_scope(planner, approved, &evaluated)?;
+            check_approved_scope(planner, approved, accepted, &evaluated)?;
             check_convergence(&evaluated, &repeats)?;
             let missing = site.fleet.missing().await;
             hold_back_incomplete_groups(&mut evaluated.sequence, |node| {
                 missing.contains_key(node) || evaluated.conflicts.0.contains_key(node)
+            });
+            let saves_later = backup.is_some_and(|it| {
+                restore::save_last(&mut evaluated.sequence, &it.plugin, &site.scope)
             });
             let waiting = evaluated.sequence.waiting();
             self.site.emit(Event::Round {
@@ -67,7 +75,7 @@ impl Run<'_> {
                 check_available(site, &evaluated).await?;
             }
             if waiting > 0 {
-                distribute_secrets(site, &held.fence(), &evaluated).await?;
+                distribute_secrets(site, &held.fence(), &evaluated, &approved.mode).await?;
             }
             let end = executor.round(&mut evaluated).await?;
             total += end.performed.len();
@@ -91,7 +99,10 @@ impl Run<'_> {
             }
             self.check_round_end(&end)?;
             if end.performed.is_empty() && !end.stale {
-                return self.stuck(total, number, &evaluated, &end).await;
+                if !saves_later {
+                    return self.stuck(total, number, &evaluated, &end).await;
+                }
+                backup = None;
             }
             if number == MAX_ROUNDS {
                 return Err(Fault::new(Kind::Step, "plan.does-not-converge", format!("steps are still out of sync after {MAX_ROUNDS} rounds"))
@@ -158,6 +169,7 @@ impl Run<'_> {
 fn check_approved_scope(
     planner: Planner<'_>,
     approved: &PlanPreview,
+    accepted: &[String],
     evaluated: &EvaluatedPlan,
 ) -> Result<(), Fault> {
     let mut troubles = Vec::new();
@@ -172,7 +184,11 @@ fn check_approved_scope(
         })
     {
         let mut reasons = Vec::new();
-        if let Err(outside) = approved.envelope.covers(&item.plugin, &item.step) {
+        let mut help = "`arcus plan` shows the current plan";
+        if let Err(outside) = covers(&approved.envelope, accepted, &item.plugin, &item.step) {
+            if !item.step.disrupts.is_empty() {
+                help = "run `arcus apply` again: it shows the risk, and how to accept it";
+            }
             reasons.push(outside.reason);
         }
         // Steps outside the limit do not run, and are not in the approved risks.
@@ -187,11 +203,25 @@ fn check_approved_scope(
         for reason in reasons {
             let message = format!("{}: {reason}", item.step.title);
             let problem = item.step.problem("plan.outside", message);
-            let problem = problem.help("`arcus plan` shows the current plan");
+            let problem = problem.help(help);
             troubles.push(ErrorDetail::of_step(item, problem));
         }
     }
     Fault::many(Kind::Pending, troubles).into_result()
+}
+
+/// A plugin may learn only from earlier steps that a step causes an outage. `--accept outage` covers that.
+fn covers(
+    envelope: &Envelope,
+    accepted: &[String],
+    plugin: &str,
+    step: &Step,
+) -> Result<(), Outside> {
+    let mut step = step.clone();
+    if accepted.iter().any(|risk| risk == "outage") {
+        step.disrupts.retain(|risk| *risk != Disruption::Outage);
+    }
+    envelope.covers(plugin, &step)
 }
 
 /// Fails if a step is still out of sync after it was applied twice.
@@ -209,4 +239,26 @@ fn check_convergence(evaluated: &EvaluatedPlan, repeats: &Repeats) -> Result<(),
         .problem("plan.does-not-converge", message)
         .help("another program may change it back, or the plugin's desired state is impossible");
     Err(Fault::one(Kind::Step, ErrorDetail::of_step(item, problem)))
+}
+
+#[cfg(test)]
+mod tests {
+    use arcus_contract::actions::Action;
+
+    use super::*;
+
+    #[test]
+    fn a_later_round_may_add_only_an_accepted_outage() {
+        let with = |disrupts| Step {
+            disrupts,
+            ..crate::testing::step("install", "m1", Action::Wait)
+        };
+        let envelope = Envelope::of([("p", [with(vec![])].as_slice())]);
+        let allows = |accepted: &str, risk| {
+            covers(&envelope, &[accepted.into()], "p", &with(vec![risk])).is_ok()
+        };
+        assert!(allows("outage", Disruption::Outage));
+        assert!(!allows("quorum", Disruption::Outage));
+        assert!(!allows("quorum", Disruption::Quorum));
+    }
 }

@@ -9,6 +9,7 @@ use crate::cluster::secrets::lending;
 use crate::cluster::secrets::store::{Known, SecretStore};
 use crate::cluster::site::Site;
 use crate::model::error::{Fault, Kind};
+use crate::model::mode::PlanMode;
 use crate::plan::evaluated::EvaluatedPlan;
 
 /// Generates secrets that have no value yet, and stores them on every node that uses them. Runs before all other
@@ -17,6 +18,7 @@ pub async fn distribute_secrets(
     site: &Site,
     fence: &Fence,
     evaluated: &EvaluatedPlan,
+    mode: &PlanMode,
 ) -> Result<(), Fault> {
     let in_order: Vec<String> = site.nodes().into_iter().map(|node| node.name).collect();
     for ((plugin, name), users) in &evaluated.secrets {
@@ -25,9 +27,11 @@ pub async fn distribute_secrets(
         }
         let key = SecretStore::key(plugin, name);
         let (owner, name_there) = lending::owner(plugin, name);
-        let owner_uses_it = evaluated
-            .secrets
-            .contains_key(&(owner.to_owned(), name_there.to_owned()));
+        // A restore has asked the owner before, and has all secrets of its backup.
+        let owner_uses_it = *mode == PlanMode::Rebuild
+            || evaluated
+                .secrets
+                .contains_key(&(owner.to_owned(), name_there.to_owned()));
         let (value, nodes) = match site.store.known(&key) {
             Known::One(value, mut without) => {
                 without.retain(|node| users.contains(node));

@@ -151,8 +151,11 @@ pub async fn apply_plan(
     approved: bool,
 ) -> Result<(), Fault> {
     let console = &context.console;
+    let mut accept = prompts::confirm_plan(console, preview, approved, &flags.accept)?;
+    // A later round can find this risk.
+    accept.extend(flags.accept.iter().find(|risk| *risk == "outage").cloned());
     let options = ApplyOptions {
-        accept: prompts::confirm_plan(console, preview, approved, &flags.accept)?,
+        accept,
         despite_unreachable: flags.despite_unreachable,
     };
     session.expect(preview);

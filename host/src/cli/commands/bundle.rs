@@ -10,22 +10,20 @@ use std::process::Command;
 use arcus_bundle::apt::Apt;
 use arcus_bundle::dnf::Dnf;
 use arcus_bundle::manager::{self, Downloaded, Manager};
-use arcus_bundle::{Bundle, Index, Needs, Package, Writer};
-use arcus_engine::{Fault, Kind};
+use arcus_bundle::{ARTIFACT, Bundle, Index, Needs, Writer};
+use arcus_engine::{Engine, Fault, Kind, Published};
 use arcus_registry::{Image, Place, Store};
 
 use crate::cli::args::CreateBundle;
 use crate::cli::console::count;
 use crate::cli::folder::Folder;
-use crate::cli::registries::{Registries, to_fault};
+use crate::cli::registries::{Publishers, Registries, to_fault};
 use crate::cli::session::open_offline;
 use crate::cli::untrusted::Untrusted;
 use crate::cli::{Context, bindings};
 use crate::safe;
 
-/// The beginning of a word that stands for the file of an artifact.
-const ARTIFACT: &str = "artifact:";
-/// The same for the version of a package.
+/// The beginning of a word that stands for the version of a package.
 const VERSION: &str = "version:";
 /// Largest file in which images are searched, in bytes.
 const MAX_OBJECTS: u64 = 16 << 20;
@@ -35,8 +33,13 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
     let engine = open_offline(context, Folder::open(&context.global.file)?).await?;
     let (needs, system) = (engine.downloads().await?, system()?);
     let bound = bindings::bindings(&context.global.bind, &context.environment, console)?;
-    let wanted = packages(&needs, bound.bundle.as_deref(), &args.out);
-    let artifacts = bound.artifacts;
+    // The given one, or the file that is replaced.
+    let earlier = bound
+        .bundle
+        .or_else(|| Bundle::open(&args.out).ok().map(Into::into));
+    let versions = earlier.as_ref().map(|it| it.index.versions.clone());
+    let wanted = needs.packages_after(&versions.unwrap_or_default());
+    let mut artifacts = bound.artifacts;
     let mut images = needs.images.clone();
     images.extend(args.image.iter().cloned());
     for path in &args.images_of {
@@ -47,25 +50,16 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
         })?;
         images.extend(found);
     }
-    // Manifests of pod networks. Other artifacts are no text.
-    images.extend(
-        artifacts
-            .values()
-            .flat_map(|path| images_of(path).unwrap_or_default()),
-    );
     for name in &images {
         Image::parse(name).map_err(to_fault)?;
     }
-    let words = needs.image_lists.iter().flatten();
-    let mut used = words.filter_map(|word| word.strip_prefix(ARTIFACT));
-    if let Some(name) = used.find(|name| !artifacts.contains_key(*name)) {
-        let fault = Fault::new(
-            Kind::Input,
-            "bundle.no-artifact",
-            format!("the bundle needs the artifact {name}"),
-        );
-        return Err(fault.help(format!("add `--artifact {name}=PATH`")));
-    }
+    let missing = needs
+        .artifacts
+        .iter()
+        .filter(|it| !artifacts.contains_key(*it));
+    let published = missing
+        .map(|name| Ok((name, download(context, &engine, name, earlier.as_deref())?)))
+        .collect::<Result<Vec<_>, Fault>>()?;
 
     let unwritable = |error: io::Error| {
         let message = format!("cannot write {}: {error}", args.out.display());
@@ -74,6 +68,19 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
     };
     let work = std::path::absolute(args.out.with_added_extension("parts")).map_err(unwritable)?;
     fs::create_dir_all(&work).map_err(unwritable)?;
+    for (name, published) in &published {
+        let path = work.join(&published.part);
+        fs::write(&path, &published.content).map_err(unwritable)?;
+        artifacts.insert((*name).clone(), path);
+    }
+    // Manifests of pod networks. Other artifacts are no text.
+    for name in artifacts
+        .values()
+        .flat_map(|it| images_of(it).unwrap_or_default())
+    {
+        Image::parse(&name).map_err(to_fault)?;
+        images.insert(name);
+    }
     console.say(safe!(
         "downloading packages for {}",
         Untrusted::line(&system)
@@ -119,9 +126,10 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
         if !images.is_empty() {
             writer.archive("images", &store.folder, &store.files)?;
         }
-        artifacts
-            .iter()
-            .try_for_each(|(name, path)| writer.artifact(name, path))?;
+        for (name, path) in &artifacts {
+            let own = published.iter().find(|(own, _)| *own == name);
+            writer.artifact(own.map_or(name, |(_, it)| &it.part), path)?;
+        }
         let size = writer.finish()?;
         fs::rename(work.join("bundle"), &args.out)?;
         fs::remove_dir_all(&work).map(|()| size)
@@ -176,13 +184,21 @@ fn system() -> Result<String, Fault> {
     ))
 }
 
-/// The earlier bundle is the given one, or the file that is replaced.
-fn packages(needs: &Needs, given: Option<&Bundle>, out: &Path) -> BTreeSet<Package> {
-    let earlier = match given {
-        Some(bundle) => Some(bundle.index.versions.clone()),
-        None => Bundle::open(out).ok().map(|it| it.index.versions),
-    };
-    needs.packages_after(&earlier.unwrap_or_default())
+/// Gets an artifact that the operator does not give.
+fn download(
+    context: &Context,
+    engine: &Engine,
+    name: &str,
+    earlier: Option<&Bundle>,
+) -> Result<Published, Fault> {
+    let console = &context.console;
+    console.say(safe!("getting the artifact {}", Untrusted::word(name)));
+    let published = engine.published(name, &Publishers::of(&context.environment), earlier)?;
+    published.ok_or_else(|| {
+        let message = format!("the bundle needs the artifact {name}");
+        Fault::new(Kind::Input, "bundle.no-artifact", message)
+            .help(format!("add `--artifact {name}=PATH`"))
+    })
 }
 
 fn has_apt() -> bool {

@@ -5,6 +5,7 @@ mod addresses;
 use std::io::Write as _;
 use std::path::Path;
 
+use arcus_cluster::Choices;
 use arcus_engine::{Fault, Kind};
 use cap_std::fs::OpenOptions;
 use uuid::Uuid;
@@ -44,9 +45,15 @@ pub fn run(context: &Context, args: &Init) -> Result<(), Fault> {
         return Err(exists());
     }
     let addresses = addresses::read(&context.console, args)?;
-    let text = addresses.as_ref().map_or(example, |(nodes, vip)| {
-        arcus_cluster::template_for(&name, id, nodes, vip)
-    });
+    let mut choices = Choices {
+        network: args.network.clone(),
+        rainbond: args.platform.is_some(),
+        ..Choices::default()
+    };
+    if let Some(addresses) = &addresses {
+        (choices.nodes, choices.vip) = addresses.clone();
+    }
+    let text = arcus_cluster::template_for(&name, id, &choices);
     if addresses.is_some() {
         let parsed =
             arcus_cluster::File::parse(&folder.name, &text).and_then(|file| file.cluster());
@@ -72,6 +79,13 @@ pub fn run(context: &Context, args: &Init) -> Result<(), Fault> {
     let console = &context.console;
     console.report_all(&serde_json::json!({ "file": file, "cluster": { "name": name, "id": id } }));
     console.data(safe!("{}", Untrusted::line(&file)));
+    console.note(safe!(
+        "network: {}; the choices are routes, flannel and calico. Only calico enforces network policies",
+        Untrusted::word(&choices.network)
+    ));
+    if !choices.rainbond {
+        console.note("for Rainbond, see `platform` in the file, or start with `arcus init --platform rainbond`");
+    }
     console.note(match addresses {
         Some(_) => "written. Next, run:",
         None => "written. Enter the addresses of your machines, then run:",

@@ -1,7 +1,7 @@
 //! `arcus restore`: brings one claim or the whole cluster back from the backup.
 
 use arcus_contract::inputs::{RestoreRequest, RestoreStage};
-use arcus_engine::{Fault, Kind, PlanMode};
+use arcus_engine::{Fault, Kind, MayDownload, PlanMode};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, civil};
 
@@ -57,11 +57,13 @@ async fn restore(
             (stage(RestoreStage::Data), flags),
         ]
     } else {
+        refuse_missing_secrets(session).await?;
         commands::preflight::before_apply(context, session).await?;
         vec![
             (stage(RestoreStage::Open), flags),
             // Its plan shows the time of the backup.
             (stage(RestoreStage::Keys), flags),
+            (PlanMode::Prepare, &confirmed),
             (PlanMode::Rebuild, &confirmed),
             (stage(RestoreStage::Data), &confirmed),
             // The other control planes join the restored one.
@@ -71,6 +73,12 @@ async fn restore(
     };
     for (mode, flags) in stages {
         session.resume();
+        // Only now do the nodes have the files and secrets of the backup.
+        if mode == PlanMode::Prepare {
+            let obstacles = session.read_only(session.engine.obstacles()).await;
+            let refused = obstacles.and_then(|all| Fault::many(Kind::Input, all).into_result());
+            refused.map_err(as_restore)?;
+        }
         let ran = run_plan(context, flags, session, mode.clone()).await;
         if ran.map_err(as_restore)? == Ran::DryRun || session.is_stopped() {
             return Ok(());
@@ -105,6 +113,20 @@ async fn restore(
         flags: confirmed,
     };
     commands::apply::apply(context, &rest, session).await
+}
+
+/// No backup has the operator's secrets, so they are named before it is opened. The stages report all other faults.
+async fn refuse_missing_secrets(session: &ClusterSession) -> Result<(), Fault> {
+    session.engine.allow_downloads(MayDownload::Nothing);
+    let obstacles = session.read_only(session.engine.obstacles()).await;
+    session.engine.allow_downloads(MayDownload::Chosen);
+    session.pause();
+    let mut missing = match obstacles {
+        Err(fault) if session.is_stopped() => return Err(fault),
+        other => other.unwrap_or_default(),
+    };
+    missing.retain(|it| it.code == "secret.missing");
+    Fault::many(Kind::Input, missing).into_result()
 }
 
 /// An apply would build an empty cluster instead.

@@ -22,11 +22,16 @@ pub const NAME: &str = "artifacts.json";
 /// An artifact that is part of Arcus: its name, its SHA-256 in lower-case hex, and its content.
 pub type BuiltIn = (&'static str, &'static str, &'static [u8]);
 
+/// SHA-256 and content.
+type InMemory = (String, Arc<[u8]>);
+
 /// The operator's artifacts, by name.
 pub struct Artifacts {
     paths: BTreeMap<String, PathBuf>,
     built_in: &'static [BuiltIn],
     pub bundle: Option<Arc<Bundle>>,
+    /// Those from their publishers that a step of this run needs.
+    published: Mutex<BTreeMap<String, InMemory>>,
     /// Folder of the cluster file.
     folder: Dir,
     digests: Mutex<Digests>,
@@ -77,6 +82,7 @@ impl Artifacts {
             paths,
             built_in: &[],
             bundle: None,
+            published: Mutex::default(),
             folder,
             digests: Mutex::new(digests),
         }
@@ -90,6 +96,18 @@ impl Artifacts {
     /// Also has the parts of this bundle, in the same way.
     pub fn with_bundle(self, bundle: Option<Arc<Bundle>>) -> Self {
         Self { bundle, ..self }
+    }
+
+    /// Adds one that was missing.
+    pub fn add(&self, name: &str, content: Vec<u8>) {
+        let found = (arcus_plan::file_match::digest(&content), content.into());
+        let mut all = self.published.lock().expect("no panic while held");
+        all.insert(name.to_owned(), found);
+    }
+
+    fn published(&self, name: &str) -> Option<InMemory> {
+        let all = self.published.lock().expect("no panic while held");
+        all.get(name).cloned()
     }
 
     fn part(&self, name: &str) -> Option<(Arc<Bundle>, Part)> {
@@ -120,6 +138,7 @@ impl Artifacts {
                 .map(|_| content);
         }
         let own = self.built_in(name).map(|(.., content)| content.to_vec());
+        let own = own.or_else(|| Some(self.published(name)?.1.to_vec()));
         own.or_else(|| std::fs::read(self.paths.get(name)?).ok())
     }
 
@@ -128,6 +147,7 @@ impl Artifacts {
     pub fn digest(&self, name: &str) -> Option<String> {
         let own = self.built_in(name).map(|(_, sha256, _)| sha256.to_owned());
         let own = self.part(name).map(|(_, part)| part.sha256).or(own);
+        let own = own.or_else(|| Some(self.published(name)?.0));
         own.or_else(|| self.known(name).map(|known| known.sha256))
     }
 
@@ -145,6 +165,13 @@ impl Artifacts {
                 size: content.len() as u64,
                 sha256: sha256.to_owned(),
                 open: Arc::new(move || Ok(Box::new(content) as Box<dyn Read + Send>)),
+            });
+        }
+        if let Some((sha256, content)) = self.published(name) {
+            return Some(Source::Stream {
+                size: content.len() as u64,
+                sha256,
+                open: Arc::new(move || Ok(Box::new(io::Cursor::new(content.clone())))),
             });
         }
         let (path, known) = (self.paths.get(name)?.clone(), self.known(name)?);

@@ -11,6 +11,7 @@ use arcus_plan::file_match::{Contents, Kept};
 use arcus_plan::manifest::{Manifest, Secret};
 use cap_std::fs::Dir;
 
+use crate::cluster::downloads::Internet;
 use crate::cluster::secrets::artifacts::{Artifacts, BuiltIn};
 use crate::cluster::secrets::lending::owner;
 use crate::cluster::secrets::redact::Redactor;
@@ -25,6 +26,8 @@ pub struct Bindings {
     pub built_in: &'static [BuiltIn],
     /// Its parts are artifacts, too. A file with the same name replaces one.
     pub bundle: Option<Arc<arcus_bundle::Bundle>>,
+    /// Reaches the publishers of the artifacts that are missing. None: nothing is downloaded.
+    pub internet: Option<Arc<dyn Internet>>,
     /// Values of secrets, by `plugin/name` or by `name`.
     pub secrets: BTreeMap<String, Hidden>,
 }
