@@ -9,6 +9,7 @@ mod prerequisites;
 use arcus_network::daemon_set;
 use arcus_network::range::Share;
 use arcus_sdk::prelude::*;
+use on_kubernetes::CALICO;
 
 /// Settings of the plugin in the cluster file.
 #[derive(Debug, serde::Deserialize)]
@@ -17,6 +18,8 @@ pub struct Config {
     /// IPv4 range of all pods, in CIDR notation.
     #[serde(default = "default_pods")]
     pub pods: String,
+    /// Only on Kubernetes.
+    pub version: Option<String>,
 }
 
 fn default_pods() -> String {
@@ -51,9 +54,19 @@ impl Plugin for Calico {
     fn goals() -> Goals<Config> {
         Goals::new()
             .on("apply", daemon_set::is_applied)
-            .on("running", |cluster, case| {
-                on_kubernetes::CALICO.is_running(cluster, case)
-            })
+            .on("restart", |cluster, case| CALICO.is_running(cluster, case))
+            .on("running", |cluster, case| CALICO.is_running(cluster, case))
+            .on("reset", daemon_set::DaemonSet::is_reset)
+    }
+
+    fn reset(cluster: &Cluster<Config>, _: bool, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        let pods = on_kubernetes::pods(cluster);
+        CALICO.reset(cluster, &pods, include_str!("reset.sh"), plan);
+        Ok(())
+    }
+
+    fn downloads(cluster: &Cluster<Config>) -> Result<DownloadSet, Vec<Problem>> {
+        Ok(CALICO.downloads(cluster))
     }
 
     fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
@@ -72,7 +85,7 @@ impl Plugin for Calico {
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         match &cluster.offers.kubernetes {
             Some(kubernetes) => {
-                on_kubernetes::CALICO.verify(cluster, kubernetes, checks);
+                CALICO.verify(cluster, kubernetes, on_kubernetes::traffic, checks);
                 network_manager::verify(cluster, checks);
                 prerequisites::verify(cluster, checks);
                 Ok(())
@@ -89,8 +102,10 @@ impl Plugin for Calico {
 impl Network for Calico {
     fn offer(cluster: &Cluster<Config>) -> Result<NetworkOffer, Vec<Problem>> {
         let by_platform = !daemon_set::is_on_kubernetes(cluster);
+        let version = cluster.config.version.as_deref();
+        daemon_set::refuse_version("calico", version.filter(|_| by_platform))?;
         SHARE.offer(cluster, &cluster.config.pods, by_platform)
     }
 }
 
-arcus_sdk::export!(network + requirements + firewall: Calico);
+arcus_sdk::export!(network + requirements + firewall + maintenance + downloads: Calico);

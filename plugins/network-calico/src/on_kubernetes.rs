@@ -1,7 +1,7 @@
 //! Installs Calico on Kubernetes.
 
 use crate::{Config, network_manager, prerequisites};
-use arcus_network::daemon_set::{DaemonSet, Fixed};
+use arcus_network::daemon_set::{DaemonSet, Files, Fixed, Wanted};
 use arcus_sdk::prelude::*;
 use serde_json::json;
 
@@ -11,8 +11,33 @@ pub const CALICO: DaemonSet = DaemonSet {
     name: "calico-node",
     container: "calico-node",
     programs: "cni-bin-dir",
-    help: "check that firewalls allow TCP port 179 and IPIP, and that network policies allow pings",
+    files: Files {
+        settings: &["10-calico.conflist", "calico-kubeconfig"],
+        programs: &["calico", "calico-ipam"],
+        others: &["/var/lib/calico/nodename"],
+    },
+    interfaces: &["cali", VXLAN, "tunl0"],
 };
+
+/// The interface of the variant `calico-vxlan.yaml`.
+pub const VXLAN: &str = "vxlan.calico";
+
+/// What passes between the nodes.
+pub fn traffic(interfaces: &[NetworkInterface]) -> &'static str {
+    match interfaces.named(VXLAN) {
+        // It uses no tunnel within a segment.
+        Some(_) => "UDP port 4789 and packets with addresses of pods",
+        None => "TCP port 179 and IPIP (protocol 4)",
+    }
+}
+
+pub fn pods(cluster: &Cluster<Config>) -> Fixed<'_> {
+    Fixed {
+        key: "pods",
+        marker: r#""CALICO_IPV4POOL_CIDR","value":""#,
+        value: &cluster.config.pods,
+    }
+}
 
 pub fn plan(cluster: &Cluster<Config>, kubernetes: &KubernetesOffer, plan: &mut Plan) {
     prerequisites::plan(cluster, plan);
@@ -22,11 +47,10 @@ pub fn plan(cluster: &Cluster<Config>, kubernetes: &KubernetesOffer, plan: &mut 
         // By default, Calico uses the first interface, which other nodes may not reach.
         { "name": "IP_AUTODETECTION_METHOD", "value": "kubernetes-internal-ip" },
     ]);
-    let patch = CALICO.patch(cluster, &variables);
-    let pods = Fixed {
-        key: "pods",
-        marker: r#""CALICO_IPV4POOL_CIDR","value":""#,
-        value: &cluster.config.pods,
+    let wanted = Wanted {
+        version: cluster.config.version.as_deref(),
+        patches: &[CALICO.patch(cluster, &variables)],
+        fixed: &[pods(cluster)],
     };
-    CALICO.plan(cluster, kubernetes, &[patch], &[pods], plan);
+    CALICO.plan(cluster, kubernetes, &wanted, plan);
 }

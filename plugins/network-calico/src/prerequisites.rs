@@ -1,5 +1,6 @@
 //! Prepares the nodes before the platform is installed: IPv4 forwarding and IPIP tunnels.
 
+use crate::on_kubernetes::VXLAN;
 use crate::{Config, SHARE};
 use arcus_network::module::{self, Module};
 use arcus_network::{compat, forward, other_networks};
@@ -61,7 +62,8 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) {
 
         let mut settings = vec![forward(node, plan)];
         if module::exists(tunnels) == Known(false) {
-            without.push(node);
+            let has_vxlan = interfaces.is_known_and(|all| all.named(VXLAN).is_some());
+            without.extend((!has_vxlan).then_some(node));
         } else {
             let loaded = plan.kernel_module("load-ipip", node, IPIP.name);
             settings.push(loaded.provides(milestone::NETWORK_READY));

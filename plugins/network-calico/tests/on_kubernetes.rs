@@ -1,11 +1,21 @@
 //! Calico on a fake Kubernetes.
 
-use arcus_network::fake::{kernel, kubernetes, on_kubernetes};
+use arcus_network::fake::{Names, add_interface, kernel, kubernetes, of, on_kubernetes};
 use arcus_network_calico::Calico;
 use arcus_sdk::fake::{Fixture, Lab};
 
 fn bare() -> Fixture {
-    let mut world = kubernetes("calico-node");
+    let mut world = kubernetes(Names {
+        namespace: "kube-system",
+        daemon_set: "calico-node",
+        files: &[
+            "/etc/cni/net.d/10-calico.conflist",
+            "/etc/cni/net.d/calico-kubeconfig",
+            "/usr/lib/cni/calico",
+            "/usr/lib/cni/calico-ipam",
+            "/var/lib/calico/nodename",
+        ],
+    });
     kernel(&mut world, "ipip");
     for machine in world.machines.values_mut() {
         machine.memory.insert("ipip".into(), String::new());
@@ -43,6 +53,7 @@ fn apply_is_not_done_before_the_pods_are_ready() {
 fn every_edit_is_applied_or_refused() {
     let edits = [
         ("/pods", r#""10.78.0.0/16""#),
+        ("/version", r#""1.2.3""#),
         ("/nodes/w1/address", r#""10.99.0.25""#),
     ];
     arcus_sdk::fake::every_edit_is_applied_or_refused::<Calico>(bare, &edits, &[]);
@@ -93,8 +104,73 @@ fn a_file_that_ends_forwarding_at_boot_is_named() {
     );
     let checks = lab.verify().unwrap().checks;
     assert!(
-        arcus_network::fake::of(&checks, "at-boot", Some("w1"))
+        of(&checks, "at-boot", Some("w1"))
             .detail
             .contains("99-hardening.conf")
     );
+}
+
+fn connection(lab: &Lab<Calico>) -> String {
+    of(&lab.verify().unwrap().checks, "pods", Some("k1"))
+        .detail
+        .clone()
+}
+
+#[test]
+fn policies_neither_fail_a_healthy_network_nor_hide_a_broken_one() {
+    // Of a namespace, and of the whole cluster.
+    for policies in ["shop\nkube-system\n", "<none>\n"] {
+        let mut lab = Lab::<Calico>::new(bare());
+        lab.apply();
+        lab.world()
+            .memory
+            .insert("policies".into(), policies.into());
+        let checks = lab.verify().unwrap().checks;
+        assert!(
+            of(&checks, "pods", None)
+                .detail
+                .contains("no connection was tested")
+        );
+        for node in ["w1", "w2"] {
+            add_interface(&mut lab.world(), node, "tunl0", 1480);
+        }
+        assert_eq!(connection(&lab), "pods on 2 of 2 nodes answer");
+        lab.world()
+            .machine("w2")
+            .memory
+            .insert("drops".into(), String::new());
+        assert!(connection(&lab).starts_with("no answer from pods on w2;"));
+    }
+}
+
+#[test]
+fn silent_pods_are_reported_with_the_ports_of_the_variant() {
+    let mut lab = Lab::<Calico>::new(bare());
+    lab.apply();
+    lab.world()
+        .machine("w2")
+        .memory
+        .insert("drops".into(), String::new());
+    assert!(connection(&lab).contains("TCP port 179"));
+    add_interface(&mut lab.world(), "k1", "vxlan.calico", 1450);
+    let found = connection(&lab);
+    assert!(
+        found.contains("UDP port 4789") && !found.contains("179"),
+        "{found}"
+    );
+}
+
+#[test]
+fn another_version_does_not_replace_the_variant() {
+    let manifest = b"calico_backend: \"vxlan\"\nnode:v3.32.1\n";
+    let mut lab = Lab::<Calico>::new(bare().artifact("calico-manifest", manifest));
+    lab.apply();
+    let installed = lab.world().clone();
+    let mut lab = Lab::<Calico>::new(bare().without_artifact("calico-manifest"));
+    *lab.world() = installed;
+    let with = |version: &str| format!(r#"{{"pods": "10.77.0.0/16", "version": "{version}"}}"#);
+    lab.fixture().config = with("3.32.1");
+    assert!(lab.apply().performed().is_empty());
+    lab.fixture().config = with("3.33.0");
+    assert!(lab.refusal()[0].message.contains("vxlan"));
 }

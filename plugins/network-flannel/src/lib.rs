@@ -11,6 +11,7 @@ mod subnets;
 use arcus_network::daemon_set;
 use arcus_network::range::Share;
 use arcus_sdk::prelude::*;
+use on_kubernetes::FLANNEL;
 
 /// Settings of the plugin in the cluster file.
 #[derive(Debug, serde::Deserialize)]
@@ -19,6 +20,8 @@ pub struct Config {
     /// IPv4 range of all pods, in CIDR notation.
     #[serde(default = "default_pods")]
     pub pods: String,
+    /// Only on Kubernetes.
+    pub version: Option<String>,
     /// Only on Kubernetes.
     pub backend: Option<Backend>,
 }
@@ -65,9 +68,19 @@ impl Plugin for Flannel {
     fn goals() -> Goals<Config> {
         Goals::new()
             .on("apply", daemon_set::is_applied)
-            .on("running", |cluster, case| {
-                on_kubernetes::FLANNEL.is_running(cluster, case)
-            })
+            .on("restart", |cluster, case| FLANNEL.is_running(cluster, case))
+            .on("running", |cluster, case| FLANNEL.is_running(cluster, case))
+            .on("reset", daemon_set::DaemonSet::is_reset)
+    }
+
+    fn reset(cluster: &Cluster<Config>, _: bool, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        let pods = on_kubernetes::pods(cluster);
+        FLANNEL.reset(cluster, &pods, include_str!("reset.sh"), plan);
+        Ok(())
+    }
+
+    fn downloads(cluster: &Cluster<Config>) -> Result<DownloadSet, Vec<Problem>> {
+        Ok(FLANNEL.downloads(cluster))
     }
 
     fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
@@ -82,7 +95,12 @@ impl Plugin for Flannel {
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         match &cluster.offers.kubernetes {
             Some(kubernetes) => {
-                on_kubernetes::FLANNEL.verify(cluster, kubernetes, checks);
+                FLANNEL.verify(
+                    cluster,
+                    kubernetes,
+                    |_| on_kubernetes::traffic(cluster),
+                    checks,
+                );
                 prerequisites::verify(cluster, on_kubernetes::backend(cluster), checks);
                 Ok(())
             }
@@ -98,6 +116,8 @@ impl Plugin for Flannel {
 impl Network for Flannel {
     fn offer(cluster: &Cluster<Config>) -> Result<NetworkOffer, Vec<Problem>> {
         let by_platform = !daemon_set::is_on_kubernetes(cluster);
+        let version = cluster.config.version.as_deref();
+        daemon_set::refuse_version("flannel", version.filter(|_| by_platform))?;
         if by_platform && cluster.config.backend == Some(Backend::Vxlan) {
             let message = "the platform's installer sets up flannel with `host-gw` only";
             return Err(vec![
@@ -110,4 +130,4 @@ impl Network for Flannel {
     }
 }
 
-arcus_sdk::export!(network + requirements + firewall: Flannel);
+arcus_sdk::export!(network + requirements + firewall + maintenance + downloads: Flannel);

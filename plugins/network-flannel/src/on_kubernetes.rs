@@ -1,7 +1,7 @@
 //! Installs flannel on Kubernetes.
 
 use crate::{Backend, Config, prerequisites};
-use arcus_network::daemon_set::{DaemonSet, Fixed};
+use arcus_network::daemon_set::{DaemonSet, Files, Fixed, Wanted};
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
 
@@ -11,8 +11,29 @@ pub const FLANNEL: DaemonSet = DaemonSet {
     name: "kube-flannel-ds",
     container: "kube-flannel",
     programs: "cni-plugin",
-    help: "check that firewalls allow UDP port 8472",
+    files: Files {
+        settings: &["10-flannel.conflist"],
+        programs: &["flannel"],
+        others: &[crate::subnets::FILE],
+    },
+    interfaces: &["cni0", "flannel."],
 };
+
+/// What passes between the nodes.
+pub fn traffic(cluster: &Cluster<Config>) -> &'static str {
+    match backend(cluster) {
+        Backend::Vxlan => "UDP port 8472",
+        Backend::HostGw => "packets with addresses of pods",
+    }
+}
+
+pub fn pods(cluster: &Cluster<Config>) -> Fixed<'_> {
+    Fixed {
+        key: "pods",
+        marker: r#"\"Network\":\""#,
+        value: &cluster.config.pods,
+    }
+}
 
 pub fn backend(cluster: &Cluster<Config>) -> Backend {
     cluster.config.backend.unwrap_or(Backend::Vxlan)
@@ -27,24 +48,19 @@ pub fn plan(cluster: &Cluster<Config>, kubernetes: &KubernetesOffer, plan: &mut 
         Backend::HostGw => "host-gw",
     };
     let fixed = [
-        Fixed {
-            key: "pods",
-            marker: r#"\"Network\":\""#,
-            value: &cluster.config.pods,
-        },
+        pods(cluster),
         Fixed {
             key: "backend",
             marker: r#"\"Type\":\""#,
             value: backend,
         },
     ];
-    FLANNEL.plan(
-        cluster,
-        kubernetes,
-        &patches(cluster, backend),
-        &fixed,
-        plan,
-    );
+    let wanted = Wanted {
+        version: cluster.config.version.as_deref(),
+        patches: &patches(cluster, backend),
+        fixed: &fixed,
+    };
+    FLANNEL.plan(cluster, kubernetes, &wanted, plan);
 }
 
 fn patches(cluster: &Cluster<Config>, backend: &str) -> [Value; 2] {

@@ -11,6 +11,8 @@ const BRIDGE_FILTER: Module = Module {
     name: "br_netfilter",
     query: "bridge-module",
 };
+/// Exists if the kernel has that module. It can be built in, although no list of modules shows it.
+const FILTERS_BRIDGES: &str = "net.bridge.bridge-nf-call-iptables";
 /// Tunnels between nodes.
 const VXLAN: Module = Module {
     name: "vxlan",
@@ -39,10 +41,11 @@ pub fn plan(cluster: &Cluster<Config>, backend: Backend, plan: &mut Plan) {
             probe::file(subnets::FILE),
         ),
     );
+    let filtering = batch.each(members.iter().copied(), probe::sysctl(FILTERS_BRIDGES));
     let former = batch.each(members.iter().copied(), compat::ask_boot_files("flannel"));
     let search = other_networks::search(cluster, &members, &mut batch);
     let mut got = batch.send();
-    let former = got.take(former);
+    let (former, filtering) = (got.take(former), got.take(filtering));
     let (networks, seen) = (got.take(networks), got.take(seen));
 
     for problem in other_networks::find(cluster, &members, "flannel", search, &mut got) {
@@ -73,15 +76,15 @@ pub fn plan(cluster: &Cluster<Config>, backend: Backend, plan: &mut Plan) {
         if backend == Backend::Vxlan {
             tunnel(node, tunnels, plan);
         }
-        if module::exists(filter) == Known(false) {
+        if module::exists(filter) != Known(false) {
+            let loaded = plan.kernel_module("load-bridge-filter", node, BRIDGE_FILTER.name);
+            settings.push(loaded.provides(milestone::NETWORK_READY));
+        } else if !filtering.of(node).is_known_and(Option::is_some) {
             plan.warn(
                 problem("flannel.no-bridge-filter", format!("the kernel of {} has no br_netfilter", node.name))
                     .on(node)
                     .help("without it, firewall rules of services do not apply to pods on the same node; install a kernel with the module br_netfilter"),
             );
-        } else {
-            let loaded = plan.kernel_module("load-bridge-filter", node, BRIDGE_FILTER.name);
-            settings.push(loaded.provides(milestone::NETWORK_READY));
         }
         compat::remove_boot_files("flannel", node, former.of(node), &settings, plan);
     }

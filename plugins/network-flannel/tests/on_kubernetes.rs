@@ -1,16 +1,27 @@
 //! flannel on a fake Kubernetes: installation from the official manifest, updates, and verification.
 
-use arcus_network::fake::{kernel, kubernetes, of, on_kubernetes};
+use arcus_network::fake::{Names, add_interface, kernel, kubernetes, of, on_kubernetes};
 use arcus_network_flannel::Flannel;
 use arcus_sdk::contract::checks::{Check, Outcome};
+use arcus_sdk::contract::files::Content;
 use arcus_sdk::fake::{Fixture, Lab, World};
 use arcus_sdk::prelude::*;
 
 const MANIFEST: &str = include_str!("../manifest.toml");
 const FOLDER: &str = "/var/lib/arcus-flannel";
 
+const FILES: [&str; 3] = [
+    "/etc/cni/net.d/10-flannel.conflist",
+    "/usr/lib/cni/flannel",
+    "/run/flannel/subnet.env",
+];
+
 fn world() -> World {
-    let mut world = kubernetes("kube-flannel-ds");
+    let mut world = kubernetes(Names {
+        namespace: "kube-flannel",
+        daemon_set: "kube-flannel-ds",
+        files: &FILES,
+    });
     for module in ["br_netfilter", "vxlan"] {
         kernel(&mut world, module);
         for machine in world.machines.values_mut() {
@@ -140,6 +151,7 @@ fn every_edit_is_applied_or_refused() {
     let edits = [
         ("/pods", r#""10.77.0.0/16""#),
         ("/backend", r#""host-gw""#),
+        ("/version", r#""1.2.3""#),
         ("/nodes/w1/address", r#""10.99.0.25""#),
     ];
     arcus_sdk::fake::every_edit_is_applied_or_refused::<Flannel>(bare, &edits, &[]);
@@ -199,5 +211,143 @@ fn a_bridge_of_an_earlier_cluster_is_refused() {
     let mut lab = Lab::<Flannel>::new(bare());
     lab.apply();
     add_bridge(&mut lab.world());
+    assert!(lab.apply().performed().is_empty());
+}
+
+/// A cluster with version 0.28.9, and then this section, without the artifact.
+fn installed_then(config: &str) -> Lab<Flannel> {
+    let mut lab = Lab::<Flannel>::new(bare().artifact("flannel-manifest", b"flannel:v0.28.9\n"));
+    lab.apply();
+    let installed = lab.world().clone();
+    Lab::new(with(config, installed).without_artifact("flannel-manifest"))
+}
+
+/// Whether a step needs the artifact, so that Arcus downloads it.
+fn downloads(lab: &Lab<Flannel>) -> bool {
+    let is_artifact = |action: &Action| matches!(action, Action::File(file) if matches!(file.content, Content::Artifact(_)));
+    lab.plan()
+        .unwrap()
+        .steps
+        .iter()
+        .any(|it| is_artifact(&it.action))
+}
+
+#[test]
+fn only_a_first_installation_or_another_version_needs_a_download() {
+    assert!(downloads(&Lab::new(
+        bare().without_artifact("flannel-manifest")
+    )));
+    for (config, needed) in [
+        ("{}", false),
+        (r#"{"version": "0.28.9"}"#, false),
+        (r#"{"version": "v0.28.9"}"#, false),
+        (r#"{"version": "0.28.10"}"#, true),
+    ] {
+        assert_eq!(downloads(&installed_then(config)), needed, "{config}");
+    }
+}
+
+#[test]
+fn a_running_flannel_never_gets_the_default_version() {
+    let mut lab = installed_then("{}");
+    for node in ["k1", "k2"] {
+        lab.world().remove(node, &format!("{FOLDER}/manifest.yaml"));
+    }
+    let problems = lab.refusal();
+    assert_eq!(
+        (problems.len(), problems[0].code.as_str()),
+        (1, "artifact.missing")
+    );
+    lab.fixture().config = r#"{"version": "0.28.9"}"#.into();
+    assert!(downloads(&lab));
+}
+
+#[test]
+fn apply_restarts_the_pod_of_a_node_that_has_lost_a_file() {
+    let mut lab = installed_then("{}");
+    let mut repairs = |harm: &dyn Fn(&mut World), says: &str| {
+        harm(&mut lab.world());
+        let bad = lab.bad_checks();
+        assert!(
+            bad.len() == 1 && format!("{bad:?}").contains(says),
+            "{bad:?}"
+        );
+        assert!(lab.apply().performed().contains(&"restart:w1"));
+        assert!(lab.bad_checks().is_empty());
+        assert!(lab.apply().performed().is_empty());
+    };
+    for path in FILES {
+        repairs(&|world| world.remove("w1", path), path);
+        repairs(&|world| world.write("w1", path, ""), "is empty");
+    }
+    repairs(&|world| set(world, "w1", "unloaded"), "has not loaded");
+}
+
+fn set(world: &mut World, node: &str, key: &str) {
+    world.machine(node).memory.insert(key.into(), String::new());
+}
+
+fn connection(lab: &Lab<Flannel>, node: &str) -> Check {
+    of(&lab.verify().unwrap().checks, "pods", Some(node)).clone()
+}
+
+#[test]
+fn lost_large_packets_are_named_with_their_size() {
+    let lab = installed_then("{}");
+    add_interface(&mut lab.world(), "w2", "flannel.1", 1450);
+    set(&mut lab.world(), "w2", "narrow");
+    let says = "pods on w2 answer small packets, but not those of 1450 bytes";
+    let found = connection(&lab, "w1");
+    assert!(found.detail.contains(says), "{found:?}");
+}
+
+#[test]
+fn direct_routes_name_no_port() {
+    let mut lab = Lab::<Flannel>::new(with(r#"{"backend": "host-gw"}"#, world()));
+    lab.apply();
+    set(&mut lab.world(), "w2", "drops");
+    let found = connection(&lab, "w1").detail;
+    assert!(
+        found.contains("addresses of pods") && !found.contains("8472"),
+        "{found}"
+    );
+}
+
+#[test]
+fn a_bridge_filter_that_is_built_in_causes_no_warning() {
+    let mut world = world();
+    world.machine("w1").memory.remove("br_netfilter");
+    let warnings = |world: &World| {
+        Lab::<Flannel>::new(with("{}", world.clone()))
+            .plan()
+            .unwrap()
+            .warnings
+    };
+    assert_eq!(warnings(&world)[0].code, "flannel.no-bridge-filter");
+    let settings = &mut world.machine("w1").sysctls;
+    settings.insert("net.bridge.bridge-nf-call-iptables".into(), "1".into());
+    assert_eq!(warnings(&world), []);
+}
+
+#[test]
+fn a_reset_removes_only_a_flannel_that_arcus_has_installed() {
+    // The range of the routes to remove is the installed one.
+    let mut lab = installed_then(r#"{"pods": "10.99.0.0/16"}"#);
+    let mut foreign = lab.world().clone();
+    lab.resetting(false);
+    lab.apply();
+    assert!(
+        FILES
+            .iter()
+            .all(|path| lab.world().text("w2", path).is_none())
+    );
+    let script = lab.world().text("w2", &format!("{FOLDER}/reset")).unwrap();
+    assert!(script.contains("remove_routes 10.244.0.0/16"), "{script}");
+
+    for node in ["k1", "k2"] {
+        foreign.remove(node, &format!("{FOLDER}/kustomization.yaml"));
+    }
+    let mut lab = Lab::<Flannel>::new(with("{}", foreign));
+    lab.resetting(false);
     assert!(lab.apply().performed().is_empty());
 }

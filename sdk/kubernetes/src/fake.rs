@@ -97,28 +97,38 @@ pub fn registries(world: &mut World, run: &Invocation) -> Option<Output> {
 }
 
 /// The queries about pods. In the memory of a machine, `pod network` is why its pods reach nothing, `open storage`
-/// is a server that they reach, and `dead mounts` has pods.
+/// is a server that they reach, `dead mounts` has pods, and `sandbox` is why no pod starts. The world's `policies` are
+/// network policies that deny everything in `kube-system`.
 pub fn pods(world: &mut World, run: &Invocation) -> Option<Output> {
     let words: Vec<&str> = run.argv.iter().map(String::as_str).collect();
     let own = |key: &str| world.at(&run.node).memory.get(key).cloned();
-    let running = |name: &String| format!("test-{name} {name} Running \n");
-    Some(
-        match (
-            &words[..],
-            String::from_utf8_lossy(&run.stdin).lines().next(),
-        ) {
-            (_, Some("# test-pods")) => {
-                run.prints(names(world, "node").iter().map(running).collect::<String>())
-            }
-            (_, Some("# in-test-pod")) => {
-                own("pod network").map_or(run.prints(""), |why| run.fails(6, why))
-            }
-            (_, Some("# storage-from-pod")) => run.prints(own("open storage").unwrap_or_default()),
-            (_, Some("# dead-mounts")) => run.prints(own("dead mounts").unwrap_or_default()),
-            ([.., "logs", _] | [.., "job", "arcus-verify", _, _], _) => run.prints(""),
-            _ => return None,
+    let sandbox = |name: &str| world.machines.get(name)?.memory.get("sandbox").cloned();
+    let running = |name: &String| match sandbox(name) {
+        Some(_) => format!("test-{name} {name} Pending ContainerCreating\n"),
+        None => format!("test-{name} {name} Running \n"),
+    };
+    let policies = world.memory.get("policies").cloned();
+    let script = String::from_utf8_lossy(&run.stdin);
+    Some(match (&words[..], script.lines().next()) {
+        (_, Some("# test-pods")) => {
+            run.prints(names(world, "node").iter().map(running).collect::<String>())
+        }
+        (_, Some("# in-test-pod")) => match (own("pod network"), policies) {
+            (Some(why), _) => run.fails(6, why),
+            (None, Some(_)) if script.contains("Attempt 1") => run.fails(28, "timed out"),
+            (None, Some(_)) => run.fails(53, "Resolving timed out"),
+            (None, None) => run.prints(""),
         },
-    )
+        (_, Some("# allow-test-pods")) => run.prints(policies.unwrap_or_default()),
+        (_, Some("# test-pod-event")) => {
+            let node = script.split_once("name=test-")?.1.split(' ').next()?;
+            run.prints(sandbox(node).unwrap_or_default())
+        }
+        (_, Some("# storage-from-pod")) => run.prints(own("open storage").unwrap_or_default()),
+        (_, Some("# dead-mounts")) => run.prints(own("dead mounts").unwrap_or_default()),
+        ([.., "logs", _] | [.., "job", "arcus-verify", _, _], _) => run.prints(""),
+        _ => return None,
+    })
 }
 
 /// Names of all objects of this kind.

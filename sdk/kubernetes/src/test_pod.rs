@@ -6,9 +6,14 @@ use std::collections::BTreeMap;
 
 /// Time in seconds in which the network of a new pod must work.
 const CONNECT_S: u32 = 45;
+/// Exit status of `in-test-pod` if only the name of the Service fails.
+const NO_NAME: i32 = 53;
+/// The kind of Kubernetes' own network policies. Each of them can only allow more than the others.
+const PLAIN_POLICY: &str = "networkpolicy.networking.k8s.io/";
 
 /// What the test needs to know of a cluster. The manifest needs the checks `test-pod` and `storage-closed`, and the
-/// queries `test-pods`, `in-test-pod`, `storage-from-pod`, `test-pod-log` and `end-test-pods`.
+/// queries `test-pods`, `in-test-pod`, `storage-from-pod`, `test-pod-log`, `test-pod-event`, `allow-test-pods` and
+/// `end-test-pods`.
 #[derive(Clone, Copy)]
 pub struct Test<'a> {
     /// The control plane that runs `kubectl`.
@@ -33,7 +38,7 @@ impl Test<'_> {
             leader,
             listed,
             image,
-            has_names,
+            ..
         } = self;
         let takes_pods = |own: &&api::Listed| {
             own.not_ready.is_none() && !own.taints.iter().any(|taint| taint.ends_with(":NoExecute"))
@@ -71,57 +76,87 @@ impl Test<'_> {
             .iter()
             .filter_map(|node| Some((*node, pod_on(&node.name).filter(runs)?[0])))
             .collect();
-        let names = if has_names { "yes" } else { "no" };
-        let mut batch = cluster.batch();
-        let inside = batch.each_of(
-            running
-                .iter()
-                .map(|(node, pod)| (*node, probe::query("in-test-pod", [*pod, names]))),
-        );
-        let logs = batch.one(
-            leader,
-            running
-                .iter()
-                .map(|(_, pod)| probe::query("test-pod-log", [*pod]))
-                .collect::<Vec<_>>(),
-        );
-        let mut got = batch.send();
-        let (inside, logs) = (got.take(inside), got.take(logs));
-        for node in nodes.iter().filter(|node| inside.get(&node.name).is_none()) {
-            let why = pod_on(&node.name)
-                .or(pod_on(""))
-                .map_or("the controller manager has not created it", |pod| {
-                    pod[2].trim()
-                });
+        let waiting = |node: &&&Node| !running.iter().any(|(own, _)| own.name == node.name);
+        for node in nodes.iter().filter(waiting) {
+            let why = match pod_on(&node.name).or(pod_on("")) {
+                Some(pod) => format!("{}{}", pod[2].trim(), last_warning(cluster, leader, pod[0])),
+                None => "the controller manager has not created it".to_owned(),
+            };
             checks
                 .on(node, "test-pod")
                 .pending(pods::START_S, format!("it does not start: {why}"));
         }
-        for ((node, _), log) in running.iter().zip(logs) {
-            let both: Observed<Vec<Output>> = [inside.of(node).clone(), log].into_iter().collect();
-            checks.on(node, "test-pod").evaluate(&both, |both| {
-                match both.iter().position(|output| !output.is_ok()) {
-                    None => passed("it starts, reaches a Service, and `kubectl logs` reaches it"),
-                    Some(0) => pending(
-                        CONNECT_S,
-                        format!(
-                            "it does not reach the Service `kubernetes`: {}",
-                            api::reason(&both[0])
-                        ),
-                    ),
-                    Some(_) => pending(
-                        CONNECT_S,
-                        format!("`kubectl logs` fails: {}", api::reason(&both[1])),
-                    ),
-                }
-            });
-        }
+        self.verify_running(cluster, &running, checks);
         verify_closed(cluster, &running, checks);
         // Slow pods stay for the next attempt. Their Job ends them after two minutes.
         if running.len() == nodes.len() {
             cluster.ask_one(leader, probe::query("end-test-pods", []));
         }
     }
+
+    /// Adds the check `test-pod` for these nodes with their pods.
+    fn verify_running<C>(self, cluster: &Cluster<C>, pods: &[(&Node, &str)], checks: &mut Checks) {
+        let inside = |attempt: &str| {
+            let names = if self.has_names { "yes" } else { "no" };
+            let each = |pod| probe::query("in-test-pod", [pod, names, attempt]);
+            Vec::from_iter(pods.iter().map(|(node, pod)| (*node, each(*pod))))
+        };
+        let logs = pods
+            .iter()
+            .map(|(_, pod)| probe::query("test-pod-log", [*pod]));
+        let mut batch = cluster.batch();
+        let tickets = (
+            batch.each_of(inside("1")),
+            batch.one(self.leader, Vec::from_iter(logs)),
+        );
+        let mut got = batch.send();
+        let (mut reached, logs) = (got.take(tickets.0), got.take(tickets.1));
+        let mut policies = String::new();
+        if reached.known().any(|(_, output)| !output.is_ok()) {
+            let allowed = cluster.ask_one(self.leader, probe::query("allow-test-pods", []));
+            policies = allowed.known().map(OutputText::text).unwrap_or_default();
+        }
+        if !policies.is_empty() {
+            let mut batch = cluster.batch();
+            let ticket = batch.each_of(inside("2"));
+            reached = batch.send().take(ticket);
+        }
+        for ((node, _), log) in pods.iter().zip(logs) {
+            let both: Observed<Vec<Output>> = [reached.of(node).clone(), log].into_iter().collect();
+            let check = checks.on(node, "test-pod");
+            check.evaluate(&both, |both| finding(&both[0], &both[1], &policies));
+        }
+    }
+}
+
+/// `policies` has a line for each network policy that can apply to the test pod or to the name servers.
+fn finding(inside: &Output, log: &Output, policies: &str) -> arcus_sdk::Finding {
+    // Arcus's own policy lets the pod send, but it does not open the name servers, and other kinds come before it.
+    let blocks = |policy: &&str| inside.status == NO_NAME || !policy.starts_with(PLAIN_POLICY);
+    let service = "it does not reach the Service `kubernetes`";
+    match (inside.is_ok(), policies.lines().find(blocks)) {
+        (false, None) => pending(CONNECT_S, format!("{service}: {}", api::reason(inside))),
+        _ if !log.is_ok() => pending(
+            CONNECT_S,
+            format!("`kubectl logs` fails: {}", api::reason(log)),
+        ),
+        (false, Some(policy)) if inside.status == NO_NAME => warned(format!(
+            "it starts and reaches a Service, but no name server; {policy} can be the cause: pods need a policy that allows port 53 of the name servers"
+        )),
+        (false, Some(policy)) => warned(format!(
+            "it starts, but {service}; {policy} can be the cause"
+        )),
+        (true, _) => passed("it starts, reaches a Service, and `kubectl logs` reaches it"),
+    }
+}
+
+/// What Kubernetes last said against this pod, after a colon. Empty: nothing.
+fn last_warning<C>(cluster: &Cluster<C>, leader: &Node, pod: &str) -> String {
+    let events = cluster.ask_one(leader, probe::query("test-pod-event", [pod]));
+    let text = events.known().map(OutputText::text).unwrap_or_default();
+    let last = text.lines().rfind(|line| !line.trim().is_empty());
+    last.map(|line| format!(": {}", line.trim()))
+        .unwrap_or_default()
 }
 
 /// Adds the check `storage-closed` for each node with its test pod, if the cluster file closes the storage.

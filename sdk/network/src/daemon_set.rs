@@ -1,17 +1,17 @@
 //! Networks that Kubernetes runs on every node: installs them from their official manifest, and verifies them.
 
-use crate::{any_answer, other_networks, peers};
+mod connections;
+mod health;
+mod listing;
+mod reset;
+
 use arcus_kubernetes::api;
 use arcus_sdk::{FileSpec, prelude::*};
+use listing::pods;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
 
 /// Seconds in which the pods of a new network may start.
 const SETTLE: u32 = 120;
-/// Seconds until the network runs on all nodes. They download its images first.
-const RUNNING_S: u32 = 600;
-/// Number of pods that are tried on each node.
-const TRIED: usize = 2;
 /// The port of the kubelet.
 const KUBELET: u16 = 10250;
 
@@ -27,8 +27,29 @@ pub struct DaemonSet {
     pub container: &'static str,
     /// The volume for CNI programs.
     pub programs: &'static str,
-    /// What to check if pods do not answer.
-    pub help: &'static str,
+    /// What its pod writes on a node at its start, and new pods need.
+    pub files: Files,
+    /// Beginnings of the names of its interfaces.
+    pub interfaces: &'static [&'static str],
+}
+
+/// Files on a node.
+pub struct Files {
+    /// In the directory with the CNI configuration.
+    pub settings: &'static [&'static str],
+    /// In the directory with the CNI programs.
+    pub programs: &'static [&'static str],
+    /// Whole paths.
+    pub others: &'static [&'static str],
+}
+
+/// What the cluster file asks for.
+pub struct Wanted<'a> {
+    /// None: a new cluster gets the default of the plugin's manifest, and a running one keeps its version.
+    pub version: Option<&'a str>,
+    /// Parts of objects that replace those of the manifest. They contain `fixed`.
+    pub patches: &'a [Value],
+    pub fixed: &'a [Fixed<'a>],
 }
 
 /// A setting that cannot change after the installation.
@@ -40,19 +61,34 @@ pub struct Fixed<'a> {
     pub value: &'a str,
 }
 
-/// A running pod.
-struct Pod {
-    node: String,
-    owner: String,
-    is_ready: bool,
-    /// `None`: it uses the network of its node.
-    address: Option<String>,
+impl Fixed<'_> {
+    /// Its value in the settings on a control plane.
+    fn installed<'t>(&self, settings: &'t str) -> Option<&'t str> {
+        settings
+            .split_once(self.marker)?
+            .1
+            .split(['"', '\\'])
+            .next()
+    }
 }
 
 /// Whether the cluster file has a Kubernetes plugin. Its offer comes too late, because it needs that of the network.
 /// But all of these plugins declare this role.
 pub fn is_on_kubernetes<C>(cluster: &Cluster<C>) -> bool {
     !cluster.role("control-plane").is_empty()
+}
+
+/// Refuses the setting `version` where a platform's installer brings the network.
+pub fn refuse_version(network: &str, version: Option<&str>) -> Result<(), Vec<Problem>> {
+    let message = format!("the platform's installer chooses the version of {network}");
+    let refused = problem(format!("{network}.version"), message).at("/version");
+    version.map_or(Ok(()), |_| Err(vec![refused.help("delete `version`")]))
+}
+
+/// The folder of the CNI programs.
+fn cni_programs<C>(cluster: &Cluster<C>) -> &str {
+    let pods = cluster.requirements.pods.as_ref();
+    pods.map_or("/opt/cni/bin", |pods| pods.cni_programs.as_str())
 }
 
 /// The control planes. The first is installed first: it holds the virtual address.
@@ -73,8 +109,7 @@ impl DaemonSet {
 
     /// The part of the daemon set that depends on the cluster: the folder of the CNI programs, and these variables.
     pub fn patch<C>(&self, cluster: &Cluster<C>, variables: &Value) -> Value {
-        let pods = cluster.requirements.pods.as_ref();
-        let programs = pods.map_or("/opt/cni/bin", |pods| pods.cni_programs.as_str());
+        let programs = cni_programs(cluster);
         let spec = json!({
             "containers": [{ "name": self.container, "env": variables }],
             "volumes": [{ "name": self.programs, "hostPath": { "path": programs } }],
@@ -87,24 +122,36 @@ impl DaemonSet {
         })
     }
 
-    /// Installs the network. `patches` are parts of objects that replace those of the manifest. They contain `fixed`.
+    /// Name of the manifest as an artifact.
+    fn artifact(&self) -> String {
+        format!("{}-manifest", self.network)
+    }
+
+    /// A bundle needs the manifest, and the images in it.
+    pub fn downloads<C>(&self, cluster: &Cluster<C>) -> DownloadSet {
+        let manifest = is_on_kubernetes(cluster).then(|| format!("artifact:{}", self.artifact()));
+        DownloadSet {
+            images: manifest.into_iter().collect(),
+            ..DownloadSet::default()
+        }
+    }
+
+    /// Installs the network, and repairs it on single nodes.
     pub fn plan<C>(
         &self,
         cluster: &Cluster<C>,
         kubernetes: &KubernetesOffer,
-        patches: &[Value],
-        fixed: &[Fixed<'_>],
+        wanted: &Wanted<'_>,
         plan: &mut Plan,
     ) {
         let planes = control_planes(cluster, kubernetes);
-        let api = probe::query("api", [kubernetes.kubeconfig.as_str()]);
         let folder = self.folder();
         let path = format!("{folder}/manifest.yaml");
-        let artifact = file(&path).artifact(format!("{}-manifest", self.network));
+        let artifact = file(&path).artifact(self.artifact());
         let settings = format!("{folder}/kustomization.yaml");
         let probes = (
-            api,
-            probe::file(&path),
+            probe::query("api", [kubernetes.kubeconfig.as_str()]),
+            (probe::file(&path), probe::query("version", [])),
             probe::file_is(artifact.clone()),
             probe::content(&settings, 8_192),
         );
@@ -114,13 +161,12 @@ impl DaemonSet {
             .iter()
             .filter_map(|(_, (.., file))| Some(file.known()?.as_ref()?.text()))
             .collect();
-        for problem in fixed
-            .iter()
-            .filter_map(|fixed| self.changed(fixed, &installed, &settings))
-        {
-            plan.problem(problem);
+        for fixed in wanted.fixed {
+            if let Some(problem) = self.changed(fixed, &installed, &settings) {
+                plan.problem(problem);
+            }
         }
-        let has_manifest = |node: &&Node| seen.of(node).1.is_known_and(Option::is_some);
+        let has_manifest = |node: &&Node| seen.of(node).1.0.is_known_and(Option::is_some);
         let answers = |node: &&Node| seen.of(node).0.is_known_and(OutputText::is_ok);
         // The same one as before, if it answers.
         let leader = planes.iter().copied().filter(answers);
@@ -128,15 +174,29 @@ impl DaemonSet {
         let Some(leader) = leader.or(planes.first().copied()) else {
             return;
         };
-        // The operator provides the manifest only to install or update the network.
+        let state = self.look(cluster, kubernetes, leader);
+        let copies = planes.iter().copied().filter(has_manifest);
+        let copies = copies.map(|node| (node, seen.of(node).1.1.known().map(OutputText::text)));
+        // The operator gives the artifact only to install or update the network.
         let is_provided = seen
             .iter()
             .any(|(_, (_, _, same, _))| same.known().is_some());
-        let manifest = match planes.iter().copied().find(has_manifest) {
-            Some(node) if !is_provided => file(&path).from_node(node, &path),
-            _ => artifact,
+        let source = match is_provided {
+            true => Ok(None),
+            false => self.source(
+                &Vec::from_iter(copies),
+                wanted.version,
+                state.runs_anywhere(self),
+            ),
         };
-        let settings = file(settings).content(kustomization(patches));
+        // Arcus downloads an artifact that a step needs.
+        let manifest = match source {
+            Ok(Some(node)) => file(&path).from_node(node, &path),
+            Ok(None) => artifact,
+            Err(problem) => return plan.problem(problem),
+        };
+        let settings = file(settings).content(kustomization(wanted.patches));
+        let saved = file(format!("{folder}/backup-files")).content("manifest.yaml\n");
 
         // Each control plane has the files, so that none is needed for later changes.
         for node in planes {
@@ -149,19 +209,64 @@ impl DaemonSet {
                     .title(format!("write the settings of {}", self.network))
                     .after([&folder]),
             ];
+            plan.file("backup-files", node, saved.clone())
+                .title("name the files for the backup")
+                .after([&folder]);
             if node.name == leader.name {
                 let applied = self.apply(kubernetes, node, (&manifest, &settings), &written, plan);
-                self.wait(cluster, kubernetes, node, &applied, plan);
+                self.run_everywhere(cluster, (kubernetes, node), &state, applied, plan);
             }
         }
     }
 
+    /// The control plane whose manifest the others get. None: the published one is needed.
+    ///
+    /// Each of the `copies` has the answer to the query `version`: lines with `NAME:vVERSION`, and other lines only if it is
+    /// another variant than the one that Arcus downloads.
+    fn source<'n>(
+        &self,
+        copies: &[(&'n Node, Option<String>)],
+        version: Option<&str>,
+        runs: bool,
+    ) -> Result<Option<&'n Node>, Problem> {
+        let (network, artifact) = (self.network, self.artifact());
+        let Some(version) = version.map(|it| it.trim_start_matches('v')) else {
+            if runs && copies.is_empty() {
+                let message =
+                    format!("{network} runs, but no control plane that answers has its manifest");
+                let help = format!(
+                    "write its version as `version` below `{network}:`, or give its manifest with `--artifact {artifact}=PATH`"
+                );
+                return Err(problem("artifact.missing", message).help(help));
+            }
+            return Ok(copies.first().map(|(node, _)| *node));
+        };
+        let lines = |text: &Option<String>| {
+            Vec::from_iter(text.iter().flat_map(|it| it.lines()).map(str::to_owned))
+        };
+        let tag = format!(":v{version}");
+        let mut all = copies.iter();
+        if let Some((node, _)) = all.find(|(_, it)| lines(it).iter().any(|it| it.ends_with(&tag))) {
+            return Ok(Some(node));
+        }
+        let mut all = copies.iter().flat_map(|(_, it)| lines(it));
+        let Some(variant) = all.find(|line| !line.contains(":v")) else {
+            return Ok(None);
+        };
+        let message = format!(
+            "the manifest of {network} has `{variant}`, but the one that Arcus downloads does not"
+        );
+        let help =
+            format!("give the same variant of version {version} with `--artifact {artifact}=PATH`");
+        Err(problem("artifact.missing", message).help(help))
+    }
+
     /// Refuses another value than that in the `installed` settings. Running pods and nodes would keep the old one.
     fn changed(&self, fixed: &Fixed<'_>, installed: &[String], path: &str) -> Option<Problem> {
-        let Fixed { key, marker, value } = fixed;
+        let Fixed { key, value, .. } = fixed;
         let old = installed
             .iter()
-            .filter_map(|text| text.split_once(marker)?.1.split(['"', '\\']).next())
+            .filter_map(|text| fixed.installed(text))
             .find(|old| old != value)?;
         let network = self.network;
         let message =
@@ -257,152 +362,6 @@ impl DaemonSet {
             }
         }
     }
-
-    /// Waits for its pods. This is a step of its own, because nodes join only after the objects exist.
-    fn wait<C>(
-        &self,
-        cluster: &Cluster<C>,
-        kubernetes: &KubernetesOffer,
-        leader: &Node,
-        after: &Planned,
-        plan: &mut Plan,
-    ) {
-        let pods = probe::query("all-pods", [kubernetes.kubeconfig.as_str()]).on(leader);
-        // While a node does not answer, the step is blocked, and does not wait for its pod.
-        let mut requests = vec![pods];
-        requests.extend(probe::os().on_each(cluster.pod_nodes()));
-        let expect = format!("{} runs on all nodes", self.network);
-        plan.wait("running", leader, requests, &expect, RUNNING_S)
-            .after([after])
-            .needs_anywhere(milestone::KUBERNETES_JOINED);
-    }
-
-    /// Evaluates `running`.
-    pub fn is_running<C>(&self, cluster: &Cluster<C>, case: &Case<'_>) -> GoalResult {
-        let listed = case.get::<Output>(0)?;
-        if !listed.is_ok() {
-            return unmet(api::reason(listed));
-        }
-        let pods = pods(listed);
-        for node in cluster.pod_nodes() {
-            self.runs_on(node, &pods)
-                .map_err(|why| format!("{}: {why}", node.name))?;
-        }
-        met()
-    }
-
-    /// Verifies that the network runs on every node, and connects pods on different nodes.
-    pub fn verify<C>(
-        &self,
-        cluster: &Cluster<C>,
-        kubernetes: &KubernetesOffer,
-        checks: &mut Checks,
-    ) {
-        let members = cluster.pod_nodes();
-        let mut batch = cluster.batch();
-        let listed = batch.each(
-            control_planes(cluster, kubernetes),
-            probe::query("all-pods", [kubernetes.kubeconfig.as_str()]),
-        );
-        let search = other_networks::search(cluster, &members, &mut batch);
-        let mut got = batch.send();
-        let listed = got.take(listed);
-        other_networks::check(
-            checks,
-            &other_networks::find(cluster, &members, self.network, search, &mut got),
-        );
-        let Some(listed) = any_answer(&listed) else {
-            return;
-        };
-        let listed = listed.as_ref().map(|listed| match listed.is_ok() {
-            true => Ok(pods(listed)),
-            false => Err(api::reason(listed)),
-        });
-        for node in &members {
-            checks
-                .on(node, "running")
-                .evaluate(&listed, |listed| match listed {
-                    Ok(pods) => match self.runs_on(node, pods) {
-                        Ok(()) => passed(format!("its pod of {} is Ready", self.name)),
-                        Err(why) => pending(SETTLE, why),
-                    },
-                    Err(why) => failed(why),
-                });
-        }
-        if let Known(Ok(pods)) = &listed {
-            self.connections(cluster, &members, pods, checks);
-        }
-    }
-
-    /// `Err`: why the network does not run on this node.
-    fn runs_on(&self, node: &Node, pods: &[Pod]) -> Result<(), String> {
-        let own = |pod: &&Pod| pod.owner == self.name && pod.node == node.name;
-        match pods.iter().find(own) {
-            Some(pod) if pod.is_ready => Ok(()),
-            Some(_) => Err(format!("its pod of {} is not Ready", self.name)),
-            None => Err(format!("it has no pod of {}", self.name)),
-        }
-    }
-
-    /// Sends packets from each node to pods on others.
-    fn connections<C>(
-        &self,
-        cluster: &Cluster<C>,
-        members: &[&Node],
-        pods: &[Pod],
-        checks: &mut Checks,
-    ) {
-        let mut addresses: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-        for pod in pods.iter().filter(|pod| pod.is_ready) {
-            let own = addresses.entry(&pod.node).or_default();
-            own.extend(pod.address.as_deref().filter(|_| own.len() < TRIED));
-        }
-        addresses.retain(|_, own| !own.is_empty());
-        let others = |place: usize| {
-            let mut others = peers(members, place);
-            others.retain(|other| addresses.contains_key(other.name.as_str()));
-            others
-        };
-        let ping = |address: &&str| probe::query("reach", [*address]);
-        let pings = |node: &Node| addresses[node.name.as_str()].iter().map(ping).collect();
-        let mut batch = cluster.batch();
-        let ticket = batch.each_of(members.iter().enumerate().map(|(place, node)| {
-            let asked: Vec<Vec<_>> = others(place).into_iter().map(pings).collect();
-            (*node, asked)
-        }));
-        let answers = batch.send().take(ticket);
-        if answers.iter().all(|(_, answers)| answers.is_empty()) {
-            let why = "only one node has pods, so no connection was tested";
-            return checks.of_cluster("pods").warned(why);
-        }
-        for (place, node) in members.iter().enumerate() {
-            let (others, answers) = (others(place), answers.of(node));
-            if others.is_empty() {
-                continue;
-            }
-            let check = checks.on(node, "pods");
-            if let Some(problem) = answers.iter().flatten().find_map(Observed::problem) {
-                check.unanswered(problem);
-                continue;
-            }
-            // Some pods do not answer pings.
-            let answers_ping = |one: &Observed<Output>| one.is_known_and(OutputText::is_ok);
-            let silent: Vec<&str> = others
-                .iter()
-                .zip(answers)
-                .filter(|(_, answers)| !answers.iter().any(answers_ping))
-                .map(|(other, _)| other.name.as_str())
-                .collect();
-            check.is(match silent.is_empty() {
-                true => passed(format!("pods on {0} of {0} nodes answer", others.len())),
-                false => {
-                    let silent = silent.join(", ");
-                    let why = format!("no answer from pods on {silent}; {}", self.help);
-                    pending(SETTLE, why)
-                }
-            });
-        }
-    }
 }
 
 /// Evaluates `apply`. The requests are the comparison by `kubectl`, then that of each file.
@@ -425,20 +384,4 @@ fn kustomization(patches: &[Value]) -> String {
     let patches = patches.iter().map(|patch| format!("- patch: '{patch}'\n"));
     let patches: String = patches.collect();
     format!("# Written by Arcus.\nresources: [manifest.yaml]\npatches:\n{patches}")
-}
-
-/// Parses the answer to `all-pods`: a line for each pod, and `<none>` for missing values.
-fn pods(listed: &Output) -> Vec<Pod> {
-    let parse = |line: &str| {
-        let words: Vec<&str> = line.split_whitespace().collect();
-        let [node, owner, ready, uses_host, address] = words.try_into().ok()?;
-        let has_own = uses_host != "true" && address.parse::<std::net::IpAddr>().is_ok();
-        Some(Pod {
-            node: node.to_owned(),
-            owner: owner.to_owned(),
-            is_ready: ready == "True",
-            address: has_own.then(|| address.to_owned()),
-        })
-    };
-    listed.text().lines().filter_map(parse).collect()
 }

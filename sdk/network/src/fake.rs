@@ -24,9 +24,21 @@ const NODES: [(&str, &str, &str); 4] = [
 ];
 const KUBECONFIG: &str = "/etc/kubernetes/admin.conf";
 
+/// The names of a network.
+#[derive(Clone, Copy)]
+pub struct Names {
+    pub namespace: &'static str,
+    pub daemon_set: &'static str,
+    /// What its pod writes at its start.
+    pub files: &'static [&'static str],
+}
+
 /// A running Kubernetes without a network. It has the objects of the last `kubectl apply`. After that, each node runs a
 /// pod of the daemon set, and each worker an application.
-pub fn kubernetes(daemon_set: &'static str) -> World {
+///
+/// In the memory of a machine, `crashes` ends its pods, `drops` all packets to them, `narrow` those above 1400 bytes,
+/// and `unloaded` means that containerd has no CNI file. The world's `policies` are namespaces that deny everything.
+pub fn kubernetes(names: Names) -> World {
     let mut world = World::new();
     for (name, address, role) in NODES {
         world.node(name, address, &[role]);
@@ -34,28 +46,84 @@ pub fn kubernetes(daemon_set: &'static str) -> World {
     world.simulate(move |world, run| {
         let words = run.matches(["kubectl", "--kubeconfig", KUBECONFIG])?;
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
-        Some(kubectl(world, run, daemon_set, &words))
+        Some(kubectl(world, run, names, &words))
     });
     world.simulate(|world, run| {
-        let [address] = run.matches(["ping", "-n", "-q", "-c", "1", "-W", "3"])? else {
+        let [size, address] =
+            run.matches(["ping", "-n", "-q", "-c", "1", "-W", "3", "-M", "do", "-s"])?
+        else {
             return None;
         };
         let place: usize = address.split('.').nth(2)?.parse().ok()?;
         let target = world.at(NODES[place].0);
-        let answers = target.reachable && !target.memory.contains_key("drops");
-        Some(match answers {
+        let has = |key: &str| target.memory.contains_key(key);
+        let is_protected = address.ends_with(".5") && world.memory.contains_key("policies");
+        let is_lost = has("drops") || has("narrow") && size.parse::<u32>().ok()? > 1400;
+        Some(match target.reachable && !is_lost && !is_protected {
             true => run.prints("1 received\n"),
             false => run.fails(1, ""),
         })
     });
+    world.simulate(move |world, run| on_node(world, run, names));
+    // A node starts its pod as soon as it learns of the daemon set.
+    world.on_tick(move |world| {
+        for (node, ..) in NODES {
+            let machine = world.at(node);
+            let is_new = machine.reachable && !machine.memory.contains_key("started");
+            if is_new && world.memory.contains_key("objects") {
+                start_pod(world, node, names);
+            }
+        }
+    });
     world
 }
 
-fn kubectl(world: &mut World, run: &Invocation, daemon_set: &str, words: &[&str]) -> Output {
+/// The programs that read and remove the network's files.
+fn on_node(world: &mut World, run: &Invocation, names: Names) -> Option<Output> {
+    let words: Vec<&str> = run.argv.iter().map(String::as_str).collect();
+    let text = |path: &str| world.text(&run.node, path);
+    Some(match words[..] {
+        ["stat", _, _, ref paths @ ..] => {
+            let line = |path: &&str| Some(format!("{}:{path}\n", text(path)?.len()));
+            run.prints(String::from_iter(paths.iter().filter_map(line)))
+        }
+        // A manifest of a test has only the lines that matter.
+        ["grep", "--only-matching", .., path] => {
+            let manifest = text(path).unwrap_or_default();
+            let lines = manifest.lines().filter(|line| line.contains(':'));
+            run.prints(Vec::from_iter(lines).join("\n"))
+        }
+        ["sh"] => run.prints(world.memory.get("policies").cloned().unwrap_or_default()),
+        ["sh", path] => {
+            let script = text(path)?;
+            for file in names.files.iter().filter(|it| script.contains(*it)) {
+                world.remove(&run.node, file);
+            }
+            run.prints("")
+        }
+        _ => return None,
+    })
+}
+
+fn start_pod(world: &mut World, node: &str, names: Names) {
+    for path in names.files {
+        world.write(node, path, "written by the pod");
+    }
+    let memory = &mut world.machine(node).memory;
+    memory.remove("unloaded");
+    memory.insert("started".into(), String::new());
+}
+
+fn kubectl(world: &mut World, run: &Invocation, names: Names, words: &[&str]) -> Output {
     let files = |folder: &str| {
         let read = |name: &str| world.text(&run.node, &format!("{folder}/{name}"));
         Some(read("manifest.yaml")? + &read("kustomization.yaml")?)
     };
+    let Names {
+        namespace,
+        daemon_set,
+        ..
+    } = names;
     match words {
         ["apply", .., folder] => {
             let objects = files(folder).expect("the files");
@@ -67,23 +135,54 @@ fn kubectl(world: &mut World, run: &Invocation, daemon_set: &str, words: &[&str]
             (given, applied) if given.as_ref() == applied => run.prints(""),
             _ => run.fails(1, ""),
         },
+        [_, _, "delete", "pod", .., pod] => {
+            start_pod(world, pod.trim_start_matches("pod-"), names);
+            run.prints("")
+        }
         [_, "get", "--raw", "/readyz"] => run.prints("ok"),
+        [_, "get", "networkpolicies.networking.k8s.io", ..] => {
+            run.prints(world.memory.get("policies").cloned().unwrap_or_default())
+        }
+        [_, "get", "nodes", ..] => run.prints(String::from_iter(NODES.map(|(node, ..)| {
+            match world.at(node).memory.contains_key("unloaded") {
+                true => format!("{node} NetworkReady=false reason:NetworkPluginNotReady\n"),
+                false => format!("{node} kubelet is posting ready status\n"),
+            }
+        }))),
         [_, "get", "pods", ..] if !world.memory.contains_key("objects") => run.prints(""),
         [_, "get", "pods", ..] => {
             let mut lines = String::new();
             for (place, (node, address, role)) in NODES.iter().enumerate() {
                 let machine = world.at(node);
-                let is_ready = machine.reachable && !machine.memory.contains_key("crashes");
+                let has = |key: &str| machine.memory.contains_key(key);
+                let is_ready = machine.reachable && has("started") && !has("crashes");
                 let ready = if is_ready { "True" } else { "False" };
-                lines += &format!("{node}   {daemon_set}   {ready}   true   {address}\n");
+                lines += &format!(
+                    "{namespace}  pod-{node}  {node}  {daemon_set}  {ready}  true  {address}\n"
+                );
                 if *role == "worker" {
-                    lines += &format!("{node}   web-7c5   {ready}   <none>   10.244.{place}.5\n");
+                    lines += &format!(
+                        "shop  web-{node}  {node}  web-7c5  {ready}  <none>  10.244.{place}.5\n"
+                    );
                 }
             }
             run.prints(lines)
         }
         other => panic!("no simulation of kubectl {other:?}"),
     }
+}
+
+/// Gives a node an interface of the network, with an address in its part of the pod range.
+pub fn add_interface(world: &mut World, node: &str, name: &str, mtu: u32) {
+    let place = NODES
+        .iter()
+        .position(|(own, ..)| *own == node)
+        .expect("a node");
+    let interfaces = &mut world.machine(node).interfaces;
+    let mut added = interfaces[1].clone();
+    (added.name, added.mtu) = (name.into(), mtu);
+    added.addresses = vec![format!("10.244.{place}.0/32")];
+    interfaces.push(added);
 }
 
 /// A fixture with the offers of Kubernetes and of a gateway, whose address is on the second control plane.

@@ -99,7 +99,7 @@ pub fn find<C>(
                 reasons.join(", ")
             );
             let help = format!(
-                "set `network: {{ use: {other} }}`, or remove {other} from the nodes first"
+                "set `network: {{ use: {other} }}`, or remove {other} from the nodes first; if Arcus has installed it, `arcus reset` with that setting removes it with the cluster"
             );
             problems.push(
                 problem(format!("{network}.other-network"), message)

@@ -122,6 +122,32 @@ fn a_failed_run_of_the_renewal_is_found() {
 }
 
 #[test]
+fn a_test_pod_that_does_not_start_shows_its_event() {
+    let event = "loadFlannelSubnetEnv failed";
+    finds(&installed(), ("test-pod", Some("w2")), event, |world| {
+        set(world, "w2", "sandbox", event);
+    });
+}
+
+#[test]
+fn policies_that_deny_everything_only_cause_a_warning() {
+    let lab = installed();
+    let policy = "networkpolicy.networking.k8s.io/deny-all";
+    lab.world().memory.insert("policies".into(), policy.into());
+    let checks = lab.verify().unwrap().checks;
+    let tested = Vec::from_iter(checks.iter().filter(|it| it.id == "test-pod"));
+    assert!(!tested.is_empty());
+    for check in tested {
+        let is_warned = check.outcome == arcus_sdk::contract::checks::Outcome::Warned;
+        assert!(is_warned && check.detail.contains(policy), "{check:?}");
+    }
+    // They do not hide a Service that is not reached.
+    finds(&lab, ("test-pod", Some("w2")), "No route", |world| {
+        set(world, "w2", "pod network", "No route to host");
+    });
+}
+
+#[test]
 fn verify_names_what_only_the_operator_can_change() {
     let lab = installed();
     let loopback = "loopback /etc/resolv.conf:nameserver 127.0.0.53\n";

@@ -1,0 +1,242 @@
+//! Whether the network works on each node. Where its pod runs but its files are lost, a restart writes them again.
+
+use super::listing::{Pod, pods};
+use super::{DaemonSet, SETTLE, cni_programs, connections, control_planes};
+use crate::{any_answer, cni_file, other_networks};
+use arcus_kubernetes::api;
+use arcus_sdk::prelude::*;
+
+/// Seconds until the network runs on all nodes. They download its images first.
+const RUNNING_S: u32 = 600;
+/// Seconds until a pod of the network has started again.
+const RESTART_S: u32 = 240;
+/// Seconds in which a kubelet reports a change.
+const REPORT_S: u32 = 30;
+/// In the message of a node whose container runtime has loaded no CNI file.
+const NO_NETWORK: &str = "NetworkPluginNotReady";
+
+/// What a control plane and the nodes say before a plan.
+pub struct State {
+    pods: Vec<Pod>,
+    nodes: String,
+    files: PerNode<Observed<Output>>,
+}
+
+impl State {
+    pub fn runs_anywhere(&self, network: &DaemonSet) -> bool {
+        self.pods.iter().any(|pod| network.owns(pod))
+    }
+}
+
+impl DaemonSet {
+    fn owns(&self, pod: &Pod) -> bool {
+        pod.owner == self.name && pod.namespace == self.namespace
+    }
+
+    /// Its ready pod on this node. `Err`: why there is none.
+    fn pod_on<'p>(&self, node: &str, pods: &'p [Pod]) -> Result<&'p Pod, String> {
+        match pods.iter().find(|pod| self.owns(pod) && pod.node == node) {
+            Some(pod) if pod.is_ready => Ok(pod),
+            Some(_) => Err(format!("its pod of {} is not Ready", self.name)),
+            None => Err(format!("it has no pod of {}", self.name)),
+        }
+    }
+
+    /// The paths of [`DaemonSet::files`].
+    pub(super) fn paths<C>(&self, cluster: &Cluster<C>) -> Vec<String> {
+        let settings = self.files.settings.iter().map(|it| cni_file(cluster, it));
+        let folder = cni_programs(cluster);
+        let programs = self
+            .files
+            .programs
+            .iter()
+            .map(|it| format!("{folder}/{it}"));
+        let others = self.files.others.iter().map(ToString::to_string);
+        settings.chain(programs).chain(others).collect()
+    }
+
+    /// Prints `SIZE:PATH` for each file that exists.
+    pub(super) fn ask_files<C>(&self, cluster: &Cluster<C>) -> Ask<Output> {
+        probe::query("files", self.paths(cluster).iter().map(String::as_str))
+    }
+
+    /// Why no new pod gets an address on this node. `nodes` has a line for each node: its name and its message.
+    fn damage<C>(
+        &self,
+        cluster: &Cluster<C>,
+        node: &str,
+        files: &Output,
+        nodes: &str,
+    ) -> Option<String> {
+        let text = files.text();
+        let sizes = || text.lines().filter_map(|line| line.split_once(':'));
+        for path in self.paths(cluster) {
+            match sizes().find(|(_, own)| *own == path) {
+                None => return Some(format!("{path} is missing")),
+                Some(("0", _)) => return Some(format!("{path} is empty")),
+                Some(_) => {}
+            }
+        }
+        let mut messages = nodes.lines().filter_map(|line| line.split_once(' '));
+        let is_unloaded = messages.any(|(name, said)| name == node && said.contains(NO_NETWORK));
+        is_unloaded.then(|| "the container runtime has not loaded the CNI file".to_owned())
+    }
+
+    pub(super) fn look<C>(
+        &self,
+        cluster: &Cluster<C>,
+        kubernetes: &KubernetesOffer,
+        leader: &Node,
+    ) -> State {
+        let mut batch = cluster.batch();
+        let [all_pods, nodes] = lists(kubernetes);
+        let listed = batch.one(leader, (all_pods, nodes));
+        let files = batch.each(cluster.pod_nodes(), self.ask_files(cluster));
+        let mut got = batch.send();
+        let (all_pods, nodes) = got.take(listed);
+        State {
+            pods: all_pods.known().map(pods).unwrap_or_default(),
+            nodes: nodes.known().map(OutputText::text).unwrap_or_default(),
+            files: got.take(files),
+        }
+    }
+
+    /// Restarts its pod on damaged nodes, and waits for all nodes. That is a step of its own, because nodes join only
+    /// after the objects exist.
+    pub(super) fn run_everywhere<C>(
+        &self,
+        cluster: &Cluster<C>,
+        (kubernetes, leader): (&KubernetesOffer, &Node),
+        state: &State,
+        applied: Planned,
+        plan: &mut Plan,
+    ) {
+        let requests = |nodes: Vec<&Node>| {
+            let mut requests = Vec::from(lists(kubernetes).map(|list| list.on(leader)));
+            // While a node does not answer, the step is blocked, and does not wait for its pod.
+            requests.extend(self.ask_files(cluster).on_each(nodes));
+            requests
+        };
+        let mut before = vec![applied];
+        for node in cluster.pod_nodes() {
+            let files = state.files.of(node).known();
+            let damage =
+                files.and_then(|files| self.damage(cluster, &node.name, files, &state.nodes));
+            let (Ok(pod), Some(damage)) = (self.pod_on(&node.name, &state.pods), damage) else {
+                continue;
+            };
+            let kubectl = ["kubectl", "--kubeconfig", &kubernetes.kubeconfig];
+            let delete = [
+                "--namespace",
+                self.namespace,
+                "delete",
+                "pod",
+                "--ignore-not-found",
+                "--wait=false",
+                &pod.name,
+            ];
+            let expect = format!("{} runs on {}", self.network, node.name);
+            let restart = plan
+                .command("restart", leader, kubectl.into_iter().chain(delete))
+                .until(requests(vec![node]), expect, RESTART_S)
+                .about(node)
+                .title(format!(
+                    "restart the pod of {} on {}: {damage}",
+                    self.network, node.name
+                ))
+                .group("restart")
+                .after(&before[..1]);
+            before.push(restart);
+        }
+        let expect = format!("{} runs on all nodes", self.network);
+        plan.wait(
+            "running",
+            leader,
+            requests(cluster.pod_nodes()),
+            &expect,
+            RUNNING_S,
+        )
+        .after(&before)
+        .needs_anywhere(milestone::KUBERNETES_JOINED);
+    }
+
+    /// Evaluates `running` and `restart`. The requests are the pods, the nodes, and the files of some nodes.
+    pub fn is_running<C>(&self, cluster: &Cluster<C>, case: &Case<'_>) -> GoalResult {
+        let (listed, nodes) = (case.get::<Output>(0)?, case.get::<Output>(1)?);
+        if let Some(failed) = [listed, nodes].into_iter().find(|it| !it.is_ok()) {
+            return unmet(api::reason(failed));
+        }
+        let (pods, nodes) = (pods(listed), nodes.text());
+        for (node, files) in case.all::<Output>()?.into_iter().skip(2) {
+            let why = self.pod_on(node, &pods).err();
+            if let Some(why) = why.or_else(|| self.damage(cluster, node, files, &nodes)) {
+                return unmet(format!("{node}: {why}"));
+            }
+        }
+        met()
+    }
+
+    /// Verifies that the network runs on every node, and connects pods on different nodes.
+    /// `traffic` names what passes between the nodes, from the interfaces of one.
+    pub fn verify<C>(
+        &self,
+        cluster: &Cluster<C>,
+        kubernetes: &KubernetesOffer,
+        traffic: impl Fn(&[NetworkInterface]) -> &'static str,
+        checks: &mut Checks,
+    ) {
+        let (members, planes) = (cluster.pod_nodes(), control_planes(cluster, kubernetes));
+        let mut batch = cluster.batch();
+        let [listed, nodes] = lists(kubernetes).map(|it| batch.each(planes.iter().copied(), it));
+        let files = batch.each(members.iter().copied(), self.ask_files(cluster));
+        let interfaces = batch.each(members.iter().copied(), probe::interfaces());
+        let search = other_networks::search(cluster, &members, &mut batch);
+        let mut got = batch.send();
+        let (answers, nodes, files) = (got.take(listed), got.take(nodes), got.take(files));
+        other_networks::check(
+            checks,
+            &other_networks::find(cluster, &members, self.network, search, &mut got),
+        );
+        let Some(listed) = any_answer(&answers) else {
+            return;
+        };
+        let listed = listed.as_ref().map(|listed| match listed.is_ok() {
+            true => Ok(pods(listed)),
+            false => Err(api::reason(listed)),
+        });
+        let nodes = any_answer(&nodes).and_then(Observed::known);
+        let nodes = nodes.map(OutputText::text).unwrap_or_default();
+        for node in &members {
+            checks.on(node, "running").evaluate(&listed, |listed| {
+                match listed.as_ref().map(|pods| self.pod_on(&node.name, pods)) {
+                    Ok(Ok(_)) => passed(format!("its pod of {} is Ready", self.name)),
+                    Ok(Err(why)) => pending(SETTLE, why),
+                    Err(why) => failed(why),
+                }
+            });
+            if matches!(&listed, Known(Ok(pods)) if self.pod_on(&node.name, pods).is_ok()) {
+                checks.on(node, "files").evaluate(files.of(node), |files| {
+                    match self.damage(cluster, &node.name, files, &nodes) {
+                        Some(why) => pending(REPORT_S, why),
+                        None => passed("new pods can get an address"),
+                    }
+                });
+            }
+        }
+        let answering = |node: &&&Node| answers.of(node).is_known_and(OutputText::is_ok);
+        if let (Known(Ok(pods)), Some(leader)) = (&listed, planes.iter().find(answering)) {
+            let policies = probe::query("policies", [kubernetes.kubeconfig.as_str()]);
+            let seen = connections::Seen {
+                pods,
+                policies: cluster.ask_one(leader, policies),
+                interfaces: got.take(interfaces),
+            };
+            self.connections(cluster, &seen, traffic, checks);
+        }
+    }
+}
+
+/// The queries for all pods and all nodes.
+fn lists(kubernetes: &KubernetesOffer) -> [Ask<Output>; 2] {
+    ["all-pods", "nodes"].map(|id| probe::query(id, [kubernetes.kubeconfig.as_str()]))
+}
