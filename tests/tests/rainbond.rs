@@ -16,6 +16,8 @@ use arcus_lab::{KUBECTL, World, nodes_of, rainbond_chart};
 use arcus_tests::{Checkout, Scenes, registry_is_at, root};
 use uuid::Uuid;
 
+use crate::rainbond_real::{self, Console};
+
 /// Longest time for an apply, on a busy machine.
 const APPLY: Duration = Duration::from_secs(1800);
 /// Longest time for other commands.
@@ -147,6 +149,46 @@ fn rainbond_6_survives_the_loss_of_a_machine() {
         scenes.play("apply moves the second gateway of a node", || {
             rainbond.gateway_is_moved()
         });
+    });
+}
+
+#[test]
+#[ignore = "cargo xtask test --long"]
+fn real_rainbond_is_closed_and_survives_the_loss_of_a_machine() {
+    let (folder, chart) = rainbond_real::folder().expect("the folder");
+    let nodes = nodes_of(&root().join(EXAMPLE)).expect("the example");
+    let world = arcus_tests::bare(&nodes, |options| options.folder(&folder)).expect("a lab");
+    installed(world, &chart, ALL_ROLES, |rainbond, scenes| {
+        scenes.play("strangers get neither an account nor the routes", || {
+            rainbond.is_closed()
+        });
+        let mut deployed = None;
+        scenes.play("the administrator deploys an application", || {
+            let console = Console::login(
+                rainbond.world,
+                ADDRESS,
+                "admin",
+                &rainbond.admin_password()?,
+            )?;
+            let image = "goodrain.me/test/busybox:1";
+            rainbond.copy_image("docker.io/library/busybox:latest", image)?;
+            let application = console.deploy(&console.create_team("shop")?, "web", image)?;
+            let page = console.wait_for(&application, SOON)?;
+            deployed = Some((console, application, page));
+            Ok(())
+        });
+        // The database moves each time, so the drills take different machines.
+        for drill in ["rainbond-database-power"; 3] {
+            scenes.play("the machine of the database loses power", || {
+                rainbond.survives(drill)?;
+                let (console, application, page) = deployed.as_ref().context("no application")?;
+                ensure!(
+                    console.wait_for(application, SOON)? == *page,
+                    "the application has lost its files"
+                );
+                Ok(())
+            });
+        }
     });
 }
 

@@ -42,20 +42,21 @@ impl Plugin for Rainbond {
         let observed = batch.one(kubernetes.leader, Observations::ask(cluster, kubernetes));
         let charts = batch.each(cluster.named(kubernetes.names), chart::ask(cluster));
         let derived = batch.each(compat::searched(cluster), compat::search(cluster));
+        let linked = nodes.iter().filter(|_| cluster.config.has_volumes());
+        let no_links = batch.each(linked.copied(), probe::query("no-link", []));
         let mut got = batch.send();
+        let no_links = got.take(no_links);
         let fallback = compat::fallback(cluster, &got.take(derived), plan);
         let (hosts, observed) = (got.take(hosts), Observations::of(got.take(observed)));
 
         let config = &cluster.config;
         let has_volumes = config.has_volumes();
-        if has_volumes {
-            storage::refuse_folders(cluster, &nodes, plan);
-        }
         for node in nodes {
             if names::is_managed(cluster) {
                 names::plan(cluster, node, hosts.of(node), plan);
             }
             if has_volumes {
+                storage::refuse_folder(cluster, node, no_links.of(node), plan);
                 storage::prepare(cluster, node, plan);
             }
         }

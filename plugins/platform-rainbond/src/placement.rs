@@ -21,6 +21,8 @@ const OPERATOR: &str = "rainbond-operator";
 const PRIORITY: &str = "arcus-platform";
 /// The database does not restart for its priority. Its next pod gets it, and only a new pod needs it.
 const DATABASE_PATCH: &str = r#"{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null},"template":{"spec":{"priorityClassName":"arcus-platform"}}}}"#;
+/// Time in seconds for an answer of the API. These steps restart pods, which makes the nodes busy.
+const ANSWERS_S: u32 = 120;
 const HOSTNAME: &str = "kubernetes.io/hostname";
 
 /// Adds the steps after Helm's run, and returns the last ones. `helm`: the requests of its goal.
@@ -45,7 +47,7 @@ pub fn plan(
         .until(
             helm.into_iter().chain([listed()]),
             "Rainbond has the rules",
-            10,
+            ANSWERS_S,
         )
         .title("put the copies of Rainbond's components on different nodes")
         .after([&started, &written]);
@@ -62,7 +64,7 @@ pub fn plan(
         ];
         let patched = plan
             .command("prioritise", leader, kubernetes.command(&patch))
-            .until([listed()], "the database has its priority", 10)
+            .until([listed()], "the database has its priority", ANSWERS_S)
             .title("give Rainbond's database priority over applications");
         last.push(patched.after([&placed]));
     }
@@ -100,7 +102,7 @@ fn spread_gateways(
     let listed = kubernetes.query("components").on(leader);
     let spread = plan
         .command("spread", leader, kubernetes.apply(paths::GATEWAYS))
-        .until([listed], "Rainbond has the rule", 10)
+        .until([listed], "Rainbond has the rule", ANSWERS_S)
         .title(title)
         .after([&written]);
     Some(match has_user {
@@ -125,7 +127,7 @@ pub fn move_gateway(
     let delete = ["delete", "pod", &doubled.name, "--ignore-not-found"];
     let moved = plan
         .command("move-gateway", leader, kubernetes.command(&delete))
-        .until([listed], "no node has two gateways", 30)
+        .until([listed], "no node has two gateways", ANSWERS_S)
         .title(format!(
             "move the second gateway of {} to {}",
             doubled.node, free.name

@@ -7,6 +7,7 @@ use crate::{
     backup, chart, compat, components, console, existing, helm, hub, paths, placement, storage,
     values,
 };
+use arcus_kubernetes::api;
 use arcus_kubernetes::layout::by_name;
 use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
@@ -413,7 +414,11 @@ pub fn has_run(case: &Case<'_>, count: usize) -> GoalResult {
     if job.status != Some(0) {
         return unmet(failure(job));
     }
-    match status(case.get::<Output>(1)?) {
+    let releases = case.get::<Output>(1)?;
+    if !releases.is_ok() {
+        return unmet(api::reason(releases));
+    }
+    match status(releases) {
         Some(status) if status == "deployed" => {}
         Some(status) => return unmet(format!("the release is {status}")),
         None => return unmet("Kubernetes has no release of Rainbond"),

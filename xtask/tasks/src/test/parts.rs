@@ -30,7 +30,7 @@ enum Content {
 }
 
 #[rustfmt::skip]
-const PARTS: [Part; 20] = {
+const PARTS: [Part; 23] = {
     use Content::{Lab, Seeds};
     const fn part(name: &'static str, minutes: u32, what: &'static str, content: Content) -> Part {
         Part { name, minutes, what, content }
@@ -48,12 +48,15 @@ const PARTS: [Part; 20] = {
         part("migration", 29, "from one storage to another, with kills", Lab(&["migrate::"])),
         part("nfs", 44, "NFS and a NAS, on kernels of their own", Lab(&["kubernetes_nfs::", "nas::"])),
         part("nodes", 38, "add, remove and upgrade nodes; ten machines", Lab(&["kubernetes_nodes::", "kubernetes_large::"])),
-        part("offline", 25, "bundles, and Kubernetes from files", Lab(&["bundles::", "kubernetes_offline::"])),
+        part("offline", 25, "bundles, and Kubernetes from files", Lab(&["networks_real::a_manifest", "bundles::", "kubernetes_offline::"])),
         part("plugins", 18, "the guide, templates and examples for plugin authors", Lab(&["author::", "third_party::"])),
         part("power", 12, "power losses during and after an apply", Lab(&["power::", "vm::an_apply"])),
         part("rainbond-5", 31, "5.0, scaling, adoption, flannel, CentOS 7, slow drills",
             Lab(&["built_by_hand::", "drills::", "el7::", "flannel::", "platform::", "scale::", "standins::"])),
         part("rainbond-6", 26, "its administrator and registry, the loss of a machine", Lab(&["rainbond::rainbond_6"])),
+        part("rainbond-backup", 30, "a cluster with Rainbond returns from its backup", Lab(&["rainbond_backup::rainbond"])),
+        part("real-networks", 30, "the real Calico, a reset, and the real flannel", Lab(&["networks_real::the_real"])),
+        part("real-rainbond", 30, "the real Rainbond: closed, an application, three power losses", Lab(&["rainbond::real"])),
         part("releases", 9, "clusters that earlier releases have built", Lab(&["release_1::", "release_2::"])),
         part(SIMULATION, 36, "the simulation of the engine, and planted bugs", Seeds("arcus-simulation", "0..1000")),
         part("vm", 51, "a virtual machine in a cluster: swap, a reboot, a power loss", Lab(&["vm::virtual"])),
@@ -61,12 +64,14 @@ const PARTS: [Part; 20] = {
 };
 
 /// Loads and rough seconds, by the beginning of a suite's name. The first match counts. Other suites are short.
-const COSTS: [(&str, u32, u32); 22] = [
+const COSTS: [(&str, u32, u32); 24] = [
     // A busy machine looks like a lost node, and one of its stages makes the machine busy.
     ("fencing::", CAPACITY, 1500),
     ("kubernetes", KUBERNETES, 600),
     ("adopted::", KUBERNETES, 500),
     ("rainbond::", KUBERNETES, 300),
+    ("rainbond_backup::", KUBERNETES, 600),
+    ("networks_real::", KUBERNETES, 600),
     ("release_2::", KUBERNETES, 600),
     ("bundles::", KUBERNETES, 300),
     ("nas::", KUBERNETES, 300),
