@@ -105,53 +105,47 @@ fn a_manifest_is_downloaded_once_and_bundled() -> Result<()> {
 
 #[test]
 #[ignore = "cargo xtask test --long"]
-fn the_real_calico_works_and_the_real_flannel_follows_it() -> Result<()> {
+fn the_real_flannel_works_and_leaves_nothing() -> Result<()> {
+    let folder = Folder::from_env()?;
+    let manifest = fs::read(folder.manifest("kube-flannel.yml")?)?;
+    let world = bare(&nodes_of(&promises::example())?, |it| it.folder(&folder))?;
+    let (cluster, mut scenes) = (Cluster::of(&world)?, Scenes::default());
+    world.publish(FLANNEL, manifest)?;
+    stage("install flannel", || cluster.installs("flannel", "0.28.9"))?;
+    cluster.play(
+        &mut scenes,
+        "10-flannel.conflist",
+        "/run/flannel/subnet.env",
+    )?;
+    scenes.end();
+    drop(cluster);
+    world.stop()
+}
+
+#[test]
+#[ignore = "cargo xtask test --long"]
+fn the_real_calico_works_and_flannel_follows_it() -> Result<()> {
     let folder = Folder::from_env()?;
     let flannel = fs::read(folder.manifest("kube-flannel.yml")?)?;
     let calico = fs::read(folder.manifest("calico.yaml")?)?;
     let world = bare(&nodes_of(&promises::example())?, |it| it.folder(&folder))?;
-    let cluster = Cluster {
-        checkout: Checkout::from_text(&world, &with_network("{ use: calico }")?)?,
-        users: Users::on(&world, "k2")?,
-        world: &world,
-    };
-    let power = Power::new(&world)?;
-    let hook = power.hook().to_string_lossy().into_owned();
-    let drills = || {
-        let drills = ["app-gateway-isolate", "app-failover-power"];
-        cluster
-            .checkout
-            .drill_app(&["--power-hook", &hook], &drills, APPLY)
-    };
-    let mut scenes = Scenes::default();
-
+    let (cluster, mut scenes) = (Cluster::of(&world)?, Scenes::default());
     world.publish(CALICO, calico)?;
     stage("install Calico", || cluster.installs("calico", "3.32.1"))?;
     scenes.play("policies that deny everything", || {
         cluster.passes_with_policies()
     });
-    scenes.play("Calico: lost files", || {
-        cluster.repairs("10-calico.conflist", "/var/lib/calico/nodename")
+    cluster.play(
+        &mut scenes,
+        "10-calico.conflist",
+        "/var/lib/calico/nodename",
+    )?;
+    world.publish(FLANNEL, flannel)?;
+    scenes.play("install flannel on the same nodes", || {
+        cluster.installs("flannel", "0.28.9")
     });
-    scenes.play("Calico: lost large packets", || {
-        cluster.names_lost_packets()
-    });
-    power.while_serving(|| scenes.play("Calico: drills", drills));
-    scenes.play("a reset leaves nothing of Calico", || cluster.resets());
-
-    world.redirect(FLANNEL, ASSET)?;
-    world.publish(ASSET, flannel)?;
-    stage("install flannel", || cluster.installs("flannel", "0.28.9"))?;
-    scenes.play("flannel: lost files", || {
-        cluster.repairs("10-flannel.conflist", "/run/flannel/subnet.env")
-    });
-    scenes.play("flannel: lost large packets", || {
-        cluster.names_lost_packets()
-    });
-    power.while_serving(|| scenes.play("flannel: drills", drills));
-    scenes.play("a reset leaves nothing of flannel", || cluster.resets());
     scenes.end();
-    drop((cluster, power));
+    drop(cluster);
     world.stop()
 }
 
@@ -161,7 +155,34 @@ struct Cluster<'w> {
     world: &'w World,
 }
 
-impl Cluster<'_> {
+impl<'w> Cluster<'w> {
+    fn of(world: &'w World) -> Result<Self> {
+        Ok(Self {
+            checkout: Checkout::new(world, &promises::example())?,
+            users: Users::on(world, "k2")?,
+            world,
+        })
+    }
+
+    /// The scenes of both networks. They end with a reset.
+    fn play(&self, scenes: &mut Scenes, cni_file: &str, other: &str) -> Result<()> {
+        scenes.play("apply repairs lost files", || self.repairs(cni_file, other));
+        scenes.play("verify names lost large packets", || {
+            self.names_lost_packets()
+        });
+        let power = Power::new(self.world)?;
+        let hook = power.hook().to_string_lossy().into_owned();
+        power.while_serving(|| {
+            scenes.play("applications survive the loss of a machine", || {
+                let drills = ["app-gateway-isolate", "app-failover-power"];
+                self.checkout
+                    .drill_app(&["--power-hook", &hook], &drills, APPLY)
+            });
+        });
+        scenes.play("a reset leaves nothing of the network", || self.resets());
+        Ok(())
+    }
+
     fn run(&self, words: &[&str]) -> Result<Ended> {
         self.checkout.run(words, APPLY)
     }
