@@ -30,7 +30,7 @@ enum Content {
 }
 
 #[rustfmt::skip]
-const PARTS: [Part; 23] = {
+const PARTS: [Part; 24] = {
     use Content::{Lab, Seeds};
     const fn part(name: &'static str, minutes: u32, what: &'static str, content: Content) -> Part {
         Part { name, minutes, what, content }
