@@ -30,6 +30,9 @@ const IMAGES: [&str; 14] = [
     "rbd-worker:v6.9.3-release",
     "registry:2.6.2",
 ];
+/// The script of an application. Rainbond splits a command at each space, and knows no quotes.
+const SERVER: &str =
+    "test -e /data/index.html || hostname > /data/index.html; exec httpd -f -p 8080 -h /data";
 /// Longest time until a new application answers, on a busy machine.
 const DEPLOYMENT: Duration = Duration::from_secs(600);
 
@@ -85,7 +88,7 @@ impl<'w> Console<'w> {
         // The default request, half a processor, is too much for the lab's nodes.
         let settings = json!({
             "image": image, "min_cpu": 20, "min_memory": 64,
-            "cmd": r#"-c "test -e /data/index.html || hostname > /data/index.html; exec httpd -f -p 8080 -h /data""#,
+            "cmd": format!("-c {}", SERVER.replace(' ', "\t")),
         });
         let path = format!("teams/{team}/apps/{alias}/check_update");
         self.send("PUT", &path, &settings)?;
