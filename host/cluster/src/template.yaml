@@ -78,8 +78,8 @@ kubernetes:
     # region: china
 
 # Network of the pods. Choose it now: only a reset can change it.
-#   routes    needs no images, but all nodes in one network segment. It does not enforce network policies
-#   flannel   has tunnels between segments. It does not enforce network policies
+#   routes    is part of Arcus, and needs no images. It does not enforce network policies
+#   flannel   does not enforce them either
 #   calico    enforces network policies
 # Arcus downloads the manifest of flannel or Calico from its publisher.
 network:
