@@ -15,12 +15,18 @@ nodes:
 # Rainbond's database and registry, and applications, run elsewhere within a minute after the loss of a machine.
 failover: fast
 
+# Only the nodes reach the storage: no other machine, and no pod.
+machines:
+  close-storage: true
+
 # Three copies of every file: volumes of applications, their images, and Rainbond's own data.
 storage:
   use: glusterfs
   glusterfs:
     volume: data
     brick: /data/brick
+    # A node that fails loses no synced write.
+    options: { cluster.post-op-delay-secs: 0 }
 
 # The address of the console, of applications and of the API of Kubernetes.
 gateway:

@@ -4,15 +4,16 @@
 #   prepare KUBECONFIG  stores the login of Rainbond's registry
 #   image               pushes an empty image to this registry, and pulls it
 set -eu
-cd /var/lib/arcus-rainbond/drill
+umask 077
+own=/run/arcus-use-rainbond
 ask() { curl --silent --show-error --noproxy '*' --max-time 4 "$@"; }
 hub=https://goodrain.me
-registry() { ask --fail --insecure --config hub-login "$@"; }
+registry() { ask --fail --insecure --config $own.hub-login "$@"; }
 
 case $1 in
   login)
-    answer=$(ask "$2/users/login" --data-urlencode "nick_name=$3" --data-urlencode password@password)
-    case $answer in *'"token"'*) touch logged-in && exit ;; esac
+    answer=$(ask "$2/users/login" --data-urlencode "nick_name=$3" --data-urlencode password@$own.password)
+    case $answer in *'"token"'*) touch $own.logged-in && exit ;; esac
     echo "the console refuses the user $3: $answer" >&2
     echo "if the password has changed, write \`admin: { password: given }\` below \`rainbond:\`, and add \`--secret admin-password=prompt\`" >&2
     exit 1
@@ -20,7 +21,7 @@ case $1 in
   prepare)
     login=$(kubectl --kubeconfig "$2" --request-timeout=30s --namespace rbd-system get rainbondcluster rainbondcluster \
       --output 'jsonpath={.spec.imageHub.username}:{.spec.imageHub.password}')
-    printf 'header = "Authorization: Basic %s"\n' "$(printf %s "$login" | base64 -w0)" >hub-login
+    printf 'header = "Authorization: Basic %s"\n' "$(printf %s "$login" | base64 -w0)" >$own.hub-login
     ;;
   image)
     repository=$hub/v2/arcus-drill/empty

@@ -10,12 +10,11 @@ use arcus_sdk::get;
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
 
-const FOLDER: &str = "/var/lib/arcus-rainbond/drill";
-const PROGRAM: &str = "/var/lib/arcus-rainbond/drill/use";
-const PASSWORD: &str = "/var/lib/arcus-rainbond/drill/password";
-const HUB_LOGIN: &str = "/var/lib/arcus-rainbond/drill/hub-login";
-const LOGGED_IN: &str = "/var/lib/arcus-rainbond/drill/logged-in";
-const OBJECTS: &str = "/var/lib/arcus-rainbond/drill/application.yaml";
+const PROGRAM: &str = "/usr/local/sbin/arcus-use-rainbond";
+const PASSWORD: &str = "/run/arcus-use-rainbond.password";
+const HUB_LOGIN: &str = "/run/arcus-use-rainbond.hub-login";
+const LOGGED_IN: &str = "/run/arcus-use-rainbond.logged-in";
+const OBJECTS: &str = "/run/arcus-use-rainbond.application.yaml";
 /// Namespace of the test application, and its page.
 const NAME: &str = "arcus-drill";
 const PAGE: &str = "/arcus-drill";
@@ -116,9 +115,6 @@ fn complete(
     };
     let absent = |path: &str| Action::Absent(path.into());
     let mut steps = Plan::default();
-    steps
-        .directory("test-folder", runner, FOLDER, 0o700)
-        .undo(absent(FOLDER));
     let program = file(PROGRAM).content(include_str!("drill.sh")).mode(0o755);
     steps
         .file("test-program", runner, program)
