@@ -18,6 +18,7 @@ mod placement;
 mod ports;
 mod release;
 mod requirements;
+mod standby;
 mod storage;
 mod values;
 mod verify;
@@ -98,6 +99,7 @@ impl Plugin for Rainbond {
             .on("started", components::has_started)
             .on("place", placement::is_placed)
             .on("prioritise", placement::has_priority)
+            .on("standby", standby::is_kept)
             .on("spread", placement::is_spread)
             .on("move-gateway", placement::has_moved)
             .on("admin", console::has_admin)

@@ -17,6 +17,8 @@ pub const EXISTING: &str = "/var/lib/arcus-rainbond/existing.yaml";
 /// Rules for the copies of components, and for the gateways, for `kubectl apply`.
 pub const PLACEMENT: &str = "/var/lib/arcus-rainbond/placement.yaml";
 pub const GATEWAYS: &str = "/var/lib/arcus-rainbond/gateways.yaml";
+/// The DaemonSet that keeps the database's image on all workers.
+pub const STANDBY: &str = "/var/lib/arcus-rainbond/standby.yaml";
 /// Creates the console's administrator with this password. It leaves the first mark at its start, the second at its end.
 pub const CREATE_ADMIN: &str = "/var/lib/arcus-rainbond/create-admin";
 pub const ADMIN_PASSWORD: &str = "/var/lib/arcus-rainbond/admin-password";

@@ -8,7 +8,7 @@ use crate::config::Config;
 use crate::console::State;
 use crate::layout::{self, Kubernetes};
 use crate::release::{self, NAMESPACE, Observations};
-use crate::{paths, values};
+use crate::{paths, standby, values};
 use arcus_kubernetes::pods::{self, Pod};
 use arcus_kubernetes::yaml;
 use arcus_sdk::Finding;
@@ -67,6 +67,14 @@ pub fn plan(
             .until([listed()], "the database has its priority", ANSWERS_S)
             .title("give Rainbond's database priority over applications");
         last.push(patched.after([&placed]));
+        if cluster.fast_failover {
+            last.push(standby::plan(
+                kubernetes,
+                &observed.components,
+                &started,
+                plan,
+            ));
+        }
     }
     if has_console {
         last.extend(spread_gateways(

@@ -71,11 +71,12 @@ pub fn plan(
 /// Whether the rules return after a reboot, and after a reload of the firewall.
 pub fn unit_finding(unit: Option<&ServiceFact>) -> Finding {
     match unit {
-        Some(unit) if unit.stale => {
-            failed(format!("{UNIT} runs with older files; run `arcus apply`"))
-        }
-        Some(unit) if unit.active && unit.enabled => passed("it runs"),
-        _ => warned(format!("{UNIT} does not run; run `arcus apply`")),
+        Some(unit) if unit.active && unit.enabled && !unit.stale => passed("it runs"),
+        Some(_) => failed(format!(
+            "{UNIT} does not run with its current files; run `arcus apply`"
+        )),
+        // Earlier releases had none.
+        None => warned(format!("there is no {UNIT}; run `arcus apply`")),
     }
 }
 

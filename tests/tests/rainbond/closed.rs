@@ -103,7 +103,7 @@ impl Rainbond<'_> {
         ensure!(open()? == 2, "the ports are closed without the rules, too");
         self.checkout
             .run(&["verify"], SOON)?
-            .code(0)?
+            .code(6)?
             .says("port 12379 gives all routes")?;
         let applied = self.checkout.run(&["apply", "--yes"], SOON)?.code(0)?;
         applied.never_says(&password)?;

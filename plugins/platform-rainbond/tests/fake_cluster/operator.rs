@@ -109,6 +109,10 @@ pub fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Ou
                 None => set(world, "gateway rule", id),
             }
         }
+        ["apply", .., path] if path.ends_with("/standby.yaml") => {
+            assert!(world.text(&run.node, path)?.contains("image: \"mysql:8\""));
+            set(world, "standby", "DaemonSet|arcus-database-image|3|3|3||1|1||||mysql:8")
+        }
         [_, _, "patch", "statefulset", ..] => set(world, "priority", "arcus-platform"),
         [_, _, "delete", "pod", name, _] => {
             assert!(of(world, "pods").contains(name));
@@ -134,6 +138,7 @@ fn components(world: &World) -> String {
     ]
     .map(|key| of(world, key));
     let or = |key: &str, usual: String| world.memory.get(key).cloned().unwrap_or(usual);
+    let standby = of(world, "standby");
     let count = or("consoles", "1".into());
     let api = or("broken api", "Deployment|rbd-api|2|2|2|2|1|1".into());
     let console = or(
@@ -148,7 +153,7 @@ fn components(world: &World) -> String {
          Deployment|rainbond-operator|1|1|1|1|1|1|{id}\n\
          Deployment|rbd-gateway|1|1|1|1|1|1\n\
          DaemonSet|rbd-chaos|2|2|2||1|1\n\
-         StatefulSet|rbd-db|1|1||1|1|1||{priority}\n\
-         {api}\n{console}\n"
+         StatefulSet|rbd-db|1|1||1|1|1||{priority}||mysql:8\n\
+         {api}\n{console}\n{standby}\n"
     )
 }

@@ -29,6 +29,14 @@ fn the_second_console_returns_after_each_run_of_helm() {
 }
 
 #[test]
+fn workers_get_the_image_of_a_database_that_can_move() {
+    assert!(!installed("{}").world().memory.contains_key("standby"));
+    let mut lab =
+        Lab::<Rainbond>::new(with("{}", world()).given(|given| given.fast_failover = true));
+    assert!(lab.apply().performed().contains(&"standby:k1"));
+}
+
+#[test]
 fn copies_must_be_apart_only_if_an_update_has_a_further_node() {
     let rules = |lab: &Lab<Rainbond>, kind| {
         lab.world()
