@@ -2,8 +2,8 @@
 
 use crate::config::Config;
 use crate::layout;
-use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
+use arcus_sdk::{FileSpec, Finding};
 
 const UNIT: &str = "arcus-rainbond-ports.service";
 const UNIT_FILE: &str = "/etc/systemd/system/arcus-rainbond-ports.service";
@@ -19,12 +19,8 @@ pub fn ask() -> Ask<Option<ServiceFact>> {
     probe::service_with(UNIT, [PROGRAM])
 }
 
-/// Adds the steps, and returns the last one of each gateway.
-pub fn plan(
-    cluster: &Cluster<Config>,
-    units: &PerNode<Observed<Option<ServiceFact>>>,
-    plan: &mut Plan,
-) -> Vec<Planned> {
+/// The program and its unit.
+pub fn files() -> [FileSpec; 2] {
     let unit = format!(
         "# Written by Arcus.\n\
          [Unit]\n\
@@ -42,16 +38,28 @@ pub fn plan(
          [Install]\n\
          WantedBy=multi-user.target\n"
     );
+    [
+        file(PROGRAM).content(include_str!("ports.sh")).mode(0o755),
+        file(UNIT_FILE).content(unit),
+    ]
+}
+
+/// Adds the steps, and returns the last one of each gateway.
+pub fn plan(
+    cluster: &Cluster<Config>,
+    units: &PerNode<Observed<Option<ServiceFact>>>,
+    plan: &mut Plan,
+) -> Vec<Planned> {
     let gateways = layout::gateways(cluster);
     let mut last = Vec::new();
     for node in layout::all(cluster) {
         if gateways.iter().any(|gateway| gateway.name == node.name) {
-            let program = file(PROGRAM).content(include_str!("ports.sh")).mode(0o755);
+            let [program, unit] = files();
             let before = [
                 plan.package("curl", node, "curl"),
                 plan.package("iptables", node, "iptables"),
                 plan.file("ports-program", node, program),
-                plan.file("ports-unit", node, file(UNIT_FILE).content(unit.clone())),
+                plan.file("ports-unit", node, unit),
             ];
             let closed = plan
                 .service("close-ports", node, UNIT)
@@ -69,12 +77,16 @@ pub fn plan(
 }
 
 /// Whether the rules return after a reboot, and after a reload of the firewall.
-pub fn unit_finding(unit: Option<&ServiceFact>) -> Finding {
+pub fn unit_finding(unit: Option<&ServiceFact>, files: &[Observed<FileMatch>]) -> Finding {
+    let has_files = files.iter().all(|file| *file == Known(FileMatch::Same));
     match unit {
-        Some(unit) if unit.active && unit.enabled && !unit.stale => passed("it runs"),
+        Some(unit) if has_files && unit.active && unit.enabled && !unit.stale => passed("it runs"),
         Some(_) => failed(format!(
             "{UNIT} does not run with its current files; run `arcus apply`"
         )),
+        None if files.iter().any(|file| *file != Known(FileMatch::Absent)) => {
+            failed(format!("{UNIT} is missing; run `arcus apply`"))
+        }
         // Earlier releases had none.
         None => warned(format!("there is no {UNIT}; run `arcus apply`")),
     }

@@ -65,7 +65,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         layout::gateways(cluster)
             .into_iter()
             .filter(|_| !is_existing),
-        ports::ask(),
+        (ports::ask(), ports::files().map(probe::file_is).to_vec()),
     );
     let mut tried = Vec::new();
     for node in &nodes {
@@ -74,11 +74,6 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         }
     }
     let mut got = batch.send();
-    for (gateway, answers) in tried {
-        if let Some(finding) = ports::finding(cluster, &got.take(answers)) {
-            checks.on(gateway, "private-ports").is(finding);
-        }
-    }
     let (created, units) = (got.take(created), got.take(units));
     let creator = created
         .iter()
@@ -88,6 +83,13 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     let (registries, hosts) = (got.take(registries), got.take(hosts));
     let (gateways, answers) = (got.take(gateways), got.take(answers));
     let derived = got.take(derived);
+    for (gateway, answers) in tried {
+        let finding = ports::finding(cluster, &got.take(answers));
+        // A machine that is off accepts no connection either.
+        if let (Some(finding), Known(_)) = (finding, &gateways.of(gateway).2) {
+            checks.on(gateway, "private-ports").is(finding);
+        }
+    }
 
     let listed = answers.iter().filter_map(|(_, all)| all.get(2)?.known());
     let listed: Vec<&Output> = listed.filter(|output| output.is_ok()).collect();
@@ -114,9 +116,9 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
                 .on(node, "hub-password")
                 .evaluate(files, compat::finding);
         }
-        if let Some(unit) = units.get(&node.name) {
+        if let Some((unit, files)) = units.get(&node.name) {
             let check = checks.on(node, "port-rules");
-            check.evaluate(unit, |unit| ports::unit_finding(unit.as_ref()));
+            check.evaluate(unit, |unit| ports::unit_finding(unit.as_ref(), files));
         }
         if let Some(link) = links.get(&node.name) {
             let check = checks.on(node, "volumes");
