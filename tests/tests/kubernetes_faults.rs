@@ -1,5 +1,8 @@
 //! Edits and faults on a real Kubernetes: `verify` finds each one, and `apply` or `repair` ends it.
 
+mod connections;
+mod rainbond_claims;
+
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
@@ -88,6 +91,13 @@ fn what_verify_finds_in_kubernetes_has_a_way_out() {
         }
         cluster.arcus("verify")?.code(0).map(drop)
     });
+    scenes.play("the agent protects old and new claims of Rainbond", || {
+        rainbond_claims::are_protected(&world)
+    });
+    scenes.play(
+        "connections to the pods of a lost node fail at once",
+        || connections::fail_at_once(&world),
+    );
     scenes.play("only the test pod finds a Service for names without pods", || {
         let control = world.node("k1")?;
         control.kubectl("-n kube-system patch service kube-dns --patch '{\"spec\": {\"selector\": {\"k8s-app\": \"none\"}}}'")?;
