@@ -123,6 +123,16 @@ impl Plugin for Rainbond {
         verify::verify(cluster, checks)
     }
 
+    /// Otherwise, the next installation would look as if it had an administrator.
+    fn reset(cluster: &Cluster<Config>, _: bool, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        for node in cluster.named(Kubernetes::of(cluster)?.names) {
+            plan.absent("forget-admin", node, paths::ADMIN_CREATED);
+            plan.absent("forget-pending", node, paths::ADMIN_PENDING);
+            plan.absent("forget-definitions", node, paths::DEFINED);
+        }
+        Ok(())
+    }
+
     fn restore(
         cluster: &Cluster<Config>,
         request: &RestoreRequest,
@@ -148,4 +158,4 @@ impl Plugin for Rainbond {
     }
 }
 
-arcus_sdk::export!(platform + requirements + downloads + firewall + drills + restore: Rainbond);
+arcus_sdk::export!(platform + requirements + downloads + firewall + drills + restore + maintenance: Rainbond);

@@ -88,6 +88,20 @@ fn an_interrupted_run_closes_the_registration_later() {
 }
 
 #[test]
+fn after_a_reset_the_first_plan_has_the_administrator_again() {
+    let mut lab = installed("{}");
+    lab.resetting(false);
+    lab.apply();
+    let mut world = lab.world().clone();
+    world.memory.clear();
+    let steps = Lab::<Rainbond>::new(with("{}", world))
+        .plan()
+        .unwrap()
+        .steps;
+    assert!(steps.iter().any(|step| step.id == "admin:k1"));
+}
+
+#[test]
 fn an_older_installation_keeps_its_users_and_gets_a_warning() {
     let mut lab = of_release_3();
     warns(&lab, "private-ports", "port 12379 gives all routes");
