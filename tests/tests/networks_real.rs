@@ -105,26 +105,7 @@ fn a_manifest_is_downloaded_once_and_bundled() -> Result<()> {
 
 #[test]
 #[ignore = "cargo xtask test --long"]
-fn the_real_flannel_works_and_leaves_nothing() -> Result<()> {
-    let folder = Folder::from_env()?;
-    let manifest = fs::read(folder.manifest("kube-flannel.yml")?)?;
-    let world = bare(&nodes_of(&promises::example())?, |it| it.folder(&folder))?;
-    let (cluster, mut scenes) = (Cluster::of(&world)?, Scenes::default());
-    world.publish(FLANNEL, manifest)?;
-    stage("install flannel", || cluster.installs("flannel", "0.28.9"))?;
-    cluster.play(
-        &mut scenes,
-        "10-flannel.conflist",
-        "/run/flannel/subnet.env",
-    )?;
-    scenes.end();
-    drop(cluster);
-    world.stop()
-}
-
-#[test]
-#[ignore = "cargo xtask test --long"]
-fn the_real_calico_works_and_flannel_follows_it() -> Result<()> {
+fn the_real_flannel_follows_the_real_calico() -> Result<()> {
     let folder = Folder::from_env()?;
     let flannel = fs::read(folder.manifest("kube-flannel.yml")?)?;
     let calico = fs::read(folder.manifest("calico.yaml")?)?;
@@ -141,9 +122,14 @@ fn the_real_calico_works_and_flannel_follows_it() -> Result<()> {
         "/var/lib/calico/nodename",
     )?;
     world.publish(FLANNEL, flannel)?;
-    scenes.play("install flannel on the same nodes", || {
+    stage("install flannel on the same nodes", || {
         cluster.installs("flannel", "0.28.9")
-    });
+    })?;
+    cluster.play(
+        &mut scenes,
+        "10-flannel.conflist",
+        "/run/flannel/subnet.env",
+    )?;
     scenes.end();
     drop(cluster);
     world.stop()
