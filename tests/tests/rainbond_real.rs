@@ -1,9 +1,4 @@
-//! The real Rainbond, from the lab's folder of images.
-
-#![allow(
-    dead_code,
-    reason = "remove this with the first test that uses all of it"
-)]
+//! For tests with the real Rainbond: its images in the lab's folder, and a client of its console.
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
