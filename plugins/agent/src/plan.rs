@@ -34,7 +34,10 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
 
     let text = settings::text(cluster, &addon.offer.api);
     let installed: Vec<Planned> = (nodes.iter())
-        .map(|node| install(cluster, node, systems.of(node), &text, plan))
+        .map(|node| {
+            let has_agent = agents.of(node).is_known_and(Option::is_some);
+            install(cluster, node, systems.of(node), has_agent, &text, plan)
+        })
         .collect();
     let own = nodes.iter().position(|node| node.name == leader.name);
     let own = own.map(|place| &installed[place]).ok_or_else(|| {
@@ -120,6 +123,7 @@ fn install(
     cluster: &Cluster<Config>,
     node: &Node,
     os: &Observed<Os>,
+    has_agent: bool,
     settings: &str,
     plan: &mut Plan,
 ) -> Planned {
@@ -141,7 +145,8 @@ fn install(
         plan.file("program", node, program).known(os).timeout_s(600),
         plan.directory("folder", node, FOLDER, 0o755),
     ];
-    if settings::fence(cluster).is_some() || cluster.fast_failover {
+    // An older node may be offline, with a bundle that lacks the package. It then rejects no connections to lost pods.
+    if settings::fence(cluster).is_some() || (cluster.fast_failover && !has_agent) {
         done.push(plan.package("nftables", node, "nftables"));
     }
     plan.file("settings", node, file(units::SETTINGS).content(settings))
