@@ -11,6 +11,8 @@ use arcus_sdk::prelude::*;
 pub const OBJECTS: &str = "/etc/arcus-agent/objects.yaml";
 /// Time in seconds until a new agent reports, and a controller leads.
 const WORKS_S: u32 = 120;
+/// The milestone of a node whose agent works. Plugins whose pods have claims wait for it.
+const RUNNING: &str = "agent.running";
 
 pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
     let addon = Addon::with_file(cluster, OBJECTS)?;
@@ -80,6 +82,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
         let requests = state::ask(addon).into_iter().map(|ask| ask.on(leader));
         let works = plan
             .wait("works", node, requests, "the agent reports", WORKS_S)
+            .provides(RUNNING)
             .after(&started);
         // The objects are in sync while a node joins again, so their step does not delay this one.
         if layout::runs_pods(node) {

@@ -8,7 +8,7 @@ use crate::config::Config;
 use crate::console::State;
 use crate::layout::{self, Kubernetes};
 use crate::release::{self, NAMESPACE, Observations};
-use crate::{paths, standby, values};
+use crate::{paths, standby, storage, values};
 use arcus_kubernetes::pods::{self, Pod};
 use arcus_kubernetes::yaml;
 use arcus_sdk::Finding;
@@ -38,7 +38,7 @@ pub fn plan(
     // Two consoles that start at the same time would both create or upgrade the tables.
     let expect = "Rainbond's console runs";
     let started = plan.wait("started", leader, [listed()], expect, components::READY_S);
-    let started = started.after([installed]);
+    let started = storage::after_agent(cluster, started.after([installed]));
     let has_console = !observed.components.is_known_and(components::lacks_console);
     let objects = file(paths::PLACEMENT).content(copies(cluster, has_console).0);
     let written = plan.file("placement", leader, objects).after([installed]);

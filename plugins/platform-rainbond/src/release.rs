@@ -231,7 +231,7 @@ pub fn plan(
             plan,
         ));
     }
-    let ready = components::wait(kubernetes, &last, plan);
+    let ready = storage::after_agent(cluster, components::wait(kubernetes, &last, plan));
     if cluster.config.has_hub() && !is_old {
         hub::wait(cluster, kubernetes, fallback, &folders, &ready, plan);
     }

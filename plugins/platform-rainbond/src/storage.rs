@@ -7,7 +7,7 @@
 //! If the cluster has the agent, that serves the class in place of this program: `host/agent/src/controller/rainbond.rs`.
 
 use crate::config::Config;
-use crate::layout::Kubernetes;
+use crate::layout::{self, Kubernetes};
 use crate::paths;
 use arcus_kubernetes::yaml;
 use arcus_sdk::prelude::*;
@@ -23,6 +23,15 @@ const IN_POD: &str = "/shared";
 fn has_agent(cluster: &Cluster<Config>) -> bool {
     let mut machines = cluster.requirements.machines.iter();
     machines.any(|it| it.installed_unit.as_deref() == Some("arcus-agent.service"))
+}
+
+/// Lets a step wait until the agent serves claims on all nodes. A new agent starts in a later round, and a wait for
+/// Rainbond's pods would keep this round from ending.
+pub fn after_agent(cluster: &Cluster<Config>, step: Planned) -> Planned {
+    match cluster.config.has_volumes() && has_agent(cluster) {
+        true => step.needs("agent.running", layout::all(cluster)),
+        false => step,
+    }
 }
 
 /// Refuses a node that has something else in the place of the link. The kubelet creates a folder there if a pod starts
@@ -107,7 +116,8 @@ pub fn plan(
         .file("storage", leader, objects.clone())
         .title("write the storage class")
         .after([folder]);
-    plan.command("apply-storage", leader, kubernetes.apply(paths::STORAGE))
+    let applied = plan
+        .command("apply-storage", leader, kubernetes.apply(paths::STORAGE))
         .until(
             [
                 probe::file_is(objects).on(leader),
@@ -120,7 +130,8 @@ pub fn plan(
             "create the storage class {CLASS} for volumes that work on all nodes"
         ))
         .after([&volumes, &written])
-        .needs(milestone::KUBERNETES_JOINED, [leader])
+        .needs(milestone::KUBERNETES_JOINED, [leader]);
+    after_agent(cluster, applied)
 }
 
 /// Refuses another class for Rainbond's own volumes once they exist. `used`: what the query `used-class` found.

@@ -344,6 +344,7 @@ pub fn with(config: &str, world: World) -> Fixture {
     Fixture::new(MANIFEST, config, world)
         .provided("storage.mounted", &all)
         .provided("kubernetes.joined", &all)
+        .provided("agent.running", &all)
         .given(|given| {
             given.artifacts = vec!["helm".into(), "rainbond-chart".into()];
             given.requirements.shared = Some(shared);

@@ -19,6 +19,21 @@ fn with_agent(fixture: Fixture) -> Fixture {
 }
 
 #[test]
+fn no_step_waits_for_pods_before_the_agent_serves_their_claims() {
+    let steps = Lab::<Rainbond>::new(with_agent(bare()))
+        .plan()
+        .unwrap()
+        .steps;
+    for id in ["apply-storage:k1", "started:k1", "ready:k1"] {
+        let mut needs = crate::plans::step(&steps, id).needs.iter();
+        assert!(
+            needs.any(|it| it.milestone == "agent.running" && it.nodes.len() == 3),
+            "{id}"
+        );
+    }
+}
+
+#[test]
 fn the_agent_takes_over_the_class_of_a_running_cluster_from_its_provisioner() {
     let served = |lab: &Lab<Rainbond>| {
         let text = lab
