@@ -174,3 +174,23 @@ fn another_version_does_not_replace_the_variant() {
     lab.fixture().config = with("3.33.0");
     assert!(lab.refusal()[0].message.contains("vxlan"));
 }
+
+/// Calico's readiness probe reads this file.
+#[test]
+fn a_pod_without_its_file_is_restarted_unless_it_is_still_starting() {
+    for (state, restarts) in [("was ready", true), ("crashes", false)] {
+        let mut lab = Lab::<Calico>::new(bare());
+        lab.apply();
+        lab.world().remove("w1", "/var/lib/calico/nodename");
+        lab.world()
+            .machine("w1")
+            .memory
+            .insert(state.into(), String::new());
+        let is_named = format!("{:?}", lab.bad_checks()).contains("nodename is missing");
+        assert_eq!(
+            (is_named, lab.converge().is_ok()),
+            (restarts, restarts),
+            "{state}"
+        );
+    }
+}

@@ -36,7 +36,8 @@ pub struct Names {
 /// A running Kubernetes without a network. It has the objects of the last `kubectl apply`. After that, each node runs a
 /// pod of the daemon set, and each worker an application.
 ///
-/// In the memory of a machine, `crashes` ends its pods, `drops` all packets to them, `narrow` those above 1400 bytes,
+/// In the memory of a machine, `crashes` keeps its pods from getting ready, `was ready` makes them unready until a restart,
+/// `drops` all packets to them, `narrow` those above 1400 bytes,
 /// and `unloaded` means that containerd has no CNI file. The world's `policies` are namespaces that deny everything.
 pub fn kubernetes(names: Names) -> World {
     let mut world = World::new();
@@ -111,6 +112,7 @@ fn start_pod(world: &mut World, node: &str, names: Names) {
     }
     let memory = &mut world.machine(node).memory;
     memory.remove("unloaded");
+    memory.remove("was ready");
     memory.insert("started".into(), String::new());
 }
 
@@ -155,14 +157,21 @@ fn kubectl(world: &mut World, run: &Invocation, names: Names, words: &[&str]) ->
             for (place, (node, address, role)) in NODES.iter().enumerate() {
                 let machine = world.at(node);
                 let has = |key: &str| machine.memory.contains_key(key);
-                let is_ready = machine.reachable && has("started") && !has("crashes");
+                let is_ready =
+                    machine.reachable && has("started") && !has("crashes") && !has("was ready");
                 let ready = if is_ready { "True" } else { "False" };
+                // The last change of its readiness, and the start of its container.
+                let times = if has("was ready") {
+                    "10:09 10:01"
+                } else {
+                    "10:00 10:01"
+                };
                 lines += &format!(
-                    "{namespace}  pod-{node}  {node}  {daemon_set}  {ready}  true  {address}\n"
+                    "{namespace}  pod-{node}  {node}  {daemon_set}  {ready}  true  {address}  {times}\n"
                 );
                 if *role == "worker" {
                     lines += &format!(
-                        "shop  web-{node}  {node}  web-7c5  {ready}  <none>  10.244.{place}.5\n"
+                        "shop  web-{node}  {node}  web-7c5  {ready}  <none>  10.244.{place}.5  {times}\n"
                     );
                 }
             }

@@ -42,6 +42,12 @@ impl DaemonSet {
         }
     }
 
+    /// Its pod on this node, if that has written its files. It is not always ready without them.
+    fn started_on<'p>(&self, node: &Node, pods: &'p [Pod]) -> Option<&'p Pod> {
+        let mut own = pods.iter().filter(|pod| self.owns(pod));
+        own.find(|pod| pod.node == node.name && pod.has_started)
+    }
+
     /// The paths of [`DaemonSet::files`].
     pub(super) fn paths<C>(&self, cluster: &Cluster<C>) -> Vec<String> {
         let settings = self.files.settings.iter().map(|it| cni_file(cluster, it));
@@ -122,7 +128,7 @@ impl DaemonSet {
             let files = state.files.of(node).known();
             let damage =
                 files.and_then(|files| self.damage(cluster, &node.name, files, &state.nodes));
-            let (Ok(pod), Some(damage)) = (self.pod_on(&node.name, &state.pods), damage) else {
+            let (Some(pod), Some(damage)) = (self.started_on(node, &state.pods), damage) else {
                 continue;
             };
             let kubectl = ["kubectl", "--kubeconfig", &kubernetes.kubeconfig];
@@ -214,7 +220,7 @@ impl DaemonSet {
                     Err(why) => failed(why),
                 }
             });
-            if matches!(&listed, Known(Ok(pods)) if self.pod_on(&node.name, pods).is_ok()) {
+            if matches!(&listed, Known(Ok(pods)) if self.started_on(node, pods).is_some()) {
                 checks.on(node, "files").evaluate(files.of(node), |files| {
                     match self.damage(cluster, &node.name, files, &nodes) {
                         Some(why) => pending(REPORT_S, why),
