@@ -205,6 +205,7 @@ fn text(cluster: &Cluster<Config>) -> String {
     // The provisioner of a class cannot change. And while the class is deleted, the operator would create its own.
     if has_agent(cluster) {
         annotations["arcus/served-by"] = "agent".into();
+        annotations["arcus/exclusive"] = "rbd-system/rbd-db-rbd-db-0".into();
     }
     let class = yaml::document(&json!({
         "apiVersion": "storage.k8s.io/v1",

@@ -12,7 +12,7 @@ use crate::promises::CUT_API;
 const ENDS: Duration = Duration::from_secs(30);
 const TABLE: &str = "nft list table inet arcus_lost";
 
-/// It returns what it gets. It has no controller, so it stays on its node.
+/// An echo server. It has no controller, so it stays on its node.
 const SERVER: &str = "
 apiVersion: v1
 kind: Pod

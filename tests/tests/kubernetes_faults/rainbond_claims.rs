@@ -69,7 +69,10 @@ pub fn are_protected(world: &World) -> Result<()> {
     let container = "get pod old-k1 -o jsonpath='{.status.containerStatuses[0].containerID}'";
     let before = until(container, "")?;
 
-    until("annotate storageclass local-path arcus/served-by=agent", "")?;
+    until(
+        "annotate storageclass local-path arcus/served-by=agent arcus/exclusive=rbd-system/rbd-db-rbd-db-0",
+        "",
+    )?;
     until(
         "get pv pvc-1 -o jsonpath='{.spec.hostPath.type} {.status.phase}'",
         "Directory Bound",

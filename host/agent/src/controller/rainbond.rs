@@ -19,7 +19,8 @@ use crate::state::{self, OF_RAINBOND, STATE};
 /// Annotation of the class. `plugins/platform-rainbond/src/storage.rs` has the same names.
 const SERVED_BY: &str = "arcus/served-by";
 const LINK: &str = "/var/lib/arcus-volumes/";
-const DATABASE: (&str, &str) = ("rbd-system", "rbd-db-rbd-db-0");
+/// Annotation of the class: the one claim that only one node may mount, as `NAMESPACE/NAME`.
+const EXCLUSIVE: &str = "arcus/exclusive";
 /// Key in the ConfigMap: the new form of the volume that is being replaced.
 const REPLACEMENT: &str = "replacement";
 
@@ -35,7 +36,7 @@ pub fn is_shared(claim: &PersistentVolumeClaim, class: &StorageClass) -> bool {
     let (namespace, name) = (claim.namespace().unwrap_or_default(), claim.name_any());
     is_served(class)
         && modes.is_some_and(|it| it == &["ReadWriteOnce"])
-        && (namespace.as_str(), name.as_str()) != DATABASE
+        && class.annotations().get(EXCLUSIVE) != Some(&format!("{namespace}/{name}"))
 }
 
 fn host_path(volume: &PersistentVolume) -> Option<&HostPathVolumeSource> {
@@ -153,24 +154,25 @@ mod tests {
     const PROVISIONER: &str = "arcus/shared-directory";
 
     fn class(served_by: Option<&str>) -> Value {
-        let annotations = served_by.map(|it| json!({ SERVED_BY: it }));
+        let annotations =
+            served_by.map(|it| json!({ SERVED_BY: it, EXCLUSIVE: "platform/database" }));
         json!({ "metadata": { "name": "local-path", "annotations": annotations }, "provisioner": PROVISIONER })
     }
 
     #[test]
     fn only_the_claim_of_the_database_is_exclusive() {
         let is_shared = |served_by, name: &str, mode: &str| {
-            let metadata = json!({ "namespace": "rbd-system", "name": name });
+            let metadata = json!({ "namespace": "platform", "name": name });
             let claim = json!({ "metadata": metadata, "spec": { "accessModes": [mode] } });
             is_shared(
                 &from_value(claim).unwrap(),
                 &from_value(class(served_by)).unwrap(),
             )
         };
-        assert!(is_shared(Some("agent"), "rbd-hub", "ReadWriteOnce"));
-        assert!(!is_shared(Some("agent"), DATABASE.1, "ReadWriteOnce"));
+        assert!(is_shared(Some("agent"), "images", "ReadWriteOnce"));
+        assert!(!is_shared(Some("agent"), "database", "ReadWriteOnce"));
         assert!(!is_shared(Some("agent"), "own", "ReadWriteOncePod"));
-        assert!(!is_shared(None, "rbd-hub", "ReadWriteOnce"));
+        assert!(!is_shared(None, "images", "ReadWriteOnce"));
     }
 
     /// Runs a controller that ends after `first`, and then another one. Returns the volume of release 3 afterwards.
