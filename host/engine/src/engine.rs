@@ -8,7 +8,6 @@ use arcus_report::Report;
 
 use crate::cluster::downloads::{self, Internet, MayDownload, Published};
 use crate::cluster::lock::Holder;
-use crate::cluster::restore;
 use crate::cluster::site::{Setup, Site};
 use crate::cluster::support;
 use crate::commands::apply::{Apply, ApplyOptions, keep_file};
@@ -30,6 +29,7 @@ use crate::model::preview::PlanPreview;
 use crate::model::verified::Verified;
 use crate::plan::Planner;
 use crate::plan::cached::CachedPlan;
+use crate::plan::missing_secrets::missing_secrets;
 use crate::plan::prefetch::PrefetchList;
 
 /// An opened cluster.
@@ -142,7 +142,7 @@ impl Engine {
         let planner = self.planner();
         let evaluated = planner.evaluate_plan(&PlanMode::Plan).await?;
         let mut all = planner.preview(&evaluated, PlanMode::Plan).await.refused;
-        all.extend(restore::missing_secrets(&self.site, &evaluated));
+        all.extend(missing_secrets(&self.site, &evaluated));
         Ok(all)
     }
 

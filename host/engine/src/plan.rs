@@ -10,6 +10,7 @@ pub mod change;
 mod downloads;
 pub mod evaluated;
 mod explain;
+pub mod missing_secrets;
 pub mod prefetch;
 mod refresh;
 mod restarts;
