@@ -4,10 +4,12 @@ Arguments: ADDRESS BASE PUBLISHED FOLDER...
 """
 
 import http.server
+import io
 import os
 import re
 import ssl
 import sys
+from typing import BinaryIO
 
 ADDRESS, BASE, PUBLISHED, *FOLDERS = sys.argv[1:]
 KEY = f"{BASE}/srv/internet.key"
@@ -26,7 +28,7 @@ class Handler(http.server.SimpleHTTPRequestHandler):
     def is_published(self) -> bool:
         return os.path.isdir(f"{PUBLISHED}/{self.headers['Host']}")
 
-    def send_head(self):
+    def send_head(self) -> io.BytesIO | BinaryIO | None:
         if self.is_published():
             os.write(1, f"https://{self.headers['Host']}{self.path}\n".encode())
         redirect = self.translate_path(self.path) + ".redirect"
@@ -62,7 +64,9 @@ def with_certificate(file: str) -> ssl.SSLContext:
     return context
 
 
-def choose_certificate(connection, host, _context) -> None:
+def choose_certificate(
+    connection: ssl.SSLSocket | ssl.SSLObject, host: str | None, _context: object
+) -> None:
     if os.path.exists(f"{PUBLISHED}/{host}.crt"):
         connection.context = with_certificate(f"{PUBLISHED}/{host}.crt")
 
