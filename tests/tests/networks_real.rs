@@ -225,16 +225,16 @@ impl<'w> Cluster<'w> {
         waited.map(drop).map_err(|error| error.context(last))
     }
 
-    /// containerd does not notice a CNI file that is moved back.
+    /// containerd does not notice a CNI file that is moved back. k1 also runs the steps that wait for it.
     fn repairs(&self, cni_file: &str, other: &str) -> Result<()> {
         let path = format!("/etc/cni/net.d/{cni_file}");
-        let node = self.world.node("k3")?;
+        let node = self.world.node("k1")?;
         node.sh(&format!("mv {path} /root/"))?;
         self.verify_says(&format!("{path} is missing"))?;
         self.users
-            .until("get node k3", |it| it.contains("NotReady"))?;
+            .until("get node k1", |it| it.contains("NotReady"))?;
         node.sh(&format!("mv /root/{cni_file} {path}"))?;
-        self.world.node("k1")?.sh(&format!("rm {other}"))?;
+        self.world.node("k3")?.sh(&format!("rm {other}"))?;
         self.verify_says("has not loaded the CNI file")?;
         self.verify_says(&format!("{other} is missing"))?;
         self.checkout.converged(&[], APPLY)
@@ -242,9 +242,8 @@ impl<'w> Cluster<'w> {
 
     /// Only packets of pings and tunnels are lost, so that the storage and the API keep working.
     fn names_lost_packets(&self) -> Result<()> {
-        let rules = ["-p icmp", "-p udp -m multiport --dports 4789,8472"].map(|what| {
-            format!("PREROUTING -t raw -s 10.99.0.11 {what} -m length --length 1300: -j DROP")
-        });
+        let rules = ["-p icmp", "-p udp -m multiport --dports 4789,8472"]
+            .map(|what| format!("PREROUTING -t raw {what} -m length --length 1300: -j DROP"));
         let node = self.world.node("k3")?;
         let change = |how: &str| {
             rules
@@ -252,7 +251,7 @@ impl<'w> Cluster<'w> {
                 .try_for_each(|rule| node.sh(&format!("iptables {how} {rule}")).map(drop))
         };
         change("-I")?;
-        let named = self.verify_says("pods on k3 answer small packets, but not those of 14");
+        let named = self.verify_says("answer small packets, but not those of 14");
         change("-D")?;
         named
     }

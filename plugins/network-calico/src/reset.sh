@@ -12,3 +12,5 @@ ip address flush dev tunl0 2>/dev/null || :
 while umount /run/calico/cgroup 2>/dev/null; do :; done
 rm -rf --one-file-system /run/calico /var/lib/calico /var/log/calico
 rmdir /run/nodeagent 2>/dev/null || :
+# Calico brings this program, too. Its copies of the standard ones stay, because they have replaced those of a package.
+rm -f "${programs:?}/flannel"

@@ -142,16 +142,17 @@ impl DaemonSet {
                 &pod.name,
             ];
             let expect = format!("{} runs on {}", self.network, node.name);
+            // A job about a node runs beside the other steps of the leader. Those can wait for the very same node.
             let restart = plan
-                .command("restart", leader, kubectl.into_iter().chain(delete))
+                .job("restart", leader, kubectl.into_iter().chain(delete))
                 .until(requests(vec![node]), expect, RESTART_S)
                 .about(node)
                 .title(format!(
                     "restart the pod of {} on {}: {damage}",
                     self.network, node.name
                 ))
-                .group("restart")
-                .after(&before[..1]);
+                .timeout_s(60)
+                .after(before.last());
             before.push(restart);
         }
         let expect = format!("{} runs on all nodes", self.network);

@@ -1,6 +1,6 @@
 //! Removes what the pods of the network have left on the nodes, after Kubernetes is gone.
 
-use super::{DaemonSet, Fixed, control_planes};
+use super::{DaemonSet, Fixed, cni_programs, control_planes};
 use arcus_sdk::net::IpNet;
 use arcus_sdk::prelude::*;
 
@@ -9,7 +9,7 @@ const SCRIPT: &str = include_str!("reset.sh");
 
 impl DaemonSet {
     /// Does nothing unless Arcus has installed the network. `own` is a script that removes the network's interfaces and
-    /// folders, and calls `remove_rules`.
+    /// folders, with `remove_rules` and the variable `programs`.
     pub fn reset<C>(&self, cluster: &Cluster<C>, pods: &Fixed<'_>, own: &str, plan: &mut Plan) {
         let Some(kubernetes) = &cluster.offers.kubernetes else {
             return;
@@ -25,12 +25,12 @@ impl DaemonSet {
         let Some(range) = range else {
             return;
         };
-        let paths = self.paths(cluster).into_iter();
-        let quoted = Vec::from_iter(paths.map(|it| format!("'{}'", it.replace('\'', r"'\''"))));
+        let quoted = |path: &str| format!("'{}'", path.replace('\'', r"'\''"));
+        let files = Vec::from_iter(self.paths(cluster).iter().map(|it| quoted(it))).join(" ");
+        let programs = quoted(cni_programs(cluster));
         // The files go last, because they show that the script must run.
         let script = format!(
-            "{SCRIPT}{own}\nremove_routes {range}\nrm -f {folder}/manifest.yaml {}\n",
-            quoted.join(" ")
+            "{SCRIPT}programs={programs}\n{own}\nremove_routes {range}\nrm -f {folder}/manifest.yaml {files}\n"
         );
         let path = format!("{folder}/reset");
         for node in cluster.pod_nodes() {
