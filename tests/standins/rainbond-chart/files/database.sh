@@ -1,14 +1,14 @@
 #!/bin/sh
 # Starts MariaDB as the image of MySQL starts its server: on an empty volume, it begins a new database.
 set -eu
-options='--datadir=/var/lib/mysql --user=root --innodb-buffer-pool-size=32M --innodb-log-file-size=8M'
+options='--no-defaults --datadir=/var/lib/mysql --tmpdir=/tmp --innodb-use-native-aio=0 --user=root --innodb-buffer-pool-size=32M --innodb-log-file-size=8M'
 mkdir -p /etc /run/mysqld
 [ -e /etc/passwd ] || echo 'root:x:0:0::/root:/bin/sh' > /etc/passwd
 if [ ! -e /var/lib/mysql/initialised ]; then
-  find /var/lib/mysql -mindepth 1 -delete
+  rm -rf /var/lib/mysql/* /tmp/new
   # The shared directory is slow for many small files.
   # shellcheck disable=SC2086 # Several options.
-  mariadb-install-db $options --datadir=/tmp/new --skip-test-db --skip-name-resolve --auth-root-authentication-method=normal
+  mariadb-install-db $options --datadir=/tmp/new --force --skip-test-db --skip-name-resolve --auth-root-authentication-method=normal
   cp -r /tmp/new/. /var/lib/mysql
   touch /var/lib/mysql/initialised
 fi
