@@ -3,7 +3,8 @@
 use crate::components::{self, GATEWAY};
 use crate::config::Config;
 use crate::layout::Kubernetes;
-use crate::{paths, release};
+use crate::paths;
+use crate::release::{self, is_given};
 use arcus_kubernetes::layout::by_name;
 use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
@@ -16,16 +17,12 @@ fn artifact() -> FileSpec {
     file(paths::CHART).artifact(ARTIFACT)
 }
 
-fn is_given(cluster: &Cluster<Config>) -> bool {
-    cluster.artifacts.iter().any(|given| given == ARTIFACT)
-}
-
 /// For each control plane: its chart, its `Chart.yaml`, and a comparison with the operator's chart, if there is one.
 pub type Probes = (Ask<Option<FileFact>>, Ask<Output>, Vec<Ask<FileMatch>>);
 pub type Charts = PerNode<<Probes as arcus_sdk::Probes>::Answers>;
 
 pub fn ask(cluster: &Cluster<Config>) -> Probes {
-    let compared = is_given(cluster).then(|| probe::file_is(artifact()));
+    let compared = is_given(cluster, ARTIFACT).then(|| probe::file_is(artifact()));
     (
         probe::file(paths::CHART),
         probe::query("chart", []),
@@ -72,7 +69,7 @@ pub fn plan(
                 .find_map(|line| line.strip_prefix("version:"))?,
         )
     });
-    let is_other = !is_given(cluster)
+    let is_other = !is_given(cluster, ARTIFACT)
         && wanted
             .zip(found)
             .is_some_and(|(wanted, found)| wanted != found);
@@ -88,7 +85,7 @@ pub fn plan(
         );
         return Copied::default();
     }
-    if holder.is_none() && !is_given(cluster) && wanted.is_none() {
+    if holder.is_none() && !is_given(cluster, ARTIFACT) && wanted.is_none() {
         let releases = cluster.ask_each(nodes.iter().copied(), kubernetes.query("releases"));
         if releases
             .iter()
@@ -100,7 +97,7 @@ pub fn plan(
             return Copied::default();
         }
     }
-    let source = holder.filter(|_| !is_given(cluster) && !is_other);
+    let source = holder.filter(|_| !is_given(cluster, ARTIFACT) && !is_other);
     let mut copied = Copied {
         is_new: is_other
             || holder.is_some_and(|node| charts.of(node).2.contains(&Known(FileMatch::Differs))),

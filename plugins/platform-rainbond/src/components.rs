@@ -24,7 +24,7 @@ const DEPLOYMENTS: [&str; 2] = ["rainbond-operator", storage::NAMESPACE];
 /// The requests of the goal `ready`.
 pub fn requests(kubernetes: Kubernetes<'_>) -> Vec<Request> {
     let leader = kubernetes.leader;
-    let pods = |namespace| probe::query("pods-of", [kubernetes.kubeconfig, namespace]).on(leader);
+    let pods = |namespace| kubernetes.pods_of(namespace).on(leader);
     let mut requests = vec![kubernetes.query("components").on(leader)];
     requests.extend(NAMESPACES.map(pods));
     requests
@@ -81,29 +81,12 @@ pub fn are_ready(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Until Rainbond's operator has read new settings, the workloads look ready with the old ones.
 fn operator_has_acted(cluster: &Cluster<Config>, all: &[Object]) -> GoalResult {
-    let has_address = !cluster.config.existing || cluster.offers.gateway.is_some();
     for wanted in all.iter().filter(|it| it.is_component) {
         let Some((_, found)) = pair(all, &wanted.name) else {
             continue;
         };
-        let is_placed = !wanted.placement.is_empty();
-        let mut lags = is_placed && wanted.is_spread && !found.is_spread;
-        if wanted.name == CONSOLE {
-            let is_own = !wanted
-                .variables
-                .iter()
-                .any(|name| name == "REGION_TCP_DOMAIN");
-            lags |= has_address
-                && is_own
-                && !["", layout::address(cluster)].contains(&found.address.as_str());
-            // The operator sets this variable twice until its first restart, which then restarts the console.
-            let ids = found
-                .variables
-                .iter()
-                .filter(|name| *name == "ENTERPRISE_ID");
-            lags |= is_placed && (found.wanted < wanted.wanted || ids.count() > 1);
-        }
-        if lags {
+        let lacks_rule = !wanted.placement.is_empty() && wanted.is_spread && !found.is_spread;
+        if lacks_rule || (wanted.name == CONSOLE && is_old_console(cluster, wanted, found)) {
             return unmet(format!(
                 "Rainbond's operator has not updated {} yet",
                 wanted.name
@@ -111,6 +94,19 @@ fn operator_has_acted(cluster: &Cluster<Config>, all: &[Object]) -> GoalResult {
         }
     }
     met()
+}
+
+/// Whether the console's workload has older settings than its component.
+fn is_old_console(cluster: &Cluster<Config>, wanted: &Object, found: &Object) -> bool {
+    let count = |object: &Object, name| object.variables.iter().filter(|it| *it == name).count();
+    let gets_address = (!cluster.config.existing || cluster.offers.gateway.is_some())
+        && count(wanted, "REGION_TCP_DOMAIN") == 0;
+    if gets_address && !["", layout::address(cluster)].contains(&found.address.as_str()) {
+        return true;
+    }
+    // The operator sets this variable twice until its first restart, which then restarts the console.
+    let will_restart = count(found, "ENTERPRISE_ID") > 1;
+    !wanted.placement.is_empty() && (found.wanted < wanted.wanted || will_restart)
 }
 
 fn gateways_run(cluster: &Cluster<Config>, pods: &Output) -> GoalResult {

@@ -39,7 +39,7 @@ pub fn drills(cluster: &Cluster<Config>) -> Result<Vec<Drill>, Vec<Problem>> {
     let kubernetes = Kubernetes::of(cluster)?;
     let mut batch = cluster.batch();
     let interfaces = batch.each(layout::gateways(cluster), probe::interfaces());
-    let listed = probe::query("pods-of", [kubernetes.kubeconfig, NAMESPACE]);
+    let listed = kubernetes.pods_of(NAMESPACE);
     let created = probe::file(paths::ADMIN_CREATED);
     let asked = batch.each(cluster.named(kubernetes.names), (listed, created));
     let mut got = batch.send();
@@ -270,11 +270,7 @@ fn application(image: &str, victim: &Node) -> String {
             json!({ "http": [route] }),
         ),
     ];
-    objects
-        .iter()
-        .map(yaml::document)
-        .collect::<Vec<_>>()
-        .join("---\n")
+    yaml::documents(&objects)
 }
 
 /// Evaluates `answers`.

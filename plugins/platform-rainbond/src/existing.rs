@@ -75,11 +75,7 @@ fn objects(cluster: &Cluster<Config>) -> String {
         "metadata": { "name": "rainbond-operator", "namespace": NAMESPACE },
         "spec": { "template": { "metadata": { "annotations": annotations } } },
     });
-    [settings, operator]
-        .iter()
-        .map(yaml::document)
-        .collect::<Vec<_>>()
-        .join("---\n")
+    yaml::documents(&[settings, operator])
 }
 
 /// These settings, as the query `settings` prints them behind the repository of images.

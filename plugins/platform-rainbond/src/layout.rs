@@ -99,6 +99,11 @@ impl<'a> Kubernetes<'a> {
         [&start, arguments].concat()
     }
 
+    /// The pods of Rainbond's namespace, or of that of its volumes.
+    pub fn pods_of(self, namespace: &str) -> Ask<Output> {
+        probe::query("pods-of", [self.kubeconfig, namespace])
+    }
+
     /// A query of the manifest that runs `kubectl` or Helm.
     pub fn query(self, id: &str) -> Ask<Output> {
         probe::query(id, [self.kubeconfig])

@@ -39,9 +39,13 @@ impl Plugin for Rainbond {
         let nodes = layout::all(cluster);
         let mut batch = cluster.batch();
         let hosts = batch.each(nodes.iter().copied(), probe::file_change(paths::HOSTS));
-        let units = batch.each(nodes.iter().copied(), ports::ask());
+        let installs = |_: &&Node| !cluster.config.existing;
+        let units = batch.each(nodes.iter().copied().filter(installs), ports::ask());
         let observed = batch.one(kubernetes.leader, Observations::ask(cluster, kubernetes));
-        let charts = batch.each(cluster.named(kubernetes.names), chart::ask(cluster));
+        let charts = batch.each(
+            cluster.named(kubernetes.names).into_iter().filter(installs),
+            chart::ask(cluster),
+        );
         let derived = batch.each(compat::searched(cluster), compat::search(cluster));
         let linked = nodes.iter().filter(|_| cluster.config.has_volumes());
         let no_links = batch.each(linked.copied(), probe::query("no-link", []));

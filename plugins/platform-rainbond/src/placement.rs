@@ -131,7 +131,7 @@ pub fn move_gateway(
     let is_free = |node: &&Node| of(&all, GATEWAY).all(|pod| pod.node != node.name);
     let free = answering.iter().copied().find(is_free)?;
     let leader = kubernetes.leader;
-    let listed = probe::query("pods-of", [kubernetes.kubeconfig, NAMESPACE]).on(leader);
+    let listed = kubernetes.pods_of(NAMESPACE).on(leader);
     let delete = ["delete", "pod", &doubled.name, "--ignore-not-found"];
     let moved = plan
         .command("move-gateway", leader, kubernetes.command(&delete))
@@ -158,18 +158,11 @@ pub fn doubled(all: &[Pod]) -> Option<&Pod> {
 
 /// Parts of objects, as a file with its id. Each object gets the id as an annotation.
 fn document(cluster: &Cluster<Config>, mut objects: Vec<Value>) -> (String, String) {
-    let text = |objects: &[Value]| {
-        objects
-            .iter()
-            .map(yaml::document)
-            .collect::<Vec<_>>()
-            .join("---\n")
-    };
-    let id = cluster.stable_uuid(&text(&objects));
+    let id = cluster.stable_uuid(&yaml::documents(&objects));
     for object in &mut objects {
         object["metadata"]["annotations"] = json!({ "arcus-placement": id });
     }
-    (text(&objects), id)
+    (yaml::documents(&objects), id)
 }
 
 fn component(name: &str, spec: Value) -> Value {

@@ -58,7 +58,7 @@ type Probes = (
 const HELM: &str = "helm";
 
 /// The operator gives artifacts for an installation or an upgrade. At other times, the node has them.
-fn is_given(cluster: &Cluster<Config>, name: &str) -> bool {
+pub fn is_given(cluster: &Cluster<Config>, name: &str) -> bool {
     cluster.artifacts.iter().any(|given| given == name)
 }
 
@@ -79,7 +79,7 @@ impl Observations {
             (
                 (
                     kubernetes.query("components"),
-                    probe::query("pods-of", [kubernetes.kubeconfig, NAMESPACE]),
+                    kubernetes.pods_of(NAMESPACE),
                     kubernetes.query("console"),
                 ),
                 (

@@ -227,8 +227,7 @@ fn objects(cluster: &Cluster<Config>) -> String {
     all.extend(permissions());
     all.push(settings(&helper, &cluster.config.shared_directory));
     all.push(deployment(&provisioner, u8::from(!has_agent(cluster))));
-    let all: Vec<String> = all.iter().map(yaml::document).collect();
-    all.join("---\n")
+    yaml::documents(&all)
 }
 
 fn metadata() -> Value {

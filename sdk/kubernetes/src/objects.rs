@@ -235,8 +235,7 @@ fn labels(node: &Node) -> BTreeMap<&str, &str> {
 
 /// The file: the record with an id of the objects, and the objects.
 fn text<C>(cluster: &Cluster<C>, objects: &[Value]) -> String {
-    let objects: Vec<String> = objects.iter().map(yaml::document).collect();
-    let objects = objects.join("---\n");
+    let objects = yaml::documents(objects);
     let record = yaml::document(&json!({
         "apiVersion": "v1",
         "kind": "ConfigMap",

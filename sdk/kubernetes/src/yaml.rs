@@ -45,6 +45,11 @@ pub fn document(value: &Value) -> String {
     pieces(value).into_iter().map(text).collect()
 }
 
+/// The text of a file with these documents.
+pub fn documents(values: &[Value]) -> String {
+    Vec::from_iter(values.iter().map(document)).join("---\n")
+}
+
 /// The first document of a text. `None`: it is not valid, or has aliases.
 pub fn read(text: &str) -> Option<Value> {
     // Whether each open value is a mapping, and its keys and values so far.
