@@ -33,7 +33,7 @@ struct Requests<'a> {
     amounts: [f64; 2],
 }
 
-/// From the queries `pods` and `allocatable`. It adds up, so it does not see a pod that is too large for every gap.
+/// From the queries `pods` and `allocatable`. It compares sums, so it misses a pod that fits on no single node.
 pub fn finding(workers: &[&Node], pods: &Output, nodes: &Output) -> Finding {
     let (pods, nodes) = (pods.text(), nodes.text());
     let requests = |line| match str::split(line, '\t').collect::<Vec<_>>()[..] {

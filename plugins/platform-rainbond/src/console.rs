@@ -1,4 +1,4 @@
-//! The console's first user. Whoever registers first becomes its administrator, so Arcus does.
+//! Creates the console's first user, who is its administrator.
 
 use crate::config::{AdminPassword, Config};
 use crate::layout::{self, Kubernetes};
@@ -12,7 +12,7 @@ pub const PORT: u16 = 7070;
 /// A page that needs no login, and reads the database.
 pub const INFO: &str = "/console/config/info";
 
-/// What the console says of itself.
+/// The console's public settings.
 #[derive(Clone, Copy)]
 pub struct State {
     pub has_user: bool,
@@ -113,7 +113,7 @@ pub fn finding(cluster: &Cluster<Config>, state: State) -> Finding {
     let url = url(cluster);
     match (state.has_user, state.registers) {
         (false, _) if cluster.config.existing => warned(format!(
-            "the console has no user, so whoever opens {url} first becomes its administrator; register now"
+            "the console has no user, and the first becomes its administrator; register now at {url}"
         )),
         (false, _) => warned("the console has no administrator yet; run `arcus apply`"),
         (true, true) => warned(format!(

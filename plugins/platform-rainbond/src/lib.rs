@@ -127,7 +127,7 @@ impl Plugin for Rainbond {
         verify::verify(cluster, checks)
     }
 
-    /// Otherwise, the next installation would look as if it had an administrator.
+    /// Removes the marker files. Otherwise, the next installation would plan no administrator.
     fn reset(cluster: &Cluster<Config>, _: bool, plan: &mut Plan) -> Result<(), Vec<Problem>> {
         for node in cluster.named(Kubernetes::of(cluster)?.names) {
             plan.absent("forget-admin", node, paths::ADMIN_CREATED);

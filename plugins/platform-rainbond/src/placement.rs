@@ -230,7 +230,7 @@ fn gateways(cluster: &Cluster<Config>) -> (String, String) {
     )
 }
 
-/// Evaluates `place`. The requests are those of Helm's goal, then the components. Each run of Helm removes a console.
+/// Evaluates `place`. The requests are those of Helm's goal, then the components. Each run of Helm resets the console to one copy.
 pub fn is_placed(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let last = case.len() - 1;
     release::has_run(case, last)?;

@@ -8,7 +8,7 @@ use arcus_sdk::{FileSpec, Finding};
 const UNIT: &str = "arcus-rainbond-ports.service";
 const UNIT_FILE: &str = "/etc/systemd/system/arcus-rainbond-ports.service";
 const PROGRAM: &str = "/usr/local/sbin/arcus-rainbond-ports";
-/// The ports, with what they give to anybody. `ports.sh` has them too.
+/// The ports, with the risk of each. `ports.sh` has them too.
 const PRIVATE: [(u16, &str); 2] = [
     (9180, "accepts changes of routes with a constant key"),
     (12379, "gives all routes and TLS entries without a login"),

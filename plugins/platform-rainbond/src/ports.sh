@@ -1,5 +1,5 @@
 #!/bin/sh
-# Written by Arcus. Closes ports of Rainbond's gateway for all but this machine itself, whatever a firewall allows.
+# Written by Arcus. Closes ports of Rainbond's gateway for other machines and for pods, with or without a firewall.
 # `close` sets the rules, `keep` restores them for ever, and `open` removes them.
 set -u
 # The admin API of the proxy, and the store of the ingress controller.

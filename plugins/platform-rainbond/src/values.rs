@@ -96,7 +96,7 @@ pub fn file_of(values: &Value, fallback: Option<&str>) -> FileSpec {
 }
 
 /// Copies of the components that can have several. The registry's copies need the same volume on two nodes.
-/// The operator starts as many gateways as there are gateway nodes, whatever this number is.
+/// This number does not apply to gateways: the operator starts one for each gateway node.
 pub fn replicas(cluster: &Cluster<Config>) -> usize {
     match cluster.config.storage_class {
         None => layout::gateways(cluster).len().min(2),

@@ -1,6 +1,6 @@
 //! Makes connections to the pods of a lost node fail at once. Otherwise TCP tries for minutes.
 //!
-//! It needs two witnesses: the controller has no sign of the node, and this node gets no answer from it either. So the
+//! It needs two signs: the lost node answers neither the controller nor this node. So the
 //! rules end with the first answer, also without the API. They end by themselves if the agent does not renew them.
 
 use std::collections::{BTreeMap, BTreeSet};

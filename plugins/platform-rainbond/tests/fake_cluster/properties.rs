@@ -38,7 +38,7 @@ fn every_edit_is_applied_or_refused() {
         ("/nodes/k2/roles", r#"["control-plane", "worker"]"#),
     ];
     // With an external registry, the name and login of Rainbond's own stay: older images are still there.
-    // So do the first user, and the database that is no longer used.
+    // The first user and an unused database also stay.
     let history = ["runs", "/etc/hosts", "/hub-login", "admin", "priority"];
     arcus_sdk::fake::every_edit_is_applied_or_refused::<Rainbond>(bare, &edits, &history);
 }
