@@ -8,6 +8,7 @@ mod old_plugins;
 mod plugin_new;
 mod plugins;
 mod release_1;
+mod spellings;
 mod stored;
 mod terminal;
 mod trust;

@@ -5,7 +5,7 @@ use std::path::Path;
 use arcus_plan::manifest::Manifest;
 use serde_json::Value;
 
-fn manifests() -> Vec<Manifest> {
+pub fn manifests() -> Vec<Manifest> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let folders =
         ["plugins", "examples/plugins"].map(|folder| root.join(folder).read_dir().unwrap());

@@ -6,8 +6,8 @@ use serde_json::Value;
 
 use crate::file::File;
 use crate::model::{Cluster, Relaxation};
-use crate::source::Source;
-use crate::yaml::Tree;
+use crate::positioned_text::PositionedText;
+use crate::tidy;
 
 const KEEPALIVED: &str = "gateway-keepalived";
 
@@ -37,12 +37,12 @@ const MOVED_CHECKS: [&str; 7] = [
 ];
 
 /// Gives former keys today's names; they keep their positions. Returns the hints.
-pub(crate) fn rename_keys(source: &Source, tree: &mut Tree) -> Vec<String> {
+pub(crate) fn rename_keys(text: &mut PositionedText, document: &mut Value) -> Vec<String> {
     const SECTION: &str = "/gateway/keepalived";
     const FORMER: &str = "managers";
     const TODAY: &str = "control-plane";
-    let is_replaced = tree.value["plugins"].get(KEEPALIVED).is_some();
-    let settings = tree.value.pointer_mut(SECTION);
+    let is_replaced = document["plugins"].get(KEEPALIVED).is_some();
+    let settings = document.pointer_mut(SECTION);
     let Some(settings) = settings.and_then(Value::as_object_mut) else {
         return Vec::new();
     };
@@ -54,12 +54,9 @@ pub(crate) fn rename_keys(source: &Source, tree: &mut Tree) -> Vec<String> {
         return Vec::new();
     };
     settings.insert(TODAY.into(), value);
-    let Some(place) = tree.places.remove(&format!("{SECTION}/{FORMER}")) else {
-        return Vec::new();
-    };
-    let line = source.span(place.value.clone()).line;
-    tree.places.insert(format!("{SECTION}/{TODAY}"), place);
-    let name = source.name();
+    text.rename(SECTION, FORMER, TODAY);
+    let line = text.span(&format!("{SECTION}/{TODAY}")).line;
+    let name = text.source().name();
     vec![format!("{name}:{line}: `{FORMER}` is now `{TODAY}`")]
 }
 
@@ -79,9 +76,9 @@ impl File {
         if used.name != "rainbond" || cluster.plugins.contains_key(&used.plugin) {
             return;
         }
-        let is_5 = match &used.config["version"] {
-            Value::String(version) => version.starts_with("5."),
-            Value::Number(version) => version.to_string().starts_with("5."),
+        let is_5 = match tidy::get(&used.config, "version") {
+            Some(Value::String(version)) => version.starts_with("5."),
+            Some(Value::Number(version)) => version.to_string().starts_with("5."),
             _ => false,
         };
         if is_5 {

@@ -59,7 +59,7 @@ pub struct Document {
     pub preflight: Preflight,
     /// Plugins that are not built in: their names, and the paths of their components in this file's folder.
     #[serde(default)]
-    #[schemars(extend("propertyNames" = {"pattern": PLUGIN_NAME, "x-expected": "the name of a plugin (such as `storage-moosefs`)", "x-code": "bad-name"}))]
+    #[schemars(extend("propertyNames" = {"pattern": PLUGIN_NAME, "x-expected": "the name of a plugin (such as `storage-moosefs`)", "x-code": "bad-name", "x-name": true}))]
     pub plugins: BTreeMap<String, String>,
 }
 
@@ -91,7 +91,7 @@ pub enum Failover {
 #[serde(deny_unknown_fields)]
 pub struct Identity {
     /// Name of the cluster.
-    #[schemars(extend("pattern" = LABEL, "x-expected" = LABEL_EXPECTED, "x-code" = "bad-name"))]
+    #[schemars(extend("pattern" = LABEL, "x-expected" = LABEL_EXPECTED, "x-code" = "bad-name", "x-name" = true))]
     pub name: String,
     /// Identifies the cluster's state on the nodes. `arcus init` creates it. Never change it.
     #[schemars(extend("pattern" = UUID, "x-expected" = UUID_EXPECTED, "x-code" = "bad-id"))]
@@ -109,10 +109,11 @@ pub struct SshDefaults {
     #[schemars(range(min = 1))]
     pub port: Option<u16>,
     /// Jump host for all other nodes: a name in `nodes` or `ssh.hosts`. Default: `ProxyJump` in your SSH configuration.
+    #[schemars(extend("x-name" = true))]
     pub bastion: Option<String>,
     /// Jump hosts that are not nodes.
     #[serde(default)]
-    #[schemars(extend("propertyNames" = {"pattern": LABEL, "x-expected": LABEL_EXPECTED, "x-code": "bad-name"}))]
+    #[schemars(extend("propertyNames" = {"pattern": LABEL, "x-expected": LABEL_EXPECTED, "x-code": "bad-name", "x-name": true}))]
     pub hosts: BTreeMap<String, HostEntry>,
 }
 
@@ -136,13 +137,13 @@ pub struct HostEntry {
 #[serde(deny_unknown_fields)]
 pub struct NodeEntry {
     /// Name of the node in this file and in messages.
-    #[schemars(length(max = 63), extend("pattern" = NODE_NAME, "x-expected" = NODE_NAME_EXPECTED, "x-code" = "bad-name"))]
+    #[schemars(length(max = 63), extend("pattern" = NODE_NAME, "x-expected" = NODE_NAME_EXPECTED, "x-code" = "bad-name", "x-name" = true))]
     pub name: String,
     /// IP address that the other nodes connect to.
     // A rule checks its format, because it can explain more than a pattern.
     pub address: String,
     /// What the node is for: roles that the plugins declare.
-    #[schemars(length(min = 1), extend("uniqueItems" = true, "items" = {"type": "string", "pattern": LABEL, "x-expected": "the name of a role", "x-code": "unknown-role"}))]
+    #[schemars(length(min = 1), extend("uniqueItems" = true, "items" = {"type": "string", "pattern": LABEL, "x-expected": "the name of a role", "x-code": "unknown-role", "x-name": true}))]
     pub roles: Vec<String>,
     /// SSH settings of this node, if they differ from the defaults.
     #[serde(default)]
@@ -173,7 +174,7 @@ pub struct NodeSsh {
 pub struct Preflight {
     /// Names of requirements that are not enforced. Every plan lists them.
     #[serde(default)]
-    #[schemars(extend("uniqueItems" = true))]
+    #[schemars(extend("uniqueItems" = true, "items" = {"type": "string", "x-name": true}))]
     pub relax: Vec<String>,
 }
 
@@ -203,6 +204,7 @@ impl JsonSchema for Section {
                     "pattern": LABEL,
                     "x-expected": "the name of a plugin, such as `glusterfs`",
                     "x-code": "bad-name",
+                    "x-name": true,
                 },
                 "migrating-from": {
                     "description": "Only under `storage`: the storage that has the data now. `arcus migrate start` moves the data.",
@@ -210,6 +212,7 @@ impl JsonSchema for Section {
                     "pattern": LABEL,
                     "x-expected": "the name of a plugin, such as `nfs`",
                     "x-code": "bad-name",
+                    "x-name": true,
                 },
             },
             "additionalProperties": { "type": ["object", "null"], "description": "Settings of the plugin with this name." },

@@ -28,6 +28,8 @@ const MAX_BYTES: u64 = 1 << 20;
 #[derive(Debug)]
 pub struct File {
     text: PositionedText,
+    typed: Value,
+    /// In its clean form, except for the settings of plugins.
     value: Value,
     mistakes: Vec<Diagnostic>,
     broken: Vec<String>,
@@ -115,25 +117,34 @@ impl File {
         }
         let source = Source::new(name, text);
         let mut tree = yaml::read(&source).map_err(in_order)?;
-        tidy::document(&mut tree);
-        let hints = compat::rename_keys(&source, &mut tree);
-        Ok(Self {
-            text: PositionedText::new(source, tree.places),
-            value: tree.value,
-            mistakes: tree.mistakes,
+        tidy::drop_anchors(&mut tree.value);
+        let mut text = PositionedText::new(source, tree.places);
+        let mut value = tree.value.clone();
+        let written = |at: &str| text.written(at);
+        let findings = schema::check(schema::of_document(), "", &mut value, &written);
+        tidy::sections(&mut value);
+        let mut file = Self {
+            hints: compat::rename_keys(&mut text, &mut value),
+            text,
+            typed: tree.value,
+            value,
+            mistakes: Vec::new(),
             broken: tree.broken,
-            hints,
             dir: None,
-        })
+        };
+        let found = findings.into_iter();
+        let found = found.filter_map(|finding| file.diagnose_finding("cluster", finding));
+        file.mistakes = found.chain(tree.mistakes).collect();
+        Ok(file)
     }
 
     pub fn source(&self) -> &Source {
         self.text.source()
     }
 
-    /// The content of the file, before any check.
+    /// The content of the file as it is typed. It need not be a cluster file.
     pub fn value(&self) -> &Value {
-        &self.value
+        &self.typed
     }
 
     /// An error at a value. The message is one sentence without a full stop.
@@ -149,18 +160,15 @@ impl File {
     /// The virtual address without its prefix length, and its pointer.
     pub(crate) fn virtual_address(&self, cluster: &Cluster) -> Option<(String, IpAddr)> {
         let gateway = cluster.gateway.as_ref()?;
-        let text = gateway.config.get("vip")?.as_str()?;
+        let text = tidy::get(&gateway.config, "vip")?.as_str()?;
         let address = text.split('/').next()?.parse::<IpAddr>().ok()?;
         Some((pointer::join(&gateway.pointer, "vip"), address))
     }
 
     fn diagnose_finding(&self, kind: &str, finding: Finding) -> Option<Diagnostic> {
         let pointer = finding.pointer;
-        if self
-            .broken
-            .iter()
-            .any(|broken| pointer::within(&pointer, broken))
-        {
+        let typed = self.text.typed(&pointer);
+        if self.broken.iter().any(|it| pointer::within(&typed, it)) {
             return None;
         }
         let code = format!("{kind}.{}", finding.code);
@@ -243,14 +251,8 @@ impl File {
             let newer = self.diagnose("cluster.newer", "/format", message);
             return Err(vec![newer.help("install a newer Arcus")]);
         }
-        let mut value = self.value.clone();
-        let written = |at: &str| self.text.written(at);
-        let findings = schema::check(schema::of_document(), "", &mut value, &written);
-        let mut found: Vec<_> = findings
-            .into_iter()
-            .filter_map(|finding| self.diagnose_finding("cluster", finding))
-            .collect();
-        found.extend(self.mistakes.iter().cloned());
+        let value = self.value.clone();
+        let mut found = self.mistakes.clone();
         found.extend(rules::check(
             &ValidParts::of(&self.text, &value),
             self.dir.as_ref(),

@@ -44,3 +44,4 @@ pub use requirements::relax_count;
 pub use schema::schema;
 pub use source::{Source, Span};
 pub use template::{Choices, FIRST_NODES, template, template_for};
+pub use tidy::name as clean_name;

@@ -4,21 +4,58 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use crate::diagnostic::Diagnostic;
-use crate::pointer;
 use crate::source::{Source, Span};
 use crate::yaml::Place;
+use crate::{pointer, tidy};
 
 /// A text with the position of each value in it.
 #[derive(Debug)]
 pub struct PositionedText {
     source: Source,
     places: HashMap<String, Place>,
+    /// The pointers of `places`, by the pointer of their parent and their [`tidy::folded`] key.
+    spellings: HashMap<(String, String), String>,
 }
 
 impl PositionedText {
     /// `places` has the position of each value by its JSON Pointer.
     pub fn new(source: Source, places: HashMap<String, Place>) -> Self {
-        Self { source, places }
+        // Of two spellings, the first one counts.
+        let mut pointers = Vec::from_iter(places.keys());
+        pointers.sort_unstable_by(|one, other| other.cmp(one));
+        let spellings = pointers.into_iter().filter_map(|at| {
+            let (parent, key) = at.rsplit_once('/')?;
+            Some(((parent.to_owned(), tidy::folded(key)), at.clone()))
+        });
+        Self {
+            source,
+            spellings: spellings.collect(),
+            places,
+        }
+    }
+
+    /// The pointer of the value as it is typed. A clean pointer can have other spellings, and the index of a list of one.
+    pub fn typed(&self, clean: &str) -> String {
+        let mut at = String::new();
+        for key in clean.split('/').skip(1) {
+            let exact = format!("{at}/{key}");
+            let spelled = || self.spellings.get(&(at.clone(), tidy::folded(key)));
+            if self.places.contains_key(&exact) {
+                at = exact;
+            } else if let Some(spelled) = spelled() {
+                at = spelled.clone();
+            } else if key != "0" {
+                at = exact;
+            }
+        }
+        at
+    }
+
+    /// Lets the key `today` in the mapping at `parent` lead to the position of `former`.
+    pub fn rename(&mut self, parent: &str, former: &str, today: &str) {
+        let former = self.typed(&pointer::join(parent, former));
+        self.spellings
+            .insert((self.typed(parent), tidy::folded(today)), former);
     }
 
     pub fn source(&self) -> &Source {
@@ -59,7 +96,8 @@ impl PositionedText {
     }
 
     fn bytes(&self, pointer: &str, on_key: bool) -> Range<usize> {
-        let mut at = pointer;
+        let pointer = self.typed(pointer);
+        let mut at = pointer.as_str();
         loop {
             if let Some(place) = self.places.get(at) {
                 let exact = at.len() == pointer.len();
@@ -82,7 +120,7 @@ impl PositionedText {
 
     /// The position of a scalar, with its quotes. `None` for a list or mapping.
     pub fn scalar(&self, pointer: &str) -> Option<Range<usize>> {
-        let place = self.places.get(pointer)?;
+        let place = self.places.get(&self.typed(pointer))?;
         (!place.compound).then(|| place.value.clone())
     }
 
@@ -103,7 +141,7 @@ impl PositionedText {
     /// A scalar without quotes, as written in the file.
     pub fn written(&self, pointer: &str) -> Option<&str> {
         self.places
-            .get(pointer)
+            .get(&self.typed(pointer))
             .filter(|place| place.plain && !place.compound)
             .map(|place| &self.source.text()[place.value.clone()])
     }

@@ -10,6 +10,7 @@ use ipnet::IpNet;
 use crate::diagnostic::{Diagnostic, Severity, in_order};
 use crate::file::File;
 use crate::model::{Cluster, Member};
+use crate::tidy;
 use crate::wording::{any_of, did_you_mean, quoted};
 
 /// Name under `preflight.relax` for a cluster without a virtual address.
@@ -34,9 +35,18 @@ impl File {
     ) -> Result<(), Vec<Diagnostic>> {
         let known: Vec<&str> = declared.keys().map(String::as_str).collect();
         let mut found = Vec::new();
-        for member in &cluster.nodes {
-            for (place, role) in member.node.roles.iter().enumerate() {
+        for member in &mut cluster.nodes {
+            let mut seen = BTreeSet::new();
+            for (place, role) in member.node.roles.iter_mut().enumerate() {
                 let at = format!("{}/roles/{place}", member.pointer);
+                if let Some(clean) = tidy::word(role, known.iter().copied()) {
+                    clean.clone_into(role);
+                }
+                if !seen.insert(role.clone()) {
+                    let message = format!("{} is listed twice", quoted(role));
+                    let twice = self.diagnose("cluster.duplicate", &at, message);
+                    found.push(twice.help("remove one of the two"));
+                }
                 if unused.contains(role) {
                     let message = format!("no plugin of this cluster uses the role `{role}`");
                     found.push(

@@ -46,7 +46,7 @@ enum Allowed {
     Other,
 }
 
-/// All mistakes in `value`, which is at `base` in its file.
+/// All mistakes in `value`, which is at `base` in its file. Gives `value` its clean form: see [`tidy`].
 ///
 /// `written` returns a value as it is written in the file. Where the schema requires text and the value is a number without
 /// quotes, `value` becomes that text: `version: 5.10` is `"5.10"`.
@@ -56,54 +56,104 @@ pub fn check<'t>(
     value: &mut Value,
     written: &dyn Fn(&str) -> Option<&'t str>,
 ) -> Vec<Finding> {
-    let mut check = Check {
-        written,
-        findings: Vec::new(),
-        texts: Vec::new(),
-    };
-    check.value(schema, value, base);
-    for (at, text) in check.texts {
-        if let Some(number) = value.pointer_mut(&at[base.len()..]) {
-            *number = text;
+    let mut pass = || {
+        let mut check = Check::new(written);
+        check.value(schema, value, base);
+        let is_changed = !check.changes.is_empty();
+        for (at, clean) in check.changes {
+            if let Some(typed) = value.pointer_mut(&at[base.len()..]) {
+                *typed = clean;
+            }
         }
+        (check.findings, is_changed)
+    };
+    match pass() {
+        // Some mistakes show only in the clean form, such as `[worker, Worker]`.
+        (findings, true) if findings.is_empty() => pass().0,
+        (findings, _) => findings,
     }
-    check.findings
 }
 
 struct Check<'a, 't> {
     written: &'a dyn Fn(&str) -> Option<&'t str>,
     findings: Vec<Finding>,
-    /// Values that stand for others, such as numbers that are text: their places, and what they mean.
-    texts: Vec<(String, Value)>,
+    /// Values that stand for others: their places, and what they mean. A value comes before its parts.
+    changes: Vec<(String, Value)>,
 }
 
-impl Check<'_, '_> {
+impl<'a, 't> Check<'a, 't> {
     /// Ten times what is ever shown, because some mistakes are dropped as consequences of others.
     const MAX_FINDINGS: usize = 1000;
 
-    /// Checks a value. A text that does not fit can stand for a value that does.
+    fn new(written: &'a dyn Fn(&str) -> Option<&'t str>) -> Self {
+        Self {
+            written,
+            findings: Vec::new(),
+            changes: Vec::new(),
+        }
+    }
+
+    /// Checks a value. One that does not fit can stand for a value that does.
     fn value(&mut self, schema: &Schema, value: &Value, at: &str) {
+        let clean = self.spelling(schema, value, at);
+        let clean = clean.filter(|clean| clean != value);
+        self.changes
+            .extend(clean.clone().map(|clean| (at.to_owned(), clean)));
+        let value = clean.as_ref().unwrap_or(value);
         let before = self.findings.len();
         self.exact(schema, value, at);
-        let Some(text) = value.as_str().filter(|_| self.findings.len() > before) else {
-            return;
+        let found = &self.findings[before..];
+        let mut meanings = match value.as_str() {
+            Some(text) if !found.is_empty() => tidy::meanings(text, schema),
+            _ => Vec::new(),
         };
-        let fits = |meaning: &Value| {
-            let mut check = Check {
-                written: &|_| None,
-                findings: Vec::new(),
-                texts: Vec::new(),
-            };
-            check.exact(schema, meaning, at);
-            check.findings.is_empty()
-        };
-        if let Some(meaning) = tidy::meanings(text, is_choice(schema))
-            .into_iter()
-            .find(fits)
-        {
-            self.findings.truncate(before);
-            self.texts.push((at.to_owned(), meaning));
+        let mut types = found.iter().filter_map(|one| one.types_at(at)).flatten();
+        if !value.is_null() && types.any(|one| *one == Type::Array) {
+            meanings.push(Value::Array(vec![value.clone()]));
         }
+        for meaning in meanings {
+            let mut check = Check::new(self.written);
+            check.exact(schema, &meaning, at);
+            if check.findings.is_empty() {
+                self.findings.truncate(before);
+                self.changes.push((at.to_owned(), meaning));
+                self.changes.append(&mut check.changes);
+                return;
+            }
+        }
+    }
+
+    /// A name in its clean form, or a mapping with the keys as the schema spells them.
+    fn spelling(&mut self, schema: &Schema, value: &Value, at: &str) -> Option<Value> {
+        let forms = tidy::forms(schema);
+        if let Some(text) = value.as_str() {
+            let is_name = forms.iter().any(|form| form.is_name);
+            return is_name.then(|| tidy::name(text).into());
+        }
+        let keys = value.as_object()?;
+        let listed = tidy::listed_keys(&forms);
+        let mut names = forms.iter().filter_map(|it| it.property_names.as_ref());
+        let are_names = names.any(|names| names.is_name);
+        let mut clean = Map::new();
+        for (typed, value) in keys {
+            let key = match listed.get(&tidy::folded(typed)) {
+                Some(key) if key == typed || !is_chosen(&forms, value) => (*key).to_owned(),
+                None if are_names => tidy::name(typed),
+                _ => typed.clone(),
+            };
+            if key != *typed && (keys.contains_key(&key) || clean.contains_key(&key)) {
+                let (typed_key, key) = (wording::quoted(typed), wording::quoted(&key));
+                let message = format!("duplicate key: {typed_key} also means {key}");
+                self.find(Finding {
+                    on_key: true,
+                    help: Some("remove one of the two".to_owned()),
+                    ..Finding::new("duplicate-key", &pointer::join(at, typed), message)
+                });
+            } else {
+                clean.insert(key, value.clone());
+            }
+        }
+        Some(Value::Object(clean))
     }
 
     fn exact(&mut self, schema: &Schema, value: &Value, at: &str) {
@@ -146,7 +196,7 @@ impl Check<'_, '_> {
             return None;
         }
         let text = (self.written)(at)?;
-        self.texts.push((at.to_owned(), text.into()));
+        self.changes.push((at.to_owned(), text.into()));
         Some(Value::String(text.to_owned()))
     }
 
@@ -262,21 +312,21 @@ impl Check<'_, '_> {
         let mut fitting = Vec::new();
         let mut failed = Vec::new();
         for form in forms {
-            let (findings, texts) = (self.findings.len(), self.texts.len());
+            let (findings, changes) = (self.findings.len(), self.changes.len());
             self.exact(form, value, at);
-            let texts = self.texts.split_off(texts);
+            let changes = self.changes.split_off(changes);
             let found = self.findings.split_off(findings);
             if found.is_empty() {
-                fitting.push(texts);
+                fitting.push(changes);
             } else {
                 failed.push(found);
             }
         }
         // A number stays a number if a form accepts it as such.
         let fewest = fitting.iter().map(Vec::len).min();
-        fitting.retain(|texts| Some(texts.len()) == fewest);
-        if let Some(texts) = fitting.first_mut() {
-            self.texts.append(texts);
+        fitting.retain(|changes| Some(changes.len()) == fewest);
+        if let Some(changes) = fitting.first_mut() {
+            self.changes.append(changes);
         } else if !failed.is_empty() {
             self.no_form_fits(failed, schema, value, at);
         }
@@ -374,17 +424,16 @@ impl Finding {
     }
 }
 
-fn is_choice(schema: &Schema) -> bool {
-    let mut parts = schema
-        .all_of
-        .iter()
-        .chain(&schema.any_of)
-        .chain(&schema.one_of);
-    schema
-        .rules
-        .iter()
-        .any(|rule| matches!(rule, Rule::Enum(_)))
-        || parts.any(|part| is_choice(part))
+/// Whether this value fits a key that the user chooses. Such a key stays as typed.
+fn is_chosen(forms: &[&Schema], value: &Value) -> bool {
+    forms.iter().any(|form| {
+        let OtherKeys::Fit(schema) = &form.other_keys else {
+            return false;
+        };
+        let mut check = Check::new(&|_| None);
+        check.exact(schema, value, "");
+        check.findings.is_empty()
+    })
 }
 
 fn requires_text(schema: &Schema) -> bool {
@@ -448,7 +497,7 @@ mod tests {
         assert_eq!(
             found(
                 schema,
-                json!({"count": "x", "on": "yes", "mode": "fsat", "list": [], "path": "x", "naem": "b"})
+                json!({"count": "x", "on": "maybe", "mode": "fsat", "list": [], "path": "x", "naem": "b"})
             ),
             [
                 "missing-key  key `name` is missing / name: How it is called.",
@@ -457,7 +506,7 @@ mod tests {
                 "unknown-key /naem key unknown key `naem` / did you mean `name`?",
                 "wrong-form /path expected an absolute path for `path`, found the text `x`",
                 "wrong-type /count expected a whole number for `count`, found the text `x`",
-                "wrong-type /on expected `true` or `false` for `on`, found the text `yes` / write `true`",
+                "wrong-type /on expected `true` or `false` for `on`, found the text `maybe`",
             ]
         );
     }

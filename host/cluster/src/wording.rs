@@ -100,16 +100,6 @@ pub fn wrong_type(types: &[Type], at: &str, value: &Value) -> (String, Option<St
         found(value)
     );
     let help = match (types, value) {
-        ([Type::Boolean], Value::String(text))
-            if matches!(text.to_lowercase().as_str(), "yes" | "on" | "y") =>
-        {
-            Some("write `true`".to_owned())
-        }
-        ([Type::Boolean], Value::String(text))
-            if matches!(text.to_lowercase().as_str(), "no" | "off" | "n") =>
-        {
-            Some("write `false`".to_owned())
-        }
         ([Type::Integer | Type::Number], Value::String(text)) if text.parse::<f64>().is_ok() => {
             Some("remove the quotes".to_owned())
         }

@@ -41,6 +41,11 @@ fn other_spellings_mean_the_same() {
         &[("/data/brick", "/data/brick/")],
         &[("true", "\"true\"")],
         &[("vxlan", "VXLAN")],
+        &[("10Gi", "10.0G")],
+        &[("true", "Yes")],
+        &[("k1.example.com", "K1.Example.com")],
+        &[("roles: [storage]", "Roles: Storage")],
+        &[("brick:", "Brick:"), ("use:", "USE:")],
         &[("use: glusterfs", "use: GlusterFS")],
         &[("glusterfs", "GlusterFS")],
         &[
@@ -64,6 +69,37 @@ fn other_spellings_mean_the_same() {
             .fold(CLEAN.to_owned(), |text, (from, to)| text.replace(from, to));
         assert_ne!(text, CLEAN);
         assert_eq!(meaning(text.as_bytes()).unwrap(), clean, "{text}");
+    }
+}
+
+#[test]
+fn a_fraction_of_a_size_is_rounded_up() {
+    let size = |text| meaning(CLEAN.replace("10Gi", text).as_bytes()).unwrap();
+    assert_eq!(size("1.5Ti"), size("1536Gi"));
+    assert_eq!(size("1.3 TB"), size("1332Gi"));
+}
+
+#[test]
+fn a_section_with_a_plain_value_names_its_plugin() {
+    let file = File::parse("cluster.yaml", &format!("{CLEAN}ingress: Traefik\n")).unwrap();
+    let ingress = file.cluster().unwrap().ingress.unwrap();
+    assert_eq!(ingress.plugin, "ingress-traefik");
+}
+
+#[test]
+fn a_mistake_is_shown_at_the_key_as_it_is_typed() {
+    let text = CLEAN.replace("glusterfs: {", "Gluster_FS: {");
+    for (from, to, code, shown) in [
+        ("fast: true", "FAST: maybe", "config.wrong-type", "maybe"),
+        ("fast:", "Mode: vxlan, fast:", "config.duplicate-key", "Mode"),
+        ("nodes:", "Storage: nfs\nnodes:", "cluster.duplicate-key", "Storage"),
+        ("[storage]", "[storage, Storage]", "cluster.duplicate", "roles"),
+    ] {
+        let text = text.replace(from, to);
+        let found = meaning(text.as_bytes()).unwrap_err();
+        let span = found[0].span.unwrap();
+        assert_eq!(found[0].code, code);
+        assert_eq!(&text[span.offset..][..span.len], shown);
     }
 }
 

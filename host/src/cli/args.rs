@@ -177,6 +177,11 @@ pub struct Bind {
     pub secrets: Vec<String>,
 }
 
+/// The name of a node means the same here as in the cluster file.
+fn node(text: &str) -> Result<String, std::convert::Infallible> {
+    Ok(arcus_cluster::clean_name(text))
+}
+
 /// Options for the execution of steps.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Execution")]
@@ -190,6 +195,7 @@ pub struct Pace {
         global = true,
         hide = true,
         value_name = "NODE",
+        value_parser = node,
         value_delimiter = ',',
         add = ArgValueCompleter::new(complete::nodes)
     )]
@@ -381,10 +387,10 @@ pub struct Adopt {
 #[derive(Debug, Default, Args)]
 pub struct Trust {
     /// Only these nodes. Default: all
-    #[arg(value_name = "NODE", add = ArgValueCompleter::new(complete::nodes))]
+    #[arg(value_name = "NODE", value_parser = node, add = ArgValueCompleter::new(complete::nodes))]
     pub nodes: Vec<String>,
     /// Replace the accepted key of a node whose key has changed
-    #[arg(long, value_name = "NODE", add = ArgValueCompleter::new(complete::nodes))]
+    #[arg(long, value_name = "NODE", value_parser = node, add = ArgValueCompleter::new(complete::nodes))]
     pub replace: Vec<String>,
     /// Import host keys from a known_hosts file, if the nodes present the same keys
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
@@ -400,7 +406,7 @@ pub struct Trust {
 #[derive(Debug, Args)]
 pub struct Plan {
     /// Show all details of the steps of these nodes
-    #[arg(value_name = "NODE", add = ArgValueCompleter::new(complete::nodes))]
+    #[arg(value_name = "NODE", value_parser = node, add = ArgValueCompleter::new(complete::nodes))]
     pub nodes: Vec<String>,
     /// Also show the differences of files
     #[arg(long)]
@@ -518,7 +524,7 @@ pub enum Node {
     #[command(after_help = "Example:\n  arcus node remove compute02")]
     Remove {
         /// Name in the cluster file
-        #[arg(value_name = "NODE", add = ArgValueCompleter::new(complete::nodes))]
+        #[arg(value_name = "NODE", value_parser = node, add = ArgValueCompleter::new(complete::nodes))]
         node: String,
         #[command(flatten)]
         flags: ApplyFlags,
@@ -527,7 +533,7 @@ pub enum Node {
     #[command(after_help = "Examples:\n  arcus node reboot\n  arcus node reboot k2 k3 --yes")]
     Reboot {
         /// Names in the cluster file. Default: all
-        #[arg(value_name = "NODE", add = ArgValueCompleter::new(complete::nodes))]
+        #[arg(value_name = "NODE", value_parser = node, add = ArgValueCompleter::new(complete::nodes))]
         nodes: Vec<String>,
         /// Show the steps before each reboot, and change nothing
         #[arg(long)]
@@ -545,7 +551,7 @@ pub enum Node {
     )]
     Fence {
         /// Name in the cluster file
-        #[arg(value_name = "NODE", add = ArgValueCompleter::new(complete::nodes))]
+        #[arg(value_name = "NODE", value_parser = node, add = ArgValueCompleter::new(complete::nodes))]
         node: String,
         #[command(flatten)]
         flags: ApplyFlags,
@@ -559,7 +565,7 @@ pub struct Drill {
     #[arg(value_name = "DRILL|restore", required = true, add = ArgValueCompleter::new(complete::drills))]
     pub what: Vec<String>,
     /// Measure from this node; `local` is this machine
-    #[arg(long, value_name = "NODE", add = ArgValueCompleter::new(complete::nodes))]
+    #[arg(long, value_name = "NODE", value_parser = node, add = ArgValueCompleter::new(complete::nodes))]
     pub vantage: Option<String>,
     /// Include power failures. Arcus runs this program as `COMMAND off|on NODE`, without a shell
     #[arg(long, value_name = "COMMAND")]

@@ -13,7 +13,7 @@ use serde_json::{Map, Number, Value};
 use crate::pattern::is_url;
 
 /// The supported keywords, for `docs/manifest.md`.
-pub const KEYWORDS: [(&str, &str); 32] = [
+pub const KEYWORDS: [(&str, &str); 33] = [
     (
         "type",
         "`string`, `integer`, `number`, `boolean`, `array`, `object` or `null`, or a list of them. An `integer` is written without a fraction.",
@@ -72,6 +72,10 @@ pub const KEYWORDS: [(&str, &str); 32] = [
     (
         "x-code",
         "Last part of the error code, instead of `wrong-form` or `not-one-of`.",
+    ),
+    (
+        "x-name",
+        "`true`: the text names a node, a role or the like. The plugin gets it in lower case, with `-` for `_`. Also in `propertyNames`.",
     ),
 ];
 
@@ -133,6 +137,8 @@ pub struct Schema {
     pub expected: Option<String>,
     /// Last part of the error code.
     pub code: Option<String>,
+    /// Whether it is a name, in which letter case does not count.
+    pub is_name: bool,
     cost: usize,
 }
 
@@ -351,6 +357,10 @@ fn field(schema: &mut Schema, keyword: &str, value: &Value, place: &str) -> Resu
         "title" | "default" | "examples" | "$comment" => {}
         "description" => schema.description = Some(text(value, place)?.to_owned()),
         "x-expected" => schema.expected = Some(text(value, place)?.to_owned()),
+        "x-name" => match value {
+            Value::Bool(is_name) => schema.is_name = *is_name,
+            _ => return wrong(place, "expected `true` or `false`"),
+        },
         "x-code" => {
             let code = text(value, place)?;
             if !code.bytes().all(|b| b.is_ascii_lowercase() || b == b'-') {
@@ -517,6 +527,7 @@ mod tests {
             "examples": [1],
             "x-expected": "-",
             "x-code": "bad-name",
+            "x-name": true,
             "type": ["string", "null"],
             "enum": ["a"],
             "const": "a",

@@ -147,7 +147,7 @@ fn options(
     for pair in &args.fingerprints {
         match pair.split_once('=') {
             Some((node, fingerprint)) if fingerprint.starts_with("SHA256:") => fingerprints.push((
-                node.to_owned(),
+                arcus_cluster::clean_name(node),
                 fingerprint.trim_end_matches('=').to_owned(),
             )),
             _ => {
