@@ -204,6 +204,10 @@ impl<'w> Checkout<'w> {
             .env("XDG_STATE_HOME", self.side.path())
             .envs(self.variables.iter().copied())
             .env("NO_COLOR", "1");
+        // Tests wait for single steps. `-v` would also change the reports.
+        if !words.iter().any(|word| word.starts_with("-v")) {
+            command.env("ARCUS_LOG", "steps=warn");
+        }
         command.arg("-f").arg(self.file()).args(&self.login);
         command
             .arg("--artifact")

@@ -48,6 +48,11 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
             Ok(())
         },
     );
+    scenes.play("before the first apply, verify has one line", || {
+        let said = cluster.checkout.run(&["verify"], SOON)?.code(6)?.stdout;
+        ensure!(said.trim() == "nothing is installed on these nodes; run `arcus apply`");
+        Ok(())
+    });
     scenes.play("killed during `kubeadm init`", || {
         let ended = cluster.killed_at("begin   create the cluster with Kubernetes")?;
         ended.looks_healthy().map(drop)

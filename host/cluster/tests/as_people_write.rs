@@ -91,9 +91,24 @@ fn a_mistake_is_shown_at_the_key_as_it_is_typed() {
     let text = CLEAN.replace("glusterfs: {", "Gluster_FS: {");
     for (from, to, code, shown) in [
         ("fast: true", "FAST: maybe", "config.wrong-type", "maybe"),
-        ("fast:", "Mode: vxlan, fast:", "config.duplicate-key", "Mode"),
-        ("nodes:", "Storage: nfs\nnodes:", "cluster.duplicate-key", "Storage"),
-        ("[storage]", "[storage, Storage]", "cluster.duplicate", "roles"),
+        (
+            "fast:",
+            "Mode: vxlan, fast:",
+            "config.duplicate-key",
+            "Mode",
+        ),
+        (
+            "nodes:",
+            "Storage: nfs\nnodes:",
+            "cluster.duplicate-key",
+            "Storage",
+        ),
+        (
+            "[storage]",
+            "[storage, Storage]",
+            "cluster.duplicate",
+            "roles",
+        ),
     ] {
         let text = text.replace(from, to);
         let found = meaning(text.as_bytes()).unwrap_err();

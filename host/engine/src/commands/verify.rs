@@ -14,6 +14,7 @@ use futures::future::join_all;
 use crate::cluster::migration;
 use crate::cluster::site::Site;
 use crate::cluster::support;
+use crate::commands::preflight::new_nodes;
 use crate::commands::verify::causes::{add_logs, blame};
 use crate::commands::verify::checks::{deny_untitled, report};
 use crate::commands::verify::deadlines::{CheckKey, Deadlines};
@@ -43,8 +44,12 @@ pub async fn verify(site: &Site, options: VerifyOptions) -> Result<Verified, Fau
     loop {
         let begun = Instant::now();
         let (mut verified, waits) = verify_once(site, options.read_only).await?;
+        verified.is_bare = !verified.passed()
+            && verified.assets.is_empty()
+            && new_nodes(site).await.len() == site.cluster.nodes.len();
+        let may_wait = !options.no_wait && !verified.is_bare && !site.stop.is_cancelled();
         match deadlines.left(waits, begun, Instant::now()) {
-            Some(left) if !options.no_wait && !site.stop.is_cancelled() => {
+            Some(left) if may_wait => {
                 let pending: Vec<&CheckReport> = verified
                     .checks
                     .iter()
@@ -154,6 +159,7 @@ async fn verify_once(
             missing,
             assets,
             nodes,
+            is_bare: false,
         },
         waits,
     ))

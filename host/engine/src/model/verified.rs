@@ -15,6 +15,9 @@ pub struct Verified {
     pub assets: Vec<arcus_report::Asset>,
     /// Facts about the nodes that answered.
     pub nodes: BTreeMap<String, NodeFacts>,
+    /// The checks fail because nothing is installed: Arcus has changed no node, and no plugin has found its software.
+    #[serde(skip)]
+    pub is_bare: bool,
 }
 
 /// What a report shows about a node.
@@ -44,7 +47,7 @@ pub struct CheckReport {
     pub result: String,
     /// The value seen.
     pub detail: String,
-    /// What to do about a failure, from the plugin's manifest.
+    /// What to do about a failure or a warning, from the plugin's manifest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remedy: Option<String>,
     /// The last line that the program of a failed check logged.

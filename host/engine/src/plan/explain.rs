@@ -375,7 +375,7 @@ fn undo(step: &Step) -> &'static str {
 }
 
 /// The exact change of an action, in one line.
-fn describe_action(action: &Action) -> String {
+pub(crate) fn describe_action(action: &Action) -> String {
     match action {
         Action::Package(package) => match &package.version {
             Some(version) => format!("install {} {version}", package.name),

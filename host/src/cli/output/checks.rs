@@ -23,6 +23,9 @@ const INDENT: usize = 8;
 /// Shows the checks that did not pass, or all with `-v`. `relaxed`: requirements that the cluster file relaxes; their
 /// warnings are summarised in one line.
 pub fn checks(verified: &Verified, relaxed: &[String], view: View) -> Safe {
+    if verified.is_bare && !view.details {
+        return safe!("nothing is installed on these nodes; run `arcus apply`\n");
+    }
     let is_relaxed = |check: &CheckReport| check.result == "warned" && relaxed.contains(&check.id);
     let mut rows = rows(
         verified.checks.iter().filter(|check| {
@@ -276,6 +279,18 @@ mod tests {
         };
         insta::assert_snapshot!(super::checks(&verified, &[], View::PAGE).as_str());
         insta::assert_snapshot!(super::checks(&verified, &[], View::DETAILS).as_str());
+    }
+
+    #[test]
+    fn bare_machines_get_one_line() {
+        let verified = Verified {
+            checks: vec![check("pool", None, "failed", "no peers")],
+            is_bare: true,
+            ..Verified::default()
+        };
+        let text = |view| checks(&verified, &[], view).as_str().to_owned();
+        assert_eq!(text(View::PAGE).lines().count(), 1);
+        assert!(text(View::DETAILS).contains("no peers"));
     }
 
     #[test]

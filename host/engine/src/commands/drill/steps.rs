@@ -16,6 +16,7 @@ use crate::cluster::plugins::PluginInstance;
 use crate::commands::drill::Drills;
 use crate::commands::drill::inject::NO_FAULT;
 use crate::plan::change;
+use crate::plan::explain::describe_action;
 use crate::run::failure::failed;
 
 impl Drills<'_> {
@@ -79,7 +80,7 @@ impl Drills<'_> {
         for step in note.steps.iter().rev() {
             let Some(undo) = &step.undo else { continue };
             let undo = Step {
-                title: format!("undo: {}", step.title),
+                title: format!("clean up: {}", describe_action(undo)),
                 action: undo.clone(),
                 goal: None,
                 ..step.clone()

@@ -41,7 +41,7 @@ pub fn titled(
         title_zh,
         result: result.to_owned(),
         detail,
-        remedy: remedy.filter(|_| matches!(result, "failed" | "pending")),
+        remedy: remedy.filter(|_| matches!(result, "failed" | "pending" | "warned")),
         ..CheckReport::default()
     }
 }
