@@ -3,6 +3,15 @@
 use std::time::Instant;
 
 use anyhow::Result;
+use rustix::process::{Signal, getpid, kill_process};
+
+/// With `ARCUS_LAB_HOLD`, stops this process, so that a developer can examine the nodes after a failure.
+pub(crate) fn hold(error: &anyhow::Error) {
+    if std::env::var_os("ARCUS_LAB_HOLD").is_some() {
+        eprintln!("{error:#}\nthe lab waits; continue with `kill -CONT {}`", std::process::id());
+        let _ = kill_process(getpid(), Signal::STOP);
+    }
+}
 
 /// The results of scenarios.
 #[derive(Debug, Default)]
@@ -22,6 +31,7 @@ impl Scenes {
         if let Err(error) = result {
             eprintln!("{error:#}\n");
             self.failed.push(name.to_owned());
+            hold(&error);
         }
     }
 

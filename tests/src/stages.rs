@@ -3,7 +3,7 @@
 
 use std::time::Instant;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 
 /// One stage on the lab `L`.
 pub type Stage<L> = fn(&L) -> Result<()>;
@@ -25,7 +25,10 @@ pub fn staged<L>(lab: &L, stages: &[(&str, Stage<L>)]) -> Result<()> {
 pub fn stage(what: &str, run: impl FnOnce() -> Result<()>) -> Result<()> {
     let began = Instant::now();
     eprintln!("== {what}");
-    run().with_context(|| format!("stage: {what}"))?;
+    if let Err(error) = run() {
+        crate::scenes::hold(&error);
+        return Err(error.context(format!("stage: {what}")));
+    }
     eprintln!("   ({:.1} s)", began.elapsed().as_secs_f32());
     Ok(())
 }

@@ -28,9 +28,9 @@ const MAX_BYTES: u64 = 1 << 20;
 #[derive(Debug)]
 pub struct File {
     text: PositionedText,
-    typed: Value,
-    /// In its clean form, except for the settings of plugins.
     value: Value,
+    /// In its clean form, except for the settings of plugins.
+    clean: Value,
     mistakes: Vec<Diagnostic>,
     broken: Vec<String>,
     hints: Vec<String>,
@@ -126,8 +126,8 @@ impl File {
         let mut file = Self {
             hints: compat::rename_keys(&mut text, &mut value),
             text,
-            typed: tree.value,
-            value,
+            value: tree.value,
+            clean: value,
             mistakes: Vec::new(),
             broken: tree.broken,
             dir: None,
@@ -144,7 +144,7 @@ impl File {
 
     /// The content of the file as it is typed. It need not be a cluster file.
     pub fn value(&self) -> &Value {
-        &self.typed
+        &self.value
     }
 
     /// An error at a value. The message is one sentence without a full stop.
@@ -219,7 +219,7 @@ impl File {
                 .help("this is a mistake in the plugin: report it to the author"),
             ]
         })?;
-        let mut value = settings(self.value.pointer(pointer));
+        let mut value = settings(self.clean.pointer(pointer));
         let written = |at: &str| self.text.written(at);
         let findings = schema::check(&schema, pointer, &mut value, &written);
         let found: Vec<_> = findings
@@ -242,7 +242,7 @@ impl File {
     /// The model, or all findings, if at least one is an error.
     pub fn cluster(&self) -> Result<Cluster, Vec<Diagnostic>> {
         // The other keys of a newer file may mean anything.
-        if let Some(found) = self.value["format"].as_u64()
+        if let Some(found) = self.clean["format"].as_u64()
             && found > u64::from(FORMAT)
         {
             let message = format!(
@@ -251,7 +251,7 @@ impl File {
             let newer = self.diagnose("cluster.newer", "/format", message);
             return Err(vec![newer.help("install a newer Arcus")]);
         }
-        let value = self.value.clone();
+        let value = self.clean.clone();
         let mut found = self.mistakes.clone();
         found.extend(rules::check(
             &ValidParts::of(&self.text, &value),

@@ -9,7 +9,7 @@ pub mod cached;
 pub mod change;
 mod downloads;
 pub mod evaluated;
-mod explain;
+pub(crate) mod explain;
 pub mod missing_secrets;
 pub mod prefetch;
 mod refresh;
