@@ -30,7 +30,7 @@ done
 state=$(sql "SELECT IF(COUNT(*), 'true', 'false'), IF((SELECT COUNT(*) FROM console.settings), 'false', 'true') FROM console.users") ||
   answer '500 Error' '{"msg":"no database"}'
 has_user=${state%%[!a-z]*} registers=${state##*[!a-z]}
-case "$method $path" in
+case "$method ${path%%\?*}" in
   'GET /console/config/info')
     answer '200 OK' '{"data":{"bean":{"is_user_register":{"enable":true,"value":'"$has_user"'},"is_regist":{"enable":'"$registers"',"value":null}}}}'
     ;;
