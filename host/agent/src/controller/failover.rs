@@ -176,7 +176,7 @@ impl<'a> Round<'a> {
         };
         let (name, facts) = (&self.member.name, &self.facts);
         let fence = config.fence.as_ref().filter(|_| !self.report.migrated);
-        // The operator's taint of the last time is still there.
+        // The taint of an earlier `arcus node fence` is still on the node. It does not report a new loss.
         let is_stale = lost.phase == Phase::Rejoining && lost.declared && facts.declared_off;
         let next = phases::next(lost.phase, facts, fence);
         let Some(phase) = (if is_stale { Some(lost.phase) } else { next }) else {

@@ -73,7 +73,7 @@ impl Mount {
     pub fn health(&self) -> Result<(), &'static str> {
         match self.seen().answered {
             _ if self.fences.own().is_some() => Err("this node is fenced"),
-            // During a migration all gateways are alike.
+            // During a migration, no gateway has the directory. Moving the address would not help.
             _ if self.path.is_none() || self.machine.is_paused() => Ok(()),
             None => Err("the shared directory is not mounted"),
             Some(time) if time.elapsed() > PATIENCE => Err("the shared directory does not answer"),
