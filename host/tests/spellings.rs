@@ -71,7 +71,7 @@ impl Typist<'_> {
     fn text(&mut self, schema: &Value) -> (Value, Value) {
         let clean = match (schema["format"].as_str(), schema["pattern"].as_str()) {
             (Some("ipv4-cidr"), _) => "10.0.0.0/16".to_owned(),
-            (Some("url"), _) => "http://example.com".to_owned(),
+            (Some("url"), _) => "http://10.0.0.1/api".to_owned(),
             (Some(_), _) => "10.0.0.1".to_owned(),
             (None, Some(pattern)) => {
                 let pattern = pattern.trim_start_matches('^').trim_end_matches('$');

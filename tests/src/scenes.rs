@@ -8,7 +8,10 @@ use rustix::process::{Signal, getpid, kill_process};
 /// With `ARCUS_LAB_HOLD`, stops this process, so that a developer can examine the nodes after a failure.
 pub(crate) fn hold(error: &anyhow::Error) {
     if std::env::var_os("ARCUS_LAB_HOLD").is_some() {
-        eprintln!("{error:#}\nthe lab waits; continue with `kill -CONT {}`", std::process::id());
+        eprintln!(
+            "{error:#}\nthe lab waits; continue with `kill -CONT {}`",
+            std::process::id()
+        );
         let _ = kill_process(getpid(), Signal::STOP);
     }
 }

@@ -96,7 +96,8 @@ impl<'a, 't> Check<'a, 't> {
     /// Checks a value. One that does not fit can stand for a value that does.
     fn value(&mut self, schema: &Schema, value: &Value, at: &str) {
         let clean = self.spelling(schema, value, at);
-        let clean = clean.filter(|clean| clean != value);
+        // An error quotes a name as it is typed.
+        let clean = clean.filter(|it| it != value && (it.is_object() || fits(schema, it)));
         self.changes
             .extend(clean.clone().map(|clean| (at.to_owned(), clean)));
         let value = clean.as_ref().unwrap_or(value);
@@ -426,14 +427,14 @@ impl Finding {
 
 /// Whether this value fits a key that the user chooses. Such a key stays as typed.
 fn is_chosen(forms: &[&Schema], value: &Value) -> bool {
-    forms.iter().any(|form| {
-        let OtherKeys::Fit(schema) = &form.other_keys else {
-            return false;
-        };
-        let mut check = Check::new(&|_| None);
-        check.exact(schema, value, "");
-        check.findings.is_empty()
-    })
+    let mut others = forms.iter().map(|form| &form.other_keys);
+    others.any(|other| matches!(other, OtherKeys::Fit(schema) if fits(schema, value)))
+}
+
+fn fits(schema: &Schema, value: &Value) -> bool {
+    let mut check = Check::new(&|_| None);
+    check.exact(schema, value, "");
+    check.findings.is_empty()
 }
 
 fn requires_text(schema: &Schema) -> bool {

@@ -19,7 +19,7 @@ const CASES: &[(&str, &[(&str, &str)])] = &[
         &[
             (
                 "roles: [compute] }\n  - { name: compute02",
-                "roles: compute }\n  - { name: compute02",
+                "roles: true }\n  - { name: compute02",
             ),
             ("name: demo", "name: [demo]"),
             ("cluster:\n", "ssh: { port: ssh, user: true }\ncluster:\n"),
@@ -364,7 +364,7 @@ const CASES: &[(&str, &[(&str, &str)])] = &[
     (
         "several mistakes",
         &[
-            ("name: demo", "name: Demo"),
+            ("name: demo", "name: Demo!"),
             (
                 "roles: [compute] }\n  - { name: compute02",
                 "roles: [compute], rack: a }\n  - { name: compute01",

@@ -321,7 +321,7 @@ fn settings_of_plugins() {
         json!({"vip": "10.99.0.100/24", "version": "5.10"})
     );
     let settings = [
-        "{ vip: 10.99.0.100, multicst: yes, multicast: yes }",
+        "{ vip: 10.99.0.100, multicst: yes, multicast: maybe }",
         "{ vip: 10.99, vpi: 1 }",
         "{}",
         "nothing",
