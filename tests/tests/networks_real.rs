@@ -218,7 +218,7 @@ impl<'w> Cluster<'w> {
     fn verify_says(&self, words: &str) -> Result<()> {
         let mut last = String::new();
         let waited = wait_until(words, SOON, || {
-            let ended = self.run(&["verify", "--no-wait", "--read-only"])?;
+            let ended = self.run(&["verify", "--no-wait", "--read-only", "-v"])?;
             last = format!("{}{}", ended.stdout, ended.stderr);
             Ok(!ended.status.success() && last.contains(words))
         });
