@@ -60,7 +60,13 @@ fi
 if systemctl --quiet is-active containerd.service; then
   k8s() { ctr --namespace k8s.io "$@"; }
   for id in $(k8s tasks list --quiet); do k8s tasks delete --force "$id"; done
-  for id in $(k8s containers list --quiet); do k8s containers delete "$id"; done
+  for id in $(k8s containers list --quiet); do
+    # A network that needs the API, such as Calico, could not remove its pods. Their interfaces end with their namespaces.
+    for name in $(k8s containers info --spec "$id" | sed -n 's|.*"path": *".*/run/netns/\(cni-[0-9a-f-]*\)".*|\1|p'); do
+      [ ! -e "/run/netns/$name" ] || ip netns delete "$name"
+    done
+    k8s containers delete "$id"
+  done
   k8s images list --quiet | xargs -r ctr --namespace k8s.io images remove --sync >/dev/null
 fi
 if command -v iptables-save >/dev/null; then

@@ -78,3 +78,16 @@ fn a_node_that_leaves_has_the_same_checks_and_a_worker_keeps_the_folder_of_etcd(
     assert!(said.starts_with("error: /var/lib/kubelet/photos"), "{said}");
     assert!(!said.contains("--force"), "{said}");
 }
+
+#[test]
+fn network_namespaces_are_deleted_only_for_pods_that_are_left() {
+    let said = reset(
+        r#"mkdir /run/netns; touch /run/netns/cni-1a /run/netns/cni-2b; ln -sf /bin/echo /run/programs/ip; rm /run/programs/ctr
+        echo 'case "$3 $4" in "containers list") echo pod ;; "containers info") echo " \"path\": \"/var/run/netns/cni-1a\"" ;; esac' >/run/programs/ctr
+        chmod +x /run/programs/ctr"#,
+    );
+    assert!(
+        said.contains("netns delete cni-1a") && !said.contains("cni-2b"),
+        "{said}"
+    );
+}
