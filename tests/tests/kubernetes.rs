@@ -50,7 +50,10 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
     );
     scenes.play("before the first apply, verify has one line", || {
         let said = cluster.checkout.run(&["verify"], SOON)?.code(6)?.stdout;
-        ensure!(said.trim() == "nothing is installed on these nodes; run `arcus apply`");
+        ensure!(
+            said.lines().count() == 1 && said.contains("installed nothing"),
+            "{said}"
+        );
         Ok(())
     });
     scenes.play("killed during `kubeadm init`", || {

@@ -24,7 +24,7 @@ const INDENT: usize = 8;
 /// warnings are summarised in one line.
 pub fn checks(verified: &Verified, relaxed: &[String], view: View) -> Safe {
     if verified.is_bare && !view.details {
-        return safe!("nothing is installed on these nodes; run `arcus apply`\n");
+        return safe!("Arcus has installed nothing yet; run `arcus apply` (-v shows the checks)\n");
     }
     let is_relaxed = |check: &CheckReport| check.result == "warned" && relaxed.contains(&check.id);
     let mut rows = rows(
