@@ -56,7 +56,7 @@ const PARTS: [Part; 24] = {
         part("rainbond-6", 26, "its administrator and registry, the loss of a machine", Lab(&["rainbond::rainbond_6"])),
         part("rainbond-backup", 30, "a cluster with Rainbond returns from its backup", Lab(&["rainbond_backup::rainbond"])),
         part("real-backup", 37, "the same with the real Rainbond and etcd 3.6", Lab(&["rainbond_backup::real"])),
-        part("real-networks", 30, "the real Calico, a reset, and the real flannel", Lab(&["networks_real::the_real"])),
+        part("real-networks", 27, "the real Calico, a reset, and the real flannel", Lab(&["networks_real::the_real"])),
         part("real-rainbond", 22, "the real Rainbond: closed, an application, three power losses", Lab(&["rainbond::real"])),
         part("releases", 9, "clusters that earlier releases have built", Lab(&["release_1::", "release_2::"])),
         part(SIMULATION, 36, "the simulation of the engine, and planted bugs", Seeds("arcus-simulation", "0..1000")),
