@@ -2,8 +2,9 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use arcus_lab::World;
@@ -12,6 +13,8 @@ use arcus_lab::World;
 pub struct Power<'w> {
     world: &'w World,
     folder: tempfile::TempDir,
+    /// When the hook first switched a node on.
+    pub returned: OnceLock<Instant>,
 }
 
 impl<'w> Power<'w> {
@@ -21,7 +24,11 @@ impl<'w> Power<'w> {
     /// If that fails.
     pub fn new(world: &'w World) -> Result<Self> {
         let folder = tempfile::Builder::new().prefix("arcus-power-").tempdir()?;
-        let power = Self { world, folder };
+        let power = Self {
+            world,
+            folder,
+            returned: OnceLock::new(),
+        };
         let text = format!(
             "#!/bin/sh\nset -eu\nPATH=/usr/bin:/bin\ncd {}\nprintf '%s %s' \"$1\" \"$2\" > wanted.new\nmv wanted.new wanted\nn=0\n\
              while [ ! -e done ]; do sleep 0.05; n=$((n + 1)); [ $n -lt 800 ]; done\nrm done\n",
@@ -64,7 +71,10 @@ impl<'w> Power<'w> {
         let node = self.world.node(node)?;
         match (word, node.is_on()) {
             ("off", true) => node.power_off()?,
-            ("on", false) => drop(node.power_on()?),
+            ("on", false) => {
+                self.returned.get_or_init(Instant::now);
+                node.power_on()?;
+            }
             ("off" | "on", _) => {}
             _ => bail!("power {word}?"),
         }

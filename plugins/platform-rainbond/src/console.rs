@@ -55,6 +55,25 @@ pub fn password(cluster: &Cluster<Config>, path: &str) -> FileSpec {
     file(path).content(text![secret(name)]).mode(0o600)
 }
 
+/// Waits until the console says whether it has users. Arcus asks it through the API of Kubernetes.
+pub fn wait(kubernetes: Kubernetes<'_>, started: &Planned, plan: &mut Plan) -> Planned {
+    let leader = kubernetes.leader;
+    let requests = ["console", "components"].map(|id| kubernetes.query(id).on(leader));
+    let expect = "the API of Kubernetes reaches Rainbond's console";
+    plan.wait("console", leader, requests, expect, 120)
+        .after([started])
+}
+
+/// Evaluates `console`.
+pub fn answers(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match State::of(case.get::<Output>(0)?) {
+        Err(why) if !components::lacks_console(case.get::<Output>(1)?) => unmet(format!(
+            "{why}; control planes must reach pods, which `arcus verify` tests"
+        )),
+        _ => met(),
+    }
+}
+
 /// Adds the steps that create the administrator. `folders`: the step that creates Arcus's folder on each control plane.
 pub fn plan(
     cluster: &Cluster<Config>,

@@ -31,6 +31,12 @@ answer=$(echo "header = \"Authorization: GRJWT $token\"" | ask --config - --requ
   --header 'Content-Type: application/json' --data '{"is_regist": false}')
 if ! says is_regist '"enable": *false'; then
   echo "the console does not close its registration: $answer" >&2
+  # The console saves the user first, and its enterprise only after Rainbond's API has answered.
+  case $answer in *jurisdiction*)
+    echo "the user $2 is incomplete; run this in Rainbond's database, then \`arcus apply\`:" >&2
+    echo "UPDATE console.user_info SET sys_admin = 1, enterprise_id = (SELECT enterprise_id FROM console.tenant_enterprise) WHERE nick_name = '$2';" >&2
+    ;;
+  esac
   exit 1
 fi
 mv admin-pending admin-created

@@ -15,6 +15,7 @@ const PASSWORD: &str = "/run/arcus-use-rainbond.password";
 const HUB_LOGIN: &str = "/run/arcus-use-rainbond.hub-login";
 const LOGGED_IN: &str = "/run/arcus-use-rainbond.logged-in";
 const OBJECTS: &str = "/run/arcus-use-rainbond.application.yaml";
+const ROUTE: &str = "/run/arcus-use-rainbond.route.yaml";
 /// Namespace of the test application, and its page.
 const NAME: &str = "arcus-drill";
 const PAGE: &str = "/arcus-drill";
@@ -169,11 +170,6 @@ fn complete(
     steps
         .file("test-objects", runner, objects)
         .undo(absent(OBJECTS));
-    let pages = [
-        format!("http://{address}{PAGE}"),
-        format!("{url}{}", console::INFO),
-    ];
-    let pages = pages.map(|page| probe::query("answers", [page.as_str()]).on(runner));
     let end = [
         "kubectl",
         "--kubeconfig",
@@ -184,14 +180,27 @@ fn complete(
         "--ignore-not-found",
         "--timeout=180s",
     ];
+    let start = run(&kubernetes.apply(OBJECTS));
     steps
-        .action(
-            "answers",
-            runner,
-            "start the test application",
-            run(&kubernetes.apply(OBJECTS)),
-            200,
+        .action("test-pod", runner, "start the test application", start, 200)
+        .until(
+            [kubernetes.pods_of(NAME).on(runner)],
+            "the test application runs",
+            STARTS,
         )
+        .undo(run(&end));
+    // Only now: Rainbond's ingress controller can miss a change of a Service's pods, but never a new Service.
+    steps
+        .file("test-route", runner, file(ROUTE).content(route()))
+        .undo(absent(ROUTE));
+    let pages = [
+        format!("http://{address}{PAGE}"),
+        format!("{url}{}", console::INFO),
+    ];
+    let pages = pages.map(|page| probe::query("answers", [page.as_str()]).on(runner));
+    let publish = run(&kubernetes.apply(ROUTE));
+    steps
+        .action("answers", runner, "give it a route", publish, 200)
         .until(
             pages.clone(),
             "the test application answers at the gateway",
@@ -224,9 +233,13 @@ fn complete(
         .drill()
 }
 
-/// One pod that begins on the victim, with a route as Rainbond writes it for an application.
+/// An object of the test application.
+fn object(version: &str, kind: &str, key: &str, content: Value) -> Value {
+    json!({ "apiVersion": version, "kind": kind, "metadata": { "name": NAME, "namespace": NAME }, key: content })
+}
+
+/// One pod that begins on the victim.
 fn application(image: &str, victim: &Node) -> String {
-    let object = |version: &str, kind: &str, key: &str, content: Value| json!({ "apiVersion": version, "kind": kind, "metadata": { "name": NAME, "namespace": NAME }, key: content });
     let labels = json!({ "app": NAME });
     let on_victim = json!({ "key": "metadata.name", "operator": "In", "values": [victim.name] });
     let pod = json!({
@@ -246,31 +259,34 @@ fn application(image: &str, victim: &Node) -> String {
         "volumes": [{ "name": "page", "configMap": { "name": NAME } }],
     });
     let template = json!({ "metadata": { "labels": labels }, "spec": pod });
-    let backend = json!({ "serviceName": NAME, "servicePort": 8080 });
-    let route = json!({ "name": NAME, "match": { "paths": [PAGE] }, "backends": [backend] });
-    let objects = [
+    let deployment = json!({ "selector": { "matchLabels": labels }, "template": template });
+    yaml::documents(&[
         json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": NAME } }),
         object("v1", "ConfigMap", "data", json!({ NAME: "ok" })),
-        object(
-            "apps/v1",
-            "Deployment",
-            "spec",
-            json!({ "selector": { "matchLabels": labels }, "template": template }),
-        ),
-        object(
-            "v1",
-            "Service",
-            "spec",
-            json!({ "selector": labels, "ports": [{ "port": 8080 }] }),
-        ),
-        object(
-            "apisix.apache.org/v2",
-            "ApisixRoute",
-            "spec",
-            json!({ "http": [route] }),
-        ),
-    ];
-    yaml::documents(&objects)
+        object("apps/v1", "Deployment", "spec", deployment),
+    ])
+}
+
+/// A Service and a route, as Rainbond writes them for an application.
+fn route() -> String {
+    let service = json!({ "selector": { "app": NAME }, "ports": [{ "port": 8080 }] });
+    let backend = json!({ "serviceName": NAME, "servicePort": 8080 });
+    let rule = json!({ "name": NAME, "match": { "paths": [PAGE] }, "backends": [backend] });
+    let route = json!({ "http": [rule] });
+    yaml::documents(&[
+        object("v1", "Service", "spec", service),
+        object("apisix.apache.org/v2", "ApisixRoute", "spec", route),
+    ])
+}
+
+/// Evaluates `test-pod`.
+pub fn pod_runs(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let all = pods::current(case.get::<Output>(0)?)?;
+    pods::are_ready(&all)?;
+    match all.is_empty() {
+        true => unmet("it has no pod yet"),
+        false => met(),
+    }
 }
 
 /// Evaluates `answers`.

@@ -99,7 +99,7 @@ impl<'a> Kubernetes<'a> {
         [&start, arguments].concat()
     }
 
-    /// The pods of Rainbond's namespace, or of that of its volumes.
+    /// The pods of Rainbond's namespace, or of that of its volumes or its drills.
     pub fn pods_of(self, namespace: &str) -> Ask<Output> {
         probe::query("pods-of", [self.kubeconfig, namespace])
     }

@@ -5,7 +5,7 @@
 
 use crate::components::{self, CONSOLE, DATABASE, GATEWAY, Object};
 use crate::config::Config;
-use crate::console::State;
+use crate::console::{self, State};
 use crate::layout::{self, Kubernetes};
 use crate::release::{self, NAMESPACE, Observations};
 use crate::{paths, standby, storage, values};
@@ -78,7 +78,7 @@ pub fn plan(
     }
     if has_console {
         last.extend(spread_gateways(
-            cluster, kubernetes, observed, installed, plan,
+            cluster, kubernetes, observed, &started, plan,
         ));
     }
     last
@@ -89,7 +89,7 @@ fn spread_gateways(
     cluster: &Cluster<Config>,
     kubernetes: Kubernetes<'_>,
     observed: &Observations,
-    installed: &Planned,
+    started: &Planned,
     plan: &mut Plan,
 ) -> Option<Planned> {
     let leader = kubernetes.leader;
@@ -101,11 +101,12 @@ fn spread_gateways(
         return None;
     }
     let objects = file(paths::GATEWAYS).content(gateways(cluster).0);
-    let written = plan.file("gateways", leader, objects).after([installed]);
+    let written = plan.file("gateways", leader, objects).after([started]);
     let title = "keep Rainbond's gateways on different nodes";
     if !has_rule && has_user.is_none() {
+        let answers = console::wait(kubernetes, started, plan);
         let later = plan.deferred("spread", leader, "the console runs", &["command"]);
-        return Some(later.title(title).after([&written]));
+        return Some(later.title(title).after([&written, &answers]));
     }
     let listed = kubernetes.query("components").on(leader);
     let spread = plan

@@ -51,6 +51,10 @@ impl Rainbond<'_> {
             result["restored"] == true && report["not_verified"] == serde_json::json!([]),
             "{report:#}"
         );
+        if let Some(returned) = power.returned.get() {
+            let seconds = returned.elapsed().as_secs();
+            eprintln!("          all checks pass {seconds} s after the return of the power");
+        }
         if drill.contains("database") {
             let priority = self.field("pod rbd-db-0", ".spec.priorityClassName")?;
             ensure!(

@@ -88,6 +88,17 @@ fn an_interrupted_run_closes_the_registration_later() {
 }
 
 #[test]
+fn apply_says_why_the_console_does_not_answer() {
+    let mut lab = Lab::<Rainbond>::new(bare());
+    lab.world()
+        .memory
+        .insert("no route to pods".into(), String::new());
+    let (step, why) = lab.failure();
+    assert_eq!(step, "console:k1");
+    assert!(why.contains("no route to host"), "{why}");
+}
+
+#[test]
 fn after_a_reset_the_first_plan_has_the_administrator_again() {
     let mut lab = installed("{}");
     lab.resetting(false);

@@ -89,6 +89,7 @@ pub fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Ou
     };
     Some(match words {
         ["get", "--raw", path] if path.contains("rbd-app-ui") => match of(world, "console").as_str() {
+            _ if world.memory.contains_key("no route to pods") => run.fails(1, "Error from server: dial tcp: no route to host\n"),
             state @ ("new" | "open" | "closed") => run.prints(format!(
                 r#"{{"data":{{"bean":{{"is_user_register":{{"enable":true,"value":{}}},"is_regist":{{"enable":{},"value":null}}}}}}}}"#,
                 state != "new",
