@@ -36,12 +36,18 @@ pub fn state_folder(folder: &Dir) -> std::io::Result<Dir> {
     folder.open_dir(NAME)
 }
 
-/// Like [`state_folder`], with an error for the operator.
+/// Like [`state_folder`], with an error for the operator. It hides the folder from Git: snapshots of etcd have secrets.
 pub fn open_state(folder: &Dir) -> Result<Dir, Fault> {
-    state_folder(folder).map_err(|error| {
+    const IGNORE: &str = ".gitignore";
+    let state = state_folder(folder).map_err(|error| {
         Fault::new(Kind::Input, "state.unusable", format!(".arcus: {error}"))
             .help("it must be a folder that you own, with mode 0700")
-    })
+    })?;
+    if !state.metadata(IGNORE).is_ok_and(|found| found.len() > 0) {
+        // If this fails, so does the caller's own file, with a better message.
+        let _ = state.write(IGNORE, "*\n");
+    }
+    Ok(state)
 }
 
 /// Opens `.arcus` if it exists. Reading must not create it.
@@ -61,4 +67,18 @@ pub fn write_cache(folder: &Dir, name: &str, value: &impl Serialize) -> Option<(
     let new = format!("{name}.new");
     state.write(&new, serde_json::to_vec(value).ok()?).ok()?;
     state.rename(&new, &state, name).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn git_ignores_the_folder_also_if_an_earlier_release_has_created_it() {
+        let temporary = tempfile::tempdir().unwrap();
+        let folder = Dir::open_ambient_dir(temporary.path(), cap_std::ambient_authority()).unwrap();
+        state_folder(&folder).unwrap();
+        let state = open_state(&folder).unwrap();
+        assert_eq!(state.read_to_string(".gitignore").unwrap(), "*\n");
+    }
 }
