@@ -54,6 +54,10 @@ network:
 # HTTP and HTTPS for applications, at the virtual address.
 ingress:
   use: traefik
+  traefik:
+    strict: true
+    # Only for the test lab, which has no newer one. Delete this for real machines.
+    image: traefik:v3.7.1
 
 # A default storage class, and addresses for Services of type LoadBalancer.
 agent:

@@ -1,5 +1,7 @@
 //! A running cluster gets the agent and an ingress. Then its volumes move to a third party's storage, which has no fence.
 
+mod ingress;
+
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
@@ -47,6 +49,10 @@ fn an_application_keeps_its_volume_through_an_upgrade_a_migration_and_a_loss() -
             .kubectl("exec deployment/shop -- sh -c 'echo kept > /files/order'")
             .map(drop)
     })?;
+    stage(
+        "an Ingress does what it says, or Arcus says why not",
+        || ingress::does_what_it_says(&users, &checkout),
+    )?;
     stage("migrate to MooseFS: the pod stops and starts again", || {
         let pod = users.node.kubectl("get pods -l app=shop -o name")?;
         let plugin = "plugins: { storage-moosefs: ./moosefs.wasm }\n";

@@ -877,7 +877,6 @@ fn schemas_accept_the_file_of_init() {
     operator.run(&["validate"]).unwrap().code(0).unwrap();
     let file = operator.path().join("cluster.yaml");
     let text = fs::read_to_string(&file).unwrap();
-    let text = text.replace("  use: traefik\n", "  use: traefik\n  traefik:\n");
     let mut seen = 0;
     for plugin in first_party() {
         let name = plugin["manifest"]["name"].as_str().unwrap();

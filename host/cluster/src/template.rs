@@ -11,6 +11,9 @@ const INGRESS: &str = "\
 # Brings HTTP and HTTPS at the virtual address to applications that have an Ingress.
 ingress:
   use: traefik
+  traefik:
+    # Serve each Ingress as it is written, or refuse it.
+    strict: true
 
 # Rainbond is a platform for applications. It has its own gateway: to install it, delete the section `ingress`.
 # platform:

@@ -7,8 +7,6 @@ use arcus_sdk::prelude::*;
 
 pub const CONTROLLER_PORT: u16 = 9471;
 pub const NODE_PORT: u16 = 9472;
-/// Oldest minor version of Kubernetes with `ValidatingAdmissionPolicy`.
-const OLDEST: u32 = 30;
 
 /// Settings of the plugin in the cluster file. `manifest.toml` describes them.
 #[derive(Debug, serde::Deserialize)]
@@ -74,13 +72,9 @@ pub fn mistakes_in_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
         Err(problem) => return vec![problem],
     };
     let mut found = Vec::new();
-    let minor = offer.version.split('.').nth(1);
-    if minor
-        .and_then(|it| it.parse::<u32>().ok())
-        .is_some_and(|it| it < OLDEST)
-    {
+    if addon::lacks_policies(offer) {
         let message = format!(
-            "{what} needs Kubernetes 1.{OLDEST} or later, not {}",
+            "{what} needs Kubernetes 1.30 or later, not {}",
             offer.version
         );
         let help = "upgrade first, without `failover` and `agent` in the cluster file";

@@ -5,6 +5,7 @@ mod drill_app;
 mod drills;
 mod lost;
 mod objects;
+mod pending;
 mod plan;
 mod reset;
 mod settings;

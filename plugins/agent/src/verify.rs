@@ -2,7 +2,7 @@
 
 use crate::config::Config;
 use crate::state::{self, State};
-use crate::{plan, settings, units};
+use crate::{pending, plan, settings, units};
 use arcus_kubernetes::addon::{self, Addon};
 use arcus_kubernetes::{api, layout};
 use arcus_sdk::prelude::*;
@@ -33,6 +33,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     }));
     let state = batch.one(leader, state::ask(addon));
     let difference = batch.one(writer, addon.query("difference"));
+    let waiting = batch.one(leader, addon.query("pending"));
     let kept = shared(cluster).map(|_| batch.one(leader, probe::directory(&deleted)));
     let mut got = batch.send();
     let (services, state, difference) = (got.take(services), got.take(state), got.take(difference));
@@ -82,6 +83,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         Ok(()) => passed("as Arcus wrote them"),
         Err(why) => failed(why),
     });
+    pending::verify(cluster, addon, &got.take(waiting), checks);
     if cluster.fast_failover {
         checks.of_cluster("fence").is(match missing_fence(cluster) {
             Some(why) => warned(format!("{why}; {WITHOUT_FENCE}")),

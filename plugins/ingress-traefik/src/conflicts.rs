@@ -1,8 +1,10 @@
-//! Finds what others already run where Traefik would: on its ports, or as the default ingress class.
+//! Finds what others already run where Traefik would: on its ports, as an ingress class, or as an Ingress that it
+//! would publish.
 
+use crate::ingresses::{NGINX, Objects};
 use crate::{Config, PORTS, gateways};
 use arcus_kubernetes::addon::Addon;
-use arcus_kubernetes::pods;
+use arcus_kubernetes::{layout, pods};
 use arcus_sdk::prelude::*;
 
 /// All conflicts, as far as the nodes answer.
@@ -16,7 +18,9 @@ pub fn find(cluster: &Cluster<Config>, addon: Addon<'_>) -> Vec<Problem> {
     let output = |place: usize| answers[place].known().filter(|output| output.is_ok());
     let text = |place| output(place).map(|it| it.text()).unwrap_or_default();
 
-    let mut found: Vec<Problem> = text(0).lines().filter_map(other_class).collect();
+    let (classes, is_strict) = (text(0), cluster.config.strict);
+    let others = classes.lines().filter_map(|it| other_class(it, is_strict));
+    let mut found = Vec::from_iter(others);
     for node in gateways(cluster) {
         // Without a list of pods, a running Traefik may be this one.
         let is_ours = |process: &str| {
@@ -37,11 +41,59 @@ pub fn find(cluster: &Cluster<Config>, addon: Addon<'_>) -> Vec<Problem> {
     found
 }
 
-fn other_class(line: &str) -> Option<Problem> {
+/// Before `strict` adds its class, no Ingress may rely on nginx for its protection. Later, the policy refuses such ones.
+/// Returns the step that checks this, because the API may not answer yet.
+pub fn check_protection(
+    cluster: &Cluster<Config>,
+    addon: Addon<'_>,
+    plan: &mut Plan,
+) -> Result<Option<Planned>, Vec<Problem>> {
+    let ask = |id| cluster.ask_one(addon.leader, addon.query(id));
+    let has_class = |all: &Output| {
+        all.text()
+            .lines()
+            .any(|it| it.split('|').next() == Some(NGINX))
+    };
+    if !cluster.config.strict || ask("classes").is_known_and(has_class) {
+        return Ok(None);
+    }
+    if let Some(Ok(objects)) = ask("ingresses").known().map(Objects::read) {
+        let help =
+            "delete the Ingress; or protect the page in its application, and remove the annotation";
+        let refuse = |message| {
+            problem("traefik.unprotected", message)
+                .at("/strict")
+                .help(help)
+        };
+        let found = Vec::from_iter(objects.unprotected().map(refuse));
+        if !found.is_empty() {
+            return Err(found);
+        }
+    }
+    let listed = addon.query("ingresses").on(addon.leader);
+    let expect = "no Ingress needs the protection of nginx";
+    let checked = plan.wait("protected", addon.leader, [listed], expect, 60);
+    Ok(Some(
+        checked.needs(milestone::KUBERNETES_JOINED, layout::all(cluster)),
+    ))
+}
+
+/// Evaluates `protected`.
+pub fn is_protected(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let objects = Objects::read(case.get(0)?)?;
+    objects.unprotected().next().map_or(met(), unmet)
+}
+
+fn other_class(line: &str, is_strict: bool) -> Option<Problem> {
     let (name, how) = match line.split('|').collect::<Vec<_>>()[..] {
         [_, _, "ingress"] => return None,
         [name @ "traefik", ..] => (name, "an ingress class"),
         [name, "true", _] => (name, "the default ingress class"),
+        [NGINX, ..] if is_strict => {
+            let message = "Kubernetes already has an ingress class `nginx`";
+            let help = "to keep it, remove `strict`; else run `kubectl delete ingressclass nginx`";
+            return Some(problem("traefik.class", message).at("/strict").help(help));
+        }
         _ => return None,
     };
     let message = format!("Kubernetes already has {how} `{name}`");

@@ -1,11 +1,13 @@
 //! Ingress plugin for Traefik: one pod on each gateway brings HTTP requests to applications.
 
 mod conflicts;
+mod ingresses;
 mod objects;
 
 use arcus_kubernetes::addon::{self, Addon};
 use arcus_kubernetes::{api, layout, pods};
 use arcus_sdk::prelude::*;
+use ingresses::Objects;
 
 const FOLDER: &str = "/var/lib/arcus-traefik";
 const OBJECTS: &str = "/var/lib/arcus-traefik/objects.yaml";
@@ -17,19 +19,22 @@ const PING_PORT: u16 = 9473;
 const READY_S: u32 = 600;
 
 /// Settings of the plugin in the cluster file. `manifest.toml` describes them.
-#[derive(Debug, serde::Deserialize)]
+#[derive(Debug, Default, serde::Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    image: String,
+    image: Option<String>,
     arguments: Vec<String>,
+    strict: bool,
 }
 
-impl Default for Config {
-    fn default() -> Self {
-        Self {
-            image: "traefik:v3.7.1".into(),
-            arguments: Vec::new(),
-        }
+impl Config {
+    /// Clusters without `strict` keep the older one, which their bundles have.
+    fn image(&self) -> &str {
+        let default = match self.strict {
+            true => "traefik:v3.7.13",
+            false => "traefik:v3.7.1",
+        };
+        self.image.as_deref().unwrap_or(default)
     }
 }
 
@@ -47,9 +52,11 @@ impl Plugin for Traefik {
         }
         let (leader, text) = (addon.leader, objects::text(cluster, &addon.offer.api));
         let folder = plan.directory("folder", leader, FOLDER, 0o700);
+        let checked = conflicts::check_protection(cluster, addon, plan)?;
         let applied = addon
             .apply(cluster, (OBJECTS, text), &[], &folder, plan)
-            .title("run Traefik on the gateways");
+            .title("run Traefik on the gateways")
+            .after(&checked);
         for node in gateways(cluster) {
             let requests = ["pods", "rollout"].map(|id| addon.query(id).on(leader));
             let requests = requests.into_iter().chain([probe::sockets().on(node)]);
@@ -63,6 +70,7 @@ impl Plugin for Traefik {
     fn goals() -> Goals<Config> {
         Goals::new()
             .on("apply", addon::is_applied)
+            .on("protected", conflicts::is_protected)
             .on("ready", is_ready)
     }
 
@@ -78,6 +86,7 @@ impl Plugin for Traefik {
         let mut batch = cluster.batch();
         let listed = batch.one(addon.leader, addon.query("pods"));
         let difference = batch.one(writer, addon.query("difference"));
+        let objects = batch.one(addon.leader, addon.query("ingresses"));
         let ports = batch.each(gateways(cluster), probe::sockets());
         let mut got = batch.send();
         let (listed, difference, ports) = (got.take(listed), got.take(difference), got.take(ports));
@@ -87,6 +96,18 @@ impl Plugin for Traefik {
                 Ok(()) => passed("as Arcus wrote them"),
                 Err(why) => failed(why),
             });
+        let (objects, is_strict) = (got.take(objects), cluster.config.strict);
+        let read = objects.known().map(Objects::read);
+        checks.of_cluster("ingresses").is(match &read {
+            Some(Ok(objects)) => objects.finding(is_strict),
+            Some(Err(why)) => warned(format!("not checked: {why}")),
+            None => unknown("the API does not list them"),
+        });
+        if !is_strict && read.is_some_and(|it| it.is_ok_and(|objects| objects.has_users())) {
+            checks.of_cluster("strict").is(warned(
+                "uploads end after 60 s, the prefix /api also matches /api-docs, and Traefik publishes pages that nginx would protect",
+            ));
+        }
         for node in gateways(cluster) {
             checks.on(node, "traefik").evaluate(ports.of(node), |all| {
                 match (listed.known().map(|it| runs_on(node, it)), listens(all)) {
@@ -119,13 +140,26 @@ impl Plugin for Traefik {
 
     fn downloads(cluster: &Cluster<Config>) -> Result<DownloadSet, Vec<Problem>> {
         Ok(DownloadSet {
-            images: vec![cluster.config.image.clone()],
+            images: vec![cluster.config.image().into()],
             ..DownloadSet::default()
         })
     }
 
     fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
         let mut found = Vec::from_iter(addon::offer(cluster, "Traefik").err());
+        let offer = cluster.offers.kubernetes.as_ref();
+        if let Some(offer) = offer.filter(|it| cluster.config.strict && addon::lacks_policies(it)) {
+            let message = format!(
+                "`strict` needs Kubernetes 1.30 or later, not {}",
+                offer.version
+            );
+            let help = "remove this line until you have upgraded";
+            found.push(
+                problem("traefik.kubernetes-version", message)
+                    .at("/strict")
+                    .help(help),
+            );
+        }
         let machines = cluster.requirements.machines.iter();
         let users = machines.filter(|it| it.role == GATEWAY && it.ports.contains(&PORTS[0]));
         if users.count() > 1 {

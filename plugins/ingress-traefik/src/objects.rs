@@ -1,5 +1,6 @@
 //! Traefik's objects in Kubernetes.
 
+use crate::ingresses::PROTECTIONS;
 use crate::{Config, PING_PORT, gateways};
 use arcus_kubernetes::layout;
 use arcus_sdk::prelude::*;
@@ -29,6 +30,13 @@ const ARGUMENTS: [&str; 16] = [
     "--global.sendAnonymousUsage=false",
 ];
 
+const STRICT_ARGUMENTS: [&str; 3] = [
+    // The time for a whole request. Without any limit, clients that send nothing would keep their connections.
+    "--entryPoints.web.transport.respondingTimeouts.readTimeout=1h",
+    "--entryPoints.websecure.transport.respondingTimeouts.readTimeout=1h",
+    "--providers.kubernetesIngress.strictPrefixMatching=true",
+];
+
 /// The file for `kubectl apply`.
 pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
     let mut arguments = ARGUMENTS.map(str::to_owned).to_vec();
@@ -39,6 +47,11 @@ pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
         let kind = if is_address { "ip" } else { "hostname" };
         let option = "--providers.kubernetesIngress.ingressEndpoint";
         arguments.push(format!("{option}.{kind}={}", gateway.address));
+    }
+    let mut objects = OBJECTS.to_owned();
+    if cluster.config.strict {
+        arguments.extend(STRICT_ARGUMENTS.map(str::to_owned));
+        objects += &include_str!("strict.yaml").replace("<protections>", &PROTECTIONS.join("|"));
     }
     // Kubernetes would replace `$(NAME)`.
     let own = cluster.config.arguments.iter();
@@ -54,12 +67,12 @@ pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
         _ => (authority, "443"),
     };
     // The operator's arguments come last, so nothing in them is replaced.
-    OBJECTS
+    objects
         .replace(
             "<gateways>",
             &list(gateways(cluster).into_iter().map(term).collect()),
         )
-        .replace("<image>", &quoted(&cluster.config.image))
+        .replace("<image>", &quoted(cluster.config.image()))
         .replace("<api-host>", &quoted(host))
         .replace("<api-port>", &quoted(port))
         .replace(

@@ -4,6 +4,7 @@ use arcus_ingress_traefik::Traefik;
 use arcus_kubernetes::fake::{FEW, finds, machines, running};
 use arcus_sdk::contract::inputs::Machine;
 use arcus_sdk::fake::{Fixture, Lab, World};
+use serde_json::{Value, json};
 
 const APPLIED: &str = "objects /var/lib/arcus-traefik/objects.yaml";
 
@@ -30,6 +31,7 @@ fn world() -> World {
             None => format!("arcus-ingress\ttraefik-1\t{node}\tRunning\tTrue\t\t\t\n"),
         };
         let text = match () {
+            () if has("json") => format!(r#"{{"items":[{}]}}"#, kept("items")),
             () if has("ingressclasses") => kept("classes"),
             () if has("--all-namespaces") => kept("host-ports"),
             () if has("daemonset") => "1 2|1 2".into(),
@@ -156,7 +158,156 @@ fn a_wait_begins_after_its_node_has_joined() {
 fn every_edit_is_applied_or_refused() {
     let edits = [
         ("/image", r#""traefik:v3.7.2""#),
+        ("/strict", "true"),
         ("/arguments", r#"["--accessLog=true"]"#),
     ];
     arcus_sdk::fake::every_edit_is_applied_or_refused::<Traefik>(bare, &edits, &[]);
+}
+
+const STRICT: &str = r#"{"strict": true}"#;
+const ALLOWED: &str = "nginx.ingress.kubernetes.io/whitelist-source-range";
+
+fn path(text: &str, kind: &str, service: &str, port: Value) -> Value {
+    json!({ "path": text, "pathType": kind, "backend": { "service": { "name": service, "port": port } } })
+}
+
+fn web(text: &str, kind: &str) -> Value {
+    path(text, kind, "web", json!({ "number": 80 }))
+}
+
+/// Puts the Ingress `shop/one` into the API, with two Services and two classes.
+fn add(world: &mut World, class: Option<&str>, annotations: Value, paths: &[Value]) {
+    let metadata = |name| json!({ "namespace": "shop", "name": name, "annotations": annotations });
+    let service = |name| json!({ "kind": "Service", "metadata": metadata(name), "spec": { "ports": [{ "name": "http", "port": 80 }] } });
+    let of = |name, controller| json!({ "kind": "IngressClass", "metadata": { "name": name }, "spec": { "controller": controller } });
+    let spec = json!({ "ingressClassName": class, "rules": [{ "host": "a", "http": { "paths": paths } }] });
+    let items = [
+        json!({ "kind": "Ingress", "metadata": metadata("one"), "spec": spec }),
+        service("web"),
+        service("other"),
+        of("traefik", "traefik.io/ingress-controller"),
+        of("haproxy", "haproxy.org/ingress-controller"),
+    ];
+    let items = items.map(|item| item.to_string()).join(",");
+    world.memory.insert("items".into(), items);
+}
+
+#[test]
+fn verify_says_why_an_ingress_cannot_work() {
+    let mut lab = Lab::<Traefik>::new(with(STRICT, world()));
+    lab.apply();
+    let says = |class, annotations, paths: &[Value]| {
+        add(&mut lab.world(), class, annotations, paths);
+        let checks = lab.verify().unwrap().checks;
+        let check = checks.iter().find(|it| it.id == "ingresses").unwrap();
+        check.detail.trim_start_matches("shop/one: ").to_owned()
+    };
+    let (none, root) = (|| json!({}), [web("/", "Prefix")]);
+    assert_eq!(says(None, none(), &root), "Traefik serves 1");
+    assert_eq!(
+        says(Some("haproxy"), json!({ ALLOWED: "" }), &root),
+        "Traefik serves 0"
+    );
+    assert_eq!(
+        says(Some("alb"), none(), &root),
+        "there is no ingress class `alb`"
+    );
+    for (key, value, why) in [
+        (ALLOWED, "10.0.0.0/8", "so the page is public"),
+        (
+            "nginx.ingress.kubernetes.io/rewrite-target",
+            "/",
+            "/rewrite-target",
+        ),
+        (
+            "traefik.ingress.kubernetes.io/router.middlewares",
+            "a-b@kubernetescrd",
+            "no Middleware objects",
+        ),
+        (
+            "kubernetes.io/ingress.class",
+            "nginx",
+            "no ingress class `nginx`",
+        ),
+    ] {
+        let said = says(None, json!({ key: value }), &root);
+        assert!(said.ends_with(why), "{said}");
+    }
+    for (service, port, why) in [
+        ("web", json!({ "name": "http" }), "Traefik serves 1"),
+        (
+            "gone",
+            json!({ "name": "http" }),
+            "there is no Service `gone`",
+        ),
+        (
+            "web",
+            json!({ "number": 81 }),
+            "the Service `web` has no port 81",
+        ),
+    ] {
+        assert_eq!(
+            says(None, none(), &[path("/", "Prefix", service, port)]),
+            why
+        );
+    }
+    for (prefix, exact, is_hidden) in [
+        ("/", "/api", true),
+        ("/", "/a-long-path", false),
+        ("/api", "/api/v1/login", true),
+        ("/api", "/api-docs", false),
+    ] {
+        let other = path(prefix, "Prefix", "other", json!({ "number": 80 }));
+        let said = says(None, none(), &[other, web(exact, "Exact")]);
+        assert_eq!(said.starts_with("the prefix"), is_hidden, "{exact}: {said}");
+    }
+}
+
+#[test]
+fn without_strict_the_objects_stay_and_verify_warns() {
+    let mut lab = Lab::<Traefik>::new(bare());
+    lab.apply();
+    let objects = lab.world().memory[APPLIED].clone();
+    assert!(objects.contains("\"traefik:v3.7.1\"") && !objects.contains("nginx"));
+    finds(&lab, ("strict", None), "uploads end after 60 s", |world| {
+        add(world, None, json!({}), &[web("/", "Prefix")]);
+    });
+}
+
+#[test]
+fn strict_publishes_no_protected_page_and_takes_no_class_of_others() {
+    let mut protected = world();
+    add(&mut protected, Some("nginx"), json!({ ALLOWED: "" }), &[]);
+    Lab::<Traefik>::new(with("{}", protected.clone())).apply();
+    let problem = Lab::<Traefik>::new(with(STRICT, protected))
+        .refusal()
+        .remove(0);
+    assert_eq!(problem.code, "traefik.unprotected");
+    assert!(problem.message.contains("shop/one"), "{}", problem.message);
+
+    let mut taken = world();
+    taken.memory.insert("classes".into(), "nginx||\n".into());
+    Lab::<Traefik>::new(with("{}", taken.clone())).apply();
+    let refused = Lab::<Traefik>::new(with(STRICT, taken)).refusal();
+    assert_eq!(refused[0].code, "traefik.class");
+}
+
+#[test]
+fn strict_adds_no_class_while_the_ingresses_are_unknown() {
+    let mut world = world();
+    world.memory.insert("items".into(), "damaged".into());
+    let mut lab = Lab::<Traefik>::new(with(STRICT, world));
+    assert_eq!(lab.failure().0, "protected:k1");
+    assert!(!lab.world().memory.contains_key(APPLIED));
+}
+
+#[test]
+fn strict_needs_admission_policies() {
+    let old = with(STRICT, world())
+        .given(|given| given.offers.kubernetes.as_mut().unwrap().version = "1.29.4".into());
+    let refused = Lab::<Traefik>::new(old)
+        .requirements()
+        .unwrap_err()
+        .to_string();
+    assert!(refused.contains("traefik.kubernetes-version"), "{refused}");
 }

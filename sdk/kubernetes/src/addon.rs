@@ -26,6 +26,12 @@ pub fn offer<'a, C>(cluster: &'a Cluster<C>, what: &str) -> Result<&'a Kubernete
     })
 }
 
+/// Whether this Kubernetes is older than 1.30, and so has no `ValidatingAdmissionPolicy`.
+pub fn lacks_policies(offer: &KubernetesOffer) -> bool {
+    let minor = offer.version.split('.').nth(1);
+    minor.is_some_and(|it| it.parse::<u32>().is_ok_and(|minor| minor < 30))
+}
+
 impl<'a> Addon<'a> {
     /// Chooses the first node by name on which `kubectl` works. Before the installation: the first one.
     pub fn find<C>(cluster: &'a Cluster<C>, without: Option<&Node>) -> Result<Self, Problem> {

@@ -62,6 +62,19 @@ pub fn succeeded(answer: &Output, proved: impl Into<String>) -> Finding {
     }
 }
 
+/// Lists objects that cannot work. It only warns, because they belong to the users of the cluster.
+pub fn of_applications(mut troubles: Vec<String>, otherwise: impl Into<String>) -> Finding {
+    const MAX_NAMED: usize = 20;
+    if troubles.len() > MAX_NAMED {
+        let more = troubles.split_off(MAX_NAMED).len();
+        troubles.push(format!("and {more} more"));
+    }
+    match troubles.is_empty() {
+        true => passed(otherwise),
+        false => warned(troubles.join("; ")),
+    }
+}
+
 /// Whether the unit runs with its current files, and starts at boot.
 pub fn runs(unit: &str, service: Option<&ServiceFact>) -> Finding {
     match service {

@@ -46,6 +46,8 @@ fn kubectl(world: &mut World, run: &Invocation) -> Option<String> {
             }
         }
         () if has("replaced") => world.memory.remove("lost").map(|_| String::new())?,
+        () if has("services,pvc") => kept("pending"),
+        () if has("events") => kept("events"),
         () if has("pv") => kept("volumes"),
         () if has("ls") => kept("folders"),
         () if has("services") => kept("node-ports"),

@@ -113,6 +113,22 @@ fn verify_finds_each_part_that_does_not_work() {
 }
 
 #[test]
+fn verify_gives_the_newest_reason_of_each_service_and_claim_that_waits() {
+    let pending = "LoadBalancer 1 a/web\nLoadBalancer10.0.0.1 2 a/served\nClusterIP 3 a/inner\n\
+        Pending 4 a/disk\nPending 5 a/unused\nBound 6 a/bound\n";
+    let events = "1|NoAddress|T2|port 80 is used\n1|NoAddress|T1|port 22 is used\n2|NoAddress|T1|old\n\
+        4|ProvisioningFailed|T1|no class\n5|WaitForFirstConsumer|T1|waiting\n6|FailedBinding|T1|old\n";
+    let lab = installed(3);
+    for (key, text) in [("pending", pending), ("events", events)] {
+        lab.world().memory.insert(key.into(), text.into());
+    }
+    let checks = lab.verify().unwrap().checks;
+    let check = checks.iter().find(|it| it.id == "pending").unwrap();
+    let says = "Service a/web: port 80 is used; PersistentVolumeClaim a/disk: no class";
+    assert_eq!(check.detail, says);
+}
+
+#[test]
 fn a_node_that_leaves_keeps_no_token() {
     let mut lab = installed(4);
     lab.removing("k3");
