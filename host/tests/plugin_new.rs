@@ -45,12 +45,23 @@ fn new_crate_uses_no_path_outside_its_folder() {
         .unwrap();
     assert!(tree.status.success(), "{tree:?}");
     let tree = String::from_utf8(tree.stdout).unwrap();
-    for name in ["arcus-sdk ", "arcus-contract ", "arcus-plan "] {
+    for name in [
+        "arcus-sdk ",
+        "arcus-contract ",
+        "arcus-plan ",
+        "arcus-kubernetes ",
+        "arcus-network ",
+    ] {
         let line = tree.lines().find(|line| line.starts_with(name));
         let inside = format!("({}/arcus-sdk/", moved.display());
         assert!(line.is_some_and(|line| line.contains(&inside)), "{tree}");
     }
-    for path in ["wit/worlds.wit", "sdk/src/fake/lab.rs"] {
+    for path in [
+        "wit/worlds.wit",
+        "sdk/src/fake/lab.rs",
+        "sdk/kubernetes/src/test_app.yaml",
+        "sdk/network/src/daemon_set/reset.sh",
+    ] {
         assert_eq!(
             fs::read(moved.join("arcus-sdk").join(path)).unwrap(),
             fs::read(repository().join(path)).unwrap()

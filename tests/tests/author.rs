@@ -255,6 +255,8 @@ fn templates_of_all_concerns_build_reproducibly() {
         ("network", "network-first", "network-first"),
         ("gateway", "first", "gateway-first"),
         ("kubernetes", "first", "kubernetes-first"),
+        ("ingress", "first", "ingress-first"),
+        ("backup", "first", "backup-first"),
         ("platform", "first", "platform-first"),
         ("preflight", "site", "preflight"),
     ] {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use arcus_contract::inputs::{PodNodes, SharedDirectory};
+use arcus_contract::inputs::{KubernetesOffer, PodNodes, SharedDirectory};
 use arcus_plan::manifest::{Concern, Manifest};
 use arcus_sdk::fake::{Fixture, Package, World};
 use serde::Deserialize;
@@ -27,6 +27,8 @@ pub struct Description {
     pub start: Vec<Start>,
     /// Milestones that other plugins provide, on every node.
     pub provided: Vec<String>,
+    /// Nodes with `kubectl`. If there are any, the cluster has Kubernetes.
+    pub kubernetes: Vec<String>,
 }
 
 #[derive(Debug, Clone, Deserialize)]
@@ -149,6 +151,14 @@ impl Description {
         let mut fixture = Fixture::of(manifest.clone(), config, world);
         fixture = fixture.given(|given| {
             given.lock_nodes = nodes.iter().take(3).cloned().collect();
+            given.offers.kubernetes = (!self.kubernetes.is_empty()).then(|| KubernetesOffer {
+                version: "1.34.3".into(),
+                api: "https://10.99.0.100:6443".into(),
+                pods: "10.244.0.0/16".into(),
+                services: "10.96.0.0/16".into(),
+                kubeconfig: "/etc/kubernetes/admin.conf".into(),
+                nodes: self.kubernetes.clone(),
+            });
             given.requirements.pods = Some(PodNodes {
                 nodes: nodes.clone(),
                 cni_directory: "/etc/cni/net.d".into(),

@@ -735,6 +735,10 @@ pub enum NewConcern {
     Gateway,
     /// The Kubernetes cluster that a platform is installed on
     Kubernetes,
+    /// A controller that brings HTTP requests to applications
+    Ingress,
+    /// Saves and restores a cluster
+    Backup,
     /// Software that runs the applications
     Platform,
     /// Checks of the machines before an installation

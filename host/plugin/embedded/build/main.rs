@@ -30,7 +30,7 @@ const PLUGIN_SOURCES: [&str; 8] = [
 ];
 
 /// What a plugin's crate needs of this repository, besides `wit/*.wit`.
-const SDK_SOURCES: [&str; 10] = [
+const SDK_SOURCES: [&str; 14] = [
     "Cargo.lock",
     "Cargo.toml",
     "LICENSE",
@@ -38,6 +38,10 @@ const SDK_SOURCES: [&str; 10] = [
     "sdk/src",
     "sdk/contract/Cargo.toml",
     "sdk/contract/src",
+    "sdk/kubernetes/Cargo.toml",
+    "sdk/kubernetes/src",
+    "sdk/network/Cargo.toml",
+    "sdk/network/src",
     "sdk/plan/Cargo.toml",
     "sdk/plan/src",
     // A test module of `sdk/plan`. `cargo fmt --all` fails without it.
@@ -160,7 +164,7 @@ fn sdk_list(root: &Path) -> String {
     let mut files = with_extension(&root.join("wit"), "wit");
     for path in SDK_SOURCES.map(|path| root.join(path)) {
         watch(&path);
-        files.extend(rust_files(path));
+        files.extend(source_files(path));
     }
     let mut source = String::from("&[\n");
     for path in files {
@@ -170,14 +174,16 @@ fn sdk_list(root: &Path) -> String {
     source + "]\n"
 }
 
-/// The Rust files in a folder and below it. For a file: that file.
-fn rust_files(path: PathBuf) -> Vec<PathBuf> {
+/// The Rust files in a folder and below it, and the files that they include. For a file: that file.
+fn source_files(path: PathBuf) -> Vec<PathBuf> {
     if !path.is_dir() {
         return vec![path];
     }
-    let mut files = with_extension(&path, "rs");
+    let mut files = ["rs", "sh", "yaml"]
+        .map(|it| with_extension(&path, it))
+        .concat();
     for folder in entries(&path).into_iter().filter(|path| path.is_dir()) {
-        files.extend(rust_files(folder));
+        files.extend(source_files(folder));
     }
     files
 }

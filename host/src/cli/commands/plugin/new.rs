@@ -75,6 +75,8 @@ pub fn run(context: &Context, args: &PluginNew) -> Result<(), Fault> {
         NewConcern::Network => (Concern::Network, template!("network")),
         NewConcern::Gateway => (Concern::Gateway, template!("gateway")),
         NewConcern::Kubernetes => (Concern::Kubernetes, template!("kubernetes")),
+        NewConcern::Ingress => (Concern::Ingress, template!("ingress")),
+        NewConcern::Backup => (Concern::Backup, template!("backup")),
         NewConcern::Platform => (Concern::Platform, template!("platform")),
         NewConcern::Preflight => (Concern::Preflight, template!("preflight")),
     };
@@ -213,19 +215,21 @@ impl Names {
 
     /// Replaces the `@…@` marks of a template.
     fn fill(&self, text: &str, sdk: &Sdk, usage: &str) -> String {
-        let source = match sdk {
-            Sdk::Copy => format!("path = \"{}/sdk\"", sdk::FOLDER),
-            Sdk::Path(path) => format!("path = {:?}", path.display().to_string()),
+        let source = |below: &str| match sdk {
+            Sdk::Copy => format!("path = \"{}/sdk{below}\"", sdk::FOLDER),
+            Sdk::Path(path) => format!("path = {:?}", format!("{}{below}", path.display())),
             Sdk::Git(url) => format!("git = {url:?}"),
         };
         let lib = self.krate.replace('-', "_");
-        let words: [(&str, &str); 7] = [
+        let words: [(&str, &str); 9] = [
             ("@name@", &self.name),
             ("@crate@", &self.krate),
             ("@lib@", &lib),
             ("@own@", &self.own),
             ("@concern@", self.concern),
-            ("@sdk@", &source),
+            ("@sdk@", &source("")),
+            ("@sdk-kubernetes@", &source("/kubernetes")),
+            ("@sdk-network@", &source("/network")),
             ("@use@", usage),
         ];
         words.iter().fold(text.to_owned(), |text, (mark, word)| {
@@ -245,6 +249,8 @@ mod tests {
             (Concern::Network, template!("network")),
             (Concern::Gateway, template!("gateway")),
             (Concern::Kubernetes, template!("kubernetes")),
+            (Concern::Ingress, template!("ingress")),
+            (Concern::Backup, template!("backup")),
             (Concern::Platform, template!("platform")),
             (Concern::Preflight, template!("preflight")),
         ];

@@ -23,7 +23,10 @@ fn workspace(text: &str) -> String {
     let mut manifest = parse(text);
     manifest.retain(|key, _| key == "workspace");
     if let Some(Value::Table(workspace)) = manifest.get_mut("workspace") {
-        workspace.insert("members".into(), vec!["sdk"].into());
+        workspace.insert(
+            "members".into(),
+            vec!["sdk", "sdk/kubernetes", "sdk/network"].into(),
+        );
         workspace.remove("default-members");
         if let Some(Value::Table(dependencies)) = workspace.get_mut("dependencies") {
             dependencies.retain(|_, dependency| {
