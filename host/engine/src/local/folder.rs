@@ -75,10 +75,12 @@ mod tests {
 
     #[test]
     fn git_ignores_the_folder_also_if_an_earlier_release_has_created_it() {
-        let temporary = tempfile::tempdir().unwrap();
-        let folder = Dir::open_ambient_dir(temporary.path(), cap_std::ambient_authority()).unwrap();
+        let path = std::env::temp_dir().join(format!("arcus-{}", uuid::Uuid::new_v4().simple()));
+        std::fs::create_dir(&path).unwrap();
+        let folder = Dir::open_ambient_dir(&path, cap_std::ambient_authority()).unwrap();
         state_folder(&folder).unwrap();
         let state = open_state(&folder).unwrap();
         assert_eq!(state.read_to_string(".gitignore").unwrap(), "*\n");
+        std::fs::remove_dir_all(path).unwrap();
     }
 }
