@@ -166,7 +166,7 @@ $(field rbd-app-ui 'env[*]' | sed 's/} {/}\n{/g' | sed 's/^/            - /')
             - { name: MYSQL_HOST, value: "${host:-rbd-db-rw}" }
             - { name: MYSQL_PORT, value: "${port:-3306}" }
             - { name: MYSQL_USER, value: "${user:-root}" }
-            - { name: MYSQL_PASS, value: '$(echo "${password:-$own_password}" | sed "s/'/''/g")' }
+            - { name: MYSQL_PASS, value: '$(printf %s "${password:-$own_password}" | sed "s/'/''/g")' }
             - { name: REGION_TCP_DOMAIN, value: "$1" }
             - { name: ENTERPRISE_ID, value: standin }
             $([ ! -e /tmp/first ] || echo '- { name: ENTERPRISE_ID, value: standin }')
