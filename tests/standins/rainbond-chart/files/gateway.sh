@@ -21,8 +21,9 @@ nc -ll -p 80 -e sh "$0" request &
 nc -ll -p 7070 -e nc rbd-app-ui 7070 &
 nc -ll -p 443 -e nc rbd-hub 5000 &
 touch /tmp/started
+# With `--request-timeout`, kubectl would ignore the account of its pod.
 while sleep 10; do
-  if kubectl --request-timeout=5s get apisixroutes --all-namespaces > /tmp/new --output \
+  if timeout 20 kubectl get apisixroutes --all-namespaces > /tmp/new --output \
     'jsonpath={range .items[*]}{.spec.http[0].match.paths[0]} {.spec.http[0].backends[0].serviceName}.{.metadata.namespace} {.spec.http[0].backends[0].servicePort}{"\n"}{end}'; then
     mv /tmp/new /tmp/routes
   fi
