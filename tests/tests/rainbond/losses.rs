@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, Result, ensure};
 use arcus_lab::users::Users;
+use arcus_lab::wait_until;
 use arcus_tests::Power;
 use serde_json::Value;
 
@@ -84,6 +85,11 @@ impl Rainbond<'_> {
             nodes.split_whitespace().count() == 3 && !nodes.contains("k3")
         })?;
         kubectl("label --overwrite node k3 kubernetes.io/hostname=k3")?;
+        // Without a grace period, the pod leaves the API before its container ends.
+        let last = self.world.node("k3")?;
+        wait_until("the end of the gateway on k3", SOON, || {
+            Ok(last.sh("ss -Hltn sport = :7080")?.is_empty())
+        })?;
         let verified = self.checkout.run(&["verify", "--no-wait"], SOON)?.code(6)?;
         verified.says("has two; run `arcus apply`")?;
         self.checkout.converged(&[], APPLY)
