@@ -10,7 +10,7 @@ use kube::api::{Patch, PatchParams};
 use kube::{Api, ResourceExt as _};
 use serde_json::json;
 
-use super::Controller;
+use super::{Controller, local};
 use crate::client::done;
 
 /// Who uses each port, such as `22/TCP`.
@@ -115,13 +115,16 @@ async fn update(
     own: &Controller,
     service: &Service,
     address: &str,
-    refusal: Option<String>,
+    mut refusal: Option<String>,
 ) -> Result<()> {
-    let spec = service.spec.as_ref();
-    if spec.is_some_and(|spec| spec.external_traffic_policy.as_deref() == Some("Local")) {
-        let message =
-            "with `externalTrafficPolicy: Local`, every gateway needs a pod of this Service";
-        own.events.complain(service, "LocalTraffic", message);
+    if refusal.is_none()
+        && let Some(why) = local::fault(own, service).await?
+    {
+        // Without its address, it would also stop on the gateways that have pods.
+        match ingress(service).is_empty() {
+            true => refusal = Some(why),
+            false => own.events.complain(service, "LocalTraffic", &why),
+        }
     }
     if let Some(why) = &refusal {
         own.events.complain(service, "NoAddress", why);

@@ -9,6 +9,7 @@ mod election;
 mod events;
 mod failover;
 mod gauges;
+mod local;
 mod nodes;
 mod phases;
 mod pods;
@@ -44,6 +45,7 @@ pub struct Controller {
     election: Election,
     detector: Detector,
     events: Events,
+    local: local::LocalPods,
 }
 
 /// The time for objects in the API. The simulation has its own.
@@ -73,6 +75,7 @@ impl Controller {
             election: Election::default(),
             detector: Detector::default(),
             events: Events::new(&client),
+            local: local::LocalPods::default(),
             client,
         }
     }
