@@ -38,6 +38,8 @@ kubernetes:
   use: kubeadm
   kubeadm:
     version: 1.34.3
+    # An audit log, and the other settings that the CIS benchmark asks for.
+    hardening: cis
     # Pods on all nodes can write to this volume.
     volumes:
       uploads: 10Gi

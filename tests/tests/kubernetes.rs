@@ -2,6 +2,7 @@
 //! Ordinary applications run there, survive the loss of a machine, and get their files back from a backup.
 
 mod applications;
+pub mod hardening;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -77,6 +78,12 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
     );
     scenes.play("the operator uses `kubectl` with a kubeconfig file", || {
         cluster.gives_access()
+    });
+    scenes.play("the cluster passes the checks of CIS", || {
+        hardening::holds(&world)
+    });
+    scenes.play("a node gets a certificate only for its own names", || {
+        hardening::approves_only_own_names(&world, &cluster.checkout)
     });
     let users = Users::on(&world, "k2").expect("a node");
     scenes.play("an ordinary application runs unchanged", || {

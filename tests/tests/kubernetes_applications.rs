@@ -1,6 +1,8 @@
-//! A running cluster gets the agent and an ingress. Then its volumes move to a third party's storage, which has no fence.
+//! A running cluster gets the agent, an ingress and hardening.
+//! Then its volumes move to a third party's storage, which has no fence.
 
 mod ingress;
+mod local_traffic;
 
 use std::time::Duration;
 
@@ -8,6 +10,8 @@ use anyhow::{Result, ensure};
 use arcus_lab::users::{Users, without_agent};
 use arcus_lab::{World, nodes_of};
 use arcus_tests::{Checkout, bare, outside, root, stage};
+
+use crate::kubernetes::hardening;
 
 const LIMIT: Duration = Duration::from_secs(900);
 const GLUSTERFS: &str = "  glusterfs:\n    volume: data\n    brick: /data/brick\n    \
@@ -22,10 +26,15 @@ fn an_application_keeps_its_volume_through_an_upgrade_a_migration_and_a_loss() -
         std::fs::read_to_string(&file)?.replace("    volumes:\n      uploads: 10Gi\n", "");
     let moosefs = outside("storage-moosefs")?;
     let world = bare(&nodes_of(&file)?, |options| options)?;
-    let checkout = Checkout::from_text(&world, &without_agent(&example))?;
+    let plain = without_agent(&example).replace("    hardening: cis\n", "");
+    let checkout = Checkout::from_text(&world, &plain)?;
     let users = Users::on(&world, "k2")?;
     stage("build a cluster without the agent", || {
-        checkout.converged(&[], LIMIT)
+        checkout.converged(&[], LIMIT)?;
+        let failed = hardening::failures(&world, "k1")?;
+        ensure!(failed.len() == 12, "{failed:?}");
+        let verified = checkout.run(&["-o", "json", "verify", "--read-only"], LIMIT)?;
+        verified.code(0)?.says(&failed.join(", ")).map(drop)
     })?;
     stage("add the lines: no application restarts", || {
         users.apply(include_str!("../cases/failover.yaml"))?;
@@ -34,10 +43,14 @@ fn an_application_keeps_its_volume_through_an_upgrade_a_migration_and_a_loss() -
         checkout.write(&example)?;
         checkout.converged(&[], LIMIT)?;
         ensure!(users.until(pods, |_| true)? == before, "a pod has changed");
+        hardening::holds(&world)?;
         users
             .node
             .kubectl("delete deployment,statefulset --all")
             .map(drop)
+    })?;
+    stage("a Service for local traffic waits for its pods", || {
+        local_traffic::waits_for_its_pods(&users, &checkout)
     })?;
     stage("an ordinary application stores a file", || {
         // The master of MooseFS will be on k1, so another node must fail.

@@ -74,6 +74,8 @@ kubernetes:
   kubeadm:
     # The first apply takes the newest patch release, which then stays. To upgrade, write a newer version.
     version: "1.36"
+    # An audit log, and the other settings that the CIS benchmark asks for.
+    hardening: cis
     # To download packages and images from mirrors in China:
     # region: china
 

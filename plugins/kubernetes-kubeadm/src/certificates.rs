@@ -3,7 +3,7 @@
 use crate::config::Config;
 use crate::join::Prepared;
 use crate::state::State;
-use crate::{layout, membership, paths};
+use crate::{layout, membership, paths, serving};
 use arcus_kubernetes::checks::RENEW_DAYS;
 use arcus_sdk::prelude::*;
 use arcus_sdk::{FileSpec, timer::Hourly};
@@ -21,11 +21,20 @@ fn program() -> FileSpec {
 fn timer(cluster: &Cluster<Config>) -> Hourly<'_> {
     let nodes = layout::control_planes(cluster);
     let addresses = Vec::from_iter(nodes.iter().map(|node| node.address.as_str()));
+    // With `-`, its failure does not stop the next command.
+    let approve = match cluster.config.has_serving_certificates() {
+        true => format!("-/bin/sh {}\nExecStart=", paths::APPROVE),
+        false => String::new(),
+    };
     Hourly {
         name: "arcus-certificates",
         description: "Renew the certificates of Kubernetes before they expire",
         // SELinux and `noexec` let systemd start no program in /var/lib.
-        command: format!("/bin/sh {} when-due {}", paths::RENEW, addresses.join(" ")),
+        command: format!(
+            "{approve}/bin/sh {} when-due {}",
+            paths::RENEW,
+            addresses.join(" ")
+        ),
         nodes,
     }
 }
@@ -63,7 +72,8 @@ pub fn verify_timers(cluster: &Cluster<Config>, checks: &mut Checks) {
             _ => passed("no failure"),
         });
     }
-    timer(cluster).verify(cluster, "renewal", &[program()], checks);
+    let programs = Vec::from_iter([program()].into_iter().chain(serving::program(cluster)));
+    timer(cluster).verify(cluster, "renewal", &programs, checks);
 }
 
 /// Adds steps for control planes whose certificates expire soon, one after the other.

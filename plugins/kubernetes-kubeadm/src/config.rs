@@ -1,6 +1,7 @@
 //! Settings of the plugin in the cluster file.
 
 use crate::version::Version;
+use crate::{hardening, paths, serving};
 use arcus_kubernetes::objects::Volumes;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -59,6 +60,7 @@ pub struct Config {
     pub skip_phases: Vec<String>,
     #[serde(default)]
     pub ignore_preflight_errors: Vec<String>,
+    hardening: Option<Hardening>,
     /// Arguments of the API server.
     #[serde(default)]
     pub api_server: BTreeMap<String, String>,
@@ -77,7 +79,41 @@ pub enum Region {
     China,
 }
 
+/// The benchmark whose checks the cluster passes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Hardening {
+    Cis,
+}
+
 impl Config {
+    pub(crate) fn is_hardened(&self) -> bool {
+        self.hardening == Some(Hardening::Cis)
+    }
+
+    /// Whether Arcus gives the kubelets serving certificates. The operator's own field wins.
+    pub(crate) fn has_serving_certificates(&self) -> bool {
+        self.is_hardened() && self.kubelet.get(serving::FIELD) != Some(&false.into())
+    }
+
+    /// `kubelet`, with the fields that other settings need.
+    pub(crate) fn kubelet_fields(&self) -> Map<String, Value> {
+        let mut fields = self.kubelet.clone();
+        if self.has_serving_certificates() {
+            fields.insert(serving::FIELD.into(), true.into());
+        }
+        fields
+    }
+
+    /// `api-server`, with the arguments that other settings need. Those of the operator win.
+    pub(crate) fn api_arguments(&self) -> BTreeMap<String, String> {
+        let hardened = (hardening::API_SERVER.into_iter()).filter(|_| self.is_hardened());
+        let authority =
+            (self.has_serving_certificates()).then_some((serving::AUTHORITY, paths::CA));
+        let own = (hardened.chain(authority)).map(|(name, value)| (name.into(), value.into()));
+        own.chain(self.api_server.clone()).collect()
+    }
+
     /// Whether a new cluster gets the key of Arcus for its Secrets. The operator's own configuration wins.
     pub(crate) fn wants_key(&self) -> bool {
         !self.api_server.contains_key(ENCRYPTION)

@@ -5,7 +5,7 @@ use crate::config::Config;
 use crate::machine::{self, KUBELET_UNIT};
 use crate::state::{Standing, State};
 use crate::version::Version;
-use crate::{encryption, etcd, job, kubeadm, layout, membership, paths};
+use crate::{encryption, etcd, job, kubeadm, layout, membership, paths, serving};
 use arcus_kubernetes::api::{self, Listed};
 use arcus_kubernetes::objects;
 use arcus_sdk::prelude::*;
@@ -54,7 +54,8 @@ pub fn plan(
         let mut before = prepared[&node.name].clone();
         before.extend(gate.iter().cloned());
         let before = leave(state, node, standing, &before, plan);
-        join(cluster, version, state, node, &before, plan)
+        let joined = join(cluster, version, state, node, &before, plan);
+        serving::after(cluster, state, node, joined, prepared, plan)
     };
     let (invited, mut joined) = (gate.clone(), BTreeMap::new());
     for (node, standing) in planes {

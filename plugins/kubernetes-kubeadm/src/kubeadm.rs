@@ -5,7 +5,7 @@ use crate::installed::Installed;
 use crate::layout::{self, Endpoint, PORT};
 use crate::signs::Signs;
 use crate::version::Version;
-use crate::{failover, paths, yaml};
+use crate::{failover, hardening, paths, yaml};
 use arcus_sdk::prelude::*;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -51,7 +51,7 @@ pub fn init(
             "kubelet.config.k8s.io/v1beta1",
             "KubeletConfiguration",
             json!({ "cgroupDriver": config.cgroup_driver.word() }),
-            &config.kubelet,
+            &config.kubelet_fields(),
         ),
     ];
     if !config.kube_proxy.is_empty() {
@@ -215,15 +215,17 @@ fn cluster_configuration(
         .then(|| (ENCRYPTION.into(), paths::KEY.into()));
     server.insert(
         "extraArgs".into(),
-        arguments(version, key.into_iter().chain(config.api_server.clone())),
+        arguments(version, key.into_iter().chain(config.api_arguments())),
     );
+    if config.is_hardened() {
+        server.insert("extraVolumes".into(), json!(hardening::volumes()));
+    }
     value["apiServer"] = Value::Object(server);
-    for component in failover::COMPONENTS
-        .iter()
-        .filter(|_| cluster.fast_failover)
-    {
-        let election = failover::ELECTION.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        value[component] = json!({ "extraArgs": arguments(version, election) });
+    let election = (failover::ELECTION.into_iter()).filter(|_| cluster.fast_failover);
+    let own = election.chain(config.is_hardened().then_some(hardening::PROFILING));
+    let own = Vec::from_iter(own.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    for component in failover::COMPONENTS.iter().filter(|_| !own.is_empty()) {
+        value[component] = json!({ "extraArgs": arguments(version, own.clone()) });
     }
     let is_official = config.image_repository() == "registry.k8s.io";
     if let Some(repository) = version.coredns().filter(|_| is_official) {

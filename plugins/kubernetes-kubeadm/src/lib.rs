@@ -10,6 +10,7 @@ mod drills;
 mod encryption;
 mod etcd;
 mod failover;
+mod hardening;
 mod init;
 mod installed;
 mod join;
@@ -33,6 +34,7 @@ mod repository;
 mod requirements;
 mod resolve;
 mod restore;
+mod serving;
 mod settings;
 mod shutdown;
 mod signing_key;
@@ -73,6 +75,7 @@ impl Plugin for Kubeadm {
         );
         refused.extend(certificates::expired(&state));
         refused.extend(adopt::problems(cluster, version, &state));
+        refused.extend(serving::problems(cluster, &state));
         if !refused.is_empty() {
             refused
                 .into_iter()
@@ -105,20 +108,30 @@ impl Plugin for Kubeadm {
             .collect();
         encryption::plan(&state, &mut prepared, plan);
         backup::plan(cluster, &mut prepared, plan);
+        hardening::prepare(cluster, &mut prepared, plan);
+        serving::prepare(cluster, &mut prepared, plan);
         let restored = parts::plan(cluster, &state, &prepared, plan);
         let mut address = change_endpoint::plan(cluster, &state, &prepared, plan);
+        // A snapshot of etcd needs `kubectl exec`.
+        let approved = serving::plan(cluster, &state, &prepared, plan);
+        address.done.extend(approved);
         let changed = settings::plan(cluster, &state, &mut prepared, &address.done, plan);
         address.done.extend(changed);
         let created = state.founder().map(|founder| {
-            let prepared = &prepared[&founder.name];
-            init::plan(cluster, version, &state, founder, prepared, plan)
+            let own = &prepared[&founder.name];
+            let created = init::plan(cluster, version, &state, founder, own, plan);
+            match state.is_initialised() {
+                true => created,
+                false => serving::after(cluster, &state, founder, created, &prepared, plan),
+            }
         });
         let created = created.as_ref();
         let (listed, is_saved) =
             join::plan(cluster, version, &state, &prepared, created, &address, plan);
         // Otherwise, a step before those changes saves it.
         if !is_saved && !upgrade.changes_settings() {
-            membership::snapshot(&state, membership::RECENT, &listed, plan);
+            let settled = [listed.clone(), address.done.clone()].concat();
+            membership::snapshot(&state, membership::RECENT, &settled, plan);
         }
         objects::plan(cluster, &state, &listed, plan);
         certificates::plan_timers(cluster, &prepared, plan);
@@ -137,18 +150,19 @@ impl Plugin for Kubeadm {
                 cluster, version, &state, &upgrade, &prepared, plan,
             )),
         }
+        let settled = match rewrites.is_empty() {
+            true => Known(()),
+            false => Unknown(problem(
+                "kubernetes.changes",
+                "kubeadm has rewritten the settings",
+            )),
+        };
+        let joined = [listed.clone(), rewrites.clone()].concat();
+        hardening::plan(cluster, &state, &prepared, &settled, &joined, plan);
         if cluster.fast_failover {
-            let settled = match rewrites.is_empty() {
-                true => Known(()),
-                false => Unknown(problem(
-                    "kubernetes.changes",
-                    "kubeadm has rewritten the settings",
-                )),
-            };
             let after = [started.clone(), rewrites.clone()].concat();
             started.extend(failover::addons(&state, &settled, &after, plan));
-            let after = [listed.clone(), rewrites.clone()].concat();
-            started.extend(failover::plan(cluster, &state, &settled, &after, plan));
+            started.extend(failover::plan(cluster, &state, &settled, &joined, plan));
         }
         started.extend(rewrites);
         started.extend(name_servers::plan(cluster, &state, &listed, &started, plan));
@@ -197,6 +211,9 @@ impl Plugin for Kubeadm {
             .on("renew", certificates::are_valid)
             .on("hold", machine::are_held)
             .on("settings", settings::are_changed)
+            .on("presettings", settings::are_prepared)
+            .on("approve", serving::is_approved)
+            .on("protect", hardening::is_protected)
             .on("taints", taints::are_set)
             .on("parts", parts::are_restored)
             .on("service-rules", parts::have_rules)

@@ -329,7 +329,7 @@ pub fn plan(
         if facts.packages[2].is_known_and(Option::is_some) {
             plan.problem(has_packages(node));
         }
-        done.extend(files(version, node, plan));
+        done.extend(files(config, version, node, plan));
     } else if facts.has_files() {
         plan.problem(obstacles::fixed("`artifacts`", "true", "false").on(node));
     }
@@ -586,8 +586,9 @@ pub fn containerd_files(facts: &Facts) -> Vec<&'static str> {
 }
 
 /// What packages of the programs would bring besides.
-fn files(version: Version, node: &Node, plan: &mut Plan) -> Vec<Planned> {
-    let unit = file(KUBELET_FILE).content(kubelet_unit());
+fn files(config: &Config, version: Version, node: &Node, plan: &mut Plan) -> Vec<Planned> {
+    let mode = if config.is_hardened() { 0o600 } else { 0o644 };
+    let unit = file(KUBELET_FILE).content(kubelet_unit()).mode(mode);
     let mut copied = vec![plan.file("kubelet-unit", node, unit)];
     if version.needs_crictl_and_conntrack() {
         copied.push(artifact(node, "crictl", plan));

@@ -133,7 +133,7 @@ pub fn manual_edits(
         let may_go = |argument: &String| {
             let name = argument.split('=').next().unwrap_or_default();
             let unknown = format!("unknown flag: --{name}");
-            cluster.config.api_server.contains_key(name)
+            cluster.config.api_arguments().contains_key(name)
                 || !had["api-server"][name].is_null()
                 || programs.iter().any(|program| {
                     parts

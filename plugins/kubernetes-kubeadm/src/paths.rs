@@ -8,6 +8,8 @@ pub const CONFIG: &str = "/var/lib/arcus-kubernetes/kubeadm.yaml";
 pub const INVITATION: &str = "/var/lib/arcus-kubernetes/invitation.yaml";
 /// Renews the certificates of a control plane.
 pub const RENEW: &str = "/var/lib/arcus-kubernetes/renew-certificates";
+/// Approves the serving certificates of kubelets.
+pub const APPROVE: &str = "/var/lib/arcus-kubernetes/approve-certificates";
 /// Settings of the cluster with a new address of the API, and the program that applies them.
 pub const ENDPOINT: &str = "/var/lib/arcus-kubernetes/endpoint.yaml";
 pub const CHANGE_ENDPOINT: &str = "/var/lib/arcus-kubernetes/change-endpoint";

@@ -1,6 +1,8 @@
 #!/bin/sh
 # Written by Arcus. `reconfigure TASK` reads reconfigure.TASK, in which `=== NAME` begins each file.
 # `settings` gives this node new settings. A program that does not start with them gets the old ones back.
+# `presettings` does the same with those that all nodes must have first.
+# `protect` sets the owners and modes of files, for `hardening`.
 # `parts` writes manifests again, and installs add-ons again.
 # `taints` sets the taints and roles of all nodes.
 set -eu
@@ -56,6 +58,21 @@ api_server() {
   fail "the API server did not start, and has its old settings again: $why"
 }
 
+# is_new NAME PORT PROCESS: another process of that program is healthy.
+is_new() {
+  now=$(pgrep --ns 1 --nslist net -f "^[^ ]*kube-$1 ") && [ "$now" != "$3" ] &&
+    curl -fsk --noproxy '*' --max-time 5 --output /dev/null "https://127.0.0.1:$2/healthz"
+}
+# component NAME PORT
+component() {
+  old=$(pgrep --ns 1 --nslist net -f "^[^ ]*kube-$1 ") || :
+  cp -p "$manifests/kube-$1.yaml" old-manifest
+  kubeadm init phase control-plane "$1" --config cluster
+  if cmp -s old-manifest "$manifests/kube-$1.yaml" || within 180 is_new "$@" "$old"; then return; fi
+  put old-manifest "$manifests/kube-$1.yaml"
+  fail "kube-$1 was not healthy after 180 s, and has its old settings again; see its log in /var/log/pods"
+}
+
 kubelet_stays() {
   systemctl restart kubelet
   process=$(systemctl show --property MainPID kubelet)
@@ -94,14 +111,30 @@ settings() {
   wait_for_api
   if [ -e stored-kubelet ]; then system patch configmap "$(cat kubelet-map)" --patch "$(cat stored-kubelet)"; fi
   if [ -e note-after-kubelet ]; then put note-after-kubelet "$folder/settings.json"; fi
-  if [ -e api-server ]; then api_server; fi
+  if [ -e api-server ] || [ -e hardening ]; then api_server; fi
+  if [ -e hardening ]; then
+    component controller-manager 10257
+    component scheduler 10259
+  fi
   if [ -e names ]; then certificate; fi
   wait_for_api
-  if [ -e api-server ] || [ -e names ]; then kubeadm init phase upload-config kubeadm --config cluster; fi
+  if [ -e api-server ] || [ -e hardening ] || [ -e names ]; then kubeadm init phase upload-config kubeadm --config cluster; fi
   if [ -e note-after-api ]; then put note-after-api "$folder/settings.json"; fi
   if [ -e kube-proxy ]; then kube_proxy; fi
   put note "$folder/settings.json"
-  rm "$folder/reconfigure.settings"
+  rm "$input"
+}
+presettings() { settings; }
+
+protect() {
+  for file in /var/lib/kubelet/config.yaml /etc/systemd/system/kubelet.service /lib/systemd/system/kubelet.service \
+    /etc/systemd/system/kubelet.service.d/10-kubeadm.conf /lib/systemd/system/kubelet.service.d/10-kubeadm.conf; do
+    if [ -f "$file" ]; then chmod 600 "$file"; fi
+  done
+  [ -e control-plane ] || return 0
+  getent group etcd >/dev/null || groupadd --system etcd
+  getent passwd etcd >/dev/null || useradd --system --gid etcd --home-dir /var/lib/etcd --no-create-home --shell /sbin/nologin etcd
+  chown etcd:etcd /var/lib/etcd/
 }
 
 parts() {
@@ -123,8 +156,9 @@ taints() {
   done <nodes
 }
 
+input=$folder/reconfigure.$1
 work=$(mktemp -d "$folder/work.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 cd "$work"
-awk '/^=== / { name = $2; next } { print >name }' "$folder/reconfigure.$1"
+awk '/^=== / { name = $2; next } { print >name }' "$input"
 "$1"

@@ -1,4 +1,5 @@
-//! Gives a running cluster the settings that kubeadm reads only once: `names`, `api-server`, `kubelet`, `kube-proxy`.
+//! Gives a running cluster the settings that kubeadm reads only once: `names`, `api-server`, `kubelet`, `kube-proxy`,
+//! `hardening`.
 //!
 //! Each node has a note with the settings that it has. So Arcus can remove its own, and keeps those of others.
 
@@ -7,11 +8,21 @@ use crate::installed::Installed;
 use crate::join::Prepared;
 use crate::signs::PARTS;
 use crate::state::State;
-use crate::{kubeadm, layout, membership, obstacles, paths, reconfigure, yaml};
+use crate::{
+    failover, hardening, kubeadm, layout, membership, obstacles, paths, reconfigure, serving, yaml,
+};
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
 
-const GROUP: &str = "settings";
+/// The keys of a note.
+const KEYS: [&str; 6] = [
+    "names",
+    "api-server",
+    "hardening",
+    "kubelet",
+    "kube-proxy",
+    "skip-phases",
+];
 /// Fields of the kubelet whose value comes from kubeadm. The kubelet's own default would break the node.
 const OF_KUBEADM: [&str; 8] = [
     "authentication",
@@ -26,10 +37,13 @@ const OF_KUBEADM: [&str; 8] = [
 
 /// The note that this node should have.
 fn wanted(config: &Config, node: &Node) -> Value {
-    let mut all = json!({ "kubelet": config.kubelet });
+    let mut all = json!({ "kubelet": config.kubelet_fields() });
     if layout::is_control_plane(node) {
         all["names"] = json!(config.names);
-        all["api-server"] = json!(config.api_server);
+        all["api-server"] = json!(config.api_arguments());
+        if config.is_hardened() {
+            all["hardening"] = json!("cis");
+        }
         all["kube-proxy"] = json!(config.kube_proxy);
         all["skip-phases"] = json!(config.skip_phases);
     }
@@ -61,6 +75,64 @@ pub fn differ(config: &Config, state: &State<'_>, node: &Node) -> bool {
     state.has_joined(node) && had(state, node).is_known_and(|had| *had != wanted(config, node))
 }
 
+/// Whether [`plan`] restarts the kubelet of this node with other fields.
+pub fn changes_kubelet(config: &Config, state: &State<'_>, node: &Node) -> bool {
+    had(state, node).is_known_and(|had| had["kubelet"] != wanted(config, node)["kubelet"])
+}
+
+/// The keys that all nodes get before the others, when the API begins or ends to check the certificates of kubelets.
+/// In the other order, `kubectl logs` would fail in between.
+fn first_keys(config: &Config) -> &'static [&'static str] {
+    match config.has_serving_certificates() {
+        true => &["kubelet"],
+        false => &["names", "api-server", "hardening"],
+    }
+}
+
+/// The change of one node's note in one job.
+struct Change<'a> {
+    task: &'static str,
+    node: &'a Node,
+    old: Value,
+    new: Value,
+}
+
+/// The changes of the nodes that have joined, in their order.
+fn changes<'a>(cluster: &'a Cluster<Config>, state: &State<'_>) -> Vec<Change<'a>> {
+    let config = &cluster.config;
+    let mut all = Vec::new();
+    for node in layout::all(cluster) {
+        if let (true, Known(old)) = (differ(config, state, node), had(state, node)) {
+            let (task, new) = ("settings", wanted(config, node));
+            all.push(Change {
+                task,
+                node,
+                old,
+                new,
+            });
+        }
+    }
+    let checks = |note: &Value| !note["api-server"][serving::AUTHORITY].is_null();
+    if all.iter().all(|it| checks(&it.old) == checks(&it.new)) {
+        return all;
+    }
+    let mut first = Vec::new();
+    for change in &mut all {
+        let new = partly(&change.old, &change.new, first_keys(config));
+        let old = std::mem::replace(&mut change.old, new.clone());
+        let (task, node) = ("presettings", change.node);
+        first.push(Change {
+            task,
+            node,
+            old,
+            new,
+        });
+    }
+    first.extend(all);
+    first.retain(|it| it.old != it.new);
+    first
+}
+
 /// Adds the steps after `before`, and returns those that new nodes and upgrades must wait for.
 pub fn plan(
     cluster: &Cluster<Config>,
@@ -69,26 +141,32 @@ pub fn plan(
     before: &[Planned],
     plan: &mut Plan,
 ) -> Vec<Planned> {
-    let (config, mut done) = (&cluster.config, Vec::<Planned>::new());
+    // A new node gets the settings from the cluster when it joins.
     for node in layout::all(cluster) {
-        let (new, old) = (wanted(config, node), had(state, node));
-        let own = prepared.entry(node.name.clone()).or_default();
-        if !state.has_joined(node) {
-            // It gets the settings from the cluster when it joins.
-            if new != json!({}) || old.is_known_and(|old| *old != new) {
-                let note = file(paths::SETTINGS)
-                    .content(format!("{new}\n"))
-                    .mode(0o600);
-                let noted = plan.file("note-settings", node, note).after(&*own);
-                own.push(noted);
-            }
-            continue;
+        let (new, old) = (wanted(&cluster.config, node), had(state, node));
+        if !state.has_joined(node) && (new != json!({}) || old.is_known_and(|old| *old != new)) {
+            let own = prepared.entry(node.name.clone()).or_default();
+            let note = file(paths::SETTINGS).content(format!("{new}\n"));
+            let noted = plan.file("note-settings", node, note.mode(0o600));
+            own.push(noted.after(&*own));
         }
-        let (true, Known(old), Known(installed)) =
-            (differ(config, state, node), old, &state.installed)
-        else {
-            continue;
-        };
+    }
+    let mut done = Vec::<Planned>::new();
+    let Known(installed) = &state.installed else {
+        return done;
+    };
+    // A new address of the API rewrites the same settings first.
+    let settled = match before.is_empty() {
+        true => Known(()),
+        false => Unknown(problem("kubernetes.changes", "the API has its new address")),
+    };
+    for Change {
+        task,
+        node,
+        old,
+        new,
+    } in changes(cluster, state)
+    {
         let input = refusal(cluster, state, node, &old, &new)
             .map_or_else(|| input(cluster, state, installed, node, &old, &new), Err);
         let input = match input {
@@ -98,37 +176,26 @@ pub fn plan(
                 break;
             }
         };
-        // A new address of the API rewrites the same settings first.
-        let settled = match before.is_empty() {
-            true => Known(()),
-            false => Unknown(problem("kubernetes.changes", "the API has its new address")),
-        };
+        let own = &prepared[&node.name];
         let each = |step: Planned| {
-            step.rolling(GROUP)
+            step.rolling(task)
                 .known(&settled)
                 .after(own.iter().chain(before).chain(done.last()))
         };
-        let (job, written) = reconfigure::job("settings", node, &input, each, plan);
+        let (job, written) = reconfigure::job(task, node, &input, each, plan);
         let mut requests = vec![probe::content(paths::SETTINGS, 65_536).on(node)];
         if layout::is_control_plane(node) {
             requests.extend(membership::member_probes(node, node));
         }
-        let changed = job.until(
-            requests,
-            format!("{} works with the new settings", node.name),
-            120,
-        );
-        let names = [
-            "names",
-            "api-server",
-            "kubelet",
-            "kube-proxy",
-            "skip-phases",
-        ]
-        .into_iter()
-        .filter(|key| old[key] != new[key]);
-        let title = format!("change {}", names.collect::<Vec<_>>().join(", "));
-        let changed = each(changed).title(title).timeout_s(900).after(&written);
+        let expect = format!("{} works with the new settings", node.name);
+        let names = Vec::from_iter(KEYS.into_iter().filter(|key| old[key] != new[key]));
+        let mut changed = each(job.until(requests, expect, 120))
+            .title(format!("change {}", names.join(", ")))
+            .timeout_s(900)
+            .after(&written);
+        if names.contains(&"kubelet") && state.is_initialised() {
+            changed = serving::after(cluster, state, node, changed, prepared, plan);
+        }
         done.push(changed);
     }
     done
@@ -136,7 +203,17 @@ pub fn plan(
 
 /// Evaluates `settings`.
 pub fn are_changed(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    if note(case.get::<Option<FileFact>>(0)?.as_ref()) != wanted(&cluster.config, case.node()?) {
+    has_keys(&cluster.config, case, &KEYS)
+}
+
+/// Evaluates `presettings`.
+pub fn are_prepared(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    has_keys(&cluster.config, case, first_keys(&cluster.config))
+}
+
+fn has_keys(config: &Config, case: &Case<'_>, keys: &[&str]) -> GoalResult {
+    let had = note(case.get::<Option<FileFact>>(0)?.as_ref());
+    if partly(&had, &wanted(config, case.node()?), keys) != had {
         return unmet("it has other settings");
     }
     match case.len() {
@@ -251,18 +328,18 @@ fn input(
         return Ok(input);
     }
     input.extend([
-        ("note-after-kubelet", partly(old, new, &["kubelet"])),
         (
-            "note-after-api",
-            partly(old, new, &["kubelet", "names", "api-server"]),
+            "note-after-kubelet",
+            partly(old, new, &["kubelet"]).to_string(),
         ),
+        ("note-after-api", partly(old, new, &KEYS[..4]).to_string()),
     ]);
     input.push((
         "cluster",
         kubeadm::stored(installed, node, &of_cluster(installed, old, new)),
     ));
     input.extend(
-        ["names", "api-server"]
+        ["names", "api-server", "hardening"]
             .into_iter()
             .filter(|key| changes(key))
             .map(|key| (key, String::new())),
@@ -295,13 +372,13 @@ fn input(
 }
 
 /// The note of a node that has only these keys of the new settings.
-fn partly(old: &Value, new: &Value, keys: &[&str]) -> String {
+fn partly(old: &Value, new: &Value, keys: &[&str]) -> Value {
     let fields = |note: &Value| note.as_object().cloned().unwrap_or_default();
     let (mut note, mut changed) = (fields(old), fields(new));
     note.retain(|key, _| !keys.contains(&key.as_str()));
     changed.retain(|key, _| keys.contains(&key.as_str()));
     note.extend(changed);
-    Value::Object(note).to_string()
+    Value::Object(note)
 }
 
 /// A text in a ConfigMap. `None`: there is no such ConfigMap.
@@ -328,25 +405,43 @@ fn of_cluster(installed: &Installed, old: &Value, new: &Value) -> String {
     let mut names = texts(&server["certSANs"]);
     names.retain(|name| !had.contains(name) && !wanted.contains(name));
     server["certSANs"] = json!([names, wanted].concat());
-    let (old, new) = (&old["api-server"], &new["api-server"]);
-    if installed.format().ends_with("v1beta4") {
-        let mut list = server["extraArgs"].as_array().cloned().unwrap_or_default();
-        list.retain(|entry| {
-            entry["name"]
-                .as_str()
-                .is_some_and(|name| old[name].is_null() && new[name].is_null())
+    let is_list = installed.format().ends_with("v1beta4");
+    change_arguments(server, &old["api-server"], &new["api-server"], is_list);
+    if old["hardening"] != new["hardening"] {
+        let own = hardening::volumes();
+        let mut volumes = server["extraVolumes"]
+            .as_array()
+            .cloned()
+            .unwrap_or_default();
+        volumes.retain(|it| own.iter().all(|own| own["name"] != it["name"]));
+        volumes.extend(own.into_iter().filter(|_| !new["hardening"].is_null()));
+        server["extraVolumes"] = volumes.into();
+        let (name, value) = hardening::PROFILING;
+        let [old, new] = [old, new].map(|note| match note["hardening"] {
+            Value::Null => Value::Null,
+            _ => json!({ name: value }),
         });
-        list.extend(
-            new.as_object()
-                .into_iter()
-                .flatten()
-                .map(|(name, value)| json!({ "name": name, "value": value })),
-        );
-        server["extraArgs"] = list.into();
-    } else {
-        merge(&mut server["extraArgs"], old, new);
+        for component in failover::COMPONENTS {
+            change_arguments(&mut all[component], &old, &new, is_list);
+        }
     }
     yaml::document(&all)
+}
+
+/// Removes the arguments `old` from the section of a program, and adds those of `new`.
+fn change_arguments(section: &mut Value, old: &Value, new: &Value, is_list: bool) {
+    if !is_list {
+        return merge(&mut section["extraArgs"], old, new);
+    }
+    let mut list = section["extraArgs"].as_array().cloned().unwrap_or_default();
+    list.retain(|entry| {
+        entry["name"]
+            .as_str()
+            .is_some_and(|name| old[name].is_null() && new[name].is_null())
+    });
+    let added = new.as_object().into_iter().flatten();
+    list.extend(added.map(|(name, value)| json!({ "name": name, "value": value })));
+    section["extraArgs"] = list.into();
 }
 
 /// Removes the fields of `old` from a mapping, and adds those of `new`.

@@ -4,6 +4,7 @@ pub use crate::programs::*;
 use arcus_kubernetes::fake::{self};
 pub use arcus_kubernetes::fake::{FEW, NODES};
 use arcus_kubernetes_kubeadm::Kubeadm;
+use arcus_sdk::contract::checks::Check;
 use arcus_sdk::contract::facts::JobFact;
 use arcus_sdk::contract::inputs::{GatewayOffer, NetworkOffer, StorageOffer};
 use arcus_sdk::fake::{Fixture, Lab, World};
@@ -73,4 +74,11 @@ pub fn installed() -> Lab<Kubeadm> {
     let mut lab = Lab::new(bare());
     lab.apply();
     lab
+}
+
+/// The checks that do not pass, without the advice to harden the cluster.
+pub fn faults(lab: &Lab<Kubeadm>) -> Vec<(String, Check)> {
+    let mut bad = lab.bad_checks();
+    bad.retain(|(_, check)| check.id != "hardening");
+    bad
 }

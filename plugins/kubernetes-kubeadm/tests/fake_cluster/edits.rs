@@ -1,6 +1,6 @@
 //! Edits of the cluster file after the installation are applied, or refused with the reason.
 
-use crate::common::{CONFIG, FEW, KUBELET_CONFIG, installed, with, world};
+use crate::common::{CONFIG, FEW, KUBELET_CONFIG, faults, installed, with, world};
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::fake::{Fixture, Lab, properties};
 
@@ -8,7 +8,7 @@ const EDITED: &str = r#"{"version": "1.34.3", "names": ["api.corp.example"], "ku
     "api-server": {"service-node-port-range": "20000-32767"}, "kube-proxy": {"mode": "nftables"},
     "taints": {"w1": ["dedicated:NoSchedule"]}, "mirrors": {"docker.io": ["https://mirror.example.com"]}}"#;
 
-fn edited(from: &str, to: &str) -> Fixture {
+pub fn edited(from: &str, to: &str) -> Fixture {
     let mut lab = Lab::<Kubeadm>::new(with(from, world(&FEW)));
     lab.apply();
     let world = lab.world().clone();
@@ -19,7 +19,7 @@ fn edited(from: &str, to: &str) -> Fixture {
 fn effects(fixture: Fixture) -> String {
     let mut lab = Lab::<Kubeadm>::new(fixture);
     lab.apply();
-    assert_eq!(lab.bad_checks(), []);
+    assert_eq!(faults(&lab), []);
     let world = lab.world();
     let of = |node: &str| {
         let state: serde_json::Value =

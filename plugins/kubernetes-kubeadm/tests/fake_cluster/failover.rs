@@ -1,6 +1,6 @@
 //! `failover: fast` in a new cluster, and in one that runs.
 
-use crate::common::{CONFIG, FEW, with, world};
+use crate::common::{CONFIG, FEW, faults, with, world};
 use arcus_kubernetes::fake::finds;
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::fake::{Fixture, Lab, World};
@@ -36,7 +36,7 @@ fn a_new_cluster_starts_with_the_fast_election() {
     let report = lab.apply();
     assert!(!report.performed().iter().any(|id| id.contains("election")));
     assert!(lab.world().memory["settings"].contains("leader-elect-lease-duration"));
-    assert!(lab.bad_checks().is_empty(), "{:#?}", lab.bad_checks());
+    assert!(faults(&lab).is_empty(), "{:#?}", faults(&lab));
     finds(&lab, ("election", Some("k2")), "elects slowly", |world| {
         (world.machine("k2").memory).insert("slow".into(), String::new());
     });
@@ -52,7 +52,7 @@ fn a_running_cluster_changes_one_control_plane_at_a_time() {
     assert!(groups[0].is_some() && groups[0] == groups[1]);
     lab.apply();
     assert!(lab.world().memory["settings"].contains("leader-elect-lease-duration"));
-    assert!(lab.bad_checks().is_empty(), "{:#?}", lab.bad_checks());
+    assert!(faults(&lab).is_empty(), "{:#?}", faults(&lab));
 }
 
 #[test]

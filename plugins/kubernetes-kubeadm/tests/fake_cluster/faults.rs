@@ -1,6 +1,6 @@
 //! What `verify` finds has a way out, and what would stop an apply is found before the first change.
 
-use crate::common::{CONFIG, DATA, FEW, installed, members, offer, with, world};
+use crate::common::{CONFIG, DATA, FEW, faults, installed, members, offer, with, world};
 use crate::programs::scripts::ADDONS;
 use arcus_kubernetes::fake::finds;
 use arcus_kubernetes_kubeadm::Kubeadm;
@@ -49,7 +49,7 @@ fn apply_restores_what_verify_finds() {
         },
     );
     lab.apply();
-    assert_eq!(lab.bad_checks(), []);
+    assert_eq!(faults(&lab), []);
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn swap_that_returns_with_the_next_boot_is_found_and_ended() {
         set(world, "w1", "signs", "swap /dev/sda2 none swap sw 0 0\n")
     });
     lab.apply();
-    assert_eq!(lab.bad_checks(), []);
+    assert_eq!(faults(&lab), []);
 }
 
 #[test]
@@ -181,7 +181,7 @@ fn a_kubelet_that_is_newer_than_the_api_is_replaced() {
     lab.fixture().config = r#"{"version": "1.34.3", "package-version": "1.34.3-1.1"}"#.into();
     assert_eq!(lab.step("older-kubelet:w1").disrupts, [Disruption::Outage]);
     lab.apply();
-    assert_eq!(lab.bad_checks(), []);
+    assert_eq!(faults(&lab), []);
 }
 
 #[test]
@@ -222,7 +222,7 @@ fn repair_frees_etcd_and_renews_the_certificate_of_a_kubelet() {
     );
     lab.repairing();
     lab.apply();
-    assert_eq!(lab.bad_checks(), []);
+    assert_eq!(faults(&lab), []);
     assert!(
         !lab.world()
             .memory

@@ -8,6 +8,7 @@ mod endpoint;
 mod failover;
 mod faults;
 mod files;
+mod hardening;
 mod machines;
 mod plans;
 mod preflight;

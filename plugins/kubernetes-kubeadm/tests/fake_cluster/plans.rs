@@ -1,7 +1,8 @@
 //! Tests how the cluster is created, grows, and recovers from interruptions and lost machines.
 
 use crate::common::{
-    ADMIN, CONFIG, KUBELET, NODES, SNAPSHOT, bare, installed, listed, members, storage, with, world,
+    ADMIN, CONFIG, KUBELET, NODES, SNAPSHOT, bare, faults, installed, listed, members, storage,
+    with, world,
 };
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::actions::{Action, Disruption, Step};
@@ -119,7 +120,7 @@ fn all_control_planes_have_one_key_for_secrets_and_get_it_back() {
     assert!(lab.world().memory["settings"].contains(KEY));
     assert_eq!(lab.world().text("w1", KEY), None);
     lab.world().remove("k1", KEY);
-    assert_eq!(lab.bad_checks().len(), 1);
+    assert_eq!(faults(&lab).len(), 1);
     lab.apply();
     for node in ["k1", "k2", "k3"] {
         assert_eq!(lab.world().text(node, KEY).unwrap(), key);

@@ -61,6 +61,7 @@ fn every_edit_is_applied_or_refused() {
         ("/drill-image", r#""busybox:1.36""#),
         ("/skip-phases", r#"["addon/kube-proxy"]"#),
         ("/ignore-preflight-errors", r#"["NumCPU"]"#),
+        ("/hardening", r#""cis""#),
         ("/api-server/audit-log-maxage", r#""7""#),
         ("/kubelet/maxPods", "200"),
         ("/kube-proxy/mode", r#""nftables""#),
@@ -75,6 +76,10 @@ fn every_edit_is_applied_or_refused() {
         "noted taints",
         "images.",
         " certificate",
+        // What `hardening` leaves, as its page says.
+        "/audit-policy.yaml",
+        "/approve-certificates",
+        "protected files",
     ];
     arcus_sdk::fake::every_edit_is_applied_or_refused::<Kubeadm>(fixture, &edits, &history);
 }

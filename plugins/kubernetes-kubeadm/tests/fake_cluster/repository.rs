@@ -1,6 +1,6 @@
 //! The patch release of a minor version, and the key of the public repository. The scripts run with the real apt.
 
-use crate::common::{FEW, MANIFEST, offer, with, world};
+use crate::common::{FEW, MANIFEST, faults, offer, with, world};
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::inputs::Bundle;
 use arcus_sdk::fake::Lab;
@@ -130,7 +130,7 @@ fn the_newest_patch_release_stays_until_the_version_changes() {
         .insert("published".into(), published.into());
     lab.world().machine("k1").memory.remove("repository");
     assert_eq!(lab.converge().unwrap().performed(), [""; 0]);
-    assert_eq!(lab.bad_checks(), []);
+    assert_eq!(faults(&lab), []);
 
     offer(&mut lab.world(), "1.35.10");
     lab.fixture().config = r#"{"version": "1.35"}"#.into();

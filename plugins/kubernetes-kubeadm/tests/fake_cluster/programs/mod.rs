@@ -1,6 +1,7 @@
 //! A fake cluster with simulations of kubeadm, kubectl, etcd and the kubelet.
 
 mod failover;
+pub mod hardening;
 pub mod scripts;
 
 use arcus_kubernetes::fake::{self, names};
@@ -45,6 +46,7 @@ pub fn simulate(world: &mut World) {
     world.simulate(fake::registries);
     world.simulate(fake::pods);
     world.simulate(failover::simulate);
+    world.simulate(hardening::simulate);
     world.simulate(scripts::simulate);
     world.simulate(|world, run| {
         let words: Vec<&str> = run.argv.iter().map(String::as_str).collect();
@@ -412,6 +414,7 @@ fn kubeadm(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Output
             run.prints("This node has joined the cluster\n")
         }
         ["upgrade", rest @ ..] => {
+            world.machine(&node).memory.remove(hardening::PROTECTED);
             let package = &world.at(&node).packages["kubeadm"];
             let version = format!("\"v{}\"", package.trim_end_matches("-1.1"));
             let old = setting(world, "kubernetesVersion");
@@ -541,6 +544,7 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
             path,
         ] => {
             assert_eq!(*pod, format!("etcd-{node}"));
+            assert!(hardening::is_reached(world, &node), "{node}");
             world.write(&node, path, "snapshot");
             run.prints("Snapshot saved\n")
         }

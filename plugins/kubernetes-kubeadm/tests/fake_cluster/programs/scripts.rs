@@ -3,7 +3,7 @@
 //! A test adds lines to the queries with `signs` and `parts` in the memory of a machine. With `fails`, it
 //! names a word of the queries that fail.
 
-use super::{ADMIN, AUTHORITY, DATA, ETCD, KUBELET, KUBELET_CONFIG, SNAPSHOT};
+use super::{ADMIN, AUTHORITY, DATA, ETCD, KUBELET, KUBELET_CONFIG, SNAPSHOT, hardening};
 use arcus_kubernetes::{fake, yaml};
 use arcus_sdk::contract::facts::Output;
 use arcus_sdk::fake::{Invocation, World};
@@ -53,7 +53,11 @@ pub fn installed(world: &mut World, node: &str, is_plane: bool) {
         json!({})
     };
     fake::register(world, node, json!({ "roles": roles, "taints": taints }));
+    for key in [hardening::SERVING, hardening::PROTECTED] {
+        world.machine(node).memory.remove(key);
+    }
     if is_plane {
+        hardening::start(world, node, &world.memory["settings"].clone());
         let server = server(&world.memory["settings"]);
         world
             .machine(node)
@@ -65,8 +69,9 @@ pub fn installed(world: &mut World, node: &str, is_plane: bool) {
 /// Settings as `kubeadm init` gets them.
 fn without_defaults(settings: &str) -> String {
     let mut all = yaml::read(settings).unwrap();
-    if let Some(server) = all["apiServer"].as_object_mut() {
-        server.retain(|_, list| *list != json!([]));
+    let sections = all.as_object_mut().unwrap().values_mut();
+    for section in sections.filter_map(Value::as_object_mut) {
+        section.retain(|_, list| *list != json!([]));
     }
     let fields = all.as_object_mut().unwrap();
     fields.retain(|key, value| key != "certificatesDir" && *value != json!({}) && !value.is_null());
@@ -269,6 +274,11 @@ fn reconfigure(
     }
     if let Some((_, settings)) = files
         .get("cluster")
+        .filter(|_| {
+            ["names", "api-server", "hardening"]
+                .iter()
+                .any(|it| files.contains_key(it))
+        })
         .and_then(|text| text.split_once("---\n"))
     {
         world
@@ -278,9 +288,14 @@ fn reconfigure(
         world
             .memory
             .insert("settings".into(), without_defaults(settings));
+        hardening::start(world, node, settings);
+    }
+    if files.contains_key("hardening") {
+        let nodes = super::listed(world);
+        assert!(nodes.iter().all(|it| hardening::is_reached(world, it)));
     }
     store(world, "kube-proxy", "kube-proxy", "config.conf");
     world.write(node, &format!("{FOLDER}/settings.json"), *note);
-    world.remove(node, &format!("{FOLDER}/reconfigure.settings"));
+    world.remove(node, &format!("{FOLDER}/reconfigure.{task}"));
     run.prints("")
 }

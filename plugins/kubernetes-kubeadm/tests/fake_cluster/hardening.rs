@@ -1,0 +1,105 @@
+//! `hardening: cis`, for new and for running clusters.
+
+use crate::common::hardening::{PROTECTED, SERVING};
+use crate::common::{CONFIG, FEW, faults, offer, with, world};
+use crate::edits::edited;
+use arcus_kubernetes_kubeadm::Kubeadm;
+use arcus_sdk::contract::checks::Outcome;
+use arcus_sdk::fake::{Fixture, Lab, properties::every_prefix_can_be_resumed};
+
+const HARDENED: &str = r#"{"version": "1.34.3", "hardening": "cis"}"#;
+
+fn bare() -> Fixture {
+    with(HARDENED, world(&FEW))
+}
+
+arcus_sdk::properties!(Kubeadm, bare);
+
+fn applied(fixture: Fixture) -> Lab<Kubeadm> {
+    let mut lab = Lab::new(fixture);
+    lab.apply();
+    lab
+}
+
+/// The checks that do not pass, as `node/id`.
+fn bad(lab: &Lab<Kubeadm>) -> Vec<String> {
+    lab.bad_checks().into_iter().map(|it| it.0).collect()
+}
+
+#[test]
+fn without_the_line_one_warning_names_all_twelve_checks() {
+    let bad = applied(with(CONFIG, world(&FEW))).bad_checks();
+    assert_eq!((bad.len(), &bad[0].1.outcome), (1, &Outcome::Warned));
+    let all =
+        "1.1.12, 1.2.5, 1.2.15, 1.2.16, 1.2.17, 1.2.18, 1.2.19, 1.2.30, 1.3.2, 1.4.1, 4.1.1, 4.1.9";
+    assert!(bad[0].1.detail.ends_with(all), "{bad:?}");
+}
+
+#[test]
+fn a_new_and_a_running_cluster_pass_all_checks() {
+    for fixture in [bare(), edited(CONFIG, HARDENED)] {
+        let lab = applied(fixture);
+        assert_eq!(lab.bad_checks(), []);
+        let checks = lab.checks().into_iter();
+        // Two control planes and a worker.
+        assert_eq!(
+            checks.filter(|it| it.0.contains("cis-")).count(),
+            2 * 12 + 2
+        );
+    }
+}
+
+/// The fake refuses an API server that would not reach each kubelet.
+#[test]
+fn adding_and_removing_the_line_can_be_resumed_after_each_step() {
+    every_prefix_can_be_resumed::<Kubeadm>(|| edited(CONFIG, HARDENED));
+    every_prefix_can_be_resumed::<Kubeadm>(|| edited(HARDENED, CONFIG));
+    let removed = applied(edited(HARDENED, CONFIG));
+    assert_eq!(faults(&removed), []);
+    let settings = removed.world().memory["settings"].clone();
+    assert!(
+        !settings.contains("audit") && !settings.contains("profiling"),
+        "{settings}"
+    );
+}
+
+#[test]
+fn a_lost_certificate_and_open_files_are_found_and_restored() {
+    let mut lab = applied(bare());
+    lab.world().machine("k1").memory.remove(SERVING);
+    lab.world().machine("w1").memory.remove(PROTECTED);
+    assert_eq!(bad(&lab).len(), 3, "{:?}", bad(&lab));
+    lab.apply();
+    assert_eq!(lab.bad_checks(), []);
+}
+
+#[test]
+fn an_upgrade_protects_the_files_that_it_has_replaced() {
+    let fixture = edited(HARDENED, &HARDENED.replace("1.34.3", "1.34.4"));
+    let mut lab = Lab::<Kubeadm>::new(fixture);
+    offer(&mut lab.world(), "1.34.4");
+    lab.apply();
+    assert_eq!(lab.bad_checks(), []);
+}
+
+#[test]
+fn settings_of_the_operator_win_with_a_warning() {
+    let own = r#""cis", "api-server": {"audit-log-maxage": "7"}, "kubelet": {"serverTLSBootstrap": false}"#;
+    let lab = applied(with(&HARDENED.replace(r#""cis""#, own), world(&FEW)));
+    let bad = lab.bad_checks();
+    assert_eq!(bad.len(), 2 * 2, "{bad:?}");
+    for (id, check) in bad {
+        assert!(
+            id.contains("cis-1-2-5") || id.contains("cis-1-2-17"),
+            "{id}"
+        );
+        assert_eq!(check.outcome, Outcome::Warned);
+    }
+}
+
+#[test]
+fn a_node_with_another_address_is_refused_before_the_first_change() {
+    let lab = Lab::<Kubeadm>::new(edited(CONFIG, HARDENED));
+    arcus_kubernetes::fake::set(&mut lab.world(), "k2", "address", "192.168.7.7".into());
+    assert_eq!(lab.refusal()[0].code, "kubernetes.other-address");
+}
