@@ -6,8 +6,8 @@ use arcus_component::compile::{self, PROFILE, Recipe, TARGET};
 use arcus_engine::{Fault, Kind};
 use arcus_plan::manifest::Manifest;
 
-use crate::cli::Context;
 use crate::cli::untrusted::Untrusted;
+use crate::cli::{Context, write};
 use crate::safe;
 
 /// Writes `NAME.wasm` into the plugin's folder, from its crate or from the module of another toolchain.
@@ -30,7 +30,7 @@ pub fn run(
     };
     let (bytes, inspection) = arcus_plugin::componentize(&module, &manifest)?;
     let path = folder.join(&manifest.name).with_extension("wasm");
-    std::fs::write(&path, &bytes).map_err(|error| {
+    write::replace(&path, 0o666, &bytes).map_err(|error| {
         Fault::new(
             Kind::Input,
             "plugin.not-written",
