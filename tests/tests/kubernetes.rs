@@ -33,6 +33,7 @@ exit 1
 #[test]
 fn builds_kubernetes_for_an_application_that_stays_up() {
     let world = promises::lab(&[]).expect("a lab");
+    hardening::remove_user_etcd(&world).expect("bare machines");
     let cluster = Cluster {
         checkout: Checkout::new(&world, &promises::example()).expect("a checkout"),
         world: &world,

@@ -26,6 +26,7 @@ fn an_application_keeps_its_volume_through_an_upgrade_a_migration_and_a_loss() -
         std::fs::read_to_string(&file)?.replace("    volumes:\n      uploads: 10Gi\n", "");
     let moosefs = outside("storage-moosefs")?;
     let world = bare(&nodes_of(&file)?, |options| options)?;
+    hardening::remove_user_etcd(&world)?;
     let plain = without_agent(&example).replace("    hardening: cis\n", "");
     let checkout = Checkout::from_text(&world, &plain)?;
     let users = Users::on(&world, "k2")?;
@@ -44,6 +45,7 @@ fn an_application_keeps_its_volume_through_an_upgrade_a_migration_and_a_loss() -
         checkout.converged(&[], LIMIT)?;
         ensure!(users.until(pods, |_| true)? == before, "a pod has changed");
         hardening::holds(&world)?;
+        hardening::approves_only_own_names(&world, &checkout)?;
         users
             .node
             .kubectl("delete deployment,statefulset --all")

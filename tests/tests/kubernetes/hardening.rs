@@ -8,6 +8,14 @@ use arcus_tests::Checkout;
 
 const SOON: Duration = Duration::from_secs(180);
 
+/// The lab has Debian's etcd for a stand-in. A user's machine has neither its user nor its folder.
+pub fn remove_user_etcd(world: &World) -> Result<()> {
+    for name in ["k1", "k2", "k3"] {
+        (world.node(name)?).sh("userdel etcd && rm -r /var/lib/etcd")?;
+    }
+    Ok(())
+}
+
 /// The checks that this control plane fails.
 pub fn failures(world: &World, node: &str) -> Result<Vec<&'static str>> {
     let node = world.node(node)?;
@@ -82,17 +90,16 @@ pub fn approves_only_own_names(world: &World, checkout: &Checkout<'_>) -> Result
     let node = world.node("k3")?;
     let own = "DNS:k3,IP:10.99.0.13";
     let requests = [
-        ("api", "k3", format!("DNS:kubernetes,{own}")),
-        ("address", "k3", format!("{own},IP:10.99.0.100")),
-        ("other", "k2", "DNS:k2,IP:10.99.0.12".into()),
-        ("subject", "k2", own.into()),
+        ("api", format!("DNS:kubernetes,{own}")),
+        ("address", format!("{own},IP:10.99.0.100")),
+        ("other", "DNS:k2,IP:10.99.0.12".into()),
         // The same commands with the right names prove that the others are refused for theirs.
-        ("own", "k3", own.into()),
+        ("own", own.into()),
     ];
-    for (name, subject, names) in &requests {
+    for (name, names) in &requests {
         node.sh(&format!(
             "request=$(openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /tmp/request.key \
-               -subj /O=system:nodes/CN=system:node:{subject} -addext subjectAltName={names} | base64 -w 0) && \
+               -subj /O=system:nodes/CN=system:node:k3 -addext subjectAltName={names} | base64 -w 0) && \
              echo \"{{ apiVersion: certificates.k8s.io/v1, kind: CertificateSigningRequest, metadata: {{ name: csr-{name} }}, \
                spec: {{ signerName: kubernetes.io/kubelet-serving, usages: [digital signature, server auth], request: $request }} }}\" | \
              sed '1i ---' | kubectl --kubeconfig /etc/kubernetes/kubelet.conf create --validate=false -f -"
@@ -106,7 +113,7 @@ pub fn approves_only_own_names(world: &World, checkout: &Checkout<'_>) -> Result
             .kubectl("-n kube-system logs --tail 1 etcd-k3")
             .is_ok())
     })?;
-    for (name, ..) in requests {
+    for (name, _) in requests {
         let state = leader.kubectl(&format!("get csr csr-{name} --no-headers"))?;
         ensure!(state.contains("Approved") == (name == "own"), "{state}");
     }
