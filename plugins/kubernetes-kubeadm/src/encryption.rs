@@ -4,7 +4,7 @@ use crate::config::Config;
 use crate::join::Prepared;
 use crate::layout;
 use crate::paths::KEY;
-use crate::state::{Standing, State};
+use crate::state::State;
 use arcus_sdk::contract::files::{EncodedSecret, Encoding};
 use arcus_sdk::prelude::*;
 
@@ -75,11 +75,7 @@ pub fn copy(state: &State<'_>, node: &Node, after: &[Planned], plan: &mut Plan) 
     let steps = [folders(node, after, plan)];
     let copied = plan.file("encryption-key", node, key).after(&steps);
     let copied = copied.title("copy the key that encrypts Secrets");
-    if state.standing(node) != Standing::Left {
-        return copied;
-    }
-    // `kubeadm reset` deletes both.
-    let later = Unknown::<()>(problem("kubernetes.changes", "the node has left"));
+    let later = state.after_leaving(node);
     steps[0].clone().known(&later);
     copied.known(&later)
 }

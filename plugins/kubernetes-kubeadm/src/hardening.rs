@@ -3,7 +3,7 @@
 use crate::config::Config;
 use crate::join::Prepared;
 use crate::signs::Signs;
-use crate::state::{Standing, State};
+use crate::state::State;
 use crate::{layout, reconfigure, serving};
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
@@ -122,12 +122,10 @@ pub fn plan(
         let each = |step: Planned| step.after(prepared[&node.name].iter().chain(after));
         let (job, written) = reconfigure::job("protect", node, &input, each, plan);
         let seen = [probe::query("hardening", []).on(node)];
-        // It is reset first, and gets new files.
-        let later = Unknown(problem("kubernetes.changes", "the node has left"));
-        let has_left = state.standing(node) == Standing::Left;
         job.until(seen, "only their owners can read them", 10)
             .title("protect the files of the kubelet and of etcd")
-            .known(if has_left { &later } else { settled })
+            .known(settled)
+            .known(&state.after_leaving(node))
             .after(written.iter().chain(after));
     }
 }

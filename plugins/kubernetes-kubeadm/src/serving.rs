@@ -78,7 +78,7 @@ fn connections(cluster: &Cluster<Config>) -> Vec<(&Node, Observed<Output>)> {
     Vec::from_iter(nodes.into_iter().map(|node| (node, seen.of(node).clone())))
 }
 
-/// Approves the request of a kubelet that starts in the step `started`. Returns the last of both steps.
+/// Approves the request of a kubelet that starts in the step `started`. Returns a step after both.
 pub fn after(
     cluster: &Cluster<Config>,
     state: &State<'_>,
@@ -87,10 +87,13 @@ pub fn after(
     prepared: &Prepared,
     plan: &mut Plan,
 ) -> Planned {
-    match cluster.config.has_serving_certificates() {
-        true => approve(state, node, prepared, plan).after([&started]),
-        false => started,
+    if !cluster.config.has_serving_certificates() {
+        return started;
     }
+    let approved = approve(state, node, prepared, plan).after([&started]);
+    let approved = approved.known(&state.after_leaving(node));
+    // An approval that is in sync would not wait for the start.
+    plan.join("serves", node, [&started, &approved])
 }
 
 fn approve(state: &State<'_>, node: &Node, prepared: &Prepared, plan: &mut Plan) -> Planned {

@@ -386,6 +386,14 @@ impl<'a> State<'a> {
         self.views[&node.name].etcd.known().is_some()
     }
 
+    /// Unknown for a node that must leave first: `kubeadm reset` deletes its files and certificates.
+    pub fn after_leaving(&self, node: &Node) -> Observed<()> {
+        match self.standing(node) {
+            Standing::Left => Unknown(problem("kubernetes.changes", "the node has left")),
+            _ => Known(()),
+        }
+    }
+
     /// Whether the machine answers.
     pub fn answers(&self, node: &Node) -> bool {
         self.machine(node).kubelet.known().is_some()

@@ -103,3 +103,31 @@ fn a_node_with_another_address_is_refused_before_the_first_change() {
     arcus_kubernetes::fake::set(&mut lab.world(), "k2", "address", "192.168.7.7".into());
     assert_eq!(lab.refusal()[0].code, "kubernetes.other-address");
 }
+
+#[test]
+fn control_planes_that_join_again_after_a_restore_get_certificates() {
+    let mut world = applied(bare()).world().clone();
+    world.pass(3_600);
+    world.machine("k1").memory.remove("etcd");
+    let fixture = with(HARDENED, world).given(|it| it.artifacts = vec!["etcd-snapshot".into()]);
+    let mut lab = Lab::<Kubeadm>::new(fixture);
+    lab.repairing();
+    lab.apply();
+    lab.planning();
+    let steps = lab.apply();
+    let performed = steps.performed();
+    let place = |id: &str| performed.iter().position(|step| *step == id);
+    assert!(
+        place("join:k2").is_some() && place("join:k2") < place("approve:k2"),
+        "{performed:?}"
+    );
+    assert_eq!(lab.bad_checks(), []);
+}
+
+#[test]
+fn a_change_that_fails_stops_at_the_first_node() {
+    let wrong = r#""cis", "kubelet": {"maxPods": 200}, "api-server": {"no-such-flag": "1"}"#;
+    let mut lab = Lab::<Kubeadm>::new(edited(HARDENED, &HARDENED.replace(r#""cis""#, wrong)));
+    assert_eq!(lab.failure().0, "settings:k1");
+    assert!(!lab.world().at("k2").jobs.contains_key("settings:k2"));
+}

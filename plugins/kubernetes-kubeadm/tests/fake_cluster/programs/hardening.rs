@@ -56,7 +56,8 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
     Some(match words[..] {
         ["sh"] if run.stdin.starts_with(b"# hardening") => {
             let memory = &world.at(node).memory;
-            let (owner, mode) = match memory.contains_key(PROTECTED) {
+            let is_installed = world.read(node, KUBELET_CONFIG).is_some();
+            let (owner, mode) = match is_installed && memory.contains_key(PROTECTED) {
                 true => ("etcd:etcd", 600),
                 false => ("root:root", 644),
             };
