@@ -203,17 +203,20 @@ pub fn plan(
 
 /// Evaluates `settings`.
 pub fn are_changed(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    has_keys(&cluster.config, case, &KEYS)
+    let new = wanted(&cluster.config, case.node()?);
+    serves_with(case, |had| *had == new)
 }
 
 /// Evaluates `presettings`.
 pub fn are_prepared(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    has_keys(&cluster.config, case, first_keys(&cluster.config))
+    let new = wanted(&cluster.config, case.node()?);
+    serves_with(case, |had| {
+        *had == partly(had, &new, first_keys(&cluster.config))
+    })
 }
 
-fn has_keys(config: &Config, case: &Case<'_>, keys: &[&str]) -> GoalResult {
-    let had = note(case.get::<Option<FileFact>>(0)?.as_ref());
-    if partly(&had, &wanted(config, case.node()?), keys) != had {
+fn serves_with(case: &Case<'_>, is_wanted: impl Fn(&Value) -> bool) -> GoalResult {
+    if !is_wanted(&note(case.get::<Option<FileFact>>(0)?.as_ref())) {
         return unmet("it has other settings");
     }
     match case.len() {
@@ -332,7 +335,10 @@ fn input(
             "note-after-kubelet",
             partly(old, new, &["kubelet"]).to_string(),
         ),
-        ("note-after-api", partly(old, new, &KEYS[..4]).to_string()),
+        (
+            "note-after-api",
+            partly(old, new, &["kubelet", "names", "api-server", "hardening"]).to_string(),
+        ),
     ]);
     input.push((
         "cluster",

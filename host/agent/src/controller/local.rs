@@ -10,7 +10,7 @@ use kube::api::ListParams;
 use kube::{Api, ResourceExt as _};
 use tokio::time::Instant;
 
-use super::{Controller, nodes};
+use super::{Controller, nodes, pods};
 use crate::client::answer;
 
 /// How long a list of pods is used.
@@ -36,8 +36,9 @@ pub async fn fault(own: &Controller, service: &Service) -> Result<Option<String>
         let wanted = ListParams::default().labels(&Vec::from_iter(labels).join(","));
         let namespace = service.namespace().unwrap_or_default();
         let api = Api::<Pod>::namespaced(own.client.clone(), &namespace);
-        let pods = answer(api.list(&wanted.match_any())).await?;
-        let places = pods.into_iter().filter_map(node_if_ready).collect();
+        let listed = answer(api.list(&wanted.match_any())).await?;
+        let ready = listed.into_iter().filter(pods::is_ready);
+        let places = ready.filter_map(|pod| pod.spec?.node_name).collect();
         known().insert(id.clone(), (Instant::now(), places));
     }
     let places = known()[&id].1.clone();
@@ -55,10 +56,4 @@ pub async fn fault(own: &Controller, service: &Service) -> Result<Option<String>
              {without}; run a pod on each gateway, or use the policy `Cluster`"
         )
     }))
-}
-
-fn node_if_ready(pod: Pod) -> Option<String> {
-    let mut conditions = pod.status?.conditions?.into_iter();
-    let is_ready = conditions.any(|it| it.type_ == "Ready" && it.status == "True");
-    pod.spec?.node_name.filter(|_| is_ready)
 }

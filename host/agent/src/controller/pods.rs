@@ -132,10 +132,6 @@ fn place(pod: &Pod, storage: &[Storage]) -> Placed {
         .spec
         .iter()
         .flat_map(|it| it.tolerations.iter().flatten());
-    let mut conditions = pod
-        .status
-        .iter()
-        .flat_map(|it| it.conditions.iter().flatten());
     Placed {
         namespace: pod.namespace().unwrap_or_default(),
         name: pod.name_any(),
@@ -143,7 +139,7 @@ fn place(pod: &Pod, storage: &[Storage]) -> Placed {
         leaves,
         uses_shared,
         tolerates_all: tolerations.any(|it| it.key.as_deref().is_none_or(str::is_empty)),
-        is_ready: conditions.any(|it| it.type_ == "Ready" && it.status == "True"),
+        is_ready: is_ready(pod),
         is_deleted: pod.metadata.deletion_timestamp.is_some(),
         address: address(pod),
         hold: has_host_path
@@ -155,6 +151,14 @@ fn place(pod: &Pod, storage: &[Storage]) -> Placed {
 
 fn has_host_network(pod: &Pod) -> bool {
     pod.spec.as_ref().and_then(|it| it.host_network) == Some(true)
+}
+
+pub fn is_ready(pod: &Pod) -> bool {
+    let mut conditions = pod
+        .status
+        .iter()
+        .flat_map(|it| it.conditions.iter().flatten());
+    conditions.any(|it| it.type_ == "Ready" && it.status == "True")
 }
 
 /// `None`: it has none of its own.
