@@ -61,9 +61,10 @@ ingress:
     # Only for the test lab, which has no newer one. Delete this for real machines.
     image: traefik:v3.7.1
 
-# A default storage class, and addresses for Services of type LoadBalancer.
+# A default storage class with disks, and addresses for Services of type LoadBalancer.
 agent:
   volumes: true
+  disks: true
   load-balancer: true
 
 # Only for the test lab, whose nodes are small. Delete this for real machines.

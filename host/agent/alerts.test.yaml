@@ -18,6 +18,16 @@ tests:
           - { labels: '{alertname="ArcusNodeLost"}', value: 1 }
           - { labels: '{alertname="ArcusPodsWaitForFence"}', value: 1 }
           - { labels: '{alertname="ArcusQuorumAtRisk"}', value: 1 }
+  - name: a storage that is almost full raises one alert
+    input_series:
+      - { series: 'arcus_controller_leads{instance="k1"}', values: "1x20" }
+      - { series: 'arcus_storage_size_bytes{instance="k1"}', values: "100x20" }
+      - { series: 'arcus_storage_free_bytes{instance="k1"}', values: "20x9 10x10" }
+    promql_expr_test:
+      - { expr: 'count(ALERTS)', eval_time: 8m, exp_samples: [] }
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 18m
+        exp_samples: [{ labels: '{alertname="ArcusStorageAlmostFull"}', value: 1 }]
   - name: a backup is late only if no node has a recent one
     input_series:
       - { series: 'arcus_controller_leads{instance="k1"}', values: "1x30" }

@@ -33,6 +33,11 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.instance }} cannot use the shared directory" }
+      - alert: ArcusStorageAlmostFull
+        expr: min(arcus_storage_free_bytes / arcus_storage_size_bytes) < 0.15
+        for: 5m
+        labels: { severity: critical }
+        annotations: { summary: "the storage has less than 15 % free; `arcus verify` names the largest claims" }
       - alert: ArcusStorageDown
         expr: arcus_storage_serves == 0
         for: 5m

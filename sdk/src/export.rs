@@ -56,6 +56,9 @@ macro_rules! __export_interface {
     (machines, $exports:ident) => {
         $crate::__export_interface!(platform, $exports);
     };
+    (addons, $exports:ident) => {
+        $crate::__export_interface!(platform, $exports);
+    };
     (agent, $exports:ident) => {
         $crate::__export_interface!(platform, $exports);
     };

@@ -16,6 +16,8 @@ pub const KUBERNETES_INITIALISED: &str = "kubernetes.initialised";
 pub const KUBERNETES_JOINED: &str = "kubernetes.joined";
 /// Network, per node: the pod network is ready.
 pub const NETWORK_READY: &str = "network.ready";
+/// Agent, per node: it serves claims and addresses.
+pub const AGENT_RUNNING: &str = "agent.running";
 /// Platform: the first node is installed.
 pub const PLATFORM_INITIALISED: &str = "platform.initialised";
 /// Platform, per node: the node has joined the platform.

@@ -2,8 +2,8 @@
 
 use crate::{Cluster, problem};
 use arcus_contract::types::Problem;
-pub use ipnet::{IpNet, Ipv4Net, Ipv6Net};
-use std::net::IpAddr;
+pub use ipnet::{IpNet, Ipv4Net, Ipv4Subnets, Ipv6Net};
+use std::net::{IpAddr, Ipv4Addr};
 
 /// Parses a CIDR such as `10.244.0.0/16`. `Err`: `net.cidr`, with a pointer to the setting.
 pub fn cidr(text: &str, pointer: &str) -> Result<IpNet, Problem> {
@@ -27,6 +27,24 @@ pub fn network(text: &str, pointer: &str) -> Result<IpNet, Problem> {
     Err(problem("net.cidr", message)
         .at(pointer)
         .help(format!("write {}", net.trunc())))
+}
+
+/// Largest number of [`service_addresses`].
+pub const MAX_SERVICE_ADDRESSES: usize = 64;
+
+/// The addresses of an entry such as `10.0.0.5` or `10.0.0.5-10.0.0.9`. `None`: it is neither.
+pub fn range(entry: &str) -> Option<std::ops::RangeInclusive<Ipv4Addr>> {
+    let (first, last) = entry.split_once('-').unwrap_or((entry, entry));
+    let range = first.trim().parse().ok()?..=last.trim().parse().ok()?;
+    (!range.is_empty()).then_some(range)
+}
+
+/// The further addresses for Services, which a gateway plugin moves with the address of the users. The agent's plugin
+/// refuses wrong entries, and too many.
+pub fn service_addresses<C>(cluster: &Cluster<C>) -> Vec<Ipv4Addr> {
+    let entries = cluster.offers.agent.iter().flat_map(|it| &it.addresses);
+    let all = entries.filter_map(|it| range(it)).flatten();
+    all.take(MAX_SERVICE_ADDRESSES).collect()
 }
 
 /// True if the networks have an address in common.

@@ -32,7 +32,8 @@ spec: { type: LoadBalancer, selector: { app: database }, ports: [{ port: 13306, 
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: { name: writer }
-spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } }
+# With both modes, it is a folder. Its file then shows each line of a second writer.
+spec: { accessModes: [ReadWriteOnce, ReadOnlyMany], resources: { requests: { storage: 1Gi } } }
 ---
 apiVersion: apps/v1
 kind: Deployment

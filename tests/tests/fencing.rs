@@ -202,10 +202,15 @@ impl Cluster<'_> {
                     .wrapping_mul(6_364_136_223_846_793_005)
                     .wrapping_add(1);
                 let kind = kinds.remove((random >> 33) as usize % kinds.len());
-                let target = ["app=database", "app=writer"][(random >> 63) as usize];
+                let target = "app=database";
                 stage(&format!("seed {seed}: {kind:?} hits {target}"), || {
                     self.survives(kind, target)?;
-                    promises::one_writer_at_a_time(&self.users()?)
+                    let users = self.users()?;
+                    promises::one_writer_at_a_time(&users)?;
+                    promises::database_is_consistent(&users)?;
+                    // The next one prefers the node of the database, so the next fault hits both.
+                    users.until("delete pods -l app=writer", |_| true)?;
+                    users.runs("app=writer", "").map(drop)
                 })?;
             }
             Ok(())
@@ -224,6 +229,7 @@ impl Cluster<'_> {
         let users = self.users()?;
         users.all_have_rejoined()?;
         promises::one_writer_at_a_time(&users)?;
+        promises::database_is_consistent(&users)?;
         promises::stop_the_writers(&users)?;
         self.checkout.run(&["verify"], LIMIT)?.code(0).map(drop)
     }
@@ -238,7 +244,7 @@ impl Cluster<'_> {
 
     fn notices_a_bad_backup(&self) -> Result<()> {
         promises::add_backups(self.world, &self.checkout)?;
-        self.on_all("sed -i 's/--exclude-file/--exclude 2 &/' /usr/local/sbin/arcus-backup")?;
+        self.on_all("sed -i 's,restic .* --tag disk,tar --delete ./old/2 | &,' /usr/local/sbin/arcus-backup")?;
         let scene =
             promises::claim_returns_from_its_backup(self.world, &self.users()?, &self.checkout);
         fails_with(promises::OTHER_FILES, scene)
@@ -350,7 +356,7 @@ impl Cluster<'_> {
     }
 
     fn heals(&self) -> Result<()> {
-        promises::heals(self.users()?.node, &promises::members(self.world))
+        self.users()?.heals(&promises::members(self.world))
     }
 
     /// Keeps all processors busy, with programs on the nodes.

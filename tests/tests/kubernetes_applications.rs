@@ -97,12 +97,12 @@ fn an_application_keeps_its_volume_through_an_upgrade_a_migration_and_a_loss() -
 
 /// The application runs on another node than `not`, with its file, on this storage.
 fn has_its_file(users: &Users<'_>, not: &str, storage: &str) -> Result<()> {
-    users.runs("app=shop", not)?;
+    let node = users.world.node(&users.runs("app=shop", not)?)?;
     users.gets(8080, "any", "shop")?;
     let words = "exec deployment/shop -- sh -c 'cat /files/order; grep /files /proc/mounts'";
-    let found = users.until(words, |_| true)?;
+    let found = users.until(words, |_| true)? + &node.sh("findmnt /srv/shared")?;
     ensure!(
-        found.starts_with("kept\n") && found.contains(storage),
+        found.starts_with("kept\n/dev/loop") && found.contains(storage),
         "{found}"
     );
     Ok(())

@@ -249,7 +249,7 @@ impl Site<'_> {
     /// The next scene restores the last backup that counts.
     fn loses_its_client(&self) -> Result<()> {
         let node = self.world.node("k3")?;
-        node.sh("cd /srv/shared/claims/default_shop_* && mkdir many && for n in $(seq 300); do echo $n >many/$n; done")?;
+        node.sh("cd /srv/shared/volumes/uploads && mkdir many && for n in $(seq 300); do echo $n >many/$n; done")?;
         let saved = node.sh(
             "(until ls -l /proc/$(pgrep -nx restic)/fd 2>/dev/null | grep -q /many/; do :; done; pkill -KILL -f 'glusterfs .* /srv/share[d]') & \
              arcus-backup now",
@@ -260,7 +260,7 @@ impl Site<'_> {
 
     fn restores_each_volume(&self) -> Result<()> {
         let node = self.world.node("k1")?;
-        node.sh("! ls /srv/shared/claims/default_shop_*/many && arcus-backup now && echo newer >/srv/shared/volumes/uploads/file")?;
+        node.sh("! ls /srv/shared/volumes/uploads/many && arcus-backup now && echo newer >/srv/shared/volumes/uploads/file")?;
         self.kubectl("delete deployment/shop pvc/shop")?;
         self.users
             .until("get pv -o name", |all| !all.contains("pvc-"))?;

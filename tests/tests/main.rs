@@ -1,10 +1,12 @@
 //! Tests of Arcus on the nodes of the lab. They are one program, because each program takes time to link.
 
+mod addons;
 mod adopted;
 mod attacks;
 mod author;
 mod built_by_hand;
 mod bundles;
+mod disks;
 mod drills;
 mod el7;
 mod errors;
@@ -27,6 +29,7 @@ mod nas;
 mod networks_real;
 mod platform;
 mod plugins;
+mod policies;
 mod power;
 mod promises;
 mod rainbond;

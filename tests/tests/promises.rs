@@ -45,7 +45,7 @@ metadata:
   labels: { app: orders }
   annotations: { arcus/before-backup: 'cat /files/old/* > /files/dump' }
 spec:
-  terminationGracePeriodSeconds: 0
+  terminationGracePeriodSeconds: 1
   securityContext: { runAsUser: 1001 }
   volumes: [{ name: files, persistentVolumeClaim: { claimName: orders } }]
   containers: [{ name: orders, image: busybox, command: [sleep, infinity], volumeMounts: [{ name: files, mountPath: /files }] }]
@@ -101,17 +101,31 @@ pub fn stop_the_writers(users: &Users<'_>) -> Result<()> {
     users.until(pods, str::is_empty).map(drop)
 }
 
-/// GlusterFS heals only while all bricks answer. So an earlier next fault would leave files with one good copy, and the
-/// database would wait for the lost node.
-pub fn heals(from: Node<'_>, bricks: &[Node<'_>]) -> Result<()> {
-    let is_healed = "! ls /data/brick/.glusterfs/indices/xattrop | grep -v ^xattrop-";
-    wait_until("all copies are healed", LIMIT / 2, || {
-        // This fails while a brick is starting.
-        let _ = from.sh("gluster volume heal data");
-        sleep(Duration::from_secs(3));
-        Ok(bricks.iter().all(|node| node.sh(is_healed).is_ok()))
-    })
-    .map(drop)
+/// `e2fsck` finds no fault in this disk, which no node has mounted. The agent removes `lost+found` on purpose.
+pub fn is_consistent(node: &Node<'_>, file: &str) -> Result<()> {
+    let said = node.sh(&format!("e2fsck -fn {file} 2>&1 || :"))?;
+    let harmless = [
+        "e2fsck 1.",
+        "Pass ",
+        "/lost+found not found",
+        "still has errors",
+        "non-contiguous",
+    ];
+    let is_harmless = |line: &str| line.is_empty() || harmless.iter().any(|it| line.contains(it));
+    ensure!(
+        said.contains("Pass 5") && said.lines().all(is_harmless),
+        "{said}"
+    );
+    Ok(())
+}
+
+/// Stops the database, checks its disk, and starts it again.
+pub fn database_is_consistent(users: &Users<'_>) -> Result<()> {
+    users.until("scale statefulset database --replicas 0", |_| true)?;
+    users.until("get pods -l app=database -o name", str::is_empty)?;
+    is_consistent(&users.node, "/srv/shared/claims/default_data-database-0_*")?;
+    users.until("scale statefulset database --replicas 1", |_| true)?;
+    users.runs("app=database", "").map(drop)
 }
 
 /// The node of a writer loses the API. The writer stays alive, but writes nothing after its successor has begun: also

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use arcus_lab::users::{self, ADDRESS, Users};
-use arcus_lab::{Node, NodeSpec, OPSPW_PASSWORD, System, World, wait_until};
+use arcus_lab::{Folder, Node, NodeSpec, OPSPW_PASSWORD, System, World, wait_until};
 use arcus_tests::{Checkout, Scenes, bare, stage};
 
 use crate::promises;
@@ -36,10 +36,10 @@ storage:
     disk: { vm: /dev/disk/by-id/scsi-0QEMU_QEMU_HARDDISK_data }
     options: { cluster.post-op-delay-secs: 0 }
 gateway: { use: keepalived, keepalived: { vip: 10.99.0.100/24 } }
-kubernetes: { use: kubeadm, kubeadm: { version: 1.34, mirrors: { _default: ['http://10.99.0.1:5000'] } } }
+kubernetes: { use: kubeadm, kubeadm: { version: 1.34, metrics: true, mirrors: { _default: ['http://10.99.0.1:5000'] } } }
 network: { use: routes }
 ingress: { use: traefik }
-agent: { volumes: true, load-balancer: true }
+agent: { volumes: true, disks: true, load-balancer: true }
 preflight: { relax: [cpu, memory, disk-size, time-sync, cgroups, gateway-count, control-plane-count] }
 ";
 
@@ -70,7 +70,16 @@ fn virtual_machine_joins_reboots_and_loses_its_power() -> Result<()> {
         spec("k2", 12, System::Kubernetes),
         spec("vm", 13, System::Vm),
     ];
-    let world = bare(&nodes, |options| options)?;
+    let (folder, package) = (
+        tempfile::tempdir()?,
+        "sigs.k8s.io/metrics-server/cmd/metrics-server@v0.8.1",
+    );
+    let images = Folder::of_go_package(
+        folder.path(),
+        package,
+        "registry.k8s.io/metrics-server/metrics-server:v0.8.1",
+    )?;
+    let world = bare(&nodes, |options| options.folder(&images))?;
     let checkout = Checkout::from_text(&world, FILE)?;
     let cluster = Cluster {
         checkout: checkout.with_variable("ARCUS_SUDO_PASSWORD", OPSPW_PASSWORD),
@@ -84,6 +93,10 @@ fn virtual_machine_joins_reboots_and_loses_its_power() -> Result<()> {
     stage("build the cluster", || cluster.is_built())?;
     stage("start the applications", || cluster.has_applications())?;
     let mut scenes = Scenes::default();
+    scenes.play("the disk of a running database grows", || cluster.grows());
+    scenes.play("`kubectl top` and an autoscaler get metrics", || {
+        cluster.has_metrics()
+    });
     scenes.play("a plain reboot", || cluster.reboots());
     scenes.play("a power loss", || cluster.loses_power());
     scenes.play("a support bundle without a node and the API", || {
@@ -197,6 +210,46 @@ impl Cluster<'_> {
         users.until("uncordon k1 k2", |_| true).map(drop)
     }
 
+    /// Containers lack the right to enlarge a mounted file system.
+    fn grows(&self) -> Result<()> {
+        let (users, pod) = (
+            &self.users,
+            "get pod database-0 -o jsonpath={..containerID}",
+        );
+        let before = users.until(pod, |_| true)?;
+        users.node.kubectl(r#"patch pvc data-database-0 -p '{"spec":{"resources":{"requests":{"storage":"1.5Gi"}}}}'"#)?;
+        users.until(
+            "get pvc data-database-0 -o jsonpath={.status.capacity.storage}",
+            |it| it == "1536Mi",
+        )?;
+        let blocks = users.until("exec database-0 -- stat -f -c %b /data", |_| true)?;
+        ensure!(
+            blocks.trim().parse::<u64>()? * 4096 > 1400 << 20,
+            "{blocks} blocks"
+        );
+        ensure!(
+            users.until(pod, |_| true)? == before,
+            "the database has restarted"
+        );
+        Ok(())
+    }
+
+    /// Only the virtual machine has figures to report.
+    fn has_metrics(&self) -> Result<()> {
+        self.users.until("top node vm", |it| it.contains("Mi"))?;
+        self.users.apply(include_str!("../cases/autoscaled.yaml"))?;
+        let scaled = self
+            .users
+            .until("get deployment busy -o jsonpath={.spec.replicas}", |it| {
+                it == "2"
+            });
+        self.users.until(
+            "delete deployment/busy hpa/busy --cascade=foreground",
+            |_| true,
+        )?;
+        scaled.map(drop)
+    }
+
     fn reboots(&self) -> Result<()> {
         let boot = || self.vm.sh("cat /proc/sys/kernel/random/boot_id");
         let before = boot()?;
@@ -239,7 +292,10 @@ impl Cluster<'_> {
             ];
             ensure!(order.is_sorted(), "{id} in\n{log}");
         }
-        ensure!(!log.contains("timed out"), "{log}");
+        ensure!(
+            !log.contains("timed out") && !log.contains("Failed unmounting srv"),
+            "{log}"
+        );
         ensure!(self.vm.sh("swapon --show")?.is_empty(), "swap is back");
         ensure!(
             failed == 0 && answered.len() > 50,
@@ -255,7 +311,7 @@ impl Cluster<'_> {
             .runs("app=web --field-selector spec.nodeName=vm", "")?;
         self.users.until(ready, |it| it == "3")?;
         self.users.all_have_rejoined()?;
-        promises::heals(self.users.node, &self.world.nodes())
+        self.users.heals(&self.world.nodes())
     }
 
     fn loses_power(&self) -> Result<()> {
@@ -271,6 +327,10 @@ impl Cluster<'_> {
         self.is_back()?;
         promises::one_writer_at_a_time(&self.users)?;
         promises::stop_the_writers(&self.users)?;
+        promises::is_consistent(
+            &self.users.node,
+            "/srv/shared/claims/default_data-database-0_*",
+        )?;
         self.passes("verify", &["swap"], "")
     }
 

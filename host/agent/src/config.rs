@@ -27,6 +27,9 @@ pub struct Config {
     pub services: Option<IpNet>,
     /// Mount point of the shared directory.
     pub shared: Option<PathBuf>,
+    /// New claims for one node get disks.
+    #[serde(default)]
+    pub disks: bool,
     pub load_balancer: Option<LoadBalancer>,
     /// `None`: the storage cannot shut a node out.
     pub fence: Option<Fence>,
@@ -53,6 +56,9 @@ pub struct LoadBalancer {
     pub address: IpAddr,
     /// TCP ports that no Service gets, even while nothing listens there.
     pub reserved: Vec<u16>,
+    /// Further addresses, which only Services use.
+    #[serde(default)]
+    pub further: Vec<IpAddr>,
 }
 
 /// How servers of the storage shut a node out. The contract describes it in `wit/inputs.wit`.
@@ -75,11 +81,16 @@ pub struct Group {
 }
 
 impl Config {
+    /// Reads the settings, without the name of this node.
+    pub fn load() -> Result<Self> {
+        let bytes = std::fs::read(PATH).with_context(|| format!("cannot read {PATH}"))?;
+        serde_json::from_slice(&bytes)
+            .with_context(|| format!("{PATH} does not fit this program; run `arcus apply`"))
+    }
+
     /// Reads the settings for the node with this name. They live as long as the program.
     pub fn read(own: &str) -> Result<&'static Self> {
-        let bytes = std::fs::read(PATH).with_context(|| format!("cannot read {PATH}"))?;
-        let mut config: Self = serde_json::from_slice(&bytes)
-            .with_context(|| format!("{PATH} does not fit this program; run `arcus apply`"))?;
+        let mut config = Self::load()?;
         own.clone_into(&mut config.own);
         config
             .member(own)

@@ -21,7 +21,7 @@ use anyhow::{Result, bail};
 
 use crate::config::Config;
 
-const USAGE: &str = "usage: arcus-agent controller NODE | node NODE | pause | resume | credentials write|check KUBECONFIG | replaced NODE KUBECONFIG";
+const USAGE: &str = "usage: arcus-agent controller NODE | node NODE | pause | resume | export VOLUME | credentials write|check KUBECONFIG | replaced NODE KUBECONFIG";
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
@@ -47,6 +47,7 @@ async fn run(arguments: &[&str]) -> Result<()> {
         ["node", name] => node::run(Config::read(name)?).await,
         ["pause"] => node::pause::begin(),
         ["resume"] => node::pause::end(),
+        ["export", volume] => node::disks::export::print(&Config::load()?, volume),
         ["credentials", "write", kubeconfig] => credentials::write(kubeconfig).await,
         ["credentials", "check", kubeconfig] => credentials::check(kubeconfig).await,
         ["replaced", name, kubeconfig] => replaced::forget(name, kubeconfig).await,

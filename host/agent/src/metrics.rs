@@ -14,6 +14,8 @@ use hyper::{Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
 
+use crate::node::disks::export::FIRST_BYTE;
+
 /// Time limit of a connection.
 const CONNECTION: Duration = Duration::from_secs(5);
 
@@ -37,11 +39,13 @@ impl Page {
 }
 
 /// Answers `/metrics` and `/healthz`, at the node's own address and at 127.0.0.1. The error of `health` is its reason.
+/// `export` gets the requests for the files of a disk.
 pub async fn serve(
     own: IpAddr,
     port: u16,
     metrics: impl Fn() -> Page + Copy + Send + Sync + 'static,
     health: impl Fn() -> Result<(), &'static str> + Copy + Send + Sync + 'static,
+    export: impl Fn(std::net::TcpStream) + Copy + Send + 'static,
 ) -> Result<Infallible> {
     // At boot, the node may not have its address yet.
     let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await;
@@ -68,9 +72,22 @@ pub async fn serve(
                 .header("content-type", "text/plain; version=0.0.4");
             std::future::ready(response.body(Full::new(Bytes::from(body))))
         });
-        let mut server = http1::Builder::new();
-        server.keep_alive(false);
-        let connection = server.serve_connection(TokioIo::new(stream), service);
-        tokio::spawn(tokio::time::timeout(CONNECTION, connection));
+        let answer = async move {
+            let mut first = [0];
+            if stream.peek(&mut first).await? == 1 && first == [FIRST_BYTE] {
+                let stream = stream.into_std()?;
+                stream.set_nonblocking(false)?;
+                // Its request must follow at once, or anybody could keep threads busy.
+                stream.set_read_timeout(Some(Duration::from_millis(100)))?;
+                std::thread::Builder::new().spawn(move || export(stream))?;
+                return anyhow::Ok(());
+            }
+            let mut server = http1::Builder::new();
+            server.keep_alive(false);
+            Ok(server
+                .serve_connection(TokioIo::new(stream), service)
+                .await?)
+        };
+        tokio::spawn(tokio::time::timeout(CONNECTION, answer));
     }
 }

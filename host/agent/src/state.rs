@@ -26,6 +26,8 @@ pub const REPORT: &str = "arcus/report";
 /// asked for no more, with commas. Other pods then wait. Empty: the node may write.
 pub const READERS: &str = "readers";
 pub const ALL_PODS: &str = "all";
+/// In the attributes of a volume: it is a disk. In the metadata of its attachment: its size in bytes.
+pub const DISK: &str = "disk";
 /// Before the name of a folder in [`State::deleted`] that is a host path of Rainbond. It is also its place.
 pub const OF_RAINBOND: &str = "rainbond/";
 /// Version of all data here. Fields can be added without raising it.
@@ -137,6 +139,8 @@ pub struct Report {
     pub cleaned: Option<String>,
     /// The shared directory works.
     pub mounted: bool,
+    /// Size of the shared directory. 0: unknown.
+    pub storage_bytes: u64,
     /// The kubelet has accepted the driver for volumes.
     pub registered: bool,
     /// A migration needs its pods with volumes to stop.

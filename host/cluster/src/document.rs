@@ -52,6 +52,8 @@ pub struct Document {
     pub agent: Option<BTreeMap<String, Value>>,
     /// Plugin for the platform.
     pub platform: Option<Section>,
+    /// Helm charts and manifests, in the order of their installation.
+    pub addons: Option<Vec<BTreeMap<String, Value>>>,
     /// Plugin that saves Kubernetes and the files of volumes outside the cluster.
     pub backup: Option<Section>,
     /// Settings of `arcus preflight`.

@@ -1,5 +1,6 @@
 //! A cluster file that was read. Checks it, and turns it into the model.
 
+use std::collections::BTreeMap;
 use std::io::Read as _;
 use std::net::IpAddr;
 
@@ -294,6 +295,7 @@ impl File {
             kubernetes,
             network,
             ingress,
+            addons,
             backup,
             agent,
             platform,
@@ -374,6 +376,10 @@ impl File {
             backup: selected(Concern::Backup, backup),
             agent: agent.map(|settings| Use::built_in(Concern::Agent, settings)),
             machines: machines.map(|settings| Use::built_in(Concern::Machines, settings)),
+            addons: addons.map(|list| Use {
+                config: Value::from_iter(list.into_iter().map(Value::from_iter)),
+                ..Use::built_in(Concern::Addons, BTreeMap::new())
+            }),
             fast_failover,
             platform: selected(Concern::Platform, platform),
             relax: preflight

@@ -39,6 +39,8 @@ pub struct Cluster {
     pub fast_failover: bool,
     /// Plugin for the platform.
     pub platform: Option<Use>,
+    /// Plugin that installs the operator's charts and manifests.
+    pub addons: Option<Use>,
     /// Plugin for backups.
     pub backup: Option<Use>,
     /// Requirements that are not enforced. Every plan lists them.
@@ -68,6 +70,7 @@ impl Cluster {
             &self.agent,
             &self.ingress,
             &self.platform,
+            &self.addons,
             &self.backup,
         ];
         self.machines
@@ -151,6 +154,8 @@ pub enum Concern {
     Machines,
     /// The platform.
     Platform,
+    /// The operator's charts and manifests. Its section is their list.
+    Addons,
     /// Copies of the cluster's data in another place.
     Backup,
     /// Moving data from one storage to another. Has no section of its own.
@@ -180,6 +185,7 @@ impl Concern {
             Self::Agent => "agent",
             Self::Machines => "machines",
             Self::Platform => "platform",
+            Self::Addons => "addons",
             Self::Backup => "backup",
             Self::Migration => "migrate",
         }

@@ -71,6 +71,14 @@ pub fn template_for(name: &str, id: Uuid, choices: &Choices) -> String {
     include_str!("template.yaml")
         .replace("{nodes}\n", &(1..).zip(nodes).map(line).collect::<String>())
         .replace("{vip}", &choices.vip)
+        .replace(
+            "{policies}",
+            if choices.network == "routes" {
+                "\n    policies: true"
+            } else {
+                ""
+            },
+        )
         .replace("{network}", &choices.network)
         .replace("{applications}", applications)
         .replace("{id}", &id.to_string())

@@ -76,28 +76,38 @@ kubernetes:
     version: "1.36"
     # An audit log, and the other settings that the CIS benchmark asks for.
     hardening: cis
+    # `kubectl top`, and autoscalers.
+    metrics: true
     # To download packages and images from mirrors in China:
     # region: china
 
 # Network of the pods. Choose it now: only a reset can change it.
-#   routes    is part of Arcus, and needs no images. It does not enforce network policies
-#   flannel   does not enforce them either
-#   calico    enforces network policies
+#   routes    is part of Arcus. It enforces network policies with kube-router
+#   flannel   does not enforce network policies
+#   calico    enforces them
 # Arcus downloads the manifest of flannel or Calico from its publisher.
 network:
   use: {network}
   {network}:
     # Addresses of the pods. Nothing else may use this range.
-    pods: 10.244.0.0/16
+    pods: 10.244.0.0/16{policies}
 
 {applications}
 
 # A small program on each node. It needs no registry.
 agent:
-  # A default storage class, whose volumes are folders in the storage.
+  # A default storage class, with volumes in the storage.
   volumes: true
+  # A claim for one node gets a disk with ext4, of exactly its size.
+  disks: true
   # Services of type LoadBalancer get the virtual address.
   load-balancer: true
+  # Free addresses for those whose ports are taken there, such as port 80:
+  # addresses: 192.0.2.101-192.0.2.110
+
+# Your Helm charts and manifests.
+# addons:
+#   - { name: shop, namespace: shop, chart: shop-1.2.3.tgz, values: { password: <secret:shop-password> } }
 
 # Saves Kubernetes and the files of volumes every day, outside the cluster. Give its password once:
 # `arcus apply --secret backup-password=prompt`.

@@ -102,6 +102,7 @@ impl Sandboxed {
                 Concern::Platform
                 | Concern::Ingress
                 | Concern::Agent
+                | Concern::Addons
                 | Concern::Machines
                 | Concern::Backup => {
                     let requirements = self.plugin.requirements(input).await?;

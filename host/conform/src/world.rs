@@ -334,6 +334,7 @@ fn other_milestones(concern: Concern) -> &'static [&'static str] {
         | Concern::Migration
         | Concern::Ingress
         | Concern::Agent
+        | Concern::Addons
         | Concern::Backup => &[
             STORAGE_READY,
             STORAGE_CLIENT,

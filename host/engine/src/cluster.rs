@@ -1,5 +1,6 @@
 //! The parts of an opened cluster: nodes, plugins, secrets, probes and the lock.
 
+mod addons;
 pub mod admission;
 pub mod bundle;
 pub mod compat;

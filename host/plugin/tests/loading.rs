@@ -369,9 +369,11 @@ async fn rust_types_match_the_contract() {
             Concern::Gateway => plugin.offer_gateway(&input).await.map(drop),
             Concern::Kubernetes => plugin.offer_kubernetes(&input).await.map(drop),
             Concern::Platform => plugin.requirements(&input).await.map(drop),
-            Concern::Ingress | Concern::Agent | Concern::Machines | Concern::Backup => {
-                plugin.plan(support::Parrot, &input).await.map(drop)
-            }
+            Concern::Ingress
+            | Concern::Agent
+            | Concern::Addons
+            | Concern::Machines
+            | Concern::Backup => plugin.plan(support::Parrot, &input).await.map(drop),
             Concern::Migration => plugin.rollback(support::Parrot, &input).await.map(drop),
         };
         answered.unwrap();

@@ -215,7 +215,7 @@ pub struct Pace {
 fn selectable() -> impl Iterator<Item = Concern> {
     Concern::ALL
         .into_iter()
-        .chain([Concern::Agent, Concern::Machines])
+        .chain([Concern::Agent, Concern::Machines, Concern::Addons])
 }
 
 fn concern(name: String) -> Concern {
@@ -363,7 +363,7 @@ pub struct Init {
     /// An unused address in their network, for applications and the API
     #[arg(long, value_name = "ADDRESS", requires = "nodes")]
     pub vip: Option<String>,
-    /// Network of the pods. Only `calico` enforces network policies
+    /// Network of the pods. `flannel` enforces no network policies
     #[arg(long, value_name = "NAME", value_parser = ["routes", "flannel", "calico"], default_value = "routes")]
     pub network: String,
     /// A platform for applications. It replaces the ingress

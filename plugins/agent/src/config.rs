@@ -13,7 +13,10 @@ pub const NODE_PORT: u16 = 9472;
 #[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Config {
     pub volumes: bool,
+    pub disks: bool,
+    pub default_class: bool,
     pub load_balancer: bool,
+    pub addresses: Vec<String>,
     pub shared_directory: String,
     pub drill_image: String,
 }
@@ -22,7 +25,10 @@ impl Default for Config {
     fn default() -> Self {
         Self {
             volumes: false,
+            disks: false,
+            default_class: true,
             load_balancer: false,
+            addresses: Vec::new(),
             shared_directory: "/srv/shared".into(),
             drill_image: "busybox".into(),
         }
@@ -110,5 +116,25 @@ pub fn mistakes_in_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
                 .help(help),
         );
     }
+    let config = &cluster.config;
+    for (key, is_set, needed, has_it) in [
+        ("disks", config.disks, "volumes", config.volumes),
+        (
+            "addresses",
+            !config.addresses.is_empty(),
+            "load-balancer",
+            config.load_balancer,
+        ),
+    ] {
+        if is_set && !has_it {
+            let help = format!("add `{needed}: true`, or remove this line");
+            found.push(
+                problem("agent.needs-setting", format!("`{key}` needs `{needed}`"))
+                    .at(format!("/{key}"))
+                    .help(help),
+            );
+        }
+    }
+    found.extend(crate::addresses::mistake(cluster));
     found
 }

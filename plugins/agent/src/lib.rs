@@ -1,5 +1,6 @@
 //! Installs and checks the agent (`host/agent`), which gives applications volumes, addresses and fast failover.
 
+mod addresses;
 mod config;
 mod drill_app;
 mod drills;
@@ -9,6 +10,7 @@ mod pending;
 mod plan;
 mod reset;
 mod settings;
+mod space;
 mod state;
 mod units;
 mod verify;

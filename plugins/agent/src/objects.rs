@@ -21,9 +21,10 @@ kind: StorageClass
 metadata:
   name: arcus
   labels: { arcus: agent }
-  annotations: { storageclass.kubernetes.io/is-default-class: "true" }
+  annotations: { storageclass.kubernetes.io/is-default-class: "<default>" }
 provisioner: volumes.arcus
 reclaimPolicy: Delete
+allowVolumeExpansion: <disks>
 "#;
 
 /// kube-proxy would forward an edited port before the controller sees it, and could cut the controller off from the API.
@@ -96,7 +97,9 @@ pub fn text(cluster: &Cluster<Config>) -> String {
         text += &ACCOUNT.replace("<name>", &account(node));
     }
     if cluster.config.volumes {
-        text += STORAGE_CLASS;
+        text += &STORAGE_CLASS
+            .replace("<default>", &cluster.config.default_class.to_string())
+            .replace("<disks>", &cluster.config.disks.to_string());
     }
     let (addresses, ranges) = settings::used_ports(cluster);
     // The Service `kubernetes` has the first address of its range.

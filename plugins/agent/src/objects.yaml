@@ -32,8 +32,8 @@ subjects: [{ kind: ServiceAccount, name: controller, namespace: arcus-system }]
 apiVersion: storage.k8s.io/v1
 kind: CSIDriver
 metadata: { name: volumes.arcus, labels: { arcus: agent } }
-# A new folder is open to all. Changing the owner of every file at each start would make a failover slow.
-spec: { attachRequired: true, fsGroupPolicy: None }
+# `fsGroup` counts only for disks. In a folder, changing the owner of every file at each start would make a failover slow.
+spec: { attachRequired: true, fsGroupPolicy: ReadWriteOnceWithFSType }
 ---
 # The controller changes the tolerations of pods. With their images, it could run any program on any node.
 apiVersion: admissionregistration.k8s.io/v1

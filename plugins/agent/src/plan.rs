@@ -11,8 +11,6 @@ use arcus_sdk::prelude::*;
 pub const OBJECTS: &str = "/etc/arcus-agent/objects.yaml";
 /// Time in seconds until a new agent reports, and a controller leads.
 const WORKS_S: u32 = 120;
-/// The milestone of a node whose agent works. Plugins whose pods have claims wait for it.
-const RUNNING: &str = "agent.running";
 
 pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
     let addon = Addon::with_file(cluster, OBJECTS)?;
@@ -22,7 +20,15 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     let agents = batch.each(nodes.iter().copied(), probe::service(AGENT));
     let volumes = batch.one(leader, probe::service(VOLUMES));
     let classes = batch.one(leader, addon.query("classes"));
+    let with_disks = layout::all(cluster)
+        .into_iter()
+        .filter(|_| cluster.config.disks);
+    let tools = batch.each(with_disks, probe::query("disk-tools", []));
     let mut got = batch.send();
+    let lacking = lacks_tools(&got.take(tools));
+    if !lacking.is_empty() {
+        return Err(lacking);
+    }
     let (systems, agents, classes) = (got.take(systems), got.take(agents), got.take(classes));
     if let Some(problem) = other_default_class(cluster, &classes) {
         return Err(vec![problem]);
@@ -82,7 +88,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
         let requests = state::ask(addon).into_iter().map(|ask| ask.on(leader));
         let works = plan
             .wait("works", node, requests, "the agent reports", WORKS_S)
-            .provides(RUNNING)
+            .provides(milestone::AGENT_RUNNING)
             .after(&started);
         // The objects are in sync while a node joins again, so their step does not delay this one.
         if layout::runs_pods(node) {
@@ -92,16 +98,35 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     Ok(())
 }
 
+/// No package step installs them, because the bundles of earlier releases must stay valid.
+fn lacks_tools(answers: &PerNode<Observed<Output>>) -> Vec<Problem> {
+    let of = |(node, answer): (&str, &Observed<Output>)| {
+        let missing = Vec::from_iter(answer.known()?.text().lines()).join(", ");
+        let help = "install the packages e2fsprogs, util-linux and tar, and run `modprobe -a loop fuse`; or remove this line";
+        let message = format!("disks need {missing} on {node}");
+        (!missing.is_empty()).then(|| {
+            problem("agent.disk-tools", message)
+                .on(node)
+                .at("/disks")
+                .help(help)
+        })
+    };
+    answers.iter().filter_map(of).collect()
+}
+
 /// Kubernetes would use the newer of two default classes.
 fn other_default_class(cluster: &Cluster<Config>, classes: &Observed<Output>) -> Option<Problem> {
-    let text = classes.known().filter(|_| cluster.config.volumes)?.text();
+    let text = classes
+        .known()
+        .filter(|_| cluster.config.volumes && cluster.config.default_class)?
+        .text();
     let lines = text.lines();
     let mut defaults =
         lines.filter_map(|it| it.strip_prefix("StorageClass ")?.strip_suffix(" true"));
     let other = defaults.find(|name| *name != objects::CLASS)?;
     let message = format!("Kubernetes already has the default storage class `{other}`");
     Some(problem("agent.default-class", message).at("/volumes").help(format!(
-        "remove this line; or run `kubectl annotate storageclass {other} storageclass.kubernetes.io/is-default-class-`"
+        "to keep that one, write `default-class: false` below `agent`; or run `kubectl annotate storageclass {other} storageclass.kubernetes.io/is-default-class-`"
     )))
 }
 

@@ -106,7 +106,7 @@ pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
         let offer = cluster.offers.kubernetes.as_ref();
         offer.map(of).filter(|it| it.parse::<IpNet>().is_ok())
     };
-    let all = json!({
+    let mut all = json!({
         "api": api,
         "fast-failover": cluster.fast_failover,
         "nodes": Vec::from_iter(nodes(cluster).into_iter().map(node)),
@@ -116,5 +116,11 @@ pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
         "load-balancer": balancer.map(|(address, ports)| json!({ "address": address, "reserved": ports })),
         "fence": fence,
     });
+    if cluster.config.disks {
+        all["disks"] = true.into();
+    }
+    if !cluster.config.addresses.is_empty() {
+        all["load-balancer"]["further"] = json!(net::service_addresses(cluster));
+    }
     format!("{all:#}\n")
 }

@@ -1,10 +1,10 @@
-//! Checks the agent: its services, its reports, lost nodes, and files that deleted claims have left.
+//! Checks the agent: its services, its reports, and lost nodes.
 
 use crate::config::Config;
 use crate::state::{self, State};
-use crate::{pending, plan, settings, units};
+use crate::{addresses, pending, plan, settings, space, units};
 use arcus_kubernetes::addon::{self, Addon};
-use arcus_kubernetes::{api, layout};
+use arcus_kubernetes::layout;
 use arcus_sdk::prelude::*;
 use arcus_sdk::{Finding, startup_time_left};
 use std::collections::BTreeSet;
@@ -24,7 +24,6 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     let addon = Addon::find(cluster, None)?;
     let writer = Addon::with_file(cluster, plan::OBJECTS)?.leader;
     let (leader, nodes) = (addon.leader, settings::nodes(cluster));
-    let deleted = format!("{}/deleted-claims", shared(cluster).unwrap_or_default());
     let mut batch = cluster.batch();
     let services = batch.each_of(nodes.iter().map(|node| {
         let units = plan::units_of(cluster, node).into_iter();
@@ -34,7 +33,6 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     let state = batch.one(leader, state::ask(addon));
     let difference = batch.one(writer, addon.query("difference"));
     let waiting = batch.one(leader, addon.query("pending"));
-    let kept = shared(cluster).map(|_| batch.one(leader, probe::directory(&deleted)));
     let mut got = batch.send();
     let (services, state, difference) = (got.take(services), got.take(state), got.take(difference));
     let state = State::of(&state, leader);
@@ -90,16 +88,10 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
             None => passed("the storage can shut a node out"),
         });
     }
-    if let Some(kept) = kept {
-        verify_folders(cluster, addon, checks);
-        (checks.of_cluster("deleted-claims")).evaluate(&got.take(kept), |found| match found {
-            Some(found) if found.entries > 0 => warned(format!(
-                "{deleted} has a folder for each day with deleted claims: {}; remove those that nobody needs",
-                found.entries
-            )),
-            _ => passed("none"),
-        });
+    if let Some(shared) = shared(cluster) {
+        space::verify(cluster, addon, shared, checks);
     }
+    addresses::verify(cluster, checks);
     Ok(())
 }
 
@@ -132,29 +124,6 @@ fn lost(cluster: &Cluster<Config>, state: &State) -> Finding {
         text if lost.iter().all(|(name, _)| is_back(name)) => pending(START_S, text),
         text => failed(text),
     }
-}
-
-/// Adds the check `folders`: each volume that has had a folder still has it.
-fn verify_folders(cluster: &Cluster<Config>, addon: Addon<'_>, checks: &mut Checks) {
-    // In this order, so that a volume that is created in between is not missed.
-    let volumes = cluster.ask_one(addon.leader, addon.query("volumes"));
-    let folders = cluster.ask_one(addon.leader, probe::query("folders", []));
-    let both: Observed<Vec<Output>> = [volumes, folders].into_iter().collect();
-    checks.of_cluster("folders").evaluate(&both, |both| {
-        let (volumes, folders) = (both[0].text(), both[1].text());
-        let folders = BTreeSet::from_iter(folders.lines());
-        let bound = Vec::from_iter(
-            volumes
-                .lines()
-                .filter_map(|it| it.strip_prefix("Bound true ")?.split_once(' ')),
-        );
-        let missing = bound.iter().filter(|(_, folder)| !folders.contains(folder));
-        match Vec::from_iter(missing.map(|(claim, folder)| format!("claims/{folder} of {claim}"))) {
-            _ if !both[0].is_ok() => unknown(api::reason(&both[0])),
-            missing if missing.is_empty() => passed(format!("{} of {0}", bound.len())),
-            missing => pending(10, format!("missing: {}", missing.join(", "))),
-        }
-    });
 }
 
 /// Why pods with state will not move by themselves.

@@ -128,6 +128,15 @@ pub fn text(
         "    virtual_ipaddress {{\n        {}/{} dev {}\n    }}\n",
         instance.vip, interfaces.prefix_len, interfaces.vip
     ));
+    let further = crate::further::addresses(cluster, instance);
+    if !further.is_empty() {
+        // They are not in the advertisements, so gateways with different lists still agree, and a reload is enough.
+        out.push_str("    virtual_ipaddress_excluded {\n");
+        for address in further {
+            out.push_str(&format!("        {address} dev {}\n", interfaces.vip));
+        }
+        out.push_str("    }\n");
+    }
     if interfaces.vip != interfaces.vrrp {
         // keepalived watches only the interface of the advertisements by itself.
         out.push_str(&format!(

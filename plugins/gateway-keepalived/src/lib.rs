@@ -6,6 +6,7 @@ mod config;
 mod configuration;
 mod daemon;
 mod drills;
+mod further;
 mod gateways;
 mod health;
 mod holder;

@@ -34,6 +34,7 @@ fn plan_instance(
         .map(|node| name_interfaces(config, instance, node, &gateways.at(node).interfaces, plan))
         .collect();
     warn_of_routes(instance, &named, plan);
+    crate::further::check(cluster, instance, &gateways, &named, plan);
     let own = gateways.vrid(instance);
     // Other machines with this id are a problem only before its first use. Later, the gateways' own advertisements are
     // heard too.

@@ -110,7 +110,10 @@ impl Plugin for Traefik {
         }
         for node in gateways(cluster) {
             checks.on(node, "traefik").evaluate(ports.of(node), |all| {
-                match (listed.known().map(|it| runs_on(node, it)), listens(all)) {
+                match (
+                    listed.known().map(|it| pods::runs_on(node, "Traefik", it)),
+                    listens(all),
+                ) {
                     (Some(Err(why)), _) | (_, Err(why)) => pending(pods::START_S, why),
                     (None, _) => unknown("the API does not list its pod"),
                     (Some(Ok(())), Ok(())) => passed("ready on ports 80 and 443"),
@@ -183,16 +186,6 @@ fn gateways(cluster: &Cluster<Config>) -> Vec<&Node> {
     nodes
 }
 
-/// Reads the query `pods`. `Err`: why Traefik is not ready on this node.
-fn runs_on(node: &Node, listed: &Output) -> Result<(), String> {
-    let mut own = pods::current(listed)?;
-    own.retain(|pod| pod.node == node.name);
-    match own.is_empty() {
-        true => Err(format!("{} has no pod of Traefik", node.name)),
-        false => pods::are_ready(&own),
-    }
-}
-
 fn listens(sockets: &[Socket]) -> Result<(), String> {
     match PORTS.into_iter().find(|port| sockets.tcp(*port).is_none()) {
         Some(port) => Err(format!("port {port} is closed")),
@@ -202,7 +195,7 @@ fn listens(sockets: &[Socket]) -> Result<(), String> {
 
 /// Evaluates `ready`.
 fn is_ready(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    runs_on(case.node()?, case.get(0)?)?;
+    pods::runs_on(case.node()?, "Traefik", case.get(0)?)?;
     listens(case.get::<Vec<Socket>>(2)?)?;
     let rollout = case.get::<Output>(1)?;
     match rollout.text().split_once('|') {

@@ -61,11 +61,7 @@ pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
         format!("{{ matchFields: [{{ key: metadata.name, operator: In, values: [{name}] }}] }}")
     };
     let list = |items: Vec<String>| format!("[{}]", items.join(", "));
-    let authority = api.trim_start_matches("https://");
-    let (host, port) = match authority.rsplit_once(':') {
-        Some((_, port)) if port.parse::<u16>().is_ok() => (layout::host_of(authority), port),
-        _ => (authority, "443"),
-    };
+    let (host, port) = layout::api_endpoint(api);
     // The operator's arguments come last, so nothing in them is replaced.
     objects
         .replace(

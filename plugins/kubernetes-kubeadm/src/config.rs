@@ -61,6 +61,8 @@ pub struct Config {
     #[serde(default)]
     pub ignore_preflight_errors: Vec<String>,
     hardening: Option<Hardening>,
+    #[serde(default)]
+    pub metrics: bool,
     /// Arguments of the API server.
     #[serde(default)]
     pub api_server: BTreeMap<String, String>,
@@ -93,7 +95,8 @@ impl Config {
 
     /// Whether Arcus gives the kubelets serving certificates. The operator's own field wins.
     pub(crate) fn has_serving_certificates(&self) -> bool {
-        self.is_hardened() && self.kubelet.get(serving::FIELD) != Some(&false.into())
+        (self.is_hardened() || self.metrics)
+            && self.kubelet.get(serving::FIELD) != Some(&false.into())
     }
 
     /// `kubelet`, with the fields that other settings need.

@@ -46,3 +46,6 @@ end_all "$kind==sandbox" 2
 # These ignore the signal of systemd, which would wait 90 s for them.
 sleep 1
 pkill -KILL -f '^[^ ]*containerd-shim[^ ]* -namespace k8s.io ' || :
+# A volume on a loop device keeps its file open, so the shared directory could not be unmounted.
+findmnt -rn -t ext4 -o SOURCE,TARGET | awk -v pods="$(readlink -m /var/lib/kubelet)/pods/" '/^.dev.loop/ && index($2, pods) == 1 { print $2 }' |
+  xargs -r timeout 40 umount -c

@@ -19,6 +19,7 @@ mod layout;
 mod machine;
 mod maintenance;
 mod membership;
+mod metrics;
 mod name_servers;
 mod objects;
 mod obstacles;
@@ -168,6 +169,7 @@ impl Plugin for Kubeadm {
         started.extend(name_servers::plan(cluster, &state, &listed, &started, plan));
         started.extend(listed);
         started.extend(restored);
+        metrics::plan(cluster, &state, &started, plan);
         system_pods::wait(cluster, &state, &started, plan);
         Ok(())
     }
@@ -213,6 +215,9 @@ impl Plugin for Kubeadm {
             .on("settings", settings::are_changed)
             .on("presettings", settings::are_prepared)
             .on("approve", serving::is_approved)
+            .on("apply-metrics", arcus_kubernetes::addon::is_applied)
+            .on("metrics", metrics::is_ready)
+            .on("delete-metrics", metrics::is_deleted)
             .on("protect", hardening::is_protected)
             .on("taints", taints::are_set)
             .on("parts", parts::are_restored)
@@ -245,7 +250,9 @@ impl Plugin for Kubeadm {
     }
 
     fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
-        requirements::mistakes_in_offers(cluster)
+        let mut found = requirements::mistakes_in_offers(cluster);
+        found.extend(metrics::mistake(&cluster.config));
+        found
     }
 
     fn repair(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {

@@ -154,10 +154,13 @@ pub fn downloads(config: &Config, version: Version) -> DownloadSet {
     );
     DownloadSet {
         packages,
-        images: vec![
+        images: [
             format!("{images}/pause:{}", version.pause()),
             config.drill_image.clone(),
-        ],
+        ]
+        .into_iter()
+        .chain(crate::metrics::image(config))
+        .collect(),
         image_lists: vec![list.split(' ').map(str::to_owned).collect()],
         mirrors: config.mirrors().into_iter().collect(),
     }

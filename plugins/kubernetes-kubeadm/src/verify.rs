@@ -123,6 +123,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     check_members(cluster, &state, checks);
     crate::serving::verify(cluster, checks);
     crate::hardening::verify(cluster, checks);
+    crate::metrics::verify(cluster, &state, checks);
     crate::shutdown::verify(cluster, &all, checks);
     system_pods::verify(cluster, &state, checks);
     check_test_pods(cluster, &state, checks);

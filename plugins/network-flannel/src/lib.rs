@@ -101,6 +101,7 @@ impl Plugin for Flannel {
                     |_| on_kubernetes::traffic(cluster),
                     checks,
                 );
+                arcus_network::warn_of_policies(cluster, "flannel has no network policies", checks);
                 prerequisites::verify(cluster, on_kubernetes::backend(cluster), checks);
                 Ok(())
             }

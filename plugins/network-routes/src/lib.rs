@@ -9,6 +9,7 @@ mod layout;
 mod networkd;
 mod plan;
 mod pods;
+mod policies;
 mod reach;
 mod remove_node;
 mod verify;
@@ -19,7 +20,7 @@ use std::collections::BTreeMap;
 
 /// The plugin's section of the cluster file.
 #[derive(Debug, serde::Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Config {
     /// IPv4 range of all pods, in CIDR notation.
     #[serde(default = "default_pods")]
@@ -42,6 +43,11 @@ pub struct Config {
     /// Pods reach other networks with the address of their node.
     #[serde(default = "default_masquerade")]
     pub masquerade: bool,
+    /// kube-router enforces network policies.
+    #[serde(default)]
+    pub policies: bool,
+    /// Its image.
+    pub policies_image: Option<String>,
 }
 
 /// Each node gets 256 addresses.
@@ -76,14 +82,20 @@ impl Plugin for Routes {
     type Config = Config;
 
     fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
-        plan::plan(cluster, &layout::read(cluster)?, plan);
-        Ok(())
+        let layout = layout::read(cluster)?;
+        plan::plan(cluster, &layout, plan);
+        Ok(policies::plan(cluster, &layout, plan)?)
     }
 
     fn goals() -> Goals<Config> {
         Goals::new()
             .on("mesh", kernel::is_meshed)
             .on("rules", firewall::has_rules)
+            .on("apply", arcus_kubernetes::addon::is_applied)
+            .on("mark", policies::is_marked)
+            .on("enforces", policies::is_enforced)
+            .on("end-policies", policies::have_ended)
+            .on("open", policies::is_open)
             .on("connected", drills::reached)
             .on("reconnected", drills::reached)
     }
@@ -99,7 +111,19 @@ impl Plugin for Routes {
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         verify::verify(cluster, &layout::read(cluster)?, checks);
-        Ok(())
+        Ok(policies::verify(cluster, checks)?)
+    }
+
+    fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
+        let missing = arcus_kubernetes::addon::offer(cluster, "`policies`").err();
+        Vec::from_iter(missing.filter(|_| cluster.config.policies))
+    }
+
+    fn downloads(cluster: &Cluster<Config>) -> Result<DownloadSet, Vec<Problem>> {
+        Ok(DownloadSet {
+            images: Vec::from_iter(policies::image(&cluster.config).map(String::from)),
+            ..DownloadSet::default()
+        })
     }
 
     fn requirements(cluster: &Cluster<Config>) -> Result<RequirementSet, Vec<Problem>> {
@@ -131,4 +155,4 @@ impl Network for Routes {
     }
 }
 
-arcus_sdk::export!(network + requirements + membership + drills + firewall: Routes);
+arcus_sdk::export!(network + requirements + membership + drills + downloads + firewall: Routes);

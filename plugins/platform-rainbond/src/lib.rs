@@ -7,9 +7,9 @@ mod compat;
 mod components;
 mod config;
 mod console;
+mod definitions;
 mod drills;
 mod existing;
-mod helm;
 mod hub;
 mod layout;
 mod names;
@@ -95,8 +95,8 @@ impl Plugin for Rainbond {
         Goals::new()
             .on("link", storage::is_linked)
             .on("apply-storage", storage::is_applied)
-            .on("helm-version", helm::is_supported)
-            .on("definitions", helm::is_defined)
+            .on("helm-version", arcus_kubernetes::helm::is_supported)
+            .on("definitions", definitions::is_defined)
             .on("recover", release::is_recovered)
             .on("install", release::is_installed)
             .on("point", existing::is_pointed)

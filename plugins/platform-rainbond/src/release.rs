@@ -4,11 +4,11 @@ use crate::config::Config;
 use crate::layout::{self, Kubernetes};
 use crate::requirements::PORTS;
 use crate::{
-    backup, chart, compat, components, console, existing, helm, hub, paths, placement, storage,
-    values,
+    backup, chart, compat, components, console, definitions, existing, hub, paths, placement,
+    storage, values,
 };
-use arcus_kubernetes::api;
 use arcus_kubernetes::layout::by_name;
+use arcus_kubernetes::{api, helm};
 use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
 
@@ -53,9 +53,6 @@ type Probes = (
         (Ask<Option<FileFact>>, Ask<Option<FileFact>>),
     ),
 );
-
-/// Name of Helm in the manifest.
-const HELM: &str = "helm";
 
 /// The operator gives artifacts for an installation or an upgrade. At other times, the node has them.
 pub fn is_given(cluster: &Cluster<Config>, name: &str) -> bool {
@@ -171,11 +168,7 @@ impl Observations {
 /// The status of the last release, from the query `releases`: lines with a number and a status.
 pub fn status(output: &Output) -> Option<String> {
     let text = output.text();
-    let releases = text.lines().filter_map(|line| {
-        let (number, status) = line.split_once(' ')?;
-        Some((number.parse::<u32>().ok()?, status.to_owned()))
-    });
-    releases.max().map(|(_, status)| status)
+    helm::last(text.lines()).map(|(_, status)| status.to_owned())
 }
 
 /// Adds the steps until Rainbond runs. `fallback`: the password that its own registry already has. `closed`: the steps
@@ -290,14 +283,13 @@ fn install(
         before.push(storage::plan(cluster, kubernetes, class, folder, plan));
     }
     let mut compared = vec![probe::file_is(values.clone()).on(leader)];
-    let copied =
-        (is_given(cluster, HELM) || !observed.helm.is_known_and(Option::is_some)).then(|| {
-            let program = file(paths::HELM).artifact(HELM).mode(0o755);
-            let copied = plan.file("helm", leader, program).timeout_s(600);
-            copied.title("copy Helm to the node").after([folder])
-        });
-    before.push(helm::check(leader, copied.as_ref(), plan));
-    before.extend(copied);
+    before.extend(helm::install(
+        cluster,
+        leader,
+        (paths::HELM, &observed.helm),
+        folder,
+        plan,
+    ));
     before.extend(chart.step);
     compared.extend(chart.compared.clone());
     let written = plan
@@ -307,7 +299,12 @@ fn install(
     before.push(written);
     let is_upgrade = observed.is_upgrade(chart.is_new);
     if is_upgrade {
-        before.push(helm::define(kubernetes, chart.compared, &before, plan));
+        before.push(definitions::define(
+            kubernetes,
+            chart.compared,
+            &before,
+            plan,
+        ));
     }
     if observed.is_interrupted() {
         before.push(recover(kubernetes, plan));
@@ -412,7 +409,7 @@ pub fn has_run(case: &Case<'_>, count: usize) -> GoalResult {
         return unmet("Helm is running");
     }
     if job.status != Some(0) {
-        return unmet(failure(job));
+        return unmet(helm::failure(job));
     }
     let releases = case.get::<Output>(1)?;
     if !releases.is_ok() {
@@ -437,17 +434,6 @@ pub fn has_run(case: &Case<'_>, count: usize) -> GoalResult {
     }
 }
 
-/// Why Helm failed.
-fn failure(job: &JobFact) -> String {
-    let text = job.text();
-    let reason = text.lines().rev().find(|line| line.starts_with("Error:"));
-    match (job.status, reason) {
-        (None, _) => "Helm was interrupted".into(),
-        (Some(_), Some(reason)) => format!("Helm failed: {}", reason.trim_start_matches("Error: ")),
-        (Some(status), None) => format!("Helm ended with status {status}"),
-    }
-}
-
 /// Describes the release for `verify`.
 pub fn finding(output: &Output) -> arcus_sdk::Finding {
     match status(output) {
@@ -463,7 +449,8 @@ pub fn downloads(config: &Config) -> DownloadSet {
         return DownloadSet::default();
     }
     let list = format!(
-        "artifact:{HELM} template rainbond artifact:{} --set-string Cluster.rainbondImageRepository={}",
+        "artifact:{} template rainbond artifact:{} --set-string Cluster.rainbondImageRepository={}",
+        helm::ARTIFACT,
         chart::ARTIFACT,
         config.images
     );

@@ -29,7 +29,7 @@ fn has_agent(cluster: &Cluster<Config>) -> bool {
 /// Rainbond's pods would keep this round from ending.
 pub fn after_agent(cluster: &Cluster<Config>, step: Planned) -> Planned {
     match cluster.config.has_volumes() && has_agent(cluster) {
-        true => step.needs("agent.running", layout::all(cluster)),
+        true => step.needs(milestone::AGENT_RUNNING, layout::all(cluster)),
         false => step,
     }
 }

@@ -37,7 +37,17 @@ pub struct Layout {
     pub arbiter: bool,
     /// Whether the cluster file asks for a fast failover.
     pub fast: bool,
+    /// Whether files of the volume hold file systems.
+    pub disks: bool,
 }
+
+/// The options for the agent's disks. They are never reset, because disks outlive the setting.
+const FOR_DISKS: [(&str, &str); 2] = [
+    // Healing compares blocks, and copies only those that differ.
+    ("cluster.data-self-heal-algorithm", "diff"),
+    // Otherwise, a client confirms a direct write before it has sent it.
+    ("performance.strict-o-direct", "on"),
+];
 
 /// The layout, or every mistake that the cluster file shows.
 pub fn read(cluster: &Cluster<Config>) -> Result<Layout, Vec<Problem>> {
@@ -113,6 +123,7 @@ impl Layout {
                 replica,
                 arbiter: false,
                 fast: cluster.fast_failover,
+                disks: cluster.offers.agent.as_ref().is_some_and(|it| it.disks),
             });
         };
         let (arbiter, data): (&Node, Vec<&Node>) = {
@@ -144,6 +155,7 @@ impl Layout {
             replica: 3,
             arbiter: true,
             fast: cluster.fast_failover,
+            disks: cluster.offers.agent.as_ref().is_some_and(|it| it.disks),
         })
     }
 
@@ -166,6 +178,7 @@ impl Layout {
             .into_iter()
             .map(|(name, value, _)| (name.to_owned(), value));
         let fast = failover::OPTIONS.into_iter().filter(|_| self.fast);
+        let fast = fast.chain(FOR_DISKS.into_iter().filter(|_| self.disks));
         let fast = fast.map(|(name, value)| (name.to_owned(), value.to_owned()));
         fast.chain([usual]).chain(given).chain(own).collect()
     }

@@ -157,7 +157,7 @@ pub enum Probe {
     /// State of a job, by the id of its step.
     #[cfg_attr(feature = "host", component(name = "job"))]
     Job(String),
-    /// Processes with open files below this directory or mount point.
+    /// Processes with open files below this directory or mount point. A loop device counts as one, with the id 0.
     #[cfg_attr(feature = "host", component(name = "open-files"))]
     OpenFiles(String),
     /// Runs a query of the manifest as root. The operator approved its arguments. The plugin must not use it for changes.

@@ -644,6 +644,33 @@ pub struct KubernetesOffer {
     pub nodes: Vec<crate::types::NodeName>,
 }
 
+/// What the agent gives to applications, as far as other plugins must help. Its nodes provide the milestone `agent.running`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(record)
+)]
+pub struct AgentOffer {
+    /// Files in the shared directory hold file systems, and are opened with O_DIRECT. The storage must neither cache such
+    /// reads, nor confirm such a write before its servers have it.
+    #[cfg_attr(feature = "host", component(name = "disks"))]
+    pub disks: bool,
+    /// Further addresses for Services: each is one IPv4 address, or `FIRST-LAST`. The gateway that has the address of the users
+    /// must have these, too.
+    #[cfg_attr(feature = "host", component(name = "addresses"))]
+    pub addresses: Vec<String>,
+}
+
 /// Offers of the other plugins. Every plugin gets all of them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(
@@ -676,6 +703,9 @@ pub struct Offers {
     /// Of the first storage. None: it has no fence.
     #[cfg_attr(feature = "host", component(name = "fence"))]
     pub fence: Option<crate::inputs::FenceOffer>,
+    /// None: the cluster has no agent.
+    #[cfg_attr(feature = "host", component(name = "agent"))]
+    pub agent: Option<crate::inputs::AgentOffer>,
 }
 
 /// A file of `arcus bundle create`. The plugin `machines` unpacks it on every node. Package steps prefer its packages. From

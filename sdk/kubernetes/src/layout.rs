@@ -158,3 +158,12 @@ pub fn server(address: &str) -> String {
 pub fn own_api(node: &Node) -> String {
     server(&node.address) + "/"
 }
+
+/// Host and port in the URL of an API.
+pub fn api_endpoint(url: &str) -> (&str, &str) {
+    let authority = url.trim_start_matches("https://");
+    match authority.rsplit_once(':') {
+        Some((_, port)) if port.parse::<u16>().is_ok() => (host_of(authority), port),
+        _ => (authority, "443"),
+    }
+}

@@ -7,6 +7,7 @@ pub mod budgets;
 pub mod checks;
 #[cfg(not(target_family = "wasm"))]
 pub mod fake;
+pub mod helm;
 pub mod job;
 pub mod layout;
 pub mod machines;

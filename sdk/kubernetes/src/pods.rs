@@ -82,6 +82,16 @@ pub fn current(output: &Output) -> Result<Vec<Pod>, String> {
     Ok(pods)
 }
 
+/// Whether a program that runs on several nodes is ready on this one. `listed`: its pods.
+pub fn runs_on(node: &Node, program: &str, listed: &Output) -> Result<(), String> {
+    let mut own = current(listed)?;
+    own.retain(|pod| pod.node == node.name);
+    match own.is_empty() {
+        true => Err(format!("{} has no pod of {program}", node.name)),
+        false => are_ready(&own),
+    }
+}
+
 /// Whether all of these pods are ready. `Err`: those that are not, with their state.
 pub fn are_ready(pods: &[Pod]) -> Result<(), String> {
     let waiting = pods

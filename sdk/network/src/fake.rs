@@ -142,6 +142,7 @@ fn kubectl(world: &mut World, run: &Invocation, names: Names, words: &[&str]) ->
             run.prints("")
         }
         [_, "get", "--raw", "/readyz"] => run.prints("ok"),
+        [_, "get", "networkpolicies", ..] => run.prints(""),
         [_, "get", "networkpolicies.networking.k8s.io", ..] => {
             run.prints(world.memory.get("policies").cloned().unwrap_or_default())
         }

@@ -23,6 +23,21 @@ pub fn peers<T: Copy>(members: &[T], place: usize) -> Vec<T> {
         .collect()
 }
 
+/// For a network that enforces no policies: adds the check `policies`, if Kubernetes has any. The manifest needs the queries
+/// `api` and `policies`. `remedy`: what enforces them.
+pub fn warn_of_policies<C>(cluster: &Cluster<C>, remedy: &str, checks: &mut Checks) {
+    let Ok(addon) = arcus_kubernetes::addon::Addon::find(cluster, None) else {
+        return;
+    };
+    let listed =
+        arcus_kubernetes::api::text(&cluster.ask_one(addon.leader, addon.query("policies")));
+    let listed = listed.unwrap_or_default();
+    if !listed.is_empty() {
+        let names = Vec::from_iter(listed.lines()).join(", ");
+        (checks.of_cluster("policies")).warned(format!("nothing enforces {names}; {remedy}"));
+    }
+}
+
 /// Enables IPv4 forwarding, which every pod network needs on every node.
 pub fn forward(node: &Node, plan: &mut Plan) -> Planned {
     plan.sysctl("forward", node, "net.ipv4.ip_forward", "1")

@@ -85,6 +85,7 @@ fn roles(concern: Concern) -> Vec<(String, Role)> {
         | Concern::Migration
         | Concern::Ingress
         | Concern::Agent
+        | Concern::Addons
         | Concern::Backup
         | Concern::Machines => Vec::new(),
     }

@@ -157,6 +157,7 @@ pub enum Concern {
     Agent,
     Machines,
     Backup,
+    Addons,
 }
 
 impl Concern {
@@ -174,6 +175,7 @@ impl Concern {
             Self::Agent => "agent",
             Self::Machines => "machines",
             Self::Backup => "backup",
+            Self::Addons => "addons",
         }
     }
 }
@@ -428,7 +430,11 @@ impl Manifest {
         let expected = format!("{}-", self.concern.as_str());
         let built_in = matches!(
             self.concern,
-            Concern::Preflight | Concern::Migration | Concern::Agent | Concern::Machines
+            Concern::Preflight
+                | Concern::Migration
+                | Concern::Agent
+                | Concern::Machines
+                | Concern::Addons
         );
         if !built_in && !self.name.starts_with(&expected) {
             return wrong(

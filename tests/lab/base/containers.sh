@@ -49,14 +49,18 @@ for name in vm/overcommit_memory vm/panic_on_oom kernel/panic kernel/panic_on_oo
   own=/run/lab-kernel/$(echo $name | tr / .)
   cat /proc/sys/$name > "$own" && mount --bind "$own" /proc/sys/$name
 done
-# A container's /sys lacks the list of kernel modules, and a folder that Calico's pods mount.
+# A container's /sys lacks the list of kernel modules, the state of ext4, and a folder that Calico's pods mount.
 mkdir /run/lab-kernel/sys
 mount -t sysfs -o ro sysfs /run/lab-kernel/sys
 mount -o remount,rw /sys
-mkdir -p /sys/module /sys/fs/bpf
+mkdir -p /sys/module /sys/fs/bpf /sys/fs/ext4
+mount --bind /run/lab-kernel/sys/fs/ext4 /sys/fs/ext4
 mount --bind /run/lab-kernel/sys/module /sys/module
 mount -o remount,ro /sys
 umount /run/lab-kernel/sys
+# All nodes take their loop devices from those of the machine.
+mknod /dev/loop-control c 10 237
+for number in $(seq 0 127); do mknod "/dev/loop$number" b 7 "$number"; done
 # On a machine, systemd shares all mounts with containers, and there is a name server. Here nobody answers.
 mount --make-rshared /
 ip route | awk '/^default/ { print "nameserver", $3 }' > /etc/resolv.conf

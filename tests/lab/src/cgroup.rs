@@ -57,6 +57,8 @@ impl Group {
 
     /// Kills all its processes at once and waits until they have ended.
     pub(crate) fn kill(&self) -> Result<()> {
+        // The last process of a node unmounts its disks. If that were the client of FUSE, it would wait for itself.
+        let _mounts = self.mount_namespaces();
         // A process that is just starting can join after the first signal.
         wait_until(
             &format!("the end of all processes in {}", self.0.display()),
@@ -64,6 +66,19 @@ impl Group {
             || self.signal().map(|()| self.is_empty() || !self.0.exists()),
         )
         .map(drop)
+    }
+
+    /// Those of its processes. When the last one closes, the kernel frees the loop devices of their mounts.
+    fn mount_namespaces(&self) -> Vec<fs::File> {
+        let ids = fs::read_to_string(self.0.join("cgroup.procs")).unwrap_or_default();
+        let first = ids
+            .lines()
+            .take(1)
+            .map(|id| fs::File::open(format!("/proc/{id}/ns/mnt")));
+        let below = fs::read_dir(&self.0).into_iter().flatten().flatten();
+        let below = below.filter(|it| it.path().is_dir());
+        let below = below.flat_map(|it| Self(it.path()).mount_namespaces());
+        first.flatten().chain(below).collect()
     }
 
     fn signal(&self) -> Result<()> {

@@ -16,6 +16,7 @@ mod cgroup;
 mod clean;
 mod clusterfile;
 mod folder;
+mod go;
 mod images;
 mod internet;
 mod kubeadm;

@@ -79,6 +79,19 @@ impl<'w> Users<'w> {
             .map(drop)
     }
 
+    /// Waits until these bricks of GlusterFS have all copies. It heals only while all of them answer. So an earlier next
+    /// fault would leave files with one good copy, and their pods would wait for the lost node.
+    pub fn heals(&self, bricks: &[Node<'_>]) -> Result<()> {
+        let is_healed = "! ls /data/brick/.glusterfs/indices/xattrop | grep -v ^xattrop-";
+        wait_until("all copies are healed", self.limit, || {
+            // This fails while a brick is starting.
+            let _ = self.node.sh("gluster volume heal data");
+            std::thread::sleep(Duration::from_secs(3));
+            Ok(bricks.iter().all(|node| node.sh(is_healed).is_ok()))
+        })
+        .map(drop)
+    }
+
     /// Waits until the page at this port has this text.
     pub fn gets(&self, port: u16, host: &str, text: &str) -> Result<Duration> {
         wait_until(&format!("{text:?} from {host}:{port}"), self.limit, || {

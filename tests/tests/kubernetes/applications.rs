@@ -115,7 +115,7 @@ pub fn write_on_one_node_at_a_time(users: &Users<'_>) -> Result<()> {
     let waited = users.until("get events", |all| all.contains("Multi-Attach"));
     users.node.kubectl(&format!("uncordon {first}"))?;
     waited?;
-    let mounts = "grep -c kubernetes.io~csi /proc/mounts || true";
+    let mounts = "grep -c 'kubernetes.io~csi.* ext4 ' /proc/mounts || true";
     for node in users.world.nodes() {
         let wanted = if node.name() == first { "1\n" } else { "0\n" };
         ensure!(node.sh(mounts)? == wanted, "mounts on {}", node.name());
@@ -137,7 +137,7 @@ pub fn keep_the_files_of_a_deleted_claim(users: &Users<'_>, checkout: &Checkout<
     users.until("get pv -o name", |all| !all.contains("pvc-"))?;
     let kept = users
         .node
-        .sh("cat /srv/shared/deleted-claims/20*/default_shop_*/index.html")?;
+        .sh("debugfs -R 'cat index.html' /srv/shared/deleted-claims/20*/default_shop_*")?;
     ensure!(kept == "shop\n", "{kept}");
     let verified = checkout.run(&["verify"], SOON)?.code(0)?;
     verified

@@ -62,6 +62,7 @@ pub fn input(count: usize, config: &str) -> Input {
         },
         offers: Offers {
             fence: None,
+            agent: None,
             storage: vec![(
                 "glusterfs".into(),
                 StorageOffer {

@@ -15,8 +15,9 @@ pub enum Access {
 }
 
 impl Access {
-    /// An unknown volume has the strictest one.
+    /// A disk, and an unknown volume, have the strictest one.
     pub fn of(volume: Option<&PersistentVolume>) -> Self {
+        let volume = volume.filter(|it| super::disks::bytes(it).is_none());
         let modes = volume.and_then(|it| it.spec.as_ref()?.access_modes.as_deref());
         let modes = modes.unwrap_or_default();
         let has = |mode: &str| modes.iter().any(|it| it == mode);

@@ -1,11 +1,12 @@
-//! Gives the virtual address to Services of type LoadBalancer. kube-proxy then forwards their ports at that address,
-//! whatever else listens there. So a Service gets it only if all of its ports are free.
+//! Gives a virtual address to Services of type LoadBalancer. kube-proxy then forwards their ports at that address,
+//! whatever else listens there. So a Service gets the first address at which all of its ports are free.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::Result;
 use k8s_openapi::api::core::v1::{LoadBalancerIngress, Service};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, ResourceExt as _};
 use serde_json::json;
@@ -13,21 +14,26 @@ use serde_json::json;
 use super::{Controller, local};
 use crate::client::done;
 
-/// Who uses each port, such as `22/TCP`.
+/// Who uses each port of an address, such as `22/TCP`.
 type Taken = BTreeMap<String, String>;
+/// Condition of a Service with a further address. It shows whose address that is after the settings have lost it.
+const FURTHER: &str = "ArcusAddress";
 
 pub async fn reconcile(own: &Controller) -> Result<()> {
     let Some(balancer) = &own.config.load_balancer else {
         return Ok(());
     };
-    let address = balancer.address.to_string();
+    let addresses = [balancer.address]
+        .into_iter()
+        .chain(balancer.further.iter().copied());
+    let addresses = Vec::from_iter(addresses.map(|it| it.to_string()));
     let services = own.cache.services.state_filter(|service| {
         let spec = service.spec.as_ref();
+        let is_own =
+            |it: &LoadBalancerIngress| addresses.iter().any(|own| it.ip.as_ref() == Some(own));
         // Others serve a Service with a class, or with another address.
         spec.is_some_and(|spec| spec.load_balancer_class.is_none())
-            && ingress(service)
-                .iter()
-                .all(|it| it.ip.as_ref() == Some(&address))
+            && (has_further(service) || ingress(service).iter().all(is_own))
     });
     let mut taken = Taken::new();
     let mut ipvs = false;
@@ -40,13 +46,25 @@ pub async fn reconcile(own: &Controller) -> Result<()> {
     let reserved = balancer.reserved.iter().map(|port| format!("{port}/TCP"));
     taken.extend(reserved.map(|port| (port, "the cluster itself".to_owned())));
     let mut result = Ok(());
-    for (service, refusal) in assign(&services, &address, taken) {
-        let ipvs = ipvs.then(|| {
-            "in the mode IPVS, kube-proxy would add the virtual address to every node; use another mode".into()
-        });
-        result = result.and(update(own, service, &address, ipvs.or(refusal)).await);
+    for (service, mut address) in assign(&services, &addresses, taken) {
+        if ipvs {
+            address = Err("in the mode IPVS, kube-proxy would add the virtual address to every node; use another mode".into());
+        }
+        result = result.and(update(own, service, &addresses[0], address).await);
     }
     result
+}
+
+fn has_further(service: &Service) -> bool {
+    let mut conditions = service
+        .status
+        .iter()
+        .flat_map(|it| it.conditions.iter().flatten());
+    conditions.any(|it| it.type_ == FURTHER)
+}
+
+fn address_of(service: &Service) -> Option<&str> {
+    ingress(service).first()?.ip.as_deref()
 }
 
 fn ingress(service: &Service) -> &[LoadBalancerIngress] {
@@ -78,70 +96,93 @@ fn is_served(service: &Service) -> bool {
             .eq(ports(service))
 }
 
-/// Each Service, with the reason why it gets no address. A Service keeps its ports; otherwise the older one wins.
+/// Each Service with its address, or the reason why it gets none. A Service keeps its ports; otherwise the older one wins.
+/// `taken`: at the first address.
 fn assign<'a>(
     services: &'a [Arc<Service>],
-    address: &str,
-    mut taken: Taken,
-) -> Vec<(&'a Service, Option<String>)> {
+    addresses: &'a [String],
+    taken: Taken,
+) -> Vec<(&'a Service, Result<&'a str, String>)> {
     let mut services: Vec<&Service> = services.iter().map(|it| &**it).collect();
-    services.sort_by_key(|it| (!is_served(it), it.creation_timestamp(), it.uid()));
+    let keeps =
+        |it: &Service| is_served(it) && addresses.iter().any(|own| address_of(it) == Some(own));
+    services.sort_by_key(|it| (!keeps(it), it.creation_timestamp(), it.uid()));
+    let mut taken = BTreeMap::from([(addresses[0].as_str(), taken)]);
     let mut decide = |service: &Service| {
-        let asked = service.spec.as_ref()?.load_balancer_ip.as_deref();
-        if asked.is_some_and(|asked| asked != address) {
-            return Some(format!(
-                "the only address is {address}; remove `loadBalancerIP`"
-            ));
-        }
+        let asked = service
+            .spec
+            .as_ref()
+            .and_then(|it| it.load_balancer_ip.as_deref());
+        let mut choices = Vec::from_iter(addresses.iter().map(String::as_str));
+        choices.retain(|it| asked.is_none_or(|asked| asked == *it));
+        choices.sort_by_key(|it| address_of(service) != Some(it));
         let ports = ports(service).into_iter();
         let ports: Vec<String> = ports.map(|(port, kind)| format!("{port}/{kind}")).collect();
-        // A program that begins to listen later takes nothing away from a Service.
-        let is_lost = |user: &str| !(is_served(service) && user.starts_with("a program"));
-        let mut used = ports.iter().filter_map(|port| taken.get_key_value(port));
-        if let Some((port, user)) = used.find(|(_, user)| is_lost(user)) {
-            return Some(format!(
-                "port {port} of {address} is used by {user}; choose another port"
-            ));
+        let mut refusal = None;
+        for address in choices {
+            let taken = taken.entry(address).or_default();
+            // A program that begins to listen later takes nothing away from a Service.
+            let has_it = is_served(service) && address_of(service) == Some(address);
+            let mut used = ports.iter().filter_map(|port| taken.get_key_value(port));
+            if let Some((port, user)) =
+                used.find(|(_, user)| !(has_it && user.starts_with("a program")))
+            {
+                refusal.get_or_insert(format!(
+                    "port {port} of {address} is used by {user}; choose another port, or add `addresses` below `agent` in the cluster file"
+                ));
+                continue;
+            }
+            let namespace = service.namespace().unwrap_or_default();
+            let user = format!("the Service {namespace}/{}", service.name_any());
+            taken.extend(ports.into_iter().map(|port| (port, user.clone())));
+            return Ok(address);
         }
-        let namespace = service.namespace().unwrap_or_default();
-        let user = format!("the Service {namespace}/{}", service.name_any());
-        taken.extend(ports.into_iter().map(|port| (port, user.clone())));
-        None
+        Err(refusal.unwrap_or_else(|| {
+            "the cluster does not have this address; remove `loadBalancerIP`, or add it to `addresses` below `agent` in the cluster file".into()
+        }))
     };
     services.into_iter().map(|it| (it, decide(it))).collect()
 }
 
+/// `first`: the address of the users.
 async fn update(
     own: &Controller,
     service: &Service,
-    address: &str,
-    mut refusal: Option<String>,
+    first: &str,
+    mut address: Result<&str, String>,
 ) -> Result<()> {
-    if refusal.is_none()
+    if address.is_ok()
         && let Some(why) = local::fault(own, service).await?
     {
         // Without its address, it would also stop on the gateways that have pods.
         match ingress(service).is_empty() {
-            true => refusal = Some(why),
+            true => address = Err(why),
             false => own.events.complain(service, "LocalTraffic", &why),
         }
     }
-    if let Some(why) = &refusal {
+    if let Err(why) = &address {
         own.events.complain(service, "NoAddress", why);
     }
-    let wanted = match refusal {
-        Some(_) if ingress(service).is_empty() => return Ok(()),
-        Some(_) => json!(null),
-        None if is_served(service) => return Ok(()),
-        None => {
+    let wanted = match address {
+        Err(_) if ingress(service).is_empty() => return Ok(()),
+        Err(_) => json!(null),
+        Ok(address) if is_served(service) && address_of(service) == Some(address) => return Ok(()),
+        Ok(address) => {
             let ports = ports(service).into_iter();
             let ports = ports.map(|(port, protocol)| json!({ "port": port, "protocol": protocol }));
             json!([{ "ip": address, "ports": Vec::from_iter(ports) }])
         }
     };
+    let mut status = json!({ "loadBalancer": { "ingress": wanted } });
+    if address.is_ok_and(|it| it != first) {
+        let time = Time(super::now());
+        status["conditions"] = json!([{ "type": FURTHER, "status": "True", "reason": "Assigned", "message": "", "lastTransitionTime": time }]);
+    } else if has_further(service) {
+        status["conditions"] = json!(null);
+    }
     let patch = Patch::Merge(json!({
         "metadata": { "resourceVersion": service.resource_version() },
-        "status": { "loadBalancer": { "ingress": wanted } },
+        "status": status,
     }));
     let namespace = service.namespace().unwrap_or_default();
     let api = Api::<Service>::namespaced(own.client.clone(), &namespace);
@@ -176,15 +217,52 @@ mod tests {
         ];
         let program = |port: &str| (port.to_owned(), "a program on k1".to_owned());
         let taken = Taken::from(["2222/TCP", "84/TCP", "83/UDP"].map(program));
-        let refused = assign(&services, "vip", taken).into_iter();
-        let refused = refused.filter_map(|(it, why)| Some(format!("{}: {}", it.name_any(), why?)));
+        let given = |addresses: &[&str]| {
+            let addresses = Vec::from_iter(addresses.iter().map(|it| it.to_string()));
+            let mut all = assign(&services, &addresses, taken.clone());
+            all.retain(|(_, address)| *address != Ok("vip"));
+            let first = |it: Result<&str, String>| {
+                it.map_or_else(|why| why.split(';').next().unwrap().into(), String::from)
+            };
+            Vec::from_iter(
+                all.into_iter()
+                    .map(|(it, address)| format!("{}: {}", it.name_any(), first(address))),
+            )
+        };
         assert_eq!(
-            Vec::from_iter(refused),
+            given(&["vip"]),
             [
-                "edited: port 81/TCP of vip is used by the Service n/holder; choose another port",
-                "newer: port 83/TCP of vip is used by the Service n/older; choose another port",
-                "ssh: port 2222/TCP of vip is used by a program on k1; choose another port",
+                "edited: port 81/TCP of vip is used by the Service n/holder",
+                "newer: port 83/TCP of vip is used by the Service n/older",
+                "ssh: port 2222/TCP of vip is used by a program on k1",
             ]
         );
+        assert_eq!(
+            given(&["vip", "b", "c"]),
+            ["edited: b", "newer: b", "ssh: b"]
+        );
+    }
+
+    #[test]
+    fn a_service_keeps_its_further_address_until_the_settings_lose_it() {
+        let at = |name, second, address: &str| {
+            let mut service = Service::clone(&service(name, second, 80, Some(80)));
+            let status = service
+                .status
+                .as_mut()
+                .unwrap()
+                .load_balancer
+                .as_mut()
+                .unwrap();
+            status.ingress.as_mut().unwrap()[0].ip = Some(address.into());
+            Arc::new(service)
+        };
+        let (services, addresses) = (
+            [at("moves", 0, "gone"), at("stays", 1, "b")],
+            ["vip", "b", "c"].map(String::from),
+        );
+        let taken = Taken::from([("80/TCP".into(), "the cluster itself".into())]);
+        let given = assign(&services, &addresses, taken).into_iter();
+        assert_eq!(Vec::from_iter(given.map(|it| it.1.unwrap())), ["b", "c"]);
     }
 }

@@ -16,9 +16,9 @@ use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 
 use super::access::{self, Access};
-use super::{Controller, pods, volumes};
+use super::{Controller, disks, pods, volumes};
 use crate::client::{answer, done};
-use crate::state::{ALL_PODS, DRIVER, Phase, READERS, STATE, State};
+use crate::state::{ALL_PODS, DISK, DRIVER, Phase, READERS, STATE, State};
 
 const FINALIZER: &str = "arcus/attached";
 /// Annotation with the addresses of the node. Its fence needs them after the node is removed.
@@ -254,9 +254,13 @@ async fn set_metadata(own: &Controller, one: &VolumeAttachment, mut metadata: Va
 
 async fn set_attached(own: &Controller, one: &VolumeAttachment, readers: &str) -> Result<()> {
     let api = Api::<VolumeAttachment>::all(own.client.clone());
+    let mut metadata = json!({ READERS: readers });
+    if let Some(bytes) = volume(own, one).and_then(|it| disks::bytes(&it)) {
+        metadata[DISK] = bytes.to_string().into();
+    }
     let attached = Patch::Merge(json!({
         "metadata": { "resourceVersion": one.resource_version() },
-        "status": { "attached": true, "attachmentMetadata": { READERS: readers } },
+        "status": { "attached": true, "attachmentMetadata": metadata },
     }));
     done(api.patch_status(&one.name_any(), &PatchParams::default(), &attached)).await
 }

@@ -5,6 +5,7 @@ mod addresses;
 mod attachments;
 mod cache;
 mod detector;
+mod disks;
 mod election;
 mod events;
 mod failover;
@@ -62,7 +63,7 @@ pub async fn run(config: &'static Config) -> Result<()> {
         false => Ok(()),
     };
     tokio::select! {
-        ended = metrics::serve(config.me().address, PORT, || gauges::page(own), health) => ended.map(drop),
+        ended = metrics::serve(config.me().address, PORT, || gauges::page(own), health, drop) => ended.map(drop),
         () = own.work(detector::connects) => Ok(()),
     }
 }

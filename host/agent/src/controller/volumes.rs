@@ -11,7 +11,7 @@ use kube::runtime::reflector::ObjectRef;
 use kube::{Api, Resource as _, ResourceExt as _};
 use serde_json::json;
 
-use super::{Controller, attachments, pods, rainbond};
+use super::{Controller, attachments, disks, pods, rainbond};
 use crate::client::{answer, done};
 use crate::state::{DRIVER, Report, STATE, State};
 
@@ -23,7 +23,9 @@ const CREATED: &str = "arcus/folder-created";
 pub async fn reconcile(own: &Controller) -> Result<()> {
     let mut result = Ok(());
     for claim in own.cache.claims.state() {
-        result = result.and(create(own, &claim).await);
+        result = result
+            .and(create(own, &claim).await)
+            .and(disks::grow(own, &claim).await);
     }
     result
         .and(create_folders(own).await)
@@ -49,19 +51,28 @@ async fn create(own: &Controller, claim: &PersistentVolumeClaim) -> Result<()> {
         own.events.complain(claim, "ProvisioningFailed", why);
         return Ok(());
     }
-    let volume = volume_for(claim, &class)?;
+    let mut volume = volume_for(claim, &class);
+    let is_disk = own.config.disks && disks::fits(claim) && !rainbond::is_served(&class);
+    if is_disk && let Err(why) = disks::convert(&mut volume, claim) {
+        own.events.complain(claim, "ProvisioningFailed", why);
+        return Ok(());
+    }
+    let volume: PersistentVolume = serde_json::from_value(volume)?;
     let exists = own.cache.volumes.get(&ObjectRef::from_obj(&volume));
     if exists.is_some() || claim.metadata.deletion_timestamp.is_some() {
         return Ok(());
     }
+    if is_disk {
+        disks::warn_of_space(own, claim, 0);
+    }
     done(Api::all(own.client.clone()).create(&PostParams::default(), &volume)).await
 }
 
-/// What the claim asks for and a folder cannot give.
+/// What the claim asks for and this class cannot give.
 fn refusal(claim: &PersistentVolumeClaim) -> Option<&'static str> {
     let spec = claim.spec.as_ref()?;
     if spec.volume_mode.as_deref() == Some("Block") {
-        Some("volumes of this class are folders; remove `volumeMode: Block`")
+        Some("volumes of this class have a file system; remove `volumeMode: Block`")
     } else if spec.data_source.is_some() || spec.data_source_ref.is_some() {
         Some("this class copies no volumes or snapshots; remove `dataSource`")
     } else if spec.selector.is_some() {
@@ -71,7 +82,7 @@ fn refusal(claim: &PersistentVolumeClaim) -> Option<&'static str> {
     }
 }
 
-fn volume_for(claim: &PersistentVolumeClaim, class: &StorageClass) -> Result<PersistentVolume> {
+fn volume_for(claim: &PersistentVolumeClaim, class: &StorageClass) -> serde_json::Value {
     let (spec, uid) = (claim.spec.clone().unwrap_or_default(), claim.uid());
     let uid = uid.unwrap_or_default();
     let name: String = claim.name_any().chars().take(NAME_LIMIT).collect();
@@ -80,7 +91,7 @@ fn volume_for(claim: &PersistentVolumeClaim, class: &StorageClass) -> Result<Per
     if rainbond::is_shared(claim, class) {
         modes.push("ReadWriteMany".into());
     }
-    Ok(serde_json::from_value(json!({
+    json!({
         "metadata": {
             "name": format!("pvc-{uid}"),
             "annotations": { "pv.kubernetes.io/provisioned-by": DRIVER },
@@ -93,7 +104,7 @@ fn volume_for(claim: &PersistentVolumeClaim, class: &StorageClass) -> Result<Per
             "persistentVolumeReclaimPolicy": class.reclaim_policy,
             "csi": { "driver": DRIVER, "volumeHandle": folder },
         },
-    }))?)
+    })
 }
 
 /// Whether the claim of the volume is deleted, and the volume need not be kept.
@@ -212,7 +223,8 @@ mod tests {
                 reclaim_policy: Some(policy.into()),
                 ..StorageClass::default()
             };
-            let mut volume = volume_for(&claim, &class).unwrap();
+            let mut volume: PersistentVolume =
+                serde_json::from_value(volume_for(&claim, &class)).unwrap();
             assert!(!is_released(&volume));
             volume.status = serde_json::from_value(json!({ "phase": "Released" })).unwrap();
             assert_eq!(is_released(&volume), is_deleted);

@@ -1,4 +1,4 @@
-//! Mounts volumes for the kubelet, as a CSI driver. It has six short calls of gRPC on one socket, so it needs no
+//! Mounts volumes for the kubelet, as a CSI driver. It has a few short calls of gRPC on one socket, so it needs no
 //! generated code. Field numbers: `csi.proto` of CSI 1.0, and `pluginregistration/v1/api.proto` of the kubelet.
 
 use std::collections::HashMap;
@@ -22,18 +22,21 @@ use rustix::mount::{MountFlags, UnmountFlags, mount_bind, mount_remount, unmount
 use tokio::net::UnixListener;
 
 use super::mount::Mount;
-use super::{KUBELET, folders, kernel, recovery};
+use super::{KUBELET, disks, folders, kernel, recovery, usage};
 use crate::config::Config;
 use crate::repeat;
-use crate::state::{ALL_PODS, DRIVER, READERS};
+use crate::state::{ALL_PODS, DISK, DRIVER, READERS};
 
 /// The kubelet sends the socket's path, percent-encoded, as the HTTP authority. That is valid only before an `@`.
 const SOCKET: &str = "plugins_registry/volumes@arcus.sock";
 /// Bytes before each message: a flag for compression, and the length.
 const PREFIX: usize = 5;
 const MAX_REQUEST: usize = 1 << 20;
-/// The status `INTERNAL` of gRPC. The kubelet tries again.
-const FAILED: u16 = 13;
+/// The status `ABORTED` of gRPC. The kubelet tries again, and keeps the volume as in use until it has unmounted it.
+const FAILED: u16 = 10;
+/// Capabilities of a driver.
+const STATISTICS: u64 = 2;
+const GROWTH: u64 = 3;
 
 #[derive(Message)]
 struct PluginInfo {
@@ -72,10 +75,53 @@ struct Publish {
     read_only: bool,
 }
 
+/// The request to unmount a volume, to measure it, or to enlarge it.
 #[derive(Message)]
-struct Unpublish {
+struct Mounted {
+    #[prost(string, tag = "1")]
+    volume: String,
     #[prost(string, tag = "2")]
     target: String,
+}
+
+#[derive(Message)]
+struct Growth {
+    #[prost(string, tag = "1")]
+    volume: String,
+    #[prost(message, optional, tag = "3")]
+    bytes: Option<Number>,
+}
+
+/// Any message whose first field is a number.
+#[derive(Message)]
+struct Number {
+    #[prost(uint64, tag = "1")]
+    value: u64,
+}
+
+/// Any message whose first field is messages.
+#[derive(Message)]
+struct Messages {
+    #[prost(bytes, repeated, tag = "1")]
+    all: Vec<Vec<u8>>,
+}
+
+fn messages(all: impl IntoIterator<Item = impl Message>) -> Messages {
+    let all = all.into_iter().map(|it| it.encode_to_vec()).collect();
+    Messages { all }
+}
+
+#[derive(Message)]
+struct Usage {
+    #[prost(uint64, tag = "1")]
+    free: u64,
+    #[prost(uint64, tag = "2")]
+    total: u64,
+    #[prost(uint64, tag = "3")]
+    used: u64,
+    /// 1: bytes. 2: files.
+    #[prost(uint32, tag = "4")]
+    unit: u32,
 }
 
 static REGISTERED: AtomicBool = AtomicBool::new(false);
@@ -175,9 +221,23 @@ fn call(config: &Config, mount: &Mount, method: &str, request: &[u8]) -> Result<
                 fs::remove_file(socket())?;
             }
         }
-        "/csi.v1.Node/NodeGetCapabilities" => {}
+        "/csi.v1.Node/NodeGetCapabilities" => {
+            let all = [GROWTH]
+                .into_iter()
+                .chain(config.disks.then_some(STATISTICS));
+            return Ok(messages(all.map(|value| messages([Number { value }]))).encode_to_vec());
+        }
+        "/csi.v1.Node/NodeGetVolumeStats" => return measure(&Mounted::decode(request)?),
+        "/csi.v1.Node/NodeExpandVolume" => {
+            let Growth { volume, bytes } = Growth::decode(request)?;
+            disks::grow(
+                mount,
+                &volume,
+                bytes.context("the request has no size")?.value,
+            )?;
+        }
         "/csi.v1.Node/NodePublishVolume" => publish(mount, &Publish::decode(request)?)?,
-        "/csi.v1.Node/NodeUnpublishVolume" => unpublish(&Unpublish::decode(request)?)?,
+        "/csi.v1.Node/NodeUnpublishVolume" => unpublish(&Mounted::decode(request)?)?,
         _ => bail!("the agent has no call {method}"),
     }
     Ok(Vec::new())
@@ -193,6 +253,15 @@ fn target(path: &str) -> Result<PathBuf> {
 
 fn publish(mount: &Mount, request: &Publish) -> Result<()> {
     let target = target(&request.target)?;
+    if let Some(bytes) = request.context.get(DISK) {
+        return disks::publish(
+            mount,
+            &request.volume,
+            &target,
+            bytes.parse()?,
+            request.read_only,
+        );
+    }
     let readers = request.context.get(READERS).filter(|it| !it.is_empty());
     if kernel::mount_at(&target).is_none() {
         let is_this_pod =
@@ -202,6 +271,10 @@ fn publish(mount: &Mount, request: &Publish) -> Result<()> {
             "this node may only read the volume; the pod waits until no other node writes to it"
         );
         let folder = folders::open(mount.usable()?, &request.volume)?;
+        ensure!(
+            folder.is_dir(),
+            "this volume is a disk; write `volumeAttributes: {{ {DISK}: \"true\" }}` and ReadWriteOnce in its PersistentVolume"
+        );
         fs::create_dir_all(&target)?;
         mount_bind(&folder, &target)
             .with_context(|| format!("cannot mount {}", folder.display()))?;
@@ -217,8 +290,27 @@ fn publish(mount: &Mount, request: &Publish) -> Result<()> {
     Ok(())
 }
 
-fn unpublish(request: &Unpublish) -> Result<()> {
+fn measure(request: &Mounted) -> Result<Vec<u8>> {
     let target = target(&request.target)?;
+    let both = usage::of(
+        &request.volume,
+        &target,
+        disks::has(&request.volume, &target),
+    )?;
+    let usage = |(unit, (used, free))| Usage {
+        free,
+        total: used + free,
+        used,
+        unit,
+    };
+    Ok(messages((1..).zip(both).map(usage)).encode_to_vec())
+}
+
+fn unpublish(request: &Mounted) -> Result<()> {
+    let target = target(&request.target)?;
+    if disks::has(&request.volume, &target) {
+        disks::unpublish(&request.volume, &target)?;
+    }
     let _changing = recovery::CHANGING.lock();
     if kernel::mount_at(&target).is_some() {
         // The pod's containers have ended. Without `DETACH`, a storage that hangs would keep the pod for ever.

@@ -76,6 +76,15 @@ impl Fences {
         Ok(fences)
     }
 
+    /// The other nodes that the storage has confirmed to refuse. The operator's word that one is off does not count.
+    pub fn confirmed_others(&self) -> BTreeSet<String> {
+        let mut known = lock(&self.known).clone();
+        known.retain(|node, it| {
+            it.phase == Phase::Fenced && !it.declared && *node != self.config.own
+        });
+        known.into_keys().collect()
+    }
+
     /// Enforces the fences of these nodes, and no others.
     pub fn set(&self, mut lost: ByNode) -> Result<()> {
         lost.retain(|_, lost| lost.is_blocked());

@@ -11,27 +11,27 @@ use jiff::Timestamp;
 use crate::state::OF_RAINBOND;
 
 /// Only root can enter these two. Pods get their own folder as a mount.
-const CLAIMS: &str = "claims";
+pub const CLAIMS: &str = "claims";
 const DELETED: &str = "deleted-claims";
 /// How the folders of `arcus drill` begin. They have only test data.
 const OF_DRILLS: &str = "arcus-drill_";
 
 /// Anybody who may create a volume chooses its name.
-fn path(parent: &Path, name: &str) -> Result<PathBuf> {
+pub fn path(parent: &Path, name: &str) -> Result<PathBuf> {
     let is_plain = !name.is_empty() && !name.starts_with('.') && !name.contains('/');
     ensure!(is_plain, "{name:?} is not the name of a folder");
     Ok(parent.join(name))
 }
 
 /// Does not create the shared directory itself.
-fn private(path: &Path) -> Result<()> {
+pub fn private(path: &Path) -> Result<()> {
     match DirBuilder::new().mode(0o700).create(path) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
         created => created.with_context(|| format!("cannot create {}", path.display())),
     }
 }
 
-/// The folder of a volume. An empty one must never replace it.
+/// The folder of a volume, or the file of a disk. An empty one must never replace it.
 pub fn open(shared: &Path, name: &str) -> Result<PathBuf> {
     let path = path(&shared.join(CLAIMS), name)?;
     let shown = path.display();
@@ -46,7 +46,7 @@ pub fn open(shared: &Path, name: &str) -> Result<PathBuf> {
 /// Creates the folder of a new volume, open to all, because pods run as any user. An existing one keeps its mode.
 pub fn create(shared: &Path, name: &str) -> Result<()> {
     let path = path(&shared.join(CLAIMS), name)?;
-    if !path.is_dir() {
+    if !path.try_exists()? {
         private(&shared.join(CLAIMS))?;
         // Under another name first, so that no interruption leaves a folder that pods cannot write to.
         let new = path.with_file_name(format!(".{name}"));
@@ -68,12 +68,17 @@ pub fn archive(shared: &Path, name: &str) -> Result<()> {
         None => (CLAIMS, name),
     };
     let path = path(&shared.join(parent), name)?;
+    super::disks::forget(shared, name);
     if !path.try_exists()? {
         return Ok(());
     }
     if name.starts_with(OF_DRILLS) {
-        return fs::remove_dir_all(&path)
-            .with_context(|| format!("cannot remove {}", path.display()));
+        let remove = if path.is_dir() {
+            fs::remove_dir_all
+        } else {
+            fs::remove_file
+        };
+        return remove(&path).with_context(|| format!("cannot remove {}", path.display()));
     }
     let day = shared
         .join(DELETED)

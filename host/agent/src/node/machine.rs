@@ -11,8 +11,8 @@ use anyhow::{Context, Result, ensure};
 use ipnet::IpNet;
 use rustix::io::Errno;
 
-use super::mount::{self, Chore};
-use super::{KUBELET, csi, fence, folders, kernel, pause, wake};
+use super::mount::{self, Chore, Space};
+use super::{KUBELET, csi, disks, fence, folders, kernel, pause, wake};
 use crate::config::{Config, KUBELET_PORT};
 use crate::state::{self, Report};
 
@@ -41,7 +41,9 @@ pub trait Machine: Sync {
     fn mount(&self, path: &Path) -> Result<()>;
     /// Also ends the storage's client.
     fn unmount(&self, path: &Path) -> Result<()>;
-    fn statfs(&self, path: &Path) -> Result<(), Errno>;
+    fn statfs(&self, path: &Path) -> Result<Space, Errno>;
+    /// The present pods never get their disks again.
+    fn give_up_disks(&self) -> Result<()>;
     fn fuse_devices(&self) -> Vec<String>;
     /// Whether a migration keeps pods with volumes away.
     fn is_paused(&self) -> bool;
@@ -118,8 +120,15 @@ impl Machine for Linux {
         mount::end(path)
     }
 
-    fn statfs(&self, path: &Path) -> Result<(), Errno> {
-        rustix::fs::statfs(path).map(drop)
+    fn statfs(&self, path: &Path) -> Result<Space, Errno> {
+        rustix::fs::statvfs(path).map(|it| Space {
+            size: it.f_blocks * it.f_frsize,
+            free: it.f_bavail * it.f_frsize,
+        })
+    }
+
+    fn give_up_disks(&self) -> Result<()> {
+        disks::repair::give_up()
     }
 
     fn fuse_devices(&self) -> Vec<String> {

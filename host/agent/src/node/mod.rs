@@ -1,6 +1,7 @@
 //! The part that needs root, on each node: fences, the mount of the shared directory, and volumes for the kubelet.
 
 mod csi;
+pub mod disks;
 pub mod fence;
 mod folders;
 mod kernel;
@@ -9,6 +10,7 @@ pub mod mount;
 pub mod pause;
 mod recovery;
 pub mod unreachable;
+mod usage;
 mod wake;
 
 use std::collections::BTreeMap;
@@ -74,8 +76,16 @@ pub async fn run(config: &'static Config) -> Result<()> {
     std::thread::spawn(|| mount.watch());
     std::thread::spawn(|| mount.recover());
     std::thread::spawn(|| unreachable.keep());
+    std::thread::spawn(|| disks::repair::watch(mount));
+    std::thread::spawn(usage::keep);
+    let export = |stream| {
+        let served = mount
+            .usable()
+            .and_then(|it| disks::export::serve(it, stream));
+        let _ = served.inspect_err(|error| eprintln!("export: {error:#}"));
+    };
     tokio::select! {
-        ended = metrics::serve(config.me().address, PORT, || page(mount), || mount.health()) => ended.map(drop),
+        ended = metrics::serve(config.me().address, PORT, || page(mount), || mount.health(), export) => ended.map(drop),
         () = csi::serve(config, mount) => Ok(()),
         () = agent.work() => Ok(()),
     }
@@ -157,6 +167,7 @@ impl Agent {
             fences: self.fences.enforced(),
             cleaned: cleaned.map(state::Lost::cleanup_id),
             mounted: self.mount.health().is_ok(),
+            storage_bytes: self.mount.space().map_or(0, |it| it.size),
             paused: self.machine.is_paused(),
             archived: assign(Chore::Archive, &state.deleted),
             created: assign(Chore::Create, &state.new),
@@ -172,6 +183,19 @@ fn page(mount: &Mount) -> Page {
         "1 unless this node needs the shared directory and cannot use it.",
         [(String::new(), u8::from(mount.health().is_ok()))],
     );
+    if let Some(space) = mount.space() {
+        let of = |bytes| [(String::new(), bytes)];
+        page.gauge(
+            "arcus_storage_size_bytes",
+            "Size of the shared directory.",
+            of(space.size),
+        );
+        page.gauge(
+            "arcus_storage_free_bytes",
+            "Free space of the shared directory.",
+            of(space.free),
+        );
+    }
     for entry in std::fs::read_dir(METRICS).into_iter().flatten().flatten() {
         if entry.path().extension().is_some_and(|it| it == "prom") {
             page.0 += &std::fs::read_to_string(entry.path()).unwrap_or_default();

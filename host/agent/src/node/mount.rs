@@ -25,12 +25,14 @@ pub const RETRY: Duration = Duration::from_secs(3);
 const PATIENCE: Duration = Duration::from_secs(25);
 
 pub struct Mount {
+    /// Name of this node.
+    pub node: &'static str,
     /// `None`: this node does not need the directory.
     path: Option<&'static Path>,
     /// It is a folder of this node's own disk.
     is_local: bool,
     machine: &'static dyn Machine,
-    fences: &'static Fences,
+    pub fences: &'static Fences,
     seen: Mutex<Seen>,
 }
 
@@ -38,12 +40,21 @@ pub struct Mount {
 struct Seen {
     /// When the directory last answered. `None`: it is not mounted.
     answered: Option<Instant>,
+    /// Its last answer.
+    space: Option<Space>,
     /// The loss for which the mount was ended.
     ended_for: Option<String>,
     /// The devices of FUSE mounts at the time of a fence. Pods that still have one may run elsewhere by now.
     fenced: BTreeSet<String>,
     /// By [`Chore`]: the folders that need it, and those of them that are done.
     chores: [(BTreeSet<String>, BTreeSet<String>); 2],
+}
+
+/// In bytes.
+#[derive(Clone, Copy, Default)]
+pub struct Space {
+    pub size: u64,
+    pub free: u64,
 }
 
 /// What the controller asks one node to do with the folder of a volume.
@@ -61,6 +72,7 @@ impl Mount {
     ) -> Self {
         let me = config.me();
         Self {
+            node: &config.own,
             path: config.shared.as_deref().filter(|_| me.runs_pods),
             is_local: me.stores_directory,
             machine,
@@ -92,6 +104,11 @@ impl Mount {
         let is_there = self.is_local || self.machine.is_mounted(path);
         ensure!(is_there, "{} is not mounted", path.display());
         Ok(path)
+    }
+
+    /// `None`: the directory has not answered yet.
+    pub fn space(&self) -> Option<Space> {
+        self.seen().space
     }
 
     /// Whether nothing of the mount is left that existed before this loss of the node.
@@ -127,6 +144,7 @@ impl Mount {
         let path = self.path.filter(|_| !self.is_local);
         if let Some(loss) = self.fences.own() {
             if !self.has_ended_for(&loss) {
+                self.machine.give_up_disks()?;
                 let devices = self.machine.fuse_devices();
                 self.seen().fenced.extend(devices);
                 path.map(|path| self.machine.unmount(path)).transpose()?;
@@ -158,7 +176,10 @@ impl Mount {
             return;
         };
         match self.machine.statfs(path) {
-            Ok(()) => self.seen().answered = Some(Instant::now()),
+            Ok(space) => {
+                let mut seen = self.seen();
+                (seen.answered, seen.space) = (Some(Instant::now()), Some(space));
+            }
             // Its program has died. Without the mount, `keep` starts a new one.
             Err(Errno::NOTCONN) if is_abandoned(path) => drop(self.machine.unmount(path)),
             Err(_) => return,

@@ -40,15 +40,16 @@ pub fn has_migrated(config: &Config) -> bool {
     }
 }
 
+pub fn is_shutting_down() -> Result<bool> {
+    let state = Command::new("systemctl").arg("is-system-running").output();
+    let state = state.context("cannot run systemctl")?;
+    Ok(state.stdout.starts_with(b"stopping"))
+}
+
 /// Does not wait for the pods: the migration does, and names those that stay.
 pub fn begin() -> Result<()> {
-    let mut system = Command::new("systemctl");
-    let system = system
-        .arg("is-system-running")
-        .output()
-        .context("cannot run systemctl")?;
     // A shutdown also stops the unit.
-    if system.stdout.starts_with(b"stopping") {
+    if is_shutting_down()? {
         return Ok(());
     }
     state::store(&marker(), b"")

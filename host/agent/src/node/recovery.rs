@@ -14,7 +14,7 @@ use rustix::mount::{MountFlags, UnmountFlags, mount, mount_bind, mount_remount, 
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::kernel::{self, Mounted};
-use super::{KUBELET, folders};
+use super::{KUBELET, disks, folders};
 use crate::state::DRIVER;
 
 /// Held while a volume is replaced or removed, so that the volume of a deleted pod does not come back.
@@ -49,6 +49,7 @@ impl Recovery {
         };
         let mut old = kernel::mounts("self");
         old.retain(|it| it.is_fuse && it.device != current.device && it.target.starts_with(&pods));
+        old.retain(|it| it.origin != disks::GUARD);
         // The client may have died while the agent did not run.
         let volumes = old.iter().filter(|it| volume(&it.target).is_some());
         self.known.extend(volumes.map(key));
@@ -94,13 +95,13 @@ fn is_dead(path: &Path) -> bool {
     matches!(rustix::fs::statfs(path), Err(Errno::NOTCONN))
 }
 
-fn is_container(process: i32) -> bool {
+pub fn is_container(process: i32) -> bool {
     let groups = fs::read_to_string(format!("/proc/{process}/cgroup")).unwrap_or_default();
     CONTAINERS.iter().any(|part| groups.contains(part))
 }
 
 /// The name of the agent's volume at this mount point, from the kubelet's file beside it.
-fn volume(target: &Path) -> Option<String> {
+pub fn volume(target: &Path) -> Option<String> {
     let folder = target.parent().filter(|it| {
         it.parent()
             .is_some_and(|it| it.ends_with("kubernetes.io~csi"))

@@ -198,10 +198,14 @@ impl Machine for Model {
         Ok(())
     }
 
-    fn statfs(&self, _: &Path) -> Result<(), Errno> {
+    fn statfs(&self, _: &Path) -> Result<crate::node::mount::Space, Errno> {
         world(|world| world.has_quorum(self.0))
-            .then_some(())
+            .then(Default::default)
             .ok_or(Errno::IO)
+    }
+
+    fn give_up_disks(&self) -> Result<()> {
+        Ok(())
     }
 
     fn fuse_devices(&self) -> Vec<String> {

@@ -160,7 +160,7 @@ fn from_bundle(bundle: &Bundle, release: &Release) -> Result<Vec<u8>, Fault> {
     }
 }
 
-/// Downloads an artifact for the processor of this machine. None: no built-in plugin knows its publisher.
+/// Downloads an artifact for the processor of this machine. None: Arcus neither has it nor knows its publisher.
 pub fn for_bundle(
     site: &Site,
     name: &str,
@@ -174,7 +174,10 @@ pub fn for_bundle(
         .filter(|it| it.outside.is_none());
     let Some(instance) = built_in.find(|it| it.plugin.manifest().publishers.contains_key(name))
     else {
-        return Ok(None);
+        // The file of an add-on.
+        let part = format!("{name}@file");
+        let content = site.store.artifacts.content(name);
+        return Ok(content.map(|content| Published { part, content }));
     };
     let release = release(instance, name, std::env::consts::ARCH, earlier);
     let content = match downloaded::read(&site.folder, &release.stored_name())? {

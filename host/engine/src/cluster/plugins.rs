@@ -48,7 +48,7 @@ pub struct Outside {
 /// All plugins of a cluster.
 pub struct PluginSet {
     /// Those that the cluster file uses, in the order of their plans: machines, storage, gateway, Kubernetes, network, agent,
-    /// ingress, platform, backup.
+    /// ingress, platform, add-ons, backup.
     pub instances: Vec<PluginInstance>,
     /// The plugin that checks machines.
     pub preflight: Option<PluginInstance>,
@@ -155,6 +155,7 @@ impl PluginSet {
                 &cluster.lock_nodes,
             );
             lent.lend(&mut manifest)?;
+            super::addons::permit(&mut manifest, &instance.input.config);
             instance.plugin = instance.plugin.with_manifest(manifest);
             instance.input.requirements = requirements.clone();
         }
@@ -324,9 +325,13 @@ impl PluginSet {
                         Err(failure) => failure,
                     }
                 }
+                manifest::Concern::Agent => {
+                    offers.agent = Some(super::preparation::of_agent(input));
+                    continue;
+                }
                 manifest::Concern::Platform
                 | manifest::Concern::Ingress
-                | manifest::Concern::Agent
+                | manifest::Concern::Addons
                 | manifest::Concern::Machines
                 | manifest::Concern::Backup
                 | manifest::Concern::Migration
@@ -629,6 +634,7 @@ fn expect_concern(plugin: &Plugin, used: &Use) -> Result<(), Fault> {
         Concern::Agent => manifest::Concern::Agent,
         Concern::Machines => manifest::Concern::Machines,
         Concern::Platform => manifest::Concern::Platform,
+        Concern::Addons => manifest::Concern::Addons,
         Concern::Backup => manifest::Concern::Backup,
         Concern::Migration => manifest::Concern::Migration,
     };

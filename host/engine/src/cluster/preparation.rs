@@ -1,8 +1,8 @@
-//! The section `machines` as all plugins see it.
+//! The sections `machines` and `agent` as all plugins see them.
 
 use std::collections::BTreeSet;
 
-use arcus_contract::inputs::{Input, Opening, Preparation, Protocol, Proxy};
+use arcus_contract::inputs::{AgentOffer, Input, Opening, Preparation, Protocol, Proxy};
 use serde::Deserialize;
 
 /// The settings that other plugins need. The schema of the plugin `machines` has checked them.
@@ -15,6 +15,15 @@ struct Settings {
     no_proxy: Vec<String>,
     close_storage: bool,
     storage_clients: Vec<String>,
+}
+
+/// `input`: that of the plugin `agent`.
+pub fn of_agent(input: &Input) -> AgentOffer {
+    let settings: serde_json::Value = serde_json::from_str(&input.config).unwrap_or_default();
+    AgentOffer {
+        disks: settings["disks"] == true,
+        addresses: Vec::deserialize(&settings["addresses"]).unwrap_or_default(),
+    }
 }
 
 /// `input`: that of the plugin `machines`, with requirements and offers. The plugins can add openings.

@@ -135,6 +135,9 @@ impl Site {
         }
         let downloads = Downloads::new(setup.bindings.internet.clone());
         let store = Arc::new(SecretStore::new(setup.bindings, folder));
+        for (name, content) in super::addons::files(&plugins, &file, &setup.folder)? {
+            store.artifacts.add(&name, content);
+        }
         for instance in &plugins.instances {
             if let Err(fault) = store.check(instance.plugin.manifest())
                 && !accepts_any_secret(&setup.folder, instance.plugin.name())

@@ -130,7 +130,7 @@ reach() {
 
 # holders FOLDER PATTERN: "pid writes cgroup command" for each file that a process has open below FOLDER, and for
 # each process of a container that has a folder below it as a volume. PATTERN is FOLDER as `find` needs it. Reads `id`
-# of `beside`.
+# of `beside`. A loop device with a file there has the pid 0.
 holders() {
   local list="$TEMP_DIR/$id.holders" link pid writes command cgroup key value line
   find /proc/[0-9]*/fd /proc/[0-9]*/cwd /proc/[0-9]*/root /proc/[0-9]*/exe -maxdepth 1 -type l \
@@ -139,6 +139,10 @@ holders() {
   # Containers see other paths. Their mounts name the device, and the folder from the root of its file system.
   value=$(findmnt -nr -o MAJ:MIN,FSROOT,TARGET -T "$1" 2>/dev/null | tail -n 1)
   if [ -n "$value" ]; then
+    # A loop device has no process. The list also has those of other containers, so the device must fit.
+    grep -sl -F "${1%/}/" /sys/block/loop*/loop/backing_file | cut -d / -f 4 | while read -r link; do
+      [ "$(losetup -n -O BACK-MAJ:MIN "/dev/$link" 2>/dev/null | tr -d ' ')" != "${value%% *}" ] || echo "0 1 - /dev/$link"
+    done
     key=${value% *} line=${value##* }
     key=${key%/}${1#"${line%/}"}
     grep -sl -e " ${key%/}/[^ ]" /proc/[0-9]*/mountinfo | while IFS= read -r link; do

@@ -49,6 +49,15 @@ fn kubectl(world: &mut World, run: &Invocation) -> Option<String> {
         () if has("services,pvc") => kept("pending"),
         () if has("events") => kept("events"),
         () if has("pv") => kept("volumes"),
+        () if has("sh") && String::from_utf8_lossy(&run.stdin).contains("# space") => {
+            "storage 4096 1000000 500000\n".to_owned() + &kept("space")
+        }
+        () if has("sh") => world
+            .at(&run.node)
+            .memory
+            .get("lacks")
+            .cloned()
+            .unwrap_or_default(),
         () if has("ls") => kept("folders"),
         () if has("services") => kept("node-ports"),
         () if has("nodes") => nodes(world).to_string(),

@@ -3,3 +3,4 @@
 mod common;
 mod lost;
 mod plans;
+mod volumes;

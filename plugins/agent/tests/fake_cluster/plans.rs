@@ -85,7 +85,10 @@ fn another_default_class_is_refused_only_with_volumes() {
         problem.message.ends_with("class `local-path`"),
         "{problem:?}"
     );
-    Lab::<Agent>::new(with("{}", world)).apply();
+    Lab::<Agent>::new(with("{}", world.clone())).apply();
+    let mut beside = Lab::<Agent>::new(with(r#"{"volumes": true, "default-class": false}"#, world));
+    beside.apply();
+    assert!(beside.world().memory[APPLIED].contains("is-default-class: \"false\""));
 }
 
 #[test]
@@ -107,9 +110,14 @@ fn verify_finds_each_part_that_does_not_work() {
     finds(&lab, ("objects", None), "v1.Namespace..a", |world| {
         world.memory.remove(APPLIED);
     });
-    finds(&lab, ("deleted-claims", None), "claims: 1;", |world| {
-        world.directory("k1", "/srv/shared/deleted-claims/2026-12-26");
-    });
+    finds(
+        &lab,
+        ("deleted-claims", None),
+        "claims: 1, with 0 MiB;",
+        |world| {
+            world.directory("k1", "/srv/shared/deleted-claims/2026-12-26");
+        },
+    );
 }
 
 #[test]

@@ -49,6 +49,22 @@ remove_placed() {
   done <placed
 }
 
+# get ID PATH OPTION...: downloads the snapshot of a volume to $work. The files of a disk become a folder, too. The agent
+# makes a disk of it when a pod starts.
+get() {
+  snapshot=$1 into=$work/$2
+  shift 2
+  if ! grep -q " $snapshot volume .* disk\$" "$notes/snapshots"; then
+    restic "$lookup" restore --no-lock "$snapshot" --target "$work" "$@" </dev/null
+    return
+  fi
+  rm -f "$notes/dumped"
+  (umask 077 && mkdir -p "$into")
+  { restic "$lookup" dump --no-lock "$snapshot" /files.tar </dev/null && touch "$notes/dumped"; } |
+    tar --extract --ignore-zeros --same-permissions --numeric-owner --xattrs --acls --warning=none --directory "$into"
+  [ -e "$notes/dumped" ] || fail "restic cannot read the files of ${into#*/}"
+}
+
 has_files() {
   [ -e "$1" ] || [ -L "$1" ] || return 1
   first=$(find "$1" ! -type d -print -quit) || fail "cannot read $shared/$1"
@@ -96,7 +112,7 @@ files() {
     fi
     rm -rf $work
     mkdir $work
-    (umask 022 && restic "$lookup" restore --no-lock "$id" --target $work "$@" </dev/null)
+    (umask 022 && get "$id" "$path" "$@")
     (cd $work && units) >"$notes/units"
     while IFS= read -r unit; do move_back "$unit"; done <"$notes/units"
   done <"$notes/chosen"
@@ -137,7 +153,7 @@ fetch() {
     # shellcheck disable=SC2254 # Patterns.
     case $id,$path in
       -,*) ;;
-      *,. | *,$one | *,$other) restic "$lookup" restore --no-lock "$id" --target $work --include "/$one" --include "/$other" </dev/null ;;
+      *,. | *,$one | *,$other) get "$id" "$path" --include "/$one" --include "/$other" ;;
     esac
   done <"$notes/chosen"
   found=$work/$parent/$name

@@ -12,11 +12,11 @@ enter() {
   [ "$(setting mounted)" = no ] || timeout 30 mountpoint -q . || fail "$shared is not mounted"
 }
 
-# Prints the volumes below the current directory. Folders with unusual names belong to the rest.
+# Prints the volumes below the current directory. A file in `claims` is a disk. Folders with unusual names belong to the rest.
 volumes() {
   for parent in $parents; do
     names=$(find . -mindepth 1 -maxdepth 1 -name "$parent" -type d) || return 1
-    [ -z "$names" ] || names=$(find "$parent" -mindepth 1 -maxdepth 1 -type d -regex '[a-z]*/[A-Za-z0-9][A-Za-z0-9._-]*') || return 1
+    [ -z "$names" ] || names=$(find "$parent" -mindepth 1 -maxdepth 1 \( -type d -o -type f -path 'claims/*' \) -regex '[a-z]*/[A-Za-z0-9][A-Za-z0-9._-]*') || return 1
     [ -z "$names" ] || echo "$names"
   done
 }
@@ -127,6 +127,20 @@ END
   return $ended
 }
 
+# save_path PATH OPTION...: the agent reads the files of a disk on the node that has mounted it.
+save_path() {
+  saved=$1 excluded=/dev/null
+  shift
+  if [ -f "$saved" ]; then
+    rm -f "$notes/exported"
+    { /usr/local/bin/arcus-agent export "${saved#claims/}" </dev/null && touch "$notes/exported"; } |
+      restic "$lookup" backup --quiet --host "$cluster" "$@" --tag disk --stdin --stdin-filename files.tar && [ -e "$notes/exported" ]
+    return
+  fi
+  [ "$saved" != . ] || excluded=$notes/excluded
+  snapshot "$@" --exclude-file "$excluded" "$saved" && ls -d "$saved/." >/dev/null
+}
+
 # save_volume PATH: `.` is all that is no volume. Each pod's command runs once in a run.
 save_volume() {
   awk -v path="$1" '$1 == path { print $2, $3 }' "$notes/hooks" >"$notes/due-hooks"
@@ -136,9 +150,7 @@ save_volume() {
     hook $owner || { echo "error: $1 is not saved: the command of the pod $namespace/$pod has failed with status $?" >&2 && return 1; }
     echo "$owner" >>"$notes/ran"
   done <"$notes/due-hooks"
-  excluded=/dev/null
-  [ "$1" != . ] || excluded=$notes/excluded
-  said=$( (enter && snapshot --tag volume --tag "path=$1" --tag "run=$run" --time "$begun" --exclude-file "$excluded" "$1" && ls -d "$1/." >/dev/null) 2>&1) && return 0
+  said=$( (enter && save_path "$1" --tag volume --tag "path=$1" --tag "run=$run" --time "$begun") 2>&1) && return 0
   echo "error: $1 is not saved: $(echo "$said" | head -n 1 | sed 's/^error: //')" >&2
   return 1
 }

@@ -10,6 +10,7 @@ mod faults;
 mod files;
 mod hardening;
 mod machines;
+mod metrics;
 mod plans;
 mod preflight;
 mod programs;

@@ -3,5 +3,6 @@
 mod common;
 mod drift;
 mod mesh;
+mod policies;
 mod programs;
 mod properties;

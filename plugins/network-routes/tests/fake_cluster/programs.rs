@@ -35,7 +35,7 @@ pub fn simulate(world: &mut World) {
                 iptables(world, &run.node, &unit, "ExecReload=");
                 Some(run.prints(""))
             }
-            ["iptables", "-w", rule @ ..] => {
+            ["iptables", "-w", rule @ ..] if rule[0] != "-S" => {
                 let has = world
                     .at(&run.node)
                     .memory

@@ -14,6 +14,7 @@ mod tls;
 #[path = "../../../../tests/bench-plugin/src/values.rs"]
 mod values;
 pub(crate) mod venv;
+mod volumes;
 
 use std::path::Path;
 
@@ -47,6 +48,12 @@ pub enum Bench {
     Tls {
         /// Number of measurements of each
         #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=20))]
+        repeat: u16,
+    },
+    /// Use a volume that is a folder, and one that is a disk; then take their node away
+    Volumes {
+        /// Number of measurements of each
+        #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=20))]
         repeat: u16,
     },
     /// Load and call plugins in the sandbox, and call the same code natively
@@ -88,6 +95,7 @@ pub fn run(root: &Path, bench: &Bench) -> Result<()> {
         Bench::Down { repeat } => down::down(root, *repeat),
         Bench::Failover { repeat } => failover::failover(root, *repeat),
         Bench::Tls { repeat } => tls::tls(root, *repeat),
+        Bench::Volumes { repeat } => volumes::volumes(root, *repeat),
         Bench::Plugins { debug_build } => plugins::plugins(root, !debug_build),
     }
 }

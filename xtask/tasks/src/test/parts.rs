@@ -30,16 +30,18 @@ enum Content {
 }
 
 #[rustfmt::skip]
-const PARTS: [Part; 24] = {
+const PARTS: [Part; 27] = {
     use Content::{Lab, Seeds};
     const fn part(name: &'static str, minutes: u32, what: &'static str, content: Content) -> Part {
         Part { name, minutes, what, content }
     }
     [
+        part("addons", 10, "charts and manifests, from a bundle", Lab(&["addons::"])),
         part("adoption", 18, "an adopted cluster grows, and returns from a snapshot", Lab(&["adopted::"])),
         part("agent", 9, "the simulation of the agent", Seeds("arcus-agent", "0..2000")),
         part("archive", 44, "`cargo xtask dist`, and its agent", Lab(&["install::binary_from_the_archive"])),
         part("backup", 36, "restores of whole clusters, from restic", Lab(&["kubernetes_backup::"])),
+        part("disks", 20, "volumes with ext4; further addresses for Services", Lab(&["disks::"])),
         part("faults", 38, "repairs of Kubernetes; hardening; a volume through a migration", Lab(&["kubernetes_faults::", "kubernetes_applications::"])),
         part("fence", 35, "real faults against MariaDB; no false alarm; planted faults", Lab(&["fencing::"])),
         part("installation", 59, "`cargo install`", Lab(&["install::binary_from_a_git"])),
@@ -57,18 +59,22 @@ const PARTS: [Part; 24] = {
         part("rainbond-backup", 30, "a cluster with Rainbond returns from its backup", Lab(&["rainbond_backup::rainbond"])),
         part("real-backup", 37, "the same with the real Rainbond and etcd 3.6", Lab(&["rainbond_backup::real"])),
         part("real-networks", 22, "the real Calico, a reset, and the real flannel", Lab(&["networks_real::the_real"])),
+        part("real-policies", 10, "the real kube-router against a model", Lab(&["policies::"])),
         part("real-rainbond", 25, "the real Rainbond: closed, an application, three power losses", Lab(&["rainbond::real"])),
         part("releases", 7, "clusters that earlier releases have built", Lab(&["release_1::", "release_2::"])),
         part(SIMULATION, 36, "the simulation of the engine, and planted bugs", Seeds("arcus-simulation", "0..1000")),
-        part("vm", 51, "a virtual machine in a cluster: swap, a reboot, a power loss", Lab(&["vm::virtual"])),
+        part("vm", 51, "a virtual machine in a cluster: swap, metrics, a disk that grows, a reboot, a power loss", Lab(&["vm::virtual"])),
     ]
 };
 
 /// Loads and rough seconds, by the beginning of a suite's name. The first match counts. Other suites are short.
-const COSTS: [(&str, u32, u32); 24] = [
+const COSTS: [(&str, u32, u32); 27] = [
     // A busy machine looks like a lost node, and one of its stages makes the machine busy.
     ("fencing::", CAPACITY, 1500),
     ("kubernetes", KUBERNETES, 600),
+    ("addons::", KUBERNETES, 300),
+    ("disks::", KUBERNETES, 600),
+    ("policies::", KUBERNETES, 300),
     ("adopted::", KUBERNETES, 500),
     ("rainbond::", KUBERNETES, 300),
     ("rainbond_backup::", KUBERNETES, 600),

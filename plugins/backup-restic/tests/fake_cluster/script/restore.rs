@@ -271,3 +271,24 @@ fn a_failed_volume_returns_from_a_backup_of_release_3_or_is_named() {
     );
     new.sh("test ! -e /srv/shared/volumes/new && grep -x 'lacks volumes/new' /var/lib/arcus-backup/notes/files-*");
 }
+
+/// A stand-in for the agent prints the files of the disk.
+#[test]
+fn a_disk_returns_as_a_folder_from_its_last_complete_export() {
+    let mut cluster = TestCluster::new();
+    cluster.write(&[("claims/shop_db_1", "ext4"), FILES[1]]);
+    let export = "#!/bin/sh\n[ \"$*\" = 'export shop_db_1' ] && tar -c -C /srv/disk . && [ ! -e /srv/disk/broken ]\n";
+    cluster.install("/usr/local/bin/arcus-agent", export);
+    cluster.sh("mkdir -m 775 /srv/disk && echo one >/srv/disk/rows && chown -R 70:71 /srv/disk");
+    cluster.lab.apply();
+    cluster.sh("echo half >/srv/disk/broken");
+    assert!(!cluster.save_now());
+
+    let mut new = cluster.reinstalled();
+    new.restore_all(None);
+    assert_eq!(new.files("."), ALL);
+    assert_eq!(
+        new.sh("cd /srv/shared/claims && stat -c %u:%a shop_db_1 shop_db_1/rows"),
+        "70:775\n70:644"
+    );
+}

@@ -548,6 +548,25 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
             world.write(&node, path, "snapshot");
             run.prints("Snapshot saved\n")
         }
+        ["get", "apiservice", ..] => {
+            run.prints(world.memory.get("metrics").cloned().unwrap_or_default())
+        }
+        ["get", "horizontalpodautoscalers", ..] => {
+            run.prints(world.memory.get("autoscalers").cloned().unwrap_or_default())
+        }
+        [verb, .., "/var/lib/arcus-kubernetes/metrics.yaml"] => {
+            match *verb {
+                "apply" => drop(
+                    world
+                        .memory
+                        .insert("metrics".into(), "metrics|True|".into()),
+                ),
+                "delete" => drop(world.memory.remove("metrics")),
+                _ if !world.memory.contains_key("metrics") => return Some(run.fails(1, "")),
+                _ => {}
+            }
+            run.prints("")
+        }
         ["apply", "--filename", path] => {
             let text = world.text(&node, path).expect("the test application");
             start_test_app(world, &text);

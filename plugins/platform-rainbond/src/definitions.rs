@@ -1,45 +1,9 @@
-//! Steps before Helm runs: a check of its version, and the definitions that it never upgrades.
+//! The custom resource definitions of the chart, which Helm never upgrades.
 
 use crate::config::Config;
 use crate::layout::Kubernetes;
 use crate::paths;
-use arcus_kubernetes::api;
 use arcus_sdk::prelude::*;
-
-/// Helm 3 lacks `--force-conflicts`.
-const OLDEST: u32 = 4;
-const GIVE: &str = "give Helm 4 for Linux and the node's processor with `--artifact helm=PATH`";
-
-/// Checks the program on the node. This needs no Kubernetes, so it happens at the start of a run.
-pub fn check(leader: &Node, copied: Option<&Planned>, plan: &mut Plan) -> Planned {
-    let version = [probe::query("helm", []).on(leader)];
-    plan.wait(
-        "helm-version",
-        leader,
-        version,
-        "Helm has version 4 or later",
-        5,
-    )
-    .after(copied)
-}
-
-/// Evaluates `helm-version`.
-pub fn is_supported(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let output = case.get::<Output>(0)?;
-    if !output.is_ok() {
-        return unmet(format!(
-            "Helm does not run: {}; {GIVE}",
-            api::reason(output)
-        ));
-    }
-    let text = output.text();
-    let version = text.trim();
-    let major = version.trim_start_matches('v').split('.').next();
-    match major.and_then(|major| major.parse::<u32>().ok()) {
-        Some(major) if major >= OLDEST => met(),
-        _ => unmet(format!("Helm has the version `{version}`; {GIVE}")),
-    }
-}
 
 /// Applies the custom resource definitions of a new chart. `is_copied` compares the chart with the operator's.
 pub fn define(

@@ -1,0 +1,204 @@
+//! Volumes that are disks: ext4 in one file of the shared directory. README.md says how a second mount is prevented.
+//!
+//! Below each mount of a pod lies a dead one. While a disk is repaired, containers meet that, and do not start.
+
+mod device;
+pub mod export;
+mod image;
+pub mod repair;
+
+use std::collections::BTreeSet;
+use std::ffi::CString;
+use std::fs;
+use std::os::fd::AsRawFd as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Mutex;
+
+use anyhow::{Context, Result, ensure};
+use rustix::mount::{MountFlags, UnmountFlags, mount_remount, unmount};
+
+use super::mount::Mount;
+use super::{folders, kernel};
+use device::Device;
+
+/// Type and source of the dead mount.
+pub const GUARD: &str = "fuse arcus-disk";
+
+/// The volumes that a thread works on.
+static BUSY: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+
+struct Busy(String);
+
+impl Busy {
+    fn take(volume: &str) -> Result<Self> {
+        folders::path(Path::new(""), volume)?;
+        let is_free = BUSY
+            .lock()
+            .expect("a panic ends the program")
+            .insert(volume.into());
+        ensure!(is_free, "the disk is being created, repaired or unmounted");
+        Ok(Self(volume.into()))
+    }
+}
+
+impl Drop for Busy {
+    fn drop(&mut self) {
+        BUSY.lock()
+            .expect("a panic ends the program")
+            .remove(&self.0);
+    }
+}
+
+/// Runs a program whose last argument is a path. Returns its output.
+fn run(program: &str, words: &[&str], path: &Path) -> Result<String> {
+    let output = Command::new(program).args(words).arg(path).output();
+    let output = output.with_context(|| format!("cannot run {program}"))?;
+    let said = String::from_utf8_lossy(&output.stderr);
+    let said = said.trim().lines().last().unwrap_or_default();
+    ensure!(output.status.success(), "{program} failed: {said}");
+    Ok(String::from_utf8_lossy(&output.stdout).into())
+}
+
+fn guard_at(target: &Path) -> Option<kernel::Mounted> {
+    let mut all = kernel::mounts("self").into_iter();
+    all.find(|it| it.target == target && it.origin == GUARD)
+}
+
+/// Whether this node has the volume as a disk.
+pub fn has(volume: &str, target: &Path) -> bool {
+    guard_at(target).is_some() || Device::of(volume).is_some()
+}
+
+/// Mounts the disk for a pod. `bytes`: its size, if it must be created.
+pub fn publish(
+    mount: &Mount,
+    volume: &str,
+    target: &Path,
+    bytes: u64,
+    read_only: bool,
+) -> Result<()> {
+    let _busy = Busy::take(volume)?;
+    if guard_at(target).is_none() {
+        fs::create_dir_all(target)?;
+        // FUSE without a program. The kubelet's folder must not get files of the pod.
+        let fuse = fs::File::options()
+            .read(true)
+            .write(true)
+            .open("/dev/fuse")?;
+        let options = format!(
+            "fd={},rootmode=40000,user_id=0,group_id=0",
+            fuse.as_raw_fd()
+        );
+        let flags = if read_only {
+            MountFlags::RDONLY
+        } else {
+            MountFlags::empty()
+        };
+        rustix::mount::mount(
+            "arcus-disk",
+            target,
+            "fuse",
+            flags,
+            &*CString::new(options)?,
+        )?;
+    }
+    // Kubernetes has attached the volume to this node, so an earlier fence no longer counts.
+    if Device::of(volume).is_none() {
+        let _ = fs::remove_file(repair::fence_note(volume)?);
+    }
+    cover(mount, volume, &[target.to_owned()], Some(bytes))
+}
+
+/// Mounts the disk on these guards.
+fn cover(mount: &Mount, volume: &str, targets: &[PathBuf], bytes: Option<u64>) -> Result<()> {
+    let shared = mount.usable()?;
+    let (device, disk) = match Device::of(volume).filter(|it| !it.mounts("self").is_empty()) {
+        Some(device) => {
+            ensure!(
+                !device.has_errors(),
+                "the disk has failed, and an earlier pod still has it"
+            );
+            (device, None)
+        }
+        None => {
+            Device::wait_for_end(volume)?;
+            let (device, disk) =
+                Device::attach(&image::open(shared, volume, bytes)?, Some(volume))?;
+            let (note, mut ended) = (
+                repair::failure_note(volume)?,
+                mount.fences.confirmed_others(),
+            );
+            // This agent has seen its own mount end.
+            ended.extend(note.exists().then(|| mount.node.to_owned()));
+            image::prepare((shared, volume), (&device, &disk), &ended, note.exists())?;
+            let _ = fs::remove_file(note);
+            (device, Some(disk))
+        }
+    };
+    for target in targets {
+        let Some(guard) = kernel::mount_at(target).filter(|it| it.origin == GUARD) else {
+            continue;
+        };
+        device.mount(target)?;
+        // e2fsck creates it. It stays if it has files.
+        if disk.is_some() {
+            let _ = fs::remove_dir(target.join("lost+found"));
+        }
+        if guard.is_read_only {
+            mount_remount(
+                target,
+                MountFlags::BIND | MountFlags::RDONLY | MountFlags::NODEV,
+                "",
+            )?;
+        }
+    }
+    if let Some(disk) = disk {
+        image::note_holder(shared, volume, mount.node, &disk)?;
+    }
+    // A fence or a migration may have begun meanwhile.
+    mount.usable().map(drop)
+}
+
+/// Ends the mount of a pod. After the last one, it succeeds only when this node can no longer write to the file. Until
+/// then the kubelet reports the volume as in use, so no other node gets it.
+pub fn unpublish(volume: &str, target: &Path) -> Result<()> {
+    let _busy = Busy::take(volume)?;
+    while kernel::mount_at(target).is_some() {
+        unmount(target, UnmountFlags::DETACH | UnmountFlags::NOFOLLOW)?;
+    }
+    // This also ends the copies of the mount in other containers.
+    let _ = fs::remove_dir(target);
+    match Device::of(volume) {
+        Some(device)
+            if device
+                .mounts("self")
+                .iter()
+                .any(|it| guard_at(&it.target).is_some()) =>
+        {
+            Ok(())
+        }
+        _ => Device::wait_for_end(volume),
+    }
+}
+
+/// Removes what a deleted volume has left beside its file.
+pub fn forget(shared: &Path, volume: &str) {
+    let path = |ending| shared.join(image::WORK).join(format!("{volume}{ending}"));
+    let _ = [
+        fs::remove_file(path("")),
+        fs::remove_file(path(".new")),
+        fs::remove_dir_all(path(".old")),
+    ];
+}
+
+/// Enlarges the volume, if it is a disk.
+pub fn grow(mount: &Mount, volume: &str, bytes: u64) -> Result<()> {
+    let _busy = Busy::take(volume)?;
+    let file = folders::open(mount.usable()?, volume)?;
+    if file.is_dir() {
+        return Ok(());
+    }
+    let device = Device::of(volume).context("the disk is not mounted")?;
+    image::grow(&file, &device, bytes)
+}

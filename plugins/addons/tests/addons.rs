@@ -1,0 +1,174 @@
+//! Add-ons on a fake Kubernetes: their order, their secrets, and mistakes in the section. A model replaces the script.
+
+use arcus_addons::Addons;
+use arcus_kubernetes::fake::{FEW, finds, machines, running};
+use arcus_sdk::contract::actions::Disruption;
+use arcus_sdk::fake::{Fixture, Lab, Trouble, World};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+
+const TWO: &str = r#"[
+    {"name": "db", "chart": "pg", "repository": "https://charts.example", "version": "v1.2.3", "values": {"word": "<secret:word>"}},
+    {"name": "app", "manifest": "app.yaml"}
+]"#;
+const SECRET: &str = "/var/lib/arcus-addons/secrets/word";
+
+/// The memory has the mark of each release, and `pods`.
+fn world() -> World {
+    let mut world = machines(&FEW);
+    world.simulate(|world, run| {
+        if run.argv.iter().any(|it| it == "owner=helm") {
+            let all = world
+                .memory
+                .iter()
+                .filter(|it| it.0.starts_with("default/"));
+            return Some(run.prints(String::from_iter(
+                all.map(|(name, mark)| format!("{name} 1 deployed {mark}\n")),
+            )));
+        }
+        if run.matches(["/var/lib/arcus-addons/helm"]).is_some() {
+            return Some(run.prints("v4.2.0"));
+        }
+        let [task, name, _, file, _] = run.matches(["/var/lib/arcus-addons/addon"])? else {
+            return None;
+        };
+        let read = |file: &str| {
+            world.text(
+                &run.node,
+                &format!("/var/lib/arcus-addons/releases/{name}/{file}"),
+            )
+        };
+        let (Some(chart), Some(values)) = (read(file), read("values.yaml")) else {
+            return Some(run.fails(1, "a file is missing"));
+        };
+        let secret = world
+            .text(&run.node, SECRET)
+            .filter(|_| values.contains("<secret:"));
+        let mut digest = DefaultHasher::new();
+        (chart, values, secret).hash(&mut digest);
+        if task == "install" {
+            world
+                .memory
+                .insert(format!("default/{name}"), format!("{}-1", digest.finish()));
+        }
+        let pods = world.memory.get("pods").cloned().unwrap_or_default();
+        Some(run.prints(format!("{}\n{pods}", digest.finish())))
+    });
+    world
+}
+
+/// With the permissions that Arcus adds for [`TWO`].
+fn with(config: &str, world: World) -> Fixture {
+    let added = r#"["helm", "chart-pg-1.2.3", "addon-app"]
+secrets.word.origin = "operator""#;
+    running(
+        &include_str!("../manifest.toml").replace(r#"["helm"]"#, added),
+        config,
+        world,
+    )
+}
+
+fn bare() -> Fixture {
+    with(TWO, world())
+}
+
+arcus_sdk::properties!(Addons, bare);
+
+fn installed() -> World {
+    let mut lab = Lab::<Addons>::new(bare());
+    let report = lab.apply();
+    let mut order = report.performed();
+    order.retain(|it| it.starts_with("install:"));
+    assert_eq!(order, ["install:db", "install:app"]);
+    lab.world().clone()
+}
+
+#[test]
+fn a_secret_and_a_download_are_needed_once_also_if_a_node_is_replaced() {
+    let refusal = Lab::<Addons>::new(bare().without_secret("word")).refusal();
+    assert_eq!(refusal[0].code, "addons.no-secret");
+    let mut world = installed();
+    let stored = world.text("k1", SECRET);
+    world.remove("k1", SECRET);
+    let later = with(TWO, world)
+        .without_secret("word")
+        .without_artifact("chart-pg-1.2.3");
+    let mut lab = Lab::<Addons>::new(later);
+    lab.apply();
+    assert_eq!(lab.world().text("k1", SECRET), stored);
+    assert!(lab.world().text("w1", SECRET).is_none() && lab.bad_checks().is_empty());
+}
+
+#[test]
+fn a_new_secret_upgrades_only_its_addon() {
+    let mut lab = Lab::<Addons>::new(with(TWO, installed()).secret("word", "other"));
+    assert_eq!(
+        lab.apply().performed(),
+        ["secret-word:k1", "secret-word:k2", "install:db"]
+    );
+}
+
+#[test]
+fn releases_of_others_need_consent_and_removed_ones_stay() {
+    let mut world = installed();
+    world.memory.insert("default/app".into(), String::new());
+    world.memory.insert("default/old".into(), "1-1".into());
+    world.memory.insert("default/theirs".into(), String::new());
+    let lab = Lab::<Addons>::new(with(TWO, world));
+    assert_eq!(lab.step("install:app").disrupts, [Disruption::Adopt]);
+    let warnings = lab.plan().unwrap().warnings;
+    assert!(
+        warnings.len() == 1 && warnings[0].message.contains("default/old"),
+        "{warnings:?}"
+    );
+}
+
+#[test]
+fn verify_finds_pods_that_are_not_ready() {
+    let lab = Lab::<Addons>::new(with(TWO, installed()));
+    finds(
+        &lab,
+        ("addon", None),
+        "db: Deployment web has 0 of 2 pods ready; app",
+        |world| {
+            let pods = "Deployment web 2 <none> <none> <none>\nDaemonSet logs <none> <none> 3 3\n";
+            world.memory.insert("pods".into(), pods.into());
+        },
+    );
+}
+
+#[test]
+fn each_mistake_has_its_place() {
+    for (entry, place) in [
+        (r#""name": "b""#, "name"),
+        (r#""name": "a", "manifest": "m""#, "name"),
+        (r#""name": "b", "chart": "c", "manifest": "m""#, "manifest"),
+        (
+            r#""name": "b", "chart": "c", "repository": "https://r""#,
+            "repository",
+        ),
+        (
+            r#""name": "b", "chart": "c.tgz", "version": "1.0.0""#,
+            "version",
+        ),
+        (
+            r#""name": "b", "chart": "r/c", "repository": "https://r", "version": "1.0.0""#,
+            "chart",
+        ),
+        (
+            r#""name": "b", "manifest": "m", "values": {"a": 1}"#,
+            "values",
+        ),
+        (
+            r#""name": "b", "chart": "c", "values": {"url": "db://<secret:word>@db"}"#,
+            "name",
+        ),
+    ] {
+        let config = format!(r#"[{{"name": "a", "manifest": "m"}}, {{{entry}}}]"#);
+        match Lab::<Addons>::new(with(&config, world())).requirements() {
+            Err(Trouble::Refused(found)) => {
+                assert_eq!(found[0].pointer, Some(format!("/1/{place}")), "{entry}")
+            }
+            other => panic!("{entry}: {other:?}"),
+        }
+    }
+}
