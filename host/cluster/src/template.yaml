@@ -103,7 +103,7 @@ agent:
   # Services of type LoadBalancer get the virtual address.
   load-balancer: true
   # Free addresses for those whose ports are taken there, such as port 80:
-  # addresses: 192.0.2.101-192.0.2.110
+  # addresses: FIRST-LAST
 
 # Your Helm charts and manifests.
 # addons:

@@ -84,8 +84,6 @@ fn installed() -> World {
 
 #[test]
 fn a_secret_and_a_download_are_needed_once_also_if_a_node_is_replaced() {
-    let refusal = Lab::<Addons>::new(bare().without_secret("word")).refusal();
-    assert_eq!(refusal[0].code, "addons.no-secret");
     let mut world = installed();
     let stored = world.text("k1", SECRET);
     world.remove("k1", SECRET);

@@ -177,7 +177,10 @@ fn a_wait_begins_after_its_node_has_joined() {
 fn every_edit_is_applied_or_refused() {
     let edits = [
         ("/volumes", "false"),
+        ("/disks", "true"),
+        ("/default-class", "false"),
         ("/load-balancer", "false"),
+        ("/addresses", r#"["10.99.0.101"]"#),
         ("/shared-directory", r#""/srv/other""#),
         ("/drill-image", r#""busybox:1.36""#),
         ("/nodes/w1/address", r#""10.99.0.29""#),

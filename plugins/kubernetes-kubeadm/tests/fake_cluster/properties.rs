@@ -62,6 +62,7 @@ fn every_edit_is_applied_or_refused() {
         ("/skip-phases", r#"["addon/kube-proxy"]"#),
         ("/ignore-preflight-errors", r#"["NumCPU"]"#),
         ("/hardening", r#""cis""#),
+        ("/metrics", "true"),
         ("/api-server/audit-log-maxage", r#""7""#),
         ("/kubelet/maxPods", "200"),
         ("/kube-proxy/mode", r#""nftables""#),

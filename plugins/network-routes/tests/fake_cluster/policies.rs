@@ -70,7 +70,7 @@ fn world() -> World {
     world
 }
 
-fn bare() -> Fixture {
+pub fn bare() -> Fixture {
     running(MANIFEST, ON, world())
 }
 

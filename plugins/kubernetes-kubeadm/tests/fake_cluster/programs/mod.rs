@@ -562,7 +562,7 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
                         .insert("metrics".into(), "metrics|True|".into()),
                 ),
                 "delete" => drop(world.memory.remove("metrics")),
-                _ if !world.memory.contains_key("metrics") => return Some(run.fails(1, "")),
+                _ if !world.memory.contains_key("metrics") => return run.fails(1, ""),
                 _ => {}
             }
             run.prints("")
