@@ -83,17 +83,11 @@ fn installed() -> World {
 }
 
 #[test]
-fn a_secret_and_a_download_are_needed_once_also_if_a_node_is_replaced() {
-    let mut world = installed();
-    let stored = world.text("k1", SECRET);
-    world.remove("k1", SECRET);
-    let later = with(TWO, world)
-        .without_secret("word")
-        .without_artifact("chart-pg-1.2.3");
+fn a_download_is_needed_once_and_only_control_planes_get_a_secret() {
+    let later = with(TWO, installed()).without_artifact("chart-pg-1.2.3");
     let mut lab = Lab::<Addons>::new(later);
-    lab.apply();
-    assert_eq!(lab.world().text("k1", SECRET), stored);
-    assert!(lab.world().text("w1", SECRET).is_none() && lab.bad_checks().is_empty());
+    assert!(lab.apply().performed().is_empty() && lab.bad_checks().is_empty());
+    assert!(lab.world().text("k2", SECRET).is_some() && lab.world().text("w1", SECRET).is_none());
 }
 
 #[test]
