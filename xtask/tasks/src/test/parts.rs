@@ -36,7 +36,7 @@ const PARTS: [Part; 27] = {
         Part { name, minutes, what, content }
     }
     [
-        part("addons", 10, "charts and manifests, from a bundle", Lab(&["addons::"])),
+        part("addons", 8, "charts and manifests, from a bundle", Lab(&["addons::"])),
         part("adoption", 18, "an adopted cluster grows, and returns from a snapshot", Lab(&["adopted::"])),
         part("agent", 9, "the simulation of the agent", Seeds("arcus-agent", "0..2000")),
         part("archive", 44, "`cargo xtask dist`, and its agent", Lab(&["install::binary_from_the_archive"])),
@@ -59,7 +59,7 @@ const PARTS: [Part; 27] = {
         part("rainbond-backup", 30, "a cluster with Rainbond returns from its backup", Lab(&["rainbond_backup::rainbond"])),
         part("real-backup", 37, "the same with the real Rainbond and etcd 3.6", Lab(&["rainbond_backup::real"])),
         part("real-networks", 22, "the real Calico, a reset, and the real flannel", Lab(&["networks_real::the_real"])),
-        part("real-policies", 10, "the real kube-router against a model", Lab(&["policies::"])),
+        part("real-policies", 5, "the real kube-router against a model", Lab(&["policies::"])),
         part("real-rainbond", 25, "the real Rainbond: closed, an application, three power losses", Lab(&["rainbond::real"])),
         part("releases", 7, "clusters that earlier releases have built", Lab(&["release_1::", "release_2::"])),
         part(SIMULATION, 36, "the simulation of the engine, and planted bugs", Seeds("arcus-simulation", "0..1000")),
