@@ -62,6 +62,7 @@ pub fn volumes(root: &Path, repeat: u16) -> Result<()> {
             let printed = node.sh(&format!(
                 "python3 - /var/lib/kubelet/pods/*/volumes/*/{volume}/mount <<'END'\n{program}END"
             ))?;
+            eprintln!("bench: {name}: {}", printed.trim());
             let seconds = printed
                 .split_whitespace()
                 .filter_map(|it| it.parse::<f64>().ok());
@@ -83,6 +84,7 @@ pub fn volumes(root: &Path, repeat: u16) -> Result<()> {
             }
             Ok(back.iter().all(Option::is_some))
         })?;
+        eprintln!("bench: back after {back:.1?} s");
         for (column, time) in back.into_iter().enumerate() {
             times[ROWS.len() - 1][column].push(time.context("no time")?);
         }
