@@ -69,7 +69,7 @@ impl Plugin for Addons {
         for name in names {
             stored.insert(
                 name,
-                secrets::store(cluster, name, (leader, &folders), plan),
+                secrets::store(cluster, name, (leader, &folders), plan)?,
             );
         }
         let script = file(PROGRAM).content(include_str!("addon.sh")).mode(0o700);

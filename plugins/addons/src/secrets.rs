@@ -17,7 +17,7 @@ pub fn store<C>(
     name: &str,
     (leader, folders): (&Node, &[(&Node, Planned)]),
     plan: &mut Plan,
-) -> Stored {
+) -> Result<Stored, Problem> {
     let path = format!("{FOLDER}/secrets/{name}");
     let given = file(&path).content(vec![quoted_secret(name)]).mode(0o600);
     let nodes = folders.iter().map(|it| it.0);
@@ -29,10 +29,17 @@ pub fn store<C>(
     let is_missing =
         |node| matches!(&seen.of(node).0, Unknown(why) if why.code == "file.content-unknown");
     let is_given = !nodes.clone().any(is_missing);
-    // If no node has it and the operator gives none, Arcus asks for it.
-    let wanted = match nodes.clone().find(|node| !is_given && has_it(node)) {
+    let wanted = match nodes.clone().find(|node| has_it(node)) {
+        _ if is_given => given,
         Some(holder) => file(&path).from_node(holder, &path).mode(0o600),
-        None => given,
+        None => {
+            let help = format!("add `--secret {name}=prompt`, or `--secret {name}=file:PATH`");
+            return Err(problem(
+                "addons.no-secret",
+                format!("an add-on needs the secret `{name}`"),
+            )
+            .help(help));
+        }
     };
     let mut stored = Stored::default();
     for (node, folder) in folders.iter().filter(|(node, _)| is_given || !has_it(node)) {
@@ -44,5 +51,5 @@ pub fn store<C>(
             stored.files.extend(is_given.then(|| wanted.clone()));
         }
     }
-    stored
+    Ok(stored)
 }
