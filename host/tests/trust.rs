@@ -1,6 +1,6 @@
 //! `arcus trust` with a real sshd: which keys it shows and pins.
 
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -17,11 +17,7 @@ struct Sshd {
 impl Sshd {
     fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let port = TcpListener::bind("127.0.0.1:0")
-            .unwrap()
-            .local_addr()
-            .unwrap()
-            .port();
+        let port = arcus_tests::free_port().unwrap();
         let mut sshd = Self {
             folder,
             port,

@@ -33,7 +33,7 @@ pub use program::{Ended, Running, errors};
 pub use registry::registry_is_at;
 pub use relaxed::relaxed;
 pub use scenes::Scenes;
-pub use sshd::{Sshd, new_key};
+pub use sshd::{Sshd, free_port, new_key};
 pub use stages::{stage, staged};
 
 /// The root of the workspace.

@@ -33,7 +33,9 @@ impl Scenes {
         eprintln!("{word:>8}  {name} ({:.1} s)", began.elapsed().as_secs_f32());
         if let Err(error) = result {
             eprintln!("{error:#}\n");
-            self.failed.push(name.to_owned());
+            // The summary of a run shows only the end of the output.
+            self.failed
+                .push(format!("{name}: {:.600}", format!("{error:#}")));
             hold(&error);
         }
     }

@@ -26,6 +26,19 @@ pub fn new_key(path: &Path) -> Result<String> {
     Ok(public.trim().to_owned())
 }
 
+/// A port on 127.0.0.1 for a server that starts later. For a minute, the kernel gives it to no other test.
+///
+/// # Errors
+/// If there is no loopback interface.
+pub fn free_port() -> Result<u16> {
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    let address = listener.local_addr()?;
+    let _client = TcpStream::connect(address)?;
+    // The side that closes first keeps its port in the state TIME_WAIT.
+    drop(listener.accept()?);
+    Ok(address.port())
+}
+
 /// The server. It ends when it is dropped.
 pub struct Sshd {
     folder: tempfile::TempDir,
@@ -45,7 +58,7 @@ impl Sshd {
             .permissions(fs::Permissions::from_mode(0o755))
             .tempdir()?;
         let at = |name: &str| folder.path().join(name);
-        let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
+        let port = free_port()?;
         new_key(&at("host"))?;
         new_key(&at("key"))?;
         fs::copy(at("key.pub"), at("authorized_keys"))?;
