@@ -100,6 +100,20 @@ fn a_new_secret_upgrades_only_its_addon() {
 }
 
 #[test]
+fn a_secret_is_given_once_and_a_replaced_control_plane_copies_it() {
+    match Lab::<Addons>::new(bare().without_secret("word")).plan() {
+        Err(Trouble::Refused(found)) => assert_eq!(found[0].code, "addons.no-secret"),
+        other => panic!("{other:?}"),
+    }
+    let mut world = installed();
+    let secret = world.text("k1", SECRET).unwrap();
+    world.machine("k1").files.remove(SECRET);
+    let mut lab = Lab::<Addons>::new(with(TWO, world).without_secret("word"));
+    assert_eq!(lab.apply().performed(), ["secret-word:k1"]);
+    assert_eq!(lab.world().text("k1", SECRET), Some(secret));
+}
+
+#[test]
 fn releases_of_others_need_consent_and_removed_ones_stay() {
     let mut world = installed();
     world.memory.insert("default/app".into(), String::new());

@@ -5,9 +5,8 @@ use arcus_contract::facts::{
     Answer, DirectoryFact, Fact, FileChange, FileFact, FileProbe, Output, Probe, Reachability,
     Request, ServiceFact, ServiceProbe,
 };
-use arcus_contract::files::Content;
-use arcus_plan::file_match::{Contents, digest, file_match};
-use arcus_plan::manifest::Manifest;
+use arcus_plan::file_match::{Contents, Missing, digest, file_match};
+use arcus_plan::manifest::{Manifest, Secret};
 use arcus_plan::vet;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -67,11 +66,15 @@ pub(super) fn plain_answer(
             .ok_or(missing);
     }
     if let Probe::FileIs(file) = &request.probe
-        && let Content::Artifact(name) = &file.content
-        && contents.artifact(name).is_none()
+        && let Err(missing) = file_match(file, None, contents)
     {
-        let message = format!("the artifact `{name}` was not provided");
-        return Err(request.problem("file.content-unknown", message));
+        // As for the host, no file has a value that is not generated yet.
+        let secrets = &manifest.permissions.secrets;
+        let is_new = matches!(&missing, Missing::Secret(name)
+            if matches!(secrets.get(name), Some(Secret::Generated { .. })));
+        if !is_new {
+            return Err(request.problem("file.content-unknown", missing.to_string()));
+        }
     }
     // `contents` also reads the world, so borrow it immutably.
     Ok(from_state(&world.borrow(), contents, node, &request.probe))
@@ -111,7 +114,7 @@ pub(super) fn from_state(
                     content: MAX_CONTENT_BYTES as u32,
                 },
             );
-            // If a secret or source file does not exist yet, the file cannot match it.
+            // If a secret does not exist yet, the file cannot match it.
             Fact::FileIs(
                 file_match(probe, fact.as_ref(), contents)
                     .unwrap_or(arcus_contract::facts::FileMatch::Differs),
