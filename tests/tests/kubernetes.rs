@@ -77,6 +77,9 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
         "broken connections to the API do not change the plan",
         || cluster.repeats_broken_queries(),
     );
+    scenes.play("a plan reads the API through one `kubectl`", || {
+        cluster.reads_together()
+    });
     scenes.play("the operator uses `kubectl` with a kubeconfig file", || {
         cluster.gives_access()
     });
@@ -169,6 +172,25 @@ impl Cluster<'_> {
         // This fails if no connection was broken.
         leader.sh("rm /usr/sbin/kubectl && rmdir /run/broken.*")?;
         planned
+    }
+
+    fn reads_together(&self) -> Result<()> {
+        let leader = self.world.node("k1")?;
+        let noting = r#"echo "$*" >>/run/started; exec /usr/bin/kubectl "$@""#;
+        leader.sh(&format!(
+            "install /dev/stdin /usr/sbin/kubectl << 'END'\n#!/bin/sh\n{noting}\nEND"
+        ))?;
+        let mut started = String::new();
+        // While the API is slow, the queries rightly run one by one.
+        let found = wait_until("a plan without single queries", SOON, || {
+            self.checkout.nothing_is_left("through the proxy", SOON)?;
+            started = leader.sh("cat /run/started && rm /run/started")?;
+            Ok(started.contains(" proxy ")
+                && !started.contains("jsonpath")
+                && !started.contains(" diff "))
+        });
+        leader.sh("rm /usr/sbin/kubectl")?;
+        found.map(drop).map_err(|error| error.context(started))
     }
 
     /// Runs the `kubectl` of a node on the operator's machine, which needs none of its own.

@@ -7,6 +7,7 @@ pub mod compat;
 pub mod downloads;
 pub mod endpoints;
 pub mod goals;
+mod kubectl;
 pub mod lock;
 pub mod maintenance;
 pub mod migration;

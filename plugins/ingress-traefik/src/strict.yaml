@@ -5,7 +5,7 @@ kind: ValidatingAdmissionPolicy
 metadata: { name: arcus-ingress-protection }
 spec:
   matchConstraints:
-    resourceRules: [{ apiGroups: [networking.k8s.io], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [ingresses] }]
+    resourceRules: [{ apiGroups: [networking.k8s.io], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [ingresses], scope: "*" }]
   matchConditions:
     - name: served
       expression: >-
@@ -29,7 +29,7 @@ kind: ValidatingAdmissionPolicy
 metadata: { name: arcus-ingress-advice }
 spec:
   matchConstraints:
-    resourceRules: [{ apiGroups: [networking.k8s.io], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [ingresses] }]
+    resourceRules: [{ apiGroups: [networking.k8s.io], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [ingresses], scope: "*" }]
   matchConditions:
     - name: served
       expression: >-

@@ -52,6 +52,12 @@ pub struct Manifest {
     /// Where artifacts are published, by their name in `permissions.artifacts`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub publishers: BTreeMap<String, Publisher>,
+    /// Where systems get a package that their own repositories lack.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub repositories: Vec<Repository>,
+    /// What `arcus support-bundle` collects for the plugin, beside the logs of its services.
+    #[serde(default, skip_serializing_if = "Support::is_empty")]
+    pub support: Support,
     /// The plugin's permissions.
     #[serde(default)]
     pub permissions: Permissions,
@@ -136,6 +142,34 @@ pub struct Publisher {
     /// The file is a `.tar.gz`, and the artifact is this path in it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<String>,
+}
+
+/// If a node finds no such package, the error shows these commands. Arcus does not run them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Repository {
+    /// A name in `permissions.packages`.
+    pub package: String,
+    /// `ID` of os-release, alone or with a major version: `rocky 9`.
+    pub systems: Vec<String>,
+    /// The commands that add the repository.
+    pub commands: String,
+}
+
+/// Further content of a support bundle, from every node.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Support {
+    /// Folders below `/var/log` that `permissions.read` includes. The bundle gets the end of each file `*.log` in them.
+    pub logs: Vec<String>,
+    /// Ids of queries without placeholders and without `redact`. The bundle gets their output.
+    pub queries: Vec<String>,
+}
+
+impl Support {
+    fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 fn any_schema() -> serde_json::Value {
@@ -493,7 +527,33 @@ impl Manifest {
                 );
             }
         }
+        self.check_support()?;
         crate::placeholders::example(self).check_permissions()
+    }
+
+    fn check_support(&self) -> Result<(), ManifestError> {
+        let Permissions { read, secret, .. } = &self.permissions;
+        for folder in &self.support.logs {
+            let is_in = |prefix: &str| pattern::is_under(folder, prefix);
+            let is_secret = |path: &String| is_in(path) || pattern::is_under(path, folder);
+            let is_log = folder.starts_with("/var/log/") && read.iter().any(|it| is_in(it));
+            if !is_log || secret.iter().any(is_secret) {
+                let reason = format!(
+                    "{folder:?} must be below `/var/log`, in `permissions.read`, and without secrets"
+                );
+                return wrong("support.logs", reason);
+            }
+        }
+        for id in &self.support.queries {
+            let fits = |it: &Query| it.filled(&[]).is_ok() && it.redact.is_empty() && !it.temporary;
+            // It becomes the name of a file.
+            if id.contains('/') || !self.query(id).is_some_and(fits) {
+                let reason =
+                    format!("{id:?} is no query without placeholders, `redact` and `temporary`");
+                return wrong("support.queries", reason);
+            }
+        }
+        Ok(())
     }
 
     fn check_permissions(&self) -> Result<(), ManifestError> {
@@ -759,6 +819,16 @@ mod tests {
                 "[permissions]",
                 "[schema]\nadditionalPropertys = false\n[permissions]",
                 "`additionalPropertys` is not supported",
+            ),
+            (
+                "[permissions]",
+                "[support]\nlogs = [\"/var/log/secure\"]\n[permissions]",
+                "support.logs",
+            ),
+            (
+                "[permissions]",
+                "[support]\nqueries = [\"unknown\"]\n[permissions]",
+                "support.queries",
             ),
             ("x-server", "http://x/y.deb", "permissions.packages"),
             ("\"<address>\"", "\"<regex:.*>\"", "permissions.command"),

@@ -37,6 +37,8 @@ pub fn page(root: &Path) -> Result<String> {
         ("Top level", "Manifest"),
         ("`[roles.NAME]`", "Role"),
         ("`[publishers.NAME]`", "Publisher"),
+        ("`[[repositories]]`", "Repository"),
+        ("`[support]`", "Support"),
         ("`[checks]`", "Title"),
         ("`[[acceptance]]`", "Acceptance"),
         ("`[permissions]`", "Permissions"),
@@ -253,8 +255,8 @@ fn plain(ty: &Type) -> Result<String> {
         "BTreeMap" => "tables by name, below".into(),
         "Value" => "table".into(),
         "Concern" => "[one of these](#concerns)".into(),
-        "Permissions" => "table, below".into(),
-        "Acceptance" | "Command" | "Query" => "tables, below".into(),
+        "Permissions" | "Support" => "table, below".into(),
+        "Acceptance" | "Command" | "Query" | "Repository" => "tables, below".into(),
         other => bail!("the type {other} has no name for the manual"),
     })
 }

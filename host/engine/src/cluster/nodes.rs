@@ -25,7 +25,7 @@ pub struct Fleet {
 }
 
 /// The longest time for the second attempt of a query.
-const PATIENCE_S: u32 = 120;
+pub(crate) const PATIENCE_S: u32 = 120;
 
 struct NodeConnection {
     endpoint: Endpoint,

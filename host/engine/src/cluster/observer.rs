@@ -17,10 +17,11 @@ use arcus_plan::status::CONTENT_LIMIT;
 use arcus_plugin::{Fetch, Wanted};
 use async_trait::async_trait;
 
+use crate::cluster::kubectl;
 use crate::cluster::nodes::Fleet;
 use crate::cluster::secrets::redact::Redactor;
 use crate::cluster::secrets::store::{Known, NodeFiles, SecretStore};
-use crate::cluster::shortcuts::{self, Shortcuts};
+use crate::cluster::shortcuts::Shortcuts;
 use crate::cluster::vrrp::VrrpCache;
 
 /// The largest file that is copied from one node to another, in bytes.
@@ -110,7 +111,7 @@ impl Observer {
     ) -> Vec<arcus_node::Answer> {
         let needed = needed.into_iter().chain(std::iter::repeat(None));
         let asks = asks.into_iter().zip(needed).collect();
-        shortcuts::look(&self.fleet, self.shortcuts.get(), asks).await
+        kubectl::look(&self.fleet, self.shortcuts.get(), asks).await
     }
 
     fn conflict(&self, request: &Request) -> Option<Answer> {
@@ -430,7 +431,8 @@ impl Fetch for Observer {
     }
 }
 
-fn command(query: &Query, args: &[String]) -> Result<Look, String> {
+/// The request that runs a query with these arguments.
+pub(crate) fn command(query: &Query, args: &[String]) -> Result<Look, String> {
     let (argv, stdin) = query.filled(args)?;
     Ok(Look::Command {
         argv,

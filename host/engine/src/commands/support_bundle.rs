@@ -8,6 +8,7 @@ use arcus_node::{Look, Seen};
 use regex_lite::Regex;
 use serde::Serialize;
 
+use crate::cluster::observer::command;
 use crate::cluster::site::Site;
 use crate::commands::preflight::preflight;
 use crate::commands::verify::{VerifyOptions, verify};
@@ -23,12 +24,9 @@ const RUNS: usize = 5;
 /// Limits for one file of a node.
 const TIMEOUT_S: u32 = 120;
 const BYTES: u32 = 8 << 20;
-/// The files of each node, and the programs that print them.
-const PARTS: [(&str, &str); 3] = [
-    ("machine.txt", include_str!("support_bundle/machine.sh")),
-    ("services.log", include_str!("support_bundle/services.sh")),
-    ("files.log", include_str!("support_bundle/files.sh")),
-];
+const MACHINE: &str = include_str!("support_bundle/machine.sh");
+const SERVICES: &str = include_str!("support_bundle/services.sh");
+const FILES: &str = include_str!("support_bundle/files.sh");
 
 /// Names and contents of the files of the archive.
 pub async fn collect(site: &Site, planner: Planner<'_>, arcus: &str) -> Vec<(String, String)> {
@@ -86,27 +84,41 @@ fn json(result: Result<impl Serialize, Fault>) -> String {
 
 async fn of_nodes(site: &Site) -> Vec<(String, String)> {
     let manifests = site.plugins.manifests();
-    let mut units = BTreeSet::new();
+    let (mut units, mut logs) = (BTreeSet::new(), BTreeSet::new());
+    let mut parts = Vec::new();
     for manifest in manifests.values() {
         units.extend(manifest.permissions.services.iter().cloned());
-        units.extend(manifest.checks.values().filter_map(|it| it.log.clone()));
+        logs.extend(manifest.support.logs.iter().cloned());
+        for id in &manifest.support.queries {
+            let look = manifest.query(id).and_then(|it| command(it, &[]).ok());
+            parts.extend(look.map(|look| (format!("{}/{id}.txt", manifest.name), look)));
+        }
+    }
+    for (name, program, words) in [
+        ("machine.txt", MACHINE, &units),
+        ("services.log", SERVICES, &units),
+        ("files.log", FILES, &logs),
+    ] {
+        let argv = ["sh", "-s", "--"].map(String::from).into_iter();
+        let look = Look::Command {
+            argv: argv.chain(words.iter().cloned()).collect(),
+            stdin: format!("{{\n{program}\n}} </dev/null 2>&1\n"),
+            timeout_s: TIMEOUT_S,
+            limit: BYTES,
+        };
+        parts.push((name.to_owned(), look));
     }
     let (mut names, mut asks) = (Vec::new(), Vec::new());
     for node in site.fleet.names() {
-        for (name, program) in PARTS {
-            let argv = ["sh", "-s", "--"].map(String::from).into_iter();
-            let look = Look::Command {
-                argv: argv.chain(units.iter().cloned()).collect(),
-                stdin: format!("{{\n{program}\n}} </dev/null 2>&1\n"),
-                timeout_s: TIMEOUT_S,
-                limit: BYTES,
-            };
+        for (name, look) in &parts {
             names.push(format!("nodes/{node}/{name}"));
-            asks.push((node.to_owned(), look));
+            asks.push((node.to_owned(), look.clone()));
         }
     }
     let text = |answer: arcus_node::Answer| match answer {
-        Ok(Seen::Fact(Fact::Query(output))) => String::from_utf8_lossy(&output.stdout).into_owned(),
+        Ok(Seen::Fact(Fact::Query(output))) => {
+            String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
+        }
         Ok(_) => "not collected: the node's answer is invalid\n".into(),
         Err(problem) => format!("not collected: {}\n", problem.message),
     };

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use arcus_contract::actions::Action;
 use arcus_contract::facts::Fact;
 use arcus_node::{Look, Seen};
+use arcus_plan::manifest::Repository;
 use arcus_plan::sequence::{Item, State};
 
 use crate::cluster::site::Site;
@@ -54,7 +55,10 @@ pub async fn check_available(site: &Site, evaluated: &EvaluatedPlan) -> Result<(
                 "" => format!("no package {name} in the repositories of {node}"),
                 _ => format!("{name} needs {lacks}, which no repository of {node} has"),
             };
-            let (message, help) = (message + "; nothing was changed", help(name, system));
+            let plugin = site.plugins.by_name(&item.plugin);
+            let repositories = plugin.map_or(&[][..], |it| &it.manifest().repositories);
+            let help = help(repositories, name, system);
+            let message = message + "; nothing was changed";
             let problem = item.step.problem("package.not-found", message).help(help);
             troubles.push(ErrorDetail::of_step(item, problem));
         }
@@ -63,28 +67,29 @@ pub async fn check_available(site: &Site, evaluated: &EvaluatedPlan) -> Result<(
 }
 
 /// `system`: `ID` and `VERSION_ID` of os-release.
-fn help(package: &str, system: Option<&str>) -> String {
-    let (id, version) = system.and_then(|it| it.split_once(' ')).unwrap_or_default();
-    let is_rebuild = ["rocky", "almalinux", "centos"].contains(&id);
-    let commands = match (package, version.split('.').next()) {
-        ("glusterfs-server", Some("8")) if is_rebuild => {
-            "dnf install centos-release-gluster11 dnf-plugins-core && dnf config-manager --set-enabled powertools"
-        }
-        ("glusterfs-server", Some("9")) if is_rebuild => {
-            "dnf install centos-release-gluster11 dnf-plugins-core && dnf config-manager --set-enabled crb"
-        }
-        ("restic", _) if is_rebuild => "dnf install epel-release",
-        _ => return "add a repository that has it, or choose another plugin; docs/systems.md lists what each system lacks".into(),
-    };
-    format!("on the node, run `{commands}`; then run `arcus apply` again")
+fn help(repositories: &[Repository], package: &str, system: Option<&str>) -> String {
+    let system = system.unwrap_or_default().split('.').next();
+    let id = system.and_then(|it| it.split(' ').next());
+    let is_it = |listed: &String| [system, id].contains(&Some(listed));
+    let mut all = repositories.iter();
+    match all.find(|it| it.package == package && it.systems.iter().any(is_it)) {
+        Some(found) => format!("on the node, run `{}`; then run `arcus apply` again", found.commands),
+        None => "add a repository that has it, or choose another plugin; docs/systems.md lists what each system lacks".into(),
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::help;
+    use arcus_plan::manifest::Manifest;
 
     #[test]
     fn rebuilds_of_red_hat_get_the_commands_for_their_version() {
+        let manifests = [
+            include_str!("../../../../plugins/storage-glusterfs/manifest.toml"),
+            include_str!("../../../../plugins/backup-restic/manifest.toml"),
+        ];
+        let all = manifests.map(|it| Manifest::from_toml(it).unwrap().repositories);
+        let help = |package, system| super::help(&all.concat(), package, system);
         assert!(help("glusterfs-server", Some("rocky 9.5")).contains("--set-enabled crb`"));
         assert!(help("glusterfs-server", Some("almalinux 8.10")).contains("powertools`"));
         assert!(help("restic", Some("rocky 9.5")).contains("epel-release"));

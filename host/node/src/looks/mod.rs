@@ -224,7 +224,8 @@ struct Sorted<'a> {
     watches: Vec<(usize, String)>,
     timers: Vec<usize>,
     drills: Vec<usize>,
-    commands: Vec<query::Command<'a>>,
+    /// Equal commands run once, also if they are of different plugins.
+    commands: Vec<(Vec<usize>, query::Command<'a>)>,
 }
 
 impl<'a> Sorted<'a> {
@@ -250,13 +251,16 @@ impl<'a> Sorted<'a> {
                         "a command has no program, or a NUL in an argument or in its stdin",
                     ));
                 }
-                self.commands.push(query::Command {
-                    at,
+                let command = query::Command {
                     argv,
                     stdin,
                     timeout_s: *timeout_s,
                     limit: *limit,
-                });
+                };
+                match self.commands.iter_mut().find(|it| it.1 == command) {
+                    Some((indexes, _)) => indexes.push(at),
+                    None => self.commands.push((vec![at], command)),
+                }
             }
             Look::Content { path: text, limit } => self.contents.push((at, path(text)?, *limit)),
             Look::Names { directory, prefix } => {

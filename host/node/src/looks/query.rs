@@ -8,9 +8,8 @@ use super::{Parts, ProbeScript, fact, missing_tool, problem};
 use crate::library::Piece;
 use crate::quote;
 
-/// A command, with its index among the questions.
+#[derive(Clone, Copy, PartialEq)]
 pub struct Command<'a> {
-    pub at: usize,
     pub argv: &'a [String],
     pub stdin: &'a str,
     pub timeout_s: u32,
@@ -24,18 +23,18 @@ pub fn is_late_query(problem: &Problem) -> bool {
 
 const LATE: &str = "took longer than";
 
-pub fn render(all: &mut ProbeScript, commands: &[Command<'_>]) {
+/// Each command comes with the indexes of its questions.
+pub fn render(all: &mut ProbeScript, commands: &[(Vec<usize>, Command<'_>)]) {
     if commands.len() > 1 {
         all.line(Piece::Query, "open_queue");
     }
-    for &Command {
-        at,
-        argv,
-        stdin,
-        timeout_s,
-        limit,
-    } in commands
-    {
+    for (indexes, command) in commands.iter().cloned() {
+        let Command {
+            argv,
+            stdin,
+            timeout_s,
+            limit,
+        } = command;
         let id = all.ids(3);
         let limit = limit.min(8 << 20);
         let program = argv[0].clone();
@@ -53,7 +52,7 @@ pub fn render(all: &mut ProbeScript, commands: &[Command<'_>]) {
         );
         all.parser(move |parts| {
             fact(
-                vec![at],
+                indexes,
                 read(parts, id, limit, &program, timeout_s).map(Fact::Query),
             )
         });

@@ -23,8 +23,6 @@ show systemctl --no-pager --failed
 show systemctl --no-pager --all list-units -- "$@"
 show dpkg-query --show
 show rpm --query --all
-show gluster peer status
-show gluster volume status
 for file in /etc/kubernetes/admin.conf /etc/rancher/rke2/rke2.yaml; do
   [ -e $file ] || continue
   PATH=$PATH:/var/lib/rancher/rke2/bin
