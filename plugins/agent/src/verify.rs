@@ -21,8 +21,8 @@ pub const WITHOUT_FENCE: &str = "after a loss, switch the machine off and run `a
 const START_S: u32 = 120;
 
 pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
-    let addon = Addon::find(cluster, None)?;
     let writer = Addon::with_file(cluster, plan::OBJECTS)?.leader;
+    let addon = Addon::find(cluster, None)?;
     let (leader, nodes) = (addon.leader, settings::nodes(cluster));
     let mut batch = cluster.batch();
     let services = batch.each_of(nodes.iter().map(|node| {

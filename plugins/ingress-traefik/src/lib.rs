@@ -81,8 +81,8 @@ impl Plugin for Traefik {
     }
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
-        let addon = Addon::find(cluster, None)?;
         let writer = Addon::with_file(cluster, OBJECTS)?.leader;
+        let addon = Addon::find(cluster, None)?;
         let mut batch = cluster.batch();
         let listed = batch.one(addon.leader, addon.query("pods"));
         let difference = batch.one(writer, addon.query("difference"));

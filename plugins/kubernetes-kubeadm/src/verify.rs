@@ -29,6 +29,8 @@ type Units = (
 pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
     let endpoint = Endpoint::of(cluster)?;
     let state = State::look(cluster, endpoint);
+    // First, so that the pods start while other plugins wait, too.
+    check_test_pods(cluster, &state, checks);
     let (planes, all) = (layout::control_planes(cluster), layout::all(cluster));
     let mut batch = cluster.batch();
     let units = batch.each_of(all.iter().map(|node| {
@@ -126,7 +128,6 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     crate::metrics::verify(cluster, &state, checks);
     crate::shutdown::verify(cluster, &all, checks);
     system_pods::verify(cluster, &state, checks);
-    check_test_pods(cluster, &state, checks);
     arcus_sdk::files::verify(cluster, checks, all.iter().copied(), |node| {
         let mut files = machine::kubelet_files(cluster);
         let containerd = machine::containerd_files(&state.machine(node).facts);

@@ -32,14 +32,17 @@ pub fn lacks_policies(offer: &KubernetesOffer) -> bool {
     minor.is_some_and(|it| it.parse::<u32>().is_ok_and(|minor| minor < 30))
 }
 
+fn is_ready(offer: &KubernetesOffer) -> Ask<Output> {
+    probe::query("api", [offer.kubeconfig.as_str()])
+}
+
 impl<'a> Addon<'a> {
     /// Chooses the first node by name on which `kubectl` works. Before the installation: the first one.
     pub fn find<C>(cluster: &'a Cluster<C>, without: Option<&Node>) -> Result<Self, Problem> {
         let offer = offer(cluster, "this plugin")?;
         let mut nodes = layout::by_name(cluster.named(&offer.nodes));
         nodes.retain(|node| without.is_none_or(|other| other.name != node.name));
-        let ask = probe::query("api", [offer.kubeconfig.as_str()]);
-        let answers = cluster.ask_each(nodes.iter().copied(), ask);
+        let answers = cluster.ask_each(nodes.iter().copied(), is_ready(offer));
         let works = |node: &&&Node| answers.of(node).is_known_and(|output| output.is_ok());
         let leader = nodes.iter().find(works).or(nodes.first());
         let leader = leader.ok_or_else(|| {
@@ -55,10 +58,12 @@ impl<'a> Addon<'a> {
     /// For a plan: chooses the node that has the file of the objects, if it answers. So all rounds choose the same one,
     /// also if the API is down for a moment.
     pub fn with_file<C>(cluster: &'a Cluster<C>, path: &str) -> Result<Self, Problem> {
+        let offer = offer(cluster, "this plugin")?;
+        let nodes = layout::by_name(cluster.named(&offer.nodes));
+        // One round trip: `find` then gets the answers that are already there.
+        let seen = cluster.ask_each(nodes.iter().copied(), (probe::file(path), is_ready(offer)));
         let found = Self::find(cluster, None)?;
-        let nodes = layout::by_name(cluster.named(&found.offer.nodes));
-        let files = cluster.ask_each(nodes.iter().copied(), probe::file(path));
-        let rank = |node: &&Node| match files.of(node) {
+        let rank = |node: &&Node| match &seen.of(node).0 {
             Known(Some(_)) => 0,
             Known(None) if node.name == found.leader.name => 1,
             Known(None) => 2,
