@@ -115,7 +115,7 @@ impl<'a> Route<'a> {
                     "no lock node uses {}, but these nodes must store the phase of the migration",
                     shared.path
                 ),
-            ));
+            ).help("remove a control plane or manager from `exclude`"));
             return Err(problems);
         };
         if !problems.is_empty() {

@@ -49,11 +49,13 @@ fn ended_on(manifest: &Manifest, version: &str, today: &str) -> Option<(String, 
     all.sort_by_key(|(listed, _)| numbers(listed));
     let is_over = |day: &str| day < today.get(..10).unwrap_or(today);
     let (_, day) = all.iter().find(|it| numbers(it.0) >= numbers(version))?;
-    let help = match all.last().filter(|(_, day)| !is_over(day)) {
-        Some((newest, _)) => format!(
-            "use {newest} for a new cluster; upgrade an existing one, one minor version at a time"
+    let maintained = all.iter().filter(|(_, day)| !is_over(day));
+    let maintained = Vec::from_iter(maintained.map(|it| it.0.as_str())).join(" or ");
+    let help = match maintained.as_str() {
+        "" => "a newer Arcus knows newer versions".into(),
+        some => format!(
+            "use {some} for a new cluster; upgrade an existing one, one minor version at a time"
         ),
-        None => "a newer Arcus knows newer versions".into(),
     };
     let message = format!("version {version} is no longer maintained, and gets no security fixes");
     is_over(day).then_some((message, help))
