@@ -6,6 +6,7 @@ mod licences;
 mod links;
 mod messages;
 mod programs;
+mod venv;
 mod words;
 
 use std::fs;
@@ -105,10 +106,9 @@ fn scripts(root: &Path) -> Result<()> {
 
 /// Runs ruff and mypy on the Python files, except those that are older than this check.
 fn python(root: &Path) -> Result<()> {
-    const OLDER: [&str; 2] = ["tests/standins/lib/", "xtask/tasks/src/bench/pyinfra/"];
     let mut paths = files(root, &["*.py"])?;
-    paths.retain(|path| !OLDER.iter().any(|folder| path.starts_with(folder)));
-    let tools = crate::bench::venv::ensure(
+    paths.retain(|path| !path.starts_with("tests/standins/lib/"));
+    let tools = venv::ensure(
         &root.join("target/python"),
         &["ruff==0.14.0", "mypy==1.18.2"],
     )?;

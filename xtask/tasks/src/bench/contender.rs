@@ -8,7 +8,6 @@ use anyhow::Result;
 use arcus_lab::World;
 
 use super::site::{Script, Site};
-use super::venv;
 
 /// Time limits, with and without the installation of packages.
 const LONG: Duration = Duration::from_secs(1200);
@@ -23,12 +22,6 @@ pub enum Contender {
     OpenSsh,
     /// The same with plain russh: the least possible time.
     Russh,
-    /// pyinfra.
-    Pyinfra,
-    /// Ansible, with 50 nodes at a time and pipelining.
-    Ansible,
-    /// Ansible with mitogen.
-    Mitogen,
 }
 
 /// What a tool does.
@@ -45,10 +38,6 @@ pub struct Tools {
     pub arcus: PathBuf,
     /// `arcus-floor`.
     pub floor: PathBuf,
-    /// pyinfra's environment.
-    pub pyinfra: PathBuf,
-    /// Ansible's environment, with `--all`.
-    pub ansible: Option<PathBuf>,
     /// Folder for compiled plugins of Arcus.
     pub cache: PathBuf,
     /// Folder for approvals of Arcus.
@@ -62,9 +51,6 @@ impl Contender {
             Contender::Arcus => "arcus",
             Contender::OpenSsh => "openssh",
             Contender::Russh => "russh",
-            Contender::Pyinfra => "pyinfra",
-            Contender::Ansible => "ansible",
-            Contender::Mitogen => "mitogen",
         }
     }
 
@@ -74,9 +60,6 @@ impl Contender {
             Contender::Arcus => "Arcus",
             Contender::OpenSsh => "floor, OpenSSH",
             Contender::Russh => "floor, bare russh",
-            Contender::Pyinfra => "pyinfra 3.10",
-            Contender::Ansible => "Ansible 2.19",
-            Contender::Mitogen => "Ansible + mitogen",
         }
     }
 
@@ -112,31 +95,6 @@ impl Contender {
                     .arg(site.known_hosts())
                     .arg(site.scripts(Script::Converge));
             }
-            Contender::Pyinfra => {
-                command
-                    .arg(tools.pyinfra.join("bin/pyinfra"))
-                    .args(["--parallel", "100"]);
-                command.arg(if task == Task::Apply { "-y" } else { "--dry" });
-                command
-                    .args(["inventory.py", "deploy.py"])
-                    .current_dir(site.folder().join("pyinfra"));
-            }
-            Contender::Ansible | Contender::Mitogen => {
-                let venv = tools.ansible.as_deref().unwrap_or(&tools.pyinfra);
-                let folder = site.folder().join("ansible");
-                let mut config = folder.join("ansible.cfg");
-                if self == Contender::Mitogen {
-                    config = folder.join("mitogen.cfg");
-                    let text = std::fs::read_to_string(&config)?
-                        .replace("@mitogen@", &venv::mitogen(venv)?.display().to_string());
-                    std::fs::write(&config, text)?;
-                }
-                command
-                    .arg(venv.join("bin/ansible-playbook"))
-                    .arg("site.yml")
-                    .env("ANSIBLE_CONFIG", config)
-                    .current_dir(folder);
-            }
             Contender::OpenSsh => unreachable!("handled above"),
         }
         Ok(command)
@@ -171,29 +129,6 @@ impl Contender {
             Contender::Arcus => true,
             Contender::OpenSsh => !output.contains("changed "),
             Contender::Russh => output.contains(" 0 changes, 0 failed"),
-            Contender::Pyinfra => {
-                let table = output
-                    .split("--> Detected changes:")
-                    .nth(1)
-                    .unwrap_or_default();
-                let mut rows = table
-                    .lines()
-                    .skip(2)
-                    .take_while(|line| !line.trim().is_empty())
-                    .peekable();
-                // Columns: name, nodes that change, nodes that change if another step does.
-                rows.peek().is_some()
-                    && rows.all(|row| {
-                        row.split("   ")
-                            .map(str::trim)
-                            .filter(|cell| !cell.is_empty())
-                            .nth(1)
-                            == Some("-")
-                    })
-            }
-            Contender::Ansible | Contender::Mitogen => {
-                output.contains("changed=0") && !output.contains("changed=1")
-            }
         }
     }
 }

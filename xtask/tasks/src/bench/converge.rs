@@ -13,7 +13,7 @@ use super::contender::{Contender, Task, Tools};
 use super::measure::{Cost, Meter, tail};
 use super::report::{Machine, Report, Row};
 use super::site::{Script, Site};
-use super::{startup, venv};
+use super::startup;
 
 /// Runs the benchmark.
 pub fn converge(root: &Path, options: &Converge) -> Result<()> {
@@ -65,12 +65,8 @@ pub fn converge(root: &Path, options: &Converge) -> Result<()> {
 fn groups(options: &Converge) -> Result<Vec<Vec<Contender>>> {
     let mut groups = vec![
         vec![Contender::Russh, Contender::OpenSsh],
-        vec![Contender::Pyinfra],
+        vec![Contender::Arcus],
     ];
-    if options.all {
-        groups.extend([vec![Contender::Mitogen], vec![Contender::Ansible]]);
-    }
-    groups.push(vec![Contender::Arcus]);
     if !options.only.is_empty() {
         let known: Vec<&str> = groups.iter().flatten().map(|one| one.name()).collect();
         if let Some(other) = options
@@ -117,18 +113,9 @@ fn tools(
             crate::build::run(&mut cargo)?;
         }
     }
-    let ansible = takes(Contender::Ansible) || takes(Contender::Mitogen);
     Ok(Tools {
         arcus: target.join(profile).join("arcus"),
         floor: target.join(profile).join("arcus-floor"),
-        pyinfra: if takes(Contender::Pyinfra) {
-            venv::ensure(&bench.join("venv"), venv::PYINFRA)?
-        } else {
-            bench.join("venv")
-        },
-        ansible: ansible
-            .then(|| venv::ensure(&bench.join("venv-ansible"), venv::ANSIBLE))
-            .transpose()?,
         cache: bench.join("cache"),
         state: bench.join("state"),
     })
@@ -254,7 +241,6 @@ impl Run<'_> {
         world: &World,
         meter: &Meter,
     ) -> Result<()> {
-        self.script(world, Script::Stamp)?;
         let mut costs: Vec<Vec<Cost>> = vec![Vec::new(); contenders.len()];
         for round in 0..=rounds {
             for turn in 0..contenders.len() {

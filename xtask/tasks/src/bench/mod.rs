@@ -1,8 +1,8 @@
-//! `cargo xtask bench`: measures Arcus, other tools and the least possible time. Results are printed, not checked.
+//! `cargo xtask bench`: measures Arcus and the least possible time. Results are printed, not checked.
 
+mod commands;
 mod contender;
 mod converge;
-mod down;
 mod failover;
 mod kubernetes;
 mod measure;
@@ -13,7 +13,6 @@ mod startup;
 mod tls;
 #[path = "../../../../tests/bench-plugin/src/values.rs"]
 mod values;
-pub(crate) mod venv;
 mod volumes;
 
 use std::path::Path;
@@ -24,7 +23,7 @@ use clap::{Args, Subcommand};
 /// The benchmarks.
 #[derive(Subcommand)]
 pub enum Bench {
-    /// Bring many nodes to the same state with Arcus, other tools, and plain scripts
+    /// Bring many nodes to the same state with Arcus, and with plain scripts
     Converge(Converge),
     /// Create the same Kubernetes with Arcus, and with the commands of kubeadm
     Kubernetes {
@@ -32,8 +31,9 @@ pub enum Bench {
         #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=20))]
         repeat: u16,
     },
-    /// Run `status` and `plan` on a Kubernetes cluster: healthy, without its API, and without a node
-    Down {
+    /// Run `status`, `plan` and `verify` on a Kubernetes cluster: healthy, with faults, and with many objects
+    #[command(alias = "down")]
+    Commands {
         /// Number of measurements of each
         #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=20))]
         repeat: u16,
@@ -70,16 +70,13 @@ pub struct Converge {
     /// Numbers of nodes to measure
     #[arg(long, value_delimiter = ',', default_values_t = [20, 100], value_parser = clap::value_parser!(u16).range(3..=100))]
     nodes: Vec<u16>,
-    /// Include Ansible, with and without mitogen; takes many minutes for 100 nodes
-    #[arg(long)]
-    all: bool,
     /// Number of measurements for each tool, on nodes that have the packages
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=100))]
     repeat: u16,
     /// Use debug builds; only for work on the benchmark itself
     #[arg(long)]
     debug_build: bool,
-    /// Only these tools: arcus, pyinfra, openssh, russh, ansible, mitogen
+    /// Only these tools: arcus, openssh, russh
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
     /// Use the existing binaries
@@ -92,7 +89,7 @@ pub fn run(root: &Path, bench: &Bench) -> Result<()> {
     match bench {
         Bench::Converge(options) => converge::converge(root, options),
         Bench::Kubernetes { repeat } => kubernetes::kubernetes(root, *repeat),
-        Bench::Down { repeat } => down::down(root, *repeat),
+        Bench::Commands { repeat } => commands::commands(root, *repeat),
         Bench::Failover { repeat } => failover::failover(root, *repeat),
         Bench::Tls { repeat } => tls::tls(root, *repeat),
         Bench::Volumes { repeat } => volumes::volumes(root, *repeat),

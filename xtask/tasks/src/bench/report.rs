@@ -174,25 +174,18 @@ impl Report {
             if rows.is_empty() {
                 continue;
             }
-            let find = |name: &str| rows.iter().find(|row| row.contender == name);
-            let (floor, peer) = (find("russh"), find("pyinfra"));
+            let floor = rows.iter().find(|row| row.contender == "russh");
             println!(
                 "\n{nodes} nodes, {words}{}",
                 if self.release { "" } else { " - DEBUG BUILD" }
             );
             println!(
-                "| | wall s | CPU s | nodes' CPU s | memory MiB | wall / russh floor | wall / pyinfra | CPU / pyinfra | others' CPU s |"
+                "| | wall s | CPU s | nodes' CPU s | memory MiB | wall / russh floor | others' CPU s |"
             );
-            println!("|---|--:|--:|--:|--:|--:|--:|--:|--:|");
+            println!("|---|--:|--:|--:|--:|--:|--:|");
             for row in &rows {
-                let against = |other: Option<&&Row>| {
-                    other.map_or_else(String::new, |other| ratios(&row.walls(), &other.walls()))
-                };
-                let ratio = |own: f64, other: Option<f64>| {
-                    other.map_or_else(String::new, |other| format!("{:.2}", own / other))
-                };
                 println!(
-                    "| {} | {} | {:.2} | {:.1} | {} | {} | {} | {} | {:.1} |",
+                    "| {} | {} | {:.2} | {:.1} | {} | {} | {:.1} |",
                     row.title,
                     spread(row.walls()),
                     row.cpu(),
@@ -201,9 +194,7 @@ impl Report {
                         "{:.1}",
                         bytes as f64 / f64::from(1 << 20)
                     )),
-                    against(floor),
-                    against(peer),
-                    ratio(row.cpu(), peer.map(|row| row.cpu())),
+                    floor.map_or_else(String::new, |floor| ratios(&row.walls(), &floor.walls())),
                     row.median(|cost| cost.others_cpu_s),
                 );
             }

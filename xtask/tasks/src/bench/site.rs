@@ -1,5 +1,4 @@
-//! Writes the files for one number of nodes to `target/bench/<number>/`: cluster file, scripts and inventories with the
-//! same values.
+//! Writes the files for one number of nodes to `target/bench/<number>/`: cluster file and scripts with the same values.
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -7,16 +6,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use arcus_lab::{NodeSpec, World};
-use serde_json::json;
 
 use super::values;
 
 const CONVERGE: &str = include_str!("floor/converge.sh");
 const RESET: &str = include_str!("floor/reset.sh");
-const STAMP: &str = include_str!("floor/stamp.sh");
-const DEPLOY: &str = include_str!("pyinfra/deploy.py");
-const INVENTORY: &str = include_str!("pyinfra/inventory.py");
-const PLAYBOOK: &str = include_str!("ansible/site.yml");
 /// Preflight checks that the lab's nodes cannot pass: they share the machine's CPUs, memory and clock, and have one
 /// manager.
 const RELAXED: &[&str] = &[
@@ -46,8 +40,6 @@ pub enum Script {
     Check,
     /// Removes everything except the packages.
     Reset,
-    /// Marks the package lists as up to date.
-    Stamp,
 }
 
 impl Script {
@@ -56,7 +48,6 @@ impl Script {
             Script::Converge => "scripts",
             Script::Check => "check",
             Script::Reset => "reset",
-            Script::Stamp => "stamp",
         }
     }
 }
@@ -79,7 +70,6 @@ impl Site {
         };
         site.write_arcus(component)?;
         site.write_scripts()?;
-        site.write_inventories()?;
         Ok(site)
     }
 
@@ -150,12 +140,7 @@ impl Site {
     fn write_scripts(&self) -> Result<()> {
         for (place, node) in self.nodes.iter().enumerate() {
             let conf = values::filled(&self.values(place));
-            for script in [
-                Script::Converge,
-                Script::Check,
-                Script::Reset,
-                Script::Stamp,
-            ] {
+            for script in [Script::Converge, Script::Check, Script::Reset] {
                 let text = match script {
                     Script::Converge => {
                         CONVERGE.replace("@check@", "no").replace("@conf@\n", &conf)
@@ -164,69 +149,11 @@ impl Site {
                         .replace("@check@", "yes")
                         .replace("@conf@\n", &conf),
                     Script::Reset => RESET.to_owned(),
-                    Script::Stamp => STAMP.to_owned(),
                 };
                 self.write(&format!("{}/{}.sh", script.folder(), node.address), &text)?;
             }
         }
         Ok(())
-    }
-
-    fn write_inventories(&self) -> Result<()> {
-        let keys: Vec<&str> = self.values(0).into_iter().map(|(key, _)| key).collect();
-        let template = keys.iter().fold(values::TEMPLATE.to_owned(), |text, key| {
-            text.replace(&format!("@{key}@"), &format!("{{{{ {key} }}}}"))
-        });
-        let (key, known_hosts) = (
-            self.key().display().to_string(),
-            self.known_hosts().display().to_string(),
-        );
-
-        let mut hosts = Vec::new();
-        let mut lines = String::from("[all]\n");
-        for (place, node) in self.nodes.iter().enumerate() {
-            let values = self.values(place);
-            let mut data: serde_json::Map<_, _> = values
-                .iter()
-                .map(|(key, value)| ((*key).to_owned(), json!(value)))
-                .collect();
-            data.extend([
-                ("ssh_user".to_owned(), json!("root")),
-                ("ssh_key".to_owned(), json!(key)),
-                ("ssh_known_hosts_file".to_owned(), json!(known_hosts)),
-                ("ssh_strict_host_key_checking".to_owned(), json!("yes")),
-                // Otherwise pyinfra would try these before the given key.
-                ("ssh_allow_agent".to_owned(), json!(false)),
-                ("ssh_look_for_keys".to_owned(), json!(false)),
-            ]);
-            hosts.push(json!([node.address, data]));
-            let values = values
-                .map(|(key, value)| format!("{key}={value}"))
-                .join(" ");
-            lines += &format!(
-                "{} ansible_user=root ansible_ssh_private_key_file={key} {values}\n",
-                node.address
-            );
-        }
-        self.write("pyinfra/nodes.json", &serde_json::to_string_pretty(&hosts)?)?;
-        self.write("pyinfra/inventory.py", INVENTORY)?;
-        self.write("pyinfra/deploy.py", DEPLOY)?;
-        self.write("pyinfra/keepalived.conf.j2", &template)?;
-
-        self.write("ansible/hosts.ini", &lines)?;
-        self.write("ansible/site.yml", PLAYBOOK)?;
-        self.write("ansible/keepalived.conf.j2", &template)?;
-        let common = format!(
-            "[defaults]\ninventory = hosts.ini\nforks = 50\ntimeout = 120\ninterpreter_python = /usr/bin/python3\nhost_key_checking = true\nretry_files_enabled = false\n@strategy@\n[ssh_connection]\npipelining = true\nssh_args = -o ControlMaster=auto -o ControlPersist=60s -o UserKnownHostsFile={known_hosts} -o GlobalKnownHostsFile=/dev/null -o IdentitiesOnly=yes\n"
-        );
-        self.write("ansible/ansible.cfg", &common.replace("@strategy@\n", ""))?;
-        self.write(
-            "ansible/mitogen.cfg",
-            &common.replace(
-                "@strategy@",
-                "strategy = mitogen_linear\nstrategy_plugins = @mitogen@",
-            ),
-        )
     }
 
     fn values(&self, place: usize) -> [(&'static str, String); 6] {

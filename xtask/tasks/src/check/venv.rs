@@ -6,11 +6,6 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-/// The tool to compare with.
-pub const PYINFRA: &[&str] = &["pyinfra==3.10.0"];
-/// Tools for the option `--all`.
-pub const ANSIBLE: &[&str] = &["ansible-core==2.19.14", "mitogen==0.3.54"];
-
 /// Creates an environment with these packages and returns its folder.
 pub fn ensure(folder: &Path, packages: &[&str]) -> Result<PathBuf> {
     let mark = folder.join("installed");
@@ -65,13 +60,4 @@ fn run(command: &mut Command) -> Result<()> {
         );
     }
     Ok(())
-}
-
-/// The folder of mitogen's plugins for Ansible.
-pub fn mitogen(venv: &Path) -> Result<PathBuf> {
-    let lib = fs::read_dir(venv.join("lib"))?
-        .next()
-        .context("the environment is empty")??
-        .path();
-    Ok(lib.join("site-packages/ansible_mitogen/plugins/strategy"))
 }

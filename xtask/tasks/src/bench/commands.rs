@@ -1,0 +1,137 @@
+//! `bench commands`: how long `status`, `plan` and `verify` take, compared with one `kubectl` over SSH.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use arcus_lab::{Base, Node, Options, World, nodes_of, wait_until};
+use serde_json::json;
+
+use super::kubernetes::{command, run};
+use super::report::{Machine, median, spread};
+
+const FILE: &str = "examples/kubernetes/cluster.yaml";
+const COMMANDS: [&str; 3] = ["status", "plan", "verify"];
+const PODS: usize = 1000;
+const CLAIMS: usize = 200;
+/// Time in which the cluster notices a fault, and an operator reacts.
+const REACTION: Duration = Duration::from_secs(20);
+
+const PAUSE: Duration = Duration::from_secs(2);
+const GET_NODES: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes";
+
+/// What is down, the command on each node that causes it, and the one that ends it.
+const API_FAULTS: [(&str, &str, &str); 2] = [
+    (
+        "no node has the address of the API",
+        "systemctl stop keepalived",
+        "systemctl start keepalived",
+    ),
+    (
+        "the API does not answer",
+        "pkill -STOP -x kube-apiserver",
+        "pkill -CONT -x kube-apiserver",
+    ),
+];
+
+/// Runs the benchmark.
+pub fn commands(root: &Path, repeat: u16) -> Result<()> {
+    let file = root.join(FILE);
+    let nodes = nodes_of(&file)?;
+    let (arcus, base) = crate::lab::prepare(
+        || crate::build::build(root, true),
+        |say| Base::ensure_for(&nodes, say),
+    )?;
+    let bench = crate::build::target(root).join("bench");
+    fs::create_dir_all(&bench)?;
+    println!("{}", Machine::now().line());
+    let world = World::start(&base, &nodes, &Options::default())?;
+    fs::copy(&file, world.dir().join("cluster.yaml"))?;
+    run(&arcus, &bench, &world, &["apply", "--yes"])?;
+
+    // `verify` would wait for the end of a fault.
+    let measure = |title: &str, count: usize| -> Result<()> {
+        std::thread::sleep(REACTION);
+        let (mut floor, mut times) = (Vec::new(), vec![Vec::new(); count]);
+        for _ in 0..repeat {
+            for (word, own) in COMMANDS.iter().zip(&mut times) {
+                own.push(time(&mut command(&arcus, &bench, &world, &[word]))?);
+                // The cluster removes the test pods of `verify` in this time.
+                std::thread::sleep(PAUSE);
+            }
+            if count == COMMANDS.len() {
+                floor.push(time(world.ssh("k1")?.arg(GET_NODES))?);
+            }
+        }
+        let cell = |own: &Vec<f64>| match median(own.clone()) / median(floor.clone()) {
+            ratio if ratio.is_nan() => format!(" {} |", spread(own.clone())),
+            ratio => format!(" {}: **{ratio:.0}** |", spread(own.clone())),
+        };
+        let ssh = (!floor.is_empty()).then(|| format!(" {} |", spread(floor.clone())));
+        let cells = String::from_iter(times.iter().map(cell).chain(ssh));
+        println!("| {title} |{cells}");
+        Ok(())
+    };
+    println!("| | `status` | `plan` | `verify` | SSH |\n|---|--:|--:|--:|--:|");
+    measure("healthy", 3)?;
+    let on_all = |line: &str| {
+        world
+            .nodes()
+            .iter()
+            .try_for_each(|node| node.sh(line).map(drop))
+    };
+    for (title, begin, end) in API_FAULTS {
+        on_all(begin)?;
+        measure(title, 2)?;
+        on_all(end)?;
+        run(&arcus, &bench, &world, &["verify"])?;
+    }
+    world.node("k3")?.power_off()?;
+    measure("a node is off", 2)?;
+    world.node("k3")?.power_on()?;
+    run(&arcus, &bench, &world, &["verify"])?;
+    fill(world.node("k1")?)?;
+    measure(&format!("{PODS} pending pods, {CLAIMS} claims"), 3)?;
+    world.stop()
+}
+
+/// In seconds.
+fn time(command: &mut Command) -> Result<f64> {
+    let begun = Instant::now();
+    let output = command.stdin(Stdio::null()).output()?;
+    // 4: a node was not reached.
+    ensure!(
+        matches!(output.status.code(), Some(0 | 4)),
+        "{command:?}: {output:?}"
+    );
+    Ok(begun.elapsed().as_secs_f64())
+}
+
+/// Creates pods that no node takes, and claims that no pod uses.
+fn fill(node: Node<'_>) -> Result<()> {
+    let pod =
+        json!({"nodeSelector": {"nowhere": "yes"}, "containers": [{"name": "a", "image": "none"}]});
+    let template = json!({"metadata": {"labels": {"app": "waiting"}}, "spec": pod});
+    let pods = json!({"apiVersion": "v1", "kind": "ReplicationController",
+        "metadata": {"name": "waiting"}, "spec": {"replicas": PODS, "template": template}});
+    let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"generateName": "claim-"},
+        "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Mi"}}}});
+    let objects = pods.to_string() + &claim.to_string().repeat(CLAIMS);
+    node.exec([
+        "sh",
+        "-c",
+        r#"printf %s "$1" >/root/objects"#,
+        "-",
+        &objects,
+    ])?
+    .ok()?;
+    node.kubectl("create --filename /root/objects")?;
+    wait_until("the pods and the volumes", Duration::from_secs(600), || {
+        std::thread::sleep(PAUSE);
+        let phases = node.kubectl("get pods,pvc -o jsonpath={..status.phase}")?;
+        Ok(phases.matches("Pending").count() == PODS && phases.matches("Bound").count() == CLAIMS)
+    })?;
+    Ok(())
+}
