@@ -163,6 +163,12 @@ impl Cluster<'_> {
         let versions = "get nodes -o jsonpath='{.items[*].status.nodeInfo.kubeletVersion}'";
         self.users
             .until(versions, |it| it == "v1.34.3 v1.34.3 v1.34.3")?;
+        // Under emulation, metrics-server takes most of the machine.
+        self.users.until("cordon vm", |_| true)?;
+        let on_vm = "-n kube-system -l app=arcus-metrics --field-selector spec.nodeName=vm";
+        self.users
+            .until(&format!("delete pods {on_vm}"), |_| true)?;
+        self.users.until("uncordon vm", |_| true)?;
         self.users
             .node
             .sh("systemctl start arcus-certificates.service")?;
