@@ -209,8 +209,7 @@ impl Cluster<'_> {
                     promises::one_writer_at_a_time(&users)?;
                     promises::database_is_consistent(&users)?;
                     // The next one prefers the node of the database, so the next fault hits both.
-                    users.until("delete pods -l app=writer", |_| true)?;
-                    users.runs("app=writer", "").map(drop)
+                    promises::replace_the_writer(&users)
                 })?;
             }
             Ok(())

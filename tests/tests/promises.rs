@@ -207,6 +207,14 @@ pub fn one_writer_at_a_time(users: &Users<'_>) -> Result<()> {
     Ok(())
 }
 
+/// Replaces the pod of the writer. If it were only deleted, the next one could start beside it on the same node.
+pub fn replace_the_writer(users: &Users<'_>) -> Result<()> {
+    users.until("scale deployment writer --replicas=0", |_| true)?;
+    users.until("get pods -l app=writer -o name", str::is_empty)?;
+    users.until("scale deployment writer --replicas=1", |_| true)?;
+    users.runs("app=writer", "").map(drop)
+}
+
 /// An application writes a dump before a backup. Then its files are damaged, and lost. They return with their content, owner and mode.
 pub fn claim_returns_from_its_backup(
     world: &World,

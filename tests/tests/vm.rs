@@ -209,7 +209,8 @@ impl Cluster<'_> {
     fn moves_the_writers_to_the_vm(&self) -> Result<()> {
         let users = &self.users;
         users.until("cordon k1 k2", |_| true)?;
-        users.until("delete pods -l 'app in (database,writer)'", |_| true)?;
+        users.until("delete pods -l app=database", |_| true)?;
+        promises::replace_the_writer(users)?;
         for label in ["app=database", "app=writer"] {
             ensure!(users.runs(label, "")? == "vm", "{label} runs elsewhere");
         }
