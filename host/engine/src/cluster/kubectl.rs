@@ -54,7 +54,7 @@ pub async fn look(fleet: &Fleet, shortcuts: Option<&Shortcuts>, asks: Vec<Needin
             sources.push(Source::Api(*reader, get));
         } else if let Some(words) = dry_run(argv(&ask.0.1)) {
             sources.push(Source::DryRun(sent.len()));
-            sent.push(((ask.0.0.clone(), command(words)), None));
+            sent.push(((ask.0.0.clone(), command(words)), ask.1.clone()));
         } else {
             sources.push(Source::Itself(sent.len()));
             sent.push(ask.clone());
