@@ -6,11 +6,11 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use arcus_lab::{Base, Node, Options, World, nodes_of, wait_until};
+use arcus_lab::{Node, Options, World, nodes_of, wait_until};
 use serde_json::json;
 
-use super::kubernetes::{command, run};
-use super::report::{Machine, median, spread};
+use super::kubernetes::{command, prepare, run};
+use super::report::{median, spread};
 
 const FILE: &str = "examples/kubernetes/cluster.yaml";
 const COMMANDS: [&str; 3] = ["status", "plan", "verify"];
@@ -40,13 +40,7 @@ const API_FAULTS: [(&str, &str, &str); 2] = [
 pub fn commands(root: &Path, repeat: u16) -> Result<()> {
     let file = root.join(FILE);
     let nodes = nodes_of(&file)?;
-    let (arcus, base) = crate::lab::prepare(
-        || crate::build::build(root, true),
-        |say| Base::ensure_for(&nodes, say),
-    )?;
-    let bench = crate::build::target(root).join("bench");
-    fs::create_dir_all(&bench)?;
-    println!("{}", Machine::now().line());
+    let (arcus, base, bench) = prepare(root, &nodes, true)?;
     let world = World::start(&base, &nodes, &Options::default())?;
     fs::copy(&file, world.dir().join("cluster.yaml"))?;
     run(&arcus, &bench, &world, &["apply", "--yes"])?;

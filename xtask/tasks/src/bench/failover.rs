@@ -11,10 +11,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use arcus_lab::users::{Users, get, without_agent};
-use arcus_lab::{Base, Options, World, nodes_of, wait_until};
+use arcus_lab::{Options, World, nodes_of, wait_until};
 
-use super::kubernetes::run;
-use super::report::{Machine, median};
+use super::kubernetes::{prepare, run};
+use super::report::median;
 
 const ROWS: [&str; 5] = [
     "three replicas behind an Ingress",
@@ -35,14 +35,7 @@ const ISOLATION: Duration = Duration::from_secs(25);
 pub fn failover(root: &Path, repeat: u16) -> Result<()> {
     let file = root.join("examples/kubernetes/cluster.yaml");
     let (nodes, example) = (nodes_of(&file)?, fs::read_to_string(&file)?);
-    // The nodes do the work, so the build of `arcus` does not matter.
-    let (arcus, base) = crate::lab::prepare(
-        || crate::build::build(root, true),
-        |say| Base::ensure_for(&nodes, say),
-    )?;
-    let bench = crate::build::target(root).join("bench");
-    fs::create_dir_all(&bench)?;
-    println!("{}", Machine::now().line());
+    let (arcus, base, bench) = prepare(root, &nodes, true)?;
     let mut columns = Vec::new();
     for (is_fast, text) in [(true, example.clone()), (false, without_agent(&example))] {
         let mut runs = Vec::new();

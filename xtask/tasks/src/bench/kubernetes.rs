@@ -5,12 +5,12 @@
 
 use std::fs;
 use std::net::Ipv4Addr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
 
 use anyhow::Result;
-use arcus_lab::{Base, Options, World, kubeadm, nodes_of};
+use arcus_lab::{Base, NodeSpec, Options, World, kubeadm, nodes_of};
 
 use super::converge::settle;
 use super::measure::Meter;
@@ -27,13 +27,7 @@ const NAMES: [&str; 2] = ["Arcus", "by hand"];
 pub fn kubernetes(root: &Path, repeat: u16) -> Result<()> {
     let file = root.join(FILE);
     let nodes = nodes_of(&file)?;
-    let (arcus, base) = crate::lab::prepare(
-        || crate::build::build(root, true),
-        |say| Base::ensure_for(&nodes, say),
-    )?;
-    let bench = crate::build::target(root).join("bench");
-    fs::create_dir_all(&bench)?;
-    println!("{}", Machine::now().line());
+    let (arcus, base, bench) = prepare(root, &nodes, true)?;
     let mut times = [Vec::new(), Vec::new()];
     for round in 0..usize::from(repeat) {
         for turn in 0..2 {
@@ -59,6 +53,18 @@ pub fn kubernetes(root: &Path, repeat: u16) -> Result<()> {
         spread(hand)
     );
     Ok(())
+}
+
+/// Builds `arcus` and the system of these nodes, and describes the machine. Also returns the folder for logs.
+pub fn prepare(root: &Path, nodes: &[NodeSpec], release: bool) -> Result<(PathBuf, Base, PathBuf)> {
+    let (arcus, base) = crate::lab::prepare(
+        || crate::build::build(root, release),
+        |say| Base::ensure_for(nodes, say),
+    )?;
+    let bench = crate::build::target(root).join("bench");
+    fs::create_dir_all(&bench)?;
+    println!("{}", Machine::now().line());
+    Ok((arcus, base, bench))
 }
 
 /// The duration of `arcus apply` in seconds.

@@ -6,10 +6,10 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::Result;
-use arcus_lab::{Base, NodeSpec, Options, World};
+use arcus_lab::{NodeSpec, Options, World};
 
-use super::kubernetes::run;
-use super::report::{Machine, median};
+use super::kubernetes::{prepare, run};
+use super::report::median;
 
 const CLUSTER: &str = "\
 cluster: { name: tls, id: 5d0c7a1e-2b4f-4c86-9a37-e1f08b6d4c25 }
@@ -42,13 +42,7 @@ pub fn tls(root: &Path, repeat: u16) -> Result<()> {
         |n: u8| NodeSpec::new(&format!("s{n}"), Ipv4Addr::new(10, 99, 0, 30 + n)).role("storage");
     let nodes = [1, 2, 3].map(node);
     // The nodes do the work, so the build of `arcus` does not matter.
-    let (arcus, base) = crate::lab::prepare(
-        || crate::build::build(root, false),
-        |say| Base::ensure_for(&nodes, say),
-    )?;
-    let bench = crate::build::target(root).join("bench");
-    fs::create_dir_all(&bench)?;
-    println!("{}", Machine::now().line());
+    let (arcus, base, bench) = prepare(root, &nodes, false)?;
     let world = World::start(&base, &nodes, &Options::default())?;
     let client = world.node("s1")?;
     let mut times: [[Vec<f64>; 2]; ROWS.len()] = Default::default();

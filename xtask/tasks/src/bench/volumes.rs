@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use arcus_lab::users::{self, Users};
-use arcus_lab::{Base, Options, World, nodes_of, wait_until};
+use arcus_lab::{Options, World, nodes_of, wait_until};
 
-use super::kubernetes::run;
-use super::report::{Machine, ratios, spread};
+use super::kubernetes::{prepare, run};
+use super::report::{ratios, spread};
 
 const ROWS: [&str; 5] = [
     "write 1,000 small files, then sync",
@@ -30,13 +30,7 @@ pub fn volumes(root: &Path, repeat: u16) -> Result<()> {
     let file = root.join("examples/kubernetes/cluster.yaml");
     let nodes = nodes_of(&file)?;
     // The nodes do the work, so the build of `arcus` does not matter.
-    let (arcus, base) = crate::lab::prepare(
-        || crate::build::build(root, false),
-        |say| Base::ensure_for(&nodes, say),
-    )?;
-    let bench = crate::build::target(root).join("bench");
-    fs::create_dir_all(&bench)?;
-    println!("{}", Machine::now().line());
+    let (arcus, base, bench) = prepare(root, &nodes, false)?;
     let world = World::start(&base, &nodes, &Options::default())?;
     fs::copy(file, world.dir().join("cluster.yaml"))?;
     run(&arcus, &bench, &world, &["apply", "--yes", "--no-verify"])?;
