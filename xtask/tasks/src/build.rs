@@ -46,7 +46,7 @@ pub fn target(root: &Path) -> PathBuf {
 /// Builds the plugins, the agent and `arcus`. Returns the path of `arcus`.
 pub fn build(root: &Path, release: bool) -> Result<PathBuf> {
     if !release {
-        return arcus(root, &[]);
+        return arcus(root);
     }
     // Together, because each leaves a processor idle at times.
     std::thread::scope(|scope| {
@@ -59,11 +59,11 @@ pub fn build(root: &Path, release: bool) -> Result<PathBuf> {
     Ok(target(root).join("release/arcus"))
 }
 
-/// The debug build, with at least the named plugins. Without names, it has all.
-pub fn arcus(root: &Path, names: &[String]) -> Result<PathBuf> {
+/// The debug build, with all plugins and the agent.
+pub fn arcus(root: &Path) -> Result<PathBuf> {
     program(root, "arcus-agent")?;
     crate::agent::take_debug_build(root)?;
-    plugins(root, HOST, names)?;
+    plugins(root, HOST, &[])?;
     eprintln!("xtask: building arcus (about 2 minutes the first time)");
     program(root, "arcus")
 }

@@ -13,17 +13,6 @@ use arcus_lab::{Base, Options, World, nodes_of, standin};
 pub const PLAN: &str = "target/demo/plan.txt";
 pub const REPORT: &str = "target/demo/report.html";
 
-/// The plugins that `examples/kubernetes` uses. The others would take longer to build than these.
-const PLUGINS: [&str; 7] = [
-    "agent",
-    "gateway-keepalived",
-    "ingress-traefik",
-    "kubernetes-kubeadm",
-    "network-routes",
-    "preflight",
-    "storage-glusterfs",
-];
-
 /// Runs the demo and always stops the nodes at the end.
 pub fn demo(root: &Path, rainbond_5: bool) -> Result<()> {
     eprintln!("xtask: running the demo (about 5 minutes, after the build)");
@@ -31,13 +20,9 @@ pub fn demo(root: &Path, rainbond_5: bool) -> Result<()> {
         true => ("examples/ha/cluster.yaml", rainbond),
         false => ("examples/kubernetes/cluster.yaml", kubernetes),
     };
-    let plugins = match rainbond_5 {
-        true => Vec::new(),
-        false => PLUGINS.map(String::from).to_vec(),
-    };
     let nodes = nodes_of(&root.join(example))?;
     let (arcus, base) = crate::lab::prepare(
-        || crate::build::arcus(root, &plugins),
+        || crate::build::arcus(root),
         |say| Base::ensure_for(&nodes, say),
     )?;
 

@@ -13,7 +13,7 @@ const SECONDS: &str = "ARCUS_FUZZ_SECONDS";
 
 /// Runs the tests one after another, even if one fails.
 pub fn fuzz(root: &Path, minutes: u32, words: &[String]) -> Result<()> {
-    crate::build::arcus(root, &[])?;
+    crate::build::arcus(root)?;
     let mut all = Vec::new();
     for suite in test::build(root, Selection::Others)? {
         let names = names(&suite, words)?;

@@ -39,7 +39,7 @@ pub fn test(root: &Path, words: &[String], long: bool, checks: bool) -> Result<(
     let wanted = Wanted { words, long };
     let (with_nodes, ()) = crate::lab::prepare(
         || {
-            crate::build::arcus(root, &[])?;
+            crate::build::arcus(root)?;
             build(root, Selection::Lab)
         },
         |say| {
