@@ -1,6 +1,6 @@
 //! The commands that connect to nobody, as the built binary does them.
 
-use crate::common::{Folder, GOOD, has_plugins};
+use crate::common::{Folder, GOOD};
 
 #[test]
 fn init_writes_a_file_that_is_valid_and_never_overwrites() {
@@ -32,15 +32,11 @@ fn init_writes_a_file_that_is_valid_and_never_overwrites() {
 
     let checked = folder.run(&["validate", "-o", "json"]);
     let said = checked.json();
-    if has_plugins(&folder) {
-        assert_eq!(checked.code, 0, "{checked:?}");
-        assert_eq!(
-            (&said["valid"], &said["cluster"]["name"]),
-            (&true.into(), &"demo".into())
-        );
-    } else {
-        checked.must_fail(3, "plugin.none-embedded");
-    }
+    assert_eq!(checked.code, 0, "{checked:?}");
+    assert_eq!(
+        (&said["valid"], &said["cluster"]["name"]),
+        (&true.into(), &"demo".into())
+    );
 }
 
 #[test]
@@ -61,11 +57,7 @@ fn init_with_addresses_writes_a_file_that_needs_no_edit() {
         );
     }
     let checked = folder.run(&["validate"]);
-    assert_eq!(
-        checked.code,
-        if has_plugins(&folder) { 0 } else { 3 },
-        "{checked:?}"
-    );
+    assert_eq!(checked.code, 0, "{checked:?}");
 }
 
 #[test]
@@ -79,7 +71,7 @@ fn init_writes_a_valid_file_for_each_network_and_for_rainbond() {
             assert!(text.contains(&format!("\n  use: {network}\n")), "{text}");
             assert_eq!(text.contains("\nplatform:"), !platform.is_empty(), "{text}");
             let checked = folder.run(&["validate"]);
-            assert_eq!(checked.code == 0, has_plugins(&folder), "{checked:?}");
+            assert_eq!(checked.code, 0, "{checked:?}");
         }
     }
 }
@@ -193,38 +185,30 @@ fn plugins_sections_are_checked_by_the_plugins() {
     let ran = folder.run(&["validate", "-o", "json"]);
     let json = ran.json();
     assert_eq!(ran.code, 3, "{ran:?}");
-    if has_plugins(&folder) {
-        let found: Vec<&str> = json["error"]["diagnostics"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .map(|one| one["code"].as_str().unwrap())
-            .collect();
-        assert!(found.contains(&"config.unknown-key"), "{json}");
-        assert!(ran.out.contains("did you mean `brick`?"), "{json}");
-    } else {
-        assert_eq!(json["error"]["code"], "plugin.none-embedded", "{json}");
-    }
+    let found: Vec<&str> = json["error"]["diagnostics"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|one| one["code"].as_str().unwrap())
+        .collect();
+    assert!(found.contains(&"config.unknown-key"), "{json}");
+    assert!(ran.out.contains("did you mean `brick`?"), "{json}");
 }
 
 #[test]
-fn an_unknown_plugin_is_an_error_or_none_is_there_at_all() {
+fn an_unknown_plugin_is_an_error() {
     let folder = Folder::with(&format!("{GOOD}network: {{ use: calcio, calcio: {{}} }}\n"));
     let ran = folder.run(&["validate", "-o", "json"]);
     let json = ran.json();
     assert_eq!(ran.code, 3, "{ran:?}");
-    if has_plugins(&folder) {
-        assert_eq!(
-            json["error"]["diagnostics"][0]["code"],
-            "cluster.unknown-plugin"
-        );
-        assert_eq!(
-            json["error"]["diagnostics"][0]["help"],
-            "did you mean `calico`?"
-        );
-    } else {
-        assert_eq!(json["error"]["code"], "plugin.none-embedded");
-    }
+    assert_eq!(
+        json["error"]["diagnostics"][0]["code"],
+        "cluster.unknown-plugin"
+    );
+    assert_eq!(
+        json["error"]["diagnostics"][0]["help"],
+        "did you mean `calico`?"
+    );
 }
 
 #[test]
@@ -240,15 +224,11 @@ kubernetes: { use: kubeadm, kubeadm: { version: 1.34.3 } }
 ",
     );
     let json = folder.run(&["validate", "-o", "json"]).json();
-    if has_plugins(&folder) {
-        let found = &json["error"]["diagnostics"][0];
-        assert_eq!(found["code"], "cluster.node-count", "{json}");
-        let message = found["message"].as_str().unwrap();
-        let says = "2 nodes have the role `control-plane`, an even number";
-        assert!(message.starts_with(says), "{json}");
-    } else {
-        assert_eq!(json["error"]["code"], "plugin.none-embedded");
-    }
+    let found = &json["error"]["diagnostics"][0];
+    assert_eq!(found["code"], "cluster.node-count", "{json}");
+    let message = found["message"].as_str().unwrap();
+    let says = "2 nodes have the role `control-plane`, an even number";
+    assert!(message.starts_with(says), "{json}");
 }
 
 #[test]
@@ -299,29 +279,25 @@ fn a_plugin_shows_everything_it_asks_for() {
     let folder = Folder::new();
     let list = folder.run(&["plugin", "list"]);
     assert_eq!(list.code, 0, "{list:?}");
-    if has_plugins(&folder) {
-        let json = folder.run(&["plugin", "list", "-o", "json"]).json();
-        for plugin in json["plugins"].as_array().unwrap() {
-            let name = plugin["name"].as_str().unwrap();
-            let ran = folder.run(&["plugin", "inspect", name]);
+    let json = folder.run(&["plugin", "list", "-o", "json"]).json();
+    for plugin in json["plugins"].as_array().unwrap() {
+        let name = plugin["name"].as_str().unwrap();
+        let ran = folder.run(&["plugin", "inspect", name]);
+        assert!(
+            ran.code == 0 && ran.out.contains(plugin["digest"].as_str().unwrap()),
+            "{ran:?}"
+        );
+        // What first-party components import is part of the contract.
+        for import in plugin["imports"].as_array().unwrap() {
             assert!(
-                ran.code == 0 && ran.out.contains(plugin["digest"].as_str().unwrap()),
-                "{ran:?}"
+                [
+                    "arcus:plugin/log@0.3.0#emit",
+                    "arcus:plugin/observe@0.3.0#ask"
+                ]
+                .contains(&import.as_str().unwrap()),
+                "{name}: {import}"
             );
-            // What first-party components import is part of the contract.
-            for import in plugin["imports"].as_array().unwrap() {
-                assert!(
-                    [
-                        "arcus:plugin/log@0.3.0#emit",
-                        "arcus:plugin/observe@0.3.0#ask"
-                    ]
-                    .contains(&import.as_str().unwrap()),
-                    "{name}: {import}"
-                );
-            }
         }
-    } else {
-        assert!(list.err.contains("built without plugins"), "{list:?}");
     }
     folder.write("bad.wasm", "not wasm");
     let bad = folder.run(&["plugin", "inspect", "./bad.wasm", "-o", "json"]);

@@ -1,6 +1,6 @@
 //! Arguments: help, misuse, exit codes, and what goes to which output.
 
-use crate::common::{Folder, GOOD, has_plugins};
+use crate::common::{Folder, GOOD};
 
 #[test]
 fn the_version_is_one_line() {
@@ -237,11 +237,7 @@ fn without_an_answer_there_is_no_kubeconfig() {
         "{nodes}kubernetes: {{ use: kubeadm, kubeadm: {{ version: 1.34.3 }} }}\n"
     ));
     let ran = folder.run(&["kubeconfig", "--out", "demo.conf", "-o", "json"]);
-    if has_plugins(&folder) {
-        ran.must_fail(4, "node.refused");
-    } else {
-        ran.must_fail(3, "plugin.none-embedded");
-    }
+    ran.must_fail(4, "node.refused");
     assert!(!folder.path().join("demo.conf").exists());
 }
 

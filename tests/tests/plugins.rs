@@ -782,23 +782,13 @@ fn first_party() -> Vec<Value> {
     plugins
 }
 
-/// Names of the built plugins.
+/// Names of the plugins in the repository.
 fn names() -> BTreeSet<String> {
-    let built =
-        fs::read_dir(root().join("target/plugins")).expect("`cargo xtask plugins` builds them");
-    let paths = built
-        .map(|entry| entry.expect("an entry").path())
-        .filter(|path| {
-            path.extension()
-                .is_some_and(|extension| extension == "wasm")
-        });
-    paths
-        .map(|path| {
-            path.file_stem()
-                .expect("a name")
-                .to_string_lossy()
-                .into_owned()
-        })
+    let folders = fs::read_dir(root().join("plugins")).expect("the folder of plugins");
+    folders
+        .map(|entry| entry.expect("an entry"))
+        .filter(|entry| entry.path().join("manifest.toml").exists())
+        .map(|entry| entry.file_name().to_string_lossy().into_owned())
         .collect()
 }
 
@@ -808,12 +798,8 @@ fn embedded_plugins_import_only_log_and_observe() {
     let built = names();
     assert!(built.len() >= 5, "{built:?}");
     for name in &built {
-        let path = root()
-            .join("target/plugins")
-            .join(name)
-            .with_extension("wasm");
         let inspected = operator
-            .run(&["plugin", "inspect", &path.display().to_string()])
+            .run(&["plugin", "inspect", name])
             .unwrap()
             .code(0)
             .unwrap()

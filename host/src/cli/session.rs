@@ -367,7 +367,7 @@ pub fn require_plugins(cluster: &Cluster) -> Result<(), Fault> {
         return Ok(());
     }
     Err(not_embedded().help(format!(
-        "run `cargo xtask plugins`, then `cargo build`; the cluster file uses {}",
+        "run `cargo xtask build`; the cluster file uses {}",
         missing.join(", ")
     )))
 }

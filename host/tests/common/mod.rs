@@ -222,14 +222,6 @@ impl Terminal {
     }
 }
 
-/// Whether this build holds plugins; both kinds are tested, each for what it must say.
-pub fn has_plugins(folder: &Folder) -> bool {
-    !folder.run(&["plugin", "list", "-o", "json"]).json()["plugins"]
-        .as_array()
-        .unwrap()
-        .is_empty()
-}
-
 /// Compiled plugins are shared by all tests, so that they are compiled once. Not the operator's own cache.
 fn cache() -> PathBuf {
     Path::new(env!("CARGO_TARGET_TMPDIR")).join("cache")

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use arcus_engine::{ApplyOptions, Engine, Event, Fault, Operator, PlanPreview, Setup};
+use arcus_plugin::Cache;
 use cap_std::fs::Dir;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -56,13 +57,15 @@ pub fn open(machine: &str, limit: &[String]) -> (usize, Engine) {
             });
         }
     };
+    // Without xtask, the plugins come without machine code.
+    let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("cache/arcus");
     let setup = Setup {
         folder: Dir::open_ambient_dir(folder, cap_std::ambient_authority()).unwrap(),
         file: "cluster.yaml".into(),
         transport: Arc::new(Network { process }),
         ssh: arcus_node::SshSettings::default(),
         embedded: arcus_embedded::embedded(),
-        cache: None,
+        cache: Some(Arc::new(Cache::open(&cache).unwrap())),
         approvals: None,
         bindings: arcus_engine::Bindings::default(),
         jobs: 16,

@@ -1,12 +1,11 @@
 //! Builds plugins: compiles crates to WebAssembly components, and components to machine code for the `arcus` binary.
 //!
 //! `cargo xtask plugins` runs this for the crates in `plugins/` and writes `target/plugins/NAME.wasm`,
-//! `NAME.TARGET`, `NAME.roles` and `NAME.sources`. In `cargo install`, the build script of `host/plugin/embedded` runs it.
+//! `NAME.TARGET` and `NAME.roles`. In builds without xtask, the build script of `host/plugin/embedded` runs it.
 //! Builds are reproducible: the same sources and toolchain give the same bytes in every folder.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt::Write as _,
     fs,
     path::{Path, PathBuf},
     process::Command,
@@ -38,8 +37,10 @@ enum What {
     Portable {
         /// Root of the repository
         root: PathBuf,
-        /// Folder to use instead of target/
-        folder: PathBuf,
+        /// Folder to use instead of target/guest
+        work: PathBuf,
+        /// Folder to use instead of target/plugins
+        out: PathBuf,
     },
     /// Build a plugin that is not embedded
     Component {
@@ -53,8 +54,10 @@ enum What {
 /// Where and how crates are compiled.
 struct Workspace {
     root: PathBuf,
-    /// Gets the folders `guest`, for cargo, and `plugins`, for the results.
-    folder: PathBuf,
+    /// Cargo's target folder.
+    work: PathBuf,
+    /// The folder for the results.
+    out: PathBuf,
     /// Whether `Cargo.lock` must stay as it is.
     locked: bool,
 }
@@ -67,7 +70,8 @@ impl Workspace {
             .join("../..")
             .canonicalize()?;
         Ok(Self {
-            folder: root.join("target"),
+            work: root.join("target/guest"),
+            out: root.join("target/plugins"),
             root,
             locked: false,
         })
@@ -77,10 +81,11 @@ impl Workspace {
 fn main() -> Result<()> {
     match Args::parse().what {
         What::Embedded { target, names } => build(&Workspace::own()?, Some(&target), &names),
-        What::Portable { root, folder } => {
+        What::Portable { root, work, out } => {
             let workspace = Workspace {
                 root,
-                folder,
+                work,
+                out,
                 locked: true,
             };
             build(&workspace, None, &[])
@@ -91,16 +96,15 @@ fn main() -> Result<()> {
 
 /// Builds the named plugins, or all. Also removes the files of plugins whose crate no longer exists.
 fn build(workspace: &Workspace, target: Option<&str>, only: &[String]) -> Result<()> {
-    let root = &workspace.root;
+    let Workspace { root, out, .. } = workspace;
     let mut sources = sources(root)?;
     let known: BTreeSet<String> = sources.iter().map(|source| source.name.clone()).collect();
     if let Some(name) = only.iter().find(|name| !known.contains(*name)) {
         let known = known.into_iter().collect::<Vec<_>>().join(", ");
         bail!("there is no plugin `{name}`; there are: {known}");
     }
-    let out = workspace.folder.join("plugins");
-    fs::create_dir_all(&out).with_context(|| out.display().to_string())?;
-    for path in files(&out)? {
+    fs::create_dir_all(out).with_context(|| out.display().to_string())?;
+    for path in files(out)? {
         let stem = path.file_stem().unwrap_or_default().to_string_lossy();
         if !known.contains(stem.as_ref()) {
             fs::remove_file(&path).with_context(|| path.display().to_string())?;
@@ -113,7 +117,7 @@ fn build(workspace: &Workspace, target: Option<&str>, only: &[String]) -> Result
     std::thread::scope(|scope| {
         let threads: Vec<_> = sources
             .iter()
-            .map(|source| scope.spawn(|| embeddable(root, source, &modules, &out, target)))
+            .map(|source| scope.spawn(|| embeddable(source, &modules, out, target)))
             .collect();
         threads
             .into_iter()
@@ -121,9 +125,8 @@ fn build(workspace: &Workspace, target: Option<&str>, only: &[String]) -> Result
     })
 }
 
-/// Writes a plugin's component, its roles, the list of its sources, and its machine code for a target.
+/// Writes a plugin's component, its roles, and its machine code for a target.
 fn embeddable(
-    root: &Path,
     source: &Source,
     modules: &BTreeMap<PathBuf, PathBuf>,
     out: &Path,
@@ -137,8 +140,6 @@ fn embeddable(
     if let Some(target) = target {
         machine_code(&bytes, target, &path.with_extension(target))?;
     }
-    let list = source_list(root, source, &modules[&source.folder])?;
-    write(&path.with_extension("sources"), list.as_bytes())?;
     println!("{}: {} KB", source.name, bytes.len().div_ceil(1000));
     Ok(())
 }
@@ -153,29 +154,6 @@ fn machine_code(component: &[u8], target: &str, path: &Path) -> Result<()> {
 #[cfg(not(feature = "machine-code"))]
 fn machine_code(_: &[u8], target: &str, _: &Path) -> Result<()> {
     bail!("cannot compile for {target}; build this program with the feature `machine-code`")
-}
-
-/// The digests of the files that a plugin was built from, as `sha256sum` prints them. With them, the build of `arcus`
-/// notices a plugin that is out of date.
-fn source_list(root: &Path, source: &Source, module: &Path) -> Result<String> {
-    // Cargo writes a rule for make beside the module: `MODULE: FILE FILE`.
-    let rule = module.with_extension("d");
-    let rule = fs::read_to_string(&rule).with_context(|| rule.display().to_string())?;
-    let mut paths: BTreeSet<PathBuf> = rule
-        .replace("\\ ", "\0")
-        .split_whitespace()
-        .skip(1)
-        .filter_map(|word| root.join(word.replace('\0', " ")).canonicalize().ok())
-        .collect();
-    paths.extend(["Cargo.toml", "manifest.toml"].map(|name| source.folder.join(name)));
-    paths.insert(root.join("Cargo.lock"));
-    let mut list = String::new();
-    for path in paths.iter().filter(|path| path.is_file()) {
-        let bytes = fs::read(path).with_context(|| path.display().to_string())?;
-        let name = path.strip_prefix(root).unwrap_or(path).display();
-        writeln!(list, "{}  {name}", arcus_component::digest(&bytes))?;
-    }
-    Ok(list)
 }
 
 /// Builds the plugin in a folder into one file.
@@ -254,12 +232,11 @@ fn compile(workspace: &Workspace, sources: &[Source]) -> Result<BTreeMap<PathBuf
         (registry, "/cargo".to_owned()),
         (root.to_owned(), "/arcus".to_owned()),
     ];
-    let target = workspace.folder.join("guest");
     let mut arguments = vec!["--profile", "guest"];
     arguments.extend(workspace.locked.then_some("--locked"));
     let recipe = Recipe {
         root,
-        target: Some(&target),
+        target: Some(&workspace.work),
         arguments: &arguments,
         called: &path_names,
     };

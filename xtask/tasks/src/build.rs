@@ -21,20 +21,18 @@ pub fn has_lints() -> bool {
     std::env::var_os("ARCUS_LINTS").is_some()
 }
 
-/// A command of the cargo that started this task, in the workspace.
+/// A command of the cargo that started this task, in the workspace. It embeds the plugins that [`plugins`] has built.
 pub fn cargo(root: &Path) -> Command {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     cargo.envs(has_lints().then_some(("RUSTC_WORKSPACE_WRAPPER", "clippy-driver")));
-    cargo.current_dir(root);
+    cargo.current_dir(root).env("ARCUS_PREBUILT_PLUGINS", "1");
     cargo
 }
 
 /// `cargo build --release` with the plugins in `target/plugins`. Call [`plugins`] first.
 pub fn release_build(root: &Path) -> Command {
     let mut cargo = cargo(root);
-    cargo
-        .args(["build", "--release"])
-        .env("ARCUS_PREBUILT_PLUGINS", "release");
+    cargo.args(["build", "--release"]);
     cargo
 }
 

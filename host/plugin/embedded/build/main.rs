@@ -1,8 +1,7 @@
 //! Embeds the plugins, the agent and the sources of the SDK.
 //!
-//! The repository's own builds take the plugins that `cargo xtask plugins` wrote to `target/plugins/`, with their
-//! machine code. All other builds, such as `cargo install`, build the plugins here and write only to `OUT_DIR`. The
-//! agent comes the same way, from `target/agents/`.
+//! `cargo xtask` first writes the plugins with their machine code to `target/plugins/`, and the agent to
+//! `target/agents/`. For all other builds, such as `cargo build` and `cargo install`, this script builds them.
 
 mod agent;
 mod nested;
@@ -14,7 +13,7 @@ use std::{env, fs};
 
 use sha2::{Digest as _, Sha256};
 
-/// Names the profile, `debug` or `release`, whose builds take `target/plugins/`. `.cargo/config.toml` and xtask set it.
+/// Set by `cargo xtask`: take the plugins and the agent that are in `target/`, and build none.
 const PREBUILT: &str = "ARCUS_PREBUILT_PLUGINS";
 
 /// What the agent, the plugins and their builder are made of.
@@ -67,16 +66,19 @@ fn embed() -> Result<(), String> {
     let out = PathBuf::from(variable("OUT_DIR"));
     stale::require_same_checkout(&root, &out)?;
     println!("cargo::rerun-if-env-changed={PREBUILT}");
-    let (plugins, agents) = if env::var(PREBUILT).is_ok_and(|it| it == variable("PROFILE")) {
-        (prebuilt(&root), prebuilt_agents(&root))
+    let (plugins, agents) = if env::var_os(PREBUILT).is_some() {
+        (prebuilt(&root, "plugins"), prebuilt_agents(&root))
     } else {
         for path in PLUGIN_SOURCES {
             watch(&root.join(path));
         }
+        // `cargo build`, `cargo check` and Clippy each have their own `OUT_DIR`. In a clone, they share this work.
+        let in_clone = variable("PROFILE") == "debug" && out.starts_with(root.join("target"));
+        let work = if in_clone { &root.join("target") } else { &out };
         let outer = env::vars_os().collect();
         (
-            nested::build(&root, &out, &outer)?,
-            Vec::from_iter(nested::agent(&root, &out, &outer)?),
+            nested::build(&root, work, &out, &outer)?,
+            Vec::from_iter(nested::agent(&root, work, &outer)?),
         )
     };
     fs::write(out.join("agents.rs"), agent_list(&agents)).expect("OUT_DIR can be written");
@@ -85,32 +87,18 @@ fn embed() -> Result<(), String> {
     Ok(())
 }
 
-/// The folder `target/plugins`. Warns if plugins are missing there, or differ from their sources.
-fn prebuilt(root: &Path) -> PathBuf {
-    let folder = root.join("target/plugins");
+/// A folder in `target` that `cargo xtask` fills.
+fn prebuilt(root: &Path, name: &str) -> PathBuf {
+    let folder = root.join("target").join(name);
     // If a watched path is missing, cargo runs this script at every build.
     fs::create_dir_all(&folder).expect("target/ can be written");
     watch(&folder);
-    let state = stale::compare(root, &folder);
-    for path in &state.sources {
-        watch(path);
-    }
-    for (problem, names) in [("missing", state.missing), ("out of date", state.outdated)] {
-        if !names.is_empty() {
-            let names = names.join(", ");
-            println!(
-                "cargo::warning=built-in plugins are {problem}: {names}; run `cargo xtask build`"
-            );
-        }
-    }
     folder
 }
 
 /// The programs in `target/agents`, each with the name of its artifact.
 fn prebuilt_agents(root: &Path) -> Vec<(String, PathBuf)> {
-    let folder = root.join("target/agents");
-    fs::create_dir_all(&folder).expect("target/ can be written");
-    watch(&folder);
+    let folder = prebuilt(root, "agents");
     let named = |path: PathBuf| Some((path.file_name()?.to_str()?.to_owned(), path));
     entries(&folder).into_iter().filter_map(named).collect()
 }

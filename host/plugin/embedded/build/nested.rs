@@ -28,11 +28,12 @@ const OUTER: [&str; 9] = [
     "RUSTFLAGS",
 ];
 
-/// Builds all plugins of the repository `root` below `out`, and returns their folder.
+/// Builds all plugins of the repository `root` into a folder below `out`, and returns it. Cargo's own files go
+/// below `work`.
 ///
 /// # Errors
 /// What failed, and in the last line what to do.
-pub fn build(root: &Path, out: &Path, outer: &Environment) -> Result<PathBuf, String> {
+pub fn build(root: &Path, work: &Path, out: &Path, outer: &Environment) -> Result<PathBuf, String> {
     let variable = |name: &str| outer.get(OsStr::new(name)).expect("set by cargo");
     let toolchain = outer.get(OsStr::new("RUSTUP_TOOLCHAIN"));
     require_target(
@@ -40,21 +41,21 @@ pub fn build(root: &Path, out: &Path, outer: &Environment) -> Result<PathBuf, St
         toolchain.and_then(|name| name.to_str()),
     )?;
     // The outer cargo has locked its own folder.
-    let work = out.join("cargo");
+    let tools = work.join("plugin-builder");
     let host = variable("HOST");
-    run(command(variable("CARGO"), &work, outer)
+    run(command(variable("CARGO"), &tools, outer)
         .current_dir(root)
         .args(["build", "--quiet", "--locked", "--no-default-features"])
         .args(["--package", BUILDER, "--target"])
         .arg(host)
         .arg("--target-dir")
-        .arg(&work))?;
-    let builder = work.join(host).join("debug").join(BUILDER);
-    run(command(builder.as_os_str(), &work, outer)
+        .arg(&tools))?;
+    let builder = tools.join(host).join("debug").join(BUILDER);
+    let (guest, plugins) = (work.join("guest"), out.join("plugins"));
+    run(command(builder.as_os_str(), &guest, outer)
         .arg("portable")
-        .arg(root)
-        .arg(out))?;
-    Ok(out.join("plugins"))
+        .args([root, &guest, &plugins]))?;
+    Ok(plugins)
 }
 
 /// Builds the agent for the target of the outer build. Returns the name of its artifact, and its path. `None`: it does
@@ -64,7 +65,7 @@ pub fn build(root: &Path, out: &Path, outer: &Environment) -> Result<PathBuf, St
 /// As [`build`].
 pub fn agent(
     root: &Path,
-    out: &Path,
+    work: &Path,
     outer: &Environment,
 ) -> Result<Option<(String, PathBuf)>, String> {
     let variable = |name: &str| outer.get(OsStr::new(name)).expect("set by cargo");
@@ -72,7 +73,7 @@ pub fn agent(
     let Some(name) = crate::agent::artifact(&target) else {
         return Ok(None);
     };
-    let work = out.join("cargo");
+    let work = work.join("agent");
     let mut cargo = command(variable("CARGO"), &work, outer);
     cargo
         .current_dir(root)

@@ -12,8 +12,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use arcus_plugin::digest;
-
 fn rustc() -> PathBuf {
     Path::new(env!("CARGO")).with_file_name("rustc")
 }
@@ -48,7 +46,7 @@ fn nothing_is_built_without_the_target() {
     let out = tempfile::tempdir().unwrap();
     // `true` names no folder with a standard library.
     let outer = environment(&[("RUSTC", "true"), ("CARGO", "false"), ("HOST", "any")]);
-    let message = nested::build(out.path(), out.path(), &outer).unwrap_err();
+    let message = nested::build(out.path(), out.path(), out.path(), &outer).unwrap_err();
     assert!(message.contains("rustup target add"), "{message}");
 }
 
@@ -81,31 +79,6 @@ fn second_cargo_inherits_no_flags_wrappers_or_folders() {
     assert!(!printed.contains("WORKSPACE_WRAPPER"), "{printed}");
     assert_eq!(printed.matches("=kept").count(), kept.len(), "{printed}");
     assert!(printed.contains("CARGO_BUILD_BUILD_DIR=/own"), "{printed}");
-}
-
-#[test]
-fn missing_and_outdated_plugins_are_found() {
-    let root = tempfile::tempdir().unwrap();
-    let write = |path: &str, text: &str| {
-        let path = root.path().join(path);
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(path, text).unwrap();
-    };
-    write("plugins/library/Cargo.toml", "");
-    write("plugins/new/manifest.toml", "");
-    for name in ["edited", "same", "unlisted"] {
-        write(&format!("plugins/{name}/manifest.toml"), "first");
-        write(&format!("built/{name}.wasm"), "");
-    }
-    for name in ["edited", "same"] {
-        let line = format!("{}  plugins/{name}/manifest.toml\n", digest(b"first"));
-        write(&format!("built/{name}.sources"), &line);
-    }
-    write("plugins/edited/manifest.toml", "second");
-    let state = stale::compare(root.path(), &root.path().join("built"));
-    assert_eq!(state.missing, ["new"]);
-    assert_eq!(state.outdated, ["edited", "unlisted"]);
-    assert_eq!(state.sources.len(), 2);
 }
 
 #[test]

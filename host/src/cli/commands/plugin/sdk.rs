@@ -27,7 +27,6 @@ fn workspace(text: &str) -> String {
             "members".into(),
             vec!["sdk", "sdk/kubernetes", "sdk/network"].into(),
         );
-        workspace.remove("default-members");
         if let Some(Value::Table(dependencies)) = workspace.get_mut("dependencies") {
             dependencies.retain(|_, dependency| {
                 let path = dependency.get("path").and_then(Value::as_str);
