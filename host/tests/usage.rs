@@ -3,15 +3,24 @@
 use crate::common::{Folder, GOOD};
 
 #[test]
-fn the_version_is_one_line() {
+fn the_version_is_one_line_with_the_commit_if_that_is_known() {
     let ran = Folder::new().run(&["--version"]);
-    assert_eq!(
-        (ran.code, ran.out, ran.err),
-        (
-            0,
-            concat!("arcus ", env!("CARGO_PKG_VERSION"), "\n").to_owned(),
-            String::new()
+    assert_eq!((ran.code, ran.err.as_str()), (0, ""));
+    let rest = ran
+        .out
+        .strip_prefix(concat!("arcus ", env!("CARGO_PKG_VERSION")))
+        .unwrap();
+    let commit = rest.strip_prefix(" (").and_then(|it| {
+        it.strip_suffix(
+            ")
+",
         )
+    });
+    let is_commit = |it: &str| it.len() >= 8 && it.bytes().all(|byte| byte.is_ascii_hexdigit());
+    assert!(
+        rest == "
+" || commit.is_some_and(is_commit),
+        "{ran:?}"
     );
 }
 

@@ -415,5 +415,5 @@ fn name(check: &serde_json::Value) -> String {
 
 /// The cache of compiled plugins, shared by all tests.
 fn cache() -> PathBuf {
-    crate::root().join("target/tests/cache")
+    crate::root().join("target/tmp/cache")
 }

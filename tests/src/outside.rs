@@ -26,7 +26,7 @@ pub fn outside(name: &str) -> Result<PathBuf> {
         // All tests share the build folder, because most of the time is for building the SDK.
         command
             .env("CARGO_TARGET_DIR", root().join("target/tests/author"))
-            .env("XDG_CACHE_HOME", root().join("target/tests/cache"));
+            .env("XDG_CACHE_HOME", root().join("target/tmp/cache"));
         Running::start(format!("{name}: {}", words.join(" ")), &mut command)?
             .built()?
             .code(0)

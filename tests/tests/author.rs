@@ -62,7 +62,7 @@ impl Author {
             .env("NO_COLOR", "1");
         command
             .env("XDG_STATE_HOME", self.home.path().join("state"))
-            .env("XDG_CACHE_HOME", root().join("target/tests/cache"));
+            .env("XDG_CACHE_HOME", root().join("target/tmp/cache"));
         Ok(command
             .env_remove("CARGO_TARGET_DIR")
             .env_remove("RUSTFLAGS"))

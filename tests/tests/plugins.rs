@@ -112,7 +112,7 @@ impl Operator {
     fn set_environment<'c>(&self, command: &'c mut Command) -> &'c mut Command {
         command
             .current_dir(self.path())
-            .env("XDG_CACHE_HOME", root().join("target/tests/cache"))
+            .env("XDG_CACHE_HOME", root().join("target/tmp/cache"))
             .env("XDG_STATE_HOME", self.state())
             .env("XDG_CONFIG_HOME", self.state())
             .env("NO_COLOR", "1");

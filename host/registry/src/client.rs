@@ -87,7 +87,7 @@ impl Client {
             // The caller checks each redirect.
             .max_redirects(0)
             .max_redirects_will_error(false)
-            .user_agent(concat!("arcus/", env!("CARGO_PKG_VERSION")))
+            .user_agent("arcus")
             .timeout_connect(Some(CONNECT))
             .timeout_global(Some(network.patience))
             .max_response_header_size(MAX_HEADERS)

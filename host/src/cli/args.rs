@@ -13,7 +13,7 @@ use crate::cli::complete;
 #[derive(Debug, Parser)]
 #[command(
     name = "arcus",
-    version = VERSION,
+    version = LONG_VERSION,
     propagate_version = false,
     disable_help_subcommand = true,
     max_term_width = 100,
@@ -26,11 +26,10 @@ pub struct Cli {
     pub command: Command,
 }
 
-/// Version of this binary. `cargo xtask dist` sets `ARCUS_VERSION` from git.
-pub const VERSION: &str = match option_env!("ARCUS_VERSION") {
-    Some(version) => version,
-    None => env!("CARGO_PKG_VERSION"),
-};
+/// Version of this binary, such as `0.5.0`.
+pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// The same with the commit, where the build knew it: `0.5.0 (1a2b3c4d)`.
+pub const LONG_VERSION: &str = env!("ARCUS_LONG_VERSION");
 
 const AFTER_HELP: &str = "\
 First steps:

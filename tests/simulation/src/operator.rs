@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use arcus_engine::{ApplyOptions, Engine, Event, Fault, Operator, PlanPreview, Setup};

@@ -58,7 +58,7 @@ impl Operator {
             .env("HOME", self.path("home"))
             .env("LANG", "C.UTF-8");
         command
-            .env("XDG_CACHE_HOME", root().join("target/tests/cache"))
+            .env("XDG_CACHE_HOME", root().join("target/tmp/cache"))
             .env("ARCUS_SECRET_EXDB", SECRET);
         command.args(words).stdin(Stdio::null());
         Ok(command)

@@ -36,12 +36,13 @@ const ARCHITECTURES: [Architecture; 2] = [
 /// Builds the archives into `target/dist`, for one or all architectures.
 pub fn dist(root: &Path, only: Option<&str>) -> Result<()> {
     eprintln!("xtask: building static binaries (about 10 minutes for each architecture)");
-    let version = version(root)?;
+    let arcus = crate::build::arcus(root)?;
+    let version = version(&arcus)?;
     let dist = target(root).join("dist");
     let _ = fs::remove_dir_all(&dist);
     fs::create_dir_all(&dist).with_context(|| dist.display().to_string())?;
 
-    let texts = texts(root, &dist)?;
+    let texts = texts(root, &arcus, &dist)?;
     // Each archive has both agents: the nodes need not have the operator's architecture.
     for architecture in &ARCHITECTURES {
         architecture.prepare()?;
@@ -54,7 +55,7 @@ pub fn dist(root: &Path, only: Option<&str>) -> Result<()> {
         .filter(|architecture| only.is_none_or(|only| only == architecture.name));
     let mut archives = Vec::new();
     for architecture in architectures {
-        let binary = binary(root, &version, architecture)?;
+        let binary = binary(root, architecture)?;
         let folder = format!("arcus-{version}-linux-{}", architecture.name);
         let place = dist.join(&folder);
         run(Command::new("cp").arg("-r").arg(&texts).arg(&place))?;
@@ -84,31 +85,27 @@ pub fn dist(root: &Path, only: Option<&str>) -> Result<()> {
     Ok(())
 }
 
-/// The last tag with the commits since then, as git describes it.
-fn version(root: &Path) -> Result<String> {
-    let output = Command::new("git")
-        .current_dir(root)
-        .args(["describe", "--tags", "--always", "--dirty"])
+/// The version in the names of archives: `0.5.0-1a2b3c4d` for `arcus 0.5.0 (1a2b3c4d)`.
+fn version(arcus: &Path) -> Result<String> {
+    let output = Command::new(arcus)
+        .arg("--version")
         .output()
-        .context("running git")?;
-    let described = String::from_utf8_lossy(&output.stdout).trim().to_owned();
-    let described = described.trim_start_matches('v');
-    // Without a tag, git only prints the commit.
-    Ok(if described.contains('.') {
-        described.to_owned()
-    } else {
-        format!("{}-{described}", env!("CARGO_PKG_VERSION"))
-    })
+        .context("running arcus")?;
+    let line = String::from_utf8_lossy(&output.stdout).replace(['(', ')'], "");
+    let version = line
+        .trim()
+        .strip_prefix("arcus ")
+        .context("arcus has printed no version")?;
+    Ok(version.replace(' ', "-"))
 }
 
 /// Manual pages, completions, licence and README, from a binary that runs on this machine.
-fn texts(root: &Path, dist: &Path) -> Result<PathBuf> {
-    let arcus = crate::build::build(root, false)?;
+fn texts(root: &Path, arcus: &Path, dist: &Path) -> Result<PathBuf> {
     let folder = dist.join("texts");
     fs::create_dir_all(folder.join("completions"))?;
-    run(Command::new(&arcus).arg("man").arg(folder.join("man")))?;
+    run(Command::new(arcus).arg("man").arg(folder.join("man")))?;
     for shell in ["bash", "zsh", "fish"] {
-        let output = Command::new(&arcus)
+        let output = Command::new(arcus)
             .args(["completion", shell])
             .output()
             .context("running arcus")?;
@@ -144,13 +141,11 @@ impl Architecture {
     }
 }
 
-fn binary(root: &Path, version: &str, architecture: &Architecture) -> Result<PathBuf> {
+fn binary(root: &Path, architecture: &Architecture) -> Result<PathBuf> {
     let triple = architecture.target;
     crate::build::plugins(root, triple, &[])?;
     let mut cargo = release_build(root);
     architecture.use_compiler(&mut cargo);
-    run(cargo
-        .args(["--package", "arcus", "--target", triple])
-        .env("ARCUS_VERSION", version))?;
+    run(cargo.args(["--package", "arcus", "--target", triple]))?;
     Ok(target(root).join(triple).join("release/arcus"))
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use arcus_engine::{Fault, Kind};
 
-use crate::cli::args::VERSION;
+use crate::cli::args::LONG_VERSION;
 use crate::cli::session::ClusterSession;
 use crate::cli::untrusted::Untrusted;
 use crate::cli::{Context, write};
@@ -14,7 +14,7 @@ use crate::safe;
 /// Changes nothing on the nodes. A node that is down is a part of the result, and no error.
 pub async fn run(context: &Context, out: Option<PathBuf>) -> Result<(), Fault> {
     let session = ClusterSession::open_to_read(context).await?;
-    let collect = async { Ok(session.engine.support_bundle(VERSION).await) };
+    let collect = async { Ok(session.engine.support_bundle(LONG_VERSION).await) };
     let files = session.read_only(collect).await;
     let missing = session.close().await.missing;
     let (files, console) = (files?, &context.console);

@@ -41,9 +41,7 @@ fn find(context: &Context, wanted: &str) -> Result<(Inspection, String), Fault> 
         return Ok((read(&path, &bytes)?, path));
     }
     if embedded().is_empty() {
-        return Err(not_embedded().help(
-            "run `cargo xtask plugins`, then `cargo build`; or give the path of a component",
-        ));
+        return Err(not_embedded().help("run `cargo xtask build`; or give the path of a component"));
     }
     let names: Vec<&str> = embedded().iter().map(|plugin| plugin.name).collect();
     Err(Fault::new(

@@ -32,9 +32,12 @@ pub fn run(context: &Context) -> Result<(), Fault> {
         }
     }
     if embedded().is_empty() {
-        console.say(console.terminal().err.yellow(
-            "this binary was built without plugins; run `cargo xtask plugins`, then `cargo build`",
-        ));
+        console.say(
+            console
+                .terminal()
+                .err
+                .yellow("this binary was built without plugins; run `cargo xtask build`"),
+        );
     }
     if let Ok(folder) = Folder::open(&context.global.file)
         && folder.dir.exists(&folder.name)
