@@ -137,6 +137,7 @@ fn state(folder: &Folder) -> String {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn off_a_terminal_a_key_is_pinned_only_when_it_was_given() {
     let sshd = Sshd::start();
     let folder = sshd.cluster();
@@ -195,6 +196,7 @@ fn off_a_terminal_a_key_is_pinned_only_when_it_was_given() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_changed_key_stays_out_until_it_is_replaced_by_name() {
     let mut sshd = Sshd::start();
     let folder = sshd.cluster();
@@ -257,6 +259,7 @@ fn a_changed_key_stays_out_until_it_is_replaced_by_name() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn on_a_terminal_the_name_of_the_cluster_is_typed() {
     let sshd = Sshd::start();
     let folder = sshd.cluster();
@@ -276,6 +279,7 @@ fn on_a_terminal_the_name_of_the_cluster_is_typed() {
 
 /// A pull request that brings a machine of its author's, with the pin that lets it in.
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_pin_that_comes_with_the_folder_lets_nobody_in_whom_the_operator_has_not_met() {
     let (ours, theirs) = (Sshd::start(), Sshd::start());
     let folder = ours.cluster();
@@ -408,6 +412,7 @@ fn a_pin_that_comes_with_the_folder_lets_nobody_in_whom_the_operator_has_not_met
 
 /// A firewall with `ufw limit ssh` refuses the sixth connection in 30 s.
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn trust_connects_once_to_each_host() {
     let sshd = Sshd::start();
     let folder = sshd.cluster();
@@ -420,6 +425,7 @@ fn trust_connects_once_to_each_host() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_plan_before_trust_has_one_error() {
     let sshd = Sshd::start();
     let folder = sshd.cluster();
@@ -435,6 +441,7 @@ fn a_plan_before_trust_has_one_error() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_wrong_identity_is_one_error() {
     let sshd = Sshd::start();
     let folder = sshd.cluster();
@@ -456,6 +463,7 @@ fn a_wrong_identity_is_one_error() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn unreadable_lines_about_other_hosts_are_skipped() {
     let sshd = Sshd::start();
     let folder = sshd.cluster();
@@ -483,6 +491,7 @@ fn unreadable_lines_about_other_hosts_are_skipped() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn the_configuration_of_ssh_is_used() {
     let sshd = Sshd::start();
     let folder = sshd.cluster();
@@ -523,6 +532,7 @@ fn the_configuration_of_ssh_is_used() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn adopt_asks_about_host_keys_and_keeps_existing_files() {
     let sshd = Sshd::start();
     let folder = Folder::new();

@@ -40,6 +40,18 @@ impl Scenes {
         }
     }
 
+    /// Runs a scenario that all later ones need, such as the first apply.
+    ///
+    /// # Panics
+    /// If it fails.
+    pub fn require(&mut self, name: &str, scene: impl FnOnce() -> Result<()>) {
+        let failed = self.failed.len();
+        self.play(name, scene);
+        if self.failed.len() > failed {
+            std::mem::take(self).end();
+        }
+    }
+
     /// Checks that all scenarios passed.
     ///
     /// # Panics

@@ -29,6 +29,6 @@ pub fn stage(what: &str, run: impl FnOnce() -> Result<()>) -> Result<()> {
         crate::scenes::hold(&error);
         return Err(error.context(format!("stage: {what}")));
     }
-    eprintln!("   ({:.1} s)", began.elapsed().as_secs_f32());
+    eprintln!("      ok  ({:.1} s)", began.elapsed().as_secs_f32());
     Ok(())
 }

@@ -65,7 +65,7 @@ apiVersion: example.com/v1\r\nkind: Note\r\nmetadata: { name: one, namespace: sh
 const MORE: &str = "---\napiVersion: v1\nkind: ConfigMap\nmetadata: { name: more }\n";
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long addons"]
 fn addons_are_installed_from_a_bundle_upgraded_and_repaired() -> Result<()> {
     let node =
         |(name, last)| NodeSpec::new(name, Ipv4Addr::new(10, 99, 0, last)).like(System::Kubernetes);

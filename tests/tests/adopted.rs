@@ -80,6 +80,7 @@ preflight: { relax: [cpu, memory, disk-size, os, time-sync, cgroups] }
 ";
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long adoption"]
 fn cluster_of_others_is_adopted_upgraded_and_restored() -> Result<()> {
     with_adopted_cluster(|cluster| {
         staged(
@@ -107,7 +108,7 @@ fn cluster_of_others_is_adopted_upgraded_and_restored() -> Result<()> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long adoption"]
 fn adopted_cluster_gets_three_control_planes_and_loses_two() -> Result<()> {
     with_adopted_cluster(|cluster| {
         staged(

@@ -10,6 +10,7 @@ use arcus_tests::{Scenes, page};
 const PAGE: &str = "docs/attacks.md";
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long attacks"]
 fn hostile_cluster_file_has_no_access_to_the_operators_machine() {
     let mut scenes = Scenes::default();
     let mut rows = Vec::new();
@@ -21,6 +22,7 @@ fn hostile_cluster_file_has_no_access_to_the_operators_machine() {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long attacks"]
 fn hostile_node_is_reported_and_cannot_control_the_terminal() {
     let mut scenes = Scenes::default();
     let mut rows = Vec::new();

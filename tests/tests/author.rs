@@ -118,7 +118,7 @@ fn choose(file: &Path, section: &str, line: &str) -> Result<()> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long plugins"]
 fn commands_of_the_plugin_guide_work() {
     let page = fs::read_to_string(root().join("docs/first-plugin.md")).expect("the guide");
     let (commands, yaml) = (fenced(&page, "sh"), fenced(&page, "yaml"));
@@ -176,7 +176,7 @@ preflight: { relax: [cpu, memory, disk-size, time-sync] }
 ";
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long plugins"]
 fn edited_template_can_be_applied_to_nodes() {
     on_nodes().expect("from a template to an apply");
 }
@@ -245,7 +245,7 @@ fn on_nodes() -> Result<()> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long plugins"]
 fn templates_of_all_concerns_build_reproducibly() {
     let author = Author::new().expect("an author");
     let work = author.work();

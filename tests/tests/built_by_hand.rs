@@ -17,7 +17,7 @@ const LIMIT: Duration = Duration::from_secs(240);
 const LOOK: Duration = Duration::from_secs(120);
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-5"]
 fn adopts_a_cluster_built_by_hand() -> Result<()> {
     let file = root().join("examples/guide/cluster.yaml");
     let world = bare(&nodes_of(&file)?, |options| {

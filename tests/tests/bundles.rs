@@ -40,7 +40,7 @@ fn create(world: &World, checkout: &Checkout<'_>, options: &str) -> Result<Strin
 
 /// The rpm packages of Kubernetes have no programs, so the apply ends after their installation.
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long offline"]
 fn dnf_makes_and_installs_a_bundle() -> Result<()> {
     // The last one brings the registry.
     let nodes = [
@@ -72,7 +72,7 @@ fn dnf_makes_and_installs_a_bundle() -> Result<()> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long offline"]
 fn second_bundle_upgrades_kubernetes() -> Result<()> {
     let world = site(&[node("k1", 11, System::Kubernetes)], System::Kubernetes)?;
     let checkout = Checkout::from_text(&world, ONE_NODE)?;
@@ -94,7 +94,7 @@ fn second_bundle_upgrades_kubernetes() -> Result<()> {
 
 /// The chart is the stand-in.
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long offline"]
 fn bundle_has_the_images_of_rainbonds_chart() -> Result<()> {
     let file = root().join("examples/rainbond-6/cluster.yaml");
     let world = site(&nodes_of(&file)?, System::Kubernetes)?;

@@ -43,7 +43,7 @@ fn objects(name: &str, mode: &str, size: &str) -> String {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long disks"]
 fn a_claim_behaves_like_a_disk() -> Result<()> {
     let world = promises::lab(&[])?;
     let cluster = Cluster {

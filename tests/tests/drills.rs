@@ -60,7 +60,7 @@ pub fn measure_and_restore(
 
 /// Slow drills, and those that differ from the others only in how the node fails.
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-5"]
 fn slow_drills_measure_and_restore_every_fault() -> Result<()> {
     let world = ha(|options| options)?;
     let operator = with_short_timeouts(&world)?;

@@ -26,7 +26,7 @@ platform: { use: rainbond-5, rainbond-5: { version: \"5.1\" } }
 ";
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-5"]
 fn builds_a_cluster_on_nodes_like_centos_7() {
     let nodes = [
         ("manage01", 11, &["manage", "gateway"][..]),

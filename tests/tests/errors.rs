@@ -50,6 +50,7 @@ const LOGINS: [Allowed; 7] = [
 ];
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long errors"]
 fn errors_name_their_node_and_change_nothing() {
     let world = arcus_tests::bare(&nodes(), |options| Options {
         root_disk: "2g".into(),

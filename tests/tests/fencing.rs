@@ -70,7 +70,7 @@ struct Cluster<'w> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long fence"]
 fn no_committed_row_is_lost_and_writers_never_overlap() -> Result<()> {
     on_a_cluster(&[
         ("build the cluster, and start both writers", |it| {
@@ -85,7 +85,7 @@ fn no_committed_row_is_lost_and_writers_never_overlap() -> Result<()> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long fence"]
 fn limits_of_the_fence_hold_and_planted_faults_are_found() -> Result<()> {
     on_a_cluster(&[
         ("build the cluster", |it| it.checkout.converged(&[], LIMIT)),

@@ -15,7 +15,7 @@ const LIMIT: Duration = Duration::from_secs(400);
 const LOOK: Duration = Duration::from_secs(120);
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-5"]
 fn flannel_connects_pods_of_different_nodes() -> Result<()> {
     let file = root().join("examples/flannel/cluster.yaml");
     let world = bare(&nodes_of(&file)?, |options| options)?;
@@ -183,14 +183,7 @@ impl Flannel<'_> {
     }
 
     fn applied_and_verified(&self) -> Result<()> {
-        let apply = || self.operator.run(&["apply", "--yes", "--no-verify"], LIMIT);
-        // A busy machine can exceed the time limit. The second apply continues.
-        apply()
-            .or_else(|late| {
-                eprintln!("   {late}; trying again");
-                apply()
-            })?
-            .code(0)?;
+        self.operator.applied(&[], 2 * LIMIT)?;
         let verified = self.operator.json(&["verify"], 0, LIMIT)?;
         for (plugin, id, node) in [
             ("platform-rainbond-5", "network", None),

@@ -35,7 +35,7 @@ preflight: { relax: [cpu, memory, disk-size, os, time-sync] }
 ";
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long installation"]
 fn binary_from_a_git_url_works_outside_the_repository() -> Result<()> {
     let user = User::new()?;
     stage("cargo install", || {
@@ -60,7 +60,7 @@ fn binary_from_a_git_url_works_outside_the_repository() -> Result<()> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long archive"]
 fn binary_from_the_archive_works_outside_the_repository() -> Result<()> {
     let user = User::new()?;
     stage("cargo xtask dist", || {

@@ -38,7 +38,31 @@ exec /usr/bin/curl.real "$@"
 "#;
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn builds_kubernetes_for_an_application_that_stays_up() {
+    // In CI, the demo has already switched a machine off.
+    play(|_, _| {});
+}
+
+#[test]
+#[ignore = "needs root and time: cargo xtask test --long drills"]
+fn applications_survive_drills() {
+    play(|cluster, scenes| {
+        scenes.play(
+            "killed during a drill: `drill restore` removes its application",
+            || cluster.forgets_its_application(),
+        );
+        let power = Power::new(cluster.world).expect("a power hook");
+        power.while_serving(|| {
+            scenes.play("applications survive the loss of a machine", || {
+                cluster.stays_up(&power.hook())
+            });
+        });
+    });
+}
+
+/// Builds the cluster and plays its scenes, with `drills` before the backup and the fence.
+fn play(drills: fn(&Cluster<'_>, &mut Scenes)) {
     let world = promises::lab(&[]).expect("a lab");
     hardening::remove_user_etcd(&world).expect("bare machines");
     let cluster = Cluster {
@@ -75,7 +99,7 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
             .killed_at("begin   add k2 as control plane")
             .map(drop)
     });
-    scenes.play(
+    scenes.require(
         "the next apply continues, and the next plan is empty",
         || cluster.checkout.converged(&[], APPLY),
     );
@@ -115,21 +139,11 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
     scenes.play("a claim is mounted on one node during a rollout", || {
         applications::write_on_one_node_at_a_time(&users)
     });
-    // Kubernetes removes the claim during the next scene.
     scenes.play("delete the application", || applications::delete(&users));
-    scenes.play(
-        "killed during a drill: `drill restore` removes its application",
-        || cluster.forgets_its_application(),
-    );
     scenes.play("the files of a deleted claim stay", || {
         applications::keep_the_files_of_a_deleted_claim(&users, &cluster.checkout)
     });
-    let power = Power::new(&world).expect("a power hook");
-    power.while_serving(|| {
-        scenes.play("applications survive the loss of a machine", || {
-            cluster.stays_up(&power.hook())
-        });
-    });
+    drills(&cluster, &mut scenes);
     scenes.play("a claim returns from its backup", || {
         promises::add_backups(&world, &cluster.checkout)?;
         promises::claim_returns_from_its_backup(&world, &users, &cluster.checkout)

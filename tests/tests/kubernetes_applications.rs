@@ -18,7 +18,7 @@ const GLUSTERFS: &str = "  glusterfs:\n    volume: data\n    brick: /data/brick\
     # A node that fails loses no synced write.\n    options: { cluster.post-op-delay-secs: 0 }\n";
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long faults"]
 fn an_application_keeps_its_volume_through_an_upgrade_a_migration_and_a_loss() -> Result<()> {
     let file = root().join("examples/kubernetes/cluster.yaml");
     // These volumes need a shared directory that only root can change, and MooseFS's is open to all.

@@ -26,7 +26,7 @@ const GIVEN: [&str; 6] = [
 ];
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long backup"]
 fn offline_cluster_returns_from_its_backup() -> Result<()> {
     let file = root().join("examples/kubernetes/cluster.yaml");
     let mut nodes = nodes_of(&file)?;

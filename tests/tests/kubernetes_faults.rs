@@ -16,7 +16,7 @@ const SETTINGS: &str = "    names: [api.corp.example]\n    kubelet: { maxPods: 2
 const MANIFESTS: &str = "/etc/kubernetes/manifests";
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long faults"]
 fn what_verify_finds_in_kubernetes_has_a_way_out() {
     let file = root().join("examples/kubernetes/cluster.yaml");
     let world = bare(&nodes_of(&file).expect("the example"), |options| options).expect("a lab");

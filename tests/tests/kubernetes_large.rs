@@ -13,7 +13,7 @@ const APPLY: Duration = Duration::from_secs(900);
 const DRILLS: Duration = Duration::from_secs(1800);
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long nodes"]
 fn ten_machines_lose_one_of_each_role() -> Result<()> {
     let file = root().join("examples/kubernetes-large/cluster.yaml");
     let world = bare(&nodes_of(&file)?, |options| options)?;

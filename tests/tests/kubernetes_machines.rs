@@ -23,7 +23,7 @@ fn on_each(world: &World, script: &str) -> Result<Vec<String>> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long firewalls"]
 fn cluster_behind_firewalls_is_rebooted_reset_and_built_again() -> Result<()> {
     let file = root().join("examples/kubernetes/cluster.yaml");
     let nodes = nodes_of(&file)?.into_iter();
@@ -156,7 +156,7 @@ fn haproxy() -> String {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long machines"]
 fn cluster_works_behind_a_load_balancer_and_a_proxy() -> Result<()> {
     let nodes = [("k1", 11), ("k2", 12), ("k3", 13), ("edge", 9)];
     let nodes = nodes.map(|(name, last)| {

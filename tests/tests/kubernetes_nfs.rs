@@ -77,7 +77,7 @@ spec:
 "#;
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long nfs"]
 fn folders_and_disks_work_on_nfs() -> Result<()> {
     let image = Image::ensure_with_kubernetes()?;
     // The lab needs one container for its network and registry.

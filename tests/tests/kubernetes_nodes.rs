@@ -57,7 +57,7 @@ spec:
 ";
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long nodes"]
 fn kubernetes_grows_and_shrinks_while_an_application_answers() {
     let nodes = [("k1", 11), ("k2", 12), ("k3", 13), ("w1", 21)].map(|(name, last)| {
         NodeSpec::new(name, Ipv4Addr::new(10, 99, 0, last)).like(System::Kubernetes)

@@ -71,7 +71,7 @@ for name in apiserver apiserver-kubelet-client; do sign ca $name; done
 for name in apiserver-etcd-client etcd/server etcd/peer etcd/healthcheck-client; do sign etcd/ca $name; done"#;
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long offline"]
 fn kubernetes_is_installed_from_files_and_renews_its_certificates() -> Result<()> {
     let nodes = [("k1", 11), ("k2", 12), ("k3", 13), ("online", 21)].map(|(name, last)| {
         NodeSpec::new(name, Ipv4Addr::new(10, 99, 0, last)).like(System::Kubernetes)

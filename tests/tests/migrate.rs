@@ -61,7 +61,7 @@ printf '[Service]\nExecStart=/usr/local/bin/writer %s\nRestart=always\nRestartSe
 systemctl daemon-reload && systemctl enable -q --now "$UNIT""#;
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long migration"]
 fn migrates_from_nfs_to_glusterfs_and_back() {
     let image = Image::ensure().expect("a disk");
     let shelf = component("tests/shelf-plugin").expect("the platform");
@@ -114,6 +114,7 @@ fn migrates_from_nfs_to_glusterfs_and_back() {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long migration"]
 fn migrates_from_an_existing_mount_to_glusterfs_and_back() {
     let mut scenes = Scenes::default();
     on_usual_nodes(
@@ -137,7 +138,7 @@ fn migrates_from_an_existing_mount_to_glusterfs_and_back() {
 /// Compares the guide's `cp -arp`, which stops users during the whole copy, with Arcus: 200 MB in 3,000 files, of which
 /// 1 % change during the copy.
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long migration"]
 fn side_by_side_with_the_guide() {
     let mut scenes = Scenes::default();
     on_usual_nodes(
@@ -157,7 +158,7 @@ fn side_by_side_with_the_guide() {
 
 /// Runs for the time that `cargo xtask lab soak` sets.
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long migration"]
 fn killed_at_every_entry_of_the_journal() {
     let bounds = soak::Bounds::from_environment();
     // A small file needs a page of memory on two disks in two volumes.

@@ -30,7 +30,7 @@ preflight: { relax: [cpu, memory, disk-size, os, time-sync] }
 ";
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long nfs"]
 fn nfs_server_as_shared_directory() {
     let image = Image::ensure().expect("a disk");
     let shelf = component("tests/shelf-plugin").expect("the platform");
@@ -92,13 +92,13 @@ fn nfs_server_as_shared_directory() {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long nfs"]
 fn examples_nas() {
     examples::nas();
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long nfs"]
 fn examples_nfs_then_glusterfs() {
     examples::nfs_then_glusterfs();
 }

@@ -40,7 +40,7 @@ fn with_network(line: &str) -> Result<String> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long offline"]
 fn a_manifest_is_downloaded_once_and_bundled() -> Result<()> {
     let mut nodes = nodes_of(&promises::example())?;
     nodes.push(NodeSpec::new("online", Ipv4Addr::new(10, 99, 0, 9)).like(nodes[0].system));
@@ -104,7 +104,7 @@ fn a_manifest_is_downloaded_once_and_bundled() -> Result<()> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long real-networks"]
 fn the_real_flannel_follows_the_real_calico() -> Result<()> {
     let folder = Folder::from_env()?;
     let flannel = fs::read(folder.manifest("kube-flannel.yml")?)?;

@@ -127,7 +127,7 @@ fn other_ssh_port(world: &World, file: &Path) -> Result<()> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-5"]
 fn rainbond_5_0_moves_kubernetes_api_to_another_port() -> Result<()> {
     let file = example("rainbond-5.0");
     let world = bare(&nodes_of(&file)?, |options| {
@@ -291,7 +291,7 @@ fn bundle(version: &str, out: &Path) -> Result<String> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-5"]
 fn offline_bundle_must_match_its_digest() -> Result<()> {
     let file = example("offline");
     let world = bare(&nodes_of(&file)?, |options| options)?;
@@ -368,7 +368,7 @@ fn database(world: &World) -> Result<()> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-5"]
 fn separate_gateways_with_an_external_database() -> Result<()> {
     let file = example("separate-gateways");
     let mut nodes = nodes_of(&file)?;

@@ -402,6 +402,7 @@ const BROKEN: [Broken; 24] = [
 ];
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long attacks"]
 fn plugins_need_the_operators_approval() {
     let hostile = component("tests/hostile-plugin").expect("the hostile plugin");
     let mut scenes = Scenes::default();
@@ -457,6 +458,7 @@ const NOT_CONFORMING: [(&str, &str); 7] = [
 ];
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long attacks"]
 fn plugin_test_finds_broken_plugins() {
     let hostile = component("tests/hostile-plugin").expect("the hostile plugin");
     let operator = Operator::new().expect("an operator");
@@ -528,6 +530,7 @@ fn plugin_test_finds_broken_plugins() {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long attacks"]
 fn plugins_from_registries_and_bundles_can_be_approved_by_signature() {
     let hostile = component("tests/hostile-plugin").expect("the hostile plugin");
     let registries = Registries::new(&hostile).expect("registries");
@@ -560,6 +563,7 @@ fn plugins_from_registries_and_bundles_can_be_approved_by_signature() {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long attacks"]
 fn errors_of_broken_plugins_have_their_name() {
     let hostile = component("tests/hostile-plugin").expect("the hostile plugin");
     let mut scenes = Scenes::default();
@@ -583,6 +587,7 @@ fn errors_of_broken_plugins_have_their_name() {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long attacks"]
 fn invalid_plugin_files_and_results_are_refused() {
     let hostile = component("tests/hostile-plugin").expect("the hostile plugin");
     let mut scenes = Scenes::default();
@@ -601,6 +606,7 @@ fn invalid_plugin_files_and_results_are_refused() {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long attacks"]
 fn plugins_cannot_misuse_a_node() {
     let hostile = component("tests/hostile-plugin").expect("the hostile plugin");
     let mut scenes = Scenes::default();

@@ -27,7 +27,7 @@ const DENY_ALL: &str = "{ apiVersion: networking.k8s.io/v1, kind: NetworkPolicy,
     spec: { podSelector: {}, policyTypes: [Ingress, Egress] } }";
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long real-policies"]
 fn the_real_kube_router_follows_the_model() -> Result<()> {
     let folder = Folder::from_env()?;
     folder.require_images(["docker.io/cloudnativelabs/kube-router:v2.11.1"])?;

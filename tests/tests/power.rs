@@ -28,7 +28,7 @@ const STORED: &str = "cd /var/lib/arcus/* && sha256sum epoch format installed /e
     && dpkg-query -W -f '${db:Status-Status}' keepalived";
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long power"]
 fn what_an_apply_reports_as_done_survives_a_power_loss() -> Result<()> {
     let image = Image::ensure()?;
     // The lab needs one container for its network.

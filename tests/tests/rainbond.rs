@@ -113,7 +113,7 @@ fn installed(
 
 /// With one control plane, because each further one takes a minute.
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-6"]
 fn rainbond_6_keeps_its_registry_on_every_node() {
     with_rainbond("worker, storage", |rainbond, scenes| {
         scenes.play("strangers get neither an account nor the routes", || {
@@ -140,7 +140,7 @@ fn rainbond_6_keeps_its_registry_on_every_node() {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-6"]
 fn rainbond_6_survives_the_loss_of_a_machine() {
     with_rainbond(ALL_ROLES, |rainbond, scenes| {
         scenes.play("the machine of the database loses power", || {
@@ -153,7 +153,7 @@ fn rainbond_6_survives_the_loss_of_a_machine() {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long real-rainbond"]
 fn real_rainbond_is_closed_and_survives_the_loss_of_a_machine() {
     let (folder, chart) = rainbond_real::folder().expect("the folder");
     let nodes = nodes_of(&root().join(EXAMPLE)).expect("the example");

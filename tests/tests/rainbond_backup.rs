@@ -32,7 +32,7 @@ const WRITE: &str =
     "BEGIN; INSERT INTO console.written VALUES (); INSERT INTO region.written VALUES (); COMMIT;";
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-backup"]
 fn rainbond_returns_from_its_backup() -> Result<()> {
     let world = bare(&nodes()?, |options| options)?;
     let chart = rainbond_chart(world.dir())?;
@@ -42,7 +42,7 @@ fn rainbond_returns_from_its_backup() -> Result<()> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long real-backup"]
 fn real_rainbond_returns_from_its_backup() -> Result<()> {
     let (folder, chart) = rainbond_real::folder()?;
     folder.require_images(["registry.k8s.io/etcd:3.6.5-0"])?;
@@ -57,7 +57,7 @@ fn real_rainbond_returns_from_its_backup() -> Result<()> {
 
 /// The backup is as those of release 3: without secrets and files of plugins. Without the agent, so are the volumes.
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-backup"]
 fn rainbond_with_an_external_database_returns_without_its_secrets() -> Result<()> {
     let world = bare(&nodes()?, |options| options)?;
     let chart = rainbond_chart(world.dir())?;

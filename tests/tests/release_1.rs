@@ -29,7 +29,7 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long releases"]
 fn an_interrupted_init_of_release_1_is_finished_and_starts_once() -> Result<()> {
     let first = releases::binary(1);
     let world = bare(&nodes_of(&file())?, |options| {
@@ -89,7 +89,7 @@ fn fingerprint(world: &World) -> Result<String> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long releases"]
 fn a_cluster_of_release_1_loses_nothing() -> Result<()> {
     let first = releases::binary(1);
     let world = bare(&nodes_of(&file())?, |options| options)?;

@@ -29,7 +29,7 @@ const UNITS: [&str; 5] = [
 ];
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long releases"]
 fn takes_over_a_cluster_of_release_2() -> Result<()> {
     let release = releases::binary(2);
     let file = root().join("tests/fixtures/release-2/examples/kubernetes.yaml");

@@ -22,6 +22,7 @@ const LIMIT: Duration = Duration::from_secs(900);
 const DRILL: [&str; 5] = ["drill", "vip-stop", "--accept", "outage", "--yes"];
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn json_output_has_all_keys_of_the_releases() -> Result<()> {
     let is_recording = match std::env::var("ARCUS_RECORD").as_deref() {
         Err(_) => false,

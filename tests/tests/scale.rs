@@ -25,7 +25,7 @@ const REINSTALL: &str = "cd /etc/systemd/system \
     && : > /etc/resolv.conf";
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-5"]
 fn nodes_can_be_added_and_removed() -> Result<()> {
     let nodes = [
         ("manage01", 11, "manage"),
@@ -79,7 +79,7 @@ fn nodes_can_be_added_and_removed() -> Result<()> {
 
 /// One apply adds four managers, one at a time. Then two of five fail.
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-5"]
 fn one_apply_adds_four_managers() -> Result<()> {
     let last = [11, 12, 13, 14, 15];
     let managers = (1..).zip(last).map(|(number, last)| {

@@ -34,6 +34,7 @@ plugins: { platform-shelf: ./shelf.wasm }
 const CLIENT: &str = "grep -lsxz '/grdat[a]' /proc/[0-9]*/cmdline | cut -d/ -f3";
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long errors"]
 fn glusterfs_recovers_from_a_killed_client_and_a_reinstalled_node() -> Result<()> {
     let shelf = component("tests/shelf-plugin")?;
     let node = |name, last| NodeSpec::new(name, Ipv4Addr::new(10, 99, 0, last)).role("storage");

@@ -105,7 +105,7 @@ preflight: { relax: [cpu, memory, disk-size, time-sync] }
 ";
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long plugins"]
 fn routes_connect_pods() -> Result<()> {
     let world = lab(VXLAN)?;
     let operator = Checkout::from_text(&world, VXLAN)?;
@@ -315,7 +315,7 @@ fn with_storage(storage: &str) -> String {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long plugins"]
 fn third_party_storage_provides_the_shared_directory() -> Result<()> {
     on_moosefs_nodes(|moose, moosefs| {
         let operator = moose.operator;
@@ -382,7 +382,7 @@ fn third_party_storage_provides_the_shared_directory() -> Result<()> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long plugins"]
 fn migrates_from_glusterfs_to_third_party_storage() -> Result<()> {
     on_moosefs_nodes(|moose, moosefs| {
         let operator = moose.operator;

@@ -71,7 +71,7 @@ fn spec(name: &str, last: u8, system: System) -> NodeSpec {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long vm"]
 fn virtual_machine_joins_reboots_and_loses_its_power() -> Result<()> {
     let nodes = [
         spec("k1", 11, System::Kubernetes),
@@ -122,7 +122,7 @@ fn virtual_machine_joins_reboots_and_loses_its_power() -> Result<()> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long power"]
 fn an_apply_converges_after_three_power_losses() -> Result<()> {
     let world = bare(&[spec("vm", 13, System::Vm)], |options| options)?;
     let (checkout, vm) = (Checkout::from_text(&world, GATEWAY)?, world.node("vm")?);

@@ -20,6 +20,9 @@ fn main() -> ExitCode {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let target = env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), PathBuf::from);
     let tasks = target.join("debug/arcus-tasks");
+    let words: Vec<_> = env::args_os().skip(1).collect();
+    let is_task = |name: &str| words.first().is_some_and(|it| it == name);
+    let has = |option: &str| words.iter().any(|it| it == option);
 
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     // Select all packages, so that shared dependencies have the same features as in every other build.
@@ -27,8 +30,7 @@ fn main() -> ExitCode {
         .current_dir(&root)
         .args(["build", "--workspace", "--bin", "arcus-tasks"]);
     // With one compiler from the start, each of our crates is built once.
-    let words: Vec<_> = env::args_os().skip(1).collect();
-    let lints = words.first().is_some_and(|it| it == "test") && words.contains(&"--check".into());
+    let lints = env::var_os("ARCUS_LINTS").is_some() || is_task("test") && has("--check");
     cargo.envs(lints.then_some(("RUSTC_WORKSPACE_WRAPPER", "clippy-driver")));
     if tasks.exists() {
         cargo.arg("--quiet");

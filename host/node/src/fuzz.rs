@@ -65,6 +65,7 @@ fn frames(bytes: &[u8]) -> Vec<Frame> {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn incomplete_scripts_run_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let layout = Layout::below(folder.path().to_str().unwrap());
@@ -114,6 +115,7 @@ fn incomplete_scripts_run_nothing() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn large_scripts_run_completely_or_not_at_all() {
     let folder = tempfile::tempdir().unwrap();
     let layout = Layout::below(folder.path().to_str().unwrap());
@@ -168,6 +170,7 @@ fn large_scripts_run_completely_or_not_at_all() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn commands_cannot_forge_frames() {
     let folder = tempfile::tempdir().unwrap();
     let layout = Layout::below(folder.path().to_str().unwrap());
@@ -251,6 +254,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "needs root and system packages: cargo xtask test --lab"]
     fn all_arguments_and_contents_arrive_unchanged(
         words in prop::collection::vec("[^\\x00]{0,30}", 0..6),
         bytes in prop::collection::vec(any::<u8>(), 0..5000),

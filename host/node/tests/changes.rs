@@ -14,6 +14,7 @@ use arcus_node::{
 };
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn commands_get_exact_arguments_and_their_own_stdin() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -56,6 +57,7 @@ async fn commands_get_exact_arguments_and_their_own_stdin() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn programs_start_on_a_file_system_with_noexec() {
     let folder = tempfile::tempdir().unwrap();
     let at = |name: &str| format!("{}/{name}", folder.path().display());
@@ -99,6 +101,7 @@ async fn programs_start_on_a_file_system_with_noexec() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_batch_stops_at_the_first_failed_task() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -137,6 +140,7 @@ async fn a_batch_stops_at_the_first_failed_task() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn an_ignored_exit_status_is_reported() {
     let node = node(&["sh"]).await;
     let Outcome::Done(ended) = node
@@ -157,6 +161,7 @@ async fn an_ignored_exit_status_is_reported() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn slow_commands_report_progress_until_their_timeout() {
     futures::future::join_all(SHELLS.iter().map(|shell| async move {
         let node = node(shell).await;
@@ -181,6 +186,7 @@ async fn slow_commands_report_progress_until_their_timeout() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn the_end_of_the_output_is_kept_and_cannot_forge_frames() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -214,6 +220,7 @@ async fn the_end_of_the_output_is_kept_and_cannot_forge_frames() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn files_are_written_completely_or_not_at_all() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -289,6 +296,7 @@ async fn files_are_written_completely_or_not_at_all() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_kernel_setting_is_undone_if_its_file_cannot_be_written() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -324,6 +332,7 @@ async fn a_kernel_setting_is_undone_if_its_file_cannot_be_written() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn only_the_first_original_is_kept() {
     let node = node(&["sh"]).await;
     let keep = |path: &str, text: &str| {
@@ -351,6 +360,7 @@ async fn only_the_first_original_is_kept() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn changes_do_not_follow_symbolic_links() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -409,6 +419,7 @@ async fn changes_do_not_follow_symbolic_links() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn folders_that_other_users_can_write_need_permission() {
     let node = node(&["sh"]).await;
     let theirs = node.path("theirs");
@@ -434,6 +445,7 @@ async fn folders_that_other_users_can_write_need_permission() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn large_contents_are_streamed() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -485,6 +497,7 @@ async fn large_contents_are_streamed() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn large_files_are_sent_once_and_compared_without_reading_them() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -544,6 +557,7 @@ async fn large_files_are_sent_once_and_compared_without_reading_them() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn directories() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -587,6 +601,7 @@ async fn directories() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn invalid_changes_are_refused_before_they_are_sent() {
     let node = node(&["sh"]).await;
     for change in [
@@ -625,6 +640,7 @@ fn take(run: &str, epoch: u64, stale_after_s: u32) -> Change {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_stopped_run_ends_after_its_current_task() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -656,6 +672,7 @@ async fn a_stopped_run_ends_after_its_current_task() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_newer_run_takes_over_the_lock_and_stops_the_old_one() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -730,6 +747,7 @@ async fn a_newer_run_takes_over_the_lock_and_stops_the_old_one() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_full_disk_is_not_reported_as_another_run() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -767,6 +785,7 @@ async fn a_full_disk_is_not_reported_as_another_run() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn the_fencing_token_is_checked_before_each_task() {
     let node = node(&["sh"]).await;
     let epoch = node.path("state/epoch");
@@ -788,6 +807,7 @@ async fn the_fencing_token_is_checked_before_each_task() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn only_one_of_several_runs_gets_the_lock() {
     let node = node(&["sh"]).await;
     for round in 1..6u64 {
@@ -826,6 +846,7 @@ async fn only_one_of_several_runs_gets_the_lock() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn stored_secrets_are_private_and_cannot_be_replaced() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -869,6 +890,7 @@ async fn stored_secrets_are_private_and_cannot_be_replaced() {
 
 /// While a batch runs, the secrets in its files and stdin are in no process's arguments or environment.
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn secrets_are_in_no_process_list() {
     let node = node(&["sh"]).await;
     let secret = "VERY-SECRET-VALUE-42";
@@ -898,6 +920,7 @@ async fn secrets_are_in_no_process_list() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn private_folders_are_removed_after_a_batch() {
     for shell in SHELLS {
         let node = node(shell).await;

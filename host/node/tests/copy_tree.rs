@@ -130,6 +130,7 @@ fn entries(path: &Path) -> usize {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn all_kinds_of_files_are_copied_and_compared() {
     for shell in [&["sh"][..], &["bash"], &["bash", "--posix"]] {
         let trees = Trees::new();
@@ -172,6 +173,7 @@ fn all_kinds_of_files_are_copied_and_compared() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_comparison_uses_digests_of_earlier_copies() {
     let trees = Trees::new();
     // Digests of newer files are not stored: such a file could change again with the same timestamp.
@@ -200,6 +202,7 @@ fn a_comparison_uses_digests_of_earlier_copies() {
 
 /// The final copy handles only the files that changed after the live copy, for each kind of change.
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn the_final_copy_handles_only_changed_files() {
     let attributes = Command::new("setfattr").arg("--version").output().is_ok();
     let with = |shell: &[&str]| {
@@ -255,6 +258,7 @@ line'; printf Y | dd of=d/f10 conv=notrunc status=none; rm dangling; cd ..";
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_change_of_the_target_is_found() {
     thread::scope(|scope| {
         for (change, named) in [
@@ -308,6 +312,7 @@ fn remaining(trees: &Trees) -> String {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_live_copy_corrects_an_existing_target() {
     for shell in [&["sh"][..], &["bash", "--posix"]] {
         let trees = Trees::new();
@@ -347,6 +352,7 @@ fn a_live_copy_corrects_an_existing_target() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn parallel_copies_report_their_total_progress() {
     let trees = Trees::new();
     fs::remove_file(trees.at("from/sparse")).unwrap();
@@ -377,6 +383,7 @@ fn parallel_copies_report_their_total_progress() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn errors_of_parallel_copies_are_reported() {
     let trees = Trees::new();
     // One parallel copy fails, and then the copy of the whole tree.
@@ -394,6 +401,7 @@ rsync() { case $* in *progress2*' -- '*) command rsync \"$@\" >/dev/null; echo n
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn every_difference_is_found_and_leaves_no_receipt() {
     let trees = Trees::new();
     assert_eq!(trees.copy(true, "").status, 0);
@@ -444,6 +452,7 @@ fn every_difference_is_found_and_leaves_no_receipt() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn an_empty_folder_without_a_mount_deletes_nothing_in_the_target() {
     let trees = Trees::new();
     trees.write("to/kept", "data");
@@ -455,6 +464,7 @@ fn an_empty_folder_without_a_mount_deletes_nothing_in_the_target() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn too_little_space_is_an_error_before_the_copy() {
     let trees = Trees::new();
     let full = "df() { printf 'Avail\\n1000\\n'; }";

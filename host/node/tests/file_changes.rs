@@ -57,6 +57,7 @@ const FILES: [(&str, &[&str]); 12] = [
 ];
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_file_provides_the_addresses_that_it_names() {
     for shell in SHELLS {
         let node = gateway(shell).await;
@@ -114,6 +115,7 @@ async fn with_etc(setup: &str, shell: &[&str]) -> (tempfile::TempDir, Node) {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_file_provides_the_ports_that_it_opens() {
     for shell in SHELLS {
         let (etc, node) = with_etc(HAPROXY, shell).await;
@@ -130,6 +132,7 @@ async fn a_file_provides_the_ports_that_it_opens() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn odd_lines_of_fstab_and_exports() {
     const IN_USE: &str = "mount -t tmpfs none /srv && mkdir /srv/data && mount -t tmpfs none /srv/data \
         && mount -t tmpfs none /var/lib && mkdir /var/lib/nfs && echo '/srv/data *(rw)' > /var/lib/nfs/etab";
@@ -147,6 +150,7 @@ async fn odd_lines_of_fstab_and_exports() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn what_arcus_wrote_provides_nothing_to_others() {
     for shell in SHELLS {
         let node = gateway(shell).await;
@@ -181,6 +185,7 @@ async fn with_mounts(command: &str, shell: &[&str]) -> Node {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn read_only_files_have_an_obstacle() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
@@ -214,6 +219,7 @@ const CLOUD_INIT: [(&str, bool); 6] = [
 ];
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_file_that_cloud_init_writes_has_a_template() {
     for shell in SHELLS {
         for (settings, expected) in CLOUD_INIT {
@@ -232,6 +238,7 @@ async fn a_file_that_cloud_init_writes_has_a_template() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn changes_follow_links_that_only_root_can_change() {
     for shell in SHELLS {
         // Not below /tmp, where all users can create files.
@@ -276,6 +283,7 @@ async fn changes_follow_links_that_only_root_can_change() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_mount_point_is_written_in_place() {
     for shell in SHELLS {
         let folder = tempfile::tempdir().unwrap();

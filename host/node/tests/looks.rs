@@ -34,6 +34,7 @@ async fn look(node: &Node, looks: Vec<Look>) -> Vec<Answer> {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn operating_system_and_hardware() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -103,6 +104,7 @@ fn read(path: &str) -> String {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn files_of_the_kernel_are_read_although_their_size_is_wrong() {
     // The first has the size 0, and the second 4096.
     for path in ["/proc/filesystems", "/sys/devices/system/cpu/possible"] {
@@ -124,6 +126,7 @@ async fn files_of_the_kernel_are_read_although_their_size_is_wrong() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn files_and_folders() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -228,6 +231,7 @@ async fn files_and_folders() {
 
 /// An unreadable path is "denied", never "absent".
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn denied_paths_are_not_reported_as_absent() {
     let folder = tempfile::tempdir().unwrap();
     fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
@@ -272,6 +276,7 @@ async fn denied_paths_are_not_reported_as_absent() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn queries_are_limited_in_time_and_size() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -331,6 +336,7 @@ async fn queries_are_limited_in_time_and_size() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_query_can_have_a_large_output() {
     const LIMIT: u32 = 8 << 20;
     for shell in SHELLS {
@@ -358,6 +364,7 @@ async fn a_query_can_have_a_large_output() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn queries_get_their_exact_stdin() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -380,6 +387,7 @@ async fn queries_get_their_exact_stdin() {
 
 /// Each query waits until all four run.
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn four_queries_run_at_the_same_time() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -411,6 +419,7 @@ fn patient_query(line: &str) -> Look {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_slow_query_does_not_delay_the_others() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -430,6 +439,7 @@ async fn a_slow_query_does_not_delay_the_others() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_query_whose_shell_is_killed_does_not_hold_up_the_script() {
     // Its shell is the child of the one that reads the queue.
     const KILL: &str = r#"pid=$PPID
@@ -446,6 +456,7 @@ async fn a_query_whose_shell_is_killed_does_not_hold_up_the_script() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn queries_run_while_a_node_listens_for_vrrp() {
     let here = Namespace::start("-n", "true");
     here.sh("ip link set lo up");
@@ -464,6 +475,7 @@ async fn queries_run_while_a_node_listens_for_vrrp() {
 
 /// A question that hangs does not affect the other answers.
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn late_answers_are_timeouts() {
     let node = node(&["sh"]).await;
     let batch = Batch {
@@ -487,6 +499,7 @@ async fn late_answers_are_timeouts() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn invalid_questions_are_refused_before_they_are_sent() {
     let node = node(&["sh"]).await;
     let wanted = File {
@@ -535,6 +548,7 @@ async fn invalid_questions_are_refused_before_they_are_sent() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn names_with_a_prefix() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -563,6 +577,7 @@ async fn names_with_a_prefix() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn processes_that_use_a_folder() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -603,6 +618,7 @@ async fn processes_that_use_a_folder() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn network_probes() {
     let (here, there) = (
         Namespace::start("-n", "true"),
@@ -745,6 +761,7 @@ async fn network_probes() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn odd_lines_of_fstab() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -772,6 +789,7 @@ async fn odd_lines_of_fstab() {
 
 /// Each batch runs in a mount namespace of its own.
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn mounts_and_their_fstab_lines() {
     for shell in SHELLS {
         let node = node(&[&["unshare", "-m"], *shell].concat()).await;
@@ -922,6 +940,7 @@ async fn mounts_and_their_fstab_lines() {
 
 /// systemd decides what a reboot mounts. `command` puts the test's units where it looks for them.
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn mounts_of_the_next_boot() {
     let fstab = "  #old:/c /srv/comment nfs ro 0 0\n\
         old:/a //srv/./first/ nfs ro 0 0\n\

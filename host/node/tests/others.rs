@@ -56,6 +56,7 @@ fn failure(outcome: &Outcome, code: &str) -> Failure {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn attacks_by_other_users_of_a_node_fail() {
     // In the order of the table.
     let parts: [Rows; 6] = Default::default();
@@ -683,6 +684,7 @@ async fn a_full_disk_during_a_write(rows: &Rows) {
 
 /// A machine with an incomplete fstab does not boot.
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_full_disk_does_not_damage_fstab() {
     let folder = tempfile::tempdir().unwrap();
     let disk = folder.path().join("disk");

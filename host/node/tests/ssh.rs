@@ -19,6 +19,7 @@ use secrecy::SecretString;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn all_kinds_of_keys() {
     let sshd = Sshd::start(
         &["ed25519"],
@@ -88,6 +89,7 @@ async fn all_kinds_of_keys() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn errors_list_what_was_tried() {
     let sshd = Sshd::start(
         &["ed25519"],
@@ -145,6 +147,7 @@ async fn errors_list_what_was_tried() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn passwords_go_to_pinned_hosts_only() {
     for (kind, config) in [
         (
@@ -199,6 +202,7 @@ async fn passwords_go_to_pinned_hosts_only() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn host_keys_are_strict() {
     let sshd = Sshd::start(&["ed25519", "rsa"], "");
     let endpoint = sshd.endpoint("root");
@@ -307,6 +311,7 @@ async fn host_keys_are_strict() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn sudo_with_and_without_a_password() {
     let sshd = Sshd::start(&["ed25519"], "");
     let with = |answer: Option<&'static str>| {
@@ -355,6 +360,7 @@ async fn sudo_with_and_without_a_password() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn batches_share_a_shell_and_survive_its_end() {
     let sshd = Sshd::start(&["ed25519"], "MaxSessions 1");
     let ssh = sshd.ssh(sshd.login("ed25519"));
@@ -386,6 +392,7 @@ async fn batches_share_a_shell_and_survive_its_end() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn parallel_batches_and_large_files() {
     // Fewer sessions than most servers allow.
     let sshd = Sshd::start(&["ed25519"], "MaxSessions 5");
@@ -478,6 +485,7 @@ async fn parallel_batches_and_large_files() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn jump_hosts() {
     let (bastion, target) = (Sshd::start(&["ed25519"], ""), Sshd::start(&["ed25519"], ""));
     let mut known = target.known(&["ed25519"]);
@@ -584,6 +592,7 @@ impl Forwarder {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_lost_connection_ends_the_command() {
     let sshd = Sshd::start(&["ed25519"], "");
     let forwarder = Forwarder::to(sshd.port).await;
@@ -651,6 +660,7 @@ async fn a_lost_connection_ends_the_command() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn connection_errors_have_different_codes() {
     let ssh = Ssh::new(
         Layout::new("x"),

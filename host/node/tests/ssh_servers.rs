@@ -23,6 +23,7 @@ fn unknown_keys(sshd: &Sshd, count: usize) -> Vec<PathBuf> {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn the_configuration_of_ssh_is_enough() {
     let (jump, node) = (Sshd::start(&["ed25519"], ""), Sshd::start(&["ed25519"], ""));
     let config = format!(
@@ -77,6 +78,7 @@ async fn the_configuration_of_ssh_is_enough() {
 
 /// A company whose nodes have no authorized_keys, but trust a certificate authority.
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn certificates_are_offered() {
     let folder = tempfile::tempdir().unwrap();
     let at = |name: &str| folder.path().join(name);
@@ -157,6 +159,7 @@ async fn certificates_are_offered() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn too_many_keys_are_reported_as_such() {
     let sshd = Sshd::start(&["ed25519"], "MaxAuthTries 3\nPasswordAuthentication no");
     let mut keys = unknown_keys(&sshd, 5);
@@ -227,6 +230,7 @@ async fn closing_server() -> (u16, Arc<AtomicUsize>) {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_failure_of_the_jump_host_counts_for_all_nodes() {
     let (port, count) = closing_server().await;
     let jump = Arc::new(Endpoint {
@@ -267,6 +271,7 @@ async fn a_failure_of_the_jump_host_counts_for_all_nodes() {
 
 /// `ufw limit ssh` refuses connections for 30 s.
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_rate_limit_is_waited_for_once() {
     let sshd = Sshd::start(&["ed25519"], "");
     let port = free_port();
@@ -327,6 +332,7 @@ async fn a_rate_limit_is_waited_for_once() {
 
 /// With UseDNS and two dead name servers, sshd answers the first key after 24 s.
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_slow_login_is_explained_and_waited_for() {
     // It receives questions and never answers.
     let dead = [1, 2].map(|last| std::net::UdpSocket::bind(format!("127.0.53.{last}:53")).unwrap());
@@ -378,6 +384,7 @@ exec /usr/bin/sudo -n "$@"
 "#;
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn sudo_works_in_every_language() {
     let folder = tempfile::tempdir().unwrap();
     fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
@@ -410,6 +417,7 @@ async fn sudo_works_in_every_language() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_login_shell_that_ends_is_reported_as_such() {
     let sshd = Sshd::start(&["ed25519"], "");
     let ssh = sshd.ssh(sshd.login("ed25519"));
@@ -442,6 +450,7 @@ async fn a_login_shell_that_ends_is_reported_as_such() {
 
 /// Before the handshake, a server can only write lines of text.
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_server_that_refuses_a_connection_is_quoted() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -469,6 +478,7 @@ async fn a_server_that_refuses_a_connection_is_quoted() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_wrong_identity_is_found_before_the_first_connection() {
     let sshd = Sshd::start(&["ed25519"], "");
     fs::write(sshd.at("notes"), "not a key\n").unwrap();

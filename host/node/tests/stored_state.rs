@@ -60,6 +60,7 @@ fn take(epoch: u64, over: Option<String>) -> Change {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn the_open_drill_lock_and_secret_of_a_release_are_found() {
     for (fixture, shell) in SMALL
         .iter()
@@ -110,6 +111,7 @@ async fn the_open_drill_lock_and_secret_of_a_release_are_found() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn the_jobs_of_a_release_are_found() {
     for (fixture, id) in JOBS {
         let (node, _) = restored(&["sh"], fixture).await;
@@ -123,6 +125,7 @@ async fn the_jobs_of_a_release_are_found() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn a_newer_or_damaged_version_stops_probes_and_changes() {
     for shell in SHELLS {
         let node = node(shell).await;
@@ -171,6 +174,7 @@ async fn a_newer_or_damaged_version_stops_probes_and_changes() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn damaged_records_are_reported_with_their_path() {
     for (name, look) in [
         ("drill", Look::Drill),

@@ -205,6 +205,7 @@ fn service(actions: &[ServiceAction]) -> Change {
 const UNIT: &str = "[Service]\nExecStartPre=/bin/sleep 0.2\nExecStart=/bin/sh -c 'cat /etc/t.conf; exec sleep 1000'\nExecReload=/bin/true\n[Install]\nWantedBy=multi-user.target\n";
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn services_and_the_files_they_have_read() {
     with_lab(services);
 }
@@ -328,6 +329,7 @@ async fn services(lab: &mut Lab<'_>) {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn systemd_reads_changed_fstab_lines_again() {
     with_lab(async |lab| {
         let mount = |source: &str, over| Change::Mount {
@@ -367,6 +369,7 @@ fn systemd_reads_changed_fstab_lines_again() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn installed_packages_do_not_start_services() {
     with_lab(async |lab| {
         let package = |name: &str| Change::Package {
@@ -433,6 +436,7 @@ fn installed_packages_do_not_start_services() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_pinned_version_replaces_a_newer_held_package_and_stays_held() {
     with_lab(async |lab| {
         let package = |version| Change::Package {
@@ -455,6 +459,7 @@ fn a_pinned_version_replaces_a_newer_held_package_and_stays_held() {
 
 /// apt-daily locks the package lists after each boot, and apt-get does not wait for them.
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn packages_wait_for_another_package_manager() {
     with_lab(async |lab| {
         let lock = "import fcntl, time; f = open('/var/lib/apt/lists/lock', 'w'); fcntl.lockf(f, fcntl.LOCK_EX); time.sleep(6)";
@@ -500,6 +505,7 @@ fn packages_wait_for_another_package_manager() {
 
 /// The node refuses options that systemd 219 does not know.
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn services_and_drills_with_systemd_219() {
     with_lab_like(System::El7, async |lab| {
         assert!(
@@ -512,6 +518,7 @@ fn services_and_drills_with_systemd_219() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn packages_on_red_hat_systems() {
     with_lab_like(System::El7, async |lab| {
         let package = |name: &str, version: Option<&str>| Change::Package {
@@ -583,6 +590,7 @@ fn packages_on_red_hat_systems() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn jobs_of_release_1_are_found_and_not_started_twice() {
     with_lab(async |lab| {
         let job = |id: &str, script: &str| Change::Job {
@@ -618,6 +626,7 @@ fn jobs_of_release_1_are_found_and_not_started_twice() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn jobs_continue_without_a_connection_and_run_once() {
     with_lab(async |lab| {
         let job = |again| Change::Job {
@@ -707,6 +716,7 @@ fn jobs_continue_without_a_connection_and_run_once() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn timers_and_isolation() {
     with_lab(timers_restore_the_node);
 }
@@ -811,6 +821,7 @@ async fn timers_restore_the_node(lab: &mut Lab<'_>) {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_killed_unit_stays_down_until_it_is_restored() {
     with_lab(async |lab| {
         let hold = |for_s| Change::HoldDown {
@@ -860,6 +871,7 @@ fn a_killed_unit_stays_down_until_it_is_restored() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn observers_measure_availability_and_remove_their_files() {
     with_lab(async |lab| {
         let watch = |id: &str, beat, lasts| {
@@ -986,6 +998,7 @@ fn observers_measure_availability_and_remove_their_files() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_full_disk_is_reported() {
     with_lab(async |lab| {
         let one = lab.world.node("one").unwrap();
@@ -999,6 +1012,7 @@ fn a_full_disk_is_reported() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_blocked_unit_does_not_start_at_boot() {
     use ServiceAction::{Enable, Hold, Release, Start, Stop};
     with_lab(async |lab| {
@@ -1032,6 +1046,7 @@ fn a_blocked_unit_does_not_start_at_boot() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn read_only_bind_mounts_and_mounts_without_a_live_mount() {
     with_lab(async |lab| {
         let mount = |live, source: &str, fstype: &str, options: &[&str], over| Change::Mount {
@@ -1113,6 +1128,7 @@ fn read_only_bind_mounts_and_mounts_without_a_live_mount() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_directory_tree_is_copied_by_a_job() {
     with_lab(async |lab| {
         lab.sh("mkdir -p /srv/from /srv/to /var/lib/memory; for n in 1 2 3; do echo $n >/srv/from/$n; done");

@@ -236,18 +236,22 @@ fn folder_that_others_can_write_to_is_refused() {
             }
         }
     }
-    if rustix::process::geteuid().is_root() {
-        fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o700)).unwrap();
-        std::os::unix::fs::chown(folder.path(), Some(65534), None).unwrap();
-        let error = Cache::open(folder.path()).unwrap_err();
-        assert!(
-            error.to_string().contains("it belongs to user 65534"),
-            "{error}"
-        );
-    }
     let file = folder.path().join("file");
     fs::write(&file, "").unwrap();
     assert_eq!(code_of(&Cache::open(&file).unwrap_err()), "cache.unusable");
+}
+
+#[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
+fn folder_of_another_user_is_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o700)).unwrap();
+    std::os::unix::fs::chown(folder.path(), Some(65534), None).unwrap();
+    let error = Cache::open(folder.path()).unwrap_err();
+    assert!(
+        error.to_string().contains("it belongs to user 65534"),
+        "{error}"
+    );
 }
 
 #[tokio::test]

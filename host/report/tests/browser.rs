@@ -32,6 +32,7 @@ fn reports() -> Vec<(&'static str, Language, Report)> {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn reports_are_complete_and_readable_in_a_browser() {
     let folder = tempfile::tempdir().unwrap();
     let mut browser = Browser::start();

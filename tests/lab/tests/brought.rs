@@ -51,6 +51,7 @@ fn folder_names_what_it_lacks() {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long lab"]
 fn world_serves_brought_images_and_published_files() {
     let scratch = tempfile::tempdir().unwrap();
     let options = Options::default().folder(&folder_in(scratch.path()));

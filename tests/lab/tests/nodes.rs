@@ -53,6 +53,7 @@ fn pings(world: &World, address: &str) -> bool {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long lab"]
 fn nodes_are_separate_systems() {
     let world = world();
     let mut ids = std::collections::BTreeSet::new();
@@ -130,6 +131,7 @@ fn nodes_are_separate_systems() {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long lab"]
 fn addresses_answer_after_a_crash_but_not_after_a_power_loss() {
     let world = world();
     let (one, two) = (world.node("one").unwrap(), world.node("two").unwrap());
@@ -181,6 +183,7 @@ fn addresses_answer_after_a_crash_but_not_after_a_power_loss() {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long lab"]
 fn a_reinstalled_node_has_empty_disks_and_another_host_key() {
     let world = world();
     let three = world.node("three").unwrap();
@@ -199,6 +202,7 @@ fn a_reinstalled_node_has_empty_disks_and_another_host_key() {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long lab"]
 fn links_disks_and_reboots_can_be_controlled() {
     let world = world();
     let two = world.node("two").unwrap();
@@ -268,6 +272,7 @@ fn links_disks_and_reboots_can_be_controlled() {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long lab"]
 fn packages_can_be_installed_offline() {
     let world = world();
     let one = world.node("one").unwrap();
@@ -313,6 +318,7 @@ fn packages_can_be_installed_offline() {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long lab"]
 fn a_dropped_world_leaves_nothing_behind() {
     let links = || {
         let mut ip = Command::new("ip");

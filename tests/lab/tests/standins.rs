@@ -107,7 +107,7 @@ fn authorize(from: &Node<'_>, to: &Node<'_>) {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-5"]
 fn grctl_5_1_builds_a_healthy_cluster() {
     let world = world(&[]);
     let manage = world.node("manage01").unwrap();
@@ -293,7 +293,7 @@ fn grctl_5_1_builds_a_healthy_cluster() {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-5"]
 fn grctl_5_0_reports_errors_with_status_0() {
     let world = world(&[("init-fail", "db")]);
     let manage = world.node("manage01").unwrap();
@@ -415,7 +415,7 @@ fn parallel_installations_lose_nodes(manage: &Node<'_>) {
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-5"]
 fn grctl_5_1_hides_why_it_failed() {
     let world = world(&[
         ("domain-service", "silent"),
@@ -533,7 +533,7 @@ fn a_manager_with_a_similar_address_does_not_join(manage: &Node<'_>, other: &Nod
 }
 
 #[test]
-#[ignore = "cargo xtask test --long"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-5"]
 fn grctl_5_1_needs_its_virtual_address() {
     let world = world(&[]);
     let manage = world.node("manage01").unwrap();

@@ -15,7 +15,7 @@ pub const HOST: &str = if cfg!(target_arch = "aarch64") {
 /// Selects all packages. With fewer, cargo would build shared dependencies again with other features.
 pub const WORKSPACE: &str = "--workspace";
 
-/// Whether Clippy compiles our crates, which `cargo xtask test --check` sets. Clippy is rustc with more lints.
+/// Whether Clippy compiles our crates, as in CI and `cargo xtask test --check`. Clippy is rustc with more lints.
 /// `cargo clippy` cannot use the libraries of a build, and would compile all of them again.
 pub fn has_lints() -> bool {
     std::env::var_os("ARCUS_LINTS").is_some()

@@ -16,7 +16,8 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
 
-use crate::build::{cargo, run};
+use crate::build::{cargo, has_lints, run};
+use crate::test::{self, Selection};
 
 /// A check, with its name.
 type Check = (&'static str, fn(&Path) -> Result<()>);
@@ -40,17 +41,8 @@ const CHECKS: [Check; 12] = [
 /// Runs all checks, even if one fails.
 pub fn check(root: &Path) -> Result<()> {
     eprintln!("xtask: checking the code (2 minutes; about 6 the first time)");
-    run_checks(root, &CHECKS)
-}
-
-/// All checks but the lints, which take minutes.
-pub fn quick(root: &Path) -> Result<()> {
-    run_checks(root, &CHECKS[..CHECKS.len() - 1])
-}
-
-fn run_checks(root: &Path, checks: &[Check]) -> Result<()> {
     let mut failed = Vec::new();
-    for (name, check) in checks.iter().copied() {
+    for (name, check) in CHECKS {
         eprintln!("\n== {name}");
         let begun = Instant::now();
         if let Err(error) = check(root) {
@@ -80,6 +72,10 @@ fn format(root: &Path) -> Result<()> {
 }
 
 fn lints(root: &Path) -> Result<()> {
+    // Cargo repeats the warnings of the build, and compiles nothing twice.
+    if has_lints() {
+        return test::build(root, Selection::All).map(drop);
+    }
     run(cargo(root).args([
         "clippy",
         "--workspace",
@@ -94,7 +90,9 @@ fn lints(root: &Path) -> Result<()> {
 /// Runs ShellCheck on all shell scripts in the repository.
 fn scripts(root: &Path) -> Result<()> {
     if arcus_lab::ensure_root().is_ok() {
-        arcus_lab::ensure_packages(&mut |line| eprintln!("{line}"))?;
+        arcus_lab::install(&["shellcheck", "python3-venv"], &mut |line| {
+            eprintln!("{line}")
+        })?;
     }
     let scripts = files(root, &[])?
         .into_iter()

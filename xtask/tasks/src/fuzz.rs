@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use anyhow::{Context, Result, bail};
 
-use crate::test::{self, Program, Selection};
+use crate::test::{self, Level, Program, Selection};
 
 /// The variable that `tests/fuzz` reads.
 const SECONDS: &str = "ARCUS_FUZZ_SECONDS";
@@ -15,7 +15,7 @@ const SECONDS: &str = "ARCUS_FUZZ_SECONDS";
 pub fn fuzz(root: &Path, minutes: u32, words: &[String]) -> Result<()> {
     crate::build::arcus(root)?;
     let mut all = Vec::new();
-    for suite in test::build(root, Selection::Others)? {
+    for suite in test::build(root, Selection::All)? {
         let names = names(&suite, words)?;
         all.extend(
             names
@@ -55,7 +55,8 @@ pub fn fuzz(root: &Path, minutes: u32, words: &[String]) -> Result<()> {
 
 /// The names of the fuzz tests of a suite.
 fn names(suite: &Program, words: &[String]) -> Result<Vec<String>> {
-    let names = suite.tests(false)?.into_iter();
+    let tests = suite.tests()?.into_iter();
+    let names = tests.filter_map(|(name, level)| (level == Level::First).then_some(name));
     let is_meant = |name: &String| name.starts_with("fuzz::") || name.contains("::fuzz::");
     let is_wanted = |name: &String| {
         words.is_empty()

@@ -34,13 +34,10 @@ enum Task {
         #[arg(long)]
         rainbond_5: bool,
     },
-    /// Run the tests and set up what they need
+    /// Run the tests that need no root, or those of another level
     Test {
-        /// Only tests whose name, or that of their crate, contains one of these words; with --long, also names of parts
-        words: Vec<String>,
-        /// Run long tests instead; without a word, list their parts
-        #[arg(long)]
-        long: bool,
+        #[command(flatten)]
+        wanted: test::Wanted,
         /// Also run the checks of `cargo xtask check`
         #[arg(long)]
         check: bool,
@@ -108,7 +105,7 @@ fn run(task: Task) -> Result<()> {
         .context("finding the workspace")?;
     match task {
         Task::Demo { rainbond_5 } => demo::demo(&root, rainbond_5),
-        Task::Test { words, long, check } => test::test(&root, &words, long, check),
+        Task::Test { wanted, check } => test::test(&root, &wanted, check),
         Task::Check => check::check(&root),
         Task::Fuzz { minutes, words } => fuzz::fuzz(&root, minutes, &words),
         Task::Build { release } => {

@@ -1,136 +1,173 @@
-//! `cargo xtask test`: builds the tests, and runs those of CI or named parts of the long ones.
+//! `cargo xtask test`: builds the tests, and then runs those of one level, the cheapest first.
 
 mod compile;
+mod level;
 mod parts;
-mod queue;
+mod results;
 mod suite;
 
 use std::path::Path;
 use std::process::Command;
-use std::sync::Arc;
+use std::sync::Mutex;
 use std::time::Instant;
+use std::{fs, thread};
 
-use anyhow::{Context, Result, bail, ensure};
-use arcus_lab::{Base, Folder, System};
+use anyhow::{Context, Result, ensure};
+use arcus_lab::{Base, Folder};
 pub use compile::{Program, Selection, build};
-use queue::{End, Queue};
-use suite::{Machine, Wanted};
+pub use level::{Level, Wanted};
+use results::Results;
+use rustix::thread::{CapabilitySet, remove_capability_from_bounding_set};
+use suite::{Machine, Needs, Suite};
 
-use crate::build::{WORKSPACE, cargo, run};
+use crate::build::{WORKSPACE, cargo, run, target};
 
-/// A test builds a third-party plugin for this target.
+/// A long test builds a third-party plugin for this target.
 const THIRD_PARTY_TARGET: &str = "wasm32-wasip2";
 /// How the names of the parts begin that need the folder with real programs.
 const REAL: &str = "real-";
-/// Priority of the background, as for `nice`.
-const LOW_PRIORITY: i32 = 15;
+/// Suites that take long. They begin first, so that no processor is idle at the end.
+const SLOW: [&str; 4] = ["arcus-simulation", "arcus-plugin", "arcus-node", "arcus:"];
 
-/// Runs the tests of CI, or those whose name contains one of `words`. With `long`, the words name parts of the long
-/// tests. `checks`: also runs those of `cargo xtask check`.
-pub fn test(root: &Path, words: &[String], long: bool, checks: bool) -> Result<()> {
-    if long && words.is_empty() {
+/// Runs the wanted tests. `checks`: also runs those of `cargo xtask check`.
+pub fn test(root: &Path, wanted: &Wanted, checks: bool) -> Result<()> {
+    if wanted.long && wanted.words.is_empty() {
         parts::print();
         return Ok(());
     }
-    let is_real = |word: &String| word.starts_with(REAL) && parts::named(word).is_some();
-    if long && words.iter().any(is_real) {
-        Folder::from_env()?;
-    }
-    let wanted = Wanted { words, long };
-    let (with_nodes, ()) = crate::lab::prepare(
-        || {
-            crate::build::arcus(root)?;
-            build(root, Selection::Lab)
-        },
-        |say| {
-            arcus_lab::ensure_packages(say)?;
-            let base = Base::ensure(say)?;
-            if words.is_empty() {
-                base.with(System::Kubernetes, say)?;
-            }
-            Ok(())
-        },
-    )?;
-    ensure_target(THIRD_PARTY_TARGET)?;
-    parts::check(&suite::long_tests(&with_nodes)?)?;
-
-    let begun = Instant::now();
-    let queue = Queue::new(suite::all(root, &with_nodes, &wanted, None)?);
-    let (mut ends, others) = std::thread::scope(|scope| {
-        let background = scope.spawn(|| background(root, &queue, &wanted, checks));
-        (
-            queue.run(),
-            background.join().expect("the background does not panic"),
-        )
-    });
+    let programs = programs(root, wanted)?;
+    let mut suites = suite::all(&programs, wanted)?;
     ensure!(
-        !ends.is_empty() || others.iter().any(|end| end.failure.is_some()),
+        !suites.is_empty(),
         "no test has {} in its name; `cargo xtask test --long` lists the parts of the long tests",
-        words.join(" or ")
+        wanted.words.join(" or ")
     );
-    ends.extend(others);
-    // Last, because it changes the sources for a moment.
-    if long && words.iter().any(|word| word == parts::SIMULATION) {
-        ends.push(End::of("bugs that the simulation must find", || {
-            crate::simulation::plant_bugs(root)
-        }));
+    // Words also find tests of the lab. An ordinary user still gets the others.
+    let is_plain = |suite: &Suite<'_>| suite.needs == Needs::Nothing;
+    if arcus_lab::ensure_root().is_err() && suites.iter().any(is_plain) {
+        suites.retain(is_plain);
     }
-    report(&ends, begun)
-}
+    suites.sort_by_key(|suite| !SLOW.iter().any(|slow| suite.name.starts_with(slow)));
 
-/// Does what the labs need not wait for: the checks, and the build of the tests without nodes. These join the queue.
-/// Then it tests the documentation.
-fn background(root: &Path, queue: &Queue, wanted: &Wanted<'_>, checks: bool) -> Vec<End> {
-    // On Linux, this affects only this thread, and what it starts. If it fails, the labs only get less time.
-    let _ = rustix::process::nice(LOW_PRIORITY);
-    let mut ends = Vec::new();
+    let (begun, results) = (Instant::now(), Results::default());
+    run_suites(root, &suites, &results)?;
+    if wanted.is_default() {
+        results.record("examples in the documentation", 0, || examples(root));
+    }
     if checks {
-        ends.push(End::of("checks", || crate::check::quick(root)));
+        results.record("checks", 0, || crate::check::check(root));
     }
-    if !wanted.long || parts::needs_other_programs(wanted.words) {
-        ends.push(End::of("build the other tests", || {
-            let machine = Arc::new(Machine::new(root)?);
-            let programs = build(root, Selection::Others)?;
-            queue.add(suite::all(root, &programs, wanted, Some(&machine))?);
-            Ok(())
-        }));
+    // Last, because it changes the sources for a moment.
+    if wanted.long && wanted.words.iter().any(|word| word == parts::SIMULATION) {
+        results.record("bugs that the simulation must find", 0, || {
+            crate::simulation::plant_bugs(root)
+        });
     }
-    let has_failed = ends.iter().any(|end| end.failure.is_some());
-    // An error in the code should not wait for all labs.
-    queue.close(has_failed);
-    if wanted.words.is_empty() && !has_failed {
-        let mut examples = cargo(root);
-        examples.args(["test", "--doc", "--quiet", WORKSPACE]);
-        ends.push(End::of("examples in the documentation", || {
-            run(&mut examples)
-        }));
+    let summary = results.summary();
+    eprintln!("time after the build: {} s", begun.elapsed().as_secs());
+    if !suites.iter().any(is_plain) {
+        eprintln!("not run: cargo xtask test          (tests without root)");
     }
-    ends
+    if wanted.long || suites.iter().all(is_plain) {
+        eprintln!("not run: cargo xtask test --lab    (real programs and nodes; needs root)");
+    }
+    if !wanted.long {
+        eprintln!("not run: cargo xtask test --long   (lists the long parts)");
+    }
+    summary
 }
 
-/// Prints the suites that took longer than ten seconds, and the failures.
-fn report(ends: &[End], begun: Instant) -> Result<()> {
-    let mut slow: Vec<&End> = ends.iter().filter(|end| end.took.as_secs() >= 10).collect();
-    slow.sort_by_key(|end| std::cmp::Reverse(end.took));
-    eprintln!("\n== times");
-    for end in slow {
-        eprintln!("{:>6} s  {}", end.took.as_secs(), end.name);
+/// Builds Arcus and the programs with tests. Fails before that if this machine cannot run them.
+fn programs(root: &Path, wanted: &Wanted) -> Result<Vec<Program>> {
+    let words = || wanted.words.iter();
+    let is_seeded = |word: &String| parts::seeded(word).is_some();
+    let has_long_labs = wanted.long && !words().all(is_seeded);
+    if wanted.lab || has_long_labs {
+        arcus_lab::ensure(&mut |line| eprintln!("{line}"))?;
     }
-    eprintln!("{:>6} s  all, after the build", begun.elapsed().as_secs());
-    let mut failed = Vec::new();
-    // Last, because a CI system may keep only the end of a log.
-    for End { name, failure, .. } in ends {
-        if let Some(printed) = failure {
-            eprintln!("\n== failed: {name}\n{}", printed.trim_end());
-            failed.push(name.as_str());
+    if has_long_labs {
+        if words().any(|word| word.starts_with(REAL) && parts::exists(word)) {
+            Folder::from_env()?;
         }
+        ensure_target(THIRD_PARTY_TARGET)?;
     }
-    if failed.is_empty() {
-        eprintln!("\n`cargo xtask test --long` lists further tests");
-        Ok(())
-    } else {
-        bail!("these suites failed:\n  {}", failed.join("\n  "))
+    crate::build::arcus(root)?;
+    match wanted.long && !words().any(is_seeded) {
+        true => build(root, Selection::Lab),
+        false => build(root, Selection::All),
     }
+}
+
+fn run_suites(root: &Path, suites: &[Suite<'_>], results: &Results) -> Result<()> {
+    let logs = target(root).join("tests/logs");
+    fs::create_dir_all(&logs).with_context(|| logs.display().to_string())?;
+    let [plain, system, clusters] = [Needs::Nothing, Needs::System, Needs::Cluster]
+        .map(|needs| Vec::from_iter(suites.iter().filter(|suite| suite.needs == needs)));
+    let run = |suite: &Suite<'_>, machine: Option<&Machine>| {
+        // These print their scenes, measurements or seeds.
+        let is_shown = suite.needs == Needs::Cluster || suites.len() == 1;
+        results.record(&suite.name, suite.tests.len(), || {
+            suite.run(&logs, machine, is_shown)
+        });
+    };
+    in_parallel(&plain, |suite| {
+        drop_privileges();
+        run(suite, None);
+    });
+    if plain.len() < suites.len() {
+        let say = &mut |line: &str| eprintln!("{line}");
+        arcus_lab::ensure(say)?;
+        Base::ensure(say)?;
+        arcus_lab::ensure_packages(say)?;
+    }
+    if !system.is_empty() {
+        let machine = Machine::new(root)?;
+        in_parallel(&system, |suite| run(suite, Some(&machine)));
+    }
+    for suite in clusters {
+        eprintln!("\n== {}", suite.name);
+        run(suite, None);
+    }
+    Ok(())
+}
+
+/// Runs the suites on new threads, one for each processor.
+fn in_parallel(suites: &[&Suite<'_>], run: impl Fn(&Suite<'_>) + Sync) {
+    let queue = Mutex::new(suites.iter().copied());
+    let next = || queue.lock().expect("no panic while held").next();
+    thread::scope(|scope| {
+        for _ in 0..thread::available_parallelism().map_or(1, usize::from) {
+            scope.spawn(|| std::iter::from_fn(next).for_each(&run));
+        }
+    });
+}
+
+/// Takes mounts, namespaces and other users away from the programs that this thread starts. So a test of the first level
+/// that needs root also fails for root, as in CI.
+fn drop_privileges() {
+    for capability in [
+        CapabilitySet::SYS_ADMIN,
+        CapabilitySet::CHOWN,
+        CapabilitySet::SETUID,
+    ] {
+        // This fails for an ordinary user, who has none of them.
+        let _ = remove_capability_from_bounding_set(capability);
+    }
+}
+
+/// Tests the examples in the documentation of all crates.
+fn examples(root: &Path) -> Result<()> {
+    let output = cargo(root)
+        .args(["test", "--doc", "--quiet", WORKSPACE])
+        .output()
+        .context("running cargo")?;
+    let printed = [output.stdout, output.stderr].concat();
+    ensure!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&printed)
+    );
+    Ok(())
 }
 
 /// Adds a target to the Rust toolchain if it is missing.

@@ -289,6 +289,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root and system packages: cargo xtask test --lab"]
     fn volumes_are_bound_again_and_only_their_containers_end() {
         if !is_isolated() {
             return;
@@ -324,6 +325,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root and system packages: cargo xtask test --lab"]
     fn container_with_a_host_path_ends_only_after_the_new_mount() {
         if !is_isolated() {
             return;
@@ -338,6 +340,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root and system packages: cargo xtask test --lab"]
     fn no_container_ends_for_a_mount_that_is_gone_again() {
         if !is_isolated() {
             return;
@@ -353,6 +356,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root and system packages: cargo xtask test --lab"]
     fn mounts_that_a_fence_has_ended_stay_dead() {
         if !is_isolated() {
             return;

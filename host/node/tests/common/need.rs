@@ -6,7 +6,7 @@ pub fn need(programs: &[(&str, &str)]) {
         let mut folders = std::env::split_paths("/usr/sbin:/usr/bin:/sbin:/bin");
         assert!(
             folders.any(|folder| folder.join(program).exists()),
-            "this test needs {program}; run it with `cargo xtask test`, or install the package {package}"
+            "this test needs {program}; run it with `cargo xtask test --lab`, or install the package {package}"
         );
     }
 }

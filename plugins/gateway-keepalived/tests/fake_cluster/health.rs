@@ -79,6 +79,7 @@ fn serve(answer: &'static str) -> (u16, JoinHandle<String>) {
 }
 
 #[test]
+#[ignore = "waits for real timeouts: cargo xtask test --lab"]
 fn only_status_2xx_is_healthy() {
     for (answer, wanted) in [
         ("HTTP/1.1 200 OK\r\n\r\nok", 0),

@@ -46,6 +46,7 @@ fn query(id: &str, arguments: &[&str]) -> String {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn preflight_verifies_the_signature_with_the_key_of_a_newer_folder() {
     let published = |keys| {
         let script = query("published", &["direct", URL, URL, keys]);
@@ -63,6 +64,7 @@ fn preflight_verifies_the_signature_with_the_key_of_a_newer_folder() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn the_first_key_that_works_stays_and_an_expired_one_is_named() {
     let add = |folders: &[&str]| {
         let keys = folders
@@ -84,6 +86,7 @@ fn the_first_key_that_works_stays_and_an_expired_one_is_named() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_node_without_curl_asks_the_registry_with_apt() {
     let answer = |url: &str| {
         let script = query("registry-by-apt", &["direct", url, url]);

@@ -31,6 +31,7 @@ fn run(prepare: &str, role: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn etcd_is_deleted_only_on_a_control_plane() {
     assert_eq!(reset(":"), "/var/lib/etcd/member/db\n");
     assert_eq!(
@@ -40,6 +41,7 @@ fn etcd_is_deleted_only_on_a_control_plane() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_volume_below_a_linked_folder_of_the_kubelet_keeps_its_files() {
     let left = reset(
         "mv /var/lib/kubelet /srv/kubelet; ln -s /srv/kubelet /var/lib/kubelet; mkdir /srv/data '/srv/kubelet/pods/a b'; \
@@ -49,6 +51,7 @@ fn a_volume_below_a_linked_folder_of_the_kubelet_keeps_its_files() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn nothing_is_deleted_of_another_cluster_or_on_a_disk_with_other_data() {
     for (prepare, says) in [
         (
@@ -66,6 +69,7 @@ fn nothing_is_deleted_of_another_cluster_or_on_a_disk_with_other_data() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_node_that_leaves_has_the_same_checks_and_a_worker_keeps_the_folder_of_etcd() {
     let kubeadm = "ln -sf /bin/echo /run/programs/kubeadm";
     for (role, skips) in [("worker", true), ("control-plane", false)] {
@@ -80,6 +84,7 @@ fn a_node_that_leaves_has_the_same_checks_and_a_worker_keeps_the_folder_of_etcd(
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn network_namespaces_are_deleted_only_for_pods_that_are_left() {
     let said = reset(
         r#"mkdir /run/netns; touch /run/netns/cni-1a /run/netns/cni-2b; ln -sf /bin/echo /run/programs/ip; rm /run/programs/ctr

@@ -1,5 +1,6 @@
 //! Builds the programs with tests.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -8,13 +9,13 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 
+use super::level::Level;
 use crate::build::{WORKSPACE, cargo, has_lints};
 
 /// The name of the programs whose tests run nodes of the lab.
 const LAB: &str = "lab";
 
 /// A program with tests.
-#[derive(Clone)]
 pub struct Program {
     pub package: String,
     /// Cargo's name of the target: `fake` for `tests/fake.rs`, or the crate's name for its unit tests.
@@ -23,24 +24,22 @@ pub struct Program {
     folder: PathBuf,
 }
 
-/// The tests on nodes take longest, so they are built first and start while the others are built.
+/// Which programs to build. Most long parts need only those of the lab.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Selection {
     Lab,
-    Others,
+    All,
 }
 
 /// Builds tests. Call [`crate::build::arcus`] first.
 pub fn build(root: &Path, selection: Selection) -> Result<Vec<Program>> {
+    eprintln!("xtask: building the tests (up to 10 minutes the first time)");
     let mut cargo = cargo(root);
     cargo.args(["test", "--no-run"]).arg(WORKSPACE);
     if selection == Selection::Lab {
         cargo.args(["--test", LAB]);
-        return compile(cargo);
     }
-    let mut programs = compile(cargo)?;
-    programs.retain(|program| !program.uses_lab());
-    Ok(programs)
+    compile(cargo)
 }
 
 /// Runs `cargo test --no-run`, and returns what it has built. With lints, a warning is an error.
@@ -69,10 +68,7 @@ fn compile(mut cargo: Command) -> Result<Vec<Program>> {
     if !status.success() {
         bail!("`cargo test --no-run` ended with {status}");
     }
-    ensure!(
-        warnings == 0,
-        "Clippy printed {warnings} warnings; `cargo xtask check` shows them again"
-    );
+    ensure!(warnings == 0, "Clippy printed {warnings} warnings");
     ensure!(!programs.is_empty(), "cargo built no tests");
     Ok(programs)
 }
@@ -117,24 +113,40 @@ impl Program {
         command
     }
 
-    /// The names of its tests with `#[ignore]`, or of the others.
-    pub fn tests(&self, ignored: bool) -> Result<Vec<String>> {
-        let mut tests = self.list(&["--ignored"])?;
-        if !ignored {
-            let long = std::mem::replace(&mut tests, self.list(&[])?);
-            tests.retain(|test| !long.contains(test));
+    /// The names of its tests, each with its level.
+    pub fn tests(&self) -> Result<BTreeMap<String, Level>> {
+        let mut tests =
+            BTreeMap::from_iter(self.list(&[])?.into_iter().map(|it| (it, Level::First)));
+        let ignored = self.list(&["--ignored"])?;
+        if ignored.is_empty() {
+            return Ok(tests);
+        }
+        // A list has no reasons. A run prints them, and skips these tests.
+        let printed = self.output(self.command().arg("--exact").args(&ignored))?;
+        for name in ignored {
+            let start = format!("test {name} ... ignored, ");
+            let reason = printed.lines().find_map(|line| line.strip_prefix(&start));
+            let level = Level::of_ignored(reason.unwrap_or_default())
+                .with_context(|| format!("{self}: {name}"))?;
+            tests.insert(name, level);
         }
         Ok(tests)
     }
 
     fn list(&self, options: &[&str]) -> Result<Vec<String>> {
-        let mut command = self.command();
-        command.args(["--list", "--format", "terse"]).args(options);
-        let listed = command.output().with_context(|| self.to_string())?;
-        ensure!(listed.status.success(), "{self} cannot list its tests");
-        let text = String::from_utf8_lossy(&listed.stdout);
+        let text = self.output(
+            self.command()
+                .args(["--list", "--format", "terse"])
+                .args(options),
+        )?;
         let names = text.lines().filter_map(|line| line.strip_suffix(": test"));
         Ok(names.map(str::to_owned).collect())
+    }
+
+    fn output(&self, command: &mut Command) -> Result<String> {
+        let output = command.output().with_context(|| self.to_string())?;
+        ensure!(output.status.success(), "{self} cannot list its tests");
+        Ok(String::from_utf8_lossy(&output.stdout).into())
     }
 }
 

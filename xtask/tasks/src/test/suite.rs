@@ -1,86 +1,99 @@
-//! Chooses tests and runs them. A suite is one test on nodes, or all chosen tests of another program.
+//! Groups tests into suites, and runs one.
 
 use std::fs::{self, File};
+use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::process::Command;
+use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use arcus_lab::CleanMachine;
 
 use super::compile::Program;
-use super::parts::{self, Cost};
+use super::level::{Level, Wanted};
 
-/// The tests that the developer has asked for.
-pub struct Wanted<'a> {
-    pub words: &'a [String],
-    pub long: bool,
+/// What a suite needs of the machine, the cheapest first.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Needs {
+    Nothing,
+    /// Root, and programs such as sshd and restic.
+    System,
+    /// Root, and all processors: on a busy machine, healthy nodes miss their deadlines.
+    Cluster,
 }
 
-impl Wanted<'_> {
-    fn has(&self, program: &Program, test: &str) -> bool {
-        let name = format!("{program}: {test}");
-        let is_meant = |word: &String| match parts::named(word).filter(|_| self.long) {
-            Some(part) => part.has(program, test),
-            None => name.contains(word.as_str()) && (!self.long || program.uses_lab()),
-        };
-        self.words.is_empty() || self.words.iter().any(is_meant)
-    }
-}
-
-pub struct Suite {
+/// One test on a cluster, or all chosen tests of a program that have the same needs.
+pub struct Suite<'a> {
     pub name: String,
-    pub cost: Cost,
-    program: Program,
-    tests: Vec<String>,
-    long: bool,
-    machine: Option<Arc<Machine>>,
-    log: PathBuf,
+    pub needs: Needs,
+    pub tests: Vec<String>,
+    program: &'a Program,
+    seeds: Option<&'static str>,
 }
 
-/// The suites with the wanted tests of these programs. They run in `machine`, or without it on this one.
-pub fn all(
-    root: &Path,
-    programs: &[Program],
-    wanted: &Wanted<'_>,
-    machine: Option<&Arc<Machine>>,
-) -> Result<Vec<Suite>> {
-    let logs = crate::build::target(root).join("tests/logs");
-    fs::create_dir_all(&logs).with_context(|| logs.display().to_string())?;
+/// The suites with the wanted tests of these programs.
+pub fn all<'a>(programs: &'a [Program], wanted: &Wanted) -> Result<Vec<Suite<'a>>> {
     let mut suites = Vec::new();
     for program in programs {
-        // The long tests of other programs are the ordinary ones, with more seeds.
-        let mut tests = program.tests(wanted.long && program.uses_lab())?;
-        tests.retain(|test| wanted.has(program, test));
-        let suite = |name: String, tests: Vec<String>| Suite {
-            cost: parts::cost(program, &name),
-            log: logs
-                .join(name.replace([':', ' '], "-"))
-                .with_extension("log"),
+        let seeds = wanted.seeds(&program.package);
+        let suite = |name, needs, tests| Suite {
             name,
-            program: program.clone(),
+            needs,
             tests,
-            long: wanted.long,
-            machine: machine.cloned(),
+            program,
+            seeds,
         };
-        if program.uses_lab() {
-            suites.extend(tests.into_iter().map(|it| suite(it.clone(), vec![it])));
-        } else if !tests.is_empty() {
-            suites.push(suite(program.to_string(), tests));
+        let (mut plain, mut system) = (Vec::new(), Vec::new());
+        for (test, level) in program.tests()? {
+            let is_wanted = wanted.has(&format!("{program}: {test}"), &level);
+            match level {
+                Level::First if is_wanted || seeds.is_some() => plain.push(test),
+                _ if !is_wanted => {}
+                _ if program.uses_lab() => {
+                    suites.push(suite(test.clone(), Needs::Cluster, vec![test]))
+                }
+                _ => system.push(test),
+            }
         }
+        suites.push(suite(program.to_string(), Needs::Nothing, plain));
+        suites.push(suite(format!("{program}, as root"), Needs::System, system));
     }
+    suites.retain(|suite| !suite.tests.is_empty());
     Ok(suites)
 }
 
-/// The names of the long tests of these programs.
-pub fn long_tests(programs: &[Program]) -> Result<Vec<String>> {
-    let lists = programs.iter().map(|program| program.tests(true));
-    Ok(lists.collect::<Result<Vec<_>>>()?.concat())
-}
+impl Suite<'_> {
+    /// Runs the tests on `machine`, or without it on this one. Their output goes to a file in `logs`, and with
+    /// `is_shown` also to the terminal. If they fail, it is the error.
+    pub fn run(&self, logs: &Path, machine: Option<&Machine>, is_shown: bool) -> Result<()> {
+        // A process that a test has left running would keep a pipe open.
+        let log = logs.join(self.name.replace([':', ',', ' '], "-") + ".log");
+        let writer = File::create(&log).with_context(|| log.display().to_string())?;
+        let mut reader = File::open(&log)?;
+        let mut child = self
+            .command(machine)
+            .args(is_shown.then_some("--nocapture"))
+            .stdout(writer.try_clone()?)
+            .stderr(writer)
+            .spawn()
+            .with_context(|| self.program.path.display().to_string())?;
+        let mut is_followed = is_shown;
+        while is_followed {
+            std::thread::sleep(Duration::from_millis(200));
+            is_followed = child.try_wait()?.is_none();
+            io::copy(&mut reader, &mut io::stderr())?;
+        }
+        let status = child.wait()?;
+        ensure!(
+            status.success(),
+            "{}{status}",
+            String::from_utf8_lossy(&fs::read(&log)?)
+        );
+        Ok(())
+    }
 
-impl Suite {
-    /// Returns whether the tests passed, and their output.
-    pub fn run(&self) -> Result<(bool, String)> {
-        let mut command = match &self.machine {
+    fn command(&self, machine: Option<&Machine>) -> Command {
+        let mut command = match machine {
             None => self.program.command(),
             Some(machine) => {
                 let shared: Vec<&Path> = machine.shared.iter().map(PathBuf::as_path).collect();
@@ -92,36 +105,14 @@ impl Suite {
         command.env_remove("ARCUS_LINTS");
         command.args(["--quiet", "--include-ignored", "--exact"]);
         command.args(&self.tests);
-        // These print their scenes, measurements or seeds.
-        if self.program.uses_lab() || self.tests.len() == 1 || self.long {
-            command.arg("--nocapture");
+        if std::env::var_os("ARCUS_SEEDS").is_none() {
+            command.envs(self.seeds.map(|seeds| ("ARCUS_SEEDS", seeds)));
         }
-        if let Some(seeds) = parts::seeds(&self.program).filter(|_| self.long) {
-            command.env(
-                "ARCUS_SEEDS",
-                std::env::var("ARCUS_SEEDS").unwrap_or(seeds.into()),
-            );
-        }
-        // The output goes to a file, because a process that a test left running would keep a pipe open.
-        let printed = File::create(&self.log).with_context(|| self.log.display().to_string())?;
-        if self.long {
-            eprintln!(
-                "xtask: {} begins; its output is in {}",
-                self.name,
-                self.log.display()
-            );
-        }
-        let status = command
-            .stdout(printed.try_clone()?)
-            .stderr(printed)
-            .status()
-            .with_context(|| self.program.path.display().to_string())?;
-        let bytes = fs::read(&self.log)?;
-        Ok((status.success(), String::from_utf8_lossy(&bytes).into()))
+        command
     }
 }
 
-/// The clean machine for suites without nodes. It lacks programs that happen to be installed on this machine.
+/// The clean machine for suites that need system packages. It lacks programs that happen to be installed on this machine.
 pub struct Machine {
     clean: CleanMachine,
     /// The folders that it shares with this one: the workspace, its target folder, and the Rust toolchain.

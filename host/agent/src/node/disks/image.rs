@@ -242,6 +242,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root and system packages: cargo xtask test --lab"]
     fn the_header_is_that_of_mkfs() {
         let file = tempfile::NamedTempFile::new().unwrap();
         file.as_file().set_len(1 << 25).unwrap();

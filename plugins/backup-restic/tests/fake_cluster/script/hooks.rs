@@ -22,6 +22,7 @@ fn restored(cluster: &TestCluster) -> String {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn the_command_is_a_line_or_a_list_and_runs_first() {
     let cluster = with_hook();
     cluster.install("/srv/hook", "cp rows dump && [ \"$(cat dump)\" = one ]");
@@ -38,6 +39,7 @@ fn the_command_is_a_line_or_a_list_and_runs_first() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_volume_whose_command_fails_keeps_its_last_backup() {
     let cluster = with_hook();
     cluster.install("/srv/hook", "echo secret; echo half > dump; exit 3");
@@ -55,6 +57,7 @@ fn a_volume_whose_command_fails_keeps_its_last_backup() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_claim_whose_folder_is_lost_keeps_its_last_backup() {
     let cluster = with_hook();
     cluster.install("/srv/hook", "true");

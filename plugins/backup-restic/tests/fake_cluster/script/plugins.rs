@@ -23,6 +23,7 @@ fn downloaded(old: &TestCluster) -> TestCluster {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn secrets_and_listed_files_are_in_place_after_the_download() {
     let old = with_files();
     let secrets = format!("/var/lib/arcus/{}/secrets", old.lab.input().cluster_id);
@@ -44,6 +45,7 @@ fn secrets_and_listed_files_are_in_place_after_the_download() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn an_apply_saves_changed_files_and_a_restore_takes_those_of_its_time() {
     let mut old = with_files();
     old.sh(&format!("echo second >{CHART}"));
@@ -55,6 +57,7 @@ fn an_apply_saves_changed_files_and_a_restore_takes_those_of_its_time() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn files_expire_when_no_backup_needs_them() {
     let old = with_files();
     for text in ["unused", "the third"] {
@@ -69,6 +72,7 @@ fn files_expire_when_no_backup_needs_them() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_backup_of_kubernetes_counts_only_with_the_dumps_of_plugins() {
     let old = TestCluster::saved(&[]);
     let program = "/usr/local/sbin/arcus-save-shop";

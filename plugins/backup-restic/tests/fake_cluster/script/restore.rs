@@ -40,6 +40,7 @@ fn open_for_claim(cluster: &mut TestCluster, folder: &str) {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_new_node_gets_kubernetes_and_the_files_with_their_owners() {
     let mut old = TestCluster::new();
     old.write(&FILES);
@@ -62,6 +63,7 @@ fn a_new_node_gets_kubernetes_and_the_files_with_their_owners() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_restore_takes_the_last_backup_before_its_time() {
     let mut cluster = TestCluster::new();
     for day in ["2020-01-01", "2020-01-02", "2020-01-03"] {
@@ -75,6 +77,7 @@ fn a_restore_takes_the_last_backup_before_its_time() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_storage_that_has_survived_keeps_its_newer_files() {
     let mut cluster = TestCluster::saved(&FILES);
     cluster.write(&[("claims/shop_db_1/rows", "two")]);
@@ -83,6 +86,7 @@ fn a_storage_that_has_survived_keeps_its_newer_files() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn one_claim_is_restored_and_its_replaced_files_are_kept() {
     let mut cluster = TestCluster::saved(&FILES);
     cluster.write(&[
@@ -97,6 +101,7 @@ fn one_claim_is_restored_and_its_replaced_files_are_kept() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_claim_that_was_created_again_gets_the_files_of_the_old_one() {
     let mut cluster = TestCluster::saved(&FILES);
     cluster.sh("rm -r /srv/shared/claims/shop_db_1");
@@ -107,6 +112,7 @@ fn a_claim_that_was_created_again_gets_the_files_of_the_old_one() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_claim_of_rainbond_returns_also_if_it_was_created_again() {
     let link = |id: &str| format!("/var/lib/arcus-volumes/pvc-{id}_shop_db");
     for (volume, folder) in [
@@ -126,6 +132,7 @@ fn a_claim_of_rainbond_returns_also_if_it_was_created_again() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_claim_that_the_backup_lacks_keeps_its_files() {
     let mut cluster = TestCluster::saved(&FILES[1..]);
     cluster.write(&FILES);
@@ -136,6 +143,7 @@ fn a_claim_that_the_backup_lacks_keeps_its_files() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_restore_decides_for_each_volume_and_names_those_that_it_leaves() {
     for is_of_release_3 in [false, true] {
         let mut cluster = TestCluster::new();
@@ -182,6 +190,7 @@ fn a_restore_decides_for_each_volume_and_names_those_that_it_leaves() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_restore_takes_the_last_complete_backup_of_each_volume() {
     let old = TestCluster::saved(&[FILES[0], ("claims/shop_web_2/deep/page", "hello")]);
     old.write(&[
@@ -200,6 +209,7 @@ fn a_restore_takes_the_last_complete_backup_of_each_volume() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_storage_that_ends_during_a_backup_leaves_the_last_one_in_place() {
     let old = TestCluster::saved(&FILES);
     old.disconnect(".");
@@ -210,6 +220,7 @@ fn a_storage_that_ends_during_a_backup_leaves_the_last_one_in_place() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_restore_does_not_choose_a_backup_from_the_future() {
     let old = TestCluster::saved(&FILES);
     old.write(&[("claims/shop_db_1/rows", "future")]);
@@ -220,6 +231,7 @@ fn a_restore_does_not_choose_a_backup_from_the_future() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_pod_that_starts_during_the_download_keeps_its_files() {
     let mut cluster = TestCluster::saved(&FILES);
     cluster.write(&[("claims/shop_db_1/rows", "two")]);
@@ -235,6 +247,7 @@ fn a_pod_that_starts_during_the_download_keeps_its_files() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_failed_volume_returns_from_a_backup_of_release_3_or_is_named() {
     let mut old = TestCluster::saved(&[]);
     old.write(&[
@@ -274,6 +287,7 @@ fn a_failed_volume_returns_from_a_backup_of_release_3_or_is_named() {
 
 /// A stand-in for the agent prints the files of the disk.
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_disk_returns_as_a_folder_from_its_last_complete_export() {
     let mut cluster = TestCluster::new();
     cluster.write(&[("claims/shop_db_1", "ext4"), FILES[1]]);

@@ -10,6 +10,7 @@ fn counts(cluster: &TestCluster) -> [usize; 2] {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn first_apply_creates_the_repository_and_saves_both_kinds() {
     let mut cluster = TestCluster::without_repository();
     cluster.lab.apply();
@@ -22,6 +23,7 @@ fn first_apply_creates_the_repository_and_saves_both_kinds() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn the_timer_saves_only_what_is_due_and_now_saves_all() {
     let mut cluster = TestCluster::new();
     cluster.write(&FILES);
@@ -39,6 +41,7 @@ fn the_timer_saves_only_what_is_due_and_now_saves_all() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn an_expired_backup_is_deleted_with_its_data() {
     let mut cluster = TestCluster::new();
     cluster.write(&FILES);
@@ -63,6 +66,7 @@ fn an_expired_backup_is_deleted_with_its_data() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn an_unmounted_storage_is_not_saved_and_verify_warns_until_a_run_succeeds() {
     let cluster = TestCluster::saved(&FILES);
     cluster.sh("umount /srv/shared");
@@ -76,6 +80,7 @@ fn an_unmounted_storage_is_not_saved_and_verify_warns_until_a_run_succeeds() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_failed_snapshot_of_kubernetes_is_not_saved_but_the_volumes_are() {
     let cluster = TestCluster::saved(&FILES);
     cluster.sh("rm /srv/etcd");
@@ -86,6 +91,7 @@ fn a_failed_snapshot_of_kubernetes_is_not_saved_but_the_volumes_are() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_wrong_new_password_is_refused_and_stops_no_backup() {
     let mut cluster = TestCluster::saved(&FILES);
     let fixture = cluster.lab.fixture();
@@ -99,6 +105,7 @@ fn a_wrong_new_password_is_refused_and_stops_no_backup() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn new_backups_after_a_long_outage_leave_old_ones() {
     let mut cluster = TestCluster::new();
     cluster.write(&FILES);
@@ -113,6 +120,7 @@ fn new_backups_after_a_long_outage_leave_old_ones() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn the_snapshots_of_volumes_go_with_the_last_list_that_names_them() {
     let cluster = TestCluster::saved(&FILES);
     let host = cluster.lab.input().cluster_id;
@@ -136,6 +144,7 @@ fn the_snapshots_of_volumes_go_with_the_last_list_that_names_them() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_backup_from_the_future_stops_no_later_one_and_does_not_count() {
     let mut cluster = TestCluster::new();
     cluster.write(&FILES);
@@ -154,6 +163,7 @@ fn a_backup_from_the_future_stops_no_later_one_and_does_not_count() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn an_incomplete_volume_is_reported_and_saved_by_the_next_timer() {
     let cluster = TestCluster::saved(&FILES);
     cluster.write(&[("claims/shop_web_2/deep/page", "hello")]);
@@ -178,6 +188,7 @@ fn an_incomplete_volume_is_reported_and_saved_by_the_next_timer() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_file_that_vanishes_during_a_backup_is_no_error() {
     let cluster = TestCluster::saved(&FILES);
     cluster.write(&[("claims/shop_db_1/z/a", "")]);
@@ -191,6 +202,7 @@ fn a_file_that_vanishes_during_a_backup_is_no_error() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_new_cluster_needs_consent_to_write_to_the_repository_of_an_earlier_one() {
     let mut new = TestCluster::saved(&FILES).reinstalled();
     let (_, error) = new.lab.failure();
@@ -207,6 +219,7 @@ fn a_new_cluster_needs_consent_to_write_to_the_repository_of_an_earlier_one() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn another_repository_needs_consent_if_it_has_backups() {
     let mut cluster = TestCluster::saved(&FILES);
     cluster.sh("cd /var/lib/arcus-backup/notes; echo 'id of another one' >opened; echo old >>working/settings");
@@ -215,6 +228,7 @@ fn another_repository_needs_consent_if_it_has_backups() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_failed_volume_that_is_deleted_is_forgotten() {
     let cluster = TestCluster::saved(&FILES);
     cluster.write(&[("claims/gone/deep/a", "")]);
@@ -226,6 +240,7 @@ fn a_failed_volume_that_is_deleted_is_forgotten() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn an_unreadable_file_outside_the_volumes_repeats_no_volume() {
     let cluster = TestCluster::saved(&[FILES[0], ("other/deep/a", "")]);
     cluster.disconnect("other/deep");
@@ -240,6 +255,7 @@ fn an_unreadable_file_outside_the_volumes_repeats_no_volume() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_node_of_release_3_keeps_saving() {
     let mut cluster = TestCluster::saved(&FILES);
     cluster.add_backup("volumes", "now");
@@ -251,6 +267,7 @@ fn a_node_of_release_3_keeps_saving() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn the_timer_finds_damaged_data() {
     let cluster = TestCluster::saved(&FILES);
     assert!(cluster.run_timer());
@@ -266,6 +283,7 @@ fn the_timer_finds_damaged_data() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn the_list_of_restic_0_18_is_read() {
     let mut cluster = TestCluster::saved(&FILES);
     let recorded = r#"[{"time":"2020-01-02T13:29:24.47906601+08:00","parent":"94f437d9","paths":["/a \"b\\"],"tags":["kubernetes"],

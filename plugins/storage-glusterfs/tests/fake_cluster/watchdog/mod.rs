@@ -5,6 +5,7 @@ mod node;
 use node::{ALWAYS, watch};
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_brick_that_serves_is_left_alone_and_has_metrics() {
     let run = watch(&[]);
     assert!(run.is_left_alone());
@@ -13,6 +14,7 @@ fn a_brick_that_serves_is_left_alone_and_has_metrics() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_brick_without_clients_is_killed_after_30_s() {
     let run = watch(&[("no-clients", 30..=90)]);
     assert_eq!(run.brick(), "killed");
@@ -27,11 +29,13 @@ fn a_brick_without_clients_is_killed_after_30_s() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_brick_whose_port_glusterd_has_lost_is_killed() {
     assert_eq!(watch(&[("port-lost", ALWAYS)]).brick(), "killed");
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn each_restart_for_a_dead_brick_gets_time_to_work() {
     let run = watch(&[("brick-dead", ALWAYS)]);
     let mut restarts = run.systemctl();
@@ -46,11 +50,13 @@ fn each_restart_for_a_dead_brick_gets_time_to_work() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn short_gaps_do_not_add_up() {
     assert!(watch(&[("no-clients", 10..=30), ("no-clients", 50..=70)]).is_left_alone());
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_brick_that_cannot_serve_is_left_alone() {
     for cause in ["volume-stopped", "disk-missing", "alone"] {
         let run = watch(&[("no-clients", ALWAYS), (cause, ALWAYS)]);
@@ -60,16 +66,19 @@ fn a_brick_that_cannot_serve_is_left_alone() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn one_good_answer_of_glusterd_is_enough() {
     assert!(watch(&[("get-state-fails", 20..=90)]).is_left_alone());
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_brick_with_clients_is_left_alone_while_get_state_fails() {
     assert!(watch(&[("get-state-fails", ALWAYS)]).is_left_alone());
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_brick_whose_clients_may_need_it_for_their_quorum_is_left_alone() {
     for cause in ["peer-down", "other-port-lost", "status-fails"] {
         assert!(
