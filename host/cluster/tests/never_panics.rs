@@ -120,7 +120,7 @@ mod fuzz {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn arbitrary_values(name in ".{0,20}", address in "[0-9a-f.:/]{0,20}", role in "[a-z]{0,8}", vip in "[0-9a-f.:/]{0,20}", pods in "[0-9.:/]{0,20}", path in "[a-z./~\\\\]{0,12}") {

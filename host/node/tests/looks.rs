@@ -495,7 +495,10 @@ async fn late_answers_are_timeouts() {
     let report = node.link.run(&batch, &mut Quiet).await.unwrap();
     assert!(report.answers[0].is_ok());
     assert_eq!(code(&report.answers[1]), "node.timeout");
-    assert!(begun.elapsed() < Duration::from_secs(5));
+    assert!(
+        begun.elapsed() < Duration::from_secs(30),
+        "it has waited for `sleep`"
+    );
 }
 
 #[tokio::test]

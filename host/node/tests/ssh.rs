@@ -713,8 +713,8 @@ async fn connection_errors_have_different_codes() {
         "{errors:?}"
     );
     assert!(
-        begun.elapsed() < Duration::from_secs(32),
-        "a server that does not answer has 30 s: {:?}",
+        begun.elapsed() < Duration::from_secs(60),
+        "a server that does not answer gets its 30 s only once: {:?}",
         begun.elapsed()
     );
 }

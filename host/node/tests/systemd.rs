@@ -428,10 +428,13 @@ fn installed_packages_do_not_start_services() {
             "",
             "services can start again"
         );
-        let begun = Instant::now();
+        let log = lab.sh("cat /var/log/dpkg.log");
         done(&lab.change(package("keepalived")).await);
-        println!("already installed: {:?}", begun.elapsed());
-        assert!(begun.elapsed() < Duration::from_secs(5));
+        assert_eq!(
+            lab.sh("cat /var/log/dpkg.log"),
+            log,
+            "it is installed only once"
+        );
     });
 }
 

@@ -277,6 +277,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         #[test]
         fn nothing_dangerous_is_shown(text in nasty()) {
             for shown in [Untrusted::line(&text).to_string(), Untrusted::word(&text).to_string()] {

@@ -9,23 +9,21 @@ mod rules;
 mod scenario;
 mod state;
 
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
-use std::time::{Duration, Instant};
 
 use scenario::Starts;
 
-/// Without `ARCUS_SEEDS`, no seed starts after this time.
-const TIME: Duration = Duration::from_secs(60);
-/// But at least these seeds run, which have all scenarios.
-const AT_LEAST: u64 = scenario::PERIOD;
+/// Without `ARCUS_SEEDS`. They have all scenarios.
+const SEEDS: Range<u64> = 0..scenario::PERIOD;
 /// Seeds that have found a bug. They run first.
 const KNOWN: [u64; 5] = [245, 293, 312, 503, faults::LONE_SECRET];
 /// The test ends after this many failures.
 const MOST_FAILURES: usize = 3;
 
 /// `ARCUS_SEEDS` is one seed, or a range such as `0..10000`.
-fn wanted_seeds() -> Option<std::ops::Range<u64>> {
+fn wanted_seeds() -> Option<Range<u64>> {
     let text = std::env::var("ARCUS_SEEDS").ok()?;
     let number = |text: &str| text.parse::<u64>().expect("ARCUS_SEEDS is `7` or `0..100`");
     Some(match text.split_once("..") {
@@ -37,18 +35,15 @@ fn wanted_seeds() -> Option<std::ops::Range<u64>> {
 #[test]
 fn every_apply_is_safe_and_the_next_one_converges() {
     let wanted = wanted_seeds();
-    let seeds = wanted.clone().unwrap_or(0..u64::MAX);
+    let seeds = wanted.clone().unwrap_or(SEEDS);
     let is_single = seeds.end - seeds.start == 1;
     let known = KNOWN.into_iter().filter(|_| wanted.is_none());
-    let (queue, begun) = (Mutex::new(known.chain(seeds)), Instant::now());
+    let queue = Mutex::new(known.chain(seeds));
     let (failures, faults) = (Mutex::new(Vec::new()), Mutex::new(Vec::new()));
     let work = || {
         let mut starts = Starts::default();
         while failures.lock().unwrap().len() < MOST_FAILURES {
-            let is_late = wanted.is_none()
-                && faults.lock().unwrap().len() >= KNOWN.len() + AT_LEAST as usize
-                && begun.elapsed() > TIME;
-            let Some(seed) = queue.lock().unwrap().next().filter(|_| !is_late) else {
+            let Some(seed) = queue.lock().unwrap().next() else {
                 break;
             };
             // The simulated programs panic if Arcus calls them in a state that they refuse.

@@ -236,28 +236,28 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Greeted<S> {
 mod tests {
     use super::*;
 
-    /// Nobody answers there: TEST-NET-1, and the discard prefix of IPv6. Where there is no route, they fail at once.
     #[tokio::test]
     async fn a_dead_address_does_not_use_up_the_time_of_a_good_one() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let good = listener.local_addr().unwrap();
-        let dead = ["[100::1]:22", "192.0.2.1:22"].map(|text| text.parse().unwrap());
-        let begun = std::time::Instant::now();
-        let stream = first_of([&dead[..], &[good]].concat(), Duration::from_secs(5)).await;
+        // While the queue of a listener is full, the kernel does not answer further attempts.
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let full = socket.listen(0).unwrap();
+        let dead = full.local_addr().unwrap();
+        let _queued = TcpStream::connect(dead).await.unwrap();
+        let dial = first_of(vec![dead, dead, good], Duration::from_secs(3600));
+        let stream = timeout(Duration::from_secs(60), dial).await.unwrap();
         assert_eq!(stream.unwrap().peer_addr().unwrap(), good);
-        assert!(
-            begun.elapsed() < Duration::from_secs(2),
-            "{:?}",
-            begun.elapsed()
-        );
     }
 
     #[tokio::test]
     async fn each_address_is_reported() {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let closed = listener.local_addr().unwrap();
-        drop(listener);
-        let within = Duration::from_millis(300);
+        // It does not listen, but keeps other tests from getting its port.
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let closed = socket.local_addr().unwrap();
+        let within = Duration::from_secs(60);
         assert_eq!(
             first_of(vec![closed, closed], within).await.unwrap_err(),
             DialError::Refused
