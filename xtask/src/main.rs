@@ -1,5 +1,7 @@
 //! `cargo xtask`: builds the task runner (`xtask/tasks`) and starts it with the same arguments.
 
+mod machine;
+
 use std::env;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
@@ -24,6 +26,20 @@ fn main() -> ExitCode {
     let is_task = |name: &str| words.first().is_some_and(|it| it == name);
     let has = |option: &str| words.iter().any(|it| it == option);
 
+    let is_help = has("--help") || has("-h");
+    if !is_help && (is_task("demo") || is_task("test") && has("--lab")) {
+        let missing = machine::missing(&target).join("\n  ");
+        if !missing.is_empty() {
+            eprintln!("error: this machine cannot run the nodes; it lacks:\n  {missing}");
+            return ExitCode::FAILURE;
+        }
+    }
+    if !is_help && is_task("demo") {
+        eprintln!(
+            "xtask: with two slow processors, the first build takes about 25 minutes, and the demo then takes 7"
+        );
+    }
+
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     // Select all packages, so that shared dependencies have the same features as in every other build.
     cargo
@@ -40,7 +56,7 @@ fn main() -> ExitCode {
         });
     } else {
         eprintln!(
-            "xtask: building the task runner and the libraries that it shares with Arcus (once, about 5 minutes)"
+            "xtask: building the task runner and the libraries that it shares with Arcus (once, 5 to 10 minutes)"
         );
         // Most tasks need these next. They keep the other processors busy while Cranelift compiles on one.
         cargo.args(["--bin", "arcus-build-plugins", "--bin", "arcus-agent"]);

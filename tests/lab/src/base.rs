@@ -139,15 +139,7 @@ impl Base {
 
     /// The cache: `$ARCUS_LAB_CACHE`, `$XDG_CACHE_HOME/arcus-lab` or `~/.cache/arcus-lab`.
     pub fn cache_dir() -> PathBuf {
-        let dir = |name: &str| {
-            std::env::var_os(name)
-                .filter(|value| !value.is_empty())
-                .map(PathBuf::from)
-        };
-        dir("ARCUS_LAB_CACHE")
-            .or_else(|| dir("XDG_CACHE_HOME").map(|cache| cache.join("arcus-lab")))
-            .or_else(|| dir("HOME").map(|home| home.join(".cache/arcus-lab")))
-            .unwrap_or_else(|| PathBuf::from("/var/cache/arcus-lab"))
+        crate::cache::folder()
     }
 
     /// The digest of everything that the base is built from. It names the archive in the cache.

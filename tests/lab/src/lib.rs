@@ -12,6 +12,7 @@
 mod app;
 mod base;
 mod browser;
+mod cache;
 mod cgroup;
 mod clean;
 mod clusterfile;
@@ -19,6 +20,7 @@ mod folder;
 mod go;
 mod images;
 mod internet;
+mod kernel;
 mod kubeadm;
 mod machine;
 mod node;

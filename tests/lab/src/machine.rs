@@ -2,14 +2,13 @@
 //! allow.
 
 use std::fs;
-use std::io::ErrorKind;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, bail};
 
-use crate::cgroup;
+use crate::kernel::missing_features;
 use crate::world::run;
 
 /// Debian packages with the programs that the lab runs on this machine.
@@ -34,13 +33,12 @@ const FOR_LAB: &[&str] = &[
     "ca-certificates",
 ];
 
-/// What tests and checks need in addition. The demo does not wait for it.
+/// What tests need in addition. The demo does not wait for it.
 const FOR_TESTS: &[&str] = &[
     "user-mode-linux", // runs nodes with their own kernel, for NFS
     "minisign",        // signs plugins
     "restic",          // tests of the backup script
     "sudo",            // tests of logins
-    "shellcheck",      // `cargo xtask check`
     "chromium",        // opens reports
     "fonts-dejavu-core",
     "fonts-wqy-microhei", // Chinese
@@ -164,67 +162,6 @@ fn ensure_limits(say: &mut dyn FnMut(&str)) -> Result<()> {
         }
     }
     Ok(())
-}
-
-/// What this machine lacks for the lab, with the reason. Needs root.
-fn missing_features() -> Vec<String> {
-    let mut missing = Vec::new();
-    let kernel = fs::read_to_string("/proc/filesystems").unwrap_or_default();
-    let has = |name: &str| {
-        kernel
-            .lines()
-            .any(|line| line.split_whitespace().last() == Some(name))
-    };
-    if !has("overlay")
-        && !Command::new("modprobe")
-            .arg("overlay")
-            .status()
-            .is_ok_and(|status| status.success())
-    {
-        missing.push(
-            "overlay: the kernel has no overlay file system; run `modprobe overlay`".to_owned(),
-        );
-    }
-    if !Path::new("/dev/fuse").exists() {
-        missing.push("/dev/fuse: GlusterFS mounts need it; run `modprobe fuse`, or pass the device to the container".to_owned());
-    }
-    if !Path::new("/dev/net/tun").exists() {
-        missing.push("/dev/net/tun: nodes with their own kernel need it; run `modprobe tun`, or pass the device to the container".to_owned());
-    }
-    match cgroup::Root::find() {
-        Ok(_) => {}
-        Err(error) => missing.push(format!("cgroup2: {error:#}")),
-    }
-    // Try the namespaces: containers and hardened kernels can refuse them in many ways.
-    match Command::new("unshare")
-        .args([
-            "-m",
-            "-n",
-            "-p",
-            "-f",
-            "--mount-proc",
-            "--propagation",
-            "private",
-        ])
-        .args([
-            "sh",
-            "-c",
-            "ip link add br0 type bridge && ip link add v0 type veth peer name v1",
-        ])
-        .stdin(Stdio::null())
-        .output()
-    {
-        Ok(output) if output.status.success() => {}
-        Ok(output) => missing.push(format!(
-            "namespaces, bridge, veth: {}",
-            String::from_utf8_lossy(&output.stderr).trim()
-        )),
-        Err(error) if error.kind() == ErrorKind::NotFound => {
-            missing.push("unshare: install util-linux".to_owned())
-        }
-        Err(error) => missing.push(format!("unshare: {error}")),
-    }
-    missing
 }
 
 /// Fails if the user is not root.

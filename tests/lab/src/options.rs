@@ -10,7 +10,7 @@ use crate::folder::Folder;
 /// Options for [`crate::World::start`].
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Options {
-    /// The world's folder. Default: a temporary one.
+    /// The world's folder, in which other processes can find it. Default: a temporary one.
     pub dir: Option<PathBuf>,
     /// Whether the nodes continue after this process ends, as for `lab up`.
     pub keep: bool,

@@ -54,7 +54,7 @@ impl World {
     pub fn start(base: &Base, nodes: &[NodeSpec], options: &Options) -> Result<Self> {
         let world = Self::empty(base, nodes, options)?;
         world.populate()?;
-        if world.saved.options.keep {
+        if options.keep || options.dir.is_some() {
             world.saved.write()?;
         }
         Ok(world)

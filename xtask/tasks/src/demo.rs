@@ -1,38 +1,64 @@
-//! `cargo xtask demo`: turns bare nodes into a highly available cluster with the commands that an operator would use:
-//! plan, apply, verify and report. Then a node fails.
+//! `cargo xtask demo`: turns bare nodes into a highly available cluster with the commands that an operator would use.
+//! Then a node fails.
+
+mod outages;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, ensure};
 use arcus_lab::{Base, Options, World, nodes_of, standin};
+
+use crate::build::run;
+use crate::lab::{self, quote};
+use outages::Outages;
 
 /// The first plan and the report of the last demo, in the workspace. `cargo xtask picture` takes pictures of them.
 pub const PLAN: &str = "target/demo/plan.txt";
 pub const REPORT: &str = "target/demo/report.html";
 
-/// Runs the demo and always stops the nodes at the end.
-pub fn demo(root: &Path, rainbond_5: bool) -> Result<()> {
-    eprintln!("xtask: running the demo (about 5 minutes, after the build)");
-    let (example, play): (_, fn(&Demo<'_>) -> Result<()>) = match rainbond_5 {
-        true => ("examples/ha/cluster.yaml", rainbond),
-        false => ("examples/kubernetes/cluster.yaml", kubernetes),
-    };
-    let nodes = nodes_of(&root.join(example))?;
-    let (arcus, base) = crate::lab::prepare(
+struct Example {
+    file: &'static str,
+    drill: &'static str,
+    /// What the drill does.
+    fault: &'static str,
+    /// A node that has `kubectl` after the apply.
+    kubectl_on: Option<&'static str>,
+}
+
+const KUBERNETES: Example = Example {
+    file: "examples/kubernetes/cluster.yaml",
+    drill: "app-failover-power",
+    fault: "a machine loses power while ordinary applications get requests",
+    kubectl_on: Some("k1"),
+};
+
+/// Rainbond's guide of 2019 on eight machines. Its installer is a stand-in.
+const RAINBOND_5: Example = Example {
+    file: "examples/ha/cluster.yaml",
+    drill: "vip",
+    fault: "the holder of the virtual address stops, is isolated, and loses power",
+    kubectl_on: None,
+};
+
+/// Runs the demo. With `keep`, its nodes become those of `cargo xtask lab`, also after a failure. Otherwise they end with
+/// this process.
+pub fn demo(root: &Path, rainbond_5: bool, keep: bool) -> Result<()> {
+    let example = if rainbond_5 { RAINBOND_5 } else { KUBERNETES };
+    let nodes = nodes_of(&root.join(example.file))?;
+    let dir = lab::dir(root);
+    lab::clear(&dir)?;
+    let (arcus, base) = lab::prepare(
         || crate::build::arcus(root),
         |say| Base::ensure_for(&nodes, say),
     )?;
 
     let begun = Instant::now();
-    // A fixed folder, because the power hook is a separate program that must find it.
-    let dir = root.join("target/demo/lab");
-    World::end(&dir)?;
     let options = Options {
-        dir: Some(dir.clone()),
-        keep: true,
+        dir: Some(dir),
+        keep,
         ..Options::default()
     };
     // Shorten the pauses that simulate work. The real work of the stand-ins takes its time.
@@ -41,163 +67,171 @@ pub fn demo(root: &Path, rainbond_5: bool) -> Result<()> {
         .knob("init-seconds", "1\n")
         .knob("install-seconds", "0\n")
         .knob("health-seconds", "1\n");
+    title(&format!("boot {} bare nodes", nodes.len()));
     let world = World::start(&base, &nodes, &options)?;
+    let demo = Demo::new(root, &example, &arcus, &world)?;
+    let result = demo.play();
+    if keep {
+        demo.print_usage();
+        world.leave();
+    } else {
+        // This prints its own error, which must not hide that of the demo.
+        drop(world);
+    }
+    let outages = result?;
     title(&format!(
-        "{} bare nodes, booted in {:.1} s",
-        nodes.len(),
-        begun.elapsed().as_secs_f32()
+        "result, {} s after the build",
+        begun.elapsed().as_secs()
     ));
-    let result = Demo::new(root, example, &arcus, &world).and_then(|demo| {
-        play(&demo)?;
-        let report = root.join(REPORT);
-        demo.arcus("report", &["report", "--out", &report.to_string_lossy()])
-    });
-    drop(world);
-    World::end(&dir)?;
-    result?;
-    title(&format!(
-        "all of this took {:.0} s after the build",
-        begun.elapsed().as_secs_f32()
-    ));
-    Ok(())
+    println!("{outages}\nReport: {}", root.join(REPORT).display());
+    outages.check()
 }
 
-/// Kubernetes on three machines. Ordinary applications get requests while the machine with the address loses power.
-fn kubernetes(demo: &Demo<'_>) -> Result<()> {
-    demo.build()?;
-    demo.drill(
-        "a machine loses power while ordinary applications get requests",
-        "app-failover-power",
-    )
-}
-
-/// Rainbond's guide of 2019 on eight machines, with drills of the virtual address. Its installer is a stand-in.
-fn rainbond(demo: &Demo<'_>) -> Result<()> {
-    demo.build()?;
-    demo.drill(
-        "drill the virtual address: clean stop and power loss",
-        "vip",
-    )?;
-    demo.arcus("verify again", &["verify"])
-}
-
-/// An operator's folder and binary.
-struct Demo<'w> {
-    arcus: PathBuf,
+/// An operator with a cluster file.
+struct Demo<'a> {
+    root: &'a Path,
+    example: &'a Example,
+    world: &'a World,
     folder: PathBuf,
-    world: &'w World,
-    grctl: PathBuf,
-    /// The operator's state folder, with accepted host keys. It must be new, because the nodes of an earlier demo had
-    /// other keys.
-    state: PathBuf,
-    /// Path of [`PLAN`].
-    plan: PathBuf,
+    /// A script that runs Arcus with this cluster file, in the network of the nodes.
+    arcus: PathBuf,
 }
 
-impl<'w> Demo<'w> {
-    fn new(root: &Path, example: &str, arcus: &Path, world: &'w World) -> Result<Self> {
-        let folder = root.join("target/demo/demo");
-        let _ = fs::remove_dir_all(&folder);
+impl<'a> Demo<'a> {
+    fn new(root: &'a Path, example: &'a Example, arcus: &Path, world: &'a World) -> Result<Self> {
+        let home = root.join("target/demo");
+        // It has the host keys of an earlier demo.
+        let _ = fs::remove_dir_all(&home);
+        let folder = home.join("cluster");
         fs::create_dir_all(&folder)?;
-        fs::copy(root.join(example), folder.join("cluster.yaml")).context("copying the example")?;
+        let file = folder.join("cluster.yaml");
+        fs::copy(root.join(example.file), &file).context("copying the example")?;
         // The lab created the nodes' host keys, so they can be copied. An operator would run `arcus trust`.
         fs::copy(world.known_hosts(), folder.join("known_hosts"))
             .context("copying the host keys")?;
-        let state = root.join("target/demo/demo-state");
-        let _ = fs::remove_dir_all(&state);
+        let command = [
+            "env",
+            &format!("XDG_STATE_HOME={}", home.join("state").display()),
+            &arcus.to_string_lossy(),
+            &format!("--file={}", file.display()),
+            &format!("--identity={}", world.key().display()),
+            &format!("--artifact=grctl={}", standin("grctl-5.1")?.display()),
+            "--no-agent",
+        ];
+        let arcus = lab::operator_script(world.dir(), "arcus", &command)?;
         Ok(Self {
-            arcus: arcus.to_owned(),
-            folder,
+            root,
+            example,
             world,
-            grctl: standin("grctl-5.1")?,
-            state,
-            plan: root.join(PLAN),
+            folder,
+            arcus,
         })
     }
 
-    fn command(&self, words: &[&str]) -> Command {
-        let mut command = self.world.operator(&self.arcus);
-        command
-            .arg("-f")
-            .arg(self.folder.join("cluster.yaml"))
-            .arg("--identity")
-            .arg(self.world.key())
-            .arg("--no-agent")
-            .arg("--artifact")
-            .arg(format!("grctl={}", self.grctl.display()))
-            .args(words)
-            .env("XDG_STATE_HOME", &self.state)
-            .stdin(Stdio::null());
-        command
-    }
-
-    /// Builds the cluster from bare nodes.
-    fn build(&self) -> Result<()> {
-        self.arcus("validate", &["validate"])?;
-        self.arcus("check the machines", &["preflight"])?;
-        self.plan()?;
-        self.arcus("apply", &["apply", "--yes", "--no-verify"])?;
-        self.arcus("verify", &["verify"])?;
-        self.nothing_left()
-    }
-
-    fn plan(&self) -> Result<()> {
-        title("plan");
-        eprintln!("$ arcus plan");
-        let begun = Instant::now();
-        // Without a terminal, the width of the output is always the same.
-        let output = self.command(&["plan"]).output().context("running arcus")?;
-        print!("{}", String::from_utf8_lossy(&output.stdout));
-        eprint!("{}", String::from_utf8_lossy(&output.stderr));
-        if !output.status.success() {
-            bail!("`arcus plan` ended with {}", output.status);
+    fn play(&self) -> Result<Outages> {
+        self.show("check the cluster file", &["validate"])?;
+        self.show("check the machines", &["preflight"])?;
+        // Only for the picture: the apply prints the same plan.
+        fs::write(self.root.join(PLAN), self.output(&["plan"])?).context(PLAN)?;
+        self.show("build the cluster", &["apply", "--yes", "--no-verify"])?;
+        self.show("verify it", &["verify"])?;
+        self.show("nothing is left to do", &["plan", "--detailed-exitcode"])?;
+        if let Some(node) = self.example.kubectl_on {
+            self.use_kubectl(node)?;
         }
-        eprintln!("  ({:.1} s)", begun.elapsed().as_secs_f32());
-        fs::write(&self.plan, output.stdout).context(PLAN)
+        let outages = self.drill()?;
+        self.output(&["report", "--out", &self.root.join(REPORT).to_string_lossy()])?;
+        Ok(outages)
     }
 
-    fn drill(&self, what: &str, drill: &str) -> Result<()> {
-        let hook = crate::lab::power_hook(self.world.dir())?;
-        let hook = hook.to_string_lossy();
-        let words = ["drill", drill, "--accept", "outage", "--yes"];
-        self.arcus(what, &[&words[..], &["--power-hook", &hook]].concat())
+    /// Gives the operator the `kubectl` of a node, with the kubeconfig file from Arcus.
+    fn use_kubectl(&self, node: &str) -> Result<()> {
+        let (config, program) = (
+            self.folder.join("kubeconfig"),
+            self.world.dir().join("kubectl"),
+        );
+        self.output(&["kubeconfig", "--out", &config.to_string_lossy()])?;
+        let installed = self.world.node(node)?.upper().join("usr/bin/kubectl");
+        fs::copy(self.world.outside(&installed), &program).context("copying kubectl")?;
+        let command = [
+            "env",
+            "NO_PROXY=*",
+            &format!("KUBECONFIG={}", config.display()),
+            &format!("KUBECACHEDIR={}.cache", program.display()),
+            &program.to_string_lossy(),
+        ];
+        let kubectl = lab::operator_script(self.world.dir(), "kubectl", &command)?;
+        title("use it");
+        eprintln!("$ kubectl get nodes");
+        run(Command::new(kubectl).args(["get", "nodes"]))
     }
 
-    fn arcus(&self, what: &str, words: &[&str]) -> Result<()> {
-        title(what);
-        eprintln!("$ arcus {}", words.join(" "));
-        let begun = Instant::now();
-        let status = self.command(words).status().context("running arcus")?;
-        if !status.success() {
-            bail!("`arcus {}` ended with {status}", words.join(" "));
-        }
-        eprintln!("  ({:.1} s)", begun.elapsed().as_secs_f32());
-        Ok(())
-    }
-
-    /// Plans, and fails if there are steps.
-    fn nothing_left(&self) -> Result<()> {
-        title("plan again");
-        let begun = Instant::now();
-        let output = self
-            .command(&["-o", "json", "plan"])
+    /// The exit code does not count, because it is also 6 for an outage that is only long.
+    fn drill(&self) -> Result<Outages> {
+        let words = ["drill", self.example.drill, "--accept", "outage", "--yes"];
+        let hook = quote(&lab::power_hook(self.world.dir())?.to_string_lossy());
+        let mut command = self.announce(self.example.fault, &words);
+        command.args(["--power-hook", &hook, "-o", "json"]);
+        let output = command
             .stderr(Stdio::inherit())
             .output()
             .context("running arcus")?;
-        if !output.status.success() {
-            bail!("`arcus plan` ended with {}", output.status);
+        serde_json::from_slice(&output.stdout).with_context(|| {
+            format!(
+                "the drill has no result: {}",
+                String::from_utf8_lossy(&output.stdout)
+            )
+        })
+    }
+
+    fn print_usage(&self) {
+        title("the nodes keep running");
+        let bin = self.world.dir().join("bin");
+        println!("As root, in any folder:");
+        println!("  export PATH={}:\"$PATH\"", quote(&bin.to_string_lossy()));
+        println!("  arcus status");
+        if bin.join("kubectl").exists() {
+            println!("  kubectl get pods --all-namespaces");
         }
-        let plan: serde_json::Value =
-            serde_json::from_slice(&output.stdout).context("the plan is not JSON")?;
-        let count = |key: &str| plan[key].as_array().map_or(usize::MAX, Vec::len);
-        if count("steps") != 0 || count("later") != 0 {
-            bail!(
-                "these steps are left: {}",
-                serde_json::to_string_pretty(&plan["steps"])?
-            );
-        }
-        eprintln!("  0 steps ({:.1} s)", begun.elapsed().as_secs_f32());
+        println!(
+            "Change the cluster: edit {}/cluster.yaml, then run `arcus apply`",
+            self.folder.display()
+        );
+        println!(
+            "Log in to a node:   cargo xtask lab ssh {}",
+            self.world.nodes()[0].name()
+        );
+        println!("Remove the cluster: cargo xtask lab down");
+    }
+
+    fn announce(&self, what: &str, words: &[&str]) -> Command {
+        title(what);
+        eprintln!("$ arcus {}", words.join(" "));
+        let mut command = Command::new(&self.arcus);
+        command.args(words).stdin(Stdio::null());
+        command
+    }
+
+    fn show(&self, what: &str, words: &[&str]) -> Result<()> {
+        let begun = Instant::now();
+        run(&mut self.announce(what, words))?;
+        eprintln!("  ({:.1} s)", begun.elapsed().as_secs_f32());
         Ok(())
+    }
+
+    /// Runs Arcus without showing it.
+    fn output(&self, words: &[&str]) -> Result<Vec<u8>> {
+        let output = Command::new(&self.arcus)
+            .args(words)
+            .output()
+            .context("running arcus")?;
+        let said = String::from_utf8_lossy(&output.stderr);
+        ensure!(
+            output.status.success(),
+            "`arcus {}` failed:\n{said}",
+            words.join(" ")
+        );
+        Ok(output.stdout)
     }
 }
 

@@ -163,7 +163,7 @@ pub fn prepare<T, U: Send>(
 }
 
 /// The folder of the running lab. Each work tree has its own.
-fn dir(root: &Path) -> PathBuf {
+pub fn dir(root: &Path) -> PathBuf {
     crate::build::target(root).join("lab")
 }
 
@@ -172,14 +172,19 @@ fn on(dir: &Path, name: &str, act: impl FnOnce(&Node<'_>) -> Result<()>) -> Resu
     act(&world.node(name)?).with_context(|| name.to_owned())
 }
 
-fn up(dir: &Path, file: &Path, version: &str, options: Options) -> Result<()> {
+/// Removes what an ended lab has left in this folder. Fails if one is running there.
+pub fn clear(dir: &Path) -> Result<()> {
     if World::attach(dir).is_ok() {
         bail!(
             "a lab is already running; see `cargo xtask lab status`, or stop it with `cargo xtask lab down`"
         );
     }
+    World::end(dir)
+}
+
+fn up(dir: &Path, file: &Path, version: &str, options: Options) -> Result<()> {
     let nodes = nodes_of(file)?;
-    World::end(dir)?;
+    clear(dir)?;
     let say = &mut |line: &str| eprintln!("{line}");
     arcus_lab::ensure(say)?;
     let base = Base::ensure_for(&nodes, say)?;
@@ -251,17 +256,33 @@ fn soak(root: &Path, files: u32, minutes: u64) -> Result<()> {
     )
 }
 
-/// Writes a script for `--power-hook`. It runs this program for the given lab.
+/// Writes a script for `--power-hook`.
 pub fn power_hook(dir: &Path) -> Result<PathBuf> {
-    let hook = dir.join("power-hook");
+    script(dir, "power-hook", r#""power-$1" "$2""#)
+}
+
+/// Writes a script that runs this command in the lab's network, with the script's arguments after it.
+pub fn operator_script(dir: &Path, name: &str, command: &[&str]) -> Result<PathBuf> {
+    let words = Vec::from_iter(command.iter().map(|word| quote(word))).join(" ");
+    script(dir, name, &format!(r#"exec -- {words} "$@""#))
+}
+
+/// Writes a script to the lab's folder `bin`. It runs `cargo xtask lab` for this lab, with these words of the shell.
+fn script(dir: &Path, name: &str, words: &str) -> Result<PathBuf> {
     let own = std::env::current_exe().context("finding this program")?;
-    let quote = |path: &Path| format!("'{}'", path.display().to_string().replace('\'', r"'\''"));
     let text = format!(
-        "#!/bin/sh\n# Switches nodes of the lab: power-hook off|on NODE\nset -eu\nexport CARGO_TARGET_DIR={}\nexec {} lab \"power-$1\" \"$2\"\n",
-        quote(dir.parent().context("no parent")?),
-        quote(&own)
+        "#!/bin/sh\nset -eu\nexport CARGO_TARGET_DIR={}\nexec {} lab {words}\n",
+        quote(&dir.parent().context("no parent")?.to_string_lossy()),
+        quote(&own.to_string_lossy())
     );
-    std::fs::write(&hook, text).with_context(|| format!("writing {}", hook.display()))?;
-    std::fs::set_permissions(&hook, std::fs::Permissions::from_mode(0o755))?;
-    Ok(hook)
+    std::fs::create_dir_all(dir.join("bin"))?;
+    let path = dir.join("bin").join(name);
+    std::fs::write(&path, text).with_context(|| format!("writing {}", path.display()))?;
+    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755))?;
+    Ok(path)
+}
+
+/// The text as one word of the shell.
+pub fn quote(text: &str) -> String {
+    format!("'{}'", text.replace('\'', r"'\''"))
 }

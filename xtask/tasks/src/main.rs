@@ -33,6 +33,9 @@ enum Task {
         /// Rainbond 5 on eight nodes instead, as in Rainbond's guide of 2019
         #[arg(long)]
         rainbond_5: bool,
+        /// Leave the cluster running, and print how to use it
+        #[arg(long)]
+        keep: bool,
     },
     /// Run the tests that need no root, or those of another level
     Test {
@@ -104,7 +107,7 @@ fn run(task: Task) -> Result<()> {
         .canonicalize()
         .context("finding the workspace")?;
     match task {
-        Task::Demo { rainbond_5 } => demo::demo(&root, rainbond_5),
+        Task::Demo { rainbond_5, keep } => demo::demo(&root, rainbond_5, keep),
         Task::Test { wanted, check } => test::test(&root, &wanted, check),
         Task::Check => check::check(&root),
         Task::Fuzz { minutes, words } => fuzz::fuzz(&root, minutes, &words),
