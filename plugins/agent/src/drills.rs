@@ -2,6 +2,7 @@
 
 use crate::config::Config;
 use crate::drill_app::{Applications, MANY, NUMBERS, PAGE, SINGLE, STATEFUL};
+use crate::outage_limits::{INGRESS, ONE_REPLICA, SERVICE, STATEFUL_SET, WRITES};
 use crate::settings;
 use crate::state::{self, State};
 use arcus_kubernetes::addon::Addon;
@@ -15,12 +16,6 @@ const PORTS: std::ops::Range<u16> = 30900..32000;
 /// Milliseconds between two requests. Writes are rarer, because each is synced on all copies.
 const EVERY: u32 = 100;
 const EVERY_WRITE: u32 = 250;
-/// Longest outages in milliseconds: twice the usual bound, because a busy machine starts pods more slowly.
-const INGRESS: u32 = 4_000;
-const SERVICE: u32 = 30_000;
-const ONE_REPLICA: u32 = 50_000;
-const STATEFUL_SET: u32 = 80_000;
-const WRITES: u32 = 12_000;
 /// Seconds of an isolation, of the wait for pods, and of the wait until the node has rejoined.
 const ISOLATION: u32 = 90;
 const STARTS: u32 = 180;

@@ -6,6 +6,7 @@ mod drill_app;
 mod drills;
 mod lost;
 mod objects;
+mod outage_limits;
 mod pending;
 mod plan;
 mod reset;

@@ -16,12 +16,16 @@ use arcus_lab::{Options, World, nodes_of, wait_until};
 use super::kubernetes::{prepare, run};
 use super::report::median;
 
-const ROWS: [&str; 5] = [
-    "three replicas behind an Ingress",
-    "three replicas behind a Service",
-    "one replica",
-    "StatefulSet",
-    "writes to GlusterFS",
+#[path = "../../../../plugins/agent/src/outage_limits.rs"]
+mod limits;
+
+/// Each with the limit of `arcus drill app`, in milliseconds.
+const ROWS: [(&str, u32); 5] = [
+    ("three replicas behind an Ingress", limits::INGRESS),
+    ("three replicas behind a Service", limits::SERVICE),
+    ("one replica", limits::ONE_REPLICA),
+    ("StatefulSet", limits::STATEFUL_SET),
+    ("writes to GlusterFS", limits::WRITES),
 ];
 /// The host of the Ingress. The other ports ignore it.
 const HOST: &str = "many.example";
@@ -31,7 +35,7 @@ const CALM: Duration = Duration::from_secs(30);
 const LIMIT: Duration = Duration::from_secs(420);
 const ISOLATION: Duration = Duration::from_secs(25);
 
-/// Runs the benchmark.
+/// Runs the benchmark. Fails if a median with fast failover is above its limit.
 pub fn failover(root: &Path, repeat: u16) -> Result<()> {
     let file = root.join("examples/kubernetes/cluster.yaml");
     let (nodes, example) = (nodes_of(&file)?, fs::read_to_string(&file)?);
@@ -52,14 +56,36 @@ pub fn failover(root: &Path, repeat: u16) -> Result<()> {
             runs.push(own);
             world.stop()?;
         }
-        let cell = |row| cell(runs.iter().filter_map(|run: &Vec<_>| run[row]).collect());
-        columns.push(Vec::from_iter((0..ROWS.len()).map(cell)));
+        let seconds = |row| Vec::from_iter(runs.iter().filter_map(|run: &Vec<_>| run[row]));
+        columns.push(Vec::from_iter((0..ROWS.len()).map(seconds)));
     }
     println!("| Time until no request fails: median and range of {repeat} | Fast | Defaults |");
     println!("|---|--:|--:|");
-    for (row, name) in ROWS.iter().enumerate() {
-        println!("| {name} | {} | {} |", columns[0][row], columns[1][row]);
+    let (fast, defaults) = (&columns[0], &columns[1]);
+    for (row, (name, _)) in ROWS.iter().enumerate() {
+        println!(
+            "| {name} | {} | {} |",
+            cell(fast[row].clone()),
+            cell(defaults[row].clone())
+        );
     }
+    check_limits(fast)
+}
+
+/// `column` has the outages of all runs for each row, in seconds.
+fn check_limits(column: &[Vec<f64>]) -> Result<()> {
+    let mut above = Vec::new();
+    for ((name, limit), seconds) in ROWS.iter().zip(column) {
+        let (median, limit) = (median(seconds.clone()), f64::from(*limit) / 1000.0);
+        if median > limit {
+            above.push(format!("{name}: {median:.1} s, with a limit of {limit} s"));
+        }
+    }
+    ensure!(
+        above.is_empty(),
+        "these medians are above the limits of `arcus drill app`:\n  {}",
+        above.join("\n  ")
+    );
     Ok(())
 }
 
@@ -159,4 +185,23 @@ fn outage(port: u16, fault: Instant) -> f64 {
     let gaps = answers.windows(2).map(|it| it[1].1 - it[0].1);
     let outage = |ended: Instant| gaps.fold(ended - fault, Duration::max).as_secs_f64();
     first.map_or(f64::INFINITY, outage)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_median_above_its_limit_fails_but_one_slow_run_does_not() {
+        let mut column = vec![vec![1.0, 500.0, 2.0]; ROWS.len()];
+        check_limits(&column).unwrap();
+        column[0][0] = 4.1;
+        column[3] = vec![f64::INFINITY; 2];
+        let error = check_limits(&column).unwrap_err().to_string();
+        assert_eq!(error.lines().count(), 3, "{error}");
+        assert!(
+            error.contains("Ingress: 4.1 s") && error.contains("StatefulSet"),
+            "{error}"
+        );
+    }
 }
