@@ -2,6 +2,8 @@
 //!
 //! The build folders stay between runs. Cargo's variables apply: `CARGO_PROFILE_RELEASE_OPT_LEVEL=0` shortens the builds.
 
+mod plain_cargo;
+
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};

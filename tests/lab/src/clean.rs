@@ -19,10 +19,18 @@ pub struct CleanMachine(PathBuf);
 impl CleanMachine {
     /// Takes it from the cache, or builds it.
     pub fn ensure(say: &mut dyn FnMut(&str)) -> Result<Self> {
-        let build =
-            |archive: &Path| bootstrap(mmdebstrap(&packages()), crate::base::SUITE, archive);
-        let digest = digest_of(&[&packages().join(" ")]);
-        cached("clean", &digest, "a clean machine", build, say).map(Self)
+        Self::with_only(&packages(), "clean", say)
+    }
+
+    /// A machine with only the packages that Rust needs: a C compiler, and certificates for downloads.
+    pub fn for_rust(say: &mut dyn FnMut(&str)) -> Result<Self> {
+        Self::with_only(&["gcc", "libc6-dev", "ca-certificates"], "rust", say)
+    }
+
+    fn with_only(packages: &[&str], kind: &str, say: &mut dyn FnMut(&str)) -> Result<Self> {
+        let build = |archive: &Path| bootstrap(mmdebstrap(packages), crate::base::SUITE, archive);
+        let digest = digest_of(&[&packages.join(" ")]);
+        cached(kind, &digest, "a clean machine", build, say).map(Self)
     }
 
     /// Runs a program on the clean machine, in the current folder. The program can use the `shared` folders and the

@@ -27,6 +27,13 @@ mod tests {
     use super::*;
 
     #[test]
+    #[cfg(target_os = "linux")]
+    fn the_agent_is_embedded() {
+        let mut agents = artifacts().iter();
+        assert!(agents.any(|(_, _, program)| program.starts_with(b"\x7fELF")));
+    }
+
+    #[test]
     fn roles_match_the_manifests() {
         for plugin in embedded() {
             let manifest = arcus_plugin::inspect(plugin.bytes).unwrap().manifest;
