@@ -1,4 +1,4 @@
-# A highly available cluster of eight machines, as in `cargo xtask demo`.
+# A highly available cluster of eight machines, as in `cargo xtask demo --rainbond-5`.
 cluster:
   name: ha
   id: 6b0d6a51-3a3f-4f0e-9a55-2f7d1c1e8a10
