@@ -80,7 +80,7 @@ pub fn run(context: &Context, args: &Init) -> Result<(), Fault> {
     console.report_all(&serde_json::json!({ "file": file, "cluster": { "name": name, "id": id } }));
     console.data(safe!("{}", Untrusted::line(&file)));
     console.note(safe!(
-        "network: {}; the choices are routes, flannel and calico. Only calico enforces network policies",
+        "network: {}; the choices are routes, flannel and calico. With flannel, network policies have no effect",
         Untrusted::word(&choices.network)
     ));
     if !choices.rainbond {
