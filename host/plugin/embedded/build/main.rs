@@ -9,6 +9,7 @@ mod stale;
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::{env, fs};
 
 use sha2::{Digest as _, Sha256};
@@ -75,6 +76,9 @@ fn embed() -> Result<(), String> {
         // `cargo build`, `cargo check` and Clippy each have their own `OUT_DIR`. In a clone, they share this work.
         let in_clone = variable("PROFILE") == "debug" && out.starts_with(root.join("target"));
         let work = if in_clone { &root.join("target") } else { &out };
+        if in_clone {
+            add_target();
+        }
         let outer = env::vars_os().collect();
         (
             nested::build(&root, work, &out, &outer)?,
@@ -85,6 +89,16 @@ fn embed() -> Result<(), String> {
     fs::write(out.join("embedded.rs"), plugin_list(&plugins)).expect("OUT_DIR can be written");
     fs::write(out.join("sdk.rs"), sdk_list(&root)).expect("OUT_DIR can be written");
     Ok(())
+}
+
+/// Adds the target that `rust-toolchain.toml` lists. Not every rustup does that by itself.
+fn add_target() {
+    if nested::require_target(Command::new(variable("RUSTC")), None).is_err() {
+        // If this fails, the build of the plugins says what to do.
+        let _ = Command::new("rustup")
+            .args(["target", "add", nested::TARGET])
+            .output();
+    }
 }
 
 /// A folder in `target` that `cargo xtask` fills.

@@ -11,7 +11,7 @@ use std::process::Command;
 /// The variables that cargo gives to a build script.
 pub type Environment = BTreeMap<OsString, OsString>;
 
-const TARGET: &str = "wasm32-unknown-unknown";
+pub const TARGET: &str = "wasm32-unknown-unknown";
 const BUILDER: &str = "arcus-build-plugins";
 
 /// Prefixes of variables that describe the outer build. Those for registries, the network and linkers stay.
