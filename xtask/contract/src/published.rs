@@ -11,7 +11,7 @@ use wit_parser::{Resolve, SourceMap, TypeDefKind};
 use crate::page::wit;
 
 /// The folder of each released contract and the SHA-256 of its files, oldest first.
-const FROZEN: [(&str, &str); 3] = [
+const FROZEN: [(&str, &str); 4] = [
     (
         "v0.1-release-1",
         "f49054b760df727bc657b3fec1a3f3fd371d72360a06e6940fa23c87760865b7",
@@ -23,6 +23,10 @@ const FROZEN: [(&str, &str); 3] = [
     (
         "v0.2",
         "83a69fc8cf6301af2e52c0ac71213e7891b859cdb09a280c5db2273b80331977",
+    ),
+    (
+        "v0.3",
+        "7a37a313e342bfb8128423c470a41cba37ea55167a15aeb8a6f28e5b15546a1a",
     ),
 ];
 
