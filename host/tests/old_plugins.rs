@@ -7,10 +7,11 @@ use std::path::{Path, PathBuf};
 use crate::common::{Folder, Ran};
 
 /// Each release with its two plugins. The operator approved the first, and an approver signed the second.
-const RELEASES: [(u8, [&str; 2]); 3] = [
+const RELEASES: [(u8, [&str; 2]); 4] = [
     (1, ["storage-frozen", "network-mesh"]),
     (2, ["storage-share", "network-mesh"]),
     (3, ["storage-share", "network-mesh"]),
+    (4, ["gateway-fixed", "network-mesh"]),
 ];
 
 fn fixtures(release: u8) -> PathBuf {

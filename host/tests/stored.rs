@@ -10,7 +10,9 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 /// Release 1 has other fixtures, and its tests are in `release_1.rs`.
-const RELEASES: [u8; 2] = [2, 3];
+const RELEASES: [u8; 3] = [2, 3, 4];
+/// The releases that have `arcus bundle`.
+const WITH_BUNDLES: [u8; 2] = [3, 4];
 const LAST: u8 = RELEASES[RELEASES.len() - 1];
 const APPLIED: &str = ".arcus/applied-5d1f7c32-9b64-4e0a-8c27-3a6e1f0b9d44.yaml";
 
@@ -184,39 +186,43 @@ fn the_last_applied_file_of_a_release_describes_its_nodes() {
     }
 }
 
-/// The index of a bundle of release 3. Its archives are too large for a fixture.
-fn bundle_index() -> Value {
-    let end = fs::read(fixture(3, "bundle/end")).unwrap();
+/// The index of a release's bundle. Its archives are too large for a fixture.
+fn bundle_index(release: u8) -> Value {
+    let end = fs::read(fixture(release, "bundle/end")).unwrap();
     serde_json::from_slice(&end[..end.len() - 24]).unwrap()
 }
 
 #[test]
-fn the_index_of_a_bundle_of_release_3_opens_whole() {
-    // It finds the index, and misses only the first archive.
-    let error = Bundle::open(&fixture(3, "bundle/end")).unwrap_err();
-    assert_eq!(error.to_string(), "it is damaged after byte 0");
-    let stored = bundle_index();
-    let index: Index = serde_json::from_value(stored.clone()).unwrap();
-    assert_has(&serde_json::to_value(index).unwrap(), &stored, "index");
+fn the_index_of_a_bundle_of_a_release_opens_whole() {
+    for release in WITH_BUNDLES {
+        // It finds the index, and misses only the first archive.
+        let error = Bundle::open(&fixture(release, "bundle/end")).unwrap_err();
+        assert_eq!(error.to_string(), "it is damaged after byte 0");
+        let stored = bundle_index(release);
+        let index: Index = serde_json::from_value(stored.clone()).unwrap();
+        assert_has(&serde_json::to_value(index).unwrap(), &stored, "index");
+    }
 }
 
 /// A plugin that needs one more package or image would make the bundles at offline sites useless.
 #[test]
-fn a_bundle_of_release_3_still_fits_its_cluster_file() {
-    let mut file = text(3, "bundle/cluster.yaml");
-    for last in [31, 32] {
-        file = at_closed_port(&file, last);
+fn a_bundle_of_a_release_still_fits_its_cluster_file() {
+    for release in WITH_BUNDLES {
+        let mut file = text(release, "bundle/cluster.yaml");
+        for last in [31, 32] {
+            file = at_closed_port(&file, last);
+        }
+        let folder = Folder::with(&file);
+        let mut index: Index = serde_json::from_value(bundle_index(release)).unwrap();
+        index.pieces.clear();
+        let writer = Writer::create(&folder.path().join("b"), index);
+        writer.unwrap().finish().unwrap();
+        // It continues to the nodes, which do not answer.
+        let ran = json(&folder, &["plan", "--bundle", "b"]);
+        assert_eq!(ran.code, 4, "{ran:?}");
+        folder.write("cluster.yaml", &file.replace("1.34.3", "1.34.2"));
+        json(&folder, &["plan", "--bundle", "b"]).must_fail(3, "bundle.other-cluster");
     }
-    let folder = Folder::with(&file);
-    let mut index: Index = serde_json::from_value(bundle_index()).unwrap();
-    index.pieces.clear();
-    let writer = Writer::create(&folder.path().join("b"), index);
-    writer.unwrap().finish().unwrap();
-    // It continues to the nodes, which do not answer.
-    let ran = json(&folder, &["plan", "--bundle", "b"]);
-    assert_eq!(ran.code, 4, "{ran:?}");
-    folder.write("cluster.yaml", &file.replace("1.34.3", "1.34.2"));
-    json(&folder, &["plan", "--bundle", "b"]).must_fail(3, "bundle.other-cluster");
 }
 
 /// `known_hosts` pins the recorded keys for the closed ports, and `accepted` is the operator's record.

@@ -161,3 +161,12 @@ pub fn content(text: &str) -> Content {
 pub fn not_simulated() -> Problem {
     Problem::new("look.bad", "not simulated")
 }
+
+/// The text of a file in `tests/fixtures/release-N`, for each release since the second.
+pub fn released(name: &str) -> [String; 3] {
+    let folder = env!("CARGO_MANIFEST_DIR");
+    [2, 3, 4].map(|release| {
+        let path = format!("{folder}/../../tests/fixtures/release-{release}/{name}");
+        std::fs::read_to_string(&path).expect(&path)
+    })
+}

@@ -8,27 +8,17 @@ use crate::common::{Node, SHELLS, node, task};
 use arcus_contract::facts::{Fact, Probe};
 use arcus_node::{Batch, Change, Fence, LockOwner, Look, Quiet, Seen};
 
-/// A node of the small cluster, of releases 2 and 3.
-const SMALL: [&str; 2] = [
-    include_str!("../../../tests/fixtures/release-2/small/nodes/one.json"),
-    include_str!("../../../tests/fixtures/release-3/small/nodes/one.json"),
-];
-/// A node with jobs of each release, and one of these jobs.
-const JOBS: [(&str, &str); 2] = [
-    (
-        include_str!("../../../tests/fixtures/release-2/migration/nodes/one.json"),
-        "platform-rainbond-5.init:one",
-    ),
-    (
-        include_str!("../../../tests/fixtures/release-3/migration/nodes/m1.json"),
-        "platform-rainbond-5.init:m1",
-    ),
-];
+/// Each release, and the node with jobs in its fixture `migration`.
+const RELEASES: [(u8, &str); 3] = [(2, "one"), (3, "m1"), (4, "one")];
+/// A node of the small cluster.
+const SMALL: &str = "small/nodes/one.json";
 
 /// A node with the cluster's folder of a fixture, and these files by their path in it.
-async fn restored(shell: &[&str], fixture: &str) -> (Node, BTreeMap<String, String>) {
+async fn restored(shell: &[&str], release: u8, fixture: &str) -> (Node, BTreeMap<String, String>) {
     let node = node(shell).await;
-    let all: BTreeMap<String, String> = serde_json::from_str(fixture).unwrap();
+    let folder = env!("CARGO_MANIFEST_DIR");
+    let path = format!("{folder}/../../tests/fixtures/release-{release}/{fixture}");
+    let all: BTreeMap<String, String> = serde_json::from_slice(&fs::read(path).unwrap()).unwrap();
     let mut files = BTreeMap::new();
     for (path, text) in all {
         let Some(path) = path.strip_prefix("/var/lib/arcus/") else {
@@ -62,11 +52,11 @@ fn take(epoch: u64, over: Option<String>) -> Change {
 #[tokio::test]
 #[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn the_open_drill_lock_and_secret_of_a_release_are_found() {
-    for (fixture, shell) in SMALL
+    for (release, shell) in RELEASES
         .iter()
-        .flat_map(|one| SHELLS.iter().map(move |shell| (one, shell)))
+        .flat_map(|&(release, _)| SHELLS.iter().map(move |shell| (release, shell)))
     {
-        let (node, files) = restored(shell, fixture).await;
+        let (node, files) = restored(shell, release, SMALL).await;
         let Ok(Seen::Lock(lock)) = node.look(Look::Lock).await else {
             panic!("{shell:?}: no lock")
         };
@@ -113,9 +103,10 @@ async fn the_open_drill_lock_and_secret_of_a_release_are_found() {
 #[tokio::test]
 #[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn the_jobs_of_a_release_are_found() {
-    for (fixture, id) in JOBS {
-        let (node, _) = restored(&["sh"], fixture).await;
-        let init = Look::Probe(Probe::Job(id.into()));
+    for (release, name) in RELEASES {
+        let fixture = format!("migration/nodes/{name}.json");
+        let (node, _) = restored(&["sh"], release, &fixture).await;
+        let init = Look::Probe(Probe::Job(format!("platform-rainbond-5.init:{name}")));
         let Ok(Seen::Fact(Fact::Job(Some(job)))) = node.look(init).await else {
             panic!("no job")
         };
@@ -181,7 +172,7 @@ async fn damaged_records_are_reported_with_their_path() {
         ("lock", Look::Lock),
         ("epoch", Look::Lock),
     ] {
-        let (node, _) = restored(&["sh"], SMALL[1]).await;
+        let (node, _) = restored(&["sh"], 3, SMALL).await;
         let path = node.path(&format!("state/{name}"));
         fs::write(&path, "run\n{\"other\":1}\n").unwrap();
         let problem = node.look(look).await.unwrap_err();

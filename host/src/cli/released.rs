@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use arcus_plan::manifest::Manifest;
 use serde_json::Value;
 
-const RELEASES: [u8; 2] = [2, 3];
+const RELEASES: [u8; 3] = [2, 3, 4];
 
 type Names = BTreeSet<String>;
 

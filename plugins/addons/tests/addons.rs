@@ -5,6 +5,7 @@ use arcus_kubernetes::fake::{FEW, finds, machines, running};
 use arcus_sdk::contract::actions::Disruption;
 use arcus_sdk::fake::{Fixture, Lab, Trouble, World};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::process::Command;
 
 const TWO: &str = r#"[
     {"name": "db", "chart": "pg", "repository": "https://charts.example", "version": "v1.2.3", "values": {"word": "<secret:word>"}},
@@ -176,5 +177,53 @@ fn each_mistake_has_its_place() {
             }
             other => panic!("{entry}: {other:?}"),
         }
+    }
+}
+
+const RELEASE_4: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../../tests/fixtures/release-4/addons"
+);
+/// The add-ons in that folder, each with the file of its chart or manifest.
+const RELEASED: [(&str, &str); 2] = [("shop", "addon-shop.tgz"), ("notes", "manifest.yaml")];
+
+fn released(name: &str) -> String {
+    std::fs::read_to_string(format!("{RELEASE_4}/{name}")).unwrap()
+}
+
+/// With one other byte in these files, the first apply of a newer Arcus would upgrade the add-on.
+#[test]
+fn the_files_of_release_4_are_written_unchanged() {
+    let added = r#"["helm", "addon-shop", "addon-notes"]
+secrets.word.origin = "operator""#;
+    let manifest = include_str!("../manifest.toml").replace(r#"["helm"]"#, added);
+    let fixture = running(&manifest, &released("section.json"), world());
+    let mut lab = Lab::<Addons>::new(fixture.secret("word", "xxxxxxxx"));
+    lab.apply();
+    let today = |path: &str| lab.world().text("k1", &format!("/var/lib/{path}"));
+    let mut paths = vec!["arcus-addons/secrets/word".to_owned()];
+    for (name, chart) in RELEASED {
+        let path = |file: &str| format!("arcus-addons/releases/{name}/{file}");
+        assert!(today(&path(chart)).is_some(), "{chart}");
+        paths.extend(["values.yaml", "secrets.yaml"].map(path));
+    }
+    for path in paths {
+        assert_eq!(today(&path), Some(released(&path)), "{path}");
+    }
+}
+
+/// Runs the real script. It prints the digest, and then ends because the stored folder has no Helm.
+#[test]
+fn the_marks_of_release_4_have_the_digests_of_its_files() {
+    let program = format!("{RELEASE_4}/arcus-addons/addon");
+    for (name, chart) in RELEASED {
+        let ran = Command::new("sh")
+            .args(["-c", include_str!("../src/addon.sh"), &program])
+            .args(["state", name, "default", chart, "/dev/null"])
+            .output()
+            .unwrap();
+        let digest = String::from_utf8_lossy(&ran.stdout);
+        let line = format!("default/{name} 1 deployed {}-1\n", digest.trim());
+        assert!(released("releases").contains(&line), "{ran:?}");
     }
 }

@@ -145,20 +145,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_notes_of_release_3_are_undone() {
+    fn the_notes_of_a_release_are_undone() {
         let manifest = include_str!("../manifest.toml");
         let (_, script) = manifest.split_once("\n# installed\n").unwrap();
         let (script, _) = script.split_once("\"\"\"").unwrap();
-        let folder = "../../tests/fixtures/release-3/reset";
-        let script = script.replace("/var/lib/arcus/<uuid>", folder);
-        let ran = std::process::Command::new("sh")
-            .args(["-c", &script])
-            .output();
-        let notes = Notes(String::from_utf8(ran.unwrap().stdout).unwrap());
-        let stored = std::fs::read_to_string(format!("{folder}/installed")).unwrap();
-        assert_eq!(notes.0.lines().count(), stored.lines().count());
-        assert_eq!(notes.work("services"), "stop glusterd, keepalived");
-        assert!(notes.all("package").contains(&"keepalived"));
-        assert!(notes.0.contains(" /etc/keepalived/keepalived.conf\n"));
+        for release in [3, 4] {
+            let folder = format!("../../tests/fixtures/release-{release}/reset");
+            let script = script.replace("/var/lib/arcus/<uuid>", &folder);
+            let ran = std::process::Command::new("sh")
+                .args(["-c", &script])
+                .output();
+            let notes = Notes(String::from_utf8(ran.unwrap().stdout).unwrap());
+            let stored = std::fs::read_to_string(format!("{folder}/installed")).unwrap();
+            assert_eq!(notes.0.lines().count(), stored.lines().count());
+            assert_eq!(notes.work("services"), "stop glusterd, keepalived");
+            assert!(notes.all("package").contains(&"keepalived"));
+            assert!(notes.0.contains(" /etc/keepalived/keepalived.conf\n"));
+        }
     }
 }

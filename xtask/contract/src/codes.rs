@@ -14,7 +14,7 @@ use syn::{Attribute, BinOp, Expr, FnArg, Ident, Item, Member, Meta, Pat, Signatu
 
 use crate::root;
 
-const RELEASES: [u8; 2] = [2, 3];
+const RELEASES: [u8; 3] = [2, 3, 4];
 
 /// Folders of a release, and where a part of their code is now.
 const MOVED: [(&str, &str); 2] = [

@@ -1,4 +1,4 @@
-//! Tests that what the agent of release 3 stored opens whole. It was recorded while a node was fenced.
+//! Tests that what the agent of a release stored opens whole. It was recorded while a node was fenced.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +9,15 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::pods;
+use super::{disks, pods};
 use crate::config::Config;
 use crate::state::{self, Lost, Report, State};
 
-fn stored<T: DeserializeOwned>(name: &str) -> T {
+const RELEASES: [u8; 2] = [3, 4];
+
+fn stored<T: DeserializeOwned>(release: u8, name: &str) -> T {
     let folder = env!("CARGO_MANIFEST_DIR");
-    let path = format!("{folder}/../../tests/fixtures/release-3/agent/{name}.json");
+    let path = format!("{folder}/../../tests/fixtures/release-{release}/agent/{name}.json");
     serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap()
 }
 
@@ -37,40 +39,50 @@ fn assert_fenced(lost: &BTreeMap<String, Lost>, stored: &Value) {
 
 #[test]
 fn the_fences_on_a_node_still_block() {
-    assert_fenced(&stored("fences"), &stored("fences"));
+    for release in RELEASES {
+        assert_fenced(&stored(release, "fences"), &stored(release, "fences"));
+    }
 }
 
 #[test]
 fn the_decisions_and_reports_name_the_same_fence() {
-    let map: ConfigMap = stored("state");
-    assert_eq!(map.name_any(), state::STATE);
-    assert_eq!(map.namespace().unwrap(), state::NAMESPACE);
-    let lost = State::of(&map).unwrap().lost;
-    assert_fenced(&lost, &map.data.unwrap()["lost"].parse().unwrap());
+    for release in RELEASES {
+        let map: ConfigMap = stored(release, "state");
+        assert_eq!(map.name_any(), state::STATE);
+        assert_eq!(map.namespace().unwrap(), state::NAMESPACE);
+        let lost = State::of(&map).unwrap().lost;
+        assert_fenced(&lost, &map.data.unwrap()["lost"].parse().unwrap());
 
-    let (node, lost) = lost.first_key_value().unwrap();
-    let leases: Vec<Lease> = stored("leases");
-    let mut confirmed = 0;
-    for name in ["k1", "k2", "k3"].map(state::lease_name) {
-        let lease = leases.iter().find(|it| it.name_any() == name).unwrap();
-        let report = Report::of(lease).unwrap();
-        assert_whole(
-            &report,
-            &lease.annotations()["arcus/report"].parse().unwrap(),
-        );
-        confirmed += usize::from(report.fences.contains(&lost.id(node)));
+        let (node, lost) = lost.first_key_value().unwrap();
+        let leases: Vec<Lease> = stored(release, "leases");
+        let mut confirmed = 0;
+        for name in ["k1", "k2", "k3"].map(state::lease_name) {
+            let lease = leases.iter().find(|it| it.name_any() == name).unwrap();
+            let report = Report::of(lease).unwrap();
+            assert_whole(
+                &report,
+                &lease.annotations()["arcus/report"].parse().unwrap(),
+            );
+            confirmed += usize::from(report.fences.contains(&lost.id(node)));
+        }
+        assert_eq!(confirmed, 2);
     }
-    assert_eq!(confirmed, 2);
 }
 
 #[test]
-fn a_volume_is_still_the_agents() {
-    assert!(pods::is_ours(&stored::<PersistentVolume>("volume")));
+fn a_volume_is_still_the_agents_and_keeps_its_kind() {
+    for (release, disk_bytes) in [(3, None), (4, Some(32 << 20))] {
+        let volume: PersistentVolume = stored(release, "volume");
+        assert!(pods::is_ours(&volume));
+        assert_eq!(disks::bytes(&volume), disk_bytes);
+    }
 }
 
 /// An apply replaces the program and its settings one after the other, and can end in between.
 #[test]
 fn the_settings_open() {
-    let config: Config = stored("config");
-    assert!(config.is_server("k1") && config.fast_failover);
+    for release in RELEASES {
+        let config: Config = stored(release, "config");
+        assert!(config.is_server("k1") && config.fast_failover);
+    }
 }

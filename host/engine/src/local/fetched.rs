@@ -167,18 +167,11 @@ impl FetchedFiles {
 mod tests {
     use super::*;
     use crate::local::folder::open_state;
-    use crate::testing::{TestEngine, answering, not_simulated};
+    use crate::testing::{TestEngine, answering, not_simulated, released};
 
     #[tokio::test]
     async fn the_index_of_a_release_opens_and_is_continued() {
-        for index in [
-            include_str!(
-                "../../../../tests/fixtures/release-2/migration/dot-arcus/kept/index.jsonl"
-            ),
-            include_str!(
-                "../../../../tests/fixtures/release-3/migration/dot-arcus/kept/index.jsonl"
-            ),
-        ] {
+        for index in &released("migration/dot-arcus/kept/index.jsonl") {
             let engine = TestEngine::new(answering(|_, _| Err(not_simulated()))).await;
             let state = open_state(&engine.site().folder).unwrap();
             let mut file = FetchedFiles::begin(&state, "r1", "m1", "new.db").unwrap();

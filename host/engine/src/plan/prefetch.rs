@@ -69,7 +69,7 @@ mod tests {
     use super::*;
     use crate::local::folder::open_state;
     use crate::model::mode::PlanMode;
-    use crate::testing::{TestEngine, answering, not_simulated};
+    use crate::testing::{TestEngine, answering, not_simulated, released};
 
     /// An engine without plugins whose last plan had this one probe, and how often a node has received it.
     async fn with_last_probe() -> (TestEngine, Wanted, Arc<AtomicUsize>) {
@@ -127,10 +127,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_list_of_a_release_is_read_and_a_damaged_one_is_rebuilt() {
-        for stored in [
-            include_str!("../../../../tests/fixtures/release-2/small/dot-arcus/asked.json"),
-            include_str!("../../../../tests/fixtures/release-3/small/dot-arcus/asked.json"),
-        ] {
+        for stored in &released("small/dot-arcus/asked.json") {
             let engine = TestEngine::new(answering(|_, _| Err(not_simulated()))).await;
             let state = open_state(&engine.site().folder).unwrap();
             state.write(NAME, stored).unwrap();

@@ -2,17 +2,13 @@
 
 use crate::common::*;
 
-/// A node's files of each release, and the source of its new storage.
-const RELEASES: [(&str, &str); 2] = [
-    (
-        include_str!("../../../../tests/fixtures/release-2/migration/nodes/one.json"),
-        "10.94.0.13:/new",
-    ),
-    (
-        include_str!("../../../../tests/fixtures/release-3/migration/nodes/m1.json"),
-        "10.94.0.22:/new",
-    ),
+/// Each release, its recorded node, and the source of its new storage.
+const RELEASES: [(u8, &str, &str); 3] = [
+    (2, "one", "10.94.0.13:/new"),
+    (3, "m1", "10.94.0.22:/new"),
+    (4, "one", "10.94.0.13:/new"),
 ];
+const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fixtures");
 
 /// A file of the migration, as a release wrote it. The fixture has one file on each line.
 fn stored(files: &str, path: &str) -> String {
@@ -22,7 +18,9 @@ fn stored(files: &str, path: &str) -> String {
 
 #[test]
 fn the_phase_and_target_of_a_release_are_understood() {
-    for (files, source) in RELEASES {
+    for (release, node, source) in RELEASES {
+        let path = format!("{FIXTURES}/release-{release}/migration/nodes/{node}.json");
+        let files = std::fs::read_to_string(path).unwrap();
         let mut fixture = nas();
         let [new, old] = &mut fixture.given.offers.storage[..] else {
             panic!("two storages")
@@ -37,7 +35,7 @@ fn the_phase_and_target_of_a_release_are_understood() {
         ] {
             assert_eq!(
                 lab.world().text("manage01", path),
-                Some(stored(files, path))
+                Some(stored(&files, path))
             );
         }
         // Each line of the list of units has the form that the release wrote.
@@ -46,7 +44,7 @@ fn the_phase_and_target_of_a_release_are_understood() {
         assert!(
             today
                 .lines()
-                .all(|line| stored(files, units).contains(line)),
+                .all(|line| stored(&files, units).contains(line)),
             "{today}"
         );
         assert!(lab.confirming().converge().unwrap().is_done());

@@ -229,6 +229,34 @@ mod tests {
         }
     }
 
+    /// The shared directory was recorded while k1 had the disk mounted.
+    #[test]
+    fn a_disk_of_release_4_opens_and_is_free_after_the_fence_of_its_node() {
+        let archive = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../../tests/fixtures/release-4/disk/shared.tar.gz"
+        );
+        let shared = tempfile::tempdir().unwrap();
+        let shared = shared.path();
+        run("tar", &["-xzf", archive, "-C"], shared).unwrap();
+        let mut claims = fs::read_dir(shared.join(folders::CLAIMS)).unwrap();
+        let volume = claims.next().unwrap().unwrap().file_name();
+        let volume = volume.to_str().unwrap();
+
+        let disk = File::open(open(shared, volume, None).unwrap()).unwrap();
+        assert_eq!(disk.metadata().unwrap().len(), 32 << 20);
+        let header = Header::read(&disk).unwrap();
+        assert!(!header.has_errors);
+        assert_eq!(header.renewed.1, b"desk");
+        assert_eq!(holder(shared, volume).as_deref(), Some("k1"));
+        let note = holder_note(shared, volume);
+        for (fenced, is_free) in [("k1", true), ("k3", false)] {
+            let fenced = BTreeSet::from([fenced.to_owned()]);
+            let found = header.is_abandoned(&note, &fenced, b"k2", header.renewed.0);
+            assert_eq!(found, is_free, "{fenced:?}");
+        }
+    }
+
     #[test]
     fn an_interrupted_exchange_continues_and_a_lost_disk_stays_lost() {
         let shared = tempfile::tempdir().unwrap();

@@ -228,18 +228,12 @@ fn hash(mut file: File) -> io::Result<String> {
 mod tests {
     use super::*;
     use crate::local::folder::state_folder;
+    use crate::testing::released;
 
     #[test]
     fn the_digests_of_the_releases_are_read() {
-        for stored in [
-            include_str!(
-                "../../../../../tests/fixtures/release-2/migration/dot-arcus/artifacts.json"
-            ),
-            include_str!(
-                "../../../../../tests/fixtures/release-3/migration/dot-arcus/artifacts.json"
-            ),
-        ] {
-            let known: BTreeMap<String, Known> = serde_json::from_str(stored).unwrap();
+        for stored in released("migration/dot-arcus/artifacts.json") {
+            let known: BTreeMap<String, Known> = serde_json::from_str(&stored).unwrap();
             assert_eq!(known["grctl"].sha256.len(), 64);
             assert_eq!(serde_json::to_string(&known).unwrap(), stored);
         }
