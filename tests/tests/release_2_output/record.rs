@@ -51,6 +51,10 @@ fn copy(checkout: &Checkout<'_>, from: &Path, name: &str) -> Result<()> {
     }
     for entry in fs::read_dir(from)? {
         let entry = entry?;
+        // It would hide the fixtures from Git.
+        if entry.file_name() == ".gitignore" {
+            continue;
+        }
         let name = format!("{name}/{}", entry.file_name().display());
         copy(checkout, &entry.path(), &name)?;
     }
