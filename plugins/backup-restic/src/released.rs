@@ -17,6 +17,8 @@ fn status(release: u8) -> Status {
     let (_, script) = manifest.split_once("\n# status\n").unwrap();
     let (script, _) = script.split_once("\"\"\"").unwrap();
     let script = script.replace("/var/lib/", "\"$0\"/");
+    // A time after all recordings, whatever the clock of this machine says.
+    let script = script.replace("$(date +%s)", "4000000000");
     let ran = Command::new("sh")
         .args(["-c", &script, &folder(release)])
         .output();
