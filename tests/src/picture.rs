@@ -324,6 +324,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root and system packages: cargo xtask test --lab"]
     fn each_kind_of_change_is_a_difference() {
         let folder = tempfile::tempdir().unwrap();
         let picture = || {

@@ -34,7 +34,7 @@ fn on_node(line: &str, script: &str) -> String {
     let error = String::from_utf8_lossy(&output.stderr);
     assert!(
         error.is_empty(),
-        "{error}\nthis test needs root; run it with `cargo xtask test`"
+        "{error}\nthis test needs root; run it with `cargo xtask test --lab`"
     );
     String::from_utf8(output.stdout).unwrap()
 }
@@ -105,6 +105,7 @@ fn a_node_without_curl_asks_the_registry_with_apt() {
 }
 
 #[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn only_an_expired_key_is_renewed() {
     let keys = on_node(
         "cat core/v1.34/deb/Release.key; echo '###'; cat core/v1.36/deb/Release.key",

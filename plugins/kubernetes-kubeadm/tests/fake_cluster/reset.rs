@@ -25,7 +25,7 @@ fn run(prepare: &str, role: &str) -> String {
     let error = String::from_utf8_lossy(&output.stderr);
     assert!(
         output.status.success(),
-        "{error}\nthis test needs root; run it with `cargo xtask test`"
+        "{error}\nthis test needs root; run it with `cargo xtask test --lab`"
     );
     String::from_utf8(output.stdout).unwrap()
 }

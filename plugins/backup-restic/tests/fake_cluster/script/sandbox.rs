@@ -12,7 +12,7 @@ pub struct Sandbox(Child);
 
 impl Sandbox {
     pub fn new() -> Self {
-        const HELP: &str = "this test needs root and restic; run it with `cargo xtask test`";
+        const HELP: &str = "this test needs root and restic; run it with `cargo xtask test --lab`";
         let hold = r#"timeout "$1" sh -c "$0" 2>&1 && echo ready && exec cat >/dev/null"#;
         let process = Command::new("unshare")
             .args(["--mount", "--net", "sh", "-c", hold])

@@ -52,7 +52,7 @@ pub fn watch(faults: &[(&str, RangeInclusive<u32>)]) -> Run {
         .unwrap();
     assert!(
         output.status.success(),
-        "{}: {}\nthis test needs root, attr and procps; run it with `cargo xtask test`",
+        "{}: {}\nthis test needs root, attr and procps; run it with `cargo xtask test --lab`",
         output.status,
         String::from_utf8_lossy(&output.stderr)
     );
