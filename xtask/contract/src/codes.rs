@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use syn::parse::Parser as _;
 use syn::punctuated::Punctuated;
@@ -262,6 +263,9 @@ impl Visit<'_> for Strings {
     }
 }
 
+/// Parsing all sources takes long, so the tests share the result.
+static PRODUCT: LazyLock<Product> = LazyLock::new(Product::read);
+
 /// What the product declares.
 #[derive(Default)]
 struct Product {
@@ -349,7 +353,7 @@ impl Product {
 
 #[test]
 fn problem_codes_remain() {
-    let product = Product::read();
+    let product = &*PRODUCT;
     if let Some(folder) = std::env::var_os("ARCUS_RECORD_NAMES") {
         let lines = Vec::from_iter(product.codes.iter().map(String::as_str));
         fs::write(Path::new(&folder).join("codes"), lines.join("\n") + "\n").unwrap();
@@ -360,7 +364,7 @@ fn problem_codes_remain() {
 /// The lab test `release_2_output` compares the real output of the other commands.
 #[test]
 fn json_keys_of_commands_outside_the_lab_scene_remain() {
-    Product::read().require("keys");
+    PRODUCT.require("keys");
 }
 
 #[test]

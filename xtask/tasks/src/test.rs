@@ -27,7 +27,12 @@ const THIRD_PARTY_TARGET: &str = "wasm32-wasip2";
 /// How the names of the parts begin that need the folder with real programs.
 const REAL: &str = "real-";
 /// Suites that take long. They begin first, so that no processor is idle at the end.
-const SLOW: [&str; 4] = ["arcus-simulation", "arcus-plugin", "arcus-node", "arcus:"];
+const SLOW: [&str; 4] = [
+    "arcus-kubernetes-kubeadm",
+    "arcus-agent",
+    "arcus-node",
+    "arcus:",
+];
 
 /// Runs the wanted tests. `checks`: also runs those of `cargo xtask check`.
 pub fn test(root: &Path, wanted: &Wanted, checks: bool) -> Result<()> {
