@@ -181,14 +181,20 @@ mod tests {
         assert!(
             tried.is_ok_and(|it| it.success()),
             "this test needs `unshare`, a writable /dev/fuse, and root or user namespaces; \
-             run it as root, or leave it out with `-- --skip recovery`"
+             run it with `cargo xtask test --lab`"
         );
         let mut again = unshare();
         again
             .arg(std::env::current_exe().unwrap())
             .env(ISOLATED, "1");
-        again.args(["--exact", std::thread::current().name().unwrap()]);
-        assert!(again.status().unwrap().success());
+        again.args([
+            "--include-ignored",
+            "--exact",
+            std::thread::current().name().unwrap(),
+        ]);
+        let output = again.output().unwrap();
+        let said = String::from_utf8_lossy(&output.stdout);
+        assert!(said.contains("ok. 1 passed"), "{said}");
         false
     }
 
