@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::common::{Folder, Ran, Terminal};
+use crate::common::{Folder, Ran, Terminal, write_private};
 use arcus_component::componentize;
 use arcus_plan::manifest::Manifest;
 use base64::Engine as _;
@@ -119,8 +119,7 @@ impl Desk {
     }
 
     fn policy(&self, text: &str) {
-        std::fs::create_dir_all(self.side.path().join("arcus")).unwrap();
-        std::fs::write(self.side.path().join("arcus/policy.toml"), text).unwrap();
+        write_private(&self.side.path().join("arcus/policy.toml"), text);
     }
 
     fn environment(&self) -> [(&str, &str); 2] {

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::common::{Folder, Ran};
+use crate::common::{Folder, Ran, write_private};
 use arcus_bundle::{Bundle, Index, Writer};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
@@ -234,11 +234,10 @@ fn status_with_keys(release: u8, accepted: &str) -> Ran {
     }
     folder.write("known_hosts", &pins);
     let home = Folder::new();
-    private_folder(&home.path().join("arcus/accepted-host-keys"));
     let project = folder.path().canonicalize().unwrap();
     let name = hex::encode(Sha256::digest(project.to_str().unwrap()));
     let name = format!("arcus/accepted-host-keys/{name}.json");
-    home.write(&name, accepted);
+    write_private(&home.path().join(&name), accepted);
     let environment = [("XDG_STATE_HOME", home.path().to_str().unwrap())];
     let ran = folder.run_with(&["status", "-o", "json"], &environment, "");
     assert_eq!(home.read(&name), accepted);

@@ -10,18 +10,11 @@ fn the_version_is_one_line_with_the_commit_if_that_is_known() {
         .out
         .strip_prefix(concat!("arcus ", env!("CARGO_PKG_VERSION")))
         .unwrap();
-    let commit = rest.strip_prefix(" (").and_then(|it| {
-        it.strip_suffix(
-            ")
-",
-        )
-    });
+    let commit = rest
+        .strip_prefix(" (")
+        .and_then(|it| it.strip_suffix(")\n"));
     let is_commit = |it: &str| it.len() >= 8 && it.bytes().all(|byte| byte.is_ascii_hexdigit());
-    assert!(
-        rest == "
-" || commit.is_some_and(is_commit),
-        "{ran:?}"
-    );
+    assert!(rest == "\n" || commit.is_some_and(is_commit), "{ran:?}");
 }
 
 #[test]

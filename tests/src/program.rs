@@ -323,6 +323,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "waits for real timeouts: cargo xtask test --lab"]
     fn a_build_has_no_time_limit_while_it_makes_progress_or_waits() {
         run("for n in 1 2 3 4 5; do echo Compiling $n >&2; sleep 0.6; done")
             .unwrap()

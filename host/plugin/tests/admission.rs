@@ -189,6 +189,9 @@ fn copied_or_edited_approvals_are_invalid() {
             edit(fs::read_to_string(folders.record(CLUSTER, &one)).unwrap()),
         )
         .unwrap();
+        for (path, mode) in [(to, 0o600), (to.parent().unwrap(), 0o700)] {
+            fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
+        }
     };
     copy(&folders.record(OTHER, &one), &|text| text);
     assert!(matches!(

@@ -10,6 +10,14 @@ use crate::support;
 use crate::support::{Bench, Guest, Parrot, echo, input};
 use arcus_plugin::{Cache, Embedded, Ignored, Plugin, Source, code_of, digest, inspect};
 
+/// A folder that the cache accepts with every umask.
+fn private_folder() -> tempfile::TempDir {
+    tempfile::Builder::new()
+        .permissions(fs::Permissions::from_mode(0o700))
+        .tempdir()
+        .unwrap()
+}
+
 /// Loads the plugin in a new sandbox, like another run of Arcus.
 async fn load(folder: &Path, guest: &Guest) -> Plugin {
     let (plugin, ignored) = load_with_ignored(folder, guest).await;
@@ -61,7 +69,7 @@ fn entry(folder: &Path) -> PathBuf {
 
 #[tokio::test]
 async fn second_run_uses_the_cache() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = private_folder();
     let cache = folder.path().join("a/b");
     let guest = Guest::new(&echo());
     assert!(!load(&cache, &guest).await.is_cached());
@@ -75,7 +83,7 @@ async fn second_run_uses_the_cache() {
 
 #[tokio::test]
 async fn damaged_entry_is_compiled_again() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = private_folder();
     let guest = Guest::new(&echo());
     load(folder.path(), &guest).await;
     let path = entry(folder.path());
@@ -105,7 +113,7 @@ async fn damaged_entry_is_compiled_again() {
 
 #[tokio::test]
 async fn built_in_plugin_without_machine_code_is_compiled_once_and_announced() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = private_folder();
     let bytes = Guest::new(&echo()).build().leak();
     let plugin = Embedded {
         name: "tried",
@@ -131,7 +139,7 @@ async fn built_in_plugin_without_machine_code_is_compiled_once_and_announced() {
 /// The cached manifest must not give a plugin more permissions than its file has.
 #[tokio::test]
 async fn changed_manifest_in_the_cache_is_not_used() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = private_folder();
     let guest = Guest::new(&echo());
     let bytes = guest.build();
     load(folder.path(), &guest).await;
@@ -173,7 +181,7 @@ async fn changed_manifest_in_the_cache_is_not_used() {
 
 #[tokio::test]
 async fn entry_under_a_wrong_name_is_not_loaded() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = private_folder();
     let (one, two) = (
         Guest::new(&echo()),
         Guest::new(&echo()).more("(func $other)"),
@@ -189,7 +197,7 @@ async fn entry_under_a_wrong_name_is_not_loaded() {
 
 #[tokio::test]
 async fn entry_that_others_can_write_to_is_not_loaded() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = private_folder();
     let guest = Guest::new(&echo());
     load(folder.path(), &guest).await;
     let path = entry(folder.path());
@@ -215,7 +223,7 @@ async fn entry_that_others_can_write_to_is_not_loaded() {
 
 #[test]
 fn folder_that_others_can_write_to_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = private_folder();
     for (mode, fine) in [
         (0o700, true),
         (0o750, true),
@@ -244,7 +252,7 @@ fn folder_that_others_can_write_to_is_refused() {
 #[test]
 #[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn folder_of_another_user_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = private_folder();
     fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o700)).unwrap();
     std::os::unix::fs::chown(folder.path(), Some(65534), None).unwrap();
     let error = Cache::open(folder.path()).unwrap_err();
@@ -256,7 +264,7 @@ fn folder_of_another_user_is_refused() {
 
 #[tokio::test]
 async fn old_entries_are_removed() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = private_folder();
     for number in 0..70 {
         fs::write(folder.path().join(format!("old{number}")), "").unwrap();
     }

@@ -1,6 +1,7 @@
 //! The built binary, run in a folder of its own with an environment of its own.
 
 use std::io::Write as _;
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -220,6 +221,18 @@ impl Terminal {
             std::thread::sleep(Duration::from_millis(20));
         }
     }
+}
+
+/// Writes a file of the operator, with its folders. Arcus refuses it if the umask lets others change it.
+pub fn write_private(path: &Path, text: &str) {
+    let mut folders = std::fs::DirBuilder::new();
+    folders
+        .recursive(true)
+        .mode(0o700)
+        .create(path.parent().unwrap())
+        .unwrap();
+    std::fs::write(path, text).unwrap();
+    std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o600)).unwrap();
 }
 
 /// Compiled plugins are shared by all tests, so that they are compiled once. Not the operator's own cache.

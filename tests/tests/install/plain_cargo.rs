@@ -9,9 +9,9 @@ use arcus_tests::{root, stage};
 
 use super::{BUILD, LIMIT, REPOSITORY, kept, outside_of_cargo, run, snapshot};
 
-/// Runs its arguments as the user `nobody`. Only the clean machine's `/root` is opened, for the Rust toolchain below it.
-const AS_USER: &str =
-    r#"chmod 755 /root && exec setpriv --reuid=65534 --regid=65534 --clear-groups "$@""#;
+/// Runs its arguments as the user `nobody`, with Ubuntu's umask.
+/// Only the clean machine's `/root` is opened, for the Rust toolchain below it.
+const AS_USER: &str = r#"chmod 755 /root && umask 002 && exec setpriv --reuid=65534 --regid=65534 --clear-groups "$@""#;
 
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long installation"]

@@ -127,7 +127,7 @@ impl Registries {
                 .current_dir(this.side.path())
                 .stdin(Stdio::null())
                 .output()
-                .context("running minisign: `cargo xtask test` installs it")?;
+                .context("running minisign: `cargo xtask test --long attacks` installs it")?;
             ensure!(
                 made.status.success(),
                 "{}{}",

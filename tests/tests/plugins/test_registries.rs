@@ -95,7 +95,7 @@ impl Registry {
             .stdout(log.try_clone()?)
             .stderr(log)
             .spawn()
-            .context("running docker-registry: `cargo xtask test` installs it")?;
+            .context("running docker-registry: `cargo xtask test --long attacks` installs it")?;
         let this = Self(child);
         let waited = apart.inside(|| {
             wait_until(address, Duration::from_secs(60), || {

@@ -668,6 +668,7 @@ Host cloud
     }
 
     #[tokio::test]
+    #[ignore = "needs OpenSSH: cargo xtask test --lab"]
     async fn settings_of_the_operator_are_used() {
         let node = endpoint(CONFIG, target("10.0.0.11")).await;
         assert_eq!(node.to_string(), "ops@10.0.0.11:2222");
@@ -715,6 +716,7 @@ Host cloud
     }
 
     #[tokio::test]
+    #[ignore = "needs OpenSSH: cargo xtask test --lab"]
     async fn the_cluster_file_takes_precedence() {
         let written = SshTarget {
             address: "10.0.0.11".into(),
@@ -735,6 +737,7 @@ Host cloud
 
     /// `ssh` costs time for each node.
     #[tokio::test]
+    #[ignore = "needs OpenSSH: cargo xtask test --lab"]
     async fn ssh_runs_only_where_the_configuration_could_matter() {
         let folder = tempfile::tempdir().unwrap();
         let included = folder.path().join("more.conf");
@@ -770,6 +773,7 @@ Host cloud
     }
 
     #[tokio::test]
+    #[ignore = "needs OpenSSH: cargo xtask test --lab"]
     async fn the_user_is_root_unless_one_is_configured() {
         for (text, expected) in [
             ("Port 22\n", "root"),
@@ -781,6 +785,7 @@ Host cloud
     }
 
     #[tokio::test]
+    #[ignore = "needs OpenSSH: cargo xtask test --lab"]
     async fn a_broken_configuration_is_an_error() {
         let (_folder, config) = config("Host *\n  Port 22\n  Nonsense yes\n");
         let error = SshSettings::read(&config, [target("a")]).await.unwrap_err();
