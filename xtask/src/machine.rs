@@ -24,7 +24,7 @@ pub fn missing(target: &Path) -> Vec<String> {
     if fs::metadata("/proc/self").is_ok_and(|own| own.uid() == 0) {
         missing.extend(kernel::missing_features());
     } else {
-        missing.push("root: the nodes are containers; run the command as root (`cargo xtask test` needs no root)".into());
+        missing.push("root: the nodes are containers; use a root shell that has rustup (`cargo xtask test` needs no root)".into());
     }
     if !Path::new("/etc/debian_version").exists() {
         missing.push("Debian: the lab installs packages with apt-get; use Debian 12, for example in a virtual machine".into());
@@ -35,8 +35,10 @@ pub fn missing(target: &Path) -> Vec<String> {
         &read("/sys/fs/cgroup/memory.max"),
     ));
     let cache = cache::folder();
+    let mut cached = fs::read_dir(&cache).into_iter().flatten().flatten();
+    let has_systems = cached.any(|it| it.file_name().to_string_lossy().starts_with("kubernetes-"));
     let build = (!target.join("debug/arcus").exists()).then_some((target, BUILD));
-    let systems = (!cache.exists()).then_some((cache.as_path(), CACHE));
+    let systems = (!has_systems).then_some((cache.as_path(), CACHE));
     missing.extend(space(build.into_iter().chain(systems)));
     missing
 }

@@ -251,7 +251,7 @@ fn commands_cannot_forge_frames() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 24, rng_seed: proptest::test_runner::RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 24, rng_seed: arcus_fuzz::seed(), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     #[ignore = "needs root and system packages: cargo xtask test --lab"]

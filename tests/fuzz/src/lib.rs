@@ -10,12 +10,22 @@
 use std::time::{Duration, Instant};
 
 use proptest::prelude::*;
-use proptest::test_runner::{Config, RngAlgorithm, TestCaseResult, TestError, TestRng, TestRunner};
+use proptest::test_runner::{
+    Config, RngAlgorithm, RngSeed, TestCaseResult, TestError, TestRng, TestRunner,
+};
 
 /// Seconds that each test takes; without it, [`CASES`] inputs.
 pub const SECONDS: &str = "ARCUS_FUZZ_SECONDS";
 /// Inputs of a test, where nobody says for how long.
 const CASES: u32 = 300;
+
+/// The seed for a test with `proptest!`: always the same, except in `cargo xtask fuzz`.
+pub fn seed() -> RngSeed {
+    match std::env::var_os(SECONDS) {
+        Some(_) => RngSeed::Random,
+        None => RngSeed::Fixed(1),
+    }
+}
 
 /// What is awkward in every text.
 const AWKWARD: [&[u8]; 40] = [

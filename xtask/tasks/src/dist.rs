@@ -37,7 +37,7 @@ const ARCHITECTURES: [Architecture; 2] = [
 pub fn dist(root: &Path, only: Option<&str>) -> Result<()> {
     eprintln!("xtask: building static binaries (about 10 minutes for each architecture)");
     let arcus = crate::build::arcus(root)?;
-    let version = version(&arcus)?;
+    let version = version(root, &arcus)?;
     let dist = target(root).join("dist");
     let _ = fs::remove_dir_all(&dist);
     fs::create_dir_all(&dist).with_context(|| dist.display().to_string())?;
@@ -85,8 +85,8 @@ pub fn dist(root: &Path, only: Option<&str>) -> Result<()> {
     Ok(())
 }
 
-/// The version in the names of archives: `0.5.0-1a2b3c4d` for `arcus 0.5.0 (1a2b3c4d)`.
-fn version(arcus: &Path) -> Result<String> {
+/// The version in the names of archives: `0.5.0-1a2b3c4d` for `arcus 0.5.0 (1a2b3c4d)`, with `-dirty` for edited sources.
+fn version(root: &Path, arcus: &Path) -> Result<String> {
     let output = Command::new(arcus)
         .arg("--version")
         .output()
@@ -96,7 +96,12 @@ fn version(arcus: &Path) -> Result<String> {
         .trim()
         .strip_prefix("arcus ")
         .context("arcus has printed no version")?;
-    Ok(version.replace(' ', "-"))
+    let diff = Command::new("git")
+        .current_dir(root)
+        .args(["diff", "--name-only", "HEAD"])
+        .output();
+    let is_edited = diff.is_ok_and(|it| it.status.success() && !it.stdout.is_empty());
+    Ok(version.replace(' ', "-") + if is_edited { "-dirty" } else { "" })
 }
 
 /// Manual pages, completions, licence and README, from a binary that runs on this machine.

@@ -32,7 +32,7 @@ pub fn fuzz(root: &Path, minutes: u32, words: &[String]) -> Result<()> {
     for (suite, name, mut program) in all {
         eprintln!("{suite}: {name}");
         let ended = program
-            .args(["--quiet", "--exact", &name])
+            .args(["--quiet", "--include-ignored", "--exact", &name])
             .env(SECONDS, seconds.to_string())
             .stdout(Stdio::piped())
             .output()
@@ -55,8 +55,11 @@ pub fn fuzz(root: &Path, minutes: u32, words: &[String]) -> Result<()> {
 
 /// The names of the fuzz tests of a suite.
 fn names(suite: &Program, words: &[String]) -> Result<Vec<String>> {
+    // Those with real shells need root.
+    let is_root = arcus_lab::ensure_root().is_ok();
     let tests = suite.tests()?.into_iter();
-    let names = tests.filter_map(|(name, level)| (level == Level::First).then_some(name));
+    let names =
+        tests.filter_map(|(name, level)| (is_root || level == Level::First).then_some(name));
     let is_meant = |name: &String| name.starts_with("fuzz::") || name.contains("::fuzz::");
     let is_wanted = |name: &String| {
         words.is_empty()

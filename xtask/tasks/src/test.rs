@@ -110,7 +110,7 @@ fn run_suites(root: &Path, suites: &[Suite<'_>], results: &Results) -> Result<()
         .map(|needs| Vec::from_iter(suites.iter().filter(|suite| suite.needs == needs)));
     let run = |suite: &Suite<'_>, machine: Option<&Machine>| {
         // These print their scenes, measurements or seeds.
-        let is_shown = suite.needs == Needs::Cluster || suites.len() == 1;
+        let is_shown = suite.needs == Needs::Cluster || suite.seeds.is_some() || suites.len() == 1;
         results.record(&suite.name, suite.tests.len(), || {
             suite.run(&logs, machine, is_shown)
         });

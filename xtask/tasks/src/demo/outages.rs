@@ -1,4 +1,5 @@
-//! The result of the demo's drills. A slow machine makes outages longer, so their length never fails the demo.
+//! The result of the demo's drills. A slow machine makes outages longer, so one above its limit is only reported.
+//! A drill waits for twice its longest limit; what has not answered by then has not come back.
 
 use std::fmt;
 

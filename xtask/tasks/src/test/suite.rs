@@ -28,7 +28,7 @@ pub struct Suite<'a> {
     pub needs: Needs,
     pub tests: Vec<String>,
     program: &'a Program,
-    seeds: Option<&'static str>,
+    pub seeds: Option<&'static str>,
 }
 
 /// The suites with the wanted tests of these programs.
