@@ -7,10 +7,16 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 use syn::{Attribute, Fields, ImplItem, Item, TraitItem, UseTree, Visibility};
 
-/// The SDK and the crate that it re-exports: name and folder.
-const CRATES: [(&str, &str); 2] = [
-    ("arcus_sdk", "sdk/src"),
-    ("arcus_contract", "sdk/contract/src"),
+/// Name, folder, and the prefix of its items in the list. The SDK re-exports the contract, which therefore has none.
+const CRATES: [(&str, &str, Option<&str>); 4] = [
+    ("arcus_sdk", "sdk/src", Some("")),
+    ("arcus_contract", "sdk/contract/src", None),
+    (
+        "arcus_kubernetes",
+        "sdk/kubernetes/src",
+        Some("arcus_kubernetes::"),
+    ),
+    ("arcus_network", "sdk/network/src", Some("arcus_network::")),
 ];
 
 /// Fails if a stored item no longer exists.
@@ -67,7 +73,7 @@ struct Items {
 impl Items {
     fn read(root: &Path) -> Result<Self> {
         let mut items = Self::default();
-        for (name, folder) in CRATES {
+        for (name, folder, _) in CRATES {
             let folder = root.join(folder);
             items.module(&[name.to_owned()], &parse(&folder.join("lib.rs"))?, &folder)?;
         }
@@ -166,7 +172,7 @@ impl Items {
             "crate" => module[..1].to_vec(),
             "self" => module.to_vec(),
             "super" => module[..module.len() - 1].to_vec(),
-            name if CRATES.iter().any(|(own, _)| *own == name) => vec![first.clone()],
+            name if CRATES.iter().any(|(own, ..)| *own == name) => vec![first.clone()],
             name => self.find(module, name, !rest.is_empty())?,
         };
         for (place, name) in rest.iter().enumerate() {
@@ -195,7 +201,11 @@ impl Items {
     /// of its paths; otherwise only under the first.
     fn public(&self, every_path: bool) -> BTreeSet<String> {
         let mut paths = BTreeMap::new();
-        self.walk(&[CRATES[0].0.to_owned()], "", &mut paths);
+        for (name, _, prefix) in CRATES {
+            if let Some(prefix) = prefix {
+                self.walk(&[name.to_owned()], prefix, &mut paths);
+            }
+        }
         let mut members: BTreeMap<Name, Vec<&String>> = BTreeMap::new();
         for (module, own, names) in &self.members {
             if let Some(own) = self.resolve(module, own) {
@@ -355,6 +365,7 @@ mod tests {
         pub mod files { pub enum Piece { Text } }
         pub mod prelude { pub use crate::files::*; }
     ";
+    const LIBRARY: &str = "pub fn drain() {}";
 
     /// The error after a text of the sources is replaced.
     fn after(from: &str, to: &str) -> Option<String> {
@@ -366,10 +377,13 @@ mod tests {
         };
         write("sdk/src/lib.rs", SDK);
         write("sdk/contract/src/lib.rs", CONTRACT);
+        write("sdk/kubernetes/src/lib.rs", LIBRARY);
+        write("sdk/network/src/lib.rs", "");
         let stored = list(root.path()).unwrap();
         write("tests/fixtures/release-9/sdk-items.txt", &stored);
         write("sdk/src/lib.rs", &SDK.replace(from, to));
         write("sdk/contract/src/lib.rs", &CONTRACT.replace(from, to));
+        write("sdk/kubernetes/src/lib.rs", &LIBRARY.replace(from, to));
         check(root.path()).err().map(|error| error.to_string())
     }
 
@@ -380,6 +394,7 @@ mod tests {
             ("fn mount", "fn attach", "Plan::mount()"),
             ("fn offer();", "", "Storage::offer()"),
             ("pub use crate::Plan;", "", "prelude::Plan"),
+            ("fn drain", "fn empty", "arcus_kubernetes::drain"),
             ("! text", "! words", "text!"),
             ("{ Text }", "{ Plain }", "contract::files::Piece::Text"),
             ("pub use crate::files::*;", "", "contract::prelude::Piece"),
