@@ -380,55 +380,61 @@ async fn rust_types_match_the_contract() {
     }
 }
 
-#[tokio::test]
-async fn truncated_files_are_refused() {
-    let sandbox = Bench::new().sandbox();
-    let good = Guest::new(&echo()).build();
-    for end in (0..good.len()).step_by(31).chain([good.len() - 1]) {
-        let fault = refused(&sandbox, &good[..end]).await;
-        // If cut at the end of a section, it can be a valid component that lacks the rest.
-        let codes = [
-            "plugin.not-wasm",
-            "plugin.damaged",
-            "plugin.manifest-missing",
-            "plugin.compile",
-        ];
-        assert!(codes.contains(&fault.code), "cut at {end}: {fault:?}");
-    }
-}
-
-#[tokio::test]
-async fn flipped_bits_never_crash_the_host() {
-    let sandbox = Bench::new().sandbox();
-    let good = Guest::new(&echo()).build();
-    let (mut loaded, mut refused) = (0, 0);
-    for at in (0..good.len()).step_by(37) {
-        let mut bad = good.clone();
-        bad[at] ^= 1 << (at % 8);
-        match sandbox.load(Source::Bytes("flipped", &bad)).await {
-            // The bit was in a name or a constant, so this is a different plugin with a different digest.
-            Ok(plugin) => {
-                loaded += 1;
-                assert_ne!(plugin.digest(), digest(&good));
-                let _ = plugin.plan(support::Parrot, &support::input()).await;
-            }
-            Err(error) => {
-                refused += 1;
-                assert!(code_of(&error).starts_with("plugin."), "{error}");
-            }
-        }
-    }
-    assert!(
-        refused > loaded / 10,
-        "{refused} of {} refused",
-        refused + loaded
-    );
-}
-
 mod fuzz {
     use std::time::Duration;
 
     use super::*;
+
+    /// Where to damage a file. Each try can compile it, so only `cargo xtask fuzz` tries all places at this distance.
+    fn places(file: &[u8], distance: usize) -> impl Iterator<Item = usize> {
+        let is_long = std::env::var_os(arcus_fuzz::SECONDS).is_some();
+        (0..file.len()).step_by(if is_long { distance } else { 7 * distance })
+    }
+
+    #[tokio::test]
+    async fn truncated_files_are_refused() {
+        let sandbox = Bench::new().sandbox();
+        let good = Guest::new(&echo()).build();
+        for end in places(&good, 31).chain([good.len() - 1]) {
+            let fault = refused(&sandbox, &good[..end]).await;
+            // If cut at the end of a section, it can be a valid component that lacks the rest.
+            let codes = [
+                "plugin.not-wasm",
+                "plugin.damaged",
+                "plugin.manifest-missing",
+                "plugin.compile",
+            ];
+            assert!(codes.contains(&fault.code), "cut at {end}: {fault:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn flipped_bits_never_crash_the_host() {
+        let sandbox = Bench::new().sandbox();
+        let good = Guest::new(&echo()).build();
+        let (mut loaded, mut refused) = (0, 0);
+        for at in places(&good, 37) {
+            let mut bad = good.clone();
+            bad[at] ^= 1 << (at % 8);
+            match sandbox.load(Source::Bytes("flipped", &bad)).await {
+                // The bit was in a name or a constant, so this is a different plugin with a different digest.
+                Ok(plugin) => {
+                    loaded += 1;
+                    assert_ne!(plugin.digest(), digest(&good));
+                    let _ = plugin.plan(support::Parrot, &support::input()).await;
+                }
+                Err(error) => {
+                    refused += 1;
+                    assert!(code_of(&error).starts_with("plugin."), "{error}");
+                }
+            }
+        }
+        assert!(
+            refused > loaded / 10,
+            "{refused} of {} refused",
+            refused + loaded
+        );
+    }
 
     /// Damaged and recombined components are refused with an error, or work like any other. They never cause a panic or
     /// a hang.
