@@ -36,7 +36,7 @@ fn main() -> ExitCode {
     }
     if !is_help && is_task("demo") {
         eprintln!(
-            "xtask: with two slow processors, the first build takes about 25 minutes, and the demo then takes 7"
+            "xtask: with two slow processors, the first build takes about 20 minutes, and the demo then takes 8"
         );
     }
 
@@ -51,7 +51,7 @@ fn main() -> ExitCode {
     if tasks.exists() {
         cargo.arg("--quiet");
         std::thread::spawn(|| {
-            std::thread::sleep(Duration::from_secs(1));
+            std::thread::sleep(Duration::from_secs(3));
             eprintln!("xtask: building the task runner, because its code has changed");
         });
     } else {

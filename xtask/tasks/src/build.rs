@@ -62,13 +62,13 @@ pub fn arcus(root: &Path) -> Result<PathBuf> {
     program(root, "arcus-agent")?;
     crate::agent::take_debug_build(root)?;
     plugins(root, HOST, &[])?;
-    eprintln!("xtask: building arcus (about 2 minutes the first time)");
+    eprintln!("xtask: building arcus (about 3 minutes the first time)");
     program(root, "arcus")
 }
 
 /// Builds the named plugins, or all, for binaries of an architecture.
 pub fn plugins(root: &Path, machine: &str, names: &[String]) -> Result<()> {
-    eprintln!("xtask: building the plugins (up to 3 minutes the first time)");
+    eprintln!("xtask: building the plugins (3 to 9 minutes the first time)");
     let builder = if machine.starts_with(std::env::consts::ARCH) {
         program(root, "arcus-build-plugins")?
     } else {

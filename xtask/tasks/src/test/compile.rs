@@ -33,7 +33,7 @@ pub enum Selection {
 
 /// Builds tests. Call [`crate::build::arcus`] first.
 pub fn build(root: &Path, selection: Selection) -> Result<Vec<Program>> {
-    eprintln!("xtask: building the tests (up to 10 minutes the first time)");
+    eprintln!("xtask: building the tests (about 6 minutes the first time)");
     let mut cargo = cargo(root);
     cargo.args(["test", "--no-run"]).arg(WORKSPACE);
     if selection == Selection::Lab {
