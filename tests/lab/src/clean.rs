@@ -24,7 +24,12 @@ impl CleanMachine {
 
     /// A machine with only the packages that Rust needs: a C compiler, and certificates for downloads.
     pub fn for_rust(say: &mut dyn FnMut(&str)) -> Result<Self> {
-        Self::with_only(&["gcc", "libc6-dev", "ca-certificates"], "rust", say)
+        // `mount` is for the script that enters the machine.
+        Self::with_only(
+            &["gcc", "libc6-dev", "ca-certificates", "mount"],
+            "rust",
+            say,
+        )
     }
 
     fn with_only(packages: &[&str], kind: &str, say: &mut dyn FnMut(&str)) -> Result<Self> {
