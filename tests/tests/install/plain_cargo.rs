@@ -9,9 +9,15 @@ use arcus_tests::{root, stage};
 
 use super::{BUILD, LIMIT, REPOSITORY, kept, outside_of_cargo, run, snapshot};
 
-/// Runs its arguments as the user `nobody`, with Ubuntu's umask.
-/// Only the clean machine's `/root` is opened, for the Rust toolchain below it.
-const AS_USER: &str = r#"chmod 755 /root && umask 002 && exec setpriv --reuid=65534 --regid=65534 --clear-groups "$@""#;
+/// Runs its arguments as the user `nobody`, with Ubuntu's umask. Only the clean machine's `/root` is opened, for the Rust
+/// toolchain below it. The user gets a copy of the crates, because some have files that only their owner can read.
+const AS_USER: &str = r#"set -e
+chmod 755 /root
+mkdir -p "$HOME/.cargo"
+find "$CARGO_HOME" -maxdepth 1 '(' -name registry -o -name config.toml ')' -exec cp -a -t "$HOME/.cargo" {} +
+chown -R 65534:65534 "$HOME"
+umask 002
+CARGO_HOME=$HOME/.cargo exec setpriv --reuid=65534 --regid=65534 --clear-groups "$@""#;
 
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long installation"]
