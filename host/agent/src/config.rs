@@ -30,6 +30,15 @@ pub struct Config {
     /// New claims for one node get disks.
     #[serde(default)]
     pub disks: bool,
+    /// Mount point of the storage's place for disks. `None`: disks are in the shared directory.
+    #[serde(default)]
+    pub disk_directory: Option<PathBuf>,
+    /// Disks give the space of deleted files back to the storage.
+    #[serde(default)]
+    pub trim: bool,
+    /// A node that reaches the API but not the storage is fenced.
+    #[serde(default)]
+    pub fence_without_storage: bool,
     pub load_balancer: Option<LoadBalancer>,
     /// `None`: the storage cannot shut a node out.
     pub fence: Option<Fence>,

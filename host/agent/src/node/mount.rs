@@ -29,6 +29,7 @@ pub struct Mount {
     pub node: &'static str,
     /// `None`: this node does not need the directory.
     path: Option<&'static Path>,
+    disks: Option<&'static Path>,
     /// It is a folder of this node's own disk.
     is_local: bool,
     machine: &'static dyn Machine,
@@ -74,6 +75,7 @@ impl Mount {
         Self {
             node: &config.own,
             path: config.shared.as_deref().filter(|_| me.runs_pods),
+            disks: config.disk_directory.as_deref(),
             is_local: me.stores_directory,
             machine,
             fences,
@@ -104,6 +106,19 @@ impl Mount {
         let is_there = self.is_local || self.machine.is_mounted(path);
         ensure!(is_there, "{} is not mounted", path.display());
         Ok(path)
+    }
+
+    /// The place for disks, if the storage has one. An error if it cannot be used now. Never the bare mount point.
+    pub fn disk_directory(&self) -> Result<Option<&'static Path>> {
+        self.usable()?;
+        if let Some(path) = self.disks {
+            ensure!(
+                self.machine.is_mounted(path),
+                "{} is not mounted",
+                path.display()
+            );
+        }
+        Ok(self.disks)
     }
 
     /// Works in the directory. The result counts only if it is still mounted: a mount that the storage refuses exists for
