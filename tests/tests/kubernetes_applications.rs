@@ -14,8 +14,8 @@ use arcus_tests::{Checkout, bare, outside, root, stage};
 use crate::kubernetes::hardening;
 
 const LIMIT: Duration = Duration::from_secs(900);
-const GLUSTERFS: &str = "  glusterfs:\n    volume: data\n    brick: /data/brick\n    \
-    # A node that fails loses no synced write.\n    options: { cluster.post-op-delay-secs: 0 }\n";
+const PLACE: &str = "/srv/arcus-disks";
+const GLUSTERFS: &str = "  glusterfs:\n    volume: data\n    brick: /data/brick\n";
 
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long faults"]
@@ -27,7 +27,7 @@ fn an_application_keeps_its_volume_through_an_upgrade_a_migration_and_a_loss() -
     let moosefs = outside("storage-moosefs")?;
     let world = bare(&nodes_of(&file)?, |options| options)?;
     hardening::remove_user_etcd(&world)?;
-    let plain = without_agent(&example).replace("    hardening: cis\n", "");
+    let plain = without_agent(&example).replace("defaults: 2027\n", "");
     let checkout = Checkout::from_text(&world, &plain)?;
     let users = Users::on(&world, "k2")?;
     stage("build a cluster without the agent", || {
@@ -68,18 +68,31 @@ fn an_application_keeps_its_volume_through_an_upgrade_a_migration_and_a_loss() -
         "an Ingress does what it says, or Arcus says why not",
         || ingress::does_what_it_says(&users, &checkout),
     )?;
-    stage("migrate to MooseFS: the pod stops and starts again", || {
-        let pod = users.node.kubectl("get pods -l app=shop -o name")?;
-        let plugin = "plugins: { storage-moosefs: ./moosefs.wasm }\n";
-        let moved = example.replace("use: glusterfs", "use: moosefs") + plugin;
+    let plugin = "plugins: { storage-moosefs: ./moosefs.wasm }\n";
+    let moved = example.replace("use: glusterfs", "use: moosefs") + plugin;
+    stage("a rollback returns the disk, with a later write", || {
+        has_its_disk_in(&world, PLACE)?;
         checkout.write(&moved.replace(
             GLUSTERFS,
             &format!("  migrating-from: glusterfs\n{GLUSTERFS}"),
         ))?;
         checkout.approve("storage-moosefs", &moosefs)?;
-        checkout
-            .run(&["migrate", "start", "--yes", "--accept", "outage"], LIMIT)?
-            .code(0)?;
+        migrate(&checkout, "start")?;
+        has_its_file(&users, "", "fuse.moosefs")?;
+        users
+            .node
+            .kubectl("exec deployment/shop -- sh -c 'echo later > /files/later'")?;
+        migrate(&checkout, "rollback")?;
+        has_its_file(&users, "", "fuse.glusterfs")?;
+        users.until("exec deployment/shop -- cat /files/later", |it| {
+            it.trim() == "later"
+        })?;
+        has_its_disk_in(&world, PLACE)
+    })?;
+    stage("migrate to MooseFS: the pod stops and starts again", || {
+        let pod = users.node.kubectl("get pods -l app=shop -o name")?;
+        migrate(&checkout, "start")?;
+        has_its_disk_in(&world, "/srv/shared")?;
         has_its_file(&users, "", "fuse.moosefs")?;
         ensure!(users.node.kubectl("get pods -l app=shop -o name")? != pod);
         checkout
@@ -93,6 +106,28 @@ fn an_application_keeps_its_volume_through_an_upgrade_a_migration_and_a_loss() -
     })?;
     drop((checkout, users));
     world.stop()
+}
+
+fn migrate(checkout: &Checkout<'_>, command: &str) -> Result<()> {
+    let words = ["migrate", command, "--yes", "--accept", "outage"];
+    checkout.run(&words, LIMIT)?.code(0).map(drop)
+}
+
+/// Each node sees the application's disk only in this directory, and has the place for disks only if the disk is there.
+fn has_its_disk_in(world: &World, directory: &str) -> Result<()> {
+    for name in ["k1", "k2", "k3"] {
+        let node = world.node(name)?;
+        let found = node.sh(&format!(
+            "find /srv/shared {PLACE} -type f -path '*/claims/*shop*' -printf %H"
+        ))?;
+        ensure!(found.trim() == directory, "{name}: {found}");
+        let mounts = node.sh("cat /etc/fstab /proc/mounts")?;
+        ensure!(
+            mounts.contains(PLACE) == (directory == PLACE),
+            "{name}: {mounts}"
+        );
+    }
+    Ok(())
 }
 
 /// The application runs on another node than `not`, with its file, on this storage.

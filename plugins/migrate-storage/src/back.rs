@@ -3,7 +3,7 @@
 use crate::observations::{Observations, receipt};
 use crate::phase::{self, Phase};
 use crate::route::{BACK, NEW, Route};
-use crate::{exports, steps, users};
+use crate::{disks, exports, steps, users};
 use arcus_sdk::prelude::*;
 
 /// Steps of the rollback, from any phase.
@@ -46,6 +46,9 @@ fn reverse(route: &Route, seen: &Observations, phase: Phase, plan: &mut Plan) ->
             "the new storage covers {}, so users are stopped during the whole copy",
             route.shared.path
         ),
+        false if route.disks.is_some() => {
+            "disks return to the place for disks, so users are stopped during the whole copy".into()
+        }
         false => "users are stopped for about as long as in the first freeze".into(),
     };
     plan.warn(
@@ -56,7 +59,9 @@ fn reverse(route: &Route, seen: &Observations, phase: Phase, plan: &mut Plan) ->
     let staged = steps::stage(route, seen, &memory, plan);
     let old = steps::old_at(route, "back", BACK, "rw", &memory, plan);
     let mut ready: Vec<Planned> = [staged].into_iter().chain(old).collect();
-    if phase == Phase::Thawed && !route.serves {
+    ready.extend(disks::stage(route, "back-disks", BACK, &ready, plan));
+    // Disks in use cannot be separated from the other files.
+    if phase == Phase::Thawed && !route.serves && route.disks.is_none() {
         ready.push(steps::copy(
             route,
             "back-live",
@@ -80,9 +85,18 @@ fn reverse(route: &Route, seen: &Observations, phase: Phase, plan: &mut Plan) ->
             plan,
         ));
     }
-    let left = plan.join("left", node, &detached);
-    let copied = steps::copy(route, "back", (NEW, route.back()), true, &[left], plan);
-    phase::write_next(route, Phase::Returning, &[copied], plan)
+    let mut left = vec![plan.join("left", node, &detached)];
+    left.extend(disks::run(route, &disks::SPLIT, &left, plan));
+    let mut copied = vec![steps::copy(
+        route,
+        "back",
+        (NEW, route.back()),
+        true,
+        &left,
+        plan,
+    )];
+    copied.extend(disks::run(route, &disks::CHECK, &copied, plan));
+    phase::write_next(route, Phase::Returning, &copied, plan)
 }
 
 /// Restores the old storage on every node and removes the migration's files.
@@ -128,9 +142,12 @@ fn restore_old_storage(
         .iter()
         .filter(|member| !route.is_server(member.node))
     {
-        home.push(
-            steps::restore(route, member, &opened, plan).provides(milestone::STORAGE_MOUNTED),
-        );
+        let mut ready = opened.clone();
+        // Without a phase, nothing was unmounted, and the place may not exist.
+        if phase > Phase::None {
+            ready.extend(disks::restore(route, member, &opened, plan));
+        }
+        home.push(steps::restore(route, member, &ready, plan).provides(milestone::STORAGE_MOUNTED));
     }
     let home = plan.join("home", node, home.iter().chain(&opened));
     let mut last = vec![home.clone()];

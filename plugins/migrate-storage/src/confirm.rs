@@ -3,7 +3,7 @@
 use crate::observations::{self, Observations, receipt};
 use crate::phase::{self, Phase};
 use crate::route::Route;
-use crate::{back, steps};
+use crate::{back, disks, steps};
 use arcus_sdk::prelude::*;
 
 /// Removes the migration's mounts and files.
@@ -40,6 +40,9 @@ pub fn plan(route: &Route, seen: &Observations, phase: Phase, plan: &mut Plan) {
         phase::write(route, Phase::Confirming, &[], plan)
     };
     let mut clean = steps::unstage(route, seen, &after, plan);
+    for member in &seen.members {
+        clean.extend(disks::detach(route, member, &after, plan));
+    }
     clean.extend(["final", "live"].map(|name| {
         plan.absent(&format!("forget-{name}"), node, receipt(name))
             .after(&after)
@@ -55,7 +58,10 @@ pub fn plan(route: &Route, seen: &Observations, phase: Phase, plan: &mut Plan) {
             "it is on the disk of {}, below the mount; to see it, run `mount --bind / /mnt` and look in /mnt{}",
             node.name, route.shared.path
         ),
-        false => format!("it is on {}", route.old.1.source),
+        false => match route.disks {
+            Some(disks) => format!("it is on {} and {}", route.old.1.source, disks.source),
+            None => format!("it is on {}", route.old.1.source),
+        },
     };
     plan.warn(
         problem("migrate.old-data", "the old data is kept")

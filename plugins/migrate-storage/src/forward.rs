@@ -3,7 +3,7 @@
 use crate::observations::Observations;
 use crate::phase::{self, Phase};
 use crate::route::{NEW, OLD, Route};
-use crate::{exports, steps, target};
+use crate::{disks, exports, steps, target};
 use arcus_sdk::prelude::*;
 
 /// Steps of the migration, from any phase.
@@ -46,13 +46,19 @@ fn all_phases(route: &Route, seen: &Observations, phase: Phase, plan: &mut Plan)
     if !check_mounts(route, seen, plan) {
         return;
     }
+    if let Some(problem) = disks::mismatch(route, seen, phase) {
+        return plan.problem(problem);
+    }
     let node = route.copier;
     // Phase 1: prepare.
     let memory = steps::memory(route, plan);
     let rsync = plan.package("rsync", node, "rsync").known(&seen.os);
     let mut ready = vec![plan.join("prepared", node, memory.iter().chain([&rsync]))];
     ready.push(steps::stage(route, seen, &ready, plan));
-    ready.extend(steps::old_at(route, "old", OLD, "ro", &ready, plan));
+    // The place for disks needs a new mount point in it.
+    let how = if route.disks.is_some() { "rw" } else { "ro" };
+    ready.extend(steps::old_at(route, "old", OLD, how, &ready, plan));
+    ready.extend(disks::stage(route, "old-disks", OLD, &ready, plan));
     // Phase 2: live copy.
     let mut before = vec![target::claim(route, seen, phase, &ready, plan)];
     before.extend(ready.iter().cloned());
@@ -72,23 +78,42 @@ fn all_phases(route: &Route, seen: &Observations, phase: Phase, plan: &mut Plan)
         let noted = phase::write(route, Phase::Freezing, &before, plan);
         before.push(plan.join("to-freeze", node, &noted));
     }
-    let mut frozen = before.clone();
+    let mut frozen = freeze(route, seen, &before, plan);
+    // Phase 4: copy the changes and compare.
+    frozen.extend(disks::run(route, &disks::TOUCH, &frozen, plan));
+    let mut compared = vec![steps::copy(
+        route,
+        "final",
+        (route.source(), NEW),
+        true,
+        &frozen,
+        plan,
+    )];
+    compared.extend(disks::run(route, &disks::MERGE, &compared, plan));
+    switch_and_thaw(route, seen, &compared, plan);
+}
+
+/// Steps after which nobody writes to the old storage.
+fn freeze(route: &Route, seen: &Observations, before: &[Planned], plan: &mut Plan) -> Vec<Planned> {
+    let node = route.copier;
+    let mut frozen = before.to_vec();
     let mut let_go = Vec::new();
     let mut silent = Vec::new();
     for member in &seen.members {
         if member.is_switched(route) {
             continue;
         }
-        let quiet = steps::quiet(route, member, &before, plan);
+        let mut quiet = vec![steps::quiet(route, member, before, plan)];
+        quiet.extend(disks::detach(route, member, &quiet, plan));
         if route.is_server(member.node) {
-            silent.push(quiet);
+            silent.extend(quiet);
         } else {
             let_go.push(steps::detach(
                 route,
                 member,
                 "detach",
                 &route.old.1,
-                &[quiet],
+                &quiet,
                 plan,
             ));
         }
@@ -106,15 +131,14 @@ fn all_phases(route: &Route, seen: &Observations, phase: Phase, plan: &mut Plan)
         let after: Vec<Planned> = frozen.iter().cloned().chain(silent).collect();
         frozen.push(steps::seal(route, &after, plan));
     }
-    // Phase 4: copy the changes and compare.
-    let compared = steps::copy(route, "final", (route.source(), NEW), true, &frozen, plan);
+    frozen
+}
+
+/// Phases 5 and 6.
+fn switch_and_thaw(route: &Route, seen: &Observations, compared: &[Planned], plan: &mut Plan) {
+    let node = route.copier;
     // Phase 5: switch.
-    let noted = phase::write(
-        route,
-        Phase::Switching,
-        std::slice::from_ref(&compared),
-        plan,
-    );
+    let noted = phase::write(route, Phase::Switching, compared, plan);
     let noted = plan.join("to-switch", node, &noted);
     // The server's directory must not be busy when the new storage is mounted over it.
     let mut ready = vec![noted];
@@ -157,7 +181,9 @@ fn in_turn<'s, 'a>(
 fn thawed(route: &Route, seen: &Observations, plan: &mut Plan) {
     let noted = phase::write(route, Phase::Thawed, &[], plan);
     for member in &seen.members {
-        let switched = steps::switch(route, member, &noted, plan);
+        let mut ready = noted.clone();
+        ready.extend(disks::detach(route, member, &noted, plan));
+        let switched = steps::switch(route, member, &ready, plan);
         steps::release(route, member, &[switched], plan);
     }
     plan.warn(

@@ -4,6 +4,7 @@
 
 mod back;
 mod confirm;
+mod disks;
 mod exports;
 mod forward;
 mod observations;
@@ -63,6 +64,11 @@ impl Plugin for Migrate {
     fn goals() -> Goals<Config> {
         Goals::new()
             .on("quiet", shared::is_released)
+            .on("quiet-disks", shared::is_released)
+            .on(disks::TOUCH.verb, disks::is_done)
+            .on(disks::MERGE.verb, disks::is_done)
+            .on(disks::SPLIT.verb, disks::is_done)
+            .on(disks::CHECK.verb, disks::is_done)
             .on("empty", target::is_empty)
             .on("seal", steps::is_sealed)
             .on("closed", exports::is_closed)

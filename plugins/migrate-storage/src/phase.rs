@@ -77,9 +77,11 @@ pub fn path() -> String {
     format!("{MEMORY}/phase")
 }
 
-/// Old and new storage, as in the phase file.
+/// Old and new storage, as in the phase file. It names the place for disks, because after the freeze no mount would show
+/// that an edited cluster file hides it.
 pub fn ends(route: &Route) -> String {
-    format!("from {} to {}", route.old.0, route.new.0)
+    let disks = route.disks.map_or("", |_| " and its place for disks");
+    format!("from {}{disks} to {}", route.old.0, route.new.0)
 }
 
 /// Content of the phase file.

@@ -13,11 +13,13 @@ pub struct Config {
 
 /// Directory for the plugin's files on the nodes.
 pub const MEMORY: &str = "/var/lib/arcus-migration";
+/// Directory for the mounts of the copying node.
+pub const MOUNTS: &str = "/mnt/arcus-migration";
 /// Mount point of the new storage on the copying node.
 pub const NEW: &str = "/mnt/arcus-migration/new";
 /// GlusterFS creates this directory in each volume.
 pub const NEW_OWN: &str = "/mnt/arcus-migration/new/.trashcan";
-/// Read-only mount of the old storage on the copying node, if that node is not its server.
+/// Mount of the old storage on the copying node, if that node is not its server.
 pub const OLD: &str = "/mnt/arcus-migration/old";
 /// Writable mount of the old storage for a rollback.
 pub const BACK: &str = "/mnt/arcus-migration/back";
@@ -29,6 +31,8 @@ pub struct Route<'a> {
     pub old: &'a (String, StorageOffer),
     /// Name and offer of the new storage.
     pub new: &'a (String, StorageOffer),
+    /// The old storage's place for disks. That of the new storage takes no part: the next apply mounts it.
+    pub disks: Option<&'a StorageOffer>,
     /// All nodes that use the directory, without excluded ones.
     pub members: Vec<&'a Node>,
     /// The managers among them; they store the phase.
@@ -97,6 +101,14 @@ impl<'a> Route<'a> {
             );
             problems.push(problem("migrate.unsupported", message));
         }
+        let disks = cluster.offers.disks.iter().find(|(name, _)| *name == old.0);
+        if disks.is_some() && !old.1.local.is_empty() {
+            let message = format!(
+                "migration from {} is not supported: it has a place for disks, and a node serves its directory",
+                old.0
+            );
+            problems.push(problem("migrate.unsupported", message));
+        }
         let members: Vec<&Node> = cluster
             .named(&shared.nodes)
             .into_iter()
@@ -125,6 +137,7 @@ impl<'a> Route<'a> {
             shared,
             old,
             new,
+            disks: disks.map(|(_, offer)| offer),
             members,
             keepers,
             copier,

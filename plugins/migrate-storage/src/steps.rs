@@ -2,7 +2,7 @@
 
 use crate::observations::{Member, Observations, is, receipt};
 use crate::route::{BACK, MEMORY, NEW, OLD, Route};
-use crate::users;
+use crate::{disks, users};
 use arcus_sdk::contract::actions::CopyTree;
 use arcus_sdk::prelude::*;
 use arcus_sdk::{Finding, bind};
@@ -129,14 +129,18 @@ pub fn quiet(route: &Route, member: &Member, after: &[Planned], plan: &mut Plan)
                 .disrupts(Disruption::Outage),
         );
     }
+    released("quiet", node, path, plan).after(&blocked)
+}
+
+/// Waits until no file below a path is open on a node.
+pub fn released(verb: &str, node: &Node, path: &str, plan: &mut Plan) -> Planned {
     plan.wait(
-        "quiet",
+        verb,
         node,
-        [probe::open_files(path.as_str()).on(node)],
+        [probe::open_files(path).on(node)],
         &format!("no file in {path} is open on {}", node.name),
         QUIET_S,
     )
-    .after(&blocked)
 }
 
 /// The entry for a storage in the node's fstab.
@@ -320,6 +324,7 @@ pub fn unstage(
     after: &[Planned],
     plan: &mut Plan,
 ) -> Vec<Planned> {
+    let inner = disks::unstage(route, after, plan);
     let mut mounted = vec![("unstage", NEW)];
     if !route.serves {
         mounted.extend([("unmount-old", OLD), ("unmount-back", BACK)]);
@@ -327,9 +332,14 @@ pub fn unstage(
     let unmount = |(verb, path): (&str, &str)| {
         plan.unmount(verb, route.copier, path)
             .after(after)
+            .after(&inner)
             .known(&seen.of(route.copier).mounts)
     };
-    mounted.into_iter().map(unmount).collect()
+    mounted
+        .into_iter()
+        .map(unmount)
+        .chain(inner.clone())
+        .collect()
 }
 
 /// Restores the units' state from before the freeze.

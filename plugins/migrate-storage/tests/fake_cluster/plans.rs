@@ -6,7 +6,7 @@ use arcus_sdk::contract::actions::Disruption;
 use arcus_sdk::contract::facts::{FileUser, JobFact};
 use arcus_sdk::fake::{Fixture, Lab, Trouble};
 
-fn refused(lab: &Lab<Migrate>) -> Vec<String> {
+pub fn refused(lab: &Lab<Migrate>) -> Vec<String> {
     let problems = lab.refusal().into_iter();
     problems.map(|problem| problem.code).collect()
 }
@@ -23,7 +23,7 @@ fn status(lab: &Lab<Migrate>) -> String {
 }
 
 /// Stops a run after some steps. Returns `false` if it had finished before.
-fn interrupt(lab: &mut Lab<Migrate>, steps: usize) -> bool {
+pub fn interrupt(lab: &mut Lab<Migrate>, steps: usize) -> bool {
     lab.crash_after(Some(steps));
     let end = lab.converge();
     lab.crash_after(None);
@@ -38,7 +38,7 @@ fn interrupt(lab: &mut Lab<Migrate>, steps: usize) -> bool {
     }
 }
 
-fn back(mut lab: Lab<Migrate>, when: &str) -> Lab<Migrate> {
+pub fn back(mut lab: Lab<Migrate>, when: &str) -> Lab<Migrate> {
     let mut tries = 0;
     lab = lab.rolling_back();
     loop {

@@ -13,6 +13,11 @@ mod from_a_nas {
     arcus_sdk::properties!(Migrate, common::nas);
 }
 
+mod with_a_place_for_disks {
+    use super::*;
+    arcus_sdk::properties!(Migrate, crate::disks::with_place);
+}
+
 /// A node that has already moved stays there when it is excluded later, so only the others are compared.
 #[test]
 fn every_edit_is_applied_or_refused() {
