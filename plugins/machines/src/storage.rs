@@ -35,10 +35,16 @@ pub fn ask() -> Ask<Option<FileFact>> {
     probe::content(RULES, 65_536)
 }
 
+/// The file systems of all storages, also those for disks.
+fn offers(cluster: &Cluster<Config>) -> impl Iterator<Item = &StorageOffer> {
+    let offers = &cluster.offers;
+    offers.storage.iter().chain(&offers.disks).map(|(_, it)| it)
+}
+
 /// The ports at which this node serves the storage. A server that others have set up can have other clients.
 fn own_ports(cluster: &Cluster<Config>, node: &Node) -> BTreeSet<Ports> {
-    let offers = cluster.offers.storage.iter().map(|(_, offer)| offer);
-    let offers = offers.filter(|it| !it.servers.is_empty() && !it.fstype.starts_with("nfs"));
+    let offers =
+        offers(cluster).filter(|it| !it.servers.is_empty() && !it.fstype.starts_with("nfs"));
     let servers = offers.flat_map(shared::servers);
     let own = servers.filter(|(host, _)| *host == node.address);
     own.map(|(_, ports)| ports).collect()
@@ -50,8 +56,7 @@ fn rules(cluster: &Cluster<Config>, clients: &[String], node: &Node) -> String {
         false => format!("{first}-{last}"),
     };
     let mut lines = BTreeSet::new();
-    let offers = cluster.offers.storage.iter();
-    for (host, ports) in offers.flat_map(|(_, offer)| shared::servers(offer)) {
+    for (host, ports) in offers(cluster).flat_map(shared::servers) {
         lines.insert(format!("server {host} {}\n", word(ports)));
     }
     // Servers in the cluster also answer at the operator's addresses.
@@ -227,8 +232,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
     let Some(clients) = wanted(cluster) else {
         return;
     };
-    let mut offers = cluster.offers.storage.iter();
-    if let Some((_, offer)) = offers.find(|(_, offer)| shared::servers(offer).is_empty()) {
+    if let Some(offer) = offers(cluster).find(|offer| shared::servers(offer).is_empty()) {
         checks.of_cluster("storage").warned(format!(
             "Arcus does not know the ports of {} ({}), so pods can reach it; close it with a rule of your own",
             offer.source, offer.fstype

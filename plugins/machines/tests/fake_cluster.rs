@@ -214,6 +214,26 @@ mod closed {
     }
 
     #[test]
+    fn the_place_for_disks_is_closed_too() {
+        let place = StorageOffer {
+            servers: vec![("10.0.0.2".into(), 9000)],
+            ..StorageOffer::default()
+        };
+        let mut lab = Lab::<Machines>::new(
+            closed().given(|given| given.offers.disks = vec![("new".into(), place)]),
+        );
+        lab.apply();
+        let rules = lab
+            .world()
+            .text("b", "/var/lib/arcus-machines/storage")
+            .unwrap();
+        assert!(
+            rules.contains("own 9000\n") && rules.contains("server 10.0.0.2 9000\n"),
+            "{rules}"
+        );
+    }
+
+    #[test]
     fn pods_are_no_clients() {
         let network = NetworkOffer {
             pods: "10.1.0.0/16".into(),

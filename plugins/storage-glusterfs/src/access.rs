@@ -53,7 +53,7 @@ pub fn plan(cluster: &Cluster<Config>, state: &State, last: Planned, plan: &mut 
     };
     let (node, name, mark) = (
         state.driver().node,
-        &cluster.config.volume,
+        &state.layout.volume,
         format!("{MARK}{OPTION}"),
     );
     let argv = [
@@ -67,9 +67,9 @@ pub fn plan(cluster: &Cluster<Config>, state: &State, last: Planned, plan: &mut 
         &mark,
         "on",
     ];
-    plan.command("allow", node, argv)
+    plan.command(&state.layout.id("allow"), node, argv)
         .until(
-            [volume::ask(&cluster.config).on(node)],
+            [volume::ask(state.layout).on(node)],
             "the volume has its list of clients",
             15,
         )
@@ -88,5 +88,5 @@ pub fn difference(cluster: &Cluster<Config>, volume: &Volume) -> Option<String> 
 
 /// Evaluates `allow`.
 pub fn is_set(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    difference(cluster, &volume::existing(&cluster.config, case)?).map_or(met(), unmet)
+    difference(cluster, &volume::existing(cluster, case)?).map_or(met(), unmet)
 }

@@ -24,15 +24,8 @@ struct LostBrick<'a> {
 /// Adds steps for each storage node. They are in sync unless a brick there is stopped or has no port. On a busy machine,
 /// glusterd does not always start its bricks again after the network was down, or starts one twice and loses its port.
 /// `driver` is asked for the status. Returns the last step.
-pub fn plan(
-    cluster: &Cluster<Config>,
-    layout: &Layout,
-    state: &State,
-    driver: &Node,
-    started: &Planned,
-    plan: &mut Plan,
-) -> Planned {
-    let volume = cluster.config.volume.as_str();
+pub fn plan(state: &State, driver: &Node, started: &Planned, plan: &mut Plan) -> Planned {
+    let (layout, volume) = (state.layout, state.layout.volume.as_str());
     let lost = if state.existence == Existence::Exists {
         find_lost(layout, &state.servers)
     } else {
@@ -57,7 +50,7 @@ pub fn plan(
     let mut settled = None;
     for server in state.servers.iter().filter(|it| it.os.known().is_some()) {
         let (node, expect) = (server.node, "no brick is starting");
-        let wait = plan.wait("brick-start", node, status(node), expect, 60);
+        let wait = plan.wait(&layout.id("brick-start"), node, status(node), expect, 60);
         settled = Some(wait.after(&settled));
     }
     let mut before = started.clone();
@@ -76,11 +69,11 @@ pub fn plan(
             // It is not stopped after another copy of its files has failed to start.
             let copies = layout.set_of(brick).iter();
             last = plan
-                .command("stop-brick", node, argv)
+                .command(&layout.id("stop-brick"), node, argv)
                 .until(status(node), "the brick has a port, or is stopped", 30)
                 .of(&subject)
                 // With a group, it is probed again after the wait.
-                .group(&subject)
+                .group(layout.id(&subject))
                 .title(format!("stop the brick {}, which has no port", brick.path))
                 .after([&last])
                 .after(&settled)
@@ -89,7 +82,7 @@ pub fn plan(
         }
         let step = plan
             .command(
-                "brick",
+                &layout.id("brick"),
                 node,
                 [COMMAND, ["start", volume, "force"]].concat(),
             )
@@ -178,7 +171,7 @@ pub fn none_is_starting(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResul
 
 /// Evaluates `stop-brick`.
 pub fn has_port_or_is_stopped(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let layout = Layout::of(cluster)?;
+    let layout = Layout::of_case(cluster, case)?;
     let name = case.subject().rsplit_once('-');
     let node = name.and_then(|(name, _)| cluster.node(name)).into_iter();
     let bricks = node.flat_map(|node| with_subjects(&layout, node));

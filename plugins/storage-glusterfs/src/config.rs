@@ -32,6 +32,9 @@ pub struct Config {
     /// Encrypt the traffic between clients and bricks.
     #[serde(default)]
     pub tls: bool,
+    /// Keep the agent's new disks in a second, sharded volume.
+    #[serde(default)]
+    pub shards: bool,
     /// More volume options.
     #[serde(default)]
     pub options: BTreeMap<String, Setting>,

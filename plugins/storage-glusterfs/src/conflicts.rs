@@ -2,36 +2,47 @@
 
 use crate::config::Config;
 use crate::identity::Identity;
-use crate::layout::Layout;
+use crate::layout::{Layout, Purpose};
 use crate::pool::Peer;
 use crate::state::{Existence, Server, State};
-use crate::{marks, mounting, role, volume};
+use crate::{marks, mounting, role, shards, volume};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeSet;
 
 /// Adds a problem for each conflict, and warnings of risks.
-pub fn report(cluster: &Cluster<Config>, layout: &Layout, state: &State, plan: &mut Plan) {
-    report_pools(cluster, layout, state, plan);
-    if state.existence == Existence::Missing {
-        report_bricks(cluster, layout, &state.servers, plan);
+pub fn report(cluster: &Cluster<Config>, states: &[State], plan: &mut Plan) {
+    states.iter().for_each(|state| report_volume(state, plan));
+    report_pools(&states[0], plan);
+    for state in states {
+        if state.existence == Existence::Missing {
+            report_bricks(cluster, state.layout, &state.servers, plan);
+        }
+        report_clients(cluster, state, plan);
     }
-    report_clients(cluster, layout, state, plan);
-    warn_of_risks(layout, state, plan);
+    shards::report(cluster, states, plan);
+    warn_of_risks(&states[0], plan);
 }
 
-/// Reports a volume with other bricks, and nodes in other pools.
-fn report_pools(cluster: &Cluster<Config>, layout: &Layout, state: &State, plan: &mut Plan) {
-    let (identity, driver) = (&state.identity, state.driver());
+/// Reports a volume with other bricks.
+fn report_volume(state: &State, plan: &mut Plan) {
+    let (identity, layout) = (&state.identity, state.layout);
     let mut reported = BTreeSet::new();
     for server in &state.servers {
         if let Some(volume) = server.volume() {
             let differences = volume.differences(identity, layout);
             // All members of a pool give the same answer: report it once.
             if !differences.is_empty() && reported.insert(differences.clone()) {
-                let problem = volume::differs(&cluster.config, identity, volume, &differences);
+                let problem = volume::differs(layout, identity, volume, &differences);
                 plan.problem(problem.on(server.node));
             }
         }
+    }
+}
+
+/// Reports nodes in other pools.
+fn report_pools(state: &State, plan: &mut Plan) {
+    let (identity, driver) = (&state.identity, state.driver());
+    for server in &state.servers {
         let Known(Some(own)) = &driver.peers else {
             continue;
         };
@@ -75,9 +86,10 @@ fn report_bricks(cluster: &Cluster<Config>, layout: &Layout, servers: &[Server],
     let attempt = servers
         .first()
         .and_then(|server| server.attempt.known()?.as_ref());
-    let was_tried = marks::was_tried(&cluster.config, layout, attempt);
+    let was_tried = marks::was_tried(layout, attempt);
     for server in servers {
-        if let Known(mounts) = &server.mounts {
+        // The bricks for disks follow these; see `shards::report`.
+        if let (Known(mounts), Purpose::Shared) = (&server.mounts, layout.purpose) {
             for brick in layout.on(server.node) {
                 if let Some(problem) = wrong_place(&cluster.config, &brick.path, mounts) {
                     plan.problem(problem.on(server.node));
@@ -97,11 +109,7 @@ fn report_bricks(cluster: &Cluster<Config>, layout: &Layout, servers: &[Server],
                     "{} on {} is not empty: it has {} entries, possibly from an old volume",
                     brick.path, server.node.name, directory.entries
                 );
-                let wanted = &cluster.config.volume;
-                let help = match attempt.and_then(marks::volume_of).filter(|old| old != wanted) {
-Some(old) => format!("Arcus does not rename the volume {old} to {wanted}: restore `volume: {old}`, or choose another `brick`"),
-None => "choose another `brick`, or remove the directory by hand if nobody needs its files".into(),
-};
+                let help = how_to_empty(layout, attempt);
                 plan.problem(
                     problem("gluster.brick-not-empty", message)
                         .on(server.node)
@@ -118,27 +126,54 @@ None => "choose another `brick`, or remove the directory by hand if nobody needs
     }
 }
 
+/// The next step for a new brick that has files.
+fn how_to_empty(layout: &Layout, attempt: Option<&FileFact>) -> String {
+    let wanted = &layout.volume;
+    let old = attempt
+        .and_then(marks::volume_of)
+        .filter(|old| old != wanted);
+    match (layout.purpose, old) {
+        (Purpose::Disks, _) => {
+            "if `volume` has changed, restore it; otherwise move the directory away".into()
+        }
+        (Purpose::Shared, Some(old)) => format!(
+            "Arcus does not rename the volume {old} to {wanted}: restore `volume: {old}`, or choose another `brick`"
+        ),
+        (Purpose::Shared, None) => {
+            "choose another `brick`, or remove the directory by hand if nobody needs its files"
+                .into()
+        }
+    }
+}
+
 /// Reports nodes that mount something else, or whose role has changed.
-fn report_clients(cluster: &Cluster<Config>, layout: &Layout, state: &State, plan: &mut Plan) {
+fn report_clients(cluster: &Cluster<Config>, state: &State, plan: &mut Plan) {
     let Some(shared) = shared::attached(cluster) else {
         return;
     };
-    let (config, identity) = (&cluster.config, &state.identity);
+    let (layout, identity) = (state.layout, &state.identity);
     let volume = state.servers.iter().find_map(|server| server.volume());
     for client in &state.clients {
         let found = client.mounts.known().and_then(|mounts| {
-            mounting::conflict(config, identity, client.node, &shared.path, mounts, volume)
+            mounting::conflict(
+                layout,
+                identity,
+                client.node,
+                layout.target(shared),
+                mounts,
+                volume,
+            )
         });
         if let Some(problem) = found {
             plan.problem(problem);
         }
     }
-    if state.existence == Existence::Exists {
+    if state.existence == Existence::Exists && layout.purpose == Purpose::Shared {
         let nodes = state.servers.iter().map(|server| server.node);
         let keepers: Vec<&Node> = nodes
             .filter(|node| layout.on(node).next().is_some())
             .collect();
-        role::changed(cluster, identity, shared, &state.clients, &keepers)
+        role::changed(cluster, identity, layout, shared, &state.clients, &keepers)
             .into_iter()
             .for_each(|problem| plan.problem(problem));
     }
@@ -210,8 +245,8 @@ pub fn covering<'m>(path: &str, mounts: &'m [Mounted]) -> Option<&'m Mounted> {
         .max_by_key(|mounted| mounted.target.len())
 }
 
-fn warn_of_risks(layout: &Layout, state: &State, plan: &mut Plan) {
-    if !layout.has_majority() {
+fn warn_of_risks(state: &State, plan: &mut Plan) {
+    if !state.layout.has_majority() {
         let message = "two copies without an arbiter: if the two nodes lose contact, both accept writes and files can be lost";
         plan.warn(
             problem("gluster.split-brain-risk", message)

@@ -1,10 +1,13 @@
 #!/bin/sh
-# Written by Arcus. Usage: arcus-delete-volume VOLUME BRICK...
-# Deletes bricks and the state of glusterd, but only what belongs to this volume. It can run again after an interruption.
+# Written by Arcus. Usage: arcus-delete-volume VOLUME... BRICK...
+# Deletes bricks and the state of glusterd, but only what belongs to these volumes. It can run again after an interruption.
 set -eu
 state=/var/lib/glusterd
-volume=$1
-shift
+volumes=''
+while [ "${1#/}" = "$1" ]; do
+  volumes="$volumes $1"
+  shift
+done
 
 refuse() {
   echo "error: $1, so nothing is deleted" >&2
@@ -17,12 +20,22 @@ has_mark() {
   getfattr --absolute-names -h -e hex -n trusted.glusterfs.volume-id "$1" 2>/dev/null | grep -q "=0x$id\$"
 }
 
-[ -z "$(find $state/vols -mindepth 1 -maxdepth 1 ! -name "$volume")" ] || refuse "this machine has other volumes than $volume"
+# is_brick PATH: of one of the volumes.
+is_brick() {
+  [ ! -L "$1" ] && [ -d "$1/.glusterfs" ] || return 1
+  for volume in $volumes; do
+    if grep -qsxF "path=$1" "$state/vols/$volume"/bricks/* && has_mark "$1"; then return 0; fi
+  done
+  return 1
+}
+
+for folder in "$state"/vols/*; do
+  [ -e "$folder" ] || continue
+  case "$volumes " in *" ${folder##*/} "*) ;; *) refuse "this machine has other volumes than$volumes" ;; esac
+done
 for brick; do
   [ -n "$(ls -A "$brick" 2>/dev/null)" ] || continue
-  if ! grep -qsxF "path=$brick" "$state/vols/$volume"/bricks/* || [ -L "$brick" ] || [ ! -d "$brick/.glusterfs" ] || ! has_mark "$brick"; then
-    refuse "$brick is not a brick of the volume $volume"
-  fi
+  is_brick "$brick" || refuse "$brick is not a brick of the volume$(echo "$volumes" | sed 's/ / or /2')"
 done
 # What identifies them goes last.
 for brick; do

@@ -2,7 +2,7 @@
 //! acknowledged writes on every other node, and wait until all copies are healed.
 
 use crate::config::{self, Config};
-use crate::layout::{self, Layout, storage};
+use crate::layout::{Layout, storage};
 use crate::volume;
 use arcus_sdk::prelude::*;
 
@@ -16,13 +16,13 @@ const BRICKS: u32 = 60;
 const LONGEST: u32 = 120;
 
 /// The drills that are possible on this cluster.
-pub fn list(cluster: &Cluster<Config>, layout: &Layout) -> Vec<Drill> {
+pub fn list(cluster: &Cluster<Config>, layouts: &[Layout]) -> Vec<Drill> {
     let Some(shared) = shared::attached(cluster) else {
         return Vec::new();
     };
     let servers = storage(cluster);
     // The worst case: a node with a full copy, which clients also ask first for the volume's layout.
-    let first = layout.servers().first().copied().unwrap_or_default();
+    let first = layouts[0].servers().first().copied().unwrap_or_default();
     let Some(lost) = servers.iter().copied().find(|node| node.address == first) else {
         return Vec::new();
     };
@@ -51,32 +51,33 @@ pub fn list(cluster: &Cluster<Config>, layout: &Layout) -> Vec<Drill> {
             lost.name, writer.name, shared.path
         )
     };
-    let drill = |builder: DrillBuilder| {
+    let watch = |builder: DrillBuilder, layout: &Layout| {
+        let path = layout.target(shared);
         builder
             .monitor_from(
-                "writes",
+                layout.id("writes"),
                 writer,
                 others.iter().copied(),
-                write(shared.path.clone()),
+                write(path),
                 EVERY,
                 1000 * (noticed + MARGIN),
             )
             .during_fault(
-                "served",
+                &layout.id("served"),
                 writer,
-                probe::directory(&shared.path).on_each([*writer]),
-                format!("{} can be read without {}", shared.path, lost.name),
+                probe::directory(path).on_each([*writer]),
+                format!("{path} can be read without {}", lost.name),
                 noticed + 60,
             )
             .after_restore(
-                "healed",
+                &layout.id("healed"),
                 speaker,
-                heal_probes(&cluster.config, speaker),
+                heal_probes(layout, speaker),
                 "every brick is online, and no file needs healing",
                 config::after_restore(&cluster.config) + BRICKS,
             )
-            .drill()
     };
+    let drill = |builder| layouts.iter().fold(builder, watch).drill();
     let isolation = noticed + 2 * MARGIN;
     let mut drills = Vec::new();
     if isolation <= LONGEST {
@@ -96,8 +97,8 @@ pub fn list(cluster: &Cluster<Config>, layout: &Layout) -> Vec<Drill> {
 }
 
 /// The probes for [`is_healed`].
-pub fn heal_probes(config: &Config, speaker: &Node) -> Vec<Request> {
-    let name = config.volume.as_str();
+pub fn heal_probes(layout: &Layout, speaker: &Node) -> Vec<Request> {
+    let name = layout.volume.as_str();
     vec![
         probe::query("bricks", [name]).on(speaker),
         probe::query("heal", [name]).on(speaker),
@@ -114,7 +115,7 @@ pub fn is_served(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `healed`: every brick is online, and no file needs healing.
 pub fn is_healed(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let layout = layout::read(cluster)?;
+    let layout = Layout::of_case(cluster, case)?;
     let (bricks, heal) = (case.get::<Output>(0)?, case.get::<Output>(1)?);
     match volume::online(bricks) {
         // Another command can hold the pool's lock for a moment.

@@ -2,7 +2,7 @@
 
 use crate::config::Config;
 use crate::layout::{Layout, storage};
-use crate::state::UNIT;
+use crate::state::{State, UNIT};
 use crate::volume::Volume;
 use arcus_sdk::prelude::*;
 
@@ -29,7 +29,7 @@ const PROGRAM: &str = "/usr/local/sbin/arcus-bricks";
 /// The agent runs it, so that the bricks themselves refuse a fenced node.
 pub const FENCE: &str = "/usr/local/sbin/arcus-storage-fence";
 /// With 0, a client records that a brick lacks a write before it acknowledges that write.
-const DELAY: &str = "cluster.post-op-delay-secs";
+pub const DELAY: &str = "cluster.post-op-delay-secs";
 
 /// A client needs two bricks of a set, so two that refuse it leave it none. Without a quorum, one brick is enough.
 pub fn fence(layout: &Layout) -> Option<FenceOffer> {
@@ -44,10 +44,16 @@ pub fn fence(layout: &Layout) -> Option<FenceOffer> {
     })
 }
 
-/// Installs the program for fences on each storage node, and runs the watchdog once the volume is started.
-pub fn plan(cluster: &Cluster<Config>, layout: &Layout, started: &Planned, plan: &mut Plan) {
+/// Installs the program for fences on each storage node, and runs the watchdog once the volumes are started.
+pub fn plan(cluster: &Cluster<Config>, states: &[State], started: &[Planned], plan: &mut Plan) {
+    let volumes = Vec::from_iter(states.iter().map(|it| it.layout.volume.as_str())).join(" ");
+    let path = format!("/etc/systemd/system/{WATCHDOG}");
     for node in storage(cluster) {
-        let bricks: Vec<&str> = layout.on(node).map(|brick| brick.path.as_str()).collect();
+        let mut arguments = Vec::new();
+        for State { layout, .. } in states {
+            arguments.push(layout.volume.as_str());
+            arguments.extend(layout.on(node).map(|brick| brick.path.as_str()));
+        }
         let unit = format!(
             "# Written by Arcus.\n\
              [Unit]\n\
@@ -55,35 +61,45 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout, started: &Planned, plan:
              After={UNIT}\n\
              \n\
              [Service]\n\
-             ExecStart={PROGRAM} {} {}\n\
+             ExecStart={PROGRAM} {}\n\
              ExecStartPre=/bin/mkdir -p /run/arcus-metrics\n\
              ExecStopPost=/bin/rm -f /run/arcus-metrics/glusterfs.prom\n\
              Restart=always\n\
              \n\
              [Install]\n\
              WantedBy=multi-user.target\n",
-            cluster.config.volume,
-            bricks.join(" ")
+            arguments.join(" ")
         );
-        let fence = include_str!("fence.sh").replace("<volume>", &cluster.config.volume);
-        plan.file(
+        let fence = include_str!("fence.sh").replace("<volume>", &volumes);
+        let fence = plan.file(
             "fence-program",
             node,
             file(FENCE).content(fence).mode(0o700),
         );
+        // The agent may run already. No volume is added that its fences would miss.
+        for (state, start) in states.iter().zip(started).skip(1) {
+            if state
+                .driver()
+                .volume()
+                .is_none_or(|it| it.status == "Created")
+            {
+                start.clone().after([&fence]);
+            }
+        }
         let program = file(PROGRAM).content(include_str!("watchdog.sh"));
         let program = plan.file("watchdog-program", node, program.mode(0o755));
-        let unit = file(format!("/etc/systemd/system/{WATCHDOG}")).content(unit);
+        let unit = file(&path).content(unit);
         let unit = plan.file("watchdog-unit", node, unit);
         plan.service("watchdog", node, WATCHDOG)
-            .newer_than([PROGRAM])
-            .after([&program, &unit, started]);
+            .newer_than([PROGRAM, &path])
+            .after([&program, &unit])
+            .after(started);
     }
 }
 
 /// Warns if a fence can lose an acknowledged write. An operator who has set the option knows the risk.
-pub fn verify_last_write(layout: &Layout, volume: &Volume, checks: &mut Checks) {
-    if layout.fast && layout.has_majority() && volume.option(DELAY).is_none() {
+pub fn verify_last_write(layout: &Layout, volumes: &[Volume], checks: &mut Checks) {
+    if layout.fast && layout.has_majority() && volumes.iter().any(|it| it.option(DELAY).is_none()) {
         checks.of_cluster("last-write").warned(format!(
             "a fenced node can lose its last synced write; add `options: {{ {DELAY}: 0 }}` to `glusterfs` in the cluster file"
         ));

@@ -2,7 +2,7 @@
 //! glusterd decides, and then what a name resolves to.
 
 use crate::config::Config;
-use crate::layout::storage;
+use crate::layout::{Layout, storage};
 use crate::mounting;
 use crate::pool::{self, Peer};
 use crate::volume::Brick;
@@ -103,13 +103,14 @@ impl Identity {
     pub fn resolve<'a>(
         &mut self,
         cluster: &Cluster<Config>,
+        layout: &Layout,
         path: &str,
         clients: impl IntoIterator<Item = (&'a Node, &'a Observed<Vec<Mounted>>)>,
     ) {
         let unknown: Vec<(&Node, &str)> = clients
             .into_iter()
             .filter_map(|(node, mounts)| {
-                let host = mounting::server(&cluster.config, mounts.known()?.at(path)?)?;
+                let host = mounting::server(layout, mounts.known()?.at(path)?)?;
                 Some((node, host)).filter(|_| !self.is_known(host))
             })
             .collect();

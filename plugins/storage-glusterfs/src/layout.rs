@@ -1,9 +1,9 @@
-//! The layout of the volume: its bricks, their nodes and their replica sets. It depends on the cluster file only, not
+//! The layout of each volume: its bricks, their nodes and their replica sets. It depends on the cluster file only, not
 //! on the order of nodes in it.
 
 use crate::access;
 use crate::config::{self, Config};
-use crate::failover;
+use crate::{failover, shards};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
@@ -27,9 +27,24 @@ impl Brick {
     }
 }
 
-/// Bricks in the order of `gluster volume create`, one replica set after the other.
+/// Begins the ids of steps and checks for the volume of disks.
+const DISKS_PREFIX: &str = "disks-";
+
+/// What a volume is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    /// The shared directory.
+    Shared,
+    /// The agent's disks, in shards.
+    Disks,
+}
+
+/// A volume, with its bricks in the order of `gluster volume create`, one replica set after the other.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Layout {
+    /// Name of the volume.
+    pub volume: String,
+    pub purpose: Purpose,
     pub bricks: Vec<Brick>,
     /// Number of bricks in a replica set, including the arbiter.
     pub replica: usize,
@@ -41,18 +56,26 @@ pub struct Layout {
     pub disks: bool,
 }
 
+/// How many files a brick heals at a time.
+pub const HEAL_THREADS: &str = "cluster.shd-max-threads";
+
 /// The options for the agent's disks. They are never reset, because disks outlive the setting.
-const FOR_DISKS: [(&str, &str); 2] = [
+const FOR_DISKS: [(&str, &str); 3] = [
+    // With one, all disks wait behind the largest. Bricks still give healing the least priority.
+    (HEAL_THREADS, "4"),
     // Healing compares blocks, and copies only those that differ.
     ("cluster.data-self-heal-algorithm", "diff"),
     // Otherwise, a client confirms a direct write before it has sent it.
     ("performance.strict-o-direct", "on"),
 ];
 
-/// The layout, or every mistake that the cluster file shows.
-pub fn read(cluster: &Cluster<Config>) -> Result<Layout, Vec<Problem>> {
+/// All volumes, that of the shared directory first; or every mistake that the cluster file shows.
+pub fn read(cluster: &Cluster<Config>) -> Result<Vec<Layout>, Vec<Problem>> {
     let mut problems = config::option_mistakes(&cluster.config);
     problems.extend(access::mistake(cluster));
+    if shards::are_wanted(cluster) {
+        problems.extend(shards::mistakes(&cluster.config));
+    }
     if cluster
         .config
         .brick
@@ -81,7 +104,11 @@ pub fn read(cluster: &Cluster<Config>) -> Result<Layout, Vec<Problem>> {
         }
     }
     match Layout::of(cluster) {
-        Ok(layout) if problems.is_empty() => Ok(layout),
+        Ok(first) if problems.is_empty() => {
+            let second =
+                shards::are_wanted(cluster).then(|| first.clone().for_disks(&cluster.config));
+            Ok([first].into_iter().chain(second).collect())
+        }
         Ok(_) => Err(problems),
         Err(problem) => {
             problems.push(problem);
@@ -119,6 +146,8 @@ impl Layout {
                 .map(|node| brick(node, &config.brick, false))
                 .collect();
             return Ok(Layout {
+                volume: config.volume.clone(),
+                purpose: Purpose::Shared,
                 bricks,
                 replica,
                 arbiter: false,
@@ -151,12 +180,48 @@ impl Layout {
             bricks.push(brick(arbiter, &path, true));
         }
         Ok(Layout {
+            volume: config.volume.clone(),
+            purpose: Purpose::Shared,
             bricks,
             replica: 3,
             arbiter: true,
             fast: cluster.fast_failover,
             disks: cluster.offers.agent.as_ref().is_some_and(|it| it.disks),
         })
+    }
+
+    /// The volume of disks, with the same nodes and replica sets. So one fence and one quorum hold for both.
+    fn for_disks(mut self, config: &Config) -> Self {
+        (self.volume, self.purpose) = (shards::volume(config), Purpose::Disks);
+        for brick in &mut self.bricks {
+            brick.path = shards::brick(&brick.path);
+        }
+        self
+    }
+
+    /// The volume that a goal is about.
+    pub fn of_case(cluster: &Cluster<Config>, case: &Case<'_>) -> Result<Self, Problem> {
+        let first = Self::of(cluster)?;
+        Ok(match case.verb().starts_with(DISKS_PREFIX) {
+            true => first.for_disks(&cluster.config),
+            false => first,
+        })
+    }
+
+    /// The verb of a step, or the id of a check, for this volume.
+    pub fn id(&self, word: &str) -> String {
+        match self.purpose {
+            Purpose::Shared => word.into(),
+            Purpose::Disks => format!("{DISKS_PREFIX}{word}"),
+        }
+    }
+
+    /// Where the nodes of the shared directory mount this volume.
+    pub fn target<'s>(&self, shared: &'s SharedDirectory) -> &'s str {
+        match self.purpose {
+            Purpose::Shared => &shared.path,
+            Purpose::Disks => arcus_sdk::DISK_DIRECTORY,
+        }
     }
 
     /// Whether a set keeps a majority when it loses a node.
@@ -170,17 +235,26 @@ impl Layout {
             config::HEAL_OPTION.to_owned(),
             config::HEAL_TIMEOUT.to_string(),
         );
+        let is_sharded = self.purpose == Purpose::Disks;
         let given = config
             .options
             .iter()
+            .filter(|(name, _)| !(is_sharded && shards::is_option(name)))
             .map(|(name, value)| (name.clone(), value.word()));
         let own = config::own_options(config, self.has_majority(), self.fast)
             .into_iter()
             .map(|(name, value, _)| (name.to_owned(), value));
-        let fast = failover::OPTIONS.into_iter().filter(|_| self.fast);
-        let fast = fast.chain(FOR_DISKS.into_iter().filter(|_| self.disks));
-        let fast = fast.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        fast.chain([usual]).chain(given).chain(own).collect()
+        let tables = [
+            (self.fast, &failover::OPTIONS[..]),
+            (self.disks, &FOR_DISKS),
+            (is_sharded, shards::OPTIONS),
+        ];
+        let defaults = tables
+            .into_iter()
+            .filter(|(applies, _)| *applies)
+            .flat_map(|(_, table)| table)
+            .map(|&(name, value)| (name.to_owned(), value.to_owned()));
+        defaults.chain([usual]).chain(given).chain(own).collect()
     }
 
     /// The type in the output of `gluster volume info`.
@@ -220,12 +294,12 @@ impl Layout {
 
     /// The command that creates the volume. `force` skips gluster's checks for bricks on the system disk and for marks
     /// of an earlier attempt. The plan makes both checks itself.
-    pub fn create(&self, config: &Config, force: bool) -> Vec<String> {
+    pub fn create(&self, force: bool) -> Vec<String> {
         let mut argv: Vec<String> = ["gluster", "--mode=script", "volume", "create"]
             .map(str::to_owned)
             .to_vec();
         argv.extend([
-            config.volume.clone(),
+            self.volume.clone(),
             "replica".into(),
             self.replica.to_string(),
         ]);
@@ -254,7 +328,7 @@ impl Layout {
     }
 
     /// Source and options of the mount in fstab.
-    pub fn mounted(&self, volume: &str) -> (String, Vec<String>) {
+    pub fn mounted(&self) -> (String, Vec<String>) {
         let servers = self.servers();
         let (first, others) = servers.split_first().expect("a layout has bricks");
         // `backupvolfile-server` takes only one address. One backup is enough for a set of three: two of its nodes must
@@ -271,7 +345,7 @@ impl Layout {
             "_netdev",
         ];
         (
-            format!("{first}:/{volume}"),
+            format!("{first}:/{}", self.volume),
             backup.into_iter().chain(rest.map(str::to_owned)).collect(),
         )
     }

@@ -1,5 +1,5 @@
 //! Storage plugin for GlusterFS: a replicated volume on the storage nodes, mounted where the platform needs its shared
-//! directory.
+//! directory. A second volume can hold the agent's disks.
 
 mod access;
 mod bricks;
@@ -23,6 +23,7 @@ mod repair;
 mod requirements;
 mod reset;
 mod role;
+mod shards;
 mod space;
 mod state;
 mod tls;
@@ -31,7 +32,14 @@ mod volume;
 
 use arcus_sdk::prelude::*;
 pub use config::Config;
-use layout::Layout;
+use layout::{Layout, Purpose};
+
+/// Gives each goal to the steps of both volumes; see [`Layout::id`].
+macro_rules! goals_of_volumes {
+    ($($verb:literal => $goal:expr,)+) => {
+        Goals::new()$(.on($verb, $goal).on(concat!("disks-", $verb), $goal))+
+    };
+}
 
 pub struct Gluster;
 
@@ -39,12 +47,30 @@ impl Plugin for Gluster {
     type Config = Config;
 
     fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
-        plan::plan(cluster, &layout::read(cluster)?, plan);
-        Ok(())
+        Ok(plan::plan(cluster, &layout::read(cluster)?, plan)?)
     }
 
     fn goals() -> Goals<Config> {
-        Goals::new()
+        let goals = goals_of_volumes! {
+            "create" => volume::is_created,
+            "options" => volume::is_set,
+            "allow" => access::is_set,
+            "tls-stop" => tls::is_stopped,
+            "tls-unmount" => tls::is_unmounted,
+            "tls" => tls::is_set,
+            "reset" => options::is_reset,
+            "unmark" => options::is_unmarked,
+            "restore" => repair::is_online,
+            "start" => volume::is_started,
+            "brick-start" => bricks::none_is_starting,
+            "stop-brick" => bricks::has_port_or_is_stopped,
+            "brick" => bricks::are_online,
+            "mount" => mounting::is_mounted,
+            "released" => shared::is_released,
+            "served" => drills::is_served,
+            "healed" => drills::is_healed,
+        };
+        goals
             .on("glusterd", pool::answers)
             .on("format", disk::is_formatted)
             .on("stop-bricks", reset::are_unused)
@@ -52,31 +78,13 @@ impl Plugin for Gluster {
             .on("unfence", reset::has_no_fences)
             .on("new-id", clones::is_unique)
             .on("peer", pool::has_joined)
-            .on("create", volume::is_created)
-            .on("options", volume::is_set)
-            .on("allow", access::is_set)
             .on("tls-key", tls::has_certificate)
-            .on("tls-stop", tls::is_stopped)
-            .on("tls-unmount", tls::is_unmounted)
-            .on("tls", tls::is_set)
-            .on("reset", options::is_reset)
-            .on("unmark", options::is_unmarked)
             .on("rejoined", repair::has_rejoined)
             .on("restart", repair::has_rejoined)
-            .on("restore", repair::is_online)
-            .on("start", volume::is_started)
-            .on("brick-start", bricks::none_is_starting)
-            .on("stop-brick", bricks::has_port_or_is_stopped)
-            .on("brick", bricks::are_online)
-            .on("mount", mounting::is_mounted)
-            .on("released", shared::is_released)
-            .on("served", drills::is_served)
-            .on("healed", drills::is_healed)
     }
 
     fn repair(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
-        repair::plan(cluster, &layout::read(cluster)?, plan);
-        Ok(())
+        Ok(repair::plan(cluster, &layout::read(cluster)?, plan)?)
     }
 
     fn remove_node(
@@ -123,7 +131,7 @@ impl Plugin for Gluster {
         node: &Node,
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
-        maintenance::before_reboot(cluster, node, plan);
+        maintenance::before_reboot(cluster, &layout::read(cluster)?, node, plan);
         Ok(())
     }
 
@@ -132,8 +140,12 @@ impl Plugin for Gluster {
         node: &Node,
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
-        maintenance::after_reboot(cluster, &layout::read(cluster)?, node, plan);
-        Ok(())
+        Ok(maintenance::after_reboot(
+            cluster,
+            &layout::read(cluster)?,
+            node,
+            plan,
+        )?)
     }
 
     fn fence(cluster: &Cluster<Config>) -> Result<Option<FenceOffer>, Vec<Problem>> {
@@ -148,20 +160,33 @@ impl Plugin for Gluster {
 
 impl Storage for Gluster {
     fn offer(cluster: &Cluster<Config>) -> Result<StorageOffer, Vec<Problem>> {
-        let layout = layout::read(cluster)?;
-        let (source, options) = layout.mounted(&cluster.config.volume);
-        Ok(StorageOffer {
-            servers: layout
-                .servers()
-                .into_iter()
-                .map(|address| (address.to_owned(), requirements::PORT))
-                .collect(),
-            source,
-            fstype: "glusterfs".into(),
-            options,
-            local: Vec::new(),
-        })
+        Ok(offer(&layout::read(cluster)?[0]))
     }
 }
 
-arcus_sdk::export!(storage + requirements + membership + fencing + firewall + maintenance + drills + preflight: Gluster);
+impl Disks for Gluster {
+    fn offer(cluster: &Cluster<Config>) -> Result<Option<StorageOffer>, Vec<Problem>> {
+        let layouts = layout::read(cluster)?;
+        Ok(layouts
+            .iter()
+            .find(|it| it.purpose == Purpose::Disks)
+            .map(offer))
+    }
+}
+
+fn offer(layout: &Layout) -> StorageOffer {
+    let (source, options) = layout.mounted();
+    StorageOffer {
+        servers: layout
+            .servers()
+            .into_iter()
+            .map(|address| (address.to_owned(), requirements::PORT))
+            .collect(),
+        source,
+        fstype: "glusterfs".into(),
+        options,
+        local: Vec::new(),
+    }
+}
+
+arcus_sdk::export!(storage + requirements + membership + fencing + disks + firewall + maintenance + drills + preflight: Gluster);

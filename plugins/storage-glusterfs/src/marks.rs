@@ -8,7 +8,9 @@ use arcus_sdk::FactType;
 use arcus_sdk::prelude::*;
 
 /// The record of the attempt, on the first storage node.
-const ATTEMPT: &str = "/var/lib/glusterd/arcus-attempt";
+fn record_path(layout: &Layout) -> String {
+    format!("/var/lib/glusterd/arcus-{}", layout.id("attempt"))
+}
 
 /// A directory with a mark.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -75,13 +77,13 @@ fn marks_of(paths: &[&str], attributes: Option<&Output>, folders: &[bool]) -> Ve
 }
 
 /// The probe for the record.
-pub fn ask_attempt() -> Ask<Option<FileFact>> {
-    probe::content(ATTEMPT, 4096)
+pub fn ask_attempt(layout: &Layout) -> Ask<Option<FileFact>> {
+    probe::content(record_path(layout), 4096)
 }
 
 /// The content of the record. With other bricks it is another attempt.
-fn record(config: &Config, layout: &Layout) -> String {
-    format!("{}\n", layout.create(config, false).join(" "))
+fn record(layout: &Layout) -> String {
+    format!("{}\n", layout.create(false).join(" "))
 }
 
 /// The name of the volume in a record.
@@ -92,8 +94,8 @@ pub fn volume_of(attempt: &FileFact) -> Option<String> {
 }
 
 /// Whether Arcus tried to create this volume before.
-pub fn was_tried(config: &Config, layout: &Layout, attempt: Option<&FileFact>) -> bool {
-    attempt.is_some_and(|attempt| attempt.text() == record(config, layout))
+pub fn was_tried(layout: &Layout, attempt: Option<&FileFact>) -> bool {
+    attempt.is_some_and(|attempt| attempt.text() == record(layout))
 }
 
 /// The first mark of another volume, as a problem.
@@ -117,15 +119,16 @@ pub fn plan(
     known: &Observed<()>,
     plan: &mut Plan,
 ) -> Planned {
-    let config = &cluster.config;
     let nodes = storage(cluster);
     let first = nodes.first().expect("a layout has storage nodes");
-    let content = file(ATTEMPT).content(record(config, layout)).mode(0o600);
-    plan.file("attempt", first, content)
-        .of(&config.volume)
+    let content = file(record_path(layout))
+        .content(record(layout))
+        .mode(0o600);
+    plan.file(&layout.id("attempt"), first, content)
+        .of(&layout.volume)
         .title(format!(
             "record that Arcus creates the volume {}",
-            config.volume
+            layout.volume
         ))
         .known(known)
         .after([daemon])
@@ -134,7 +137,7 @@ pub fn plan(
 /// Requests for the goal of `create`, which checks again: before the first apply, a node may be unable to read marks.
 pub fn requests(cluster: &Cluster<Config>, layout: &Layout) -> Vec<Request> {
     let nodes = storage(cluster);
-    let mut requests = ask_attempt().on_each(nodes.first().copied());
+    let mut requests = ask_attempt(layout).on_each(nodes.first().copied());
     for node in nodes {
         let (marks, folders) = ask(layout, node);
         requests.push(marks.on(node));
@@ -146,8 +149,8 @@ pub fn requests(cluster: &Cluster<Config>, layout: &Layout) -> Vec<Request> {
 /// The first mark of another volume, from the answers to [`requests`].
 pub fn in_case(cluster: &Cluster<Config>, layout: &Layout, case: &Case<'_>) -> Option<Problem> {
     let nodes = storage(cluster);
-    let attempt: Option<&Option<FileFact>> = answer(case, &ask_attempt().on(nodes.first()?));
-    let was_tried = was_tried(&cluster.config, layout, attempt.and_then(Option::as_ref));
+    let attempt: Option<&Option<FileFact>> = answer(case, &ask_attempt(layout).on(nodes.first()?));
+    let was_tried = was_tried(layout, attempt.and_then(Option::as_ref));
     nodes.into_iter().find_map(|node| {
         let (marks, folders) = ask(layout, node);
         let folders: Vec<bool> = folders

@@ -7,16 +7,16 @@ use crate::volume::Volume;
 use arcus_sdk::prelude::*;
 
 /// The host of a mount, if it is a GlusterFS volume of this name.
-pub fn server<'m>(config: &Config, mounted: &'m Mounted) -> Option<&'m str> {
+pub fn server<'m>(layout: &Layout, mounted: &'m Mounted) -> Option<&'m str> {
     let (host, volume) = mounted.source.split_once(':')?;
-    let is_volume = volume.strip_prefix('/').unwrap_or(volume) == config.volume;
+    let is_volume = volume.strip_prefix('/').unwrap_or(volume) == layout.volume;
     let is_gluster = matches!(mounted.fstype.as_str(), "fuse.glusterfs" | "glusterfs");
     (is_volume && is_gluster).then_some(host)
 }
 
 /// Whether a mount is this volume. A mount made by hand can use any name of a server.
-pub fn is_ours(config: &Config, identity: &Identity, mounted: &Mounted) -> bool {
-    server(config, mounted).is_some_and(|host| identity.is_known(host))
+pub fn is_ours(layout: &Layout, identity: &Identity, mounted: &Mounted) -> bool {
+    server(layout, mounted).is_some_and(|host| identity.is_known(host))
 }
 
 /// The live mount at a path, and its entry in fstab.
@@ -31,35 +31,34 @@ pub fn found<'m>(path: &str, mounts: &'m [Mounted]) -> (Option<&'m Mounted>, Opt
 /// The source that a node mounts. An existing mount of the volume keeps its source, because Arcus does not remount a
 /// directory in use.
 pub fn source(
-    config: &Config,
     identity: &Identity,
     layout: &Layout,
     path: &str,
     mounts: &Observed<Vec<Mounted>>,
 ) -> String {
-    let (wanted, _) = layout.mounted(&config.volume);
+    let (wanted, _) = layout.mounted();
     let Known(mounts) = mounts else { return wanted };
     let (live, noted) = found(path, mounts);
     live.or(noted)
-        .filter(|mounted| is_ours(config, identity, mounted))
+        .filter(|mounted| is_ours(layout, identity, mounted))
         .map_or(wanted, |mounted| mounted.source.clone())
 }
 
 /// Reports another storage at the mount point. A mount of this volume from a server that is no longer in the cluster
 /// file is not a conflict; the volume's own checks report that.
 pub fn conflict(
-    config: &Config,
+    layout: &Layout,
     identity: &Identity,
     node: &Node,
     path: &str,
     mounts: &[Mounted],
     existing: Option<&Volume>,
 ) -> Option<Problem> {
-    let volume = &config.volume;
+    let volume = &layout.volume;
     // The server can have left the cluster file, but still have a brick.
     let is_ours = |mounted: &Mounted| {
-        is_ours(config, identity, mounted)
-            || server(config, mounted).is_some_and(|host| {
+        is_ours(layout, identity, mounted)
+            || server(layout, mounted).is_some_and(|host| {
                 existing
                     .is_some_and(|existing| existing.bricks.iter().any(|brick| brick.host == host))
             })
@@ -94,16 +93,17 @@ pub fn conflict(
 
 /// Evaluates `mount`: a volume of this name is mounted. The plan has refused those of other pools.
 pub fn is_mounted(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let shared = shared::directory(cluster)?;
+    let layout = Layout::of_case(cluster, case)?;
+    let path = layout.target(shared::directory(cluster)?);
     // The first of two requests is that for a volume whose clients must start again.
     if case.len() > 1 {
         crate::tls::is_set(cluster, case)?;
     }
     match case
         .get::<Vec<Mounted>>(case.len().saturating_sub(1))?
-        .at(&shared.path)
+        .at(path)
     {
-        Some(found) if found.live && server(&cluster.config, found).is_some() => met(),
+        Some(found) if found.live && server(&layout, found).is_some() => met(),
         Some(found) if found.live => unmet(format!(
             "{} ({}) is mounted instead",
             found.source, found.fstype

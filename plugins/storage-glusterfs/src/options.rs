@@ -2,10 +2,10 @@
 
 use crate::access;
 use crate::config::{Config, HEAL_OPTION};
-use crate::failover;
 use crate::layout::Layout;
 use crate::state::State;
 use crate::volume::{self, Volume};
+use crate::{failover, shards};
 use arcus_sdk::prelude::*;
 
 /// Prefix of the marks. GlusterFS stores options below `user.` and ignores them.
@@ -31,14 +31,14 @@ pub fn marks(config: &Config, layout: &Layout) -> Vec<String> {
         .collect()
 }
 
-/// Options that Arcus set, and that the cluster file no longer has.
+/// Options that Arcus set, and that the cluster file no longer has. Sharding always stays.
 pub fn removed<'v>(cluster: &Cluster<Config>, layout: &Layout, volume: &'v Volume) -> Vec<&'v str> {
     let mut wanted = layout.options(&cluster.config);
     wanted.extend(access::allowed(cluster).map(|it| (access::OPTION.into(), it)));
     let marks = volume.options.iter().filter(|(_, value)| value == "on");
     marks
         .filter_map(|(name, _)| name.strip_prefix(MARK))
-        .filter(|name| !wanted.contains_key(*name))
+        .filter(|name| !wanted.contains_key(*name) && ![shards::OPTION, "shard"].contains(name))
         .collect()
 }
 
@@ -50,16 +50,15 @@ fn of_new_volume(name: &str) -> Option<&'static str> {
 /// Resets the removed options, one after another because each command locks the volume. Returns the last step.
 pub fn plan(
     cluster: &Cluster<Config>,
-    layout: &Layout,
     state: &State,
     mut last: Planned,
     plan: &mut Plan,
 ) -> Planned {
-    let (config, driver) = (&cluster.config, state.driver());
+    let (layout, driver) = (state.layout, state.driver());
     let Some(found) = driver.volume() else {
         return last;
     };
-    let (node, volume) = (driver.node, config.volume.as_str());
+    let (node, volume) = (driver.node, layout.volume.as_str());
     let gluster = |words: &[&str]| -> Vec<String> {
         let words = ["gluster", "--mode=script", "volume"].iter().chain(words);
         words.map(ToString::to_string).collect()
@@ -70,9 +69,9 @@ pub fn plan(
             None => gluster(&["reset", volume, name]),
         };
         let reset = plan
-            .command("reset", node, argv)
+            .command(&layout.id("reset"), node, argv)
             .until(
-                [volume::ask(config).on(node)],
+                [volume::ask(layout).on(node)],
                 format!("{name} has its default"),
                 15,
             )
@@ -82,12 +81,12 @@ pub fn plan(
             .timeout_s(120);
         last = plan
             .command(
-                "unmark",
+                &layout.id("unmark"),
                 node,
                 gluster(&["set", volume, &format!("{MARK}{name}"), "off"]),
             )
             .until(
-                [volume::ask(config).on(node)],
+                [volume::ask(layout).on(node)],
                 format!("{name} has no mark of Arcus"),
                 15,
             )
@@ -102,7 +101,7 @@ pub fn plan(
 /// Evaluates `reset`: the option is as in a new volume.
 pub fn is_reset(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let name = case.subject();
-    match volume::existing(&cluster.config, case)?.option(name) {
+    match volume::existing(cluster, case)?.option(name) {
         Some(value) if Some(value) != of_new_volume(name) => unmet(format!("{name} is {value}")),
         _ => met(),
     }
@@ -111,7 +110,7 @@ pub fn is_reset(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 /// Evaluates `unmark`: the option is the operator's again.
 pub fn is_unmarked(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let mark = format!("{MARK}{}", case.subject());
-    match volume::existing(&cluster.config, case)?.option(&mark) {
+    match volume::existing(cluster, case)?.option(&mark) {
         Some("on") => unmet(format!("{mark} is on")),
         _ => met(),
     }

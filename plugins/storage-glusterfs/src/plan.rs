@@ -1,4 +1,4 @@
-//! Desired state: daemons, one pool, one volume and its mounts. The goals prevent repeating commands that fail the
+//! Desired state: daemons, one pool, its volumes and their mounts. The goals prevent repeating commands that fail the
 //! second time.
 
 use crate::config::Config;
@@ -7,22 +7,23 @@ use crate::layout::Layout;
 use crate::state::{Client, Existence, Server, State, UNIT};
 use crate::{access, bricks, clones, disk, failover, marks, mounting, options, pool, tls, volume};
 use arcus_sdk::prelude::*;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Adds the desired state to the plan, or problems if it conflicts with existing pools, volumes or mounts.
-pub fn plan(cluster: &Cluster<Config>, layout: &Layout, plan: &mut Plan) {
-    let mut state = State::observe(cluster, layout);
-    let disks = disk::plan(cluster, &mut state, plan);
-    conflicts::report(cluster, layout, &state, plan);
+pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> Result<(), Problem> {
+    let mut states = State::observe(cluster, layouts)?;
+    let disks = disk::plan(cluster, &mut states[0], plan);
+    conflicts::report(cluster, &states, plan);
 
+    let first = &states[0];
     let mut repositories = Repositories::default();
-    let daemons: Vec<Planned> = state
+    let daemons: Vec<Planned> = first
         .servers
         .iter()
         .map(|server| {
             daemon(
                 &cluster.config,
-                layout,
+                first.layout,
                 server,
                 disks.get(&server.node.name),
                 &mut repositories,
@@ -30,30 +31,35 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout, plan: &mut Plan) {
             )
         })
         .collect();
-    let mut members = join_pool(cluster, &state, &daemons, plan);
-    if state.existence != Existence::Exists {
-        let first = daemons.first().expect("a layout has storage nodes");
+    let mut before = join_pool(cluster, first, &daemons, plan);
+    let mut attempts = BTreeMap::new();
+    for state in states.iter().filter(|it| it.existence != Existence::Exists) {
         let known = state.existence.known();
-        members.push(marks::plan(cluster, layout, first, &known, plan));
+        attempts.insert(
+            &state.layout.volume,
+            marks::plan(cluster, state.layout, &daemons[0], &known, plan),
+        );
     }
-    let keys = tls::keys(cluster, &state, plan);
-    let ready = run_volume(cluster, layout, &state, &members, &keys, plan);
-    bricks::plan(cluster, layout, &state, state.driver().node, &ready, plan);
+    let keys = tls::keys(cluster, first, plan);
+    let mut ready = Vec::new();
+    // One volume after the other, because they share the daemon that heals.
+    for state in &states {
+        before.extend(attempts.remove(&state.layout.volume));
+        let started = run_volume(cluster, state, &before, &keys, plan);
+        before.push(bricks::plan(state, state.driver().node, &started, plan));
+        ready.push(started);
+    }
     if cluster.fast_failover {
-        failover::plan(cluster, layout, &ready, plan);
+        failover::plan(cluster, &states, &ready, plan);
     }
-    for client in &state.clients {
-        mount_client(
-            cluster,
-            layout,
-            &state,
-            client,
-            &ready,
-            &mut repositories,
-            plan,
-        )
-        .after(keys.get(&client.node.name));
+    for client in &first.clients {
+        let installed = install_client(&cluster.config, client, &mut repositories, plan);
+        for (state, started) in states.iter().zip(&ready) {
+            mount_volume(cluster, state, client, &installed, started, plan)
+                .after(keys.get(&client.node.name));
+        }
     }
+    Ok(())
 }
 
 /// Adds all storage nodes to one pool. Returns the steps after which it can have a volume.
@@ -120,36 +126,35 @@ fn join_pool(
 /// Creates the volume, sets its options and starts it. Returns the last step.
 fn run_volume(
     cluster: &Cluster<Config>,
-    layout: &Layout,
     state: &State,
     members: &[Planned],
     keys: &tls::Keys,
     plan: &mut Plan,
 ) -> Planned {
-    let (config, driver) = (&cluster.config, state.driver().node);
+    let (config, layout, driver) = (&cluster.config, state.layout, state.driver().node);
     let known = state.existence.known();
-    let info = volume::ask(config).on(driver);
+    let info = volume::ask(layout).on(driver);
     // All marks are Arcus's own, or the plan is refused.
     let is_marked = state.existence == Existence::Missing
         && state.servers.iter().any(|server| !server.marks.is_empty());
     let created = plan
         .command(
-            "create",
+            &layout.id("create"),
             driver,
-            layout.create(config, config.accept_brick_on_root || is_marked),
+            layout.create(config.accept_brick_on_root || is_marked),
         )
         .until(
             volume::ask_all(cluster, layout),
             format!(
                 "the volume {} exists with the bricks of the cluster file",
-                config.volume
+                layout.volume
             ),
             15,
         )
-        .of(&config.volume)
+        .of(&layout.volume)
         .title(format!(
             "create the volume {} ({} {})",
-            config.volume,
+            layout.volume,
             layout.kind(),
             layout.number()
         ))
@@ -157,7 +162,7 @@ fn run_volume(
         .after(members)
         .known(&known)
         .timeout_s(120);
-    let mut argv: Vec<String> = ["gluster", "--mode=script", "volume", "set", &config.volume]
+    let mut argv: Vec<String> = ["gluster", "--mode=script", "volume", "set", &layout.volume]
         .map(str::to_owned)
         .to_vec();
     let options = layout.options(config);
@@ -168,13 +173,13 @@ fn run_volume(
     );
     argv.extend(options::marks(config, layout));
     let set = plan
-        .command("options", driver, argv)
+        .command(&layout.id("options"), driver, argv)
         .until(
             [info.clone()],
             "the volume has the options of the cluster file",
             15,
         )
-        .of(&config.volume)
+        .of(&layout.volume)
         .title(format!(
             "set volume options: {}",
             options
@@ -186,75 +191,77 @@ fn run_volume(
         .after([&created])
         .known(&known)
         .timeout_s(120);
-    let set = options::plan(cluster, layout, state, set, plan);
+    let set = options::plan(cluster, state, set, plan);
     let set = access::plan(cluster, state, set, plan);
     let set = tls::plan(cluster, state, keys, set, plan);
     plan.command(
-        "start",
+        &layout.id("start"),
         driver,
         [
             "gluster",
             "--mode=script",
             "volume",
             "start",
-            config.volume.as_str(),
+            layout.volume.as_str(),
         ],
     )
     .until(
         [info],
-        format!("the volume {} is started", config.volume),
+        format!("the volume {} is started", layout.volume),
         30,
     )
-    .of(&config.volume)
-    .title(format!("start the volume {}", config.volume))
+    .of(&layout.volume)
+    .title(format!("start the volume {}", layout.volume))
     .after([&created, &set])
     .known(&known)
     .timeout_s(120)
     .provides(milestone::STORAGE_READY)
 }
 
-/// Installs the client, and mounts the volume where the platform needs the shared directory. Returns the last step.
-pub fn mount_client(
-    cluster: &Cluster<Config>,
-    layout: &Layout,
-    state: &State,
+/// Installs the client.
+pub fn install_client(
+    config: &Config,
     client: &Client,
-    ready: &Planned,
     repositories: &mut Repositories,
     plan: &mut Plan,
 ) -> Planned {
-    let (config, node, os) = (&cluster.config, client.node, &client.os);
-    let (_, options) = layout.mounted(&config.volume);
+    let (node, os) = (client.node, &client.os);
     let repository = repositories.on(node, os, config, plan);
-    let installed = plan
-        .software("client", node, Software::GlusterClient, os)
+    plan.software("client", node, Software::GlusterClient, os)
         .after(&repository)
-        .provides(milestone::STORAGE_CLIENT);
+        .provides(milestone::STORAGE_CLIENT)
+}
+
+/// Mounts the volume, unless a migration does that. Returns the last step.
+pub fn mount_volume(
+    cluster: &Cluster<Config>,
+    state: &State,
+    client: &Client,
+    installed: &Planned,
+    ready: &Planned,
+    plan: &mut Plan,
+) -> Planned {
+    let (config, layout, node) = (&cluster.config, state.layout, client.node);
     let Some(shared) = shared::attached(cluster) else {
-        return installed;
+        return installed.clone();
     };
-    let source = mounting::source(
-        config,
-        &state.identity,
-        layout,
-        &shared.path,
-        &client.mounts,
-    );
+    let (path, (_, options)) = (layout.target(shared), layout.mounted());
+    let source = mounting::source(&state.identity, layout, path, &client.mounts);
     let mut requests = vec![probe::mounts().on(node)];
     if tls::changes(config, state) {
-        requests.insert(0, volume::ask(config).on(state.driver().node));
+        requests.insert(0, volume::ask(layout).on(state.driver().node));
     }
     plan.mount(
-        "mount",
+        &layout.id("mount"),
         node,
-        mount(source, &shared.path, "glusterfs").options(&options),
+        mount(source, path, "glusterfs").options(&options),
     )
     .until(
         requests,
-        format!("{} is a mount of the volume {}", shared.path, config.volume),
+        format!("{path} is a mount of the volume {}", layout.volume),
         20,
     )
-    .after([&installed, ready])
+    .after([installed, ready])
     .provides(milestone::STORAGE_MOUNTED)
 }
 

@@ -1,13 +1,13 @@
-//! Gives a reinstalled storage node its place back: its UUID, its peers, its bricks and its mount.
+//! Gives a reinstalled storage node its place back: its UUID, its peers, its bricks and its mounts.
 
 use crate::config::Config;
 use crate::conflicts::{holds_something, wrong_place};
 use crate::identity::{self, Identity};
 use crate::layout::{Brick, Layout, storage};
-use crate::plan::{Repositories, install, mount_client};
+use crate::plan::{Repositories, install, install_client, mount_volume};
 use crate::pool::{self, Peer};
 use crate::state::{FOLDER, Server, State, UNIT};
-use crate::volume::{self, VolumeInfo};
+use crate::volume::{self, Volume, VolumeInfo};
 use arcus_sdk::prelude::*;
 
 /// Exists on a node from the first change of its repair to the last, so that an interrupted repair continues.
@@ -16,15 +16,17 @@ const PEERS: &str = "/var/lib/glusterd/peers";
 
 struct Repair<'a> {
     cluster: &'a Cluster<Config>,
-    layout: &'a Layout,
+    /// Of the first volume, for the pool.
     state: &'a State<'a>,
+    /// The volumes that the driver has.
+    volumes: Vec<(&'a State<'a>, &'a Volume)>,
     /// glusterd.info of the driver.
     info: &'a FileFact,
     repositories: Repositories,
 }
 
 /// Adds no step unless the pool lists a node that has lost its state, or whose repair was interrupted.
-pub fn plan(cluster: &Cluster<Config>, layout: &Layout, plan: &mut Plan) {
+pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> Result<(), Problem> {
     let seen = cluster.ask_each(
         storage(cluster),
         (
@@ -39,14 +41,15 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout, plan: &mut Plan) {
             || record.is_known_and(Option::is_some)
     };
     if !storage(cluster).into_iter().any(is_suspect) {
-        return;
+        return Ok(());
     }
-    let state = State::observe(cluster, layout);
+    let states = State::observe(cluster, layouts)?;
+    let state = &states[0];
     // The driver must be a node that has kept its state.
     let driver = state.driver_among(|server| !is_suspect(server.node));
     let Some((driver, Known(Some(info)))) = driver.map(|driver| (driver, &seen.of(driver.node).2))
     else {
-        return;
+        return Ok(());
     };
     let listed = |node: &Node| {
         driver
@@ -64,15 +67,18 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout, plan: &mut Plan) {
 
     let mut repair = Repair {
         cluster,
-        layout,
-        state: &state,
+        state,
+        volumes: states
+            .iter()
+            .filter_map(|it| Some((it, it.server(driver.node).volume()?)))
+            .collect(),
         info,
         repositories: Repositories::default(),
     };
-    let keys = crate::tls::keys(cluster, &state, plan);
+    let keys = crate::tls::keys(cluster, state, plan);
     let mut before = Vec::new();
     for (server, peer) in &lost {
-        repair.report_obstacles(driver, server, plan);
+        repair.report_obstacles(server, plan);
         before.push(
             repair
                 .rejoin(driver, server, peer, plan)
@@ -83,39 +89,57 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout, plan: &mut Plan) {
     for (server, _) in &lost {
         before = vec![repair.restore(driver, server, &before, plan)];
     }
+    Ok(())
 }
 
 fn has_mark(server: &Server, brick: &Brick) -> bool {
     server.marks.iter().any(|mark| mark.path == brick.path)
 }
 
+/// Whether another brick of its replica set has the content of the files.
+fn has_copy(state: &State, lost: &Brick) -> bool {
+    let is_intact = |brick: &Brick| {
+        let mut servers = state.servers.iter();
+        servers.any(|server| server.node.name == brick.node && has_mark(server, brick))
+    };
+    let mut set = state.layout.set_of(lost).iter();
+    set.any(|brick| !brick.arbiter && is_intact(brick))
+}
+
 impl Repair<'_> {
-    /// Reports why a brick of the node cannot be filled again.
-    fn report_obstacles(&self, driver: &Server, server: &Server, plan: &mut Plan) {
-        let (config, node) = (&self.cluster.config, server.node);
-        let name = &node.name;
-        if server.has_volumes == Known(true) && server.knows_volume == Known(false) {
+    /// Reports why the node cannot get its place back.
+    fn report_obstacles(&self, server: &Server, plan: &mut Plan) {
+        let (node, name) = (server.node, &server.node.name);
+        let mut own = self
+            .volumes
+            .iter()
+            .map(|(it, _)| it.server(node))
+            .chain([server]);
+        if server.has_volumes == Known(true) && own.all(|it| it.knows_volume == Known(false)) {
             let message =
                 format!("{name} has other GlusterFS volumes, which would spread to the pool");
             let help = format!("if nobody needs them, stop glusterd on {name} and rename {FOLDER}");
             plan.problem(problem("gluster.two-pools", message).on(node).help(help));
         }
-        let Some(volume) = driver.volume() else {
-            return;
-        };
-        let differences = volume.differences(&self.state.identity, self.layout);
+        for (state, volume) in &self.volumes {
+            self.report_bricks(state, volume, node, plan);
+        }
+    }
+
+    /// Reports why a brick of the node cannot be filled again.
+    fn report_bricks(&self, state: &State, volume: &Volume, node: &Node, plan: &mut Plan) {
+        let (config, layout) = (&self.cluster.config, state.layout);
+        let (server, name) = (state.server(node), &node.name);
+        let differences = volume.differences(&state.identity, layout);
         if !differences.is_empty() {
             return plan.problem(volume::differs(
-                config,
-                &self.state.identity,
+                layout,
+                &state.identity,
                 volume,
                 &differences,
             ));
         }
-        for (brick, (found, inner)) in self
-            .layout
-            .on(node)
-            .zip(server.bricks.iter().zip(&server.inner))
+        for (brick, (found, inner)) in layout.on(node).zip(server.bricks.iter().zip(&server.inner))
         {
             if has_mark(server, brick) {
                 continue;
@@ -137,7 +161,7 @@ impl Repair<'_> {
                         .help(help),
                 );
             }
-            if !self.has_copy(brick) {
+            if !has_copy(state, brick) {
                 let message = format!("no node that answers has a full copy of {path} on {name}");
                 let help = "start the other storage nodes and mount the disks of their bricks, then run `arcus repair`";
                 plan.problem(problem("gluster.no-copy", message).on(node).help(help));
@@ -145,22 +169,12 @@ impl Repair<'_> {
         }
     }
 
-    /// Whether another brick of its replica set has the content of the files.
-    fn has_copy(&self, lost: &Brick) -> bool {
-        let is_intact = |brick: &Brick| {
-            let mut servers = self.state.servers.iter();
-            servers.any(|server| server.node.name == brick.node && has_mark(server, brick))
-        };
-        let mut set = self.layout.set_of(lost).iter();
-        set.any(|brick| !brick.arbiter && is_intact(brick))
-    }
-
     /// Starts glusterd with its old UUID and peers. They then send it the volume.
     fn rejoin(&mut self, driver: &Server, server: &Server, own: &Peer, plan: &mut Plan) -> Planned {
         let node = server.node;
         let mut before = install(
             &self.cluster.config,
-            self.layout,
+            self.state.layout,
             server,
             &mut self.repositories,
             plan,
@@ -171,12 +185,16 @@ impl Repair<'_> {
             .title(format!("record the repair in {RECORD}"))
             .after([&folder]);
         // glusterd can refuse to start if the directory of a brick is missing.
-        for (place, (brick, found)) in self.layout.on(node).zip(&server.bricks).enumerate() {
-            if matches!(found, Known(None)) && driver.volume().is_some() {
-                before.push(
-                    plan.directory(&format!("brick-{}", place + 1), node, &brick.path, 0o755)
-                        .after([&record]),
-                );
+        for (state, _) in &self.volumes {
+            let bricks = state.layout.on(node).zip(&state.server(node).bricks);
+            for (place, (brick, found)) in bricks.enumerate() {
+                if matches!(found, Known(None)) {
+                    let verb = state.layout.id(&format!("brick-{}", place + 1));
+                    before.push(
+                        plan.directory(&verb, node, &brick.path, 0o755)
+                            .after([&record]),
+                    );
+                }
             }
         }
         // Once glusterd has joined, it writes these files itself.
@@ -241,7 +259,7 @@ impl Repair<'_> {
         files
     }
 
-    /// Waits until the node is in the pool, then restores its bricks and its mount. Returns the last step.
+    /// Waits until the node is in the pool, then restores its bricks and its mounts. Returns the last step.
     fn restore(
         &mut self,
         driver: &Server,
@@ -253,15 +271,15 @@ impl Repair<'_> {
         let name = &cluster.config.volume;
         let mut requests = pool::ask_all(cluster, driver.node);
         requests.extend(
-            driver
-                .volume()
-                .map(|_| volume::ask(&cluster.config).on(node)),
+            self.volumes
+                .iter()
+                .map(|(it, _)| volume::ask(it.layout).on(node)),
         );
         let expect = format!("{} is a member of the pool again", node.name);
         let mut last = plan
             .wait("rejoined", node, requests.clone(), &expect, pool::CONNECT_S)
             .after(before);
-        if let Some(volume) = driver.volume() {
+        if !self.volumes.is_empty() {
             // `reset-brick` knows a brick only after glusterd has read the volume from its own disk.
             let received = plan.line("received", node, RECORD, "volume", format!("volume={name}"));
             let received = received
@@ -276,57 +294,55 @@ impl Repair<'_> {
                 .title(format!("restart glusterd with the volume {name}"))
                 .disrupts(Disruption::Data)
                 .after([&received]);
+            last = self.restore_volumes(node, last, plan);
+        }
+        plan.absent("repaired", node, RECORD).after([&last])
+    }
+
+    /// Restores all bricks of the node, and then its mounts. Returns the last step.
+    fn restore_volumes(&mut self, node: &Node, mut last: Planned, plan: &mut Plan) -> Planned {
+        for (state, volume) in &self.volumes {
             let bricks = volume
                 .bricks
                 .iter()
-                .filter(|brick| self.state.identity.keeper(brick) == Some(&node.name));
+                .filter(|brick| state.identity.keeper(brick) == Some(&node.name));
             for (place, brick) in bricks.enumerate() {
-                last = self
-                    .restore_brick(server, brick, place, plan)
+                last = Self::restore_brick(state.layout, state.server(node), brick, place, plan)
                     .after([&last]);
             }
-            // `apply` would take a storage node without its mount for one whose roles have changed.
-            if let Some(client) = self
-                .state
-                .clients
-                .iter()
-                .find(|client| client.node.name == node.name)
-            {
-                let mounted = mount_client(
-                    cluster,
-                    self.layout,
-                    self.state,
-                    client,
-                    &last,
-                    &mut self.repositories,
-                    plan,
-                );
-                last = mounted.after([&last]);
+        }
+        // `apply` would take a storage node without its mount for one whose roles have changed.
+        if let Some(client) = self
+            .state
+            .clients
+            .iter()
+            .find(|client| client.node.name == node.name)
+        {
+            let installed =
+                install_client(&self.cluster.config, client, &mut self.repositories, plan);
+            for (state, _) in &self.volumes {
+                last = mount_volume(self.cluster, state, client, &installed, &last, plan);
             }
         }
-        plan.absent("repaired", node, RECORD).after([&last])
+        last
     }
 
     /// glusterd starts a brick whose disk has survived. An empty one is reset: the others then count it as out of date,
     /// so no client reads from it, and GlusterFS copies all files to it.
     fn restore_brick(
-        &self,
+        layout: &Layout,
         server: &Server,
         brick: &volume::Brick,
         place: usize,
         plan: &mut Plan,
     ) -> Planned {
-        let (node, path, name) = (
-            server.node,
-            &brick.path,
-            self.cluster.config.volume.as_str(),
-        );
+        let (node, path, name) = (server.node, &brick.path, layout.volume.as_str());
         let requests = [
             probe::query("bricks", [name]).on(node),
             identity::ask().on(node),
         ];
         let step = if server.marks.iter().any(|mark| mark.path == *path) {
-            plan.wait("restore", node, requests, &online(path), 60)
+            plan.wait(&layout.id("restore"), node, requests, &online(path), 60)
         } else {
             let word = format!("{}:{path}", brick.host);
             let argv = [
@@ -340,7 +356,7 @@ impl Repair<'_> {
                 "commit",
                 "force",
             ];
-            plan.command("restore", node, argv)
+            plan.command(&layout.id("restore"), node, argv)
                 .until(requests, online(path), 60)
                 .title(format!(
                     "reset the brick {path}, and heal it from the other copies"
@@ -359,19 +375,18 @@ fn online(path: &str) -> String {
     format!("the brick {path} is online")
 }
 
-/// Evaluates `rejoined` and `restart`: the node is connected to its peers, and has the volume if the goal asks for it.
+/// Evaluates `rejoined` and `restart`: the node is connected to its peers, and has the volumes that the goal asks for.
 pub fn has_rejoined(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     pool::has_joined(cluster, case)?;
     // The peers and the UUID of each storage node come first.
-    let place = 2 * storage(cluster).len();
-    if place == case.len() {
-        return met();
+    for place in 2 * storage(cluster).len()..case.len() {
+        match volume::volume_info(case.get(place)?) {
+            VolumeInfo::Found(_) => {}
+            VolumeInfo::Missing => return unmet("glusterd has not received the volume"),
+            VolumeInfo::Unreadable(words) => return unmet(words),
+        }
     }
-    match volume::volume_info(case.get(place)?) {
-        VolumeInfo::Found(_) => met(),
-        VolumeInfo::Missing => unmet("glusterd has not received the volume"),
-        VolumeInfo::Unreadable(words) => unmet(words),
-    }
+    met()
 }
 
 /// Evaluates `restore`: the brick that the goal names runs on the node that was asked.

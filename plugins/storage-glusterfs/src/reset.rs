@@ -1,9 +1,9 @@
-//! Deletes the volume in a reset. Only directories that are its bricks are deleted: `delete.sh` checks that again.
+//! Deletes the volumes in a reset. Only directories that are their bricks are deleted: `delete.sh` checks that again.
 
 use crate::config::Config;
-use crate::failover;
-use crate::layout::{self, storage};
+use crate::layout::{self, Layout, storage};
 use crate::state::{FOLDER, UNIT};
+use crate::{failover, shards};
 use arcus_sdk::prelude::*;
 
 const PROGRAM: &str = "/usr/local/sbin/arcus-delete-volume";
@@ -15,88 +15,134 @@ pub fn plan(
     delete_data: bool,
     plan: &mut Plan,
 ) -> Result<(), Vec<Problem>> {
-    let (config, layout) = (&cluster.config, layout::read(cluster)?);
+    let (config, layouts) = (&cluster.config, layout::read(cluster)?);
     if !delete_data {
-        unfence(cluster, plan);
+        unfence(cluster, &layouts, plan);
         return Ok(());
     }
-    let (volume, nodes) = (&config.volume, storage(cluster));
-    let folders = [format!("{FOLDER}/vols"), format!("{FOLDER}/vols/{volume}")];
+    let folder = |layout: &Layout| probe::directory(format!("{FOLDER}/vols/{}", layout.volume));
     let probes = (
-        folders.map(probe::directory).to_vec(),
+        probe::directory(format!("{FOLDER}/vols")),
+        Vec::from_iter(layouts.iter().map(folder)),
         probe::service(UNIT),
         probe::mounts(),
     );
-    let seen = cluster.ask_each(nodes.iter().copied(), probes);
-    for node in nodes {
-        let (folders, unit, mounts) = seen.of(node);
-        let all = folders[0]
+    let mut batch = cluster.batch();
+    let seen = batch.each(storage(cluster), probes);
+    let traces = batch.each(storage(cluster), shards::ask(cluster));
+    let mut got = batch.send();
+    shards::require_listed(config, &got.take(traces))?;
+    let seen = got.take(seen);
+    for node in storage(cluster) {
+        let (all, folders, unit, mounts) = seen.of(node);
+        let all = all
             .as_ref()
             .or_problem()?
             .as_ref()
             .map_or(0, |it| it.entries);
-        if folders[1].as_ref().or_problem()?.is_none() {
-            continue;
+        let mut present = Vec::new();
+        for (layout, folder) in layouts.iter().zip(folders) {
+            present.extend(folder.as_ref().or_problem()?.as_ref().map(|_| layout));
         }
-        let paths: Vec<&str> = layout.on(node).map(|brick| brick.path.as_str()).collect();
-        let misplaced = |path: &&str| crate::conflicts::wrong_place(config, path, mounts.known()?);
-        let refusal = match paths.iter().find_map(misplaced) {
-            _ if all > 1 => Some((
-                format!("{} has other volumes, too", node.name),
-                format!("run `gluster volume delete {volume}`, and delete its bricks by hand"),
-            )),
-            Some(_) => Some((
-                format!("{} has not mounted the disk of its brick", node.name),
-                "mount it, then run this command again".into(),
-            )),
-            None => other_directory(cluster, node, &paths)?.map(|why| {
-                (why, format!("correct `brick` in the cluster file; {FOLDER}/vols/{volume}/bricks on the node lists them"))
-            }),
-        };
-        if let Some((why, help)) = refusal {
-            let message = format!("the volume {volume} is not deleted, because {why}");
-            plan.problem(problem("gluster.not-deleted", message).on(node).help(help));
-            continue;
+        let has_others = all > present.len() as u64;
+        for layout in &present {
+            if let Some(problem) = refusal(cluster, layout, node, has_others, mounts)? {
+                plan.problem(problem);
+            }
         }
-        let mut stopped = None;
-        if unit.is_known_and(Option::is_some) {
-            let daemon = plan.service("stop", node, UNIT).stopped().disabled();
-            let bricks = plan.command(
-                "stop-bricks",
+        if !present.is_empty() {
+            delete(
+                config,
+                &present,
                 node,
-                ["systemctl", "kill", "--signal=KILL", UNIT],
-            );
-            let open = paths.iter().map(|path| probe::open_files(*path).on(node));
-            stopped = Some(
-                bricks
-                    .ignore_exit_status()
-                    .until(open, "no program uses the bricks", 30)
-                    .title("stop the bricks")
-                    .after([&daemon]),
+                unit.is_known_and(Option::is_some),
+                plan,
             );
         }
-        let program = file(PROGRAM).content(include_str!("delete.sh")).mode(0o700);
-        let program = plan.file("delete-program", node, program);
-        let gone = paths
-            .iter()
-            .chain(&[FOLDER])
-            .map(|path| probe::directory(*path).on(node));
-        plan.job(
-            "delete",
-            node,
-            [PROGRAM, volume].iter().chain(&paths).copied(),
-        )
-        .until(gone, "the bricks are deleted", 10)
-        .of(format!("{volume}@{}", node.name))
-        .title(format!(
-            "delete the volume {volume} with all its files: {} and {FOLDER}",
-            paths.join(", ")
-        ))
-        .timeout_s(DELETE_S)
-        .disrupts(Disruption::Data)
-        .after(stopped.iter().chain([&program]));
     }
     Ok(())
+}
+
+/// Why the node may not delete this volume.
+fn refusal(
+    cluster: &Cluster<Config>,
+    layout: &Layout,
+    node: &Node,
+    has_others: bool,
+    mounts: &Observed<Vec<Mounted>>,
+) -> Result<Option<Problem>, Problem> {
+    let (config, volume) = (&cluster.config, &layout.volume);
+    let paths: Vec<&str> = layout.on(node).map(|brick| brick.path.as_str()).collect();
+    let misplaced = |path: &&str| crate::conflicts::wrong_place(config, path, mounts.known()?);
+    let (why, help) = if has_others {
+        (
+            format!("{} has other volumes, too", node.name),
+            format!("run `gluster volume delete {volume}`, and delete its bricks by hand"),
+        )
+    } else if paths.iter().find_map(misplaced).is_some() {
+        (
+            format!("{} has not mounted the disk of its brick", node.name),
+            "mount it, then run this command again".into(),
+        )
+    } else if let Some(why) = other_directory(cluster, volume, node, &paths)? {
+        (
+            why,
+            format!(
+                "correct `brick` in the cluster file; {FOLDER}/vols/{volume}/bricks on the node lists them"
+            ),
+        )
+    } else {
+        return Ok(None);
+    };
+    let message = format!("the volume {volume} is not deleted, because {why}");
+    Ok(Some(
+        problem("gluster.not-deleted", message).on(node).help(help),
+    ))
+}
+
+/// One job deletes all volumes, because they share the state of glusterd. Its consent has the name in the cluster file.
+fn delete(config: &Config, layouts: &[&Layout], node: &Node, has_unit: bool, plan: &mut Plan) {
+    let volumes = Vec::from_iter(layouts.iter().map(|it| it.volume.as_str()));
+    let bricks = layouts.iter().flat_map(|it| it.on(node));
+    let paths = Vec::from_iter(bricks.map(|brick| brick.path.as_str()));
+    let what = match volumes[..] {
+        [volume] => format!("the volume {volume} with all its files"),
+        _ => format!("the volumes {} with all their files", volumes.join(" and ")),
+    };
+    let mut stopped = None;
+    if has_unit {
+        let daemon = plan.service("stop", node, UNIT).stopped().disabled();
+        let bricks = plan.command(
+            "stop-bricks",
+            node,
+            ["systemctl", "kill", "--signal=KILL", UNIT],
+        );
+        let open = paths.iter().map(|path| probe::open_files(*path).on(node));
+        stopped = Some(
+            bricks
+                .ignore_exit_status()
+                .until(open, "no program uses the bricks", 30)
+                .title("stop the bricks")
+                .after([&daemon]),
+        );
+    }
+    let program = file(PROGRAM).content(include_str!("delete.sh")).mode(0o700);
+    let program = plan.file("delete-program", node, program);
+    let gone = paths
+        .iter()
+        .chain(&[FOLDER])
+        .map(|path| probe::directory(*path).on(node));
+    plan.job(
+        "delete",
+        node,
+        [PROGRAM].iter().chain(&volumes).chain(&paths).copied(),
+    )
+    .until(gone, "the bricks are deleted", 10)
+    .of(format!("{}@{}", config.volume, node.name))
+    .title(format!("delete {what}: {} and {FOLDER}", paths.join(", ")))
+    .timeout_s(DELETE_S)
+    .disrupts(Disruption::Data)
+    .after(stopped.iter().chain([&program]));
 }
 
 /// Evaluates `stop-bricks`.
@@ -121,13 +167,11 @@ pub fn is_deleted(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 /// Why one of these directories may not be deleted. They come from the cluster file, which can have a mistake.
 fn other_directory(
     cluster: &Cluster<Config>,
+    volume: &str,
     node: &Node,
     paths: &[&str],
 ) -> Result<Option<String>, Problem> {
-    let info = probe::content(
-        format!("{FOLDER}/vols/{}/info", cluster.config.volume),
-        65_536,
-    );
+    let info = probe::content(format!("{FOLDER}/vols/{volume}/info"), 65_536);
     let probes = paths.iter().map(|path| {
         (
             probe::directory(*path),
@@ -171,7 +215,7 @@ fn other_directory(
 }
 
 /// The bricks would keep the fences that the agent has left.
-fn unfence(cluster: &Cluster<Config>, plan: &mut Plan) {
+fn unfence(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) {
     let nodes = storage(cluster);
     let seen = cluster.ask_each(nodes.iter().copied(), probe::file(failover::FENCE));
     for node in nodes
@@ -180,7 +224,9 @@ fn unfence(cluster: &Cluster<Config>, plan: &mut Plan) {
     {
         plan.command("unfence", node, [failover::FENCE])
             .until(
-                [probe::query("fences", [cluster.config.volume.as_str()]).on(node)],
+                layouts
+                    .iter()
+                    .map(|it| probe::query("fences", [it.volume.as_str()]).on(node)),
                 "the bricks refuse no node",
                 10,
             )
@@ -190,8 +236,9 @@ fn unfence(cluster: &Cluster<Config>, plan: &mut Plan) {
 
 /// Evaluates `unfence`.
 pub fn has_no_fences(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match case.get::<Output>(0)?.text().trim() {
-        "" => met(),
-        addresses => unmet(format!("they refuse {addresses}")),
+    let mut lists = case.all::<Output>()?.into_iter().map(|(_, it)| it.text());
+    match lists.find(|it| !it.trim().is_empty()) {
+        None => met(),
+        Some(addresses) => unmet(format!("they refuse {}", addresses.trim())),
     }
 }

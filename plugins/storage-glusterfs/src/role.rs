@@ -4,6 +4,7 @@
 
 use crate::config::Config;
 use crate::identity::Identity;
+use crate::layout::Layout;
 use crate::mounting;
 use crate::state::Client;
 use arcus_sdk::prelude::*;
@@ -17,6 +18,7 @@ const OWN: u64 = 1;
 pub fn changed(
     cluster: &Cluster<Config>,
     identity: &Identity,
+    layout: &Layout,
     shared: &SharedDirectory,
     clients: &[Client<'_>],
     keepers: &[&Node],
@@ -30,7 +32,7 @@ pub fn changed(
         mounts.is_known_and(|mounts| {
             mounting::found(path, mounts)
                 .0
-                .is_some_and(|live| mounting::is_ours(&cluster.config, identity, live))
+                .is_some_and(|live| mounting::is_ours(layout, identity, live))
         })
     };
     let suspects: Vec<&Node> = clients

@@ -3,10 +3,10 @@
 use crate::config::Config;
 use crate::identity::{self, Identity};
 use crate::layout::{Layout, storage};
-use crate::marks;
 use crate::pool::{self, Peer};
 use crate::volume::{self, Volume, VolumeInfo};
-use arcus_sdk::prelude::*;
+use crate::{marks, shards};
+use arcus_sdk::{Batch, Got, prelude::*};
 
 /// glusterd's state directory. It shows whether a node is in a pool, even if glusterd does not run.
 pub const FOLDER: &str = "/var/lib/glusterd";
@@ -84,8 +84,9 @@ impl Existence {
     }
 }
 
-/// The state of the pool, the volume and its clients.
+/// The state of the pool, one volume and its clients.
 pub struct State<'a> {
+    pub layout: &'a Layout,
     /// By name.
     pub servers: Vec<Server<'a>>,
     pub clients: Vec<Client<'a>>,
@@ -94,20 +95,43 @@ pub struct State<'a> {
 }
 
 impl<'a> State<'a> {
-    /// Asks all nodes.
-    pub fn observe(cluster: &'a Cluster<Config>, layout: &Layout) -> Self {
-        let (servers, clients) = ask(cluster, layout);
+    /// Asks all nodes, in one batch. Returns a state for each volume. Fails if the cluster file has lost a volume.
+    pub fn observe(
+        cluster: &'a Cluster<Config>,
+        layouts: &'a [Layout],
+    ) -> Result<Vec<Self>, Problem> {
+        let mut batch = cluster.batch();
+        let asked = Vec::from_iter(layouts.iter().map(|it| ask(cluster, it, &mut batch)));
+        let traces = batch.each(storage(cluster), shards::ask(cluster));
+        let mut got = batch.send();
+        shards::require_listed(&cluster.config, &got.take(traces))?;
+        Ok(asked.into_iter().map(|read| read(&mut got)).collect())
+    }
+
+    fn new(
+        cluster: &Cluster<Config>,
+        layout: &'a Layout,
+        servers: Vec<Server<'a>>,
+        clients: Vec<Client<'a>>,
+    ) -> Self {
         let mut identity = identify(cluster, &servers);
         if let Some(shared) = &cluster.requirements.shared {
             let mounts = clients.iter().map(|client| (client.node, &client.mounts));
-            identity.resolve(cluster, &shared.path, mounts);
+            identity.resolve(cluster, layout, layout.target(shared), mounts);
         }
         State {
-            existence: existence(cluster, &servers),
+            layout,
+            existence: existence(layout, &servers),
             servers,
             clients,
             identity,
         }
+    }
+
+    /// The observations on this storage node.
+    pub fn server(&self, node: &Node) -> &Server<'a> {
+        let found = self.servers.iter().find(|it| it.node.name == node.name);
+        found.expect("all storage nodes were asked")
     }
 
     /// The node that runs the commands for the pool and the volume. A node that has the volume comes first, then one in
@@ -137,15 +161,18 @@ impl<'a> State<'a> {
     }
 }
 
-/// Asks everything that the plan needs, in one probe batch.
-fn ask<'a>(cluster: &'a Cluster<Config>, layout: &Layout) -> (Vec<Server<'a>>, Vec<Client<'a>>) {
+/// Adds everything that the plan needs for a volume to the batch. The result reads the answers.
+fn ask<'a>(
+    cluster: &'a Cluster<Config>,
+    layout: &'a Layout,
+    batch: &mut Batch<'_, Config>,
+) -> impl FnOnce(&mut Got) -> State<'a> + use<'a> {
     let nodes = storage(cluster);
     let users = match &cluster.requirements.shared {
         Some(shared) => cluster.named(&shared.nodes),
         None => Vec::new(),
     };
-    let config = &cluster.config;
-    let mut batch = cluster.batch();
+
     let clients = batch.each(users.iter().copied(), (probe::os(), probe::mounts()));
     let facts = batch.each(
         nodes.iter().copied(),
@@ -154,13 +181,13 @@ fn ask<'a>(cluster: &'a Cluster<Config>, layout: &Layout) -> (Vec<Server<'a>>, V
             probe::mounts(),
             probe::service(UNIT),
             pool::ask(),
-            volume::ask(config),
-            probe::directory(format!("{FOLDER}/vols/{}", config.volume)),
+            volume::ask(layout),
+            probe::directory(format!("{FOLDER}/vols/{}", layout.volume)),
             (
                 probe::directory(format!("{FOLDER}/peers")),
                 probe::directory(format!("{FOLDER}/vols")),
                 identity::ask(),
-                marks::ask_attempt(),
+                marks::ask_attempt(layout),
             ),
         ),
     );
@@ -175,42 +202,45 @@ fn ask<'a>(cluster: &'a Cluster<Config>, layout: &Layout) -> (Vec<Server<'a>>, V
         }))
     };
     let (bricks, inner) = (below(""), below("/.glusterfs"));
-    let mut got = batch.send();
-    let (clients, facts, bricks, inner, marks) = (
-        got.take(clients),
-        got.take(facts),
-        got.take(bricks),
-        got.take(inner),
-        got.take(marks),
-    );
-    let servers = nodes.into_iter().map(|node| {
-        let (os, mounts, service, peers, info, vols, state) = facts.of(node).clone();
-        let (peers_directory, volumes_directory, own, attempt) = state;
-        let has_entries = |look: Observed<Option<DirectoryFact>>| {
-            look.map(|found| found.is_some_and(|directory| directory.entries > 0))
-        };
-        Server {
-            node,
-            os,
-            mounts,
-            service,
-            bricks: bricks.of(node).clone(),
-            inner: inner.of(node).clone(),
-            marks: marks::find(layout, node, marks.of(node)),
-            attempt,
-            uuid: own.map(|own| own.and_then(|own| identity::uuid(&own))),
-            peers: installed(peers).map(|output| output.and_then(|output| pool::peers(&output))),
-            info: installed(info).map(|output| output.map(|output| volume::volume_info(&output))),
-            knows_volume: vols.map(|found| found.is_some()),
-            knows_peers: has_entries(peers_directory),
-            has_volumes: has_entries(volumes_directory),
-        }
-    });
-    let clients = users.into_iter().map(|node| {
-        let (os, mounts) = clients.of(node).clone();
-        Client { node, os, mounts }
-    });
-    (servers.collect(), clients.collect())
+    move |got| {
+        let (clients, facts, bricks, inner, marks) = (
+            got.take(clients),
+            got.take(facts),
+            got.take(bricks),
+            got.take(inner),
+            got.take(marks),
+        );
+        let servers = nodes.into_iter().map(|node| {
+            let (os, mounts, service, peers, info, vols, state) = facts.of(node).clone();
+            let (peers_directory, volumes_directory, own, attempt) = state;
+            let has_entries = |look: Observed<Option<DirectoryFact>>| {
+                look.map(|found| found.is_some_and(|directory| directory.entries > 0))
+            };
+            Server {
+                node,
+                os,
+                mounts,
+                service,
+                bricks: bricks.of(node).clone(),
+                inner: inner.of(node).clone(),
+                marks: marks::find(layout, node, marks.of(node)),
+                attempt,
+                uuid: own.map(|own| own.and_then(|own| identity::uuid(&own))),
+                peers: installed(peers)
+                    .map(|output| output.and_then(|output| pool::peers(&output))),
+                info: installed(info)
+                    .map(|output| output.map(|output| volume::volume_info(&output))),
+                knows_volume: vols.map(|found| found.is_some()),
+                knows_peers: has_entries(peers_directory),
+                has_volumes: has_entries(volumes_directory),
+            }
+        });
+        let clients = users.into_iter().map(|node| {
+            let (os, mounts) = clients.of(node).clone();
+            Client { node, os, mounts }
+        });
+        State::new(cluster, layout, servers.collect(), clients.collect())
+    }
 }
 
 /// A missing program is a valid answer: `None`.
@@ -237,7 +267,7 @@ fn identify(cluster: &Cluster<Config>, servers: &[Server]) -> Identity {
     identity
 }
 
-fn existence(cluster: &Cluster<Config>, servers: &[Server]) -> Existence {
+fn existence(layout: &Layout, servers: &[Server]) -> Existence {
     if servers.iter().any(|server| server.volume().is_some()) {
         return Existence::Exists;
     }
@@ -250,7 +280,7 @@ fn existence(cluster: &Cluster<Config>, servers: &[Server]) -> Existence {
             (Known(true), Known(_)) => {
                 let message = format!(
                     "glusterd answers on {}, whose disk has data of a volume {}",
-                    server.node.name, cluster.config.volume
+                    server.node.name, layout.volume
                 );
                 return Existence::Unknown(problem("gluster.not-running", message));
             }

@@ -1,6 +1,7 @@
 //! Encrypts the traffic between clients and bricks. All nodes share one key, and accept only its certificate.
 
 use crate::config::Config;
+use crate::layout::Layout;
 use crate::state::State;
 use crate::volume::{self, Volume};
 use arcus_sdk::prelude::*;
@@ -88,8 +89,8 @@ pub fn plan(
     mut last: Planned,
     plan: &mut Plan,
 ) -> Planned {
-    let (config, driver) = (&cluster.config, state.driver().node);
-    let (name, info) = (config.volume.as_str(), volume::ask(config).on(driver));
+    let (config, layout, driver) = (&cluster.config, state.layout, state.driver().node);
+    let (name, info) = (layout.volume.as_str(), volume::ask(layout).on(driver));
     let changes = changes(config, state);
     if !config.tls && !changes {
         return last;
@@ -100,7 +101,7 @@ pub fn plan(
     if changes {
         last = plan
             .command(
-                "tls-stop",
+                &layout.id("tls-stop"),
                 driver,
                 gluster.into_iter().chain(["stop", name]),
             )
@@ -117,14 +118,14 @@ pub fn plan(
         if let Some(shared) = shared::attached(cluster) {
             ended.extend(state.clients.iter().map(|client| {
                 plan.command(
-                    "tls-unmount",
+                    &layout.id("tls-unmount"),
                     client.node,
                     [
                         "umount",
                         "--force",
                         "--lazy",
                         "--no-canonicalize",
-                        &shared.path,
+                        layout.target(shared),
                     ],
                 )
                 .ignore_exit_status()
@@ -133,7 +134,7 @@ pub fn plan(
                     "the old client has ended",
                     30,
                 )
-                .title(format!("end the mount of {}", shared.path))
+                .title(format!("end the mount of {}", layout.target(shared)))
                 .after([&last])
             }));
         }
@@ -143,7 +144,7 @@ pub fn plan(
             .into_iter()
             .chain(FILES)
             .chain(["client.ssl", word, "server.ssl", word]);
-    plan.command("tls", driver, gluster.into_iter().chain(set))
+    plan.command(&layout.id("tls"), driver, gluster.into_iter().chain(set))
         .until([info], format!("TLS is {word}"), 15)
         .of(name)
         .title(format!("switch TLS {word}"))
@@ -168,12 +169,12 @@ pub fn has_certificate(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 /// Evaluates `tls`.
 pub fn is_set(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let config = &cluster.config;
-    difference(config, &volume::existing(config, case)?).map_or(met(), unmet)
+    difference(config, &volume::existing(cluster, case)?).map_or(met(), unmet)
 }
 
 /// Evaluates `tls-stop`.
 pub fn is_stopped(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match volume::existing(&cluster.config, case)?.is_started() {
+    match volume::existing(cluster, case)?.is_started() {
         true => is_set(cluster, case),
         false => met(),
     }
@@ -181,7 +182,7 @@ pub fn is_stopped(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `tls-unmount`.
 pub fn is_unmounted(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let path = &shared::directory(cluster)?.path;
+    let path = Layout::of_case(cluster, case)?.target(shared::directory(cluster)?);
     match case
         .get::<Vec<Mounted>>(1)?
         .at(path)

@@ -1,13 +1,13 @@
-//! Verification of the pool, the volume, its bricks and heals, and the mounts.
+//! Verification of the pool, the volumes, their bricks and heals, and the mounts.
 
 use crate::config::{self, Config};
 use crate::conflicts::unlisted;
 use crate::identity::{self, Identity};
-use crate::layout::{Layout, storage};
+use crate::layout::{HEAL_THREADS, Layout, storage};
 use crate::mounting::{self, is_ours};
 use crate::state::UNIT;
 use crate::volume::{self, Volume, VolumeInfo};
-use crate::{access, failover, options, pool, space, tls};
+use crate::{access, failover, options, pool, shards, space, tls};
 use arcus_sdk::{Finding, prelude::*, startup_time_left};
 
 /// Its version is that of GlusterFS, on every system.
@@ -16,23 +16,23 @@ const PACKAGE: &str = "glusterfs-server";
 /// Time in seconds in which a started glusterd connects to its peers, and starts its bricks.
 const START_S: u64 = 20;
 
-/// The daemon, its peers, the volume, its UUID, and the version of the package.
+/// The daemon, its peers, each volume, its UUID, and the version of the package.
 type OnServer = (
     Observed<Option<ServiceFact>>,
     Observed<Output>,
-    Observed<Output>,
+    Vec<Observed<Output>>,
     Observed<Option<FileFact>>,
     Observed<Option<String>>,
 );
 
-pub fn verify(cluster: &Cluster<Config>, layout: &Layout, checks: &mut Checks) {
+pub fn verify(cluster: &Cluster<Config>, layouts: &[Layout], checks: &mut Checks) {
     let config = &cluster.config;
     let servers = storage(cluster);
     let shared = shared::attached(cluster);
     let clients = shared
         .map(|shared| cluster.named(&shared.nodes))
         .unwrap_or_default();
-    let path = shared.map(|shared| shared.path.clone()).unwrap_or_default();
+    let path = |layout: &Layout| shared.map_or("", |shared| layout.target(shared));
 
     let mut batch = cluster.batch();
     let seen = batch.each(
@@ -40,23 +40,47 @@ pub fn verify(cluster: &Cluster<Config>, layout: &Layout, checks: &mut Checks) {
         (
             probe::service(UNIT),
             pool::ask(),
-            volume::ask(config),
+            Vec::from_iter(layouts.iter().map(volume::ask)),
             identity::ask(),
             probe::package(PACKAGE),
         ),
     );
-    let mounted = batch.each(
-        clients.iter().copied(),
-        (probe::mounts(), probe::directory(&path)),
-    );
+    let mounted = Vec::from_iter(layouts.iter().map(|layout| {
+        let probes = (probe::mounts(), probe::directory(path(layout)));
+        batch.each(clients.iter().copied(), probes)
+    }));
+    let traces = batch.each(servers.iter().copied(), shards::ask(cluster));
     let disks = batch.each(servers.iter().copied(), probe::mounts());
     let mut got = batch.send();
-    let (seen, mounted, disks) = (got.take(seen), got.take(mounted), got.take(disks));
+    let (seen, disks) = (got.take(seen), got.take(disks));
 
     let mut identity = identify(cluster, &servers, &seen);
-    let mounts = clients.iter().map(|node| (*node, &mounted.of(node).0));
-    identity.resolve(cluster, &path, mounts);
-    for node in &servers {
+    verify_servers(&identity, &servers, &layouts[0], &seen, &disks, checks);
+    verify_volumes(cluster, &identity, layouts, &seen, checks);
+    if let Err(problem) = shards::require_listed(config, &got.take(traces)) {
+        checks.of_cluster("disks-volume").failed(problem.message);
+    }
+    if cluster.fast_failover {
+        failover::verify(cluster, checks);
+    }
+    for (layout, mounted) in layouts.iter().zip(mounted) {
+        let mounted = got.take(mounted);
+        let mounts = clients.iter().map(|node| (*node, &mounted.of(node).0));
+        identity.resolve(cluster, layout, path(layout), mounts);
+        verify_mounts(&identity, layout, &clients, path(layout), &mounted, checks);
+    }
+}
+
+/// Checks the daemons and the free space. All volumes are on the file systems of this one.
+fn verify_servers(
+    identity: &Identity,
+    servers: &[&Node],
+    layout: &Layout,
+    seen: &PerNode<OnServer>,
+    disks: &PerNode<Observed<Vec<Mounted>>>,
+    checks: &mut Checks,
+) {
+    for node in servers {
         let (service, peers, _, _, version) = seen.of(node);
         checks.package(node, PACKAGE, version);
         checks
@@ -70,20 +94,12 @@ pub fn verify(cluster: &Cluster<Config>, layout: &Layout, checks: &mut Checks) {
                 Some(_) => passed("running and enabled"),
             });
         checks.on(node, "peers").evaluate(peers, |output| {
-            in_pool(&identity, &servers, node, output).pending_for(starts(&seen))
+            in_pool(identity, servers, node, output).pending_for(starts(seen))
         });
         checks.on(node, "space").evaluate(disks.of(node), |mounts| {
             space::finding(layout, node, mounts)
         });
     }
-
-    verify_volume(cluster, &identity, layout, &seen, checks);
-    if cluster.fast_failover {
-        failover::verify(cluster, checks);
-    }
-    verify_mounts(
-        cluster, &identity, layout, &clients, &path, &mounted, checks,
-    );
 }
 
 /// Seconds that the pool still has to start.
@@ -100,28 +116,28 @@ fn identify(cluster: &Cluster<Config>, servers: &[&Node], seen: &PerNode<OnServe
     });
     let mut identity = Identity::new(cluster, uuids);
     for node in servers {
-        let (_, peers, volume, ..) = seen.of(node);
+        let (_, peers, volumes, ..) = seen.of(node);
         if let Some(peers) = peers.known().and_then(pool::peers) {
             identity.learn_peers(&peers);
         }
-        if let Some(VolumeInfo::Found(volume)) = volume.known().map(volume::volume_info) {
+        if let Some(VolumeInfo::Found(volume)) = volumes[0].known().map(volume::volume_info) {
             identity.learn_bricks(&volume.bricks);
         }
     }
     identity
 }
 
-/// Checks the pool and the volume.
-fn verify_volume(
+/// Checks the pool and the volumes.
+fn verify_volumes(
     cluster: &Cluster<Config>,
     identity: &Identity,
-    layout: &Layout,
+    layouts: &[Layout],
     seen: &PerNode<OnServer>,
     checks: &mut Checks,
 ) {
     let servers = storage(cluster);
     // One node answers for the whole pool; prefer one that reports the volume.
-    let volume_info = |node: &&Node| seen.of(node).2.known().map(volume::volume_info);
+    let volume_info = |node: &&Node| seen.of(node).2[0].known().map(volume::volume_info);
     let speaker = servers
         .iter()
         .copied()
@@ -135,7 +151,7 @@ fn verify_volume(
     let Some(speaker) = speaker else {
         let why = servers
             .iter()
-            .find_map(|node| seen.of(node).2.problem().cloned())
+            .find_map(|node| seen.of(node).2[0].problem().cloned())
             .unwrap_or_else(|| problem("gluster.silent", "no storage node answered"));
         return checks.of_cluster("volume").unanswered(&why);
     };
@@ -153,37 +169,69 @@ fn verify_volume(
             ))
         }
     }
-    let volume = match volume_info(&speaker) {
-        Some(VolumeInfo::Found(volume)) => Ok(volume),
-        Some(VolumeInfo::Unreadable(words)) => Err(words),
-        _ => Err(format!(
-            "the volume {} does not exist",
-            cluster.config.volume
-        )),
+    let answers = layouts.iter().zip(&seen.of(speaker).2);
+    let (existing, volumes): (Vec<_>, Vec<_>) = answers
+        .filter_map(|(layout, info)| {
+            let volume = verify_volume(cluster, identity, layout, speaker, info, checks)?;
+            Some((layout, volume))
+        })
+        .unzip();
+    failover::verify_last_write(&layouts[0], &volumes, checks);
+    for (layout, copies) in existing.iter().zip(ask_copies(cluster, &existing, speaker)) {
+        verify_copies(
+            cluster,
+            identity,
+            layout,
+            speaker,
+            copies,
+            starts(seen),
+            checks,
+        );
+    }
+}
+
+/// Checks the bricks and options that a volume lists. Returns it if it exists.
+fn verify_volume(
+    cluster: &Cluster<Config>,
+    identity: &Identity,
+    layout: &Layout,
+    speaker: &Node,
+    info: &Observed<Output>,
+    checks: &mut Checks,
+) -> Option<Volume> {
+    let (name, info) = (&speaker.name, info.as_ref().map(volume::volume_info));
+    checks
+        .of_cluster(layout.id("volume"))
+        .evaluate(&info, |info| match info {
+            VolumeInfo::Found(volume) => volume_finding(identity, layout, volume),
+            VolumeInfo::Unreadable(words) => failed(format!("{name}: {words}")),
+            VolumeInfo::Missing => failed(format!(
+                "{name}: the volume {} does not exist",
+                layout.volume
+            )),
+        });
+    let Known(VolumeInfo::Found(volume)) = info else {
+        return None;
     };
-    let check = checks.of_cluster("volume");
-    match volume {
-        Err(words) => check.failed(format!("{}: {words}", speaker.name)),
-        Ok(volume) => {
-            check.is(volume_finding(cluster, identity, layout, &volume));
-            for brick in &volume.bricks {
-                let keeper = identity.keeper(brick).and_then(|name| cluster.node(name));
-                if let Some(node) = keeper {
-                    let kind = if brick.arbiter { "arbiter" } else { "brick" };
-                    checks.asset(node, &brick.path, AssetKind::Data(kind.into()));
-                }
-            }
-            checks
-                .of_cluster("options")
-                .is(options_finding(cluster, layout, &volume));
-            failover::verify_last_write(layout, &volume, checks);
-            verify_copies(cluster, identity, layout, speaker, starts(seen), checks);
+    for brick in &volume.bricks {
+        let keeper = identity.keeper(brick).and_then(|name| cluster.node(name));
+        if let Some(node) = keeper {
+            let kind = if brick.arbiter { "arbiter" } else { "brick" };
+            checks.asset(node, &brick.path, AssetKind::Data(kind.into()));
         }
     }
+    checks
+        .of_cluster(layout.id("options"))
+        .is(options_finding(cluster, layout, &volume));
+    Some(volume)
 }
 
 fn options_finding(cluster: &Cluster<Config>, layout: &Layout, volume: &Volume) -> Finding {
     let mut other = volume.other_options(&cluster.config, layout);
+    // A volume of release 4 lacks it until the next apply, and is healthy.
+    if volume.option(HEAL_THREADS).is_none() && !cluster.config.options.contains_key(HEAL_THREADS) {
+        other.retain(|it| !it.starts_with(HEAL_THREADS));
+    }
     other.extend(access::difference(cluster, volume));
     other.extend(tls::difference(&cluster.config, volume).map(String::from));
     let removed = options::removed(cluster, layout, volume).into_iter();
@@ -223,13 +271,8 @@ fn in_pool(identity: &Identity, servers: &[&Node], node: &Node, output: &Output)
     }
 }
 
-fn volume_finding(
-    cluster: &Cluster<Config>,
-    identity: &Identity,
-    layout: &Layout,
-    volume: &Volume,
-) -> Finding {
-    let name = &cluster.config.volume;
+fn volume_finding(identity: &Identity, layout: &Layout, volume: &Volume) -> Finding {
+    let name = &layout.volume;
     let differences = volume.differences(identity, layout);
     if !differences.is_empty() {
         failed(format!("{name}: {}", differences.join("; ")))
@@ -240,43 +283,58 @@ fn volume_finding(
     }
 }
 
-/// Checks that take the pool's lock, or several seconds. They run on one node only.
+/// The processes of the bricks, the files to heal, and those in split-brain.
+type Copies = [Observed<Output>; 3];
+
+/// These probes lock a volume, or take several seconds. They run on one node only.
+fn ask_copies(cluster: &Cluster<Config>, layouts: &[&Layout], speaker: &Node) -> Vec<Copies> {
+    let each = |id: &str| {
+        Vec::from_iter(
+            layouts
+                .iter()
+                .map(|it| probe::query(id, [it.volume.as_str()])),
+        )
+    };
+    let first = cluster.ask_each([speaker], (each("bricks"), each("heal")));
+    // Not at the same time as `heal`: before GlusterFS 7.1, both lock the directories, and this list lacks locked ones.
+    let second = cluster.ask_each([speaker], each("split-brain"));
+    let ((bricks, heal), split) = (first.of(speaker), second.of(speaker));
+    (0..layouts.len())
+        .map(|place| [bricks, heal, split].map(|it| it[place].clone()))
+        .collect()
+}
+
 fn verify_copies(
     cluster: &Cluster<Config>,
     identity: &Identity,
     layout: &Layout,
     speaker: &Node,
+    [bricks, heal, split]: Copies,
     starts: Option<u32>,
     checks: &mut Checks,
 ) {
-    let name = cluster.config.volume.as_str();
-    let mut batch = cluster.batch();
-    let asked = batch.one(
-        speaker,
-        (probe::query("bricks", [name]), probe::query("heal", [name])),
-    );
-    let (bricks, heal) = batch.send().take(asked);
-    // Not at the same time as `heal`: before GlusterFS 7.1, both lock the directories, and this list lacks locked ones.
-    let split = cluster.ask_one(speaker, probe::query("split-brain", [name]));
-    checks.of_cluster("bricks").evaluate(&bricks, |output| {
-        match volume::online(output) {
-            // Another command can hold the pool's lock for a moment.
-            None => pending(15, format!("{}: {}", speaker.name, first_line(output))),
-            Some(online) => match volume::offline(identity, layout, &online).as_slice() {
-                [] => match wrong_port(cluster, output) {
-                    Some(why) => failed(why).pending_for(starts),
-                    None => passed(format!("{} of {}", online.len(), layout.bricks.len())),
-                },
-                offline => failed(format!(
-                    "not online: {}; if the nodes run, use `arcus apply`",
-                    offline.join(", ")
-                ))
-                .pending_for(starts),
-            },
-        }
-    });
+    let name = &layout.volume;
     checks
-        .of_cluster("heal")
+        .of_cluster(layout.id("bricks"))
+        .evaluate(&bricks, |output| {
+            match volume::online(output) {
+                // Another command can hold the pool's lock for a moment.
+                None => pending(15, format!("{}: {}", speaker.name, first_line(output))),
+                Some(online) => match volume::offline(identity, layout, &online).as_slice() {
+                    [] => match wrong_port(cluster, output) {
+                        Some(why) => failed(why).pending_for(starts),
+                        None => passed(format!("{} of {}", online.len(), layout.bricks.len())),
+                    },
+                    offline => failed(format!(
+                        "not online: {}; if the nodes run, use `arcus apply`",
+                        offline.join(", ")
+                    ))
+                    .pending_for(starts),
+                },
+            }
+        });
+    checks
+        .of_cluster(layout.id("heal"))
         .evaluate(&heal, |output| match volume::entries(output) {
             None => unknown(format!("{}: {}", speaker.name, first_line(output))),
             Some((_, silent)) if !silent.is_empty() => {
@@ -289,7 +347,7 @@ fn verify_copies(
             ),
         });
     checks
-        .of_cluster("split-brain")
+        .of_cluster(layout.id("split-brain"))
         .evaluate(&split, |output| match volume::entries(output) {
             None => unknown(format!("{}: {}", speaker.name, first_line(output))),
             Some((0, silent)) if silent.is_empty() => passed("0 files"),
@@ -325,7 +383,6 @@ fn first_line(output: &Output) -> String {
 type Attached = (Observed<Vec<Mounted>>, Observed<Option<DirectoryFact>>);
 
 fn verify_mounts(
-    cluster: &Cluster<Config>,
     identity: &Identity,
     layout: &Layout,
     clients: &[&Node],
@@ -333,15 +390,14 @@ fn verify_mounts(
     seen: &PerNode<Attached>,
     checks: &mut Checks,
 ) {
-    let config = &cluster.config;
-    let (_, options) = layout.mounted(&config.volume);
+    let (_, options) = layout.mounted();
     for node in clients {
         let (mounts, directory) = seen.of(node);
-        let source = mounting::source(config, identity, layout, path, mounts);
+        let source = mounting::source(identity, layout, path, mounts);
         checks
-            .on(node, "mounted")
+            .on(node, layout.id("mounted"))
             .evaluate(mounts, |mounts| match (mounts.at(path), directory) {
-                (Some(found), _) if found.live && !is_ours(config, identity, found) => {
+                (Some(found), _) if found.live && !is_ours(layout, identity, found) => {
                     failed(format!(
                         "{} ({}) is mounted instead of {source}",
                         found.source, found.fstype
@@ -357,11 +413,13 @@ fn verify_mounts(
                 (Some(found), Known(None)) if found.live => failed("mounted, but cannot be read"),
                 _ => failed(format!("nothing is mounted at {path}")),
             });
-        checks.on(node, "fstab").evaluate(mounts, |mounts| {
-            shared::at_boot(path, mounts, &source, &options)
-        });
+        checks
+            .on(node, layout.id("fstab"))
+            .evaluate(mounts, |mounts| {
+                shared::at_boot(path, mounts, &source, &options)
+            });
     }
     if !clients.is_empty() {
-        checks.witness("shared", clients.iter().copied(), path);
+        checks.witness(layout.id("shared"), clients.iter().copied(), path);
     }
 }

@@ -2,9 +2,9 @@
 
 use crate::config::Config;
 use crate::identity::{self, Identity};
-use crate::layout::{Layout, storage};
-use crate::marks;
+use crate::layout::{Layout, Purpose, storage};
 use crate::pool::error_line;
+use crate::{marks, shards};
 use arcus_sdk::prelude::*;
 
 /// A volume in the output of `gluster volume info`.
@@ -40,8 +40,8 @@ pub enum VolumeInfo {
 }
 
 /// The probe for the volume.
-pub fn ask(config: &Config) -> Ask<Output> {
-    probe::query("volume", [config.volume.as_str()])
+pub fn ask(layout: &Layout) -> Ask<Output> {
+    probe::query("volume", [layout.volume.as_str()])
 }
 
 /// Parses the answer to [`ask`].
@@ -190,14 +190,14 @@ impl Volume {
 
 /// The problem for a volume that differs from the cluster file.
 pub fn differs(
-    config: &Config,
+    layout: &Layout,
     identity: &Identity,
     volume: &Volume,
     differences: &[String],
 ) -> Problem {
     let message = format!(
         "the volume {} exists, but differs from the cluster file: {}",
-        config.volume,
+        layout.volume,
         differences.join("; ")
     );
     // The usual cause: a storage node was removed from the cluster file.
@@ -205,10 +205,14 @@ pub fn differs(
     let help = match unlisted.first() {
         Some(brick) if identity.is_certain => format!(
             "add the node of {brick} to the cluster file again; to remove it for good: {}",
-            crate::remove_node::by_hand(config, &unlisted, brick.split(':').next().unwrap_or_default())
+            crate::remove_node::by_hand(&[(&layout.volume, unlisted.clone())], brick.split(':').next().unwrap_or_default())
         ),
         Some(brick) => format!(
             "find out which machine has {brick}, and add it to the cluster file; it can be one that did not answer"
+        ),
+        None if layout.purpose == Purpose::Disks => format!(
+            "give it the same nodes as the first volume, each with a brick like {}; if Arcus has not created it, {}",
+            layout.bricks[0].path, shards::WITHOUT
         ),
         None => "Arcus never rebuilds a volume: choose another `volume` and `brick`, or change the cluster file to match the existing volume".to_owned(),
     };
@@ -219,7 +223,7 @@ pub fn differs(
 
 /// Evaluates `create`: a storage node reports the volume with the bricks of the cluster file.
 pub fn is_created(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let layout = Layout::of(cluster)?;
+    let layout = Layout::of_case(cluster, case)?;
     let identity = Identity::of_case(cluster, case);
     // One answer is enough if it shows the volume. Otherwise all nodes must answer, because the volume is created only
     // once.
@@ -232,7 +236,7 @@ pub fn is_created(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
             return if differences.is_empty() {
                 met()
             } else {
-                will_fail(differs(&cluster.config, &identity, &volume, &differences))
+                will_fail(differs(&layout, &identity, &volume, &differences))
             };
         }
     }
@@ -243,23 +247,23 @@ pub fn is_created(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     for place in 0..storage(cluster).len() {
         case.get::<Output>(place)?;
     }
-    unmet(format!(
-        "the volume {} does not exist",
-        cluster.config.volume
-    ))
+    unmet(format!("the volume {} does not exist", layout.volume))
 }
 
 /// The volume from the first request of a goal.
-pub fn existing(config: &Config, case: &Case<'_>) -> GoalResult<Volume> {
+pub fn existing(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult<Volume> {
     match volume_info(case.get::<Output>(0)?) {
         VolumeInfo::Found(volume) => Ok(volume),
-        VolumeInfo::Missing => unmet(format!("the volume {} does not exist", config.volume)),
+        VolumeInfo::Missing => unmet(format!(
+            "the volume {} does not exist",
+            Layout::of_case(cluster, case)?.volume
+        )),
         VolumeInfo::Unreadable(words) => unmet(words),
     }
 }
 
 pub fn is_started(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let volume = existing(&cluster.config, case)?;
+    let volume = existing(cluster, case)?;
     match volume.is_started() {
         true => crate::tls::is_set(cluster, case),
         false => unmet(format!("the volume is {}", volume.status.to_lowercase())),
@@ -267,8 +271,8 @@ pub fn is_started(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 }
 
 pub fn is_set(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let layout = Layout::of(cluster)?;
-    let volume = existing(&cluster.config, case)?;
+    let layout = Layout::of_case(cluster, case)?;
+    let volume = existing(cluster, case)?;
     match volume.other_options(&cluster.config, &layout).as_slice() {
         [] => met(),
         other => unmet(other.join("; ")),
@@ -363,7 +367,7 @@ pub fn entries(output: &Output) -> Option<(u64, Vec<String>)> {
 
 /// Requests for the volume, the UUIDs and the marks on all storage nodes.
 pub fn ask_all(cluster: &Cluster<Config>, layout: &Layout) -> Vec<Request> {
-    let mut requests = ask(&cluster.config).on_each(storage(cluster));
+    let mut requests = ask(layout).on_each(storage(cluster));
     requests.extend(identity::ask().on_each(storage(cluster)));
     requests.extend(marks::requests(cluster, layout));
     requests

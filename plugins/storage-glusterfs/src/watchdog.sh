@@ -1,15 +1,16 @@
 #!/bin/sh
-# Written by Arcus. Usage: arcus-bricks VOLUME BRICK...
+# Written by Arcus. Usage: arcus-bricks VOLUME BRICK... [VOLUME BRICK...]
 # Starts a brick again that has not served for 30 s, and writes metrics for the agent. glusterd does not start a brick
 # that has died, and can lose the port of one that starts slowly. Stop arcus-bricks.service before you work on a brick.
 set -u
-volume=$1
-shift
 folder=/run/arcus-metrics
 metrics=$folder/glusterfs.prom
 registered=' '
 
 ask() { timeout 20 gluster --log-file=/dev/null "$@"; }
+
+# is_brick ARGUMENT: any other argument sets `volume`, for the bricks that follow it.
+is_brick() { case $1 in /*) ;; *) volume=$1 && return 1 ;; esac }
 
 # is_lost PORT: glusterd says that it does not know it, so no new client finds the brick. No answer proves nothing.
 # It is lost only at the start, so one good answer is enough.
@@ -59,6 +60,7 @@ while sleep 10; do
   {
     echo '# HELP arcus_storage_serves 1 while clients can use this part of the storage.'
     for brick; do
+      is_brick "$brick" || continue
       look "$brick"
       if [ $state = serves ]; then value=1; else value=0; fi
       echo "arcus_storage_serves{brick=\"$brick\"} $value"
@@ -66,6 +68,7 @@ while sleep 10; do
     done
     echo '# HELP arcus_storage_files_to_heal Files here that lack another copy.'
     for brick; do
+      is_brick "$brick" || continue
       count=$(find "$brick/.glusterfs/indices/xattrop" -type f ! -name 'xattrop-*' 2>/dev/null | wc -l)
       echo "arcus_storage_files_to_heal{brick=\"$brick\"} $count"
     done

@@ -2,7 +2,7 @@
 
 pub use crate::programs::*;
 use arcus_sdk::contract::facts::Mounted;
-use arcus_sdk::contract::inputs::SharedDirectory;
+use arcus_sdk::contract::inputs::{AgentOffer, SharedDirectory};
 use arcus_sdk::fake::{Fixture, Lab, World};
 use arcus_storage_glusterfs::Gluster;
 
@@ -54,6 +54,22 @@ pub fn fixture(storage: usize, config: &str) -> Fixture {
 
 pub fn ha() -> Fixture {
     fixture(3, HA)
+}
+
+/// Adds an agent with disks.
+pub fn with_agent(fixture: Fixture) -> Fixture {
+    fixture.given(|given| {
+        given.offers.agent = Some(AgentOffer {
+            disks: true,
+            addresses: Vec::new(),
+        })
+    })
+}
+
+/// As [`ha`], with fast failover and the volume for disks.
+pub fn sharded() -> Fixture {
+    let more = r#", "shards": true, "options": {"cluster.post-op-delay-secs": 0}}"#;
+    with_agent(fixture(3, &HA.replace('}', more))).given(|given| given.fast_failover = true)
 }
 
 /// The HA cluster after an apply.

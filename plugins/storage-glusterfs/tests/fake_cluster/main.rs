@@ -10,5 +10,6 @@ mod properties;
 mod remove_node;
 mod repair;
 mod reset;
+mod shards;
 mod verify;
 mod watchdog;

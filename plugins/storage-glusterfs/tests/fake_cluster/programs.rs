@@ -8,6 +8,14 @@ use std::collections::BTreeSet;
 const UNIT: &str = "glusterd.service";
 const INFO: &str = "/var/lib/glusterd/glusterd.info";
 
+/// A name in a memory, for this volume or brick. Those for the volume of disks begin with `disks-`.
+fn key(owner: &str, name: &str) -> String {
+    match owner.ends_with("-disks") || owner.ends_with("-shards") {
+        true => format!("disks-{name}"),
+        false => name.into(),
+    }
+}
+
 /// Adds the packages and programs.
 pub fn simulate(world: &mut World) {
     world.offers(Package::new("glusterfs-server", "10.3").unit(UNIT));
@@ -270,16 +278,21 @@ fn rejoin(world: &mut World, node: &str) {
             .is_some()
     };
     let peers: BTreeSet<String> = world.machines.keys().filter(has_file).cloned().collect();
-    let Some(volume) = peers.iter().find_map(|peer| volume_of(world, peer, "data")) else {
-        return;
-    };
-    remember_peers(world, node, peers);
-    put_volume(world, node, "data", &volume);
-    let is_empty = !is_marked(world, node, "/data/brick");
-    let memory = &mut world.machine(node).memory;
-    memory.insert("imported".into(), String::new());
-    if is_empty {
-        memory.insert("brick-dead".into(), String::new());
+    for (name, brick) in [
+        ("data", "/data/brick"),
+        ("data-disks", "/data/brick-shards"),
+    ] {
+        let Some(volume) = peers.iter().find_map(|peer| volume_of(world, peer, name)) else {
+            return;
+        };
+        remember_peers(world, node, peers.clone());
+        put_volume(world, node, name, &volume);
+        let is_empty = !is_marked(world, node, brick);
+        let memory = &mut world.machine(node).memory;
+        memory.insert("imported".into(), String::new());
+        if is_empty {
+            memory.insert(key(name, "brick-dead"), String::new());
+        }
     }
 }
 
@@ -293,7 +306,7 @@ fn reset_brick(world: &mut World, run: &Invocation, brick: &str) -> Output {
             "When destination brick is new, please use replace-brick\n",
         );
     }
-    if memory.remove("brick-dead").is_none() {
+    if memory.remove(&key(brick, "brick-dead")).is_none() {
         return run.fails(1, "Source brick must be stopped.\n");
     }
     world.write(&node, &format!("{path}/.glusterfs/health_check"), "");
@@ -438,7 +451,7 @@ fn gluster(world: &mut World, run: &Invocation) -> Option<Output> {
             Some(mut volume) => {
                 for pair in options.chunks(2) {
                     if is_kept_apart(pair[0]) {
-                        world.memory.insert(pair[0].into(), pair[1].into());
+                        world.memory.insert(key(name, pair[0]), pair[1].into());
                         continue;
                     }
 
@@ -460,9 +473,9 @@ fn gluster(world: &mut World, run: &Invocation) -> Option<Output> {
         ["volume", "reset-brick", _, brick, "start"] => {
             let node = node_of(world, brick.split_once(':').unwrap().0).unwrap();
             let memory = &mut world.machine(&node).memory;
-            memory.remove("port");
+            memory.remove(&key(brick, "port"));
             memory.remove("unlisted");
-            memory.insert("brick-dead".into(), String::new());
+            memory.insert(key(brick, "brick-dead"), String::new());
             run.prints("volume reset-brick: success\n")
         }
         ["volume", "start", name] => match volume_of(world, &run.node, name) {
@@ -616,7 +629,11 @@ fn info(world: &World, run: &Invocation, name: &str) -> Output {
         .memory
         .clone()
         .into_iter()
-        .filter(|(key, _)| is_kept_apart(key));
+        .filter_map(|(stored, value)| {
+            let option = stored.trim_start_matches("disks-");
+            (is_kept_apart(option) && key(name, option) == stored)
+                .then(|| (option.to_owned(), value))
+        });
     for (option, value) in volume.options.into_iter().chain(usual).chain(marks) {
         text.push_str(&format!(
             "<option>\n<name>{option}</name>\n<value>{value}</value>\n</option>\n"
@@ -733,7 +750,7 @@ fn start_bricks(world: &mut World, run: &Invocation, name: &str) -> Output {
         let node = node_of(world, address).unwrap();
         let runs = world.at(&node).memory.contains_key("unlisted");
         if up(world, &node) && is_marked(world, &node, path) && !runs {
-            world.machine(&node).memory.remove("brick-dead");
+            world.machine(&node).memory.remove(&key(name, "brick-dead"));
         }
     }
     run.prints(format!("volume start: {name}: success\n"))
@@ -758,9 +775,14 @@ fn status(world: &World, run: &Invocation, name: &str) -> Output {
         if !up(world, &node) {
             continue;
         }
-        let online = u8::from(!world.at(&node).memory.contains_key("brick-dead"));
+        let online = u8::from(
+            !world
+                .at(&node)
+                .memory
+                .contains_key(&key(name, "brick-dead")),
+        );
         let uuid = uuid_of(world, &node);
-        let port = world.at(&node).memory.get("port");
+        let port = world.at(&node).memory.get(&key(name, "port"));
         let port = port.map_or("54008", String::as_str);
         text.push_str(&format!(
             "        <node>\n          <hostname>{address}</hostname>\n          <path>{path}</path>\n          <peerid>{uuid}</peerid>\n          <status>{online}</status>\n          \
@@ -781,17 +803,25 @@ fn heal(world: &World, run: &Invocation, name: &str, words: &str, memory: &str) 
     let mut text = String::new();
     for (place, brick) in volume.bricks.iter().enumerate() {
         let node = node_of(world, brick.split_once(':').unwrap().0).unwrap();
-        let (state, count) =
-            if up(world, &node) && !world.at(&node).memory.contains_key("brick-dead") {
-                let count = if place == 0 {
-                    world.memory.get(memory).cloned().unwrap_or("0".into())
-                } else {
-                    "0".into()
-                };
-                ("Connected", count)
+        let (state, count) = if up(world, &node)
+            && !world
+                .at(&node)
+                .memory
+                .contains_key(&key(name, "brick-dead"))
+        {
+            let count = if place == 0 {
+                world
+                    .memory
+                    .get(&key(name, memory))
+                    .cloned()
+                    .unwrap_or("0".into())
             } else {
-                ("Transport endpoint is not connected", "-".into())
+                "0".into()
             };
+            ("Connected", count)
+        } else {
+            ("Transport endpoint is not connected", "-".into())
+        };
         text.push_str(&format!(
             "Brick {brick}\nStatus: {state}\n{words}: {count}\n\n"
         ));

@@ -51,12 +51,13 @@ fn every_edit_is_applied_or_refused() {
         ("/accept-brick-on-root", "true"),
         ("/own-repository", "true"),
         ("/tls", "true"),
+        ("/shards", "true"),
         ("/ping-timeout", "7"),
         ("/options/performance.cache-size", r#""64MB""#),
         ("/options/cluster.heal-timeout", "10"),
     ];
     arcus_sdk::fake::every_edit_is_applied_or_refused::<Gluster>(
-        common::with_disk,
+        || common::with_agent(common::with_disk()),
         &edits,
         // The key and the options of TLS stay when it is switched off.
         &[

@@ -1,6 +1,6 @@
 //! `arcus repair` gives a reinstalled storage node its place back.
 
-use crate::common::{converged, ha};
+use crate::common::{converged, ha, sharded};
 use arcus_sdk::contract::actions::{Action, Disruption};
 use arcus_sdk::fake::Lab;
 use arcus_storage_glusterfs::Gluster;
@@ -8,6 +8,8 @@ use arcus_storage_glusterfs::Gluster;
 fn reinstall(lab: &mut Lab<Gluster>, node: &str) {
     for file in [".glusterfs/health_check", "notes"] {
         lab.world().remove(node, &format!("/data/brick/{file}"));
+        lab.world()
+            .remove(node, &format!("/data/brick-shards/{file}"));
     }
     *lab.world().machine(node) = ha().world.machines[node].clone();
     lab.repairing();
@@ -116,4 +118,34 @@ fn missing_disk_foreign_files_and_loss_of_all_copies_are_refused() {
     reinstall(&mut lab, "storage02");
     reinstall(&mut lab, "storage01");
     assert_eq!(codes(&lab), ["gluster.no-copy"; 2]);
+}
+
+#[test]
+fn both_volumes_return_also_after_an_interruption() {
+    let mut fixture = sharded().given(|given| {
+        given.fast_failover = false;
+        given
+            .requirements
+            .shared
+            .as_mut()
+            .unwrap()
+            .nodes
+            .push("storage01".into());
+    });
+    let mut built = Lab::<Gluster>::new(fixture.clone());
+    built.apply();
+    fixture.world = built.world().clone();
+    for steps in 0..20 {
+        let mut lab = Lab::<Gluster>::new(fixture.clone());
+        reinstall(&mut lab, "storage01");
+        assert_eq!(
+            lab.step("disks-restore:storage01").disrupts,
+            [Disruption::Data]
+        );
+        lab.crash_after(Some(steps));
+        drop(lab.converge());
+        lab.crash_after(None);
+        lab.apply();
+        assert_healthy(&mut lab);
+    }
 }

@@ -17,7 +17,7 @@ fn a_brick_that_serves_is_left_alone_and_has_metrics() {
 #[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_brick_without_clients_is_killed_after_30_s() {
     let run = watch(&[("no-clients", 30..=90)]);
-    assert_eq!(run.brick(), "killed");
+    assert_eq!((run.brick(), run.shards()), ("killed", "runs"));
     assert_eq!(
         run.systemctl(),
         [
@@ -86,4 +86,11 @@ fn a_brick_whose_clients_may_need_it_for_their_quorum_is_left_alone() {
             "{cause}"
         );
     }
+}
+
+#[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
+fn the_brick_for_disks_follows_the_state_of_its_own_volume() {
+    let run = watch(&[("shards-unused", ALWAYS), ("volume-stopped", ALWAYS)]);
+    assert_eq!((run.brick(), run.shards()), ("runs", "killed"));
 }

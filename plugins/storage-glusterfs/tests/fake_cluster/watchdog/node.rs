@@ -15,7 +15,7 @@ pub const ALWAYS: RangeInclusive<u32> = 0..=END_S;
 
 /// The command of the unit, and the text of its program.
 static INSTALLED: LazyLock<(Vec<String>, String)> = LazyLock::new(|| {
-    let fixture = common::ha().given(|given| given.fast_failover = true);
+    let fixture = common::sharded();
     let mut lab = Lab::<Gluster>::new(fixture);
     lab.apply();
     let read = |path: &str| lab.world().text("storage01", path).unwrap();
@@ -69,6 +69,11 @@ impl Run {
     /// `runs`, `killed`, or `dead` from the beginning.
     pub fn brick(&self) -> &str {
         self.after("brick ")[0]
+    }
+
+    /// The same for the brick of the volume for disks.
+    pub fn shards(&self) -> &str {
+        self.after("shards ")[0]
     }
 
     /// Its calls, each with the simulated time.

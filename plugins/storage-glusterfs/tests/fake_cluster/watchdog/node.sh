@@ -1,5 +1,5 @@
 #!/bin/sh
-# Usage: node.sh COMMAND... Runs the watchdog beside two dummy bricks, and prints what happened. It needs its own
+# Usage: node.sh COMMAND... Runs the watchdog beside three dummy bricks, and prints what happened. It needs its own
 # namespaces for mounts and processes: so it writes only to memory, and the watchdog can signal nothing else.
 set -eu
 [ $$ = 1 ]
@@ -16,6 +16,9 @@ echo 0 >/run/clock
 if has-fault volume-stopped; then echo status=2; else echo status=1; fi >/var/lib/glusterd/vols/data/info
 has-fault disk-missing || setfattr -n trusted.glusterfs.volume-id -v 1 "$BRICK"
 echo count=3 >>/var/lib/glusterd/vols/data/info
+mkdir /var/lib/glusterd/vols/data-disks "$BRICK-shards"
+echo status=1 >/var/lib/glusterd/vols/data-disks/info
+setfattr -n trusted.glusterfs.volume-id -v 2 "$BRICK-shards"
 # Two files wait for a heal. GlusterFS always has the third entry.
 (cd "$BRICK/.glusterfs/indices/xattrop" && touch 1111 2222 xattrop-0000)
 
@@ -35,6 +38,8 @@ exec 3<>/run/started
 # The name of the other volume's brick begins with that of ours.
 start "${BRICK}2" 49153
 other=$!
+start "$BRICK-shards" 49154
+shards=$!
 has-fault brick-dead || start "$BRICK" 49152
 own=$!
 
@@ -45,4 +50,6 @@ printf 'brick '
 if has-fault brick-dead; then echo dead; else state $own; fi
 printf 'other '
 state $other
+printf 'shards '
+state $shards
 cat /run/systemctl /run/arcus-metrics/glusterfs.prom

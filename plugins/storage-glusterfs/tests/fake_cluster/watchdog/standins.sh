@@ -28,6 +28,7 @@ case "${0##*/} $*" in
   'sleep '*) [ $((now + $1)) -le "$END" ] && echo $((now + $1)) >/run/clock ;;
   'systemctl '*) echo "systemctl $* at $now s" >>/run/systemctl ;;
   'ss -Htn state established sport = :49152') has_fault no-clients || echo '0 0 10.99.0.31:49152 10.99.0.32:49150' ;;
+  'ss -Htn state established sport = :49154') has_fault shards-unused || echo '0 0 10.99.0.31:49154 10.99.0.32:49149' ;;
   'gluster --log-file=/dev/null peer status --xml')
     peer alone
     peer peer-down
@@ -42,6 +43,7 @@ case "${0##*/} $*" in
     if has_fault get-state-fails; then exit 1; fi
     if has_fault port-lost; then port=0; else port=49152; fi
     printf 'Volume1.Brick1.path: 10.99.0.31:%s\nVolume1.Brick1.port: %s\n' "$BRICK" $port >"$5/$7"
+    echo 'Volume2.Brick1.port: 49154' >>"$5/$7"
     ;;
   *)
     echo "${0##*/} $*" >>/run/unknown-calls
