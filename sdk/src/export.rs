@@ -4,7 +4,7 @@
 ///
 /// `arcus_sdk::export!(storage + drills + membership: Gluster);` begins with the concern that the type implements: `storage`,
 /// `gateway`, `kubernetes`, `network`, `ingress`, `backup`, `platform` or `migration`. Then follow the optional interfaces that it implements:
-/// `requirements`, `membership`, `fencing`, `firewall`, `maintenance`, `restore`, `downloads`, `pending`, `drills`, `preflight`.
+/// `requirements`, `membership`, `fencing`, `disks`, `firewall`, `maintenance`, `restore`, `downloads`, `pending`, `drills`, `preflight`.
 /// A plugin that only inspects machines is `export!(preflight: Inspection)`.
 ///
 /// Once per crate. Does nothing natively, so that tests can link several plugins.
@@ -74,6 +74,9 @@ macro_rules! __export_interface {
     };
     (fencing, $exports:ident) => {
         $crate::worlds::fencing::__export_fencing!($exports with_types_in $crate::worlds::fencing);
+    };
+    (disks, $exports:ident) => {
+        $crate::worlds::disks::__export_disks!($exports with_types_in $crate::worlds::disks);
     };
     (firewall, $exports:ident) => {
         $crate::worlds::firewall::__export_firewall!($exports with_types_in $crate::worlds::firewall);

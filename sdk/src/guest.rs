@@ -3,8 +3,8 @@
 
 use crate::goal::{Case, verb_of};
 use crate::{
-    Checks, Cluster, Gateway, Kubernetes, Migration, Network, Plan, Plugin, Preflight, Storage,
-    problem,
+    Checks, Cluster, Disks, Gateway, Kubernetes, Migration, Network, Plan, Plugin, Preflight,
+    Storage, problem,
 };
 use arcus_contract::actions::Desired;
 use arcus_contract::checks::{Check, Drill, GoalInput, Observation, Verdict, Verified};
@@ -210,6 +210,10 @@ pub fn inspect<P: Preflight>(input: Input) -> Result<Vec<Check>, Problems> {
 pub fn storage_offer<P: Storage>(input: Input) -> Result<StorageOffer, Problems> {
     P::offer(&open(input)?)
 }
+/// `disks.offer`.
+pub fn disks_offer<P: Disks>(input: Input) -> Result<Option<StorageOffer>, Problems> {
+    <P as Disks>::offer(&open(input)?)
+}
 /// `network.offer`.
 pub fn network_offer<P: Network>(input: Input) -> Result<NetworkOffer, Problems> {
     P::offer(&open(input)?)
@@ -315,6 +319,11 @@ impl<P: Plugin> crate::worlds::fencing::exports::arcus::plugin::fencing::Guest f
 impl<P: Storage> crate::worlds::storage::exports::arcus::plugin::storage::Guest for Exports<P> {
     fn offer(input: Input) -> Result<StorageOffer, Problems> {
         storage_offer::<P>(input)
+    }
+}
+impl<P: Disks> crate::worlds::disks::exports::arcus::plugin::disks::Guest for Exports<P> {
+    fn offer(input: Input) -> Result<Option<StorageOffer>, Problems> {
+        disks_offer::<P>(input)
     }
 }
 impl<P: Network> crate::worlds::network::exports::arcus::plugin::network::Guest for Exports<P> {

@@ -116,6 +116,7 @@ pub mod timer;
 pub mod worlds;
 
 pub use arcus_contract as contract;
+pub use arcus_contract::DISK_DIRECTORY;
 pub use arcus_contract::text::{quoted, secret_password};
 pub use ask::{Ask, Batch, Got, Observed, PerNode, Probes, Ticket};
 pub use checks::{
@@ -129,7 +130,7 @@ pub use drill::{DrillBuilder, connect, get, ping, post, responds, write};
 pub use fact::{FactType, FileText, Interfaces, JobText, Mounts, OsKind, OutputText, Sockets};
 pub use goal::{Case, GoalResult, Goals, met, unmet, will_fail};
 pub use plan::{CommandStep, Plan, Planned};
-pub use plugin::{Gateway, Kubernetes, Migration, Network, Plugin, Preflight, Storage};
+pub use plugin::{Disks, Gateway, Kubernetes, Migration, Network, Plugin, Preflight, Storage};
 pub use problem::problem;
 pub use system::{Family, Software};
 
@@ -142,11 +143,11 @@ pub use host::{debug, info, warn};
 pub mod prelude {
     pub use crate::ask::Observed::{Known, Unknown};
     pub use crate::{
-        Ask, Case, Checks, Cluster, DrillBuilder, Family, FileText, Gateway, GoalResult, Goals,
-        Interfaces, JobText, Kubernetes, Migration, Mounts, Network, Observed, OsKind, OutputText,
-        PerNode, Plan, Planned, Plugin, Preflight, Sockets, Software, Storage, connect, debug,
-        failed, file, firewall, info, met, milestone, mount, net, parse, passed, pending, ping,
-        post, probe, problem, responds, secret, shared, text, unknown, unmet, warn, warned,
+        Ask, Case, Checks, Cluster, Disks, DrillBuilder, Family, FileText, Gateway, GoalResult,
+        Goals, Interfaces, JobText, Kubernetes, Migration, Mounts, Network, Observed, OsKind,
+        OutputText, PerNode, Plan, Planned, Plugin, Preflight, Sockets, Software, Storage, connect,
+        debug, failed, file, firewall, info, met, milestone, mount, net, parse, passed, pending,
+        ping, post, probe, problem, responds, secret, shared, text, unknown, unmet, warn, warned,
         will_fail, write,
     };
     pub use arcus_contract::actions::{Action, Command, Disruption, MayReplace};

@@ -148,6 +148,13 @@ pub trait Storage: Plugin {
     fn offer(cluster: &Cluster<Self::Config>) -> Result<StorageOffer, Vec<Problem>>;
 }
 
+/// `+ disks`: a storage that mounts a second file system for the agent's disks, at [`crate::DISK_DIRECTORY`].
+pub trait Disks: Storage {
+    /// How a node mounts it. None: disks are in the shared directory. As [`Storage::offer`], and `cluster.offers.agent` tells
+    /// whether the cluster has disks.
+    fn offer(cluster: &Cluster<Self::Config>) -> Result<Option<StorageOffer>, Vec<Problem>>;
+}
+
 /// Connects pods on different nodes.
 pub trait Network: Plugin {
     /// The kind of network and its address range. As [`Storage::offer`].

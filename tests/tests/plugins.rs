@@ -819,8 +819,8 @@ fn embedded_plugins_import_only_log_and_observe() {
             .collect();
         assert!(
             imports.iter().all(|import| [
-                "arcus:plugin/log@0.3.0#emit",
-                "arcus:plugin/observe@0.3.0#ask"
+                "arcus:plugin/log@0.4.0#emit",
+                "arcus:plugin/observe@0.4.0#ask"
             ]
             .contains(import)),
             "{name}: {imports:?}"
@@ -869,6 +869,8 @@ fn schemas_accept_the_file_of_init() {
     operator.run(&["validate"]).unwrap().code(0).unwrap();
     let file = operator.path().join("cluster.yaml");
     let text = fs::read_to_string(&file).unwrap();
+    // `init` writes no settings for it.
+    let text = text.replace("  use: traefik\n", "  use: traefik\n  traefik:\n");
     let mut seen = 0;
     for plugin in first_party() {
         let name = plugin["manifest"]["name"].as_str().unwrap();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arcus_contract::actions::Desired;
 use arcus_contract::checks::{Check, Drill, GoalInput, Observation, Verdict, Verified};
 use arcus_contract::facts::{Answer, Request};
-use arcus_contract::inputs::Input;
+use arcus_contract::inputs::{Input, StorageOffer};
 use arcus_contract::types::Problem;
 use arcus_plan::{placeholders, vet};
 use arcus_plugin::{
@@ -75,6 +75,11 @@ impl Sandboxed {
         self.run(self.resolved(input).inspect(asker, input))
     }
 
+    /// Calls `disks.offer`.
+    pub fn call_disks(&self, input: &Input) -> CallResult<Option<StorageOffer>> {
+        self.run(self.plugin.offer_disks(input))
+    }
+
     /// The plugin's offer or requirements, as text to compare, and the permissions that it lacks for them.
     pub fn call_offer(&self, input: &Input) -> CallResult<(String, Vec<vet::Denial>)> {
         use arcus_plan::manifest::Concern;
@@ -83,8 +88,12 @@ impl Sandboxed {
             match manifest.concern {
                 Concern::Storage => {
                     let offer = self.plugin.offer_storage(input).await?;
-                    let denials = vet::offers::storage(manifest, nodes, &offer);
-                    Ok(checked(&offer, denials))
+                    let disks = self.plugin.offer_disks(input).await?;
+                    let mut denials = vet::offers::storage(manifest, nodes, &offer);
+                    if let Some(disks) = &disks {
+                        denials = denials.and(vet::offers::disks(manifest, nodes, disks));
+                    }
+                    Ok(checked(&(offer, disks), denials))
                 }
                 Concern::Network => {
                     let offer = self.plugin.offer_network(input).await?;

@@ -4,10 +4,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
 use arcus_contract::checks::{Check, Outcome as Found};
+use arcus_contract::inputs::{AgentOffer, Input};
 use arcus_contract::types::Problem;
 use arcus_plan::manifest::Concern;
 use arcus_plan::vet::{self, Denial};
-use arcus_plugin::{CallError, LoadError, code_of};
+use arcus_plugin::{CallError, Export, LoadError, code_of};
 use arcus_sdk::fake::subject::Foreign;
 use arcus_sdk::fake::{Fixture, Lab, properties};
 use serde::Serialize;
@@ -122,8 +123,24 @@ impl Trials {
         all
     }
 
+    /// A storage that exports `disks` gets an agent with disks, so that the trials cover its second file system.
     fn fixture(&self) -> Fixture {
-        self.description.fixture(self.component.plugin.manifest())
+        let plugin = &self.component.plugin;
+        let mut fixture = self.description.fixture(plugin.manifest());
+        if plugin.exports(Export::OfferDisks) {
+            fixture.given.offers.agent = Some(AgentOffer {
+                disks: true,
+                addresses: vec![],
+            });
+            let input = Lab::<Foreign>::new(fixture.clone()).input();
+            // The trial of the offers reports a failure.
+            if let Ok(Ok(Some(offer))) = self.component.call_disks(&input) {
+                let name = plugin.name();
+                let name = name.strip_prefix("storage-").unwrap_or(name);
+                fixture.given.offers.disks = vec![(name.to_owned(), offer)];
+            }
+        }
+        fixture
     }
 
     fn property(&self, property: impl FnOnce(&dyn Fn() -> Fixture)) -> TrialResult {
@@ -132,7 +149,7 @@ impl Trials {
         Ok(())
     }
 
-    fn input(&self) -> arcus_contract::inputs::Input {
+    fn input(&self) -> Input {
         Lab::<Foreign>::new(self.fixture()).input()
     }
 

@@ -27,10 +27,11 @@ pub enum Export {
     AfterReboot,
     Restore,
     Downloads,
+    OfferDisks,
 }
 
 impl Export {
-    pub(crate) const ALL: [Self; 24] = [
+    pub(crate) const ALL: [Self; 25] = [
         Self::Plan,
         Self::EvaluateGoals,
         Self::Pending,
@@ -55,6 +56,7 @@ impl Export {
         Self::AfterReboot,
         Self::Restore,
         Self::Downloads,
+        Self::OfferDisks,
     ];
 
     /// Interface and function, as in the contract.
@@ -84,6 +86,7 @@ impl Export {
             Self::AfterReboot => ("maintenance", "after-reboot"),
             Self::Restore => ("restore", "restore"),
             Self::Downloads => ("downloads", "downloads"),
+            Self::OfferDisks => ("disks", "offer"),
         }
     }
 }

@@ -181,6 +181,14 @@ impl Plugin {
         self.call_offline(Export::OfferFence, input).await
     }
 
+    /// Storage plugins: how a node mounts the file system for disks, if there is one.
+    pub async fn offer_disks(&self, input: &Input) -> Result<Option<StorageOffer>, Failure> {
+        if !self.exports(Export::OfferDisks) {
+            return Ok(None);
+        }
+        self.call_offline(Export::OfferDisks, input).await
+    }
+
     /// Network plugins: kind and address range.
     pub async fn offer_network(&self, input: &Input) -> Result<NetworkOffer, Failure> {
         self.call_offline(Export::OfferNetwork, input).await

@@ -510,6 +510,9 @@ fn typecheck(export: Export, ty: &ComponentFunc, pre: &InstancePre<Guest>) -> wa
         Export::OfferKubernetes => {
             ty.typecheck::<(&Input,), (Result<KubernetesOffer, Problems>,)>(types)
         }
+        Export::OfferDisks => {
+            ty.typecheck::<(&Input,), (Result<Option<StorageOffer>, Problems>,)>(types)
+        }
         Export::OfferFence => {
             ty.typecheck::<(&Input,), (Result<Option<FenceOffer>, Problems>,)>(types)
         }

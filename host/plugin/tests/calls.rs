@@ -72,6 +72,22 @@ async fn offer_cannot_probe_nodes() {
 }
 
 #[tokio::test]
+async fn only_a_storage_that_exports_disks_offers_them() {
+    // `ok`, and at byte 4 `some`.
+    let body =
+        format!("(i32.store8 offset=4 (i32.const {NOTHING}) (i32.const 1)) (i32.const {NOTHING})");
+    let bench = Bench::new();
+    for contract in ["", "v0.3"] {
+        let plugin = bench.load(&Guest::new(&body).frozen(contract)).await;
+        assert_eq!(plugin.offer_disks(&input()).await.unwrap(), None);
+    }
+    let mut guest = Guest::new(&body);
+    guest.also.push(("disks", "offer"));
+    let plugin = bench.load(&guest).await;
+    assert!(plugin.offer_disks(&input()).await.unwrap().is_some());
+}
+
+#[tokio::test]
 async fn denied_probes_never_reach_the_nodes() {
     struct Never;
     #[async_trait::async_trait]

@@ -706,6 +706,9 @@ pub struct Offers {
     /// None: the cluster has no agent.
     #[cfg_attr(feature = "host", component(name = "agent"))]
     pub agent: Option<crate::inputs::AgentOffer>,
+    /// File systems for /srv/arcus-disks, by the names in `storage`. A storage without an entry has its disks in the shared directory.
+    #[cfg_attr(feature = "host", component(name = "disks"))]
+    pub disks: Vec<(String, crate::inputs::StorageOffer)>,
 }
 
 /// A file of `arcus bundle create`. The plugin `machines` unpacks it on every node. Package steps prefer its packages. From

@@ -10,9 +10,12 @@ pub mod inputs;
 pub mod types;
 
 pub mod boot;
+mod disks;
 mod problem;
 mod roles;
 pub mod text;
+
+pub use disks::DISK_DIRECTORY;
 
 /// Everything in one place.
 pub mod prelude {

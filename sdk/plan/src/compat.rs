@@ -6,7 +6,7 @@ use crate::manifest::{Concern, Manifest, ManifestError, Role};
 use crate::schema::Schema;
 
 /// Earlier values of `contract` in a manifest.
-pub(crate) const CONTRACTS: [&str; 2] = ["0.1", "0.2"];
+pub(crate) const CONTRACTS: [&str; 3] = ["0.1", "0.2", "0.3"];
 
 /// Release 1's name for `permissions`, in manifests, lock files and approvals.
 pub const GRANT: &str = "grant";

@@ -7,7 +7,9 @@ use super::fixture::Fixture;
 use super::report::Trouble;
 use super::subject::Subject;
 use super::world::World;
-use crate::{Gateway, Kubernetes, Migration, Network, Plugin, Preflight, Storage, guest, host};
+use crate::{
+    Disks, Gateway, Kubernetes, Migration, Network, Plugin, Preflight, Storage, guest, host,
+};
 use arcus_contract::actions::{Desired, Step};
 use arcus_contract::checks::{Check, Drill, GoalInput, Observation, Outcome, Verdict, Verified};
 use arcus_contract::facts::{Answer, Request};
@@ -469,6 +471,21 @@ impl<P: Storage> Lab<P> {
         let offer = guest::fence_offer::<P>(self.input()).map_err(Trouble::Refused)?;
         if let Some(offer) = &offer {
             vet::offers::fence(&self.manifest(), &self.world.borrow().nodes, offer)
+                .map_err(denied)?;
+        }
+        Ok(offer)
+    }
+}
+
+impl<P: Disks> Lab<P> {
+    /// The plugin's file system for disks, checked as the host does.
+    ///
+    /// # Errors
+    /// As [`Lab::storage_offer`].
+    pub fn disks_offer(&self) -> Result<Option<StorageOffer>, Trouble> {
+        let offer = guest::disks_offer::<P>(self.input()).map_err(Trouble::Refused)?;
+        if let Some(offer) = &offer {
+            vet::offers::disks(&self.manifest(), &self.world.borrow().nodes, offer)
                 .map_err(denied)?;
         }
         Ok(offer)

@@ -9,7 +9,7 @@ use wit_parser::{
 };
 
 /// Reading order. Interfaces that are not listed follow.
-const ORDER: [&str; 23] = [
+const ORDER: [&str; 24] = [
     "lifecycle",
     "observe",
     "log",
@@ -22,6 +22,7 @@ const ORDER: [&str; 23] = [
     "goals",
     "membership",
     "fencing",
+    "disks",
     "firewall",
     "maintenance",
     "pending",

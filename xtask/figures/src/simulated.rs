@@ -63,6 +63,7 @@ pub fn input(count: usize, config: &str) -> Input {
         offers: Offers {
             fence: None,
             agent: None,
+            disks: vec![],
             storage: vec![(
                 "glusterfs".into(),
                 StorageOffer {

@@ -32,7 +32,8 @@ impl Reboot<'_> {
         let cluster = &self.site.cluster;
         let address = cluster.node(node).map(|member| &member.node.address);
         let offers = self.site.plugins.instances.first();
-        let mut storage = offers.iter().flat_map(|it| &it.input.offers.storage);
+        let offers = offers.iter().map(|it| &it.input.offers);
+        let mut storage = offers.flat_map(|it| it.storage.iter().chain(&it.disks));
         cluster.lock_nodes.len() < 3 && cluster.lock_nodes.iter().any(|own| own == node)
             || storage.any(|(_, offer)| {
                 let mut servers = offer.servers.iter().map(|(server, _)| server);

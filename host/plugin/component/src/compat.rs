@@ -18,6 +18,8 @@ pub enum Contract {
     Release2,
     /// `wit/v0.2/`.
     Release3,
+    /// `wit/v0.3/`.
+    Release4,
     /// `wit/`.
     Current,
 }
@@ -31,8 +33,10 @@ impl Contract {
             let Some(name) = InterfaceName::parse(interface) else {
                 continue;
             };
-            if name.has_version(Self::Release3.version()) && found == Self::Current {
-                found = Self::Release3;
+            for release in [Self::Release3, Self::Release4] {
+                if name.has_version(release.version()) && found == Self::Current {
+                    found = release;
+                }
             }
             if !name.has_version(Self::Release2.version()) {
                 continue;
@@ -51,6 +55,7 @@ impl Contract {
         match self {
             Self::Release1 | Self::Release2 => "0.1.0",
             Self::Release3 => "0.2.0",
+            Self::Release4 => "0.3.0",
             Self::Current => CONTRACT_VERSION,
         }
     }
@@ -60,6 +65,7 @@ impl Contract {
             Self::Release1 => include!(concat!(env!("OUT_DIR"), "/v0.1-release-1.rs")),
             Self::Release2 => include!(concat!(env!("OUT_DIR"), "/v0.1.rs")),
             Self::Release3 => include!(concat!(env!("OUT_DIR"), "/v0.2.rs")),
+            Self::Release4 => include!(concat!(env!("OUT_DIR"), "/v0.3.rs")),
             Self::Current => include!(concat!(env!("OUT_DIR"), "/current.rs")),
         }
     }
@@ -118,6 +124,7 @@ pub(crate) fn build_help(manifest: &Manifest) -> Option<String> {
         (Some(_), _) => "16711a4",
         (None, "0.1") => "03c990eb",
         (None, "0.2") => "cfc33e9a",
+        (None, "0.3") => "eacc5290",
         (None, _) => return None,
     };
     Some(format!(

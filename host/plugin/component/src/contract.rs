@@ -6,7 +6,7 @@ use arcus_plan::manifest::Concern;
 pub(crate) const PACKAGE: &str = "arcus:plugin";
 
 /// The version of this build's contract.
-pub const CONTRACT_VERSION: &str = "0.3.0";
+pub const CONTRACT_VERSION: &str = "0.4.0";
 
 /// The only functions that a plugin may import, as (interface, function).
 pub const EXPECTED_IMPORTS: [(&str, &str); 2] = [("log", "emit"), ("observe", "ask")];
@@ -38,8 +38,10 @@ pub(crate) fn is_of_libraries(interface: &str) -> bool {
 }
 
 /// Interfaces that belong to one concern, with their functions.
-const OF_CONCERNS: [(Concern, &str, &[&str]); 6] = [
+const OF_CONCERNS: [(Concern, &str, &[&str]); 7] = [
     (Concern::Storage, "storage", &["offer"]),
+    // Optional, so it has no required function.
+    (Concern::Storage, "disks", &[]),
     (Concern::Gateway, "gateway", &["offer"]),
     (Concern::Kubernetes, "kubernetes", &["offer"]),
     (Concern::Network, "network", &["offer"]),

@@ -11,6 +11,7 @@ pub(crate) mod files;
 mod release_1;
 mod release_2;
 mod release_3;
+mod release_4;
 #[cfg(test)]
 mod tests;
 mod value;
@@ -104,6 +105,7 @@ impl Release {
             Contract::Release1 => Some(&release_1::RELEASE),
             Contract::Release2 => Some(&release_2::RELEASE),
             Contract::Release3 => Some(&release_3::RELEASE),
+            Contract::Release4 => Some(&release_4::RELEASE),
             Contract::Current => None,
         }
     }

@@ -86,6 +86,7 @@ fn function(export: Export) -> Option<Function> {
         // A platform of release 1 refuses in `plan` what it cannot use.
         Export::CheckOffers | Export::OfferKubernetes => return None,
         Export::OfferFence
+        | Export::OfferDisks
         | Export::FenceNode
         | Export::Openings
         | Export::Reset

@@ -65,6 +65,7 @@ fn function(export: Export) -> Option<Function> {
         Export::OfferKubernetes => returning::<inputs::KubernetesOffer>(names),
         Export::Inspect => returning::<Vec<checks::Check>>(names),
         Export::OfferFence
+        | Export::OfferDisks
         | Export::FenceNode
         | Export::Openings
         | Export::Reset

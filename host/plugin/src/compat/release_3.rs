@@ -69,5 +69,6 @@ fn function(export: Export) -> Option<Function> {
             (Input, inputs::RestoreRequest),
             Result<actions::Desired, Problems>,
         >(names),
+        Export::OfferDisks => return None,
     })
 }

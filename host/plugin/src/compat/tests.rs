@@ -10,7 +10,7 @@ use wit_parser::{Resolve, Type, TypeDefKind};
 
 use super::convert::Conversion;
 use super::value::{Error, Value};
-use super::{Release, release_1, release_2, release_3};
+use super::{Release, release_1, release_2, release_3, release_4};
 use crate::export::Export;
 
 /// Enough for every case of every variant.
@@ -45,6 +45,10 @@ impl Samples {
 
     fn release_3() -> Self {
         Self::new(&release_3::RELEASE, "v0.2")
+    }
+
+    fn release_4() -> Self {
+        Self::new(&release_4::RELEASE, "v0.3")
     }
 
     fn next(&mut self, limit: usize) -> usize {
@@ -153,6 +157,7 @@ fn results_of_all_releases_lose_nothing() {
         Samples::release_1(),
         Samples::release_2(),
         Samples::release_3(),
+        Samples::release_4(),
     ] {
         samples.reaches_host::<today::Request>("request");
         samples.reaches_host::<today::Desired>("desired");
@@ -166,12 +171,13 @@ fn results_of_all_releases_lose_nothing() {
     Samples::release_1().reaches_host::<today::RequirementSet>("platform-demand");
     Samples::release_2().reaches_host::<today::RequirementSet>("requirement-set");
     Samples::release_2().reaches_host::<today::KubernetesOffer>("kubernetes-offer");
-    let mut samples = Samples::release_3();
-    samples.reaches_host::<today::RequirementSet>("requirement-set");
-    samples.reaches_host::<today::KubernetesOffer>("kubernetes-offer");
-    samples.reaches_host::<today::FenceOffer>("fence-offer");
-    samples.reaches_host::<today::Opening>("opening");
-    samples.reaches_host::<today::DownloadSet>("download-set");
+    for mut samples in [Samples::release_3(), Samples::release_4()] {
+        samples.reaches_host::<today::RequirementSet>("requirement-set");
+        samples.reaches_host::<today::KubernetesOffer>("kubernetes-offer");
+        samples.reaches_host::<today::FenceOffer>("fence-offer");
+        samples.reaches_host::<today::Opening>("opening");
+        samples.reaches_host::<today::DownloadSet>("download-set");
+    }
 }
 
 #[test]
@@ -179,6 +185,7 @@ fn arguments_of_all_releases_lose_nothing() {
     use release_1::old as first;
     use release_2::old as second;
     use release_3::old as third;
+    use release_4::old as fourth;
     let mut samples = Samples::release_1();
     samples.reaches_plugin::<today::Observation, first::checks::Seen>("seen");
     samples.reaches_plugin::<today::GoalInput, first::checks::Weighing>("weighing");
@@ -195,6 +202,12 @@ fn arguments_of_all_releases_lose_nothing() {
     samples.reaches_plugin::<today::Input, third::inputs::Input>("input");
     samples
         .reaches_plugin::<today::RestoreRequest, third::inputs::RestoreRequest>("restore-request");
+    let mut samples = Samples::release_4();
+    samples.reaches_plugin::<today::Observation, fourth::checks::Observation>("observation");
+    samples.reaches_plugin::<today::GoalInput, fourth::checks::GoalInput>("goal-input");
+    samples.reaches_plugin::<today::Input, fourth::inputs::Input>("input");
+    samples
+        .reaches_plugin::<today::RestoreRequest, fourth::inputs::RestoreRequest>("restore-request");
 }
 
 #[test]

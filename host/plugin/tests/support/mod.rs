@@ -53,6 +53,8 @@ pub struct Guest {
     pub concern: Concern,
     /// Whether it also has the functions that no concern requires.
     pub optional: bool,
+    /// Further exported functions: interface and function.
+    pub also: Vec<(&'static str, &'static str)>,
 }
 
 /// Functions that a plugin may have besides those of its concern: interface and function.
@@ -83,6 +85,7 @@ impl Guest {
             folder: "",
             concern,
             optional: true,
+            also: Vec::new(),
         }
     }
 
@@ -112,6 +115,7 @@ impl Guest {
     /// The exported functions: interface and function.
     fn functions(&self) -> Vec<(&'static str, &'static str)> {
         let mut functions = required_functions(self.concern);
+        functions.extend(&self.also);
         if self.optional {
             functions.extend(OPTIONAL);
         }
@@ -167,8 +171,14 @@ impl Guest {
                 }
                 _ => self.body.clone(),
             };
+            // Several interfaces have an `offer`.
+            let id = if function == "offer" {
+                interface
+            } else {
+                function
+            };
             functions.push_str(&format!(
-                "(func ${function} (export \"arcus:plugin/{interface}@{version}#{function}\") (param $input i32) (result i32) {body})\n"
+                "(func ${id} (export \"arcus:plugin/{interface}@{version}#{function}\") (param $input i32) (result i32) {body})\n"
             ));
         }
         let text = format!(

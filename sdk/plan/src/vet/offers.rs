@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use arcus_contract::DISK_DIRECTORY;
 use arcus_contract::inputs::{
     AddressPurpose, FenceOffer, GatewayOffer, HealthCheck, KubernetesOffer, NetworkOffer,
     RequirementSet, StorageOffer,
@@ -54,6 +55,24 @@ pub fn storage(
         );
         told.denials.push(Denial {
             permission: Some(format!("permissions.write = {place:?}")),
+            ..told.denial(reason)
+        });
+    }
+    told.result()
+}
+
+/// Checks the offer of a file system for disks: the agent waits until this plugin has mounted it.
+///
+/// # Errors
+/// All denials.
+pub fn disks(manifest: &Manifest, nodes: &[Node], offer: &StorageOffer) -> Result<(), Vec<Denial>> {
+    let mut told = Checker::by(manifest);
+    told.denials = storage(manifest, nodes, offer).err().unwrap_or_default();
+    if !may_write(manifest, DISK_DIRECTORY) {
+        let reason =
+            format!("it offers a file system for {DISK_DIRECTORY}, where it may not mount");
+        told.denials.push(Denial {
+            permission: Some(format!("permissions.write = {DISK_DIRECTORY:?}")),
             ..told.denial(reason)
         });
     }
@@ -345,6 +364,24 @@ mod tests {
             .flatten()
             .map(|denial| denial.reason)
             .collect()
+    }
+
+    #[test]
+    fn an_offer_for_disks_needs_the_permission_to_mount_it() {
+        let offer = |source: &str| StorageOffer {
+            source: source.into(),
+            fstype: "nfs4".into(),
+            ..StorageOffer::default()
+        };
+        let mut manifest = manifest();
+        let denials = disks(&manifest, &[], &offer("x:/disks")).unwrap_err();
+        assert_eq!(
+            denials[0].permission.as_deref(),
+            Some("permissions.write = \"/srv/arcus-disks\"")
+        );
+        manifest.permissions.write.push(DISK_DIRECTORY.into());
+        assert_eq!(disks(&manifest, &[], &offer("x:/disks")), Ok(()));
+        assert!(disks(&manifest, &[], &offer("/root")).is_err());
     }
 
     #[test]
