@@ -1,7 +1,7 @@
 //! Restores the files of one claim in a running cluster.
 
 use crate::status::{Kind, Status};
-use crate::{Config, restore};
+use crate::{Config, marks, restore};
 use arcus_sdk::prelude::*;
 
 /// The driver of the agent, whose volumes are in `claims` of the shared directory.
@@ -34,7 +34,11 @@ pub fn plan(
         .shared
         .as_ref()
         .map_or("", |it| &it.path);
-    let (parent, folder) = folder(&volumes, &claim, shared).ok_or_else(|| {
+    let Volume {
+        parent,
+        folder,
+        disk_bytes,
+    } = volume(&volumes, &claim, shared).ok_or_else(|| {
         problem(
             "backup.no-claim",
             format!("there is no claim {claim} with a volume in the shared storage"),
@@ -45,8 +49,14 @@ pub fn plan(
     let own = format!("{parent}/{folder}");
     behind.retain(|(path, _)| without_id(path) == without_id(&own));
     restore::warn_of_older(&behind, plan);
-    let mut words = vec!["fetch", backup.id, &request.id, parent];
+    let size = disk_bytes.map_or("folder".into(), |it| it.to_string());
+    let mut words = vec!["fetch", backup.id, &request.id, &size, parent];
     words.extend(parts(folder));
+    // Without an answer, the download checks the space itself.
+    let inspected = cluster.ask_one(node, probe::query("inspect", words[1..].iter().copied()));
+    if let Some(output) = inspected.known() {
+        check_download(&output.text(), &claim, plan)?;
+    }
     let fetched = restore::run(&words, node, &format!("fetched-{}", request.id), plan)
         .title(format!("download {claim} as on {} UTC", backup.time));
     // A pod that starts meanwhile would write to the folder that is replaced.
@@ -62,6 +72,30 @@ pub fn plan(
         ))
         .after([&fetched, &checked]);
     unused("still-unused", &replaced, plan);
+    Ok(())
+}
+
+/// Warns of a mark, and refuses a download that would fill the storage. `inspected`: the output of the query `inspect`.
+fn check_download(inspected: &str, claim: &str, plan: &mut Plan) -> Result<(), Problem> {
+    let is_more = |one: &str, other: &str| Some(one.parse::<u64>().ok()? > other.parse().ok()?);
+    for line in inspected.lines() {
+        match line.splitn(4, ' ').collect::<Vec<_>>()[..] {
+            ["mark", mark] => plan.warn(marks::warning(&marks::describe(claim, mark))),
+            ["acls"] => plan.warn(
+                problem("backup.acls", format!("files of {claim} can have ACLs, which a folder keeps only if its storage has ACLs"))
+                    .help("run `arcus verify` before you start the pods; its check `acls` warns if any were lost"),
+            ),
+            ["space", needed, free, directory] if is_more(needed, free) == Some(true) => {
+                let message = format!(
+                    "the restore of {claim} needs {needed} MiB beside the present files, and {directory} has {free} MiB free"
+                );
+                return Err(problem("backup.no-space", message).help(format!(
+                    "enlarge the storage, or delete what you no longer need, for example in {directory}/deleted-claims"
+                )));
+            }
+            _ => {}
+        }
+    }
     Ok(())
 }
 
@@ -120,20 +154,31 @@ fn ask(
     })
 }
 
-/// The folder of the claim's volume, below the shared directory: its parent and its name.
-fn folder<'a>(volumes: &'a str, claim: &str, shared: &str) -> Option<(&'a str, &'a str)> {
-    let (parent, name) =
+/// A claim's volume, which is `parent/folder` below the shared directory or the place for disks.
+struct Volume<'a> {
+    parent: &'a str,
+    folder: &'a str,
+    /// `None`: it is no disk.
+    disk_bytes: Option<u64>,
+}
+
+/// `volumes`: the output of that query.
+fn volume<'a>(volumes: &'a str, claim: &str, shared: &str) -> Option<Volume<'a>> {
+    let of_host = |path: &'a str| match path.strip_prefix(RAINBOND) {
+        Some(name) => Some(("rainbond", name)),
+        None => path
+            .strip_prefix(shared)?
+            .strip_prefix('/')?
+            .split_once('/'),
+    };
+    let ((parent, folder), disk_bytes) =
         volumes
             .lines()
             .find_map(|line| match line.split('|').collect::<Vec<_>>()[..] {
-                [own, "Bound", DRIVER, handle, _] if own == claim => Some(("claims", handle)),
-                [own, "Bound", "", _, path] if own == claim => match path.strip_prefix(RAINBOND) {
-                    Some(name) => Some(("rainbond", name)),
-                    None => path
-                        .strip_prefix(shared)?
-                        .strip_prefix('/')?
-                        .split_once('/'),
-                },
+                [own, "Bound", DRIVER, handle, _, bytes] if own == claim => {
+                    Some((("claims", handle), bytes.parse().ok()))
+                }
+                [own, "Bound", "", _, path, _] if own == claim => Some((of_host(path)?, None)),
                 _ => None,
             })?;
     // Anybody who may create a volume chooses these.
@@ -143,7 +188,11 @@ fn folder<'a>(volumes: &'a str, claim: &str, shared: &str) -> Option<(&'a str, &
                 .bytes()
                 .all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b))
     };
-    (is_plain(parent) && is_plain(name)).then_some((parent, name))
+    (is_plain(parent) && is_plain(folder)).then_some(Volume {
+        parent,
+        folder,
+        disk_bytes,
+    })
 }
 
 /// What stays of a volume's path when its claim is created again.
@@ -174,9 +223,9 @@ mod tests {
 
     #[test]
     fn only_plain_folders_of_the_shared_directory_are_restored() {
-        let volumes = "a/db|Released|volumes.arcus|a_db_1|\na/db|Bound|volumes.arcus|a_db_2|\na/up|Bound|||/srv/shared/volumes/up\n\
-            a/out|Bound|||/srv/shared/../etc\na/local|Bound|||/data/x\na/bad|Bound|volumes.arcus|../x|\n";
-        let of = |claim| folder(volumes, claim, "/srv/shared");
+        let volumes = "a/db|Released|volumes.arcus|a_db_1||\na/db|Bound|volumes.arcus|a_db_2||\na/up|Bound|||/srv/shared/volumes/up|\n\
+            a/out|Bound|||/srv/shared/../etc|\na/local|Bound|||/data/x|\na/bad|Bound|volumes.arcus|../x||\n";
+        let of = |claim| volume(volumes, claim, "/srv/shared").map(|it| (it.parent, it.folder));
         assert_eq!(of("a/db"), Some(("claims", "a_db_2")));
         assert_eq!(of("a/up"), Some(("volumes", "up")));
         assert_eq!(["a/out", "a/local", "a/bad", "b/db"].map(of), [None; 4]);

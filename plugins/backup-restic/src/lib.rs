@@ -1,6 +1,7 @@
 //! Saves Kubernetes and the files of volumes with restic, on a timer, and restores them.
 
 mod claim;
+mod marks;
 mod nodes;
 #[cfg(test)]
 mod released;
@@ -30,6 +31,7 @@ pub struct Config {
     keep_days: u32,
     #[serde(default = "number::<7>")]
     keep_at_least: u32,
+    hook_minutes: Option<u32>,
 }
 
 fn number<const N: u32>() -> u32 {
@@ -301,9 +303,9 @@ fn is_connected(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 fn is_saved(cluster: &Cluster<Config>, case: &Case<'_>, kind: Kind) -> GoalResult {
     let all = (1..case.len()).filter_map(|place| case.get::<Output>(place).ok());
     let all = Vec::from_iter(all.map(Status::of));
-    let age = status::last(all.iter().filter(|it| it.is_owner()), kind).and_then(|it| it.age_s);
+    let last = status::last(all.iter().filter(|it| it.is_owner()), kind);
     match *case.get::<FileMatch>(0)? == FileMatch::Same
-        && age.is_some_and(|age| !status::is_late(&cluster.config, age))
+        && last.is_some_and(|it| !it.is_late(&cluster.config))
     {
         true => met(),
         false => unmet("there is no recent backup"),

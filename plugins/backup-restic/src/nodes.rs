@@ -102,12 +102,20 @@ impl<'a> Savers<'a> {
                 .as_ref()
                 .map_or("", |it| &it.kubeconfig),
         );
-        let region = config.s3_region.iter();
-        let text = region.fold(text, |text, it| format!("{text}s3-region={it}\n"));
-        let text = match self.saves(node, Kind::Kubernetes) {
-            true => format!("{text}node={}\n", node.name),
-            false => text,
-        };
+        let is_plane = self.saves(node, Kind::Kubernetes);
+        let minutes = config.hook_minutes.map(|it| it.to_string());
+        let has_place =
+            storage.is_some_and(|(name, _)| cluster.offers.disks.iter().any(|it| it.0 == *name));
+        let optional = [
+            ("s3-region", config.s3_region.as_deref()),
+            ("node", is_plane.then_some(node.name.as_str())),
+            ("hook-minutes", minutes.as_deref()),
+            ("disks", has_place.then_some(arcus_sdk::DISK_DIRECTORY)),
+        ];
+        let lines = optional
+            .into_iter()
+            .filter_map(|(name, value)| Some(format!("{name}={}\n", value?)));
+        let text = text + &String::from_iter(lines);
         file(format!("{WANTED}/settings")).content(text).mode(0o600)
     }
 
@@ -192,17 +200,21 @@ impl<'a> Savers<'a> {
     }
 }
 
+/// Joins the files of `script`. Each program of awk becomes a variable, so it must have no `'`.
 pub fn program() -> FileSpec {
+    macro_rules! shell {
+        ($($name:literal),*) => { concat!($(include_str!(concat!("script/", $name, ".sh")), "\n"),*) };
+    }
+    macro_rules! awk {
+        ($($name:literal),*) => { concat!($($name, "_program='", include_str!(concat!("script/", $name, ".awk")), "'\n\n"),*) };
+    }
     let text = concat!(
-        include_str!("script/repository.sh"),
-        "\njson_program='",
-        include_str!("script/json.awk"),
-        "'\n\n",
-        include_str!("script/save.sh"),
-        "\n",
-        include_str!("script/restore.sh"),
-        "\n",
-        include_str!("script/main.sh"),
+        shell!("repository", "catalog", "expire", "health", "storage"),
+        awk!("json", "catalog", "unused"),
+        shell!("pods", "hooks", "dumps", "image"),
+        shell!("save-kubernetes", "save-volume", "save-volumes", "save"),
+        shell!("restore-kubernetes", "restore-volume", "restore-volumes"),
+        shell!("restore-claim", "main"),
     );
     file(PROGRAM).content(text).mode(0o700)
 }

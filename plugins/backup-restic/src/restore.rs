@@ -2,7 +2,7 @@
 
 use crate::nodes::{NOTES, PROGRAM, Savers};
 use crate::status::{Backup, Kind, Status};
-use crate::{Config, TRANSFER_S, claim};
+use crate::{Config, TRANSFER_S, claim, marks};
 use arcus_sdk::backup::RESTORING;
 use arcus_sdk::prelude::*;
 
@@ -83,8 +83,12 @@ pub fn warn_of_older(behind: &[(&str, &str)], plan: &mut Plan) {
     }
 }
 
-/// Names the volumes that the stage `data` has not restored.
+/// Names the volumes that the stage `data` has not restored, or has restored from a backup with a mark.
 fn warn_of_volumes(status: &Status, plan: &mut Plan) {
+    let marked = status.volumes("marked");
+    if !marked.is_empty() {
+        plan.warn(marks::warning(&marked.join(", ")));
+    }
     for (word, code, why, help) in [
         (
             "left",
@@ -97,6 +101,12 @@ fn warn_of_volumes(status: &Status, plan: &mut Plan) {
             "backup.lacks",
             "the backup lacks them",
             "try an earlier backup with `arcus restore --claim NAMESPACE/NAME --before TIME`",
+        ),
+        (
+            "failed",
+            "backup.lacks",
+            "their download has failed",
+            "correct the cause, and run `arcus restore --claim NAMESPACE/NAME`; if the backup is damaged, add `--before TIME`",
         ),
     ] {
         let paths = status.volumes(word);

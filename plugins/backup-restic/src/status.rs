@@ -1,9 +1,10 @@
 //! What a node knows about the backups: the output of the query `status`.
 
 use crate::Config;
+use crate::marks::Marked;
 use arcus_sdk::prelude::*;
 
-/// Time in seconds for the next timer, and for the backup itself.
+/// Time in seconds for the next timer, and for a backup that takes longer than the last one.
 const GRACE_S: u64 = 3 * 3600;
 
 /// Seconds by which the clocks of two nodes may differ, as in the script.
@@ -51,6 +52,20 @@ pub struct Last<'a> {
     pub age_s: Option<u64>,
     /// That part, if the last run could not save it.
     pub behind: Option<&'a str>,
+    /// Its run is still at work, or was interrupted.
+    pub is_unfinished: bool,
+    pub marked: Vec<Marked<'a>>,
+    /// How long the last run over all volumes took. Ages count from the start of a run.
+    took_s: u64,
+}
+
+impl Last<'_> {
+    /// Whether the timers should have saved a newer backup by now.
+    pub fn is_late(&self, config: &Config) -> bool {
+        let limit = u64::from(config.every_hours) * 3600 + GRACE_S;
+        self.age_s
+            .is_none_or(|age| age > limit.saturating_add(self.took_s))
+    }
 }
 
 pub struct Status(String);
@@ -111,10 +126,15 @@ impl Status {
         )
     }
 
-    /// The volumes that a restore has `left`, or that its backup `lacks`.
+    /// The volumes that a restore has `left`, that have `failed` or are `marked`, or that its backup `lacks`.
     pub fn volumes(&self, word: &str) -> Vec<&str> {
         let all = self.lines("volume").filter_map(|it| it.split_once(' '));
         all.filter(|it| it.0 == word).map(|it| it.1).collect()
+    }
+
+    /// The volumes that were restored without their ACLs.
+    pub fn lost_acls(&self) -> Vec<&str> {
+        self.lines("lost-acls").collect()
     }
 
     /// Why the last run has failed.
@@ -145,20 +165,23 @@ impl Status {
         self.lines("backup").filter_map(read).collect()
     }
 
+    /// The rest of each line of the catalog that begins with this word and backup.
+    fn about<'a>(&'a self, backup: &str, word: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+        let prefix = format!("{word} {backup}");
+        self.lines("backup")
+            .filter_map(move |it| Some(it.strip_prefix(&prefix)?.trim_start()))
+    }
+
     /// Time and path of the oldest volume in a backup. The time is 0 if the backup lacks it.
     fn oldest(&self, backup: &str) -> Option<(u64, &str)> {
-        let prefix = format!("oldest {backup} ");
-        let (seconds, path) = self
-            .lines("backup")
-            .find_map(|it| it.strip_prefix(&prefix)?.split_once(' '))?;
+        let (seconds, path) = self.about(backup, "oldest").next()?.split_once(' ')?;
         Some((seconds.parse().ok()?, path))
     }
 
     /// The volumes that the run of this backup could not save, each with the time of its snapshot, or `never`.
     pub fn behind(&self, backup: &str) -> Vec<(&str, &str)> {
-        let prefix = format!("behind {backup} ");
-        self.lines("backup")
-            .filter_map(|it| it.strip_prefix(&prefix)?.split_once(' '))
+        self.about(backup, "behind")
+            .filter_map(|it| it.split_once(' '))
             .collect()
     }
 
@@ -170,6 +193,15 @@ impl Status {
             age_s: (oldest != Some(0))
                 .then_some(self.now()?.saturating_sub(oldest.unwrap_or(last.seconds))),
             behind: path.filter(|_| !self.behind(last.id).is_empty()),
+            is_unfinished: self.about(last.id, "unfinished").next().is_some(),
+            marked: self
+                .about(last.id, "marked")
+                .filter_map(Marked::of)
+                .collect(),
+            took_s: self
+                .about(last.id, "took")
+                .find_map(|it| it.parse().ok())
+                .unwrap_or(0),
         })
     }
 }
@@ -179,9 +211,4 @@ pub fn last<'a>(all: impl IntoIterator<Item = &'a Status>, kind: Kind) -> Option
     all.into_iter()
         .filter_map(|it| it.last(kind))
         .max_by_key(|it| it.seconds)
-}
-
-/// Whether the timers should have saved a newer backup by now.
-pub fn is_late(config: &Config, age_s: u64) -> bool {
-    age_s > u64::from(config.every_hours) * 3600 + GRACE_S
 }

@@ -1,8 +1,9 @@
 //! Reports the age of the last backups, and whether the next ones will be saved.
 
-use crate::Config;
 use crate::nodes::{self, Savers};
-use crate::status::{self, Backup, Kind, Status};
+use crate::status::{self, Backup, Kind, Last, Status};
+use crate::{Config, marks};
+use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 
 pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
@@ -26,54 +27,74 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
             Some(Err(said)) => checks.on(node, "repository").failed(said),
             None => {}
         }
+        let lost = status.known().map(Status::lost_acls).unwrap_or_default();
+        if !lost.is_empty() {
+            checks.on(node, "acls").warned(format!(
+                "the storage has refused the ACLs of {}, so groups can have more rights than before",
+                lost.join(", ")
+            ));
+        }
     }
     for kind in Kind::ALL {
-        let own = Vec::from_iter(
-            seen.iter()
-                .filter(|(node, _)| savers.saves(node, kind))
-                .map(|(_, it)| it),
-        );
-        let known = Vec::from_iter(own.iter().filter_map(|it| it.known()));
-        if own.is_empty() {
-            continue;
+        let own = seen.iter().filter(|(node, _)| savers.saves(node, kind));
+        let own = Vec::from_iter(own.map(|(_, it)| it));
+        if !own.is_empty() {
+            verify_kind(&cluster.config, kind, &own, checks);
         }
-        let why = known
-            .iter()
-            .find_map(|it| it.error())
-            .map(|it| format!(": {it}"))
-            .unwrap_or_default();
-        let future = known
-            .iter()
-            .find_map(|it| it.backups(kind).pop().filter(|it| it.is_future));
-        let last = status::last(known.iter().copied(), kind);
-        // Nodes read the list of backups once an hour, so the one that does not answer can have saved a newer one.
-        let silent = own.iter().find_map(|it| match it {
-            Unknown(problem) => Some(problem),
-            Known(_) => None,
-        });
-        let is_old = last.as_ref().is_none_or(|it| {
-            it.behind.is_none()
-                && it
-                    .age_s
-                    .is_some_and(|age| status::is_late(&cluster.config, age))
-        });
-        if let Some(problem) = silent.filter(|_| is_old && why.is_empty()) {
-            checks.of_cluster(kind.word()).unanswered(problem);
-            continue;
-        }
-        checks.of_cluster(kind.word()).is(match (last.map(|it| (it.age_s, it.behind)), future) {
-            (None, _) => failed(format!("there is none{why}")),
-            (Some((None, path)), _) => failed(format!("{} has none{why}", path.unwrap_or("a volume"))),
-            (Some((Some(age), path)), _) if status::is_late(&cluster.config, age) => {
-                failed(format!("{}{}{why}", old(age), path.map(|it| format!(" for {it}")).unwrap_or_default()))
-            }
-            (Some((Some(age), Some(path))), _) => warned(format!("the last run could not save {path}, whose backup is {}{why}", old(age))),
-            (Some((Some(age), None)), Some(Backup { id, time, .. })) => warned(format!(
-                "{}; one is dated {time} UTC, and does not count: correct the clocks, then run `arcus-backup restic forget {id}`",
-                old(age)
-            )),
-            (Some((Some(age), None)), None) => passed(old(age)),
-        });
+    }
+}
+
+/// `own`: of the nodes that save this kind.
+fn verify_kind(config: &Config, kind: Kind, own: &[&Observed<Status>], checks: &mut Checks) {
+    let known = Vec::from_iter(own.iter().filter_map(|it| it.known()));
+    let why = known.iter().find_map(|it| it.error());
+    let why = why.map(|it| format!(": {it}")).unwrap_or_default();
+    let future = known
+        .iter()
+        .find_map(|it| it.backups(kind).pop().filter(|it| it.is_future));
+    let last = status::last(known.iter().copied(), kind);
+    // Nodes read the list of backups once an hour, so the one that does not answer can have saved a newer one.
+    let silent = own.iter().find_map(|it| match it {
+        Unknown(problem) => Some(problem),
+        Known(_) => None,
+    });
+    let is_old = last
+        .as_ref()
+        .is_none_or(|it| it.behind.is_none() && it.is_late(config));
+    if let Some(problem) = silent.filter(|_| is_old && why.is_empty()) {
+        checks.of_cluster(kind.word()).unanswered(problem);
+        return;
+    }
+    checks.of_cluster(kind.word()).is(match &last {
+        Some(last) => age(config, last, future, &why),
+        None => failed(format!("there is none{why}")),
+    });
+    if let Some(last) = last.filter(|_| kind == Kind::Volumes) {
+        checks
+            .of_cluster("consistency")
+            .is(marks::finding(&last.marked));
+    }
+}
+
+/// `why`: the error of the last run, after a colon.
+fn age(config: &Config, last: &Last<'_>, future: Option<Backup<'_>>, why: &str) -> Finding {
+    let Some(old) = last.age_s.map(old) else {
+        return failed(format!(
+            "{} has none{why}",
+            last.behind.unwrap_or("a volume")
+        ));
+    };
+    match (last.behind, future) {
+        (Some(path), _) if last.is_late(config) => failed(format!("{old} for {path}{why}")),
+        (None, _) if last.is_late(config) => failed(format!("{old}{why}")),
+        (Some(_), _) if last.is_unfinished => passed(format!("{old}; a newer one is not finished")),
+        (Some(path), _) => warned(format!(
+            "the last run could not save {path}, whose backup is {old}{why}"
+        )),
+        (None, Some(Backup { id, time, .. })) => warned(format!(
+            "{old}; one is dated {time} UTC, and does not count: correct the clocks, then run `arcus-backup restic forget {id}`"
+        )),
+        (None, None) => passed(old),
     }
 }
 

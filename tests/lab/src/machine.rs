@@ -38,6 +38,8 @@ const FOR_TESTS: &[&str] = &[
     "user-mode-linux", // runs nodes with their own kernel, for NFS
     "minisign",        // signs plugins
     "restic",          // tests of the backup script
+    "strace",          // makes reads of e2fsck fail
+    "acl",             // tests that a restore keeps ACLs
     "sudo",            // tests of logins
     "chromium",        // opens reports
     "fonts-dejavu-core",

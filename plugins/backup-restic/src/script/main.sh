@@ -21,9 +21,16 @@ noted() {
   strictly with_repository "$@" 2>said
   cat said >&2
   rm -rf error kubernetes
-  if [ "$result" != 0 ]; then { grep -m 1 -E '^(Fatal|error)' said || tail -n 1 said; } >error; fi
+  if [ "$result" != 0 ]; then reason said >error; fi
   write_metrics
   exit "$result"
+}
+
+# lock MODE SECONDS HOLDER: locks the open file 9.
+lock() {
+  flock -n "$1" 9 && return
+  echo "$3 runs on this node; waiting for its end" >&2
+  flock -w "$2" "$1" 9 || fail "$3 still runs on this node after $2 s; try again later"
 }
 
 task=${1:-}
@@ -34,8 +41,14 @@ if [ "$task" = restic ]; then
 fi
 mkdir -p "$notes"
 cd "$notes" || exit
-exec 9>/run/arcus-backup.lock
-flock 9
+# A backup can take hours, so the restore of a claim has a lock of its own.
+restore_lock=/run/arcus-backup-restore.lock
+case $task in
+  inspect) ;;
+  dump) exec 9>$restore_lock && lock --shared 3600 'a restore, or the deletion of old backups,' ;;
+  open | fetch | claim) exec 9>$restore_lock && lock --exclusive 3600 'another restore, or the deletion of old backups,' ;;
+  *) exec 9>/run/arcus-backup.lock && lock --exclusive 86400 'a backup' ;;
+esac
 case $task in
   create) connect create ;;
   connect) connect ;;
@@ -52,7 +65,7 @@ case $task in
     list
     save_files
     ;;
-  download | files | fetch | claim) with_repository "$task" "$@" ;;
+  download | files | inspect | fetch | claim | dump) with_repository "$task" "$@" ;;
   close)
     rm -rf files-* restored earlier
     rm -rf "$restoring"
@@ -61,5 +74,5 @@ case $task in
     remove_placed
     rm -rf "$restoring" "$restoring.new" "$notes" "$folder/wanted" /run/arcus-metrics/backup.prom
     ;;
-  *) fail "unknown task \`$task\`; use now, check or restic" ;;
+  *) fail "unknown task \`$task\`; use now, check, dump or restic" ;;
 esac

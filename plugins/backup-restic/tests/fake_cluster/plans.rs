@@ -99,6 +99,21 @@ fn a_late_backup_fails_and_an_apply_saves_one() {
 }
 
 #[test]
+fn a_backup_is_not_late_while_a_run_as_long_as_the_last_one_is_at_work() {
+    let lab = applied();
+    let catalog = lab.world().memory["catalog"].clone();
+    let id = catalog
+        .lines()
+        .find_map(|it| it.strip_prefix("backup volumes ")?.split(' ').next());
+    let took = format!("backup took {} {}\n", id.unwrap(), 6 * 3600);
+    lab.world().memory.insert("catalog".into(), catalog + &took);
+    lab.world().now += 32 * 3600;
+    assert_eq!(lab.bad_checks().len(), 1, "only Kubernetes");
+    lab.world().now += 2 * 3600;
+    assert_eq!(lab.bad_checks().len(), 2);
+}
+
+#[test]
 fn a_restore_needs_a_backup_before_its_time() {
     let mut lab = applied();
     lab.restoring(RestoreRequest {

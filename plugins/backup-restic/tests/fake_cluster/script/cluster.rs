@@ -53,6 +53,42 @@ impl TestCluster {
         self.lab.apply();
     }
 
+    /// Lets the storage offer a place for disks.
+    pub fn with_place(mut self) -> Self {
+        let fixture = self.lab.fixture();
+        *fixture = fixture
+            .clone()
+            .given(|given| given.offers.disks = given.offers.storage.clone());
+        self
+    }
+
+    /// Adds a disk with this path below /srv. A stand-in for the agent sends the files that `commands` create.
+    pub fn add_disk(&self, path: &str, mib: u32, commands: &str) {
+        self.install(
+            "/usr/local/bin/arcus-agent",
+            include_str!("agent-standin.sh"),
+        );
+        let (parent, name) = path.rsplit_once('/').unwrap();
+        self.sh(&format!(
+            "cd /srv; mkdir -p {parent} disks/{name}; truncate -s {mib}M {path}; cd disks/{name}; {commands}"
+        ));
+    }
+
+    /// Checks the disk with this path below /srv, and runs commands in it.
+    pub fn in_disk(&self, path: &str, commands: &str) -> String {
+        self.sh(&format!(
+            "e2fsck -fn /srv/{path} >&2; mkdir -p /srv/open; mount -o loop,ro /srv/{path} /srv/open
+             (cd /srv/open; {commands}); umount /srv/open"
+        ))
+    }
+
+    /// Lets shell commands run before each start of restic. They get its arguments.
+    pub fn before_restic(&self, commands: &str) {
+        let real = std::env::var("ARCUS_RESTIC").unwrap_or("/usr/bin/restic".into());
+        let text = format!("#!/bin/sh\n{commands}\nexec {real} \"$@\"\n");
+        self.install("/usr/local/sbin/restic", &text);
+    }
+
     /// Writes a program.
     pub fn install(&self, path: &str, text: &str) {
         self.sandbox.write(path, 0o700, text.as_bytes());
@@ -171,6 +207,19 @@ impl TestCluster {
         }
     }
 
+    /// Applies all stages of `arcus restore` but the last one. Returns the warnings of that one.
+    pub fn restore_with_warnings(&mut self) -> Vec<String> {
+        use RestoreStage::{Close, Data, Keys, Open};
+        self.restore(&[Open, Keys, Data], None);
+        self.lab.restoring(RestoreRequest {
+            stage: Close,
+            id: "run1".into(),
+            before: None,
+            claim: None,
+        });
+        self.warnings()
+    }
+
     /// Applies all stages of `arcus restore`.
     pub fn restore_all(&mut self, before: Option<&str>) {
         use RestoreStage::{Close, Data, Keys, Open};
@@ -217,7 +266,7 @@ fn run(sandbox: &Sandbox, world: &mut World, invocation: &Invocation) -> Output 
         }
     }
     let output = sandbox.run(&invocation.argv, &invocation.stdin);
-    if invocation.argv[0] == PROGRAM {
+    if invocation.argv[0] == PROGRAM && invocation.argv[1] != "inspect" {
         (machine.files).retain(|path, _| !RESULTS.iter().any(|it| path.starts_with(it)));
         let find = [&["find"][..], &RESULTS, &["-maxdepth", "1", "-type", "f"]].concat();
         for path in sandbox.run(&find, b"").text().lines() {

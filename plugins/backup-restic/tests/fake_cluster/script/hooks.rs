@@ -11,6 +11,8 @@ fn with_hook() -> TestCluster {
         "/usr/local/sbin/kubectl",
         include_str!("kubectl-standin.sh"),
     );
+    let pods = "shop db Running hooks=before claim=data\nother thief Running hooks=before claim=%2Fsrv%2Fshared%2Fclaims%2Fshop_web_2\n";
+    cluster.install("/srv/pods", pods);
     cluster.sh("cd /var/lib/arcus-backup; sed -i 's|^kubeconfig=.*|kubeconfig=/srv/etcd|' wanted/settings notes/working/settings");
     cluster
 }
@@ -72,4 +74,107 @@ fn a_claim_whose_folder_is_lost_keeps_its_last_backup() {
         restored(&cluster),
         "shop_db_1/rows:one shop_web_2/page:hello"
     );
+}
+
+fn with_dump(command: &str) -> TestCluster {
+    let cluster = with_hook();
+    cluster.install("/srv/pods", "shop db Running hooks=dump claim=data\n");
+    cluster.install("/srv/dump-hook", command);
+    cluster
+}
+
+#[test]
+#[ignore = "needs root and system packages: cargo xtask test --long backup"]
+fn a_dump_goes_to_the_repository_and_returns_by_claim_pod_and_time() {
+    let old = with_dump(r"printf 'a\0b\n\n'; seq 100000 | cat; echo secret >&2");
+    assert!(old.save_now());
+    assert!(old.check("consistency").starts_with("passed"));
+    let time = old.sh("sleep 1; date '+%F %T'");
+    old.install(
+        "/srv/pods",
+        "shop db-2 Running hooks=dump claim=data\nshop db-alone Running hooks=dump\n",
+    );
+    old.install("/srv/dump-hook", r#"["echo", "second"]"#);
+    assert!(old.save_now());
+
+    let mut new = old.reinstalled();
+    assert_eq!(new.restore_with_warnings(), [""; 0]);
+    assert_eq!(
+        new.files("claims"),
+        "shop_db_1/rows:one shop_web_2/page:hello"
+    );
+    assert_eq!(
+        new.sh("arcus-backup dump shop/data; arcus-backup dump shop/db-alone"),
+        "second\nsecond"
+    );
+    assert_eq!(
+        new.sh(&format!(
+            "arcus-backup dump shop/data --before '{time}' | cksum"
+        )),
+        old.sh(r"(printf 'a\0b\n\n'; seq 100000) | cksum")
+    );
+    let said = new.sh("! arcus-backup dump other/data 2>&1");
+    assert!(
+        said.ends_with("pods with dumps: shop/db shop/db-2 shop/db-alone"),
+        "{said}"
+    );
+}
+
+#[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
+fn a_hook_that_has_not_ended_well_replaces_no_dump() {
+    let cluster = with_dump("echo complete");
+    assert!(cluster.save_now());
+    for (command, event, says) in [
+        ("(echo half; exit 2) | cat", ":", "has failed with status 2"),
+        ("true", ":", "has printed nothing"),
+        (
+            "seq 1000",
+            "touch /srv/kubelet-restarts",
+            "has ended before its command",
+        ),
+        ("", "echo true >/srv/hook", "has ended before its command"),
+    ] {
+        cluster.install("/srv/dump-hook", command);
+        cluster.sh(event);
+        assert!(!cluster.save_now(), "{command}");
+        let check = cluster.check("run");
+        assert!(check.contains(says), "{command}: {check}");
+    }
+    assert_eq!(cluster.sh("arcus-backup dump shop/db"), "complete");
+}
+
+#[test]
+#[ignore = "needs root and system packages: cargo xtask test --long backup"]
+fn a_hook_ends_at_its_time_limit() {
+    let cluster = with_dump("echo half; sleep 100");
+    // Two seconds.
+    cluster.sh("echo 'hook-minutes=2+0' >>/var/lib/arcus-backup/notes/working/settings");
+    let said = cluster.sh("! arcus-backup now 2>&1");
+    assert!(said.contains("raise `hook-minutes`"), "{said}");
+}
+
+#[test]
+#[ignore = "needs root and system packages: cargo xtask test --long backup"]
+fn a_volume_is_marked_if_its_hook_has_no_proof_or_cannot_run() {
+    let cluster = with_hook();
+    for (event, says) in [
+        ("echo 'false | cat' >hook", "claims/shop_db_1 has no proof"),
+        (
+            r#"rm hook; touch no-sh; echo '["echo", "rows"]' >dump-hook"#,
+            "dump/shop/db has no proof",
+        ),
+        (": >pods", "its hook did not run"),
+        ("echo shop db Running hooks= claim=data >pods", "passed"),
+        (
+            "echo shop db Pending hooks=dump claim=data >pods",
+            "its hook did not run",
+        ),
+    ] {
+        cluster.sh(&format!("cd /srv; {event}; arcus-backup now"));
+        let check = cluster.check("consistency");
+        assert!(check.contains(says), "{event}: {check}");
+    }
+    let dump = cluster.sh("arcus-backup dump shop/db 2>&1");
+    assert!(dump.ends_with("before you load it\nrows"), "{dump}");
 }

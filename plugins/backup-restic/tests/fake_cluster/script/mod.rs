@@ -2,8 +2,11 @@
 //! `ARCUS_RESTIC` can name another program, such as a newer restic.
 
 mod cluster;
+mod disks;
 mod hooks;
+mod marks;
 mod plugins;
 mod restore;
+mod round_trip;
 mod sandbox;
 mod save;

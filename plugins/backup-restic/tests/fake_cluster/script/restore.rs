@@ -11,10 +11,18 @@ const ALL: &str = "claims/shop_db_1/rows:one claims/shop_web_2/page:hello";
 
 /// Prepares the last stage of `arcus restore --claim shop/db`. A stand-in for kubectl names the claim's folder.
 /// `starts` in the world's memory is a pod that appears after the download.
-fn open_for_claim(cluster: &mut TestCluster, folder: &str) {
+pub fn open_for_claim(cluster: &mut TestCluster, folder: &str) {
+    open_for_volume(cluster, folder, None);
+}
+
+/// The same, with the size of a claim that is a disk.
+pub fn open_for_volume(cluster: &mut TestCluster, folder: &str, disk_mib: Option<u64>) {
+    let bytes = disk_mib
+        .map(|it| (it << 20).to_string())
+        .unwrap_or_default();
     let volumes = match folder.starts_with('/') {
-        true => format!("shop/db|Bound|||{folder}\n"),
-        false => format!("shop/db|Bound|volumes.arcus|{folder}|\n"),
+        true => format!("shop/db|Bound|||{folder}|\n"),
+        false => format!("shop/db|Bound|volumes.arcus|{folder}||{bytes}\n"),
     };
     cluster.lab.world().simulate(move |world, kubectl| {
         let lists_volumes = kubectl.matches(["kubectl"])?.contains(&"pv".into());
@@ -285,24 +293,94 @@ fn a_failed_volume_returns_from_a_backup_of_release_3_or_is_named() {
     new.sh("test ! -e /srv/shared/volumes/new && grep -x 'lacks volumes/new' /var/lib/arcus-backup/notes/files-*");
 }
 
-/// A stand-in for the agent prints the files of the disk.
-#[test]
-#[ignore = "needs root and system packages: cargo xtask test --lab"]
-fn a_disk_returns_as_a_folder_from_its_last_complete_export() {
-    let mut cluster = TestCluster::new();
-    cluster.write(&[("claims/shop_db_1", "ext4"), FILES[1]]);
-    let export = "#!/bin/sh\n[ \"$*\" = 'export shop_db_1' ] && tar -c -C /srv/disk . && [ ! -e /srv/disk/broken ]\n";
-    cluster.install("/usr/local/bin/arcus-agent", export);
-    cluster.sh("mkdir -m 775 /srv/disk && echo one >/srv/disk/rows && chown -R 70:71 /srv/disk");
-    cluster.lab.apply();
-    cluster.sh("echo half >/srv/disk/broken");
-    assert!(!cluster.save_now());
+/// Changes 16 bytes in the middle of the largest pack.
+pub const DAMAGE: &str = "pack=$(ls -S /srv/nas/backups/data/*/* | head -n 1)
+    printf 0123456789abcdef | dd of=$pack bs=1 seek=$(($(stat -c %s $pack) / 2)) conv=notrunc status=none";
 
-    let mut new = cluster.reinstalled();
-    new.restore_all(None);
+/// A command that prints bytes which cannot be compressed, always the same ones.
+pub fn noise(size: &str) -> String {
+    format!("head -c {size} /dev/zero | openssl enc -aes-128-ctr -K 01 -iv 01 2>/dev/null")
+}
+
+#[test]
+#[ignore = "needs root and system packages: cargo xtask test --long backup"]
+fn a_damaged_folder_is_named_and_all_others_return() {
+    for is_of_release_3 in [false, true] {
+        let mut old = TestCluster::new();
+        old.write(&FILES);
+        old.write(&[("claims/shop_mail_3/small", "a")]);
+        old.sh(&format!(
+            "{} >/srv/shared/claims/shop_mail_3/large",
+            noise("300K")
+        ));
+        if is_of_release_3 {
+            old.add_backup("volumes", "now");
+            let host = old.lab.input().cluster_id;
+            old.sh(&format!(
+                "restic backup --host {host} --tag kubernetes /srv/etcd"
+            ));
+        } else {
+            old.lab.apply();
+        }
+        old.sh(DAMAGE);
+        let mut new = old.reinstalled();
+        let warnings = new.restore_with_warnings().join("\n");
+        assert!(
+            warnings.contains("has failed: claims/shop_mail_3 ("),
+            "{warnings}"
+        );
+        assert_eq!(new.files("."), ALL);
+    }
+}
+
+#[test]
+#[ignore = "needs root and system packages: cargo xtask test --long backup"]
+fn an_outage_of_the_repository_stops_a_restore_instead_of_skipping_volumes() {
+    let mut new = TestCluster::saved(&FILES).reinstalled();
+    new.restore(&[RestoreStage::Open, RestoreStage::Keys], None);
+    let said = new.sh("mv /srv/nas/backups /srv/nas/away
+        ! arcus-backup files $(cut -d ' ' -f 2 /var/lib/arcus-restore/backups) 2>&1; mv /srv/nas/away /srv/nas/backups");
+    assert!(said.contains("the repository does not answer"), "{said}");
+    assert_eq!(new.restore_with_warnings(), [""; 0]);
     assert_eq!(new.files("."), ALL);
-    assert_eq!(
-        new.sh("cd /srv/shared/claims && stat -c %u:%a shop_db_1 shop_db_1/rows"),
-        "70:775\n70:644"
+}
+
+#[test]
+#[ignore = "needs root and system packages: cargo xtask test --long backup"]
+fn a_running_backup_does_not_delay_the_restore_of_a_claim() {
+    let cluster = TestCluster::saved(&FILES);
+    cluster.sh("rm /srv/shared/claims/shop_db_1/rows; exec 3>/run/arcus-backup.lock; flock 3; arcus-backup open 1
+        id=$(awk '$1 == \"volumes\" { print $2 }' /var/lib/arcus-backup/notes/catalog)
+        for task in fetch claim; do arcus-backup $task $id 1 folder claims shop_db_1; done");
+    assert_eq!(cluster.files("."), ALL);
+}
+
+#[test]
+#[ignore = "needs root and system packages: cargo xtask test --long backup"]
+fn acls_that_the_storage_refuses_are_reported() {
+    let mut cluster = TestCluster::new();
+    cluster.write(&FILES[1..]);
+    cluster.sh("setfacl -m u:70:rw /srv/shared/claims/shop_web_2/page");
+    cluster.add_disk(
+        "shared/claims/shop_db_1",
+        32,
+        "echo one >rows; setfacl -m u:70:rw rows",
+    );
+    cluster.lab.apply();
+    // ramfs has no ACLs, and does not tell its free space.
+    cluster.sh("mount -t ramfs ramfs /srv/shared");
+    let stat =
+        "#!/bin/sh\ncase $* in *%S*) echo 999999999 ;; *) exec /usr/bin/stat \"$@\" ;; esac\n";
+    cluster.install("/usr/local/sbin/stat", stat);
+    open_for_claim(&mut cluster, "shop_db_9");
+    assert!(cluster.warnings()[0].contains("can have ACLs"));
+    cluster.lab.apply();
+    assert_eq!(cluster.files("claims"), "shop_db_9/rows:one");
+    cluster.write(&[("claims/shop_db_1", "has survived")]);
+    cluster.restore_all(None);
+    let check = cluster.check("acls");
+    assert!(
+        check.contains("of claims/shop_db_1, claims/shop_web_2,"),
+        "{check}"
     );
 }

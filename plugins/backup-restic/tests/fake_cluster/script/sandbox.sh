@@ -1,14 +1,15 @@
 #!/bin/sh
 # Prepares a new mount namespace. Empty folders in memory hide all that the backup script writes to.
 set -eu
-for program in restic openssl nsenter; do
+for program in restic openssl nsenter setfacl setfattr mkfs.ext4; do
   command -v $program >/dev/null || { echo "$program is missing" >&2 && exit 1; }
 done
-for folder in /var/lib /run /usr/local /srv /srv/shared /srv/nas; do
+for folder in /var/lib /run /usr/local /srv /srv/shared /srv/arcus-disks /srv/nas; do
   mkdir -p $folder
   mount -n -t tmpfs tmpfs $folder
 done
 mkdir /usr/local/sbin /var/lib/arcus-kubernetes
 [ -z "${ARCUS_RESTIC:-}" ] || ln -s "$ARCUS_RESTIC" /usr/local/sbin/restic
-# A stand-in: the real one would wait for all disks of this machine.
-ln -s /bin/true /usr/local/sbin/sync
+# Without arguments, the real one would wait for all disks of this machine.
+printf '#!/bin/sh\n[ $# = 0 ] || exec /bin/sync "$@"\n' >/usr/local/sbin/sync
+chmod 700 /usr/local/sbin/sync

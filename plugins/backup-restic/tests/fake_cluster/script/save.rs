@@ -299,3 +299,39 @@ fn the_list_of_restic_0_18_is_read() {
     cluster.install("/srv/recorded", "ID        Time                 Host\n");
     assert!(!cluster.save_now());
 }
+
+#[test]
+#[ignore = "needs root and system packages: cargo xtask test --long backup"]
+fn an_interrupted_run_counts_and_the_next_one_saves_only_the_rest() {
+    let cluster = TestCluster::saved(&[FILES[0], ("claims/shop_web_2/page", "hello")]);
+    cluster.write(&[("claims/shop_zoo_3/page", "new")]);
+    cluster.before_restic("case $* in *path=claims/shop_web_2*) kill -KILL 0 ;; esac");
+    cluster.sh(
+        "sed -i 's/^progress_interval=.*/progress_interval=0/' /usr/local/sbin/arcus-backup
+        sleep 1; ! setsid --wait arcus-backup now; arcus-backup connect",
+    );
+    assert_eq!(
+        cluster.check("volumes"),
+        "passed: 0 min old; a newer one is not finished"
+    );
+    cluster.before_restic(":");
+    assert!(cluster.run_timer());
+    let tags = [
+        "path=claims/shop_db_1",
+        "path=claims/shop_web_2",
+        "path=claims/shop_zoo_3",
+        "volume-progress",
+    ];
+    assert_eq!(tags.map(|it| cluster.count(it)), [2, 2, 1, 0]);
+    assert_eq!(cluster.check("volumes"), "passed: 0 min old");
+}
+
+#[test]
+#[ignore = "needs root and system packages: cargo xtask test --long backup"]
+fn the_check_reads_the_parts_in_turn_and_repeats_one_that_fails() {
+    let cluster = TestCluster::saved(&[]);
+    cluster.before_restic("case $* in *'list packs'*) exec seq 70 ;; *subset*) echo ${4#*=} >>/srv/read; [ ${4#*=} != 2/3 ]; exit ;; esac");
+    let read = cluster.sh("echo 2 >/var/lib/arcus-backup/notes/next-part
+        for day in 1 2 3 4; do arcus-backup check || :; done; uniq /srv/read");
+    assert_eq!(read, "3/3\n1/3\n2/3");
+}

@@ -1,0 +1,77 @@
+//! Explains the marks of backups whose files may not fit together.
+
+use arcus_sdk::Finding;
+use arcus_sdk::prelude::*;
+
+/// A check names at most so many volumes.
+const SHOWN: usize = 20;
+
+/// A volume or dump whose last backup has a mark.
+pub struct Marked<'a> {
+    path: &'a str,
+    mark: &'a str,
+    /// The time of its last backup without a mark, in UTC.
+    unmarked: Option<&'a str>,
+}
+
+impl<'a> Marked<'a> {
+    /// Reads `PATH MARK TIME` of the catalog.
+    pub fn of(line: &'a str) -> Option<Self> {
+        let (path, rest) = line.split_once(' ')?;
+        let (mark, time) = rest.split_once(' ')?;
+        let unmarked = (time != "never").then_some(time);
+        Some(Self {
+            path,
+            mark,
+            unmarked,
+        })
+    }
+
+    fn describe(&self) -> String {
+        let unmarked = self
+            .unmarked
+            .map_or("none".into(), |it| format!("{it} UTC"));
+        format!(
+            "{} (last backup without a mark: {unmarked})",
+            describe(self.path, self.mark)
+        )
+    }
+}
+
+pub fn describe(path: &str, mark: &str) -> String {
+    let name = match path {
+        "." => "the rest of the shared directory",
+        path => path,
+    };
+    match mark {
+        "changed" => format!("{name} changed while it was read"),
+        "unproven" => format!("{name} has no proof that its hook ended well"),
+        "no-hook" => format!("{name} was saved while the pod with its hook did not run"),
+        // A later release has saved it.
+        other => format!("{name} has the mark `{other}`"),
+    }
+}
+
+/// The check `consistency`.
+pub fn finding(all: &[Marked<'_>]) -> Finding {
+    if all.is_empty() {
+        return passed("no backup of a volume has a mark");
+    }
+    let mut texts = Vec::from_iter(all.iter().take(SHOWN).map(Marked::describe));
+    if all.len() > SHOWN {
+        texts.push(format!(
+            "and {} more, which `grep ^marked {}/catalog` lists on a node that saves volumes",
+            all.len() - SHOWN,
+            crate::nodes::NOTES
+        ));
+    }
+    warned(texts.join("; "))
+}
+
+/// The warning of a restore. `volumes`: each with its mark.
+pub fn warning(volumes: &str) -> Problem {
+    let message = format!("the saved files may not fit together: {volumes}");
+    problem("backup.marked", message).help(
+        "check the application's data; for an earlier backup, run `arcus restore --claim NAMESPACE/NAME --before TIME`",
+    )
+}
