@@ -1,7 +1,7 @@
 //! The agent's settings. `arcus apply` writes the same file to all nodes.
 
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use ipnet::IpNet;
@@ -119,6 +119,12 @@ impl Config {
     /// The nodes of Kubernetes.
     pub fn pod_nodes(&self) -> impl Iterator<Item = &Member> {
         self.nodes.iter().filter(|member| member.runs_pods)
+    }
+
+    /// The mount points of the storage. Each has a client of its own.
+    pub fn directories(&self) -> impl Iterator<Item = &Path> {
+        let both = self.shared.iter().chain(&self.disk_directory);
+        both.map(PathBuf::as_path)
     }
 
     /// Whether this node is a server of the storage that enforces fences.

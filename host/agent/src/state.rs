@@ -69,6 +69,8 @@ pub struct Lost {
     pub pods: BTreeSet<String>,
     /// It gives no sign at all. A node that has only lost the API is not silent.
     pub silent: bool,
+    /// It runs, and is lost because it does not reach the storage.
+    pub without_storage: bool,
     /// The addresses that its pods had when it became silent.
     pub pod_addresses: BTreeSet<IpAddr>,
 }
@@ -137,8 +139,10 @@ pub struct Report {
     pub fences: BTreeSet<String>,
     /// It has ended these pods and its mount: [`Lost::cleanup_id`].
     pub cleaned: Option<String>,
-    /// The shared directory works.
+    /// The shared directory and the place for disks work.
     pub mounted: bool,
+    /// One of them cannot be mounted, or its client says that it lacks its servers.
+    pub disconnected: bool,
     /// Size of the shared directory. 0: unknown.
     pub storage_bytes: u64,
     /// The kubelet has accepted the driver for volumes.
@@ -151,10 +155,22 @@ pub struct Report {
     pub archived: BTreeSet<String>,
     /// Folders of new volumes that it has created.
     pub created: BTreeSet<String>,
+    /// Volumes that its pods wait for, by the name of their folder.
+    pub failed: BTreeMap<String, Failure>,
     /// Ports at the virtual address on which programs listen, such as `22/TCP`.
     pub ports: BTreeSet<String>,
     /// kube-proxy runs in the mode IPVS.
     pub ipvs: bool,
+}
+
+/// Why a node cannot mount a volume.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Failure {
+    /// With the next step, for people.
+    pub cause: String,
+    /// It is a disk that only a restore or `arcus repair` brings back.
+    pub damaged: bool,
 }
 
 impl Report {

@@ -12,6 +12,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::cache::Cache;
+use super::links::{Link, Seen};
 use crate::config::{Config, KUBELET_PORT, Member};
 
 const ROUND: Duration = Duration::from_secs(1);
@@ -32,6 +33,7 @@ struct Signs {
     unreported: u32,
     /// Rounds without any sign.
     silent: u32,
+    link: Link,
 }
 
 /// One round for one node.
@@ -52,6 +54,11 @@ impl Detector {
         self.signs(|all| all.get(node).is_some_and(|own| own.unreported < ROUNDS))
     }
 
+    /// Its connection to the storage. Observed only with `fence-without-storage`.
+    pub fn link(&self, node: &str) -> Link {
+        self.signs(|all| all.get(node).map(|own| own.link).unwrap_or_default())
+    }
+
     pub async fn run(
         &self,
         config: &Config,
@@ -63,6 +70,9 @@ impl Detector {
             let nodes = config.nodes.iter();
             let round = nodes.map(|node| self.observe(config, cache, node, &connects));
             self.record(join_all(round).await);
+            if config.fence_without_storage {
+                self.record_links(config, cache);
+            }
             sleep(ROUND.saturating_sub(begun.elapsed())).await;
         }
     }
@@ -103,6 +113,25 @@ impl Detector {
             if 2 * silent > nodes {
                 all.values_mut()
                     .for_each(|own| own.silent = own.silent.min(OVERDUE));
+            }
+        });
+    }
+
+    fn record_links(&self, config: &Config, cache: &Cache) {
+        let lost = cache.state().unwrap_or_default().lost;
+        let names = config.nodes.iter().map(|it| it.name.as_str());
+        let seen = names.filter(|it| !self.is_silent(it)).filter_map(|name| {
+            let seen = Seen {
+                report: cache.report(name)?,
+                is_current: self.reports(name),
+                is_lost: lost.contains_key(name),
+            };
+            Some((name, seen))
+        });
+        let seen = seen.collect();
+        self.signs(|all| {
+            for (name, own) in all {
+                own.link.record(config, name, &seen);
             }
         });
     }

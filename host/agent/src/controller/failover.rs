@@ -14,6 +14,7 @@ use kube::Api;
 use kube::api::PostParams;
 
 use super::detector::ROUNDS;
+use super::links::{self, CUT_ROUNDS};
 use super::nodes::{self, Marks};
 use super::phases::{self, Facts};
 use super::pods::{self, Leaves, Placed};
@@ -129,7 +130,9 @@ impl<'a> Round<'a> {
         let loss = loss(own, name, node.as_deref());
         let declared_off = node.as_deref().is_some_and(nodes::is_declared_off);
         let matters = node.is_some() || has_volumes;
-        let begins = declared_off || loss.is_some() && matters && may_declare(own);
+        let is_cut = own.detector.link(name).is_cut() && report.disconnected && loss.is_none();
+        let begins = declared_off || (loss.is_some() || is_cut) && matters && may_declare(own);
+        let without_storage = lost.map_or(is_cut, |it| it.without_storage);
         let lost = lost.cloned().or_else(|| begins.then(Lost::default));
         let is_unready = own.config.fast_failover && node.as_deref().is_some_and(nodes::is_unready);
         let pods = match lost.is_some() || is_unready || report.paused {
@@ -147,7 +150,11 @@ impl<'a> Round<'a> {
                 && !all_lost.contains_key(*server)
         };
         let is_ready = node.as_deref().and_then(nodes::readiness) == Some("True");
+        let has_storage = links::has_storage(&report);
+        let is_steady = !(without_storage && own.config.fence_without_storage)
+            || own.detector.link(name).is_steady();
         let facts = Facts {
+            lacks_storage: without_storage && !has_storage && loss.is_none(),
             // Without its object, other nodes can get its range of addresses.
             is_silent: loss.is_some() && node.is_some() && own.detector.is_silent(name),
             loss,
@@ -158,7 +165,7 @@ impl<'a> Round<'a> {
             enforced_by,
             has_pods: pods.iter().any(|pod| is_released(pod, declared_off)),
             is_clean: (lost.as_ref()).is_some_and(|it| report.cleaned == Some(it.cleanup_id())),
-            works: is_ready && report.mounted && own.detector.reports(name),
+            works: is_ready && has_storage && is_steady && own.detector.reports(name),
         };
         Ok(Self {
             member,
@@ -183,10 +190,15 @@ impl<'a> Round<'a> {
             return;
         };
         if lost.since.is_empty() || (lost.phase, phase) == (Phase::Rejoining, Phase::Lost) {
-            let declared = || "the operator has declared that it is off".into();
+            let without_storage = facts.lacks_storage && !facts.declared_off;
+            let other = || match without_storage {
+                true => format!("no connection to the storage for {CUT_ROUNDS} s"),
+                false => "the operator has declared that it is off".into(),
+            };
             lost = Lost {
                 since: format!("{now:.0}"),
-                reason: facts.loss.clone().unwrap_or_else(declared),
+                reason: facts.loss.clone().unwrap_or_else(other),
+                without_storage,
                 addresses: self.report.addresses.clone(),
                 ..Lost::default()
             };
@@ -197,7 +209,10 @@ impl<'a> Round<'a> {
         }
         (lost.phase, lost.silent) = (phase, facts.is_silent);
         (lost.declared, lost.removed) = (facts.declared_off, false);
-        lost.avoid = config.is_server(name) && !facts.enforced_by.contains(name);
+        // A node that only lacks the storage learns of its fence with the others, and they may need its brick.
+        let knows =
+            facts.enforced_by.contains(name) || facts.lacks_storage && phase != Phase::Fenced;
+        lost.avoid = config.is_server(name) && !knows;
         if phase == Phase::Fenced {
             lost.pods.extend(self.released().map(|pod| pod.uid.clone()));
         }

@@ -10,6 +10,8 @@ use crate::state::{Lost, Phase};
 pub struct Facts {
     /// Why it counts as lost. `None`: it does not.
     pub loss: Option<String>,
+    /// It runs, is lost for lack of the storage, and still lacks it.
+    pub lacks_storage: bool,
     /// It neither reports nor accepts a connection.
     pub is_silent: bool,
     /// The operator has declared that it is off.
@@ -37,6 +39,8 @@ pub fn next(phase: Phase, facts: &Facts, fence: Option<&Fence>) -> Option<Phase>
         Phase::Lost | Phase::Fencing if facts.declared_off => Phase::Fenced,
         // Also if it is back: its pods have lost their locks.
         Phase::Fencing if holds(fence, &facts.enforced_by) => Phase::Fenced,
+        // Later phases ignore it: only a node whose fence is lifted can find out that its link is back.
+        Phase::Lost | Phase::Fencing if facts.lacks_storage && fence.is_some() => Phase::Fencing,
         Phase::Lost | Phase::Fencing if !is_lost => return None,
         Phase::Lost if facts.needs_fence && fence.is_some() => Phase::Fencing,
         Phase::Fenced if facts.is_clean && !facts.has_pods && !is_lost => Phase::Rejoining,
@@ -58,7 +62,10 @@ pub fn holds(fence: Option<&Fence>, enforced_by: &BTreeSet<String>) -> bool {
 
 /// What must happen next, for `arcus status`.
 pub fn waits(name: &str, lost: &Lost, facts: &Facts, fence: Option<&Fence>) -> String {
-    let decide = format!("if it is off, run `arcus node fence {name}`");
+    let decide = match facts.lacks_storage {
+        true => "check its network to the storage nodes".into(),
+        false => format!("if it is off, run `arcus node fence {name}`"),
+    };
     match lost.phase {
         Phase::Lost if facts.needs_fence => {
             format!("pods with state wait, because the storage has no fence; {decide}")
@@ -72,6 +79,9 @@ pub fn waits(name: &str, lost: &Lost, facts: &Facts, fence: Option<&Fence>) -> S
             let missing = Vec::from_iter(missing).join(", ");
             format!("pods with state wait until {missing} confirm the fence; {decide}")
         }
+        Phase::Fenced if facts.lacks_storage => {
+            format!("it must end its old pods and its old mount; {decide}")
+        }
         Phase::Lost | Phase::Fenced if facts.has_foreign_volumes && !facts.declared_off => {
             format!("pods with volumes of another storage wait; {decide}")
         }
@@ -84,6 +94,14 @@ pub fn waits(name: &str, lost: &Lost, facts: &Facts, fence: Option<&Fence>) -> S
                 "the agent on {} must lift its fence",
                 facts.refused_by.join(", ")
             )
+        }
+        Phase::Rejoining if facts.lacks_storage => {
+            format!(
+                "it still cannot use the storage, and gets no pods until it can; {decide}, and `journalctl -u arcus-agent` on it"
+            )
+        }
+        Phase::Rejoining if lost.without_storage => {
+            "it gets pods again when it is Ready, and its mounts keep working".into()
         }
         Phase::Rejoining => "it must mount the shared directory, and become Ready".into(),
     }

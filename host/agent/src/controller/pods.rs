@@ -224,8 +224,8 @@ fn inline(volume: &Volume) -> Option<Storage> {
 /// `None`: the volume does not matter for a failover.
 fn storage(own: &Controller, pod: &Pod, volume: &Volume) -> Option<Storage> {
     let is_shared = |path: &str| {
-        let shared = own.config.shared.as_deref();
-        shared.is_some_and(|shared| leads_into(Path::new(path), shared))
+        let mut directories = own.config.directories();
+        directories.any(|it| leads_into(Path::new(path), it))
     };
     if let Some(host) = &volume.host_path {
         return is_shared(&host.path).then_some(Storage::HostPath);

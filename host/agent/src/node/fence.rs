@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 
 use super::FOLDER;
+use super::directory::Presence;
 use super::machine::Machine;
 use crate::config::{Config, Group};
 use crate::state::{Lost, Phase};
@@ -180,7 +181,7 @@ impl Fences {
         else {
             return;
         };
-        let connected = self.machine.connected(&fence.ports).unwrap_or_default();
+        let connected = self.connected(&fence.ports);
         let address = |name: &String| Some(self.config.member(name)?.address);
         let serves = |name: &&String| {
             !lost.get(*name).is_some_and(|it| it.avoid)
@@ -199,6 +200,22 @@ impl Fences {
                 applied.avoided.extend(address(name));
             }
         }
+    }
+
+    /// The servers that all clients of this node are connected to. A server can serve one directory and not the other.
+    fn connected(&self, ports: &[(u16, u16)]) -> BTreeSet<IpAddr> {
+        let (config, machine) = (self.config, self.machine);
+        let of = |mount| machine.connected(mount, ports).unwrap_or_default();
+        let needed = config.directories().filter(|path| {
+            config.me().runs_pods && machine.presence(config, path) == Presence::Installed
+        });
+        let each = needed.map(|path| match machine.is_mounted(path) {
+            true => of(Some(path)),
+            // The next mount may need any server.
+            false => BTreeSet::new(),
+        });
+        each.reduce(|one, other| &one & &other)
+            .unwrap_or_else(|| of(None))
     }
 
     /// Replaces the rules in one transaction, unless the kernel has them.

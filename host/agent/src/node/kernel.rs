@@ -47,12 +47,18 @@ pub fn listening() -> io::Result<BTreeSet<u16>> {
     Ok(sockets("tcp", LISTEN)?.into_iter().map(|it| it.1).collect())
 }
 
-/// The addresses to which this machine has opened a connection, at a port in one of these ranges.
-pub fn connected(ranges: &[(u16, u16)]) -> io::Result<BTreeSet<IpAddr>> {
+/// The addresses to which these processes have opened a connection, at a port in one of these ranges. Without
+/// processes, all connections of this machine count.
+pub fn connected(processes: &[i32], ranges: &[(u16, u16)]) -> io::Result<BTreeSet<IpAddr>> {
+    let files = BTreeSet::from_iter(processes.iter().flat_map(|id| open_files(*id)));
+    let counts = |line: &str| {
+        let inode = line.split_whitespace().nth(9).unwrap_or_default();
+        processes.is_empty() || files.contains(Path::new(&format!("socket:[{inode}]")))
+    };
     let (listening, mut found) = (listening()?, BTreeSet::new());
     for line in BufReader::new(File::open("/proc/net/tcp")?).lines() {
         let line = line?;
-        let Some((_, own)) = socket(&line, ESTABLISHED) else {
+        let Some((_, own)) = socket(&line, ESTABLISHED).filter(|_| counts(&line)) else {
             continue;
         };
         let peer = line
@@ -164,7 +170,7 @@ pub fn mounts(process: &str) -> Vec<Mounted> {
 }
 
 /// The kernel writes blanks and backslashes as `\` and three octal digits.
-fn unescape(path: &str) -> PathBuf {
+pub fn unescape(path: &str) -> PathBuf {
     let mut parts = path.split('\\');
     let mut bytes = Vec::from(parts.next().unwrap_or_default());
     for (code, rest) in parts.filter_map(|part| part.split_at_checked(3)) {
@@ -185,21 +191,18 @@ pub fn processes() -> impl Iterator<Item = i32> {
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }
 
+fn open_files(process: i32) -> impl Iterator<Item = PathBuf> {
+    let entries = fs::read_dir(format!("/proc/{process}/fd")).into_iter();
+    (entries.flatten().flatten()).filter_map(|it| it.path().read_link().ok())
+}
+
 /// The programs that serve a FUSE mount at this path: they have the device open, and the path as an argument.
 pub fn fuse_clients(path: &Path) -> Vec<i32> {
     let is_client = |id: &i32| {
         let line = fs::read(format!("/proc/{id}/cmdline")).unwrap_or_default();
         let mut words = line.split(|byte| b"\0 ".contains(byte));
-        let mut files = fs::read_dir(format!("/proc/{id}/fd"))
-            .into_iter()
-            .flatten()
-            .flatten();
         words.any(|word| word == path.as_os_str().as_encoded_bytes())
-            && files.any(|file| {
-                file.path()
-                    .read_link()
-                    .is_ok_and(|it| it == Path::new("/dev/fuse"))
-            })
+            && open_files(*id).any(|it| it == Path::new("/dev/fuse"))
     };
     processes().filter(is_client).collect()
 }
@@ -227,6 +230,20 @@ mod tests {
             let line = format!("   0: {prefix}0500F40A:C350 {prefix}0900600A:0CEA {state} 0:0");
             assert_eq!(connection(&line), is_found.then_some(ends.into()), "{line}");
         }
+    }
+
+    #[test]
+    fn a_connection_counts_only_for_its_process() {
+        let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = server.local_addr().unwrap();
+        let _open = std::net::TcpStream::connect(address).unwrap();
+        let count = |ids: &[i32]| {
+            connected(ids, &[(address.port(), address.port())])
+                .unwrap()
+                .len()
+        };
+        let own = std::process::id().cast_signed();
+        assert_eq!([count(&[]), count(&[own]), count(&[i32::MAX])], [1, 1, 0]);
     }
 
     #[test]

@@ -11,8 +11,10 @@ use anyhow::{Context, Result, ensure};
 use ipnet::IpNet;
 use rustix::io::Errno;
 
-use super::mount::{self, Chore, Space};
-use super::{KUBELET, csi, disks, fence, folders, kernel, pause, wake};
+use super::directory::Presence;
+use super::disks::Places;
+use super::mount::{Chore, Space};
+use super::{KUBELET, csi, disks, fence, kernel, mounting, pause, wake};
 use crate::config::{Config, KUBELET_PORT};
 use crate::state::{self, Report};
 
@@ -26,13 +28,18 @@ pub trait Machine: Sync {
     fn nft(&self, script: &str) -> Result<String>;
     /// Lets the server of the storage itself refuse these addresses, and no others.
     fn refuse(&self, addresses: &BTreeSet<IpAddr>) -> Result<()>;
-    /// The addresses to which this machine has opened a connection, at a port in one of these ranges.
-    fn connected(&self, ranges: &[(u16, u16)]) -> io::Result<BTreeSet<IpAddr>>;
+    /// The addresses to which the client of this mount has a connection, at a port in one of these ranges. Without a
+    /// mount, all connections of this machine count.
+    fn connected(
+        &self,
+        mount: Option<&Path>,
+        ranges: &[(u16, u16)],
+    ) -> io::Result<BTreeSet<IpAddr>>;
     /// Those of these nodes that accept or refuse a connection.
     fn answering(&self, nodes: &[IpAddr]) -> BTreeSet<IpAddr>;
     /// Makes each open TCP connection to these addresses send a packet, also those of pods.
     fn wake(&self, peers: &[IpNet]) -> Result<()>;
-    fn perform(&self, chore: Chore, shared: &Path, folder: &str) -> Result<()>;
+    fn perform(&self, chore: Chore, places: Places<'_>, folder: &str) -> Result<()>;
     /// The TCP ports on which programs listen.
     fn listening(&self) -> io::Result<BTreeSet<u16>>;
     fn read_fences(&self) -> io::Result<Vec<u8>>;
@@ -41,7 +48,11 @@ pub trait Machine: Sync {
     fn mount(&self, path: &Path) -> Result<()>;
     /// Also ends the storage's client.
     fn unmount(&self, path: &Path) -> Result<()>;
-    fn statfs(&self, path: &Path) -> Result<Space, Errno>;
+    /// Fails with `ENOTCONN` if the client has died, or reaches too few servers to write.
+    fn ask(&self, path: &Path) -> Result<Space, Errno>;
+    /// Whether the client of this mount has died.
+    fn is_abandoned(&self, path: &Path) -> bool;
+    fn presence(&self, config: &Config, path: &Path) -> Presence;
     /// The present pods never get their disks again.
     fn give_up_disks(&self) -> Result<()>;
     fn fuse_devices(&self) -> Vec<String>;
@@ -69,8 +80,12 @@ impl Machine for Linux {
         Ok(())
     }
 
-    fn connected(&self, ranges: &[(u16, u16)]) -> io::Result<BTreeSet<IpAddr>> {
-        kernel::connected(ranges)
+    fn connected(
+        &self,
+        mount: Option<&Path>,
+        ranges: &[(u16, u16)],
+    ) -> io::Result<BTreeSet<IpAddr>> {
+        kernel::connected(&mount.map(kernel::fuse_clients).unwrap_or_default(), ranges)
     }
 
     fn answering(&self, nodes: &[IpAddr]) -> BTreeSet<IpAddr> {
@@ -89,10 +104,10 @@ impl Machine for Linux {
         wake::connections_to(peers)
     }
 
-    fn perform(&self, chore: Chore, shared: &Path, folder: &str) -> Result<()> {
+    fn perform(&self, chore: Chore, places: Places<'_>, folder: &str) -> Result<()> {
         match chore {
-            Chore::Create => folders::create(shared, folder),
-            Chore::Archive => folders::archive(shared, folder),
+            Chore::Create => places.create(folder),
+            Chore::Archive => places.archive(folder),
         }
     }
 
@@ -113,18 +128,23 @@ impl Machine for Linux {
     }
 
     fn mount(&self, path: &Path) -> Result<()> {
-        mount::start(path)
+        mounting::start(path)
     }
 
     fn unmount(&self, path: &Path) -> Result<()> {
-        mount::end(path)
+        mounting::end(path)
     }
 
-    fn statfs(&self, path: &Path) -> Result<Space, Errno> {
-        rustix::fs::statvfs(path).map(|it| Space {
-            size: it.f_blocks * it.f_frsize,
-            free: it.f_bavail * it.f_frsize,
-        })
+    fn ask(&self, path: &Path) -> Result<Space, Errno> {
+        mounting::ask(path)
+    }
+
+    fn is_abandoned(&self, path: &Path) -> bool {
+        mounting::is_abandoned(path)
+    }
+
+    fn presence(&self, config: &Config, path: &Path) -> Presence {
+        mounting::presence(config, path)
     }
 
     fn give_up_disks(&self) -> Result<()> {

@@ -1,12 +1,15 @@
 //! The part that needs root, on each node: fences, the mount of the shared directory, and volumes for the kubelet.
 
 mod csi;
+pub mod directory;
 pub mod disks;
+mod failures;
 pub mod fence;
 mod folders;
 mod kernel;
 pub mod machine;
 pub mod mount;
+mod mounting;
 pub mod pause;
 mod recovery;
 pub mod unreachable;
@@ -66,6 +69,7 @@ pub struct Agent {
 pub async fn run(config: &'static Config) -> Result<()> {
     let fences: &Fences = Box::leak(Box::new(Fences::restore(config, &Linux)?));
     let mount: &Mount = Box::leak(Box::new(Mount::new(config, &Linux, fences)));
+    folders::MOUNT.get_or_init(|| mount);
     let unreachable: &Unreachable = Box::leak(Box::new(Unreachable::new(config, &Linux)));
     let client = client::connect(&config.api).await?;
     let agent = Agent::new(config, &Linux, client, fences, mount, unreachable);
@@ -78,6 +82,9 @@ pub async fn run(config: &'static Config) -> Result<()> {
     std::thread::spawn(|| unreachable.keep());
     std::thread::spawn(|| disks::repair::watch(mount));
     std::thread::spawn(usage::keep);
+    if config.trim {
+        std::thread::spawn(|| disks::trim::keep(config, mount));
+    }
     let export = |stream| {
         let served = mount
             .usable()
@@ -167,10 +174,16 @@ impl Agent {
             fences: self.fences.enforced(),
             cleaned: cleaned.map(state::Lost::cleanup_id),
             mounted: self.mount.health().is_ok(),
+            disconnected: self.mount.is_disconnected(),
             storage_bytes: self.mount.space().map_or(0, |it| it.size),
             paused: self.machine.is_paused(),
             archived: assign(Chore::Archive, &state.deleted),
             created: assign(Chore::Create, &state.new),
+            // During a migration, pods wait on purpose.
+            failed: match self.machine.is_paused() {
+                true => BTreeMap::new(),
+                false => failures::of_this_node().report(std::time::Instant::now()),
+            },
             ..self.machine.report(config)
         }
     }
@@ -180,7 +193,7 @@ fn page(mount: &Mount) -> Page {
     let mut page = Page::default();
     page.gauge(
         "arcus_shared_directory_works",
-        "1 unless this node needs the shared directory and cannot use it.",
+        "1 unless this node needs the shared directory or the place for disks, and cannot use it.",
         [(String::new(), u8::from(mount.health().is_ok()))],
     );
     if let Some(space) = mount.space() {

@@ -1,17 +1,15 @@
-//! Keeps the shared directory mounted, and ends its mount when this node is fenced.
+//! Keeps the shared directory and the place for disks mounted, and ends their mounts when this node is fenced.
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::process::Command;
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use rustix::io::Errno;
-use rustix::mount::{UnmountFlags, unmount};
-use rustix::process::{Pid, Signal, kill_process};
-use tokio::time::Instant;
 
+use super::directory::{Directory, Presence};
+use super::disks::Places;
 use super::fence::Fences;
 use super::kernel;
 use super::machine::Machine;
@@ -21,16 +19,15 @@ use crate::config::Config;
 pub const TICK: Duration = Duration::from_millis(500);
 /// Pause after a mount has failed. systemd refuses a unit that starts more often.
 pub const RETRY: Duration = Duration::from_secs(3);
-/// The directory may hang for this long and still count as working. It does while the storage loses another node.
-const PATIENCE: Duration = Duration::from_secs(25);
 
 pub struct Mount {
     /// Name of this node.
     pub node: &'static str,
+    config: &'static Config,
     /// `None`: this node does not need the directory.
-    path: Option<&'static Path>,
-    disks: Option<&'static Path>,
-    /// It is a folder of this node's own disk.
+    shared: Option<Directory>,
+    disks: Option<Directory>,
+    /// They are folders of this node's own disk.
     is_local: bool,
     machine: &'static dyn Machine,
     pub fences: &'static Fences,
@@ -39,11 +36,9 @@ pub struct Mount {
 
 #[derive(Default)]
 struct Seen {
-    /// When the directory last answered. `None`: it is not mounted.
-    answered: Option<Instant>,
-    /// Its last answer.
+    /// The last answer of the shared directory.
     space: Option<Space>,
-    /// The loss for which the mount was ended.
+    /// The loss for which the mounts were ended.
     ended_for: Option<String>,
     /// The devices of FUSE mounts at the time of a fence. Pods that still have one may run elsewhere by now.
     fenced: BTreeSet<String>,
@@ -72,10 +67,13 @@ impl Mount {
         fences: &'static Fences,
     ) -> Self {
         let me = config.me();
+        let needed =
+            |path: Option<&'static Path>| path.filter(|_| me.runs_pods).map(Directory::new);
         Self {
             node: &config.own,
-            path: config.shared.as_deref().filter(|_| me.runs_pods),
-            disks: config.disk_directory.as_deref(),
+            config,
+            shared: needed(config.shared.as_deref()),
+            disks: needed(config.disk_directory.as_deref()),
             is_local: me.stores_directory,
             machine,
             fences,
@@ -83,21 +81,57 @@ impl Mount {
         }
     }
 
-    /// Whether applications can use the directory here.
+    fn directories(&self) -> impl Iterator<Item = &Directory> {
+        self.shared.iter().chain(&self.disks)
+    }
+
+    /// Whether applications can use the storage here.
     pub fn health(&self) -> Result<(), &'static str> {
-        match self.seen().answered {
+        let (shared, disks) = (self.shared.as_ref(), self.disks.as_ref());
+        match shared.filter(|it| !it.works()) {
             _ if self.fences.own().is_some() => Err("this node is fenced"),
             // During a migration, no gateway has the directory. Moving the address would not help.
-            _ if self.path.is_none() || self.machine.is_paused() => Ok(()),
-            None => Err("the shared directory is not mounted"),
-            Some(time) if time.elapsed() > PATIENCE => Err("the shared directory does not answer"),
-            Some(_) => Ok(()),
+            _ if self.machine.is_paused() => Ok(()),
+            Some(it) if it.has_answered() => Err("the shared directory does not answer"),
+            Some(_) => Err("the shared directory is not mounted"),
+            None if disks.is_none_or(Directory::works) => Ok(()),
+            None => Err("the place for disks is not mounted, or does not answer"),
         }
     }
 
-    /// The directory, if pods may get volumes in it now. Never the bare mount point.
+    /// Whether this node lacks its connection to the storage. A storage that is full or slow is still connected.
+    pub fn is_disconnected(&self) -> bool {
+        !self.machine.is_paused() && self.directories().any(Directory::is_disconnected)
+    }
+
+    /// The shared directory, if pods may get volumes in it now. Never the bare mount point.
     pub fn usable(&self) -> Result<&'static Path> {
-        let path = self.path.context("this cluster has no shared directory")?;
+        let shared = self.shared.as_ref();
+        self.connected(shared.context("this cluster has no shared directory")?)
+    }
+
+    /// The place for disks, if the storage has one. An error if it cannot be used now. Never the bare mount point.
+    pub fn disk_directory(&self) -> Result<Option<&'static Path>> {
+        let disks = self.disks.as_ref();
+        let disks = disks.filter(|it| self.presence(it) != Presence::Migrated);
+        disks.map(|it| self.connected(it)).transpose()
+    }
+
+    fn presence(&self, directory: &Directory) -> Presence {
+        self.machine.presence(self.config, directory.path)
+    }
+
+    fn connected(&self, directory: &Directory) -> Result<&'static Path> {
+        let path = self.mounted(directory)?;
+        ensure!(
+            !directory.is_disconnected(),
+            "{} has no connection to the storage",
+            path.display()
+        );
+        Ok(path)
+    }
+
+    fn mounted(&self, &Directory { path, .. }: &Directory) -> Result<&'static Path> {
         ensure!(self.fences.own().is_none(), "this node is fenced");
         ensure!(
             !self.machine.is_paused(),
@@ -106,19 +140,6 @@ impl Mount {
         let is_there = self.is_local || self.machine.is_mounted(path);
         ensure!(is_there, "{} is not mounted", path.display());
         Ok(path)
-    }
-
-    /// The place for disks, if the storage has one. An error if it cannot be used now. Never the bare mount point.
-    pub fn disk_directory(&self) -> Result<Option<&'static Path>> {
-        self.usable()?;
-        if let Some(path) = self.disks {
-            ensure!(
-                self.machine.is_mounted(path),
-                "{} is not mounted",
-                path.display()
-            );
-        }
-        Ok(self.disks)
     }
 
     /// Works in the directory. The result counts only if it is still mounted: a mount that the storage refuses exists for
@@ -133,7 +154,7 @@ impl Mount {
         self.seen().space
     }
 
-    /// Whether nothing of the mount is left that existed before this loss of the node.
+    /// Whether nothing of the mounts is left that existed before this loss of the node.
     pub fn has_ended_for(&self, loss: &str) -> bool {
         self.seen().ended_for.as_deref() == Some(loss)
     }
@@ -163,27 +184,51 @@ impl Mount {
 
     /// One round of [`Self::keep`].
     pub fn converge(&self) -> Result<()> {
-        let path = self.path.filter(|_| !self.is_local);
-        if let Some(loss) = self.fences.own() {
-            if !self.has_ended_for(&loss) {
+        match self.fences.own() {
+            None => self.for_each_mount(|it| self.start(it)),
+            Some(loss) if self.has_ended_for(&loss) => Ok(()),
+            Some(loss) => {
                 self.machine.give_up_disks()?;
                 let devices = self.machine.fuse_devices();
                 self.seen().fenced.extend(devices);
-                path.map(|path| self.machine.unmount(path)).transpose()?;
+                self.for_each_mount(|it| self.end(it))?;
                 eprintln!("this node is fenced, and has ended its mount");
-                let mut seen = self.seen();
-                (seen.answered, seen.ended_for) = (None, Some(loss));
+                self.seen().ended_for = Some(loss);
+                Ok(())
             }
-        } else if let Some(path) =
-            path.filter(|it| !self.machine.is_paused() && !self.machine.is_mounted(it))
-        {
-            self.machine.mount(path)?;
+        }
+    }
+
+    /// Tries all, and returns the first error.
+    fn for_each_mount(&self, act: impl Fn(&Directory) -> Result<()>) -> Result<()> {
+        let mut result = Ok(());
+        for directory in self.directories().filter(|_| !self.is_local) {
+            result = result.and(act(directory));
+        }
+        result
+    }
+
+    fn start(&self, directory: &Directory) -> Result<()> {
+        let path = directory.path;
+        let is_needed = !self.machine.is_paused()
+            && !self.machine.is_mounted(path)
+            && !directory.is_excused()
+            && self.presence(directory) == Presence::Installed;
+        if is_needed {
+            let result = self.machine.mount(path);
+            directory.note_mount(result.is_ok());
+            result?;
             eprintln!("mounted {}", path.display());
         }
         Ok(())
     }
 
-    /// Asks the directory for ever, and does the chores.
+    fn end(&self, directory: &Directory) -> Result<()> {
+        directory.note_unmounted();
+        self.machine.unmount(directory.path)
+    }
+
+    /// Asks the directories for ever, and does the chores.
     pub fn watch(&self) {
         loop {
             std::thread::sleep(2 * TICK);
@@ -193,24 +238,45 @@ impl Mount {
 
     /// One round of [`Self::watch`].
     pub fn probe(&self) {
-        let Ok((path, answer)) = self.inside(|path| (path, self.machine.statfs(path))) else {
-            self.seen().answered = None;
-            return;
+        let space = self.shared.as_ref().and_then(|it| self.ask(it));
+        if let Some(disks) = &self.disks {
+            self.ask(disks);
+        }
+        if space.is_some() {
+            self.seen().space = space;
+            self.do_chores();
+        }
+    }
+
+    /// Notes how the directory answers. `None`: it does not work.
+    fn ask(&self, directory: &Directory) -> Option<Space> {
+        if self.presence(directory) != Presence::Installed {
+            directory.note_absent();
+            return None;
+        }
+        let answer = self.mounted(directory).map(|it| self.machine.ask(it));
+        // Otherwise the bare mount point may have answered.
+        let (Ok(answer), Ok(path)) = (answer, self.mounted(directory)) else {
+            directory.note_unmounted();
+            return None;
         };
         match answer {
-            Ok(space) => {
-                let mut seen = self.seen();
-                (seen.answered, seen.space) = (Some(Instant::now()), Some(space));
+            Ok(_) => directory.note_answer(),
+            // Without the mount, `keep` starts a new client.
+            Err(Errno::NOTCONN) if self.machine.is_abandoned(path) => {
+                drop(self.machine.unmount(path))
             }
-            // Its program has died. Without the mount, `keep` starts a new one.
-            Err(Errno::NOTCONN) if is_abandoned(path) => drop(self.machine.unmount(path)),
-            Err(_) => return,
+            Err(Errno::NOTCONN) => directory.note_refusal(),
+            Err(_) => {}
         }
+        answer.ok()
+    }
+
+    fn do_chores(&self) {
         for chore in [Chore::Create, Chore::Archive] {
             let (wanted, done) = self.seen().chores[chore as usize].clone();
             for name in &wanted - &done {
-                let performed = self.inside(|path| self.machine.perform(chore, path, &name));
-                match performed.flatten() {
+                match self.perform(chore, &name) {
                     Ok(()) => drop(self.seen().chores[chore as usize].1.insert(name)),
                     Err(error) => eprintln!("{error:#}"),
                 }
@@ -218,7 +284,21 @@ impl Mount {
         }
     }
 
+    fn places(&self) -> Result<Places<'static>> {
+        Ok(Places {
+            shared: self.usable()?,
+            disks: self.disk_directory()?,
+        })
+    }
+
+    fn perform(&self, chore: Chore, folder: &str) -> Result<()> {
+        self.machine.perform(chore, self.places()?, folder)?;
+        // As in `inside`.
+        self.places().map(drop)
+    }
+
     /// Gives pods the new mount after the client of the old one has died, for ever. Anybody may have mounted it.
+    /// Pods have no mounts of the place for disks: their disks fail with its client, and `disks::repair` mounts them again.
     pub fn recover(&self) {
         let (mut recovery, mut last) = (Recovery::default(), String::new());
         loop {
@@ -248,64 +328,93 @@ impl Mount {
     }
 }
 
-fn is_abandoned(path: &Path) -> bool {
-    kernel::mount_at(path).is_some_and(|it| it.is_fuse) && kernel::fuse_clients(path).is_empty()
-}
-
-/// Mounts as at boot. Through systemd, so that the storage's client does not end with the agent.
-pub fn start(path: &Path) -> Result<()> {
-    let mut command = Command::new("timeout");
-    command.env_remove("NOTIFY_SOCKET");
-    let output = command
-        .args(["120", "systemctl", "start", "--"])
-        .arg(path)
-        .output()?;
-    let printed = String::from_utf8_lossy(&output.stderr);
-    ensure!(
-        output.status.success(),
-        "cannot mount {}: {}",
-        path.display(),
-        printed.trim()
-    );
-    Ok(())
-}
-
-/// Ends the mount for good. The mounts of pods stay, and every access to them fails: without them, an old pod could
-/// write to the node's own disk.
-pub fn end(path: &Path) -> Result<()> {
-    // A client would open its files again after the fence, and send what it has buffered.
-    let clients = kernel::fuse_clients(path);
-    for client in clients.iter().filter_map(|id| Pid::from_raw(*id)) {
-        let _ = kill_process(client, Signal::KILL);
-    }
-    while kernel::mount_at(path).is_some() {
-        unmount(path, UnmountFlags::FORCE | UnmountFlags::DETACH)
-            .with_context(|| format!("cannot unmount {}", path.display()))?;
-    }
-    for _ in 0..20 {
-        if kernel::fuse_clients(path).is_empty() {
-            return Ok(());
-        }
-        std::thread::sleep(TICK);
-    }
-    bail!("the client of {} does not end", path.display())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::simulation::{in_empty_cluster, machine};
+    use crate::simulation::{DISKS, Kind, config, in_empty_cluster, machine, world};
+
+    /// The mounts of k1, with a place for disks in its settings.
+    fn started(place: Presence) -> Mount {
+        world(|world| (world.scenario.has_place, world.place) = (true, place));
+        let (config, own) = (config(0), machine(0));
+        let fences = Box::leak(Box::new(Fences::restore(config, own).unwrap()));
+        let mount = Mount::new(config, own, fences);
+        mount.converge().unwrap();
+        mount
+    }
+
+    async fn run(mount: &Mount, seconds: u32) {
+        for _ in 0..seconds {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            let _ = mount.converge();
+            mount.probe();
+        }
+    }
 
     #[test]
     fn work_does_not_count_if_the_mount_has_ended_meanwhile() {
         in_empty_cluster(async {
-            let (config, own) = (&*Box::leak(Box::new(Config::example("k1"))), machine(0));
-            let fences = Box::leak(Box::new(Fences::restore(config, own).unwrap()));
-            let mount = Mount::new(config, own, fences);
-            mount.converge().unwrap();
+            let mount = started(Presence::Installed);
             assert_eq!(mount.inside(|_| 7).unwrap(), 7);
-            let error = mount.inside(|path| own.unmount(path)).unwrap_err();
+            let error = mount.inside(|path| machine(0).unmount(path)).unwrap_err();
             assert!(error.to_string().ends_with("is not mounted"), "{error}");
+        });
+    }
+
+    #[test]
+    fn a_place_that_is_being_added_is_neither_a_fault_nor_empty() {
+        in_empty_cluster(async {
+            let mount = started(Presence::Awaited);
+            run(&mount, 60).await;
+            assert!(mount.usable().is_ok() && mount.disk_directory().is_err());
+            world(|world| world.place = Presence::Installed);
+            for _ in 0..40 {
+                assert!(mount.health().is_ok() && !mount.is_disconnected());
+                run(&mount, 1).await;
+            }
+            assert!(mount.disk_directory().unwrap().is_some());
+        });
+    }
+
+    #[test]
+    fn the_place_of_the_old_storage_is_not_used_after_a_migration() {
+        in_empty_cluster(async {
+            let mount = started(Presence::Migrated);
+            run(&mount, 40).await;
+            assert_eq!(mount.disk_directory().unwrap(), None);
+            assert!(mount.health().is_ok());
+            assert_eq!(world(|world| world.nodes[0].mounts[DISKS]), None);
+        });
+    }
+
+    #[test]
+    fn only_the_mount_whose_client_has_died_is_replaced() {
+        in_empty_cluster(async {
+            let mount = started(Presence::Installed);
+            for dead in 0..2 {
+                let before = world(|world| world.nodes[0].mounts);
+                world(|world| world.nodes[0].abandoned = before[dead]);
+                run(&mount, 2).await;
+                let after = world(|world| world.nodes[0].mounts);
+                assert!(after[dead] > before[dead] && after[1 - dead] == before[1 - dead]);
+            }
+        });
+    }
+
+    #[test]
+    fn a_mount_with_one_brick_gives_no_disk_and_raises_the_alert() {
+        in_empty_cluster(async {
+            let mount = started(Presence::Installed);
+            for kind in [Kind::BrickDown, Kind::DiskBrickDown] {
+                for is_down in [true, false] {
+                    world(|world| [1, 2].map(|node| world.set(node, kind, is_down)));
+                    run(&mount, 1).await;
+                    assert_eq!(mount.is_disconnected(), is_down);
+                    assert_eq!(mount.disk_directory().is_err(), is_down);
+                    run(&mount, 26).await;
+                    assert_eq!(mount.health().is_err(), is_down);
+                }
+            }
         });
     }
 }

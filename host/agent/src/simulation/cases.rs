@@ -26,7 +26,7 @@ fn the_kernel_or_the_storage_alone_keeps_a_fence() {
         let outcome = run(Scenario {
             nft_works,
             storage_refuses,
-            ..cut_off()
+            ..cut_off().with_defaults()
         });
         let wanted = (!nft_works && !storage_refuses).then_some((Rule::OneWriter, K1));
         assert_eq!(outcome.violation.map(|it| (it.rule, it.node)), wanted);
@@ -149,4 +149,54 @@ fn pods_are_rejected_while_their_machine_is_off_but_not_if_it_only_lost_the_api(
     assert!(off.contains(r#"\"pod-addresses\":[\"10.244.0."#), "{off}");
     assert!(off.contains("rejects connections to the pods of 10.99.0.11"));
     assert!(!survives(cut_off()).contains("rejects connections"));
+}
+
+#[test]
+fn clients_keep_the_brick_of_a_fenced_node_if_only_their_disks_need_it() {
+    survives(cut_off().with_defaults().with(DiskBrickDown, K2, 4..28));
+}
+
+fn with_defaults() -> Scenario {
+    Scenario::new(StatefulSet, K1).with_defaults()
+}
+
+/// How often a node is fenced.
+#[track_caller]
+fn fences(scenario: Scenario) -> usize {
+    survives(scenario)
+        .matches("this node is fenced, and")
+        .count()
+}
+
+#[test]
+fn a_node_without_the_storage_is_fenced_once_and_rejoins_when_its_link_stays() {
+    let cut = with_defaults().with(StorageCut, K1, 4..62);
+    assert_eq!(fences(cut.with(StorageCut, K1, 68..104)), 1);
+}
+
+#[test]
+fn the_brick_of_a_node_without_the_storage_still_serves_the_others() {
+    let cut = with_defaults().with(CutFromK2, K1, 4..62);
+    assert_eq!(fences(cut.with(DiskBrickDown, K3, 4..62)), 1);
+}
+
+#[test]
+fn no_node_is_fenced_for_a_fault_that_a_fence_does_not_mend() {
+    let cut = || with_defaults().with(StorageCut, K1, 4..40);
+    for scenario in [
+        with_defaults().with(CutFromK2, K1, 4..40),
+        cut().with(StorageCut, K2, 4..36),
+        cut().with(Migration, K1, 20..24),
+        (with_defaults().with(StorageCut, K1, 4..8)).with(SlowStorage, K1, 7..62),
+    ] {
+        assert_eq!(fences(scenario), 0);
+    }
+}
+
+#[test]
+fn without_the_setting_a_node_without_the_storage_keeps_its_pods() {
+    assert_eq!(
+        fences(Scenario::new(StatefulSet, K1).with(StorageCut, K1, 4..40)),
+        0
+    );
 }

@@ -5,6 +5,7 @@ use serde_json::json;
 use super::objects::{Resource, is_deleted};
 use super::scenario::Kind::KubeletStop;
 use super::scenario::{Millis, NAMES, SECOND, Writer};
+use super::storage::SHARED;
 use super::workloads::{App, Pod, is_ready};
 use super::world::World;
 use crate::state::{DRIVER, READERS};
@@ -77,10 +78,11 @@ impl World {
             Some(place) => {
                 if self.can_start(pod, publishes) {
                     eprintln!("{} starts on {}", pod.name, NAMES[pod.node]);
+                    let volume = self.volume_of_writer();
                     let (number, node) = (self.next_number(), &mut self.nodes[pod.node]);
                     node.pods[place].container = Some(Container {
                         number,
-                        mount: node.mount,
+                        mount: node.mounts[volume],
                     });
                 }
             }
@@ -92,7 +94,7 @@ impl World {
         match (pod.app, self.scenario.writer) {
             (App::Broken | App::Foreign, _) => false,
             (App::Web, _) | (App::Writer, Writer::InlineNfs) => true,
-            (App::Writer, Writer::HostPath) => self.nodes[pod.node].mount.is_some(),
+            (App::Writer, Writer::HostPath) => self.nodes[pod.node].mounts[SHARED].is_some(),
             (App::Writer, _) => {
                 publishes
                     && attachment.is_some_and(|it| {

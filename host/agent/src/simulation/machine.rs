@@ -11,24 +11,29 @@ use rustix::io::Errno;
 
 use super::scenario::Kind::{DiskFull, Migration};
 use super::scenario::{Millis, SERVERS};
-use super::storage::BRICK_PORT;
+use super::storage::{BRICK_PORTS, DISK_DIRECTORY, DISKS, SHARED};
 use super::world::{World, address, world};
 use crate::config::Config;
+use crate::node::directory::Presence;
+use crate::node::disks::Places;
 use crate::node::machine::Machine;
 use crate::node::mount::Chore;
 use crate::node::unreachable::EXPIRY;
 use crate::state::Report;
 
-/// The table of the fence, as far as it concerns the port of a brick.
+/// Addresses, each with the volume whose port a rule covers.
+type Matches = Vec<(IpAddr, usize)>;
+
+/// The table of the fence, as far as it concerns the ports of bricks.
 #[derive(Debug, Default)]
 pub struct Table {
     pub exists: bool,
     /// Clients that cannot open a connection.
-    pub refuses_new: Vec<IpAddr>,
+    pub refuses_new: Matches,
     /// Clients whose open connections end, too.
-    pub refuses_all: Vec<IpAddr>,
+    pub refuses_all: Matches,
     /// Bricks that this node does not connect to.
-    pub avoids: Vec<IpAddr>,
+    pub avoids: Matches,
     /// The addresses in the other table, `arcus_lost`, and when they were written.
     rejected: (Vec<IpAddr>, Millis),
     /// Of all ports.
@@ -52,11 +57,13 @@ impl Table {
     fn run(&mut self, script: &str) -> Result<String> {
         let mut hook = "";
         for line in script.lines() {
-            let mut add = |list: fn(&mut Self) -> &mut Vec<IpAddr>, address: &str, ports: &str| {
+            let mut add = |list: fn(&mut Self) -> &mut Matches, address: &str, ports: &str| {
                 self.count += 1;
                 let (first, last) = ports.split_once('-').unwrap_or((ports, ports));
-                if (first.parse().unwrap()..=last.parse().unwrap()).contains(&BRICK_PORT) {
-                    list(self).push(address.parse().unwrap());
+                for (volume, port) in BRICK_PORTS.iter().enumerate() {
+                    if (first.parse().unwrap()..=last.parse().unwrap()).contains(port) {
+                        list(self).push((address.parse().unwrap(), volume));
+                    }
                 }
             };
             match (hook, &Vec::from_iter(line.split(' '))[..]) {
@@ -106,6 +113,14 @@ impl World {
     }
 }
 
+fn volume(path: &Path) -> usize {
+    if path.as_os_str() == DISK_DIRECTORY {
+        DISKS
+    } else {
+        SHARED
+    }
+}
+
 struct Model(usize);
 
 pub fn machine(node: usize) -> &'static dyn Machine {
@@ -136,10 +151,13 @@ impl Machine for Model {
         })
     }
 
-    fn connected(&self, _: &[(u16, u16)]) -> io::Result<BTreeSet<IpAddr>> {
+    fn connected(&self, mount: Option<&Path>, _: &[(u16, u16)]) -> io::Result<BTreeSet<IpAddr>> {
         let connections = world(|world| world.nodes[self.0].connections);
         Ok((0..SERVERS)
-            .filter(|brick| connections[*brick])
+            .filter(|brick| match mount {
+                Some(path) => connections[volume(path)][*brick],
+                None => connections.iter().any(|it| it[*brick]),
+            })
             .map(address)
             .collect())
     }
@@ -158,13 +176,15 @@ impl Machine for Model {
         Ok(())
     }
 
-    fn perform(&self, _: Chore, _: &Path, _: &str) -> Result<()> {
+    fn perform(&self, _: Chore, _: Places<'_>, _: &str) -> Result<()> {
         Ok(())
     }
 
     fn listening(&self) -> io::Result<BTreeSet<u16>> {
-        let brick = world(|world| world.has_brick(self.0)).then_some(BRICK_PORT);
-        Ok(brick.into_iter().collect())
+        world(|world| {
+            let served = world.volumes().filter(|it| world.has_brick(*it, self.0));
+            Ok(served.map(|it| BRICK_PORTS[it]).collect())
+        })
     }
 
     fn read_fences(&self) -> io::Result<Vec<u8>> {
@@ -179,29 +199,40 @@ impl Machine for Model {
         })
     }
 
-    fn is_mounted(&self, _: &Path) -> bool {
-        world(|world| world.nodes[self.0].mount.is_some())
+    fn is_mounted(&self, path: &Path) -> bool {
+        world(|world| world.nodes[self.0].mounts[volume(path)].is_some())
     }
 
-    fn mount(&self, _: &Path) -> Result<()> {
+    fn mount(&self, path: &Path) -> Result<()> {
         world(|world| {
-            if !world.has_quorum(self.0) {
+            if !world.has_quorum(volume(path), self.0) {
                 bail!("cannot mount without a quorum");
             }
-            world.nodes[self.0].mount = Some(world.next_number());
+            world.nodes[self.0].mounts[volume(path)] = Some(world.next_number());
             Ok(())
         })
     }
 
-    fn unmount(&self, _: &Path) -> Result<()> {
-        world(|world| world.nodes[self.0].mount = None);
+    fn unmount(&self, path: &Path) -> Result<()> {
+        world(|world| world.nodes[self.0].mounts[volume(path)] = None);
         Ok(())
     }
 
-    fn statfs(&self, _: &Path) -> Result<crate::node::mount::Space, Errno> {
-        world(|world| world.has_quorum(self.0))
+    fn ask(&self, path: &Path) -> Result<crate::node::mount::Space, Errno> {
+        (!self.is_abandoned(path) && world(|world| world.has_quorum(volume(path), self.0)))
             .then(Default::default)
-            .ok_or(Errno::IO)
+            .ok_or(Errno::NOTCONN)
+    }
+
+    fn is_abandoned(&self, path: &Path) -> bool {
+        world(|world| world.nodes[self.0].abandoned == world.nodes[self.0].mounts[volume(path)])
+    }
+
+    fn presence(&self, _: &Config, path: &Path) -> Presence {
+        match volume(path) {
+            DISKS => world(|world| world.place),
+            _ => Presence::Installed,
+        }
     }
 
     fn give_up_disks(&self) -> Result<()> {

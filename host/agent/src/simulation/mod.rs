@@ -12,6 +12,7 @@ mod connection;
 mod control_plane;
 mod events;
 mod kubelet;
+mod links;
 mod machine;
 mod objects;
 mod processes;
@@ -27,8 +28,10 @@ pub use connection::client;
 pub use events::{log, now};
 pub use machine::machine;
 pub use objects::Resource;
+pub use processes::config;
 pub use run::in_empty_cluster;
 pub use scenario::Kind;
+pub use storage::DISKS;
 pub use world::world;
 
 /// Replaces tokio's function: another thread would make the order of events random.

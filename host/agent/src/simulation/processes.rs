@@ -13,8 +13,11 @@ use tokio::time::sleep;
 use super::connection::client;
 use super::events::SOURCE;
 use super::machine::machine;
-use super::scenario::Kind::{AgentStop, ControllerStop, Freeze, KubeletStop, PowerLoss};
+use super::scenario::Kind::{
+    AgentStop, ControllerStop, Freeze, KubeletStop, PowerLoss, SlowStorage,
+};
 use super::scenario::{K4, NAMES, SERVERS};
+use super::storage::DISK_DIRECTORY;
 use super::world::{address, index, world};
 use crate::config::{Config, Member};
 use crate::controller::Controller;
@@ -74,7 +77,7 @@ impl Processes {
     pub fn publishes(&self) -> bool {
         self.agent
             .as_ref()
-            .is_some_and(|(_, mount)| mount.usable().is_ok())
+            .is_some_and(|(_, mount)| mount.usable().is_ok() && mount.disk_directory().is_ok())
     }
 
     /// A panic would end the real program, but tokio hides it.
@@ -127,7 +130,9 @@ impl Processes {
         let watch = async move {
             loop {
                 sleep(2 * TICK).await;
-                mount.probe();
+                if !world(|world| world.has(node, SlowStorage)) {
+                    mount.probe();
+                }
             }
         };
         let reject = async move {
@@ -171,9 +176,13 @@ impl Processes {
     }
 }
 
-fn config(node: usize) -> &'static Config {
+pub fn config(node: usize) -> &'static Config {
     let mut config = Config::example(NAMES[node]);
     config.load_balancer = None;
+    world(|world| {
+        config.disk_directory = world.scenario.has_place.then(|| DISK_DIRECTORY.into());
+        config.fence_without_storage = world.scenario.fence_without_storage;
+    });
     if node == K4 || world(|world| world.members().contains(&K4)) {
         config.nodes.push(Member {
             name: NAMES[K4].into(),

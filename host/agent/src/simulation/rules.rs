@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use super::links::{self, CUT, History};
 use super::objects::Resource;
 use super::scenario::Kind::{AgentStop, ControllerStop, DiskFull, Migration, Removal, SlowApi};
 use super::scenario::{Millis, NAMES, SECOND, SERVERS, Writer};
@@ -36,6 +37,10 @@ pub enum Rule {
     Reachable,
     /// Connections to the pods of a machine that is off fail at once.
     Rejected,
+    /// A node that was fenced for lack of the storage stays lost until its link is back.
+    Steady,
+    /// A fence is lifted only after all mounts of the node have ended.
+    Ended,
     /// After all faults, no node is lost, and no taint, rule or stored fence is left.
     Clean,
 }
@@ -56,6 +61,9 @@ pub struct Rules {
     failed_at: [Vec<Millis>; NAMES.len()],
     /// `since` of the last loss of each node.
     losses: [String; NAMES.len()],
+    links: [History; NAMES.len()],
+    /// The mounts that each node had when it was fenced.
+    fenced_mounts: [Option<[Option<u32>; 2]>; NAMES.len()],
     had_quorum: [Millis; NAMES.len()],
     /// When [`rejects_wrongly`] and [`fails_to_reject`] were last false for each node.
     rejected_rightly: [[Millis; 2]; NAMES.len()],
@@ -72,6 +80,13 @@ impl Rules {
             if self.writes_late(world, node) {
                 broken(Rule::OneWriter, "writes after its replacement");
             }
+            self.links[node].record(world, node);
+            if self.links[node].has_returned_early(world, node) {
+                broken(Rule::Steady, "has rejoined without the storage");
+            }
+            if self.keeps_old_mount(world, node) {
+                broken(Rule::Ended, "has a mount from before its fence");
+            }
             if self.is_lost_without_cause(world, node, step) {
                 broken(Rule::HealthyStays, "is healthy, and was declared lost");
             }
@@ -86,7 +101,7 @@ impl Rules {
             } else if world.now - *rejected > REJECT {
                 broken(Rule::Rejected, "does not reject a machine that is off");
             }
-            if !has_lost_quorum(world, node) {
+            if !world.volumes().any(|it| has_lost_quorum(world, it, node)) {
                 self.had_quorum[node] = world.now;
             } else if world.now - self.had_quorum[node] > FOLLOW {
                 // No pod can be expected to write.
@@ -94,14 +109,22 @@ impl Rules {
                 broken(Rule::Quorum, "has no quorum because of a fence");
             }
         }
+        self.check_pods(world, &mut found);
+        found
+    }
+
+    fn check_pods(&mut self, world: &World, found: &mut Vec<Violation>) {
+        let cut = Vec::from_iter(world.members().filter(|it| links::is_cut(world, *it)));
+        let limit = if cut.is_empty() { MOVE } else { CUT + MOVE };
+        let is_stuck = || !can_move(world) || cut.iter().any(|it| !links::must_fence(world, *it));
         for (excused, app) in self.excused.iter_mut().zip([App::Writer, App::Web]) {
             // Only the operator releases a volume of another storage.
             let waits = app == App::Writer
                 && world.scenario.writer == Writer::InlineNfs
                 && world.members().any(|it| world.is_failing(it));
-            if works(world, app) || waits || !can_move(world) {
+            if works(world, app) || waits || is_stuck() {
                 *excused = world.now;
-            } else if world.now - *excused > MOVE {
+            } else if world.now - *excused > limit {
                 let pod = world.pods().into_iter().rfind(|pod| pod.app == app);
                 let what = if app == App::Writer {
                     "has a writer that does not work"
@@ -116,7 +139,15 @@ impl Rules {
                 });
             }
         }
-        found
+    }
+
+    fn keeps_old_mount(&mut self, world: &World, node: usize) -> bool {
+        let (old, now) = (&mut self.fenced_mounts[node], world.nodes[node].mounts);
+        if world.phase(node) == Some(Phase::Fenced) {
+            old.get_or_insert(now);
+            return false;
+        }
+        (old.take()).is_some_and(|old| old.iter().any(|it| it.is_some() && now.contains(it)))
     }
 
     /// A fault has begun or ended, so pods get their time again.
@@ -151,6 +182,9 @@ impl Rules {
             return false;
         };
         self.losses[node].clone_from(&lost.since);
+        if lost.without_storage {
+            return !self.links[node].allows_fence(world, step);
+        }
         let recent = self.failed_at[node]
             .iter()
             .filter(|time| world.now - **time < RECENT);
@@ -196,7 +230,7 @@ fn may_overlap(world: &World, node: usize, pod: &str) -> bool {
 }
 
 /// With three faults, a node that cannot follow the controller can keep rules that the quorum cannot afford.
-fn has_old_rules(world: &World, client: usize) -> bool {
+fn has_old_rules(world: &World, volume: usize, client: usize) -> bool {
     let is_stuck =
         |node| !world.reaches_api(node) || world.has(node, AgentStop) || world.has(node, DiskFull);
     world
@@ -207,18 +241,18 @@ fn has_old_rules(world: &World, client: usize) -> bool {
         .count()
         > 2
         && (0..SERVERS).any(|brick| {
-            world.refuses(brick, client) && is_stuck(brick)
-                || world.avoids(client, brick) && world.has(client, AgentStop)
+            world.refuses(volume, brick, client) && is_stuck(brick)
+                || world.avoids(volume, client, brick) && world.has(client, AgentStop)
         })
 }
 
-fn has_lost_quorum(world: &World, node: usize) -> bool {
-    let connections = world.nodes[node].connections;
+fn has_lost_quorum(world: &World, volume: usize, node: usize) -> bool {
+    let connections = world.nodes[node].connections[volume];
     !is_quorum(|brick| connections[brick])
-        && is_quorum(|brick| world.could_serve(brick, node))
+        && is_quorum(|brick| world.could_serve(volume, brick, node))
         && world.phase(node).is_none()
         && !world.nodes[node].is_removed
-        && !has_old_rules(world, node)
+        && !has_old_rules(world, volume, node)
 }
 
 /// Whether the application runs on a healthy node, and can write if it has to.
@@ -252,7 +286,9 @@ fn can_move(world: &World) -> bool {
     2 * failing <= world.members().len()
         && (0..SERVERS).any(|node| world.reaches_api(node) && !world.has(node, ControllerStop))
         && is_quorum(confirms)
-        && is_quorum(|brick| world.has_brick(brick) && world.is_online(brick))
+        && is_quorum(|brick| {
+            world.has_brick(world.volume_of_writer(), brick) && world.is_online(brick)
+        })
         && world.members().any(|node| world.has_no_fault(node))
         && !world.members().any(blocks)
 }
@@ -277,6 +313,7 @@ pub fn leftovers(world: &World) -> Vec<Violation> {
             .iter()
             .chain(&table.refuses_all)
             .chain(&table.avoids)
+            .map(|(address, _)| address)
             .chain(&own.rejects);
         for (is_left, what) in [
             (world.phase(node).is_some(), "is still lost"),
@@ -294,7 +331,10 @@ pub fn leftovers(world: &World) -> Vec<Violation> {
                 "still has a stored fence",
             ),
             (!world.rejected(node).is_empty(), "still rejects pods"),
-            (world.nodes[node].mount.is_none(), "has no mount"),
+            (
+                world.volumes().any(|it| own.mounts[it].is_none()),
+                "has no mount",
+            ),
         ] {
             found.extend(is_left.then_some(Violation {
                 rule: Rule::Clean,

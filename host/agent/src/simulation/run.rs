@@ -156,7 +156,7 @@ impl World {
         let (runs, node) = (self.runs(index), &mut self.nodes[index]);
         match (kind, begins) {
             (PowerLoss, true) => {
-                (node.table, node.mount) = (Table::default(), None);
+                (node.table, node.mounts) = (Table::default(), [None; 2]);
                 node.pods.iter_mut().for_each(|pod| pod.container = None);
             }
             (TableFlush, true) if runs => node.table.flush(),

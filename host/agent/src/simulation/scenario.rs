@@ -48,12 +48,24 @@ pub enum Kind {
     Removal,
     /// `kubectl delete --force` of the writer. No seed has it: only a claim can be safe from that.
     ForceDelete,
+    /// The node's clients cannot reach the bricks of k1. All else works, also the other direction.
+    CutFromK1,
+    CutFromK2,
+    CutFromK3,
+    /// No traffic of the storage passes between this node and any other.
+    StorageCut,
+    /// Only the brick of the place for disks is down.
+    DiskBrickDown,
+    /// The agent's test of its mounts hangs.
+    SlowStorage,
 }
 
 use Kind::*;
 
 /// After these, the controller may declare the node lost.
 pub const LOSSES: [Kind; 5] = [PowerLoss, Isolation, ApiCut, Freeze, KubeletStop];
+/// By the brick.
+pub const CUTS: [Kind; SERVERS] = [CutFromK1, CutFromK2, CutFromK3];
 pub const OTHERS: [Kind; 13] = [
     SlowApi,
     ApiDown,
@@ -112,6 +124,9 @@ pub struct Scenario {
     pub nft_works: bool,
     /// Otherwise the storage has no program for fences.
     pub storage_refuses: bool,
+    /// The storage has a place for disks, and the writer's claim is there.
+    pub has_place: bool,
+    pub fence_without_storage: bool,
 }
 
 impl Scenario {
@@ -124,6 +139,8 @@ impl Scenario {
             faults: Vec::new(),
             nft_works: true,
             storage_refuses: true,
+            has_place: false,
+            fence_without_storage: false,
         }
     }
 
@@ -136,6 +153,45 @@ impl Scenario {
             until,
         });
         self
+    }
+
+    /// With the settings of `defaults: 2027`.
+    pub fn with_defaults(self) -> Self {
+        Self {
+            has_place: true,
+            fence_without_storage: true,
+            ..self
+        }
+    }
+
+    /// The writer's node loses links to bricks, mostly for long enough to be fenced. Up to two faults come on top.
+    pub fn of_links(seed: u64) -> Self {
+        use Writer::*;
+        let mut random = Random(!seed);
+        let writer = random.pick(&[Deployment, StatefulSet, MixedModes, HostPath]);
+        let nodes = random.pick(&[3, 3, 4]);
+        let (home, end) = (random.index(nodes), random.pick(&[30, 36, 40, 65, 80]));
+        let mut scenario = Self {
+            seed,
+            nodes,
+            ..Self::new(writer, home).with_defaults()
+        };
+        let cuts = match random.index(SERVERS + 1) {
+            SERVERS => vec![StorageCut],
+            first => vec![CUTS[first], CUTS[(first + 1) % SERVERS]],
+        };
+        for kind in cuts {
+            scenario = scenario.with(kind, home, FIRST + random.below(3)..end + random.below(3));
+        }
+        let of_storage = [&CUTS[..], &[StorageCut, DiskBrickDown, SlowStorage]].concat();
+        let others = Vec::from_iter(OTHERS.into_iter().filter(|it| *it != Removal));
+        for _ in 0..random.pick(&[0, 1, 1, 2, 2]) {
+            let kinds = random.pick(&[&of_storage[..], &LOSSES, &others]);
+            let start = FIRST + random.below(end);
+            let seconds = start..start + random.pick(&[5, 15, 45]);
+            scenario = scenario.with(random.pick(kinds), random.index(nodes), seconds);
+        }
+        scenario
     }
 
     /// One to three faults. Most begin with the loss of the writer's node, because only that needs a fence.

@@ -60,9 +60,14 @@ fn scenario(seed: u64) -> Scenario {
     let mut pairs = pairs
         .clone()
         .chain(pairs.map(|(first, second)| (second, first)));
-    match pairs.nth(seed as usize) {
+    let scenario = match pairs.nth(seed as usize) {
         Some((first, second)) => Scenario::of_pair(kinds[first], kinds[second], seed as usize),
+        None if seed % 2000 >= 1800 => Scenario::of_links(seed),
         None => Scenario::of(seed),
+    };
+    match seed % 7 < 2 {
+        true => scenario.with_defaults(),
+        false => scenario,
     }
 }
 

@@ -10,6 +10,7 @@ use super::machine::Table;
 use super::objects::Objects;
 use super::scenario::Kind::{self, *};
 use super::scenario::{LOSSES, Millis, NAMES, Random, SERVERS, Scenario};
+use crate::node::directory::Presence;
 use crate::state::{Phase, State};
 
 thread_local! {
@@ -31,6 +32,8 @@ pub struct World {
     pub control_plane: ControlPlane,
     /// The controller's decisions, as the API has them.
     pub state: State,
+    /// Of the place for disks, on all nodes.
+    pub place: Presence,
     last_number: u32,
 }
 
@@ -44,10 +47,12 @@ pub struct Node {
     pub stored: Option<Vec<u8>>,
     /// The clients that its brick refuses by itself, also after a reboot.
     pub rejects: BTreeSet<IpAddr>,
-    /// Number of its mount of the shared directory.
-    pub mount: Option<u32>,
-    /// For each brick, whether this node has an open connection to it.
-    pub connections: [bool; SERVERS],
+    /// For each volume, the number of its mount.
+    pub mounts: [Option<u32>; 2],
+    /// Number of a mount whose client has died.
+    pub abandoned: Option<u32>,
+    /// For each volume and brick, whether this node has an open connection to it.
+    pub connections: [[bool; SERVERS]; 2],
     pub pods: Vec<LocalPod>,
 }
 
@@ -69,6 +74,7 @@ impl World {
             objects: Objects::default(),
             control_plane: ControlPlane::default(),
             state: State::default(),
+            place: Presence::Installed,
             last_number: 0,
             scenario,
         }
