@@ -15,9 +15,8 @@ nodes:
 # Applications of a lost machine run elsewhere within seconds.
 failover: fast
 
-# Only the nodes reach the storage: no other machine, and no pod.
-machines:
-  close-storage: true
+# The safe defaults, such as a storage that only the nodes reach. `arcus plan -v` lists them.
+defaults: 2027
 
 # Three copies of every file.
 storage:
@@ -25,8 +24,6 @@ storage:
   glusterfs:
     volume: data
     brick: /data/brick
-    # A node that fails loses no synced write.
-    options: { cluster.post-op-delay-secs: 0 }
 
 # The address of the API and of applications.
 gateway:
@@ -38,8 +35,6 @@ kubernetes:
   use: kubeadm
   kubeadm:
     version: 1.34.3
-    # An audit log, and the other settings that the CIS benchmark asks for.
-    hardening: cis
     # Pods on all nodes can write to this volume.
     volumes:
       uploads: 10Gi
@@ -52,19 +47,19 @@ network:
   use: routes
   routes:
     pods: 10.244.0.0/16
+    # Only for the test lab, which has no image of kube-router. Delete this for real machines.
+    policies: false
 
 # HTTP and HTTPS for applications, at the virtual address.
 ingress:
   use: traefik
   traefik:
-    strict: true
     # Only for the test lab, which has no newer one. Delete this for real machines.
     image: traefik:v3.7.1
 
 # A default storage class with disks, and addresses for Services of type LoadBalancer.
 agent:
   volumes: true
-  disks: true
   load-balancer: true
 
 # Only for the test lab, whose nodes are small. Delete this for real machines.

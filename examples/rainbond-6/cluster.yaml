@@ -15,9 +15,8 @@ nodes:
 # Rainbond's database and registry, and applications, run elsewhere within a minute after the loss of a machine.
 failover: fast
 
-# Only the nodes reach the storage: no other machine, and no pod.
-machines:
-  close-storage: true
+# The safe defaults, such as a storage that only the nodes reach. `arcus plan -v` lists them.
+defaults: 2027
 
 # Three copies of every file: volumes of applications, their images, and Rainbond's own data.
 storage:
@@ -25,8 +24,6 @@ storage:
   glusterfs:
     volume: data
     brick: /data/brick
-    # A node that fails loses no synced write.
-    options: { cluster.post-op-delay-secs: 0 }
 
 # The address of the console, of applications and of the API of Kubernetes.
 gateway:
@@ -47,6 +44,8 @@ network:
   use: routes
   routes:
     pods: 10.244.0.0/16
+    # Only for the test lab, which has no image of kube-router. Delete this for real machines.
+    policies: false
 
 # Arcus downloads Helm and the chart.
 platform:

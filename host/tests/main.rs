@@ -2,6 +2,7 @@
 
 mod common;
 
+mod editions;
 mod files;
 mod manifests;
 mod old_plugins;

@@ -33,8 +33,8 @@ fn cluster_behind_firewalls_is_rebooted_reset_and_built_again() -> Result<()> {
     firewalls::ufw(&world.node("k2")?)?;
     let checkout = Checkout::new(&world, &file)?;
     checkout.replace(
-        "machines:\n",
-        "machines:\n  firewall: true\n  time-sync: true\n",
+        "defaults: 2027\n",
+        "defaults: 2027\nmachines:\n  firewall: true\n  time-sync: true\n",
     )?;
     let users = Users::on(&world, "k3")?;
     let serves = || {
@@ -97,7 +97,7 @@ fn cluster_behind_firewalls_is_rebooted_reset_and_built_again() -> Result<()> {
              grep -e kubelet -e gluster /proc/mounts /etc/fstab; ip -o link | grep -e cni -e arcus; :",
         )?;
         ensure!(left.concat().is_empty(), "{left:#?}");
-        on_each(&world, "grep -r shop /data/brick/claims").map(drop)
+        on_each(&world, "grep -r shop /data/brick-shards").map(drop)
     });
     scenes.play("the next apply builds a new cluster", runs_application);
     scenes.end();

@@ -9,6 +9,8 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::edition::EDITIONS;
+
 /// Newest version of the format of the cluster file.
 pub const FORMAT: u32 = 1;
 /// Key under `storage` with the name of the old storage.
@@ -27,6 +29,10 @@ pub struct Document {
     pub format: Option<u32>,
     /// Name and id of the cluster.
     pub cluster: Identity,
+    /// Year of the safe defaults that the plugins use. Your own settings win. Later years need a newer Arcus.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "edition")]
+    pub defaults: Option<u32>,
     /// SSH settings for all nodes. A node can override them.
     #[serde(default)]
     pub ssh: SshDefaults,
@@ -63,6 +69,11 @@ pub struct Document {
     #[serde(default)]
     #[schemars(extend("propertyNames" = {"pattern": PLUGIN_NAME, "x-expected": "the name of a plugin (such as `storage-moosefs`)", "x-code": "bad-name", "x-name": true}))]
     pub plugins: BTreeMap<String, String>,
+}
+
+/// It has no `type`, so that the error for every wrong value lists the years.
+fn edition(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({ "enum": EDITIONS, "x-code": "unknown-edition" })
 }
 
 // Patterns, each with its description in error messages.

@@ -31,7 +31,7 @@ pub struct File {
     text: PositionedText,
     value: Value,
     /// In its clean form, except for the settings of plugins.
-    clean: Value,
+    pub(crate) clean: Value,
     mistakes: Vec<Diagnostic>,
     broken: Vec<String>,
     hints: Vec<String>,
@@ -286,6 +286,7 @@ impl File {
         let Document {
             format: _,
             cluster,
+            defaults,
             ssh,
             nodes,
             failover,
@@ -362,9 +363,11 @@ impl File {
         };
         let fast_failover = failover == Failover::Fast;
         let agent = agent.or_else(|| fast_failover.then(Default::default));
+        let machines = machines.or_else(|| defaults.map(|_| BTreeMap::new()));
         Ok(Cluster {
             name: cluster.name,
             id,
+            edition: defaults,
             nodes: members,
             lock_nodes: Vec::new(),
             migrating: storage.as_ref().and_then(migrating),

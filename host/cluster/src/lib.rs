@@ -18,6 +18,7 @@ mod characters;
 mod compat;
 mod diagnostic;
 mod document;
+mod edition;
 mod encoding;
 mod file;
 mod folder;
@@ -36,6 +37,7 @@ mod yaml;
 
 pub use diagnostic::{Diagnostic, Related, Severity};
 pub use document::FORMAT;
+pub use edition::{Configured, EditionSetting, NEWEST_EDITION};
 pub use encoding::decode;
 pub use file::File;
 pub use folder::check_folder;

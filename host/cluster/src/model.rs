@@ -15,11 +15,13 @@ pub struct Cluster {
     pub name: String,
     /// Identifies the cluster's state on the nodes.
     pub id: Uuid,
+    /// The year after `defaults`.
+    pub edition: Option<u32>,
     /// In the order of the file. [`crate::File::assign_roles`] adds roles that no node has in the file.
     pub nodes: Vec<Member>,
     /// Names of the nodes that store Arcus's lock. Set by [`crate::File::assign_roles`].
     pub lock_nodes: Vec<String>,
-    /// Plugin that prepares the machines.
+    /// Plugin that prepares the machines. An edition needs it, too.
     pub machines: Option<Use>,
     /// Plugin for the shared storage.
     pub storage: Option<Use>,

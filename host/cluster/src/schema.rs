@@ -233,8 +233,11 @@ impl<'a, 't> Check<'a, 't> {
 
     fn not_one_of(&mut self, options: Vec<Value>, schema: &Schema, value: &Value, at: &str) {
         let (message, help) = wording::not_one_of(&options, at, value);
+        // Words explain themselves, and numbers do not.
+        let described =
+            wording::described(schema, at).filter(|_| options.iter().all(Value::is_number));
         self.find(Finding {
-            help,
+            help: help.or(described),
             allowed: Allowed::Values(options),
             ..Finding::new("not-one-of", at, message).with_code_of(schema)
         });

@@ -4,6 +4,8 @@ use std::net::Ipv4Addr;
 
 use uuid::Uuid;
 
+use crate::edition::NEWEST_EDITION;
+
 /// So many machines get every role. Further ones are workers.
 pub const FIRST_NODES: usize = 3;
 
@@ -11,9 +13,6 @@ const INGRESS: &str = "\
 # Brings HTTP and HTTPS at the virtual address to applications that have an Ingress.
 ingress:
   use: traefik
-  traefik:
-    # Serve each Ingress as it is written, or refuse it.
-    strict: true
 
 # Rainbond is a platform for applications. It has its own gateway: to install it, delete the section `ingress`.
 # platform:
@@ -71,14 +70,7 @@ pub fn template_for(name: &str, id: Uuid, choices: &Choices) -> String {
     include_str!("template.yaml")
         .replace("{nodes}\n", &(1..).zip(nodes).map(line).collect::<String>())
         .replace("{vip}", &choices.vip)
-        .replace(
-            "{policies}",
-            if choices.network == "routes" {
-                "\n    policies: true"
-            } else {
-                ""
-            },
-        )
+        .replace("{edition}", &NEWEST_EDITION.to_string())
         .replace("{network}", &choices.network)
         .replace("{applications}", applications)
         .replace("{id}", &id.to_string())

@@ -31,14 +31,16 @@ cluster:
 nodes:
 {nodes}
 
+# The safe defaults of this year, such as a storage that only the nodes reach, claims with an enforced size, and an audit log.
+# A newer Arcus never changes them, and your own settings win. `arcus plan -v` lists them.
+defaults: {edition}
+
 # Applications of a lost machine run elsewhere within seconds. Pods with a volume move when the storage has shut it out.
 failover: fast
 
 machines:
   # Open the ports of the cluster in firewalld or ufw, if a machine uses one. Internal ports are open to the nodes only.
   firewall: true
-  # Only the nodes reach the storage. Without this, any machine in the network, and any pod, can read and change all volumes.
-  close-storage: true
   # Set up chrony if nothing keeps the time. Without the internet, the control planes serve it.
   time-sync: true
   # A proxy for packages and container images:
@@ -53,8 +55,6 @@ storage:
   glusterfs:
     volume: data
     brick: /data/brick
-    # Without this, a node that fails can lose its last synced write. Small synced writes are several times slower with it.
-    options: { cluster.post-op-delay-secs: 0 }
     # To format an empty disk, and mount it at /data:
     # disk: /dev/sdb
     # To try Arcus on machines with one disk:
@@ -74,8 +74,6 @@ kubernetes:
   kubeadm:
     # The first apply takes the newest patch release, which then stays. To upgrade, write a newer version.
     version: "1.36"
-    # An audit log, and the other settings that the CIS benchmark asks for.
-    hardening: cis
     # `kubectl top`, and autoscalers.
     metrics: true
     # To download packages and images from mirrors in China:
@@ -90,7 +88,7 @@ network:
   use: {network}
   {network}:
     # Addresses of the pods. Nothing else may use this range.
-    pods: 10.244.0.0/16{policies}
+    pods: 10.244.0.0/16
 
 {applications}
 
@@ -98,8 +96,6 @@ network:
 agent:
   # A default storage class, with volumes in the storage.
   volumes: true
-  # A claim for one node gets a disk with ext4, of exactly its size.
-  disks: true
   # Services of type LoadBalancer get the virtual address.
   load-balancer: true
   # Free addresses for those whose ports are taken there, such as port 80:

@@ -25,7 +25,7 @@ fn words<'a>(schema: &'a Value, found: &mut BTreeSet<&'a str>) {
 }
 
 /// Names and manifests of all plugins.
-fn plugins() -> Vec<(String, Manifest)> {
+pub fn plugins() -> Vec<(String, Manifest)> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../plugins");
     let entries = fs::read_dir(folder).expect("the plugins");
     entries

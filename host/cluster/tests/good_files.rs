@@ -248,6 +248,7 @@ fn the_template_is_valid_with_real_addresses() {
     assert!(filled.notes.is_empty(), "{:?}", filled.notes);
     assert_eq!((filled.name.as_str(), filled.id), ("demo", id));
     assert_eq!(filled.uses().count(), 7);
+    assert_eq!(filled.edition, Some(arcus_cluster::NEWEST_EDITION));
     // Without changes, it only has a warning about its addresses.
     let as_is = cluster(&text);
     assert_eq!(codes(&as_is.notes), ["cluster.example-address"]);

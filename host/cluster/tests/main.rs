@@ -6,6 +6,7 @@ mod as_people_write;
 mod bad_files;
 mod characters;
 mod documentation;
+mod editions;
 mod good_files;
 mod never_panics;
 mod reading;

@@ -74,6 +74,7 @@ impl TestEngine {
         let plugins = PluginSet {
             instances: vec![],
             preflight: None,
+            defaults: vec![],
         };
         let engine = Engine::of(Site::with_plugins(setup, file, cluster, plugins).unwrap());
         Self { folder, engine }

@@ -86,6 +86,7 @@ pub enum Region {
 #[serde(rename_all = "kebab-case")]
 enum Hardening {
     Cis,
+    None,
 }
 
 impl Config {

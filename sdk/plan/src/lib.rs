@@ -8,6 +8,7 @@
 
 pub mod boot_file;
 pub mod compat;
+pub mod edition;
 pub mod envelope;
 pub mod file_match;
 #[cfg(test)]

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::compat;
+use crate::edition::{self, EditionDefault};
 use crate::pattern;
 use crate::schema::{self, Schema};
 
@@ -14,7 +15,7 @@ use crate::schema::{self, Schema};
 pub const SECTION: &str = "arcus:manifest";
 
 /// The contract version of this build.
-pub const CONTRACT: &str = "0.3";
+pub const CONTRACT: &str = "0.4";
 
 /// Identity, settings and permissions of a plugin.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -26,7 +27,7 @@ pub struct Manifest {
     pub version: String,
     /// What the plugin is for; decides which functions it exports.
     pub concern: Concern,
-    /// Version of the contract, such as `0.3`.
+    /// Version of the contract, such as `0.4`.
     pub contract: String,
     /// One sentence for `arcus plugin list`.
     pub summary: String,
@@ -40,6 +41,9 @@ pub struct Manifest {
     /// JSON Schema of the plugin's section in the cluster file; see [`crate::schema`].
     #[serde(default = "any_schema")]
     pub schema: serde_json::Value,
+    /// Settings that `defaults: YEAR` in the cluster file changes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub defaults: Vec<EditionDefault>,
     /// Titles of the plugin's checks, by id. Every check needs one.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub checks: BTreeMap<String, Title>,
@@ -491,8 +495,9 @@ impl Manifest {
                 "it is longer than 200 characters or has control characters".into(),
             );
         }
-        if let Err(reason) = Schema::parse(&self.schema) {
-            return wrong("schema", reason);
+        match Schema::parse(&self.schema) {
+            Ok(schema) => edition::check(self, &schema).or_else(|why| wrong("defaults", why))?,
+            Err(reason) => return wrong("schema", reason),
         }
         for name in self.roles.keys() {
             if !plain(name) {

@@ -11,6 +11,7 @@ use syn::{
 };
 
 const MANIFEST: &str = "sdk/plan/src/manifest.rs";
+const EDITION: &str = "sdk/plan/src/edition.rs";
 const PLACEHOLDERS: &str = "sdk/plan/src/placeholders.rs";
 const PATTERN: &str = "sdk/plan/src/pattern.rs";
 const SCHEMA: &str = "sdk/plan/src/schema.rs";
@@ -18,7 +19,7 @@ const POWERS: &str = "host/src/cli/output/permissions.rs";
 const EXAMPLE: &str = "sdk/templates/storage/manifest.toml.in";
 
 const HEAD: &str = "\
-<!-- Written by `cargo xtask contract` from sdk/plan/src/manifest.rs, pattern.rs, placeholders.rs, schema.rs and host/src/cli/output/permissions.rs: edit those. -->
+<!-- Written by `cargo xtask contract` from sdk/plan/src/manifest.rs, edition.rs, pattern.rs, placeholders.rs, schema.rs and host/src/cli/output/permissions.rs: edit those. -->
 # The manifest
 
 `manifest.toml` is next to a plugin's `Cargo.toml`. It names the plugin, its settings and its permissions. `arcus plugin build`
@@ -51,6 +52,7 @@ pub fn page(root: &Path) -> Result<String> {
         out.push('\n');
         if name == "Manifest" {
             schema(&mut out, &Source::read(root, SCHEMA)?)?;
+            defaults(&mut out, &Source::read(root, EDITION)?)?;
         }
     }
     secrets(&mut out, manifest.choice("Secret")?)?;
@@ -202,6 +204,14 @@ fn schema(out: &mut String, source: &Source) -> Result<()> {
     Ok(())
 }
 
+fn defaults(out: &mut String, source: &Source) -> Result<()> {
+    let item = source.structure("EditionDefault")?;
+    let _ = writeln!(out, "## `[[defaults]]`\n\n{}\n", docs(&item.attrs));
+    fields(out, &item.fields)?;
+    out.push('\n');
+    Ok(())
+}
+
 fn secrets(out: &mut String, secret: &ItemEnum) -> Result<()> {
     let _ = writeln!(
         out,
@@ -253,10 +263,13 @@ fn plain(ty: &Type) -> Result<String> {
         "Option" => format!("{}, optional", inner()?.concat()),
         "BTreeMap" if inner().is_ok_and(|it| it == ["text", "text"]) => "text by name".into(),
         "BTreeMap" => "tables by name, below".into(),
+        "AnyValue" => "any value".into(),
         "Value" => "table".into(),
         "Concern" => "[one of these](#concerns)".into(),
         "Permissions" | "Support" => "table, below".into(),
-        "Acceptance" | "Command" | "Query" | "Repository" => "tables, below".into(),
+        "Acceptance" | "Command" | "EditionDefault" | "Query" | "Repository" => {
+            "tables, below".into()
+        }
         other => bail!("the type {other} has no name for the manual"),
     })
 }

@@ -6,7 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use arcus_cluster::{Cluster, Concern, Diagnostic, File, Use, relax_count};
+use arcus_cluster::{
+    Cluster, Concern, Configured, Diagnostic, EditionSetting, File, Use, relax_count,
+};
 use arcus_contract::inputs::{
     Input, Offers, PodNodes, Preparation, RequirementSet, SharedDirectory,
 };
@@ -20,7 +22,7 @@ use futures::future::join_all;
 use crate::cluster::admission::{Admission, refused};
 use crate::cluster::compat::keep_derived_password;
 use crate::cluster::secrets::lending::LentSecrets;
-use crate::cluster::{preparation, restore};
+use crate::cluster::{edition, preparation, restore};
 use crate::model::error::{ErrorDetail, Fault, Kind};
 
 /// The plugin that checks machines. Cluster files do not name it.
@@ -52,6 +54,8 @@ pub struct PluginSet {
     pub instances: Vec<PluginInstance>,
     /// The plugin that checks machines.
     pub preflight: Option<PluginInstance>,
+    /// What `defaults: YEAR` has added to their settings.
+    pub defaults: Vec<EditionSetting>,
 }
 
 impl PluginSet {
@@ -111,22 +115,46 @@ impl PluginSet {
         let manifests: Vec<&Manifest> = used.iter().map(|own| &**own.manifest()).collect();
         keep_derived_password(&manifests, &mut configs);
 
-        let instance = |plugin: Plugin, config: &serde_json::Value, pointer: &str| PluginInstance {
-            input: input(cluster, config),
-            outside: outside(embedded, cluster, gate, &plugin),
-            pointer: pointer.to_owned(),
-            plugin,
+        let sections = cluster.uses().zip(manifests).zip(configs);
+        let written = Vec::from_iter(sections.map(|((section, manifest), config)| Configured {
+            manifest,
+            pointer: &section.pointer,
+            config,
+        }));
+        let instance =
+            |plugin: &Plugin, config: &serde_json::Value, pointer: &str| PluginInstance {
+                input: input(cluster, config),
+                outside: outside(embedded, cluster, gate, plugin),
+                pointer: pointer.to_owned(),
+                plugin: plugin.clone(),
+            };
+        let with_defaults = |defaults: &[EditionSetting]| -> Result<Self, Fault> {
+            let instances = used.iter().zip(&written).map(|(plugin, own)| {
+                edition::config(file, own, defaults).map(|it| instance(plugin, &it, own.pointer))
+            });
+            Ok(Self {
+                instances: instances.collect::<Result<_, Fault>>()?,
+                preflight: (preflight.as_ref())
+                    .map(|plugin| instance(plugin, &serde_json::json!({}), "/preflight")),
+                defaults: defaults.to_vec(),
+            })
         };
-        let mut set = Self {
-            instances: cluster
-                .uses()
-                .zip(used)
-                .zip(&configs)
-                .map(|((section, plugin), config)| instance(plugin, config, &section.pointer))
-                .collect(),
-            preflight: preflight
-                .map(|plugin| instance(plugin, &serde_json::json!({}), "/preflight")),
+        let defaults = cluster
+            .edition
+            .map(|year| file.edition_settings(year, &written));
+        let attempt = |defaults: &[EditionSetting]| {
+            let (set, mut cluster) = (with_defaults(defaults), cluster.clone());
+            async move { Ok((Self::connect(set?, file, &mut cluster).await?, cluster)) }
         };
+        let ((set, checked), warnings) =
+            edition::settle(file, defaults.unwrap_or_default(), attempt).await?;
+        *cluster = checked;
+        cluster.notes.extend(warnings);
+        Ok(set)
+    }
+
+    /// Gives each plugin the requirements and offers of all, and checks them.
+    async fn connect(mut set: Self, file: &File, cluster: &mut Cluster) -> Result<Self, Fault> {
         let (mut requirements, lent) = set.requirements(file).await?;
         file.check_requirements(cluster, &requirements)
             .map_err(Fault::file)?;
@@ -163,6 +191,7 @@ impl PluginSet {
         for instance in set.instances.iter_mut().chain(&mut set.preflight) {
             instance.input.offers = offers.clone();
         }
+        super::disks::check(&set, file)?;
         set.check_offers(file).await?;
         set.prepare(file).await?;
         restore::check(cluster, &set, file)?;
@@ -265,7 +294,12 @@ impl PluginSet {
     /// What storage, gateway, network and Kubernetes plugins offer. Kubernetes comes last, because its offer depends on the others.
     async fn offers(&self, file: &File) -> Result<Offers, Fault> {
         let mut findings = Findings::new(file);
-        let mut offers = Offers::default();
+        let mut instances = self.instances.iter();
+        let agent = instances.find(|it| it.plugin.manifest().concern == manifest::Concern::Agent);
+        let mut offers = Offers {
+            agent: agent.map(|agent| preparation::of_agent(&agent.input)),
+            ..Offers::default()
+        };
         let is_kubernetes = |instance: &&PluginInstance| {
             instance.plugin.manifest().concern == manifest::Concern::Kubernetes
         };
@@ -274,26 +308,12 @@ impl PluginSet {
             let (plugin, input) = (&instance.plugin, &instance.input);
             let manifest = plugin.manifest();
             let failure = match manifest.concern {
-                manifest::Concern::Storage => match plugin.offer_storage(input).await {
-                    Ok(offer) => {
-                        let vetted = vet::storage(manifest, &input.nodes, &offer);
-                        findings.deny(Export::OfferStorage, vetted);
-                        let name = plugin.name();
-                        let name = name.strip_prefix("storage-").unwrap_or(name);
-                        offers.storage.push((name.to_owned(), offer));
-                        match plugin.offer_fence(input).await {
-                            Ok(Some(fence)) if offers.storage.len() == 1 => {
-                                let vetted = vet::fence(manifest, &input.nodes, &fence);
-                                findings.deny(Export::OfferFence, vetted);
-                                offers.fence = Some(fence);
-                                continue;
-                            }
-                            Ok(_) => continue,
-                            Err(failure) => failure,
-                        }
+                manifest::Concern::Storage => {
+                    match add_storage(instance, &mut offers, &mut findings).await {
+                        Ok(()) => continue,
+                        Err(failure) => failure,
                     }
-                    Err(failure) => failure,
-                },
+                }
                 manifest::Concern::Network => match plugin.offer_network(input).await {
                     Ok(offer) => {
                         findings.deny(Export::OfferNetwork, vet::network(manifest, &offer));
@@ -325,11 +345,8 @@ impl PluginSet {
                         Err(failure) => failure,
                     }
                 }
-                manifest::Concern::Agent => {
-                    offers.agent = Some(super::preparation::of_agent(input));
-                    continue;
-                }
-                manifest::Concern::Platform
+                manifest::Concern::Agent
+                | manifest::Concern::Platform
                 | manifest::Concern::Ingress
                 | manifest::Concern::Addons
                 | manifest::Concern::Machines
@@ -379,6 +396,35 @@ impl PluginSet {
         }
         findings.fault.into_result()
     }
+}
+
+/// Adds what a storage plugin offers: the shared directory, its fence, and its file system for disks.
+async fn add_storage(
+    instance: &PluginInstance,
+    offers: &mut Offers,
+    findings: &mut Findings<'_>,
+) -> Result<(), Failure> {
+    let plugin = &instance.plugin;
+    let (manifest, nodes) = (plugin.manifest(), &instance.input.nodes);
+    let name = plugin.name();
+    let name = name.strip_prefix("storage-").unwrap_or(name);
+    let offer = plugin.offer_storage(&instance.input).await?;
+    findings.deny(Export::OfferStorage, vet::storage(manifest, nodes, &offer));
+    offers.storage.push((name.to_owned(), offer));
+
+    let mut input = instance.input.clone();
+    input.offers.agent.clone_from(&offers.agent);
+    if let Some(fence) = plugin.offer_fence(&input).await?
+        && offers.storage.len() == 1
+    {
+        findings.deny(Export::OfferFence, vet::fence(manifest, nodes, &fence));
+        offers.fence = Some(fence);
+    }
+    if let Some(disks) = plugin.offer_disks(&input).await? {
+        findings.deny(Export::OfferDisks, vet::disks(manifest, nodes, &disks));
+        offers.disks.push((name.to_owned(), disks));
+    }
+    Ok(())
 }
 
 /// All roles that plugins declare, also those that are part of Arcus but not in use. With them, the roles that a node should not

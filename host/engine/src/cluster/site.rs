@@ -66,6 +66,8 @@ pub struct Site {
     pub file: File,
     pub cluster: Cluster,
     pub plugins: PluginSet,
+    /// Plugins that are part of the binary, in use or not.
+    pub embedded: &'static [Embedded],
     pub fleet: Arc<Fleet>,
     pub store: Arc<SecretStore>,
     pub downloads: Downloads,
@@ -157,6 +159,7 @@ impl Site {
             file,
             cluster,
             plugins,
+            embedded: setup.embedded,
             fleet,
             store,
             downloads,

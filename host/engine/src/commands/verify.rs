@@ -16,7 +16,7 @@ use crate::cluster::site::Site;
 use crate::cluster::support;
 use crate::commands::preflight::new_nodes;
 use crate::commands::verify::causes::{add_logs, blame};
-use crate::commands::verify::checks::{deny_untitled, report};
+use crate::commands::verify::checks::{deny_untitled, mark_defaults, report};
 use crate::commands::verify::deadlines::{CheckKey, Deadlines};
 use crate::commands::verify::facts::{asset, node_facts};
 use crate::commands::verify::witness::witness;
@@ -68,6 +68,7 @@ pub async fn verify(site: &Site, options: VerifyOptions) -> Result<Verified, Fau
             }
             _ => {
                 add_logs(site, &mut verified.checks).await;
+                mark_defaults(site, &mut verified.checks);
                 save_verification(site, &verified);
                 return Ok(verified);
             }

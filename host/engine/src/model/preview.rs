@@ -36,6 +36,12 @@ pub struct PlanPreview {
     pub warnings: Vec<ErrorDetail>,
     /// Requirements that the cluster file relaxes. Every plan shows them.
     pub relaxed: Vec<String>,
+    /// What `defaults: YEAR` sets in this cluster, by the name of the setting.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub defaults: BTreeMap<String, serde_json::Value>,
+    /// The last applied cluster file had no such line, or another year.
+    #[serde(skip)]
+    pub has_new_edition: bool,
     /// Nodes that were not reached, with the reason.
     pub missing: BTreeMap<String, ErrorDetail>,
     /// Nodes on which some probes failed.

@@ -56,6 +56,9 @@ pub struct CheckReport {
     /// A node that was not reached, if that explains the result.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
+    /// It only warns that a setting is off, and the newest edition would turn that on.
+    #[serde(skip)]
+    pub needs_edition: bool,
 }
 
 impl Verified {

@@ -148,6 +148,10 @@ impl Planner<'_> {
                 .iter()
                 .map(|relaxed| relaxed.name.clone())
                 .collect(),
+            defaults: (self.site.plugins.defaults.iter())
+                .map(|it| (it.name(), it.entry.value.clone()))
+                .collect(),
+            has_new_edition: self.has_new_edition(),
             unanswered: evaluated
                 .unanswered
                 .iter()
@@ -161,6 +165,13 @@ impl Planner<'_> {
             digest,
             envelope,
         }
+    }
+
+    fn has_new_edition(&self) -> bool {
+        let cluster = &self.site.cluster;
+        cluster.edition.is_some()
+            && last_applied(&self.site.folder, cluster)
+                .is_some_and(|(_, last)| last.edition != cluster.edition)
     }
 
     fn planned_later(&self, item: &Item, why: &str) -> PlannedLater {

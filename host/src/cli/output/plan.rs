@@ -50,6 +50,7 @@ fn with_detail(preview: &PlanPreview, detail: Detail, view: View) -> Safe {
     }
     text.push(&leaving(preview, paint));
     text.push(&left_out(preview, paint));
+    text.push(&defaults(preview, view));
     text.push(&relaxed(&preview.relaxed, view));
     text.push(&warnings(&preview.warnings, view));
     text.push(&missing(&preview.missing, view));
@@ -181,6 +182,18 @@ fn leaving(preview: &PlanPreview, paint: Paint) -> Safe {
             "{} is no longer in the cluster file: apply removes it from the cluster first",
             paint.yellow(Untrusted::word(node))
         ));
+    }
+    text
+}
+
+/// What `defaults: YEAR` sets. Without `-v`, only if the line is new.
+fn defaults(preview: &PlanPreview, view: View) -> Safe {
+    let mut text = Safe::new();
+    if !preview.defaults.is_empty() && (view.details || preview.has_new_edition) {
+        text.line(&view.paint.bold("the line `defaults` sets:"));
+        for (name, value) in &preview.defaults {
+            text.line(&safe!("  {}", Untrusted::line(&format!("{name}: {value}"))));
+        }
     }
     text
 }
@@ -323,6 +336,21 @@ mod tests {
         paint: Paint::new(true),
         ..View::PAGE
     };
+
+    #[test]
+    fn the_settings_of_a_new_edition_are_listed() {
+        let lists = |has_new_edition, view| {
+            let shown = PlanPreview {
+                defaults: BTreeMap::from([("agent.disks".into(), true.into())]),
+                has_new_edition,
+                ..samples::preview()
+            };
+            let text = plan(&shown, false, view);
+            text.as_str().contains("sets:\n  agent.disks: true\n")
+        };
+        assert!(lists(true, View::PAGE) && lists(false, View::DETAILS));
+        assert!(!lists(false, View::PAGE));
+    }
 
     #[test]
     fn a_plan_shows_similar_steps_as_one_line() {

@@ -156,6 +156,8 @@ pub fn preview() -> PlanPreview {
             ..ErrorDetail::default()
         }],
         relaxed: vec!["cpu".into(), "memory".into()],
+        defaults: BTreeMap::new(),
+        has_new_edition: false,
         missing: BTreeMap::from([(
             "storage03".into(),
             ErrorDetail {

@@ -54,7 +54,7 @@ fn a_new_and_a_running_cluster_pass_all_checks() {
 fn adding_and_removing_the_line_can_be_resumed_after_each_step() {
     every_prefix_can_be_resumed::<Kubeadm>(|| edited(CONFIG, HARDENED));
     every_prefix_can_be_resumed::<Kubeadm>(|| edited(HARDENED, CONFIG));
-    let removed = applied(edited(HARDENED, CONFIG));
+    let removed = applied(edited(HARDENED, &HARDENED.replace("cis", "none")));
     assert_eq!(faults(&removed), []);
     let settings = removed.world().memory["settings"].clone();
     assert!(

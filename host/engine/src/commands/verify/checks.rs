@@ -1,9 +1,12 @@
 //! Turns the checks of plugins into reports.
 
+use arcus_cluster::{Concern, Configured, NEWEST_EDITION};
 use arcus_contract::checks::{Check, Outcome as CheckOutcome, Witness};
 use arcus_plan::vet;
 
+use crate::cluster::edition;
 use crate::cluster::plugins::PluginInstance;
+use crate::cluster::site::Site;
 use crate::model::error::{ErrorDetail, Fault, Kind};
 use crate::model::verified::CheckReport;
 
@@ -20,6 +23,23 @@ pub fn deny_untitled(
             .troubles
             .extend(denials.into_iter().map(ErrorDetail::from));
     }
+}
+
+/// Marks the warnings that `defaults: YEAR` would end.
+pub fn mark_defaults(site: &Site, checks: &mut [CheckReport]) {
+    let has_warnings = checks.iter().any(|it| it.result == "warned");
+    if !has_warnings || site.cluster.edition == Some(NEWEST_EDITION) {
+        return;
+    }
+    let plugins = site.plugins.instances.iter().map(|instance| Configured {
+        manifest: instance.plugin.manifest(),
+        pointer: &instance.pointer,
+        config: serde_json::from_str(&instance.input.config).unwrap_or_default(),
+    });
+    let machines = (site.embedded.iter())
+        .find(|it| it.name == Concern::Machines.as_str() && site.cluster.machines.is_none())
+        .and_then(|it| Some(arcus_plugin::inspect(it.bytes).ok()?.manifest));
+    edition::mark_warnings(&site.file, plugins.collect(), machines.as_ref(), checks);
 }
 
 /// A report with the titles from the manifest.
