@@ -18,6 +18,16 @@ tests:
           - { labels: '{alertname="ArcusNodeLost"}', value: 1 }
           - { labels: '{alertname="ArcusPodsWaitForFence"}', value: 1 }
           - { labels: '{alertname="ArcusQuorumAtRisk"}', value: 1 }
+  - name: a damaged disk raises one alert until it is repaired
+    input_series:
+      - { series: 'arcus_controller_leads{instance="k1"}', values: "1x10" }
+      - { series: 'arcus_volume_failed{instance="k1",claim="shop/db",node="k3",cause="damaged"}', values: "1x5 stale" }
+      - { series: 'arcus_volume_failed{instance="k2",claim="shop/db",node="k3",cause="damaged"}', values: "1x5 stale" }
+    promql_expr_test:
+      - expr: 'count by (alertname, claim) (ALERTS{alertstate="firing"})'
+        eval_time: 4m
+        exp_samples: [{ labels: '{alertname="ArcusVolumeFailed",claim="shop/db"}', value: 1 }]
+      - { expr: 'count(ALERTS)', eval_time: 8m, exp_samples: [] }
   - name: a storage that is almost full raises one alert
     input_series:
       - { series: 'arcus_controller_leads{instance="k1"}', values: "1x20" }

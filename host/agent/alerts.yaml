@@ -33,6 +33,11 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.instance }} cannot use the shared directory" }
+      - alert: ArcusVolumeFailed
+        expr: max by (claim, node, cause) (arcus_volume_failed and on (instance) arcus_controller_leads == 1) == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations: { summary: "the volume of {{ $labels.claim }} is {{ $labels.cause }} on {{ $labels.node }}; `arcus verify` says why, and what to do" }
       - alert: ArcusStorageAlmostFull
         expr: min(arcus_storage_free_bytes / arcus_storage_size_bytes) < 0.15
         for: 5m

@@ -21,7 +21,7 @@ use anyhow::{Result, bail};
 
 use crate::config::Config;
 
-const USAGE: &str = "usage: arcus-agent controller NODE | node NODE | pause | resume | export VOLUME | credentials write|check KUBECONFIG | replaced NODE KUBECONFIG";
+const USAGE: &str = "usage: arcus-agent controller NODE | node NODE | pause | resume | export VOLUME | repair VOLUME | trim | credentials write|check KUBECONFIG | replaced NODE KUBECONFIG";
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
@@ -48,6 +48,8 @@ async fn run(arguments: &[&str]) -> Result<()> {
         ["pause"] => node::pause::begin(),
         ["resume"] => node::pause::end(),
         ["export", volume] => node::disks::export::print(&Config::load()?, volume),
+        ["repair", volume] => node::disks::salvage::repair(&Config::load()?, volume),
+        ["trim"] => node::disks::trim::all(&Config::load()?),
         ["credentials", "write", kubeconfig] => credentials::write(kubeconfig).await,
         ["credentials", "check", kubeconfig] => credentials::check(kubeconfig).await,
         ["replaced", name, kubeconfig] => replaced::forget(name, kubeconfig).await,

@@ -145,7 +145,10 @@ async fn attach(
     all: &[Arc<VolumeAttachment>],
 ) -> Result<()> {
     if writes(one) {
-        return migrate(own, one).await;
+        return match has_old_size(own, one) {
+            true => set_attached(own, one, "").await,
+            false => migrate(own, one).await,
+        };
     }
     let Some(volume) = volume(own, one).filter(|it| volumes::has_folder(it)) else {
         return Ok(());
@@ -183,6 +186,21 @@ async fn attach(
         }
         None => set_attached(own, one, "").await,
     }
+}
+
+/// The node learns the size of a disk from the attachment, at each mount.
+fn has_old_size(own: &Controller, one: &VolumeAttachment) -> bool {
+    let noted = || {
+        one.status
+            .as_ref()?
+            .attachment_metadata
+            .as_ref()?
+            .get(DISK)?
+            .parse()
+            .ok()
+    };
+    let bytes = volume(own, one).and_then(|it| disks::bytes(&it));
+    bytes.is_some() && bytes != noted()
 }
 
 /// The value of [`READERS`] for the pods of the node. `None`: one of them writes.
@@ -430,6 +448,31 @@ mod tests {
             assert_eq!(
                 holders(&own),
                 [("k1".into(), ["10.99.0.11".parse().unwrap()].into())].into()
+            );
+        });
+    }
+
+    #[test]
+    fn the_attachment_of_a_disk_that_has_grown_gets_the_new_size() {
+        in_empty_cluster(async {
+            let csi = json!({ "driver": DRIVER, "volumeHandle": "a", "volumeAttributes": { DISK: "true" } });
+            let volume = json!({ "metadata": { "name": "a" }, "spec": { "csi": csi, "capacity": { "storage": "256Mi" } } });
+            let mut old = serde_json::to_value(&*attachment("k1", "a", 1, true)).unwrap();
+            old["status"] = json!({ "attached": true, "attachmentMetadata": { DISK: "67108864" } });
+            world(|world| world.objects.create(Resource::Volumes, volume)).unwrap();
+            world(|world| world.objects.create(Resource::Attachments, old)).unwrap();
+            let (client, _process) = client(0);
+            let own = Controller::new(Box::leak(Box::new(Config::example("k1"))), client);
+            own.cache.filled().await;
+            reconcile(&own).await.unwrap();
+            let new = Api::<VolumeAttachment>::all(own.client.clone())
+                .get("a-k1")
+                .await
+                .unwrap();
+            assert!(writes(&new) && !has_old_size(&own, &new));
+            assert_eq!(
+                new.status.unwrap().attachment_metadata.unwrap()[DISK],
+                "268435456"
             );
         });
     }

@@ -1,6 +1,8 @@
 //! The controller's metrics. `alerts.yaml` has rules for them.
 
-use super::Controller;
+use kube::ResourceExt as _;
+
+use super::{Controller, failures};
 use crate::metrics::Page;
 use crate::state::{Lost, Phase};
 
@@ -66,5 +68,32 @@ pub fn page(own: &Controller) -> Page {
         "How many more machines the group can lose.",
         (groups.into_iter()).map(|(name, spare)| (format!("group=\"{name}\""), spare)),
     );
+    page.gauge(
+        "arcus_volume_failed",
+        "1 while the node cannot mount the volume of the claim.",
+        failed_volumes(own),
+    );
     page
+}
+
+/// The cause is one of two words: a label that changes would start the alert anew.
+fn failed_volumes(own: &Controller) -> impl Iterator<Item = (String, u8)> {
+    failures::all(own)
+        .into_iter()
+        .map(|(claim, node, failure)| {
+            let claim = format!(
+                "{}/{}",
+                claim.namespace().unwrap_or_default(),
+                claim.name_any()
+            );
+            let cause = if failure.damaged {
+                "damaged"
+            } else {
+                "unavailable"
+            };
+            (
+                format!("claim=\"{claim}\",node=\"{node}\",cause=\"{cause}\""),
+                1,
+            )
+        })
 }

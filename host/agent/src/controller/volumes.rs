@@ -11,7 +11,7 @@ use kube::runtime::reflector::ObjectRef;
 use kube::{Api, Resource as _, ResourceExt as _};
 use serde_json::json;
 
-use super::{Controller, attachments, disks, pods, rainbond};
+use super::{Controller, attachments, disks, failures, pods, rainbond};
 use crate::client::{answer, done};
 use crate::state::{DRIVER, Report, STATE, State};
 
@@ -21,6 +21,7 @@ const NAME_LIMIT: usize = 120;
 const CREATED: &str = "arcus/folder-created";
 
 pub async fn reconcile(own: &Controller) -> Result<()> {
+    failures::complain(own);
     let mut result = Ok(());
     for claim in own.cache.claims.state() {
         result = result
@@ -51,6 +52,9 @@ async fn create(own: &Controller, claim: &PersistentVolumeClaim) -> Result<()> {
         own.events.complain(claim, "ProvisioningFailed", why);
         return Ok(());
     }
+    if let Some(message) = ignored(&class) {
+        own.events.complain(claim, "SettingsIgnored", &message);
+    }
     let mut volume = volume_for(claim, &class);
     let is_disk = own.config.disks && disks::fits(claim) && !rainbond::is_served(&class);
     if is_disk && let Err(why) = disks::convert(&mut volume, claim) {
@@ -80,6 +84,26 @@ fn refusal(claim: &PersistentVolumeClaim) -> Option<&'static str> {
     } else {
         None
     }
+}
+
+/// Names the settings of a class that have no effect. Those of Rainbond's class are for its own provisioner.
+fn ignored(class: &StorageClass) -> Option<String> {
+    let options = class
+        .mount_options
+        .iter()
+        .flatten()
+        .next()
+        .map(|_| "`mountOptions`");
+    let parameters = class
+        .parameters
+        .iter()
+        .flatten()
+        .next()
+        .map(|_| "`parameters`");
+    let keys = Vec::from_iter(options.into_iter().chain(parameters)).join(" and ");
+    (!keys.is_empty() && !rainbond::is_served(class)).then(|| {
+        format!("{keys} of the class {} have no effect on this volume; create the class again without them", class.name_any())
+    })
 }
 
 fn volume_for(claim: &PersistentVolumeClaim, class: &StorageClass) -> serde_json::Value {
@@ -230,6 +254,17 @@ mod tests {
             assert_eq!(is_released(&volume), is_deleted);
             assert!(volume.spec.unwrap().csi.unwrap().volume_handle.len() <= 255);
         }
+    }
+
+    #[test]
+    fn settings_of_a_class_without_effect_are_named() {
+        let of = |class| ignored(&serde_json::from_value(class).unwrap());
+        assert_eq!(of(json!({ "mountOptions": [] })), None);
+        let both = of(json!({ "mountOptions": ["noatime"], "parameters": { "fsType": "xfs" } }));
+        assert!(
+            both.unwrap()
+                .starts_with("`mountOptions` and `parameters` of")
+        );
     }
 
     #[test]

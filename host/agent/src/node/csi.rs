@@ -22,7 +22,7 @@ use rustix::mount::{MountFlags, UnmountFlags, mount_bind, mount_remount, unmount
 use tokio::net::UnixListener;
 
 use super::mount::Mount;
-use super::{KUBELET, disks, folders, kernel, recovery, usage};
+use super::{KUBELET, disks, failures, folders, kernel, recovery, usage};
 use crate::config::Config;
 use crate::repeat;
 use crate::state::{ALL_PODS, DISK, DRIVER, READERS};
@@ -253,17 +253,23 @@ fn target(path: &str) -> Result<PathBuf> {
 
 fn publish(mount: &Mount, request: &Publish) -> Result<()> {
     let target = target(&request.target)?;
+    let result = mount_volume(mount, request, &target);
+    failures::of_this_node().note(&request.volume, &target, &result);
+    result
+}
+
+fn mount_volume(mount: &Mount, request: &Publish, target: &Path) -> Result<()> {
     if let Some(bytes) = request.context.get(DISK) {
         return disks::publish(
             mount,
             &request.volume,
-            &target,
+            target,
             bytes.parse()?,
             request.read_only,
         );
     }
     let readers = request.context.get(READERS).filter(|it| !it.is_empty());
-    if kernel::mount_at(&target).is_none() {
+    if kernel::mount_at(target).is_none() {
         let is_this_pod =
             |id: &str| id == ALL_PODS || request.target.contains(&format!("/pods/{id}/"));
         ensure!(
@@ -275,17 +281,17 @@ fn publish(mount: &Mount, request: &Publish) -> Result<()> {
             folder.is_dir(),
             "this volume is a disk; write `volumeAttributes: {{ {DISK}: \"true\" }}` and ReadWriteOnce in its PersistentVolume"
         );
-        fs::create_dir_all(&target)?;
-        mount_bind(&folder, &target)
+        fs::create_dir_all(target)?;
+        mount_bind(&folder, target)
             .with_context(|| format!("cannot mount {}", folder.display()))?;
         // A fence or a migration may have begun meanwhile.
         if let Err(why) = mount.usable() {
-            unmount(&target, UnmountFlags::DETACH)?;
+            unmount(target, UnmountFlags::DETACH)?;
             return Err(why);
         }
     }
     if request.read_only || readers.is_some() {
-        mount_remount(&target, MountFlags::BIND | MountFlags::RDONLY, "")?;
+        mount_remount(target, MountFlags::BIND | MountFlags::RDONLY, "")?;
     }
     Ok(())
 }
@@ -311,6 +317,7 @@ fn unpublish(request: &Mounted) -> Result<()> {
     if disks::has(&request.volume, &target) {
         disks::unpublish(&request.volume, &target)?;
     }
+    failures::of_this_node().forget(&target);
     let _changing = recovery::CHANGING.lock();
     if kernel::mount_at(&target).is_some() {
         // The pod's containers have ended. Without `DETACH`, a storage that hangs would keep the pod for ever.

@@ -75,6 +75,16 @@ pub fn create(shared: &Path, name: &str) -> Result<()> {
     Ok(())
 }
 
+/// The folder with today's date in `deleted-claims`.
+pub fn deleted_today(root: &Path) -> Result<PathBuf> {
+    let day = root
+        .join(DELETED)
+        .join(Timestamp::now().strftime("%F").to_string());
+    private(&root.join(DELETED))?;
+    private(&day)?;
+    Ok(day)
+}
+
 /// Moves the folder of a deleted volume to a folder with today's date.
 pub fn archive(shared: &Path, name: &str) -> Result<()> {
     let (parent, name) = match name.strip_prefix(OF_RAINBOND) {
@@ -82,7 +92,6 @@ pub fn archive(shared: &Path, name: &str) -> Result<()> {
         None => (CLAIMS, name),
     };
     let path = path(&shared.join(parent), name)?;
-    super::disks::forget(shared, name);
     if !path.try_exists()? {
         return Ok(());
     }
@@ -94,11 +103,7 @@ pub fn archive(shared: &Path, name: &str) -> Result<()> {
         };
         return remove(&path).with_context(|| format!("cannot remove {}", path.display()));
     }
-    let day = shared
-        .join(DELETED)
-        .join(Timestamp::now().strftime("%F").to_string());
-    private(&shared.join(DELETED))?;
-    private(&day)?;
+    let day = deleted_today(shared)?;
     fs::rename(&path, day.join(name)).with_context(|| format!("cannot move {}", path.display()))
 }
 

@@ -69,7 +69,6 @@ pub struct Agent {
 pub async fn run(config: &'static Config) -> Result<()> {
     let fences: &Fences = Box::leak(Box::new(Fences::restore(config, &Linux)?));
     let mount: &Mount = Box::leak(Box::new(Mount::new(config, &Linux, fences)));
-    folders::MOUNT.get_or_init(|| mount);
     let unreachable: &Unreachable = Box::leak(Box::new(Unreachable::new(config, &Linux)));
     let client = client::connect(&config.api).await?;
     let agent = Agent::new(config, &Linux, client, fences, mount, unreachable);

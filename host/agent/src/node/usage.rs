@@ -57,7 +57,7 @@ pub fn keep() {
     }
 }
 
-fn count(top: &Path) -> Count {
+pub fn count(top: &Path) -> Count {
     let (mut open, mut sum) = (vec![top.to_owned()], [0, 0]);
     while let Some(folder) = open.pop() {
         for entry in folder.read_dir().into_iter().flatten().flatten() {

@@ -5,15 +5,19 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use rustix::fs::{Mode, OFlags};
+use rustix::io::Errno;
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 
-use super::run;
+use super::{ioctl, run};
 use crate::node::kernel;
 
 /// Has a note for each volume that has had a device since the boot.
 const NOTES: &str = "/run/arcus-agent";
 /// A write that fails stops the file system. The holes of a new file are zeros, so nothing needs to write them.
 const OPTIONS: &std::ffi::CStr = c"errors=remount-ro,data_err=abort,noinit_itable";
+const NO_DIRECT_IO: &str =
+    "this storage or kernel has no direct I/O for loop devices; use a claim with ReadWriteMany";
 
 /// By its name, such as `loop3`.
 pub struct Device(String);
@@ -38,23 +42,54 @@ impl Device {
 
     /// Attaches the file of this volume. Without `volume`, the device is read-only. It stays while the result is open.
     pub fn attach(file: &Path, volume: Option<&str>) -> Result<(Self, File)> {
-        let mut words = vec!["--find", "--show", "--sector-size=4096", "--direct-io=on"];
-        words.extend(volume.is_none().then_some("--read-only"));
-        let path = run("losetup", &words, file)?;
-        let device = Self(path.trim().trim_start_matches("/dev/").to_owned());
-        let noted = volume.map(|volume| {
+        // losetup before 2.38 omits `O_DIRECT`. The storage's client then confirms writes before it has sent them.
+        let access = volume.map_or(OFlags::RDONLY, |_| OFlags::RDWR);
+        let opened = match rustix::fs::open(
+            file,
+            access | OFlags::DIRECT | OFlags::CLOEXEC,
+            Mode::empty(),
+        ) {
+            Err(Errno::INVAL) => bail!(NO_DIRECT_IO),
+            opened => opened.with_context(|| format!("cannot open {}", file.display()))?,
+        };
+        let (device, held) = Self::bind(&opened.into())?;
+        if let Some(volume) = volume {
             let text = format!("{} {}", device.0, device.property("diskseq"));
-            fs::write(note(volume)?, text).context("cannot note the loop device")
-        });
-        let held = File::open(device.path());
-        device.detach()?;
-        noted.transpose()?;
+            fs::write(note(volume)?, text).context("cannot note the loop device")?;
+        }
         // With a cache in between, ext4 would not see that another node has mounted the file.
-        ensure!(
-            device.property("loop/dio") == "1",
-            "this storage or kernel has no direct I/O for loop devices; use a claim with ReadWriteMany"
-        );
-        Ok((device, held?))
+        ensure!(device.property("loop/dio") == "1", NO_DIRECT_IO);
+        Ok((device, held))
+    }
+
+    /// Gives the file to a free device. Another program can take that first, or read it while it is set up.
+    fn bind(file: &File) -> Result<(Self, File)> {
+        for _ in 0..100 {
+            let free = Self(format!(
+                "loop{}",
+                ioctl::free_device().context("cannot get a loop device; run `modprobe loop`")?
+            ));
+            let bound = || {
+                let control = File::from(rustix::fs::open(
+                    free.path(),
+                    OFlags::RDWR | OFlags::CLOEXEC,
+                    Mode::empty(),
+                )?);
+                ioctl::bind(&control, file)?;
+                ioctl::configure(&control).inspect_err(|_| _ = free.detach())?;
+                // Some kernels mount no device that is open for writing.
+                rustix::fs::open(free.path(), OFlags::RDONLY | OFlags::CLOEXEC, Mode::empty())
+            };
+            match bound() {
+                Ok(held) => return Ok((free, held.into())),
+                Err(Errno::BUSY | Errno::AGAIN | Errno::NXIO) => {
+                    std::thread::sleep(Duration::from_millis(50))
+                }
+                Err(Errno::INVAL) => bail!(NO_DIRECT_IO),
+                Err(error) => bail!("cannot set up {}: {error}", free.path().display()),
+            }
+        }
+        bail!("other programs take each free loop device; `losetup` shows them")
     }
 
     /// While the device is in use, this only marks it.
@@ -114,7 +149,7 @@ impl Device {
             let Some(device) = Self::of(volume) else {
                 return Ok(());
             };
-            // The agent was killed before it could mark the device.
+            // An agent of release 4 was killed before it could mark the device.
             if device.property("loop/autoclear") == "0" {
                 device.detach()?;
             }

@@ -3,29 +3,25 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, ensure};
 use jiff::Timestamp;
 use rustix::mount::MountFlags;
 
 use super::device::Device;
-use super::run;
-use crate::node::folders;
+use super::header::{BLOCK, Header};
+use super::places::{self, Places};
+use super::{check, run};
+use crate::config::Config;
+use crate::node::{folders, kernel, usage};
 
-/// In the shared directory: unfinished disks, and notes. Backups leave it out.
+/// Has unfinished disks, and in the shared directory also notes. Backups leave it out.
 pub const WORK: &str = ".arcus-disks";
-const BLOCK: u64 = 4096;
 /// Named one by one, so that the programs of every node can check what another one has created.
-const FEATURES: &str = "none,has_journal,ext_attr,resize_inode,dir_index,filetype,extent,64bit,flex_bg,sparse_super,\
+pub const FEATURES: &str = "none,has_journal,ext_attr,resize_inode,dir_index,filetype,extent,64bit,flex_bg,sparse_super,\
     large_file,huge_file,dir_nlink,extra_isize,metadata_csum,mmp";
-/// Values of `mmp_seq`: nobody uses the file system; e2fsck does.
-const CLEAN: u64 = 0xff4d_4d50;
-const CHECKING: u64 = 0xe24d_4d50;
-/// e2fsck renews its mark about once a minute. After this many seconds, it has ended.
-const STALE_S: u64 = 600;
 
 /// A file with this name beside the volumes.
 pub fn work(shared: &Path, name: &str) -> Result<PathBuf> {
@@ -38,29 +34,34 @@ pub fn path_of(folder: &File) -> PathBuf {
     format!("/proc/{}/fd/{}", std::process::id(), folder.as_raw_fd()).into()
 }
 
-/// The file of a disk. A new volume is an empty folder, and a restored one has files: both become a disk of `bytes`.
-pub fn open(shared: &Path, volume: &str, bytes: Option<u64>) -> Result<PathBuf> {
-    let path = folders::path(&shared.join(folders::CLAIMS), volume)?;
-    let new = work(shared, &format!("{volume}.new"))?;
-    let old = work(shared, &format!("{volume}.old"))?;
-    if path.is_dir() {
-        let bytes = bytes.context("the size of the disk is not known; delete its pod")?;
-        if old.try_exists()? {
-            fs::remove_dir_all(&old)?;
-        }
-        pack(&path, &new, volume, bytes)?;
-        fs::rename(&path, &old)?;
-    }
-    // Both exist only if the new one is complete.
-    if !path.try_exists()? && old.try_exists()? && new.try_exists()? {
-        fs::rename(&new, &path)?;
-        std::thread::spawn(|| fs::remove_dir_all(old));
-    }
-    folders::open(shared, volume)
+/// The file of a disk, or the folder of a volume that has none. For commands beside the running agent.
+pub fn find(config: &Config, volume: &str) -> Result<PathBuf> {
+    let mounted = |path| {
+        ensure!(
+            kernel::mount_at(path).is_some(),
+            "{} is not mounted; run `arcus apply`",
+            path.display()
+        );
+        Ok(path)
+    };
+    let disks = config.disk_directory.as_deref().map(mounted).transpose();
+    Places::of(volume, places::shared(config)?, disks)?.find(volume)
 }
 
-fn pack(folder: &Path, new: &Path, volume: &str, bytes: u64) -> Result<()> {
+/// Makes `new` a disk of `bytes` with the files of a folder.
+pub fn pack(folder: &Path, new: &Path, volume: &str, bytes: u64) -> Result<()> {
+    let [used, _] = usage::count(folder);
+    if used > 0 {
+        places::ensure_room(new.parent().unwrap_or(new), used.min(bytes))?;
+    }
     File::create(new)?.set_len(bytes.next_multiple_of(BLOCK))?;
+    // A commit needs fewer requests to GlusterFS if the journal is in the first shard. `packed_meta_blocks` would push it
+    // out, and with `sparse_super2` Linux cannot enlarge a mounted disk.
+    let journal = if bytes < 1 << 30 {
+        "location=1"
+    } else {
+        "size=24,location=1"
+    };
     let holes = "nodiscard,lazy_itable_init=1,lazy_journal_init=1";
     let words = [
         "-qF",
@@ -71,6 +72,8 @@ fn pack(folder: &Path, new: &Path, volume: &str, bytes: u64) -> Result<()> {
         FEATURES,
         "-E",
         holes,
+        "-J",
+        journal,
     ];
     run("mkfs.ext4", &words, new)?;
     let copy = || {
@@ -85,56 +88,6 @@ fn pack(folder: &Path, new: &Path, volume: &str, bytes: u64) -> Result<()> {
     };
     let copied = copy();
     copied.and(Device::wait_for_end(volume))
-}
-
-/// What the superblock and the block of the protection against a second mount say. Offsets: ext4(5) and the kernel's
-/// `Documentation/filesystems/ext4`.
-struct Header {
-    /// Time and number of the last mount.
-    mount: String,
-    has_errors: bool,
-    sequence: u64,
-    /// When the protection was last renewed, and by which host.
-    renewed: (u64, Vec<u8>),
-}
-
-impl Header {
-    fn read(disk: &File) -> Result<Self> {
-        let block = |offset| {
-            let mut bytes = [0; 1024];
-            disk.read_exact_at(&mut bytes, offset).map(|()| bytes)
-        };
-        let number = |bytes: &[u8]| bytes.iter().rfold(0, |sum, it| sum << 8 | u64::from(*it));
-        let top = block(1024).context("cannot read the disk")?;
-        if number(&top[0x38..0x3a]) != 0xef53 || number(&top[0x60..0x64]) & 0x100 == 0 {
-            bail!("the file of this volume is no disk of Arcus; run `arcus restore --claim`");
-        }
-        let guard = block(number(&top[0x168..0x170]).saturating_mul(BLOCK))?;
-        let host = guard[16..80].split(|it| *it == 0).next();
-        Ok(Self {
-            mount: format!("{} {}", number(&top[0x2c..0x30]), number(&top[0x34..0x36])),
-            has_errors: top[0x3a] & 2 != 0 || number(&top[0x194..0x198]) > 0,
-            sequence: number(&guard[4..8]),
-            renewed: (number(&guard[8..16]), host.unwrap_or_default().into()),
-        })
-    }
-
-    /// Whether the mark of the last user may go. Otherwise ext4 watches it for 42 s, and refuses the disk if it changes.
-    /// `holder`: the note of [`note_holder`]. It counts only if nobody has mounted the disk since.
-    fn is_abandoned(
-        &self,
-        holder: &str,
-        fenced: &BTreeSet<String>,
-        own_host: &[u8],
-        now: u64,
-    ) -> bool {
-        match self.sequence {
-            CLEAN => false,
-            // This mark never ends by itself.
-            CHECKING => self.renewed.1 == own_host || now.saturating_sub(self.renewed.0) > STALE_S,
-            _ => (fenced.iter()).any(|node| holder == format!("{node} {}", self.mount)),
-        }
-    }
 }
 
 fn holder_note(shared: &Path, volume: &str) -> String {
@@ -153,12 +106,14 @@ pub fn note_holder(shared: &Path, volume: &str, node: &str, disk: &File) -> Resu
     Ok(fs::write(work(shared, volume)?, text)?)
 }
 
-/// Repairs an unmounted disk if it needs that, or if it `has_failed`. `fenced`: nodes whose mounts cannot write.
+/// Checks an unmounted disk if it needs that or `has_failed`, and enlarges it if it has less than `bytes`.
+/// `fenced`: nodes whose mounts cannot write.
 pub fn prepare(
     (shared, volume): (&Path, &str),
-    (device, disk): (&Device, &File),
+    (file, device, disk): (&Path, &Device, &File),
     fenced: &BTreeSet<String>,
     has_failed: bool,
+    bytes: u64,
 ) -> Result<()> {
     let header = Header::read(disk)?;
     let (host, now) = (rustix::system::uname(), Timestamp::now().as_second());
@@ -172,25 +127,18 @@ pub fn prepare(
         run("tune2fs", &["-f", "-E", "clear_mmp"], &device.path())?;
         eprintln!("{volume}: its last user has ended");
     }
-    if !(has_failed || header.has_errors || header.sequence == CHECKING) {
-        return Ok(());
+    let is_small = header.is_smaller_than(bytes, file.metadata()?.len());
+    if has_failed || header.needs_check() || is_small {
+        check::safely(Command::new("e2fsck"), volume, &device.path())?;
     }
-    // First only the safe repairs. The status 4 means that errors are left.
-    for answers in ["-p", "-y"] {
-        let mut e2fsck = Command::new("e2fsck");
-        let output = e2fsck.args(["-f", answers]).arg(device.path()).output()?;
-        let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        eprintln!("{volume}: e2fsck {answers}: {said}");
-        match output.status.code() {
-            Some(0..4) => return Ok(()),
-            Some(4) => {}
-            _ => break,
-        }
+    if is_small {
+        grow(file, device, bytes).context("cannot enlarge the disk to the size of its claim")?;
+        eprintln!("{volume}: enlarged the disk to {} MiB", bytes >> 20);
     }
-    bail!("e2fsck cannot repair the disk yet; see `journalctl -u arcus-agent` on this node")
+    Ok(())
 }
 
-/// Enlarges a mounted disk.
+/// Enlarges a disk that is mounted, or has just been checked.
 pub fn grow(file: &Path, device: &Device, bytes: u64) -> Result<()> {
     let file = File::options().write(true).open(file)?;
     if file.metadata()?.len() < bytes {
@@ -204,30 +152,6 @@ pub fn grow(file: &Path, device: &Device, bytes: u64) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_the_mark_of_a_fenced_mount_or_of_an_ended_check_may_go() {
-        let fenced = BTreeSet::from(["k1".to_owned()]);
-        for (sequence, holder, host, now, may_go) in [
-            (7, "k1 100 3", "k2", 1000, true),
-            // Somebody has mounted it by hand since.
-            (7, "k1 90 2", "k2", 1000, false),
-            (7, "k3 100 3", "k3", 9000, false),
-            (7, "", "k2", 1000, false),
-            (CHECKING, "k1 100 3", "k2", 1000, false),
-            (CHECKING, "", "k3", 1000, true),
-            (CHECKING, "", "k2", 2000, true),
-        ] {
-            let header = Header {
-                mount: "100 3".into(),
-                has_errors: false,
-                sequence,
-                renewed: (1000, "k3".into()),
-            };
-            let found = header.is_abandoned(holder, &fenced, host.as_bytes(), now);
-            assert_eq!(found, may_go, "{sequence} {holder} {host} {now}");
-        }
-    }
 
     /// The shared directory was recorded while k1 had the disk mounted.
     #[test]
@@ -243,10 +167,15 @@ mod tests {
         let volume = claims.next().unwrap().unwrap().file_name();
         let volume = volume.to_str().unwrap();
 
-        let disk = File::open(open(shared, volume, None).unwrap()).unwrap();
+        let place = tempfile::tempdir().unwrap();
+        let places = Places {
+            shared,
+            disks: Some(place.path()),
+        };
+        let disk = File::open(places.open(volume, |_, _| unreachable!()).unwrap()).unwrap();
         assert_eq!(disk.metadata().unwrap().len(), 32 << 20);
         let header = Header::read(&disk).unwrap();
-        assert!(!header.has_errors);
+        assert!(!header.needs_check() && !header.is_smaller_than(32 << 20, 32 << 20));
         assert_eq!(header.renewed.1, b"desk");
         assert_eq!(holder(shared, volume).as_deref(), Some("k1"));
         let note = holder_note(shared, volume);
@@ -255,18 +184,6 @@ mod tests {
             let found = header.is_abandoned(&note, &fenced, b"k2", header.renewed.0);
             assert_eq!(found, is_free, "{fenced:?}");
         }
-    }
-
-    #[test]
-    fn an_interrupted_exchange_continues_and_a_lost_disk_stays_lost() {
-        let shared = tempfile::tempdir().unwrap();
-        let shared = shared.path();
-        folders::private(&shared.join(folders::CLAIMS)).unwrap();
-        fs::write(work(shared, "db.new").unwrap(), "complete").unwrap();
-        assert!(open(shared, "db", Some(1 << 25)).is_err());
-        fs::create_dir(work(shared, "db.old").unwrap()).unwrap();
-        let file = open(shared, "db", None).unwrap();
-        assert_eq!(fs::read(file).unwrap(), b"complete");
     }
 
     #[test]
@@ -282,7 +199,7 @@ mod tests {
         )
         .unwrap();
         let header = Header::read(file.as_file()).unwrap();
-        assert!(header.sequence == CLEAN && !header.has_errors);
+        assert!(header.bytes == 1 << 25 && !header.needs_check());
         assert_eq!(
             header.renewed.1,
             rustix::system::uname().nodename().to_bytes()

@@ -1,11 +1,19 @@
-//! Volumes that are disks: ext4 in one file of the shared directory. README.md says how a second mount is prevented.
+//! Volumes that are disks: ext4 in one file of the storage. README.md says how a second mount is prevented.
 //!
 //! Below each mount of a pod lies a dead one. While a disk is repaired, containers meet that, and do not start.
 
+mod check;
 mod device;
 pub mod export;
+mod header;
 mod image;
+mod ioctl;
+mod places;
 pub mod repair;
+pub mod salvage;
+#[cfg(test)]
+mod tests;
+pub mod trim;
 
 use std::collections::BTreeSet;
 use std::ffi::CString;
@@ -16,17 +24,32 @@ use std::process::Command;
 use std::sync::Mutex;
 
 use anyhow::{Context, Result, ensure};
+use rustix::io::Errno;
 use rustix::mount::{MountFlags, UnmountFlags, mount_remount, unmount};
 
 use super::mount::Mount;
 use super::{folders, kernel};
+pub use check::Damaged;
 use device::Device;
+pub use places::Places;
 
 /// Type and source of the dead mount.
 pub const GUARD: &str = "fuse arcus-disk";
 
 /// The volumes that a thread works on.
 static BUSY: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+
+/// Other work on the disk must end first. That is no failure of the volume.
+#[derive(Debug)]
+pub struct InProgress;
+
+impl std::fmt::Display for InProgress {
+    fn fmt(&self, to: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        to.write_str("the disk is being created, repaired or unmounted")
+    }
+}
+
+impl std::error::Error for InProgress {}
 
 struct Busy(String);
 
@@ -37,7 +60,7 @@ impl Busy {
             .lock()
             .expect("a panic ends the program")
             .insert(volume.into());
-        ensure!(is_free, "the disk is being created, repaired or unmounted");
+        ensure!(is_free, InProgress);
         Ok(Self(volume.into()))
     }
 }
@@ -70,7 +93,7 @@ pub fn has(volume: &str, target: &Path) -> bool {
     guard_at(target).is_some() || Device::of(volume).is_some()
 }
 
-/// Mounts the disk for a pod. `bytes`: its size, if it must be created.
+/// Mounts the disk for a pod. `bytes`: the size of its claim.
 pub fn publish(
     mount: &Mount,
     volume: &str,
@@ -79,6 +102,7 @@ pub fn publish(
     read_only: bool,
 ) -> Result<()> {
     let _busy = Busy::take(volume)?;
+    fs::write(size_note(volume)?, bytes.to_string())?;
     if guard_at(target).is_none() {
         fs::create_dir_all(target)?;
         // FUSE without a program. The kubelet's folder must not get files of the pod.
@@ -107,11 +131,64 @@ pub fn publish(
     if Device::of(volume).is_none() {
         let _ = fs::remove_file(repair::fence_note(volume)?);
     }
-    cover(mount, volume, &[target.to_owned()], Some(bytes))
+    let pack = |folder: &Path, new: &Path| image::pack(folder, new, volume, bytes);
+    cover(mount, volume, &[target.to_owned()], pack)
 }
 
-/// Mounts the disk on these guards.
-fn cover(mount: &Mount, volume: &str, targets: &[PathBuf], bytes: Option<u64>) -> Result<()> {
+/// Has the size that the kubelet has last asked for. The agent's own tries to mount need it too.
+fn size_note(volume: &str) -> Result<PathBuf> {
+    device::note(&format!("{volume}.bytes"))
+}
+
+/// Works in the directories of a volume. The result counts only if they are still mounted.
+fn in_places<T>(
+    mount: &Mount,
+    volume: &str,
+    work: impl FnOnce(Places<'_>) -> Result<T>,
+) -> Result<T> {
+    mount.inside(|shared| {
+        let places = Places::of(volume, shared, mount.disk_directory())?;
+        let result = work(places);
+        if places.disks.is_some() {
+            mount.disk_directory()?;
+        }
+        result
+    })?
+}
+
+/// Gives the file a device, and prepares it for its first mount on this node.
+fn attach(mount: &Mount, volume: &str, file: &Path) -> Result<(Device, fs::File)> {
+    let shared = mount.usable()?;
+    let (device, disk) = Device::attach(file, Some(volume))?;
+    let (note, mut ended) = (
+        repair::failure_note(volume)?,
+        mount.fences.confirmed_others(),
+    );
+    // This agent has seen its own mount end.
+    ended.extend(note.exists().then(|| mount.node.to_owned()));
+    // An agent of release 4 has noted no size.
+    let bytes = fs::read_to_string(size_note(volume)?).unwrap_or_default();
+    let bytes = bytes.parse().unwrap_or_default();
+    check::unless_damaged(&check::damage_note(shared, volume)?, &disk, || {
+        image::prepare(
+            (shared, volume),
+            (file, &device, &disk),
+            &ended,
+            note.exists(),
+            bytes,
+        )
+    })?;
+    let _ = fs::remove_file(note);
+    Ok((device, disk))
+}
+
+/// Mounts the disk on these guards. `pack` makes a disk of a folder.
+fn cover(
+    mount: &Mount,
+    volume: &str,
+    targets: &[PathBuf],
+    pack: impl FnOnce(&Path, &Path) -> Result<()>,
+) -> Result<()> {
     let shared = mount.usable()?;
     let (device, disk) = match Device::of(volume).filter(|it| !it.mounts("self").is_empty()) {
         Some(device) => {
@@ -123,16 +200,8 @@ fn cover(mount: &Mount, volume: &str, targets: &[PathBuf], bytes: Option<u64>) -
         }
         None => {
             Device::wait_for_end(volume)?;
-            let file = mount.inside(|it| image::open(it, volume, bytes))??;
-            let (device, disk) = Device::attach(&file, Some(volume))?;
-            let (note, mut ended) = (
-                repair::failure_note(volume)?,
-                mount.fences.confirmed_others(),
-            );
-            // This agent has seen its own mount end.
-            ended.extend(note.exists().then(|| mount.node.to_owned()));
-            image::prepare((shared, volume), (&device, &disk), &ended, note.exists())?;
-            let _ = fs::remove_file(note);
+            let file = in_places(mount, volume, |it| it.open(volume, pack))?;
+            let (device, disk) = attach(mount, volume, &file)?;
             (device, Some(disk))
         }
     };
@@ -140,7 +209,13 @@ fn cover(mount: &Mount, volume: &str, targets: &[PathBuf], bytes: Option<u64>) -
         let Some(guard) = kernel::mount_at(target).filter(|it| it.origin == GUARD) else {
             continue;
         };
-        device.mount(target)?;
+        if let Err(error) = device.mount(target) {
+            // ext4 notes no error in a disk that it refuses. The next try begins with a check.
+            if let Some(&(Errno::UCLEAN | Errno::BADMSG | Errno::INVAL)) = error.downcast_ref() {
+                fs::write(repair::failure_note(volume)?, "")?;
+            }
+            return Err(error);
+        }
         // e2fsck creates it. It stays if it has files.
         if disk.is_some() {
             let _ = fs::remove_dir(target.join("lost+found"));
@@ -155,6 +230,15 @@ fn cover(mount: &Mount, volume: &str, targets: &[PathBuf], bytes: Option<u64>) -
     }
     if let Some(disk) = disk {
         image::note_holder(shared, volume, mount.node, &disk)?;
+        // An error that was only in the journal shows now.
+        ensure!(
+            !device.has_errors(),
+            "ext4 has noted an error; wait for the agent's check"
+        );
+        in_places(mount, volume, |it| {
+            it.clean(volume);
+            Ok(())
+        })?;
     }
     // A fence or a migration may have begun meanwhile.
     mount.usable().map(drop)
@@ -182,20 +266,10 @@ pub fn unpublish(volume: &str, target: &Path) -> Result<()> {
     }
 }
 
-/// Removes what a deleted volume has left beside its file.
-pub fn forget(shared: &Path, volume: &str) {
-    let path = |ending| shared.join(image::WORK).join(format!("{volume}{ending}"));
-    let _ = [
-        fs::remove_file(path("")),
-        fs::remove_file(path(".new")),
-        fs::remove_dir_all(path(".old")),
-    ];
-}
-
 /// Enlarges the volume, if it is a disk.
 pub fn grow(mount: &Mount, volume: &str, bytes: u64) -> Result<()> {
     let _busy = Busy::take(volume)?;
-    let file = mount.inside(|it| folders::open(it, volume))??;
+    let file = in_places(mount, volume, |it| it.find(volume))?;
     if file.is_dir() {
         return Ok(());
     }

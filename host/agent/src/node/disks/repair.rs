@@ -6,14 +6,14 @@ use std::path::PathBuf;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context, Result, anyhow, ensure};
 use rustix::mount::{UnmountFlags, unmount};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::device::{self, Device};
-use super::{Busy, GUARD, cover};
+use super::{Busy, GUARD, InProgress, cover};
 use crate::node::mount::Mount;
-use crate::node::{kernel, pause, recovery};
+use crate::node::{failures, kernel, pause, recovery};
 
 /// Pause after a repair has failed.
 const RETRY: Duration = Duration::from_secs(5);
@@ -29,7 +29,7 @@ pub fn failure_note(volume: &str) -> Result<PathBuf> {
 }
 
 /// The mount points of each disk of this node's pods, and whether one of them lacks it.
-fn targets() -> BTreeMap<String, (Vec<PathBuf>, bool)> {
+pub fn targets() -> BTreeMap<String, (Vec<PathBuf>, bool)> {
     let (all, mut found) = (kernel::mounts("self"), BTreeMap::<_, (Vec<_>, bool)>::new());
     for guard in all.iter().filter(|it| it.origin == GUARD) {
         if let Some(volume) = recovery::volume(&guard.target) {
@@ -53,8 +53,14 @@ pub fn watch(mount: &'static Mount) {
     loop {
         thread::sleep(Duration::from_secs(1));
         let mut now = targets();
-        now.retain(|volume, (_, is_bare)| {
-            *is_bare || Device::of(volume).is_some_and(|it| it.has_errors())
+        now.retain(|volume, (targets, is_bare)| {
+            let has_failed = *is_bare || Device::of(volume).is_some_and(|it| it.has_errors());
+            if !has_failed {
+                targets
+                    .iter()
+                    .for_each(|it| failures::of_this_node().forget(it));
+            }
+            has_failed
         });
         failed.retain(|volume, it| {
             it.as_ref()
@@ -63,9 +69,7 @@ pub fn watch(mount: &'static Mount) {
         for volume in now.into_keys() {
             let name = volume.clone();
             let work = move || {
-                if let Err(error) = repair(mount, &name) {
-                    eprintln!("{name}: {error:#}");
-                }
+                report(&name, &repair(mount, &name));
                 thread::sleep(RETRY);
             };
             let seen = failed.entry(volume).and_modify(|it| {
@@ -76,14 +80,25 @@ pub fn watch(mount: &'static Mount) {
     }
 }
 
-fn repair(mount: &Mount, volume: &str) -> Result<()> {
-    let answers = matches!(mount.inside(rustix::fs::statfs), Ok(Ok(_)));
-    if !answers || fence_note(volume)?.exists() || pause::is_shutting_down()? {
-        return Ok(());
+fn report(volume: &str, result: &Result<()>) {
+    for target in targets().remove(volume).unwrap_or_default().0 {
+        failures::of_this_node().note(volume, &target, result);
     }
-    let Ok(_busy) = Busy::take(volume) else {
-        return Ok(());
-    };
+}
+
+fn repair(mount: &Mount, volume: &str) -> Result<()> {
+    // Before the storage is asked, because it can hang.
+    if Device::of(volume).is_some_and(|it| it.has_errors()) {
+        report(volume, &Err(anyhow!("ext4 has stopped after an error")));
+    }
+    mount
+        .inside(rustix::fs::statfs)?
+        .context("the shared directory does not answer")?;
+    ensure!(
+        !fence_note(volume)?.exists() && !pause::is_shutting_down()?,
+        InProgress
+    );
+    let _busy = Busy::take(volume)?;
     let Some((targets, is_bare)) = targets().remove(volume) else {
         return Ok(());
     };
@@ -105,7 +120,8 @@ fn repair(mount: &Mount, volume: &str) -> Result<()> {
         }
     }
     if is_bare || failed.is_some() {
-        cover(mount, volume, &targets, None)?;
+        // Only the kubelet repeats a copy that has failed, because it waits longer each time.
+        cover(mount, volume, &targets, |_, _| Err(InProgress.into()))?;
         eprintln!("{volume}: mounted the disk again");
     }
     Ok(())
