@@ -14,6 +14,8 @@ pub const NODE_PORT: u16 = 9472;
 pub struct Config {
     pub volumes: bool,
     pub disks: bool,
+    pub trim: bool,
+    pub fence_without_storage: bool,
     pub default_class: bool,
     pub load_balancer: bool,
     pub addresses: Vec<String>,
@@ -26,6 +28,8 @@ impl Default for Config {
         Self {
             volumes: false,
             disks: false,
+            trim: false,
+            fence_without_storage: false,
             default_class: true,
             load_balancer: false,
             addresses: Vec::new(),

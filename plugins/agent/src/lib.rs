@@ -15,6 +15,7 @@ mod space;
 mod state;
 mod units;
 mod verify;
+mod volumes;
 
 use arcus_kubernetes::addon;
 use arcus_sdk::prelude::*;
@@ -40,6 +41,7 @@ impl Plugin for Agent {
             .on("works", plan::works)
             .on("declare-off", lost::is_declared_off)
             .on("replaced", lost::is_forgotten)
+            .on("repair-disk", volumes::is_repaired)
             .on("placed", drills::are_placed)
             .on("moved", drills::have_moved)
             .on("rejoined", drills::has_rejoined)
@@ -47,6 +49,11 @@ impl Plugin for Agent {
 
     fn reset(cluster: &Cluster<Config>, _: bool, plan: &mut Plan) -> Result<(), Vec<Problem>> {
         reset::plan(cluster, plan);
+        Ok(())
+    }
+
+    fn repair(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        volumes::repair(cluster, plan);
         Ok(())
     }
 

@@ -22,7 +22,7 @@ pub fn pending(cluster: &Cluster<Config>) -> Result<Vec<Problem>, Vec<Problem>> 
         .collect())
 }
 
-fn look(cluster: &Cluster<Config>, addon: Addon<'_>) -> Observed<State> {
+pub fn look(cluster: &Cluster<Config>, addon: Addon<'_>) -> Observed<State> {
     let answers = cluster.ask_each([addon.leader], state::ask(addon));
     State::of(answers.of(addon.leader), addon.leader)
 }

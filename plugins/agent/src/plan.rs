@@ -24,6 +24,9 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
         .into_iter()
         .filter(|_| cluster.config.disks);
     let tools = batch.each(with_disks, probe::query("disk-tools", []));
+    let place = settings::disk_directory(cluster);
+    let with_place = layout::all(cluster).into_iter().filter(|_| place.is_some());
+    let written = batch.each(with_place, probe::content(units::SETTINGS, 65536));
     let mut got = batch.send();
     let lacking = lacks_tools(&got.take(tools));
     if !lacking.is_empty() {
@@ -41,10 +44,16 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     }
 
     let text = settings::text(cluster, &addon.offer.api);
+    let written = got.take(written);
     let installed: Vec<Planned> = (nodes.iter())
         .map(|node| {
             let has_agent = agents.of(node).is_known_and(Option::is_some);
-            install(cluster, node, systems.of(node), has_agent, &text, plan)
+            let step = install(cluster, node, systems.of(node), has_agent, &text, plan);
+            // An agent that learns of the place before it exists would take the storage for broken.
+            match is_place_new(&written, node) {
+                true => step.needs(milestone::STORAGE_MOUNTED, [*node]),
+                false => step,
+            }
         })
         .collect();
     let own = nodes.iter().position(|node| node.name == leader.name);
@@ -96,6 +105,13 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
         }
     }
     Ok(())
+}
+
+/// Whether the node has settings without the place for disks. `written` has only the nodes that get that place.
+fn is_place_new(written: &PerNode<Observed<Option<FileFact>>>, node: &Node) -> bool {
+    let own = written.iter().find(|(name, _)| *name == node.name);
+    let file = own.and_then(|(_, file)| file.known()?.as_ref());
+    file.is_some_and(|it| !it.text().contains("\"disk-directory\""))
 }
 
 /// No package step installs them, because the bundles of earlier releases must stay valid.

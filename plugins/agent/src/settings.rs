@@ -19,6 +19,14 @@ pub fn fence(cluster: &Cluster<Config>) -> Option<&FenceOffer> {
     cluster.offers.fence.as_ref()
 }
 
+/// Where the storage in use mounts its place for disks.
+pub fn disk_directory(cluster: &Cluster<Config>) -> Option<&'static str> {
+    cluster.requirements.shared.as_ref()?;
+    let (storage, _) = cluster.offers.storage.first()?;
+    let is_offered = cluster.offers.disks.iter().any(|(name, _)| name == storage);
+    is_offered.then_some(arcus_sdk::DISK_DIRECTORY)
+}
+
 /// The nodes that run the agent, by name: those of Kubernetes, and those that enforce fences.
 pub fn nodes(cluster: &Cluster<Config>) -> Vec<&Node> {
     let groups = || fence(cluster).into_iter().flat_map(|fence| &fence.groups);
@@ -116,8 +124,22 @@ pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
         "load-balancer": balancer.map(|(address, ports)| json!({ "address": address, "reserved": ports })),
         "fence": fence,
     });
-    if cluster.config.disks {
-        all["disks"] = true.into();
+    let (config, place) = (&cluster.config, disk_directory(cluster));
+    let fences = cluster.fast_failover && fence.is_some();
+    for (key, is_on) in [
+        ("disks", config.disks),
+        ("trim", config.trim && place.is_some()),
+        (
+            "fence-without-storage",
+            config.fence_without_storage && fences,
+        ),
+    ] {
+        if is_on {
+            all[key] = true.into();
+        }
+    }
+    if let Some(path) = place {
+        all["disk-directory"] = path.into();
     }
     if !cluster.config.addresses.is_empty() {
         all["load-balancer"]["further"] = json!(net::service_addresses(cluster));

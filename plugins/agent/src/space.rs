@@ -1,46 +1,18 @@
 //! Checks the volumes: their folders, their kind, and the space that they take.
 
 use crate::config::Config;
+use crate::settings;
+use crate::state::State;
+use crate::volumes::{self, Volume};
 use arcus_kubernetes::addon::Addon;
 use arcus_kubernetes::api;
-use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
+use arcus_sdk::{DISK_DIRECTORY, Finding};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The share of the storage, in percent, from which `verify` warns. The alert has the same limit.
 const FULL: u64 = 85;
 const NAMED: usize = 3;
-
-/// A volume that has a claim, and has had its folder.
-struct Volume<'a> {
-    claim: &'a str,
-    folder: &'a str,
-    /// It has the agent's class, and only one node mounts it.
-    could_be_disk: bool,
-    /// The size of a disk.
-    bytes: Option<u64>,
-}
-
-/// Reads the query `volumes`.
-fn volumes(text: &str) -> Vec<Volume<'_>> {
-    let lines = text.lines().filter_map(|it| it.strip_prefix("Bound true "));
-    let all = lines.filter_map(|line| {
-        let mut parts = line.split('|');
-        let (claim, folder) = parts.next()?.split_once(' ')?;
-        let could_be_disk = matches!(
-            parts.next(),
-            Some("arcus ReadWriteOnce" | "arcus ReadWriteOncePod")
-        );
-        let bytes = parts.next().and_then(|it| it.parse().ok());
-        Some(Volume {
-            claim,
-            folder,
-            could_be_disk,
-            bytes,
-        })
-    });
-    all.collect()
-}
 
 /// What the query `space` has counted, in bytes.
 #[derive(Default)]
@@ -50,6 +22,12 @@ struct Space {
     /// By the name of the folder.
     claims: BTreeMap<String, u64>,
     deleted: u64,
+    /// The size of each disk's file.
+    disks: BTreeMap<String, u64>,
+    /// Paths of the files of interrupted work.
+    leftovers: Vec<String>,
+    /// The directory is no mount point.
+    is_bare: bool,
     /// The parts that it could not count in its time.
     unfinished: BTreeSet<String>,
 }
@@ -66,11 +44,59 @@ impl Space {
                 }
                 ["claims", kib, name] => _ = space.claims.insert(name.into(), number(kib) << 10),
                 ["deleted-claims", kib, _] => space.deleted += number(kib) << 10,
+                ["disk", bytes, name] => _ = space.disks.insert(name.into(), number(bytes)),
+                ["leftover", path] => space.leftovers.push(path.into()),
+                ["bare"] => space.is_bare = true,
                 ["unfinished", part] => _ = space.unfinished.insert(part.into()),
                 _ => {}
             }
         }
         space
+    }
+
+    /// Adds the place for disks. `names`: the volumes in the shared directory. `known`: the answer to the query `volumes`.
+    fn add(&mut self, place: Self, names: &BTreeSet<&str>, known: Option<&str>) {
+        let known = known.map(|text| BTreeSet::from_iter(text.split([' ', '|', '\n'])));
+        for (name, bytes) in place.disks {
+            let path = format!("{DISK_DIRECTORY}/claims/{name}");
+            if self.disks.contains_key(&name) {
+                self.leftovers.push(format!(
+                    "{path} (pods get the disk in the shared directory)"
+                ));
+                continue;
+            }
+            if names.contains(name.as_str()) {
+                self.leftovers
+                    .push(format!("the folder claims/{name} (pods get {path})"));
+            } else if known.as_ref().is_some_and(|it| !it.contains(name.as_str())) {
+                self.leftovers
+                    .push(format!("{path} (it has no PersistentVolume)"));
+            }
+            self.disks.insert(name, bytes);
+        }
+        // Usually both are on the same devices. If not, the one with less room counts.
+        if place.free < self.free {
+            (self.size, self.free) = (place.size, place.free);
+        }
+        self.claims.extend(place.claims);
+        self.leftovers.extend(place.leftovers);
+        self.unfinished.extend(place.unfinished);
+    }
+
+    /// The claims that are larger than their disks.
+    fn small_disks(&self, volumes: &[Volume<'_>]) -> Vec<String> {
+        let small = |it: &Volume<'_>| {
+            let (has, wanted) = (*self.disks.get(it.folder)?, it.bytes?);
+            (has >> 20 < wanted >> 20).then(|| {
+                format!(
+                    "the disk of {} has {} instead of {}",
+                    it.claim,
+                    size(has),
+                    size(wanted)
+                )
+            })
+        };
+        volumes.iter().filter_map(small).collect()
     }
 
     /// Bytes of this part, for people.
@@ -118,45 +144,119 @@ fn size(bytes: u64) -> String {
     }
 }
 
-/// Adds the checks `folders`, `space`, `deleted-claims` and `disks`. `shared`: the path of that directory.
-pub fn verify(cluster: &Cluster<Config>, addon: Addon<'_>, shared: &str, checks: &mut Checks) {
+/// What one directory has: its count, and its `deleted-claims`.
+type Directory = (Observed<Output>, Observed<Option<DirectoryFact>>);
+
+fn ask(path: &str) -> (Ask<Output>, Ask<Option<DirectoryFact>>) {
+    (
+        probe::query("space", [path]),
+        probe::directory(format!("{path}/deleted-claims")),
+    )
+}
+
+/// The count of the place for disks. Its bare mount point must not look like a place that has lost all disks.
+fn of_place(counted: &Observed<Output>, node: &Node) -> Observed<Space> {
+    match counted.as_ref().map(Space::of) {
+        Known(place) if place.is_bare || place.size == 0 => {
+            let message = format!(
+                "{DISK_DIRECTORY} is not mounted on {}, or does not answer",
+                node.name
+            );
+            Unknown(
+                problem("agent.no-disk-directory", message)
+                    .on(node)
+                    .help("run `arcus apply`")
+                    .retryable(),
+            )
+        }
+        place => place,
+    }
+}
+
+fn missing(volumes: &[Volume<'_>], exists: impl Fn(&str) -> bool) -> Finding {
+    let missing = volumes.iter().filter(|it| !exists(it.folder));
+    match Vec::from_iter(missing.map(|it| format!("claims/{} of {}", it.folder, it.claim))) {
+        missing if missing.is_empty() => passed(format!("{} of {0}", volumes.len())),
+        missing => pending(10, format!("missing: {}", missing.join(", "))),
+    }
+}
+
+fn deleted<'a>(directories: impl Iterator<Item = (&'a str, &'a Directory)>) -> Finding {
+    let mut found = Vec::new();
+    for (path, (counted, kept)) in directories {
+        match kept {
+            Unknown(problem) => return unknown(problem.message.clone()),
+            Known(Some(kept)) if kept.entries > 0 => found.push(format!(
+                "{path}/deleted-claims has a folder for each day with deleted claims: {}, with {}",
+                kept.entries,
+                (counted.known().map(Space::of)).map_or("unknown size".into(), |it| it
+                    .amount("deleted-claims", it.deleted))
+            )),
+            Known(_) => {}
+        }
+    }
+    match found.is_empty() {
+        true => passed("none"),
+        false => warned(found.join("; ") + "; remove those that nobody needs"),
+    }
+}
+
+fn leftovers(space: &Space) -> Finding {
+    match space.leftovers.join(", ") {
+        all if all.is_empty() => passed("none"),
+        all => warned(format!(
+            "no pod uses {all}; unless a restore or a repair runs, remove what nobody needs"
+        )),
+    }
+}
+
+/// Adds the checks of volumes. `shared`: the path of that directory.
+pub fn verify(
+    cluster: &Cluster<Config>,
+    addon: Addon<'_>,
+    shared: &str,
+    state: &Observed<State>,
+    checks: &mut Checks,
+) {
     // In this order, so that a volume that is created in between is not missed.
-    let listed = cluster.ask_one(addon.leader, addon.query("volumes"));
-    let deleted = format!("{shared}/deleted-claims");
+    let text = api::text(&cluster.ask_one(addon.leader, addon.query("volumes")));
+    let paths = [shared]
+        .into_iter()
+        .chain(settings::disk_directory(cluster));
     let probes = (
         probe::query("folders", []),
-        probe::query("space", [shared]),
-        probe::directory(&deleted),
+        Vec::from_iter(paths.clone().map(ask)),
     );
     let seen = cluster.ask_each([addon.leader], probes);
-    let (folders, counted, kept) = seen.of(addon.leader);
-    let text = api::text(&listed);
-    let volumes = volumes(text.as_deref().unwrap_or_default());
-    checks.of_cluster("folders").evaluate(folders, |folders| {
-        let folders = folders.text();
-        let folders = BTreeSet::from_iter(folders.lines());
-        let missing = volumes.iter().filter(|it| !folders.contains(it.folder));
-        match (
-            &text,
-            Vec::from_iter(missing.map(|it| format!("claims/{} of {}", it.folder, it.claim))),
-        ) {
-            (Err(why), _) => unknown(why),
-            (_, missing) if missing.is_empty() => passed(format!("{} of {0}", volumes.len())),
-            (_, missing) => pending(10, format!("missing: {}", missing.join(", "))),
-        }
-    });
-    let space = counted.as_ref().map(Space::of);
+    let (folders, directories) = seen.of(addon.leader);
+    let volumes = volumes::list(text.as_deref().unwrap_or_default());
+    let names = folders.known().map(|it| it.text()).unwrap_or_default();
+    let names = BTreeSet::from_iter(names.lines());
+    let place = directories.get(1).map(|it| of_place(&it.0, addon.leader));
     checks
-        .of_cluster("space")
-        .evaluate(&space, |it| it.finding(&volumes));
-    checks.of_cluster("deleted-claims").evaluate(kept, |found| match found {
-        Some(found) if found.entries > 0 => warned(format!(
-            "{deleted} has a folder for each day with deleted claims: {}, with {}; remove those that nobody needs",
-            found.entries,
-            space.known().map_or("unknown size".into(), |it| it.amount("deleted-claims", it.deleted))
-        )),
-        _ => passed("none"),
-    });
+        .of_cluster("folders")
+        .evaluate(folders, |_| match (&text, &place) {
+            (Err(why), _) => unknown(why),
+            (_, Some(Unknown(problem))) => unknown(problem.message.clone()),
+            (_, Some(Known(place))) => missing(&volumes, |it| {
+                names.contains(it) || place.disks.contains_key(it)
+            }),
+            (_, None) => missing(&volumes, |it| names.contains(it)),
+        });
+    let mut space = directories[0].0.as_ref().map(Space::of);
+    match (&mut space, place) {
+        (Known(space), Some(Known(place))) => space.add(place, &names, text.as_deref().ok()),
+        (_, Some(Unknown(problem))) => space = Unknown(problem),
+        _ => {}
+    }
+    let small = space
+        .known()
+        .map(|it| it.small_disks(&volumes))
+        .unwrap_or_default();
+    (checks.of_cluster("volumes")).evaluate(state, |it| volumes::finding(it, &volumes, &small));
+    (checks.of_cluster("space")).evaluate(&space, |it| it.finding(&volumes));
+    (checks.of_cluster("deleted-claims")).is(deleted(paths.zip(directories)));
+    checks.of_cluster("leftovers").evaluate(&space, leftovers);
     if let Some(first) = volumes
         .iter()
         .find(|it| it.could_be_disk && !cluster.config.disks)

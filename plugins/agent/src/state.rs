@@ -27,6 +27,15 @@ pub struct Lost {
     removed: bool,
 }
 
+/// A volume that a node cannot mount.
+pub struct Failure {
+    pub node: String,
+    pub folder: String,
+    /// With the next step.
+    pub cause: String,
+    pub damaged: bool,
+}
+
 /// The probes for [`State::read`].
 pub fn ask(addon: Addon<'_>) -> Vec<Ask<Output>> {
     vec![addon.query("state"), probe::query("recently", [])]
@@ -85,6 +94,23 @@ impl State {
     pub fn has_driver(&self, node: &Node) -> bool {
         let own = self.current.get(&objects::account(node));
         own.is_some_and(|(_, report)| report["registered"] == true)
+    }
+
+    /// Sorted by folder.
+    pub fn failures(&self) -> Vec<Failure> {
+        let mut all = Vec::new();
+        for (node, report) in self.current.values() {
+            for (folder, it) in report["failed"].as_object().into_iter().flatten() {
+                all.push(Failure {
+                    node: node.clone(),
+                    folder: folder.clone(),
+                    cause: it["cause"].as_str().unwrap_or_default().into(),
+                    damaged: it["damaged"] == true,
+                });
+            }
+        }
+        all.sort_by(|a, b| a.folder.cmp(&b.folder));
+        all
     }
 
     pub fn reports(&self, node: &Node) -> bool {

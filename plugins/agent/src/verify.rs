@@ -89,7 +89,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         });
     }
     if let Some(shared) = shared(cluster) {
-        space::verify(cluster, addon, shared, checks);
+        space::verify(cluster, addon, shared, &state, checks);
     }
     addresses::verify(cluster, checks);
     Ok(())

@@ -10,7 +10,9 @@ const CONTAINERS: &str = "/etc/systemd/system/cri-containerd-.scope.d";
 
 pub fn plan(cluster: &Cluster<Config>, node: &Node, before: &[Planned], plan: &mut Plan) {
     let shared = cluster.requirements.shared.as_ref();
-    let mount = shared.map(|it| format!(" {}", mount_unit(&it.path)));
+    let disks = (!cluster.offers.disks.is_empty()).then_some(arcus_sdk::DISK_DIRECTORY);
+    let paths = shared.map(|it| it.path.as_str()).into_iter().chain(disks);
+    let mounts = String::from_iter(paths.map(|it| format!(" {}", mount_unit(it))));
     // systemd stops units in the opposite order. Nothing starts after this one, so it delays no boot.
     let unit = format!(
         "# Written by Arcus.\n\
@@ -27,8 +29,7 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, before: &[Planned], plan: &m
          \n\
          [Install]\n\
          WantedBy=multi-user.target\n",
-        mount.unwrap_or_default(),
-        node.name
+        mounts, node.name
     );
     let program = file(PROGRAM).content(include_str!("end-pods.sh"));
     let unit = file(format!("/etc/systemd/system/{UNIT}")).content(unit);

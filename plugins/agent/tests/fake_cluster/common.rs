@@ -46,11 +46,14 @@ fn kubectl(world: &mut World, run: &Invocation) -> Option<String> {
             }
         }
         () if has("replaced") => world.memory.remove("lost").map(|_| String::new())?,
+        () if has("repair") => world.machine(&run.node).memory.remove("failed")?,
         () if has("services,pvc") => kept("pending"),
         () if has("events") => kept("events"),
         () if has("pv") => kept("volumes"),
         () if has("sh") && String::from_utf8_lossy(&run.stdin).contains("# space") => {
-            "storage 4096 1000000 500000\n".to_owned() + &kept("space")
+            let is_place = String::from_utf8_lossy(&run.stdin).contains(arcus_sdk::DISK_DIRECTORY);
+            "storage 4096 1000000 500000\n".to_owned()
+                + &kept(if is_place { "place" } else { "space" })
         }
         () if has("sh") => world
             .at(&run.node)
@@ -86,7 +89,9 @@ fn nodes(world: &World) -> Value {
 fn state(world: &World) -> Value {
     let mut items = vec![json!({ "data": { "lost": world.memory.get("lost") } })];
     for (node, machine) in world.machines.iter().filter(|it| it.1.reachable) {
-        let report = json!({ "registered": !machine.memory.contains_key("no-driver") });
+        let failed = (machine.memory.get("failed")).map(|it| it.parse::<Value>().unwrap());
+        let report =
+            json!({ "failed": failed, "registered": !machine.memory.contains_key("no-driver") });
         let leases = [
             ("arcus-agent.service", format!("node-{node}")),
             ("arcus-controller.service", "controller".into()),

@@ -178,6 +178,8 @@ fn every_edit_is_applied_or_refused() {
     let edits = [
         ("/volumes", "false"),
         ("/disks", "true"),
+        ("/trim", "true"),
+        ("/fence-without-storage", "true"),
         ("/default-class", "false"),
         ("/load-balancer", "false"),
         ("/addresses", r#"["10.99.0.101"]"#),

@@ -5,6 +5,8 @@ use arcus_agent_plugin::Agent;
 use arcus_kubernetes::fake::finds;
 use arcus_sdk::contract::inputs::AgentOffer;
 use arcus_sdk::fake::{Lab, Trouble, World};
+use arcus_sdk::prelude::*;
+use serde_json::json;
 
 fn has(world: &mut World, volumes: &str, space: &str) {
     for (key, text) in [
@@ -50,6 +52,110 @@ fn verify_warns_of_folders_without_a_limit_and_of_disks_without_space() {
             "claims 2048 web\nclaims 1048576 db\nunfinished claims\n",
         );
     });
+}
+
+const DISK: &str = "Bound true a/db db||268435456\n";
+
+fn fails_on_k2(world: &mut World, damaged: bool) {
+    has(world, DISK, "");
+    let failed = json!({ "db": { "cause": "why; what to do", "damaged": damaged } });
+    world
+        .machine("k2")
+        .memory
+        .insert("failed".into(), failed.to_string());
+}
+
+#[test]
+fn a_failed_mount_is_named_and_only_damage_is_repaired_with_consent() {
+    for damaged in [false, true] {
+        let mut lab = installed(3);
+        finds(
+            &lab,
+            ("volumes", None),
+            "a/db on k2: why; what to do",
+            |world| fails_on_k2(world, damaged),
+        );
+        lab.repairing();
+        let steps = lab.plan().unwrap().steps;
+        assert_eq!(steps.len(), usize::from(damaged));
+        if damaged {
+            assert_eq!([&steps[0].id, &steps[0].node], ["repair-disk:a_db", "k2"]);
+            assert_eq!(steps[0].disrupts, [Disruption::Data]);
+            lab.apply();
+            assert!(lab.bad_checks().is_empty());
+        }
+    }
+}
+
+#[test]
+fn a_damaged_disk_does_not_block_the_repair_of_a_failed_join() {
+    let mut lab = installed(4);
+    fails_on_k2(&mut lab.world(), true);
+    lab.world().machine("w1").reachable = false;
+    lab.repairing();
+    let plan = lab.plan().unwrap();
+    assert!(plan.steps.is_empty());
+    assert_eq!(plan.warnings[0].code, "agent.repair-waits");
+}
+
+/// A running cluster whose storage now offers a place for disks.
+fn with_new_place() -> Lab<Agent> {
+    let config = r#"{"volumes": true, "disks": true, "trim": true, "fence-without-storage": true}"#;
+    let world = installed(3).world().clone();
+    Lab::new(with(config, world).given(|it| it.offers.disks = it.offers.storage.clone()))
+}
+
+#[test]
+fn a_running_agent_learns_of_the_place_only_when_it_is_mounted() {
+    let mut lab = with_new_place();
+    let waits = |lab: &Lab<Agent>| {
+        let mut steps = lab.plan().unwrap().steps.into_iter();
+        !steps
+            .find(|it| it.id == "settings:k2")
+            .unwrap()
+            .needs
+            .is_empty()
+    };
+    assert!(waits(&lab));
+    lab.apply();
+    // A fenced node needs its agent to mount.
+    assert!(!waits(&lab));
+    let text = lab
+        .world()
+        .text("k2", "/etc/arcus-agent/config.json")
+        .unwrap();
+    let settings: serde_json::Value = text.parse().unwrap();
+    assert_eq!(settings["disk-directory"], "/srv/arcus-disks");
+    assert!(settings["trim"] == true && settings["fence-without-storage"] == true);
+}
+
+#[test]
+fn verify_covers_the_place_for_disks() {
+    let mut lab = with_new_place();
+    lab.apply();
+    for (folders, place, check, says) in [
+        ("", "disk 268435456 db", "folders", "1 of 1"),
+        ("", "disk 268435456 db", "leftovers", "none"),
+        ("", "", "folders", "missing: claims/db of a/db"),
+        ("", "bare", "folders", "is not mounted"),
+        ("", "claims 2048 db", "space", "a/db 2 MiB"),
+        (
+            "",
+            "disk 67108864 db",
+            "volumes",
+            "a/db has 64 MiB instead of 256 MiB",
+        ),
+        ("", "leftover /a/db.new", "leftovers", "/a/db.new"),
+        ("", "disk 1 gone", "leftovers", "claims/gone (it has no"),
+        ("db", "disk 1 db", "leftovers", "the folder claims/db"),
+    ] {
+        for (key, text) in [("volumes", DISK), ("folders", folders), ("place", place)] {
+            lab.world().memory.insert(key.into(), text.into());
+        }
+        let checks = lab.verify().unwrap().checks;
+        let found = checks.iter().find(|it| it.id == check).unwrap();
+        assert!(found.detail.contains(says), "{place}: {found:?}");
+    }
 }
 
 #[test]
