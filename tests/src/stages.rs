@@ -22,13 +22,11 @@ pub fn staged<L>(lab: &L, stages: &[(&str, Stage<L>)]) -> Result<()> {
 ///
 /// # Errors
 /// If the stage fails.
-pub fn stage(what: &str, run: impl FnOnce() -> Result<()>) -> Result<()> {
+pub fn stage<T>(what: &str, run: impl FnOnce() -> Result<T>) -> Result<T> {
     let began = Instant::now();
     eprintln!("== {what}");
-    if let Err(error) = run() {
-        crate::scenes::hold(&error);
-        return Err(error.context(format!("stage: {what}")));
-    }
+    let result = run().inspect_err(crate::scenes::hold);
+    let value = result.map_err(|error| error.context(format!("stage: {what}")))?;
     eprintln!("      ok  ({:.1} s)", began.elapsed().as_secs_f32());
-    Ok(())
+    Ok(value)
 }

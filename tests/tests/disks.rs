@@ -1,12 +1,14 @@
 //! Claims of `examples/kubernetes` behave like disks. `fencing` has the losses of nodes, and `vm` a disk that grows.
 
 mod addresses;
+mod damage;
+mod sizes;
 
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use arcus_lab::users::Users;
-use arcus_lab::{Node, World, wait_until};
+use arcus_lab::{Node, World, bricks, wait_until};
 use arcus_tests::{Checkout, Scenes, stage};
 
 use crate::promises;
@@ -32,7 +34,7 @@ spec:
       command: [sleep, infinity]
       volumeMounts: [{ name: files, mountPath: /files }, { name: files, mountPath: /part, subPath: part }]
 ";
-const FILE: &str = "/srv/shared/claims/default_disk_*";
+const FILE: &str = "/srv/arcus-disks/claims/default_disk_*";
 
 /// A claim and its pod on k1.
 fn objects(name: &str, mode: &str, size: &str) -> String {
@@ -53,13 +55,19 @@ fn a_claim_behaves_like_a_disk() -> Result<()> {
         world: &world,
     };
     let (users, checkout) = (&cluster.users, &cluster.checkout);
-    stage("build the cluster", || {
-        checkout.converged(&[], LIMIT)?;
+    stage("build the cluster", || checkout.converged(&[], LIMIT))?;
+    let mut scenes = Scenes::default();
+    scenes.play("a disk of 200Gi heals quickly, and frees space", || {
+        sizes::a_large_disk_heals_quickly_and_frees_space(users)
+    });
+    scenes.play("a damaged disk is named, and repaired with consent", || {
+        damage::waits_for_consent(users, checkout)
+    });
+    scenes.require("start the applications", || {
         users.apply(include_str!("../cases/ordinary-app.yaml"))?;
         users.apply(&objects("folder", "ReadWriteMany", "1Gi"))?;
         cluster.starts()
-    })?;
-    let mut scenes = Scenes::default();
+    });
     scenes.play("the size is enforced, and `fsGroup` works", || {
         cluster.is_limited()
     });
@@ -76,7 +84,7 @@ fn a_claim_behaves_like_a_disk() -> Result<()> {
         cluster.recovers(|| {
             cluster
                 .holder
-                .sh("pkill -KILL -f 'glusterfs .* /srv/share[d]'")
+                .sh("pkill -KILL -f 'glusterfs .* /srv/arcus-disk[s]'")
                 .map(drop)
         })
     });
@@ -95,6 +103,9 @@ fn a_claim_behaves_like_a_disk() -> Result<()> {
     });
     scenes.play("the operator's own class can be the default", || {
         cluster.allows_another_default()
+    });
+    scenes.play("a node without the storage is fenced, and rejoins", || {
+        damage::pods_leave_a_node_without_storage(users)
     });
     scenes.end();
     drop(cluster);
@@ -198,7 +209,7 @@ impl Cluster<'_> {
     }
 
     fn loses_the_storage(&self) -> Result<()> {
-        let cut = "OUTPUT -p tcp -d 10.99.0.12,10.99.0.13 --dport 49152:60999 -j DROP";
+        let cut = damage::CUT;
         self.recovers(|| {
             self.holder.sh(&format!("iptables -I {cut}"))?;
             let written = self
@@ -221,7 +232,10 @@ impl Cluster<'_> {
         node.power_on()?;
         self.users.all_have_rejoined()?;
         self.users.heals(&members)?;
-        let written = node.sh("awk '/^wchar/ { print $2 }' /proc/$(pgrep -x glusterfsd)/io")?;
+        let written = node.sh(&format!(
+            "awk '/^wchar/ {{ print $2 }}' /proc/$(pgrep -f {})/io",
+            bricks::SHARDS
+        ))?;
         let written: u64 = written.trim().parse()?;
         eprintln!("          the brick has written {} MB", written / 1_000_000);
         ensure!(
@@ -229,9 +243,12 @@ impl Cluster<'_> {
             "the disk has 105 MB of files"
         );
         self.ends()?;
-        let sums = members
-            .iter()
-            .map(|it| it.sh("sha256sum /data/brick/claims/default_disk_*"));
+        let id = self.holder.sh(&format!(
+            "getfattr --only-values -n glusterfs.gfid.string {FILE}"
+        ))?;
+        let line =
+            format!("cd /data/brick-shards && sha256sum claims/default_disk_* .shard/{id:.36}.*");
+        let sums = members.iter().map(|it| it.sh(&line));
         let sums = sums.collect::<Result<Vec<_>>>()?;
         ensure!(
             sums.iter().all(|it| *it == sums[0]),

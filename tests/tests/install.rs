@@ -37,7 +37,7 @@ preflight: { relax: [cpu, memory, disk-size, os, time-sync] }
 ";
 
 #[test]
-#[ignore = "needs root and time: cargo xtask test --long installation"]
+#[ignore = "needs root and time: cargo xtask test --long cargo-install"]
 fn binary_from_a_git_url_works_outside_the_repository() -> Result<()> {
     let user = User::new()?;
     stage("cargo install", || {

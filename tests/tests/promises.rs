@@ -2,16 +2,14 @@
 //!
 //! CI plays these scenes in `kubernetes`. The long test `fencing` shows that each one fails with a planted fault.
 
-use std::fs;
 use std::net::Ipv4Addr;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use arcus_lab::users::Users;
-use arcus_lab::{Node, NodeSpec, World, nodes_of, wait_until};
+use arcus_lab::{Node, NodeSpec, World, backups, nodes_of, wait_until};
 use arcus_tests::{Checkout, bare, root};
 
 const LIMIT: Duration = Duration::from_secs(600);
@@ -27,10 +25,6 @@ pub const OTHER_FILES: &str = "the restored files differ";
 /// MariaDB and its Service; then the writer, which takes no locks, with its claim.
 pub const WRITERS: &str = include_str!("../cases/writers.yaml");
 
-/// The machine that stores the backups. It is no part of the cluster.
-const SERVER: &str = "backups";
-const BACKUP: &str =
-    "backup: { use: restic, restic: { repository: 'rest:http://10.99.0.9:8000/one' } }\n";
 const CLAIM: &str = "
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -54,7 +48,8 @@ spec:
 /// The bare nodes of `examples/kubernetes`, a machine for backups, and these others by the last part of their address.
 pub fn lab(others: &[(&str, u8)]) -> Result<World> {
     let mut nodes = nodes_of(&example())?;
-    for (name, last) in [(SERVER, 9)].iter().chain(others) {
+    nodes.push(backups::machine());
+    for (name, last) in others {
         nodes.push(NodeSpec::new(name, Ipv4Addr::new(10, 99, 0, *last)).like(nodes[0].system));
     }
     bare(&nodes, |options| options)
@@ -64,19 +59,11 @@ pub fn example() -> PathBuf {
     root().join("examples/kubernetes/cluster.yaml")
 }
 
-/// Starts rclone's REST server, and lets the running cluster save to it.
+/// Starts the server for backups, adds it to the cluster file, and applies that.
 pub fn add_backups(world: &World, checkout: &Checkout<'_>) -> Result<()> {
-    world.node(SERVER)?.sh(
-        "apt-get -q update && apt-get -q -y install rclone && mkdir /srv/backup && \
-         systemd-run --unit rest rclone serve restic --addr :8000 /srv/backup",
-    )?;
-    checkout.write(&(checkout.text()? + BACKUP))?;
-    let password = checkout.folder().join("password");
-    fs::write(&password, "a long password")?;
-    fs::set_permissions(password, fs::Permissions::from_mode(0o600))?;
-    let secret = "backup-password=file:password";
-    let apply = ["apply", "--yes", "--no-verify", "--secret", secret];
-    checkout.run(&apply, LIMIT)?.code(0).map(drop)
+    backups::start_server(world)?;
+    checkout.write(&(checkout.text()? + backups::SECTION))?;
+    checkout.applied(&[&backups::password(world)?], LIMIT)
 }
 
 /// The nodes of the example.
@@ -129,7 +116,10 @@ pub fn has_no_fault(said: &str) -> Result<()> {
 pub fn database_is_consistent(users: &Users<'_>) -> Result<()> {
     users.until("scale statefulset database --replicas 0", |_| true)?;
     users.until("get pods -l app=database -o name", str::is_empty)?;
-    is_consistent(&users.node, "/srv/shared/claims/default_data-database-0_*")?;
+    is_consistent(
+        &users.node,
+        "/srv/arcus-disks/claims/default_data-database-0_*",
+    )?;
     users.until("scale statefulset database --replicas 1", |_| true)?;
     users.runs("app=database", "").map(drop)
 }
@@ -252,14 +242,14 @@ pub fn claim_returns_from_its_backup(
     // No pod starts on an empty folder in place of one that is gone.
     users
         .node
-        .sh("cd /srv/shared && mv claims/default_orders_* .moved")?;
+        .sh("cd /srv/arcus-disks && mv claims/default_orders_* .moved")?;
     // Other nodes remember the old name for a second, and would give the pod the folder that has moved.
     let folder = users.until(
         "get pv -o jsonpath='{.items[?(@.spec.claimRef.name==\"orders\")].spec.csi.volumeHandle}'",
         |it| !it.is_empty(),
     )?;
     wait_until("no node finds the folder", LIMIT / 10, || {
-        let is_gone = format!("[ ! -e /srv/shared/claims/{folder} ]");
+        let is_gone = format!("[ ! -e /srv/arcus-disks/claims/{folder} ]");
         Ok(members(world).iter().all(|node| node.sh(&is_gone).is_ok()))
     })?;
     users.apply(POD)?;

@@ -315,7 +315,7 @@ impl Cluster<'_> {
                 place("Stopped kubelet")?,
                 place(&format!("{id}.scope: Deactivated"))?,
                 place("(loop0): unmounting filesystem")?,
-                place("Unmounted srv-shared")?,
+                place("Unmounted srv-arcus")?,
                 place("Stopping glusterd")?,
                 place("Stopped target network.target")?,
             ];
@@ -363,7 +363,7 @@ impl Cluster<'_> {
         promises::stop_the_writers(&self.users)?;
         promises::is_consistent(
             &self.users.node,
-            "/srv/shared/claims/default_data-database-0_*",
+            "/srv/arcus-disks/claims/default_data-database-0_*",
         )
     }
 

@@ -10,10 +10,13 @@
 //! ```
 
 mod app;
+pub mod backups;
 mod base;
+pub mod bricks;
 mod browser;
 mod cache;
 mod cgroup;
+pub mod claim;
 mod clean;
 mod clusterfile;
 mod folder;

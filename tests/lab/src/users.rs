@@ -82,10 +82,13 @@ impl<'w> Users<'w> {
     /// Waits until these bricks of GlusterFS have all copies. It heals only while all of them answer. So an earlier next
     /// fault would leave files with one good copy, and their pods would wait for the lost node.
     pub fn heals(&self, bricks: &[Node<'_>]) -> Result<()> {
-        let is_healed = "! ls /data/brick/.glusterfs/indices/xattrop | grep -v ^xattrop-";
+        let is_healed =
+            "! find /data/brick*/.glusterfs/indices/xattrop -type f ! -name 'xattrop-*' | grep .";
         wait_until("all copies are healed", self.limit, || {
             // This fails while a brick is starting.
-            let _ = self.node.sh("gluster volume heal data");
+            let _ = self
+                .node
+                .sh("gluster volume heal data; gluster volume heal data-disks");
             std::thread::sleep(Duration::from_secs(3));
             Ok(bricks.iter().all(|node| node.sh(is_healed).is_ok()))
         })

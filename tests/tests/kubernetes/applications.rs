@@ -137,11 +137,11 @@ pub fn keep_the_files_of_a_deleted_claim(users: &Users<'_>, checkout: &Checkout<
     users.until("get pv -o name", |all| !all.contains("pvc-"))?;
     let kept = users
         .node
-        .sh("debugfs -R 'cat index.html' /srv/shared/deleted-claims/20*/default_shop_*")?;
+        .sh("debugfs -R 'cat index.html' /srv/arcus-disks/deleted-claims/20*/default_shop_*")?;
     ensure!(kept == "shop\n", "{kept}");
     let verified = checkout.run(&["verify"], SOON)?.code(0)?;
     verified
-        .says("/srv/shared/deleted-claims has a folder")
+        .says("/srv/arcus-disks/deleted-claims has a folder")
         .map(drop)
 }
 

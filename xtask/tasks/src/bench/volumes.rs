@@ -1,99 +1,134 @@
-//! `bench volumes`: a folder and a disk of `examples/kubernetes`, side by side. Their pods run on the same node.
+//! `bench volumes`: the three kinds of volume of `examples/kubernetes`, side by side. Their pods run on the same node.
+
+mod sizes;
 
 use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result};
+use anyhow::{Result, ensure};
 use arcus_lab::users::{self, Users};
-use arcus_lab::{Options, World, nodes_of, wait_until};
+use arcus_lab::{Options, World, backups, claim, nodes_of, wait_until};
 
 use super::kubernetes::{prepare, run};
 use super::report::{ratios, spread};
 
-const ROWS: [&str; 5] = [
-    "write 1,000 small files, then sync",
-    "read them three times",
-    "500 synced commits of SQLite",
-    "write 64 MB",
-    "power loss until the pod answers on another node",
+/// They print the figures of all rows but the last.
+const PROGRAMS: [&str; 2] = ["files.py", "synced.py"];
+const ROWS: [&str; 7] = [
+    "write 1,000 small files, then sync, s",
+    "read them three times, s",
+    "500 synced commits of SQLite, s",
+    "write 64 MB, s",
+    "synced overwrite of 4 KiB, ms",
+    "synced append of 4 KiB, ms",
+    "power loss until the pod answers on another node, s",
 ];
 /// Name, modes and port. One node writes to this folder, so it also waits for the fence.
-const KINDS: [(&str, &str, u16); 2] = [
+const KINDS: [(&str, &str, u16); 3] = [
     ("folder", "ReadWriteOnce, ReadOnlyMany", 8081),
-    ("disk", "ReadWriteOnce", 8082),
+    ("whole", "ReadWriteOnce", 8082),
+    ("shards", "ReadWriteOnce", 8083),
 ];
 const LIMIT: Duration = Duration::from_secs(600);
 
 /// Runs the benchmark.
 pub fn volumes(root: &Path, repeat: u16) -> Result<()> {
     let file = root.join("examples/kubernetes/cluster.yaml");
-    let nodes = nodes_of(&file)?;
+    let mut nodes = nodes_of(&file)?;
+    nodes.push(backups::machine());
     // The nodes do the work, so the build of `arcus` does not matter.
     let (arcus, base, bench) = prepare(root, &nodes, false)?;
     let world = World::start(&base, &nodes, &Options::default())?;
-    fs::copy(file, world.dir().join("cluster.yaml"))?;
-    run(&arcus, &bench, &world, &["apply", "--yes", "--no-verify"])?;
-    let (users, node) = (Users::on(&world, "k1")?, world.node("k3")?);
-    let application = fs::read_to_string(root.join("tests/cases/ordinary-app.yaml"))?;
-    let program = fs::read_to_string(root.join("tests/cases/files.py"))?;
-    let mut times: [[Vec<f64>; 2]; ROWS.len()] = Default::default();
-    for _ in 0..repeat {
-        users.until("cordon k1 k2", |_| true)?;
-        users.until("delete pods --all --grace-period=1", |_| true)?;
-        for (name, modes, port) in KINDS {
-            let own = application
-                .replace("shop", name)
-                .replace("ReadWriteOnce", modes);
-            users.apply(&own.replace("8080", &port.to_string()))?;
-            users.gets(port, "any", name)?;
-        }
-        users.until("uncordon k1 k2", |_| true)?;
-        for (column, (name, ..)) in KINDS.into_iter().enumerate() {
-            let volume = users
-                .node
-                .kubectl(&format!("get pvc {name} -o jsonpath={{.spec.volumeName}}"))?;
-            let printed = node.sh(&format!(
-                "python3 - /var/lib/kubelet/pods/*/volumes/*/{volume}/mount <<'END'\n{program}END"
-            ))?;
-            eprintln!("bench: {name}: {}", printed.trim());
-            let seconds = printed
-                .split_whitespace()
-                .filter_map(|it| it.parse::<f64>().ok());
-            times
-                .iter_mut()
-                .zip(seconds)
-                .for_each(|(row, it)| row[column].push(it));
-        }
-        node.power_off()?;
-        let (begun, mut back) = (Instant::now(), [None; 2]);
-        wait_until("both pods", LIMIT, || {
-            for (time, (.., port)) in back.iter_mut().zip(KINDS).filter(|it| it.0.is_none()) {
-                // A request to the lost pod would take two seconds.
-                if begun.elapsed().as_secs() > 10
-                    && world.in_network(|| users::get(port, "any"))?.is_some()
-                {
-                    *time = Some(begun.elapsed().as_secs_f64());
-                }
-            }
-            Ok(back.iter().all(Option::is_some))
-        })?;
-        eprintln!("bench: back after {back:.1?} s");
-        for (column, time) in back.into_iter().enumerate() {
-            times[ROWS.len() - 1][column].push(time.context("no time")?);
-        }
-        node.power_on()?;
-        users.all_have_rejoined()?;
-        users.heals(&world.nodes())?;
-    }
-    println!("| Seconds, {repeat} runs | Folder | Disk | Folder / disk |\n|---|--:|--:|--:|");
-    for ([folder, disk], name) in times.into_iter().zip(ROWS) {
-        let ratio = ratios(&folder, &disk);
-        println!(
-            "| {name} | {} | {} | {ratio} |",
-            spread(folder),
-            spread(disk)
-        );
-    }
+    let arcus = |words: &[&str]| run(&arcus, &bench, &world, words);
+    let text = fs::read_to_string(file)? + backups::SECTION;
+    fs::write(world.dir().join("cluster.yaml"), text)?;
+    backups::start_server(&world)?;
+    arcus(&["apply", "--yes", "--no-verify", &backups::password(&world)?])?;
+    let users = Users::on(&world, "k1")?;
+    sizes::print(&users, arcus)?;
+    compare(&users, &root.join("tests/cases"), repeat)?;
     world.stop()
+}
+
+fn compare(users: &Users<'_>, cases: &Path, repeat: u16) -> Result<()> {
+    // A disk that is in the shared directory stays there, as one file.
+    claim::Claim::disk(users, "whole", "1Gi")?.stop()?;
+    users.node.sh(
+        "cd /srv/arcus-disks/claims && cp --sparse=always default_whole_* /srv/shared/claims && rm default_whole_*",
+    )?;
+    let mut times: [[Vec<f64>; KINDS.len()]; ROWS.len()] = Default::default();
+    for _ in 0..repeat {
+        start_on_k3(users, cases)?;
+        for (column, (name, ..)) in KINDS.into_iter().enumerate() {
+            for (row, figure) in times.iter_mut().zip(work(users, cases, name)?) {
+                row[column].push(figure);
+            }
+        }
+        for (column, time) in power_loss(users)?.into_iter().enumerate() {
+            times[ROWS.len() - 1][column].push(time);
+        }
+    }
+    println!(
+        "\n| {repeat} runs | Folder | Disk in one file | Disk with shards | Shards / one file |"
+    );
+    println!("|---|--:|--:|--:|--:|");
+    for (row, name) in times.into_iter().zip(ROWS) {
+        let ratio = ratios(&row[2], &row[1]);
+        println!("| {name} | {} | {ratio} |", row.map(spread).join(" | "));
+    }
+    Ok(())
+}
+
+fn start_on_k3(users: &Users<'_>, cases: &Path) -> Result<()> {
+    let application = fs::read_to_string(cases.join("ordinary-app.yaml"))?;
+    users.until("cordon k1 k2", |_| true)?;
+    users.until("delete pods --all --grace-period=1", |_| true)?;
+    for (name, modes, port) in KINDS {
+        let own = application
+            .replace("shop", name)
+            .replace("ReadWriteOnce", modes);
+        users.apply(&own.replace("8080", &port.to_string()))?;
+        users.gets(port, "any", name)?;
+    }
+    users.until("uncordon k1 k2", |_| true).map(drop)
+}
+
+/// Runs the programs in the volume of this claim. Returns their figures.
+fn work(users: &Users<'_>, cases: &Path, name: &str) -> Result<Vec<f64>> {
+    let (node, folder) = (users.world.node("k3")?, claim::mount_of(users, name)?);
+    // A write to the first shard takes fewer requests, and real data seldom lies there.
+    node.sh(&format!("cd {folder} && fallocate --length 64M filler"))?;
+    let mut figures = Vec::new();
+    for program in PROGRAMS {
+        let program = fs::read_to_string(cases.join(program))?;
+        let printed = node.sh(&format!("python3 - {folder} <<'END'\n{program}END"))?;
+        figures.extend(printed.split_whitespace().flat_map(str::parse::<f64>));
+    }
+    eprintln!("bench: {name}: {figures:?}");
+    ensure!(figures.len() == ROWS.len() - 1, "a figure is missing");
+    Ok(figures)
+}
+
+/// Switches k3 off and on again. Returns the seconds until each application has answered.
+fn power_loss(users: &Users<'_>) -> Result<Vec<f64>> {
+    let (world, node) = (users.world, users.world.node("k3")?);
+    node.power_off()?;
+    let (begun, mut back) = (Instant::now(), [None; KINDS.len()]);
+    wait_until("all pods", LIMIT, || {
+        for (time, (.., port)) in back.iter_mut().zip(KINDS).filter(|it| it.0.is_none()) {
+            // A request to the lost pod would take two seconds.
+            if begun.elapsed().as_secs() > 10
+                && world.in_network(|| users::get(port, "any"))?.is_some()
+            {
+                *time = Some(begun.elapsed().as_secs_f64());
+            }
+        }
+        Ok(back.iter().all(Option::is_some))
+    })?;
+    eprintln!("bench: back after {back:.1?} s");
+    node.power_on()?;
+    users.all_have_rejoined()?;
+    users.heals(&world.nodes())?;
+    Ok(back.into_iter().flatten().collect())
 }

@@ -1,0 +1,76 @@
+//! A claim with one idle pod on k1, for tests and benchmarks of volumes.
+
+use anyhow::Result;
+
+use crate::users::Users;
+
+const CLAIM: &str = "
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: { name: NAME }
+spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: SIZE } } }
+";
+const POD: &str = "
+apiVersion: v1
+kind: Pod
+metadata: { name: NAME, labels: { app: NAME } }
+spec:
+  nodeName: k1
+  terminationGracePeriodSeconds: 1
+  volumes: [{ name: files, persistentVolumeClaim: { claimName: NAME } }]
+  containers: [{ name: idle, image: busybox, command: [sleep, infinity], volumeMounts: [{ name: files, mountPath: /files }] }]
+";
+
+/// The claim and its pod have the same name.
+pub struct Claim<'u> {
+    users: &'u Users<'u>,
+    pub name: &'u str,
+}
+
+impl<'u> Claim<'u> {
+    /// Creates a claim for one node, and waits until its pod runs.
+    pub fn disk(users: &'u Users<'u>, name: &'u str, size: &str) -> Result<Self> {
+        let objects = CLAIM.replace("NAME", name).replace("SIZE", size);
+        users.apply(&objects)?;
+        let claim = Self { users, name };
+        claim.start().map(|()| claim)
+    }
+
+    /// Creates the pod, and does not wait for it.
+    pub fn create_pod(&self) -> Result<()> {
+        self.users.apply(&POD.replace("NAME", self.name))
+    }
+
+    pub fn start(&self) -> Result<()> {
+        self.create_pod()?;
+        self.users.runs(&format!("app={}", self.name), "").map(drop)
+    }
+
+    pub fn stop(&self) -> Result<()> {
+        let words = format!("delete pod {} --ignore-not-found", self.name);
+        self.users.until(&words, |_| true).map(drop)
+    }
+
+    /// Runs a line in the mounted volume. It runs on the node, which has more programs than the pod.
+    pub fn sh(&self, line: &str) -> Result<String> {
+        let folder = mount_of(self.users, self.name)?;
+        (self.users.world.node("k1")?).sh(&format!("set -e; cd {folder}; {line}"))
+    }
+
+    /// Deletes the claim and its files.
+    pub fn delete(self) -> Result<()> {
+        let (users, name) = (self.users, self.name);
+        self.stop()?;
+        users.node.kubectl(&format!("delete pvc {name}"))?;
+        users.until("get pv", |all| !all.contains(&format!("default/{name} ")))?;
+        let remove = format!("rm -f /srv/*/deleted-claims/*/default_{name}_*");
+        users.node.sh(&remove).map(drop)
+    }
+}
+
+/// A pattern of the shell for the mount point of a claim, on the node of its only pod.
+pub fn mount_of(users: &Users<'_>, claim: &str) -> Result<String> {
+    let words = format!("get pvc {claim} -o jsonpath={{.spec.volumeName}}");
+    let volume = users.until(&words, |it| !it.is_empty())?;
+    Ok(format!("/var/lib/kubelet/pods/*/volumes/*/{volume}/mount"))
+}
