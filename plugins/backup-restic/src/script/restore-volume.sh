@@ -10,7 +10,7 @@ enter_target() { if becomes_disk; then enter "${disks:-$shared}"; else enter "$s
 # restic has this option since 0.15.
 restores_holes() { restic restore --help | grep -q -e --sparse; }
 
-# Prints the MiB that the download needs, with a reserve. It is not known for a part of a snapshot.
+# Prints the MiB that the download needs, with room for inodes and a journal. It is not known for a part of a snapshot.
 needed_mib() {
   if [ "$path" = . ] || tags_of "$id" | grep -qx volumes; then
     kib=0
@@ -20,7 +20,7 @@ needed_mib() {
   fi
   # The agent copies such a folder into a disk.
   if [ "$size" != folder ] && ! is_disk "$id"; then kib=$((kib * 2)); fi
-  echo $((kib * 21 / 20 / 1024 + 16))
+  echo $((kib * 21 / 20 / 1024 + 32))
 }
 free_mib() { echo $(($(stat -f -c '%a * %S' .) / mib)); }
 

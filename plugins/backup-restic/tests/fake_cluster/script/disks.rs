@@ -49,10 +49,10 @@ fn a_disk_returns_with_its_size_from_its_last_complete_export() {
 #[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_restore_moves_a_disk_to_the_place_if_it_fits() {
     let mut cluster = saved(SHARED, 64, "yes | head -c 20M >rows; truncate -s 1T holes");
-    cluster.sh("mount -o remount,size=30M /srv/arcus-disks");
+    cluster.sh("mount -o remount,size=45M /srv/arcus-disks");
     open_for_volume(&mut cluster, "shop_db_1", Some(128));
     assert_eq!(cluster.lab.refusal()[0].code, "backup.no-space");
-    cluster.sh("mount -o remount,size=40M /srv/arcus-disks");
+    cluster.sh("mount -o remount,size=60M /srv/arcus-disks");
     cluster.lab.apply();
     assert_eq!(
         cluster.sh(FILES),
