@@ -110,7 +110,7 @@ pub fn fence_node(
     let addon = Addon::find(cluster, Some(node))?;
     let leader = addon.leader;
     let state = look(cluster, addon).or_problem()?;
-    if state.reports(node) && !state.lost.contains_key(name) {
+    if state.reports(node) && state.lost.get(name).is_none_or(|it| it.without_storage) {
         let message = format!("{name} still runs: its agent has reported in the last 20 s");
         let help = format!(
             "switch it off first; to move the pods of a running node, use `kubectl drain {name}`"

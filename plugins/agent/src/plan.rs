@@ -6,7 +6,7 @@ use crate::units::{self, AGENT, CONTROLLER, FOLDER, PROGRAM, VOLUMES};
 use crate::{lost, objects, settings, verify};
 use arcus_kubernetes::addon::Addon;
 use arcus_kubernetes::{api, layout};
-use arcus_sdk::prelude::*;
+use arcus_sdk::{DISK_DIRECTORY, prelude::*};
 
 pub const OBJECTS: &str = "/etc/arcus-agent/objects.yaml";
 /// Time in seconds until a new agent reports, and a controller leads.
@@ -27,7 +27,12 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     let place = settings::disk_directory(cluster);
     let with_place = layout::all(cluster).into_iter().filter(|_| place.is_some());
     let written = batch.each(with_place, probe::content(units::SETTINGS, 65536));
+    let lacks_place = place.is_none() && arcus_sdk::shared::attached(cluster).is_some();
+    let mounts = batch.each(lacks_place.then_some(leader), probe::mounts());
     let mut got = batch.send();
+    if let Some(problem) = hidden_place(&got.take(mounts)) {
+        return Err(vec![problem]);
+    }
     let lacking = lacks_tools(&got.take(tools));
     if !lacking.is_empty() {
         return Err(lacking);
@@ -105,6 +110,17 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
         }
     }
     Ok(())
+}
+
+/// With `--only agent`, the refusal of the storage is only a warning.
+fn hidden_place(mounts: &PerNode<Observed<Vec<Mounted>>>) -> Option<Problem> {
+    let has_place = |all: &Vec<Mounted>| all.iter().any(|it| it.target == DISK_DIRECTORY);
+    let (node, _) = mounts.iter().find(|it| it.1.is_known_and(has_place))?;
+    let message = format!(
+        "{node} mounts {DISK_DIRECTORY}, but the cluster file has no place for disks; pods would not find theirs"
+    );
+    let help = "write the setting of the storage again, such as `shards: true` or `defaults: 2027`";
+    Some(problem("agent.hidden-disks", message).help(help))
 }
 
 /// Whether the node has settings without the place for disks. `written` has only the nodes that get that place.

@@ -220,9 +220,9 @@ pub fn verify(
 ) {
     // In this order, so that a volume that is created in between is not missed.
     let text = api::text(&cluster.ask_one(addon.leader, addon.query("volumes")));
-    let paths = [shared]
-        .into_iter()
-        .chain(settings::disk_directory(cluster));
+    // After a migration, only the next apply mounts the place of the new storage.
+    let disks = arcus_sdk::shared::attached(cluster).and(settings::disk_directory(cluster));
+    let paths = [shared].into_iter().chain(disks);
     let probes = (
         probe::query("folders", []),
         Vec::from_iter(paths.clone().map(ask)),

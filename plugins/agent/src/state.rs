@@ -25,6 +25,8 @@ pub struct Lost {
     pub blocks_pods: bool,
     pub addresses: Vec<String>,
     removed: bool,
+    /// It runs, but does not reach the storage.
+    pub without_storage: bool,
 }
 
 /// A volume that a node cannot mount.
@@ -111,6 +113,12 @@ impl State {
         }
         all.sort_by(|a, b| a.folder.cmp(&b.folder));
         all
+    }
+
+    /// Whether the node reports that it cannot mount the storage, or has lost its connection.
+    pub fn is_disconnected(&self, node: &Node) -> bool {
+        let own = self.current.get(&objects::account(node));
+        own.is_some_and(|(_, report)| report["disconnected"] == true)
     }
 
     pub fn reports(&self, node: &Node) -> bool {

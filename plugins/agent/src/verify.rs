@@ -114,7 +114,10 @@ fn trouble(units: &[(&str, &Observed<Option<ServiceFact>>)]) -> Option<Finding> 
 
 fn lost(cluster: &Cluster<Config>, state: &State) -> Finding {
     let (over, lost): (Vec<_>, Vec<_>) = state.lost.iter().partition(|(_, lost)| lost.is_over());
-    let is_back = |name: &String| cluster.node(name).is_some_and(|node| state.reports(node));
+    let is_back = |name: &String| {
+        let is_cut = |node: &Node| state.lost[name].without_storage && state.is_disconnected(node);
+        (cluster.node(name)).is_some_and(|node| state.reports(node) && !is_cut(node))
+    };
     let over = String::from_iter(
         over.iter()
             .map(|(node, _)| format!("; {node} was removed, and stays fenced")),

@@ -56,13 +56,8 @@ pub struct Layout {
     pub disks: bool,
 }
 
-/// How many files a brick heals at a time.
-pub const HEAL_THREADS: &str = "cluster.shd-max-threads";
-
 /// The options for the agent's disks. They are never reset, because disks outlive the setting.
-const FOR_DISKS: [(&str, &str); 3] = [
-    // With one, all disks wait behind the largest. Bricks still give healing the least priority.
-    (HEAL_THREADS, "4"),
+const FOR_DISKS: [(&str, &str); 2] = [
     // Healing compares blocks, and copies only those that differ.
     ("cluster.data-self-heal-algorithm", "diff"),
     // Otherwise, a client confirms a direct write before it has sent it.

@@ -14,6 +14,8 @@ pub const OPTIONS: &[(&str, &str)] = &[
     ("features.shard-block-size", "64MB"),
     // A fence must not lose the last write to a disk.
     (crate::failover::DELAY, "0"),
+    // Bricks still give healing the least priority.
+    ("cluster.shd-max-threads", "4"),
     // These two are as in `virt`, the options of GlusterFS for images of virtual machines.
     ("cluster.lookup-optimize", "off"),
     ("performance.quick-read", "off"),
@@ -112,7 +114,7 @@ pub fn require_listed(config: &Config, traces: &PerNode<Traces>) -> Result<(), P
         "the volume {name} exists and can have disks, so the cluster file needs `shards: true` below `glusterfs` and `disks: true` below `agent`"
     );
     Err(problem("gluster.shards-stay", message).at("/shards").help(format!(
-        "write both again; only if nobody needs the files in {DISK_DIRECTORY}: 1. on each node, unmount it and remove it from /etc/fstab; 2. run `gluster volume stop {name}` and `gluster volume delete {name}`; 3. delete its bricks ({brick}); 4. run `arcus apply`"
+        "write both again; only if nobody needs the files in {DISK_DIRECTORY}: 1. on each node, remove it from /etc/fstab, run `systemctl daemon-reload`, and unmount it; 2. run `gluster volume stop {name}` and `gluster volume delete {name}`; 3. delete its bricks ({brick}); 4. run `arcus apply`"
     )))
 }
 

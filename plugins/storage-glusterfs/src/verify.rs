@@ -3,7 +3,7 @@
 use crate::config::{self, Config};
 use crate::conflicts::unlisted;
 use crate::identity::{self, Identity};
-use crate::layout::{HEAL_THREADS, Layout, storage};
+use crate::layout::{Layout, storage};
 use crate::mounting::{self, is_ours};
 use crate::state::UNIT;
 use crate::volume::{self, Volume, VolumeInfo};
@@ -228,10 +228,6 @@ fn verify_volume(
 
 fn options_finding(cluster: &Cluster<Config>, layout: &Layout, volume: &Volume) -> Finding {
     let mut other = volume.other_options(&cluster.config, layout);
-    // A volume of release 4 lacks it until the next apply, and is healthy.
-    if volume.option(HEAL_THREADS).is_none() && !cluster.config.options.contains_key(HEAL_THREADS) {
-        other.retain(|it| !it.starts_with(HEAL_THREADS));
-    }
     other.extend(access::difference(cluster, volume));
     other.extend(tls::difference(&cluster.config, volume).map(String::from));
     let removed = options::removed(cluster, layout, volume).into_iter();

@@ -54,9 +54,9 @@ is_spare() {
   [ $((good + 1)) = "$all" ]
 }
 
-unserved=0
+unserved=0 broken=''
 while sleep 10; do
-  broken=''
+  earlier=$broken broken=''
   {
     echo '# HELP arcus_storage_serves 1 while clients can use this part of the storage.'
     for brick; do
@@ -74,6 +74,8 @@ while sleep 10; do
     done
   } >"$metrics.new"
   mv "$metrics.new" "$metrics"
+  # A brick that has just failed gets its own 30 s.
+  [ "$broken" = "$earlier" ] || unserved=0
   if [ -n "$broken" ]; then unserved=$((unserved + 1)); else unserved=0; fi
   if [ "$unserved" -gt 3 ]; then
     for brick in $broken; do

@@ -32,6 +32,8 @@ pub fn waits_for_consent(users: &Users<'_>, checkout: &Checkout<'_>) -> Result<(
         (all.lines()).any(|it| it.contains("claim/damaged") && it.contains("arcus repair"))
     })?;
     claim.stop()?;
+    // A backup without `db` would let the good ones expire.
+    users.node.sh("cd /srv/arcus-disks/claims; arcus-agent export default_damaged_* 2>&1 | grep -a 'the disk has errors'")?;
     claim.create_pod()?;
     wait_until("the metric of the alert", users.limit, || {
         let line = "curl -s http://127.0.0.1:9471/metrics http://127.0.0.1:9472/metrics | \

@@ -76,7 +76,7 @@ pub async fn run(config: &'static Config) -> Result<()> {
     // These have threads of their own, because the storage and `nft` can hang.
     std::thread::spawn(|| fences.guard());
     std::thread::spawn(|| mount.keep());
-    std::thread::spawn(|| mount.watch());
+    mount.watch();
     std::thread::spawn(|| mount.recover());
     std::thread::spawn(|| unreachable.keep());
     std::thread::spawn(|| disks::repair::watch(mount));

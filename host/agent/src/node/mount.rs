@@ -228,20 +228,33 @@ impl Mount {
         self.machine.unmount(directory.path)
     }
 
-    /// Asks the directories for ever, and does the chores.
-    pub fn watch(&self) {
-        loop {
-            std::thread::sleep(2 * TICK);
-            self.probe();
+    /// Asks the directories for ever, and does the chores. Each has a thread, so that their waits do not add up.
+    pub fn watch(&'static self) {
+        for probe in [Self::probe_disks, Self::probe_shared] {
+            std::thread::spawn(move || {
+                loop {
+                    std::thread::sleep(2 * TICK);
+                    probe(self);
+                }
+            });
         }
     }
 
     /// One round of [`Self::watch`].
+    #[cfg(test)]
     pub fn probe(&self) {
-        let space = self.shared.as_ref().and_then(|it| self.ask(it));
+        self.probe_disks();
+        self.probe_shared();
+    }
+
+    fn probe_disks(&self) {
         if let Some(disks) = &self.disks {
             self.ask(disks);
         }
+    }
+
+    fn probe_shared(&self) {
+        let space = self.shared.as_ref().and_then(|it| self.ask(it));
         if space.is_some() {
             self.seen().space = space;
             self.do_chores();

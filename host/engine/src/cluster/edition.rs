@@ -25,7 +25,7 @@ pub fn config(
     Ok(config)
 }
 
-/// Runs `attempt` without the settings that plugins refuse, so that the line alone makes no file invalid. Also returns a
+/// Runs `attempt` without the settings that plugins refuse. Also returns a
 /// warning for each of those.
 ///
 /// # Errors
@@ -36,7 +36,7 @@ pub async fn settle<T, F: Future<Output = Result<T, Fault>>>(
     attempt: impl Fn(&[EditionSetting]) -> F,
 ) -> Result<(T, Vec<Diagnostic>), Fault> {
     let mut warnings = Vec::new();
-    let fault = loop {
+    loop {
         let fault = match attempt(&settings).await {
             Ok(done) => return Ok((done, warnings)),
             Err(fault) => fault,
@@ -49,22 +49,9 @@ pub async fn settle<T, F: Future<Output = Result<T, Fault>>>(
         });
         match refused {
             Some((place, why)) => warnings.push(left_out(file, &settings.remove(place), why)),
-            None => break fault,
-        }
-    };
-    // A mistake in another place can also come from a setting, through an offer. Other errors, such as a timeout, must
-    // turn nothing off: the next attempt could pass by chance.
-    if let Some(why) = fault.diagnostics.first() {
-        for place in 0..settings.len() {
-            let mut others = settings.clone();
-            let cause = others.remove(place);
-            if let Ok(done) = attempt(&others).await {
-                warnings.push(left_out(file, &cause, why));
-                return Ok((done, warnings));
-            }
+            None => return Err(fault),
         }
     }
-    Err(fault)
 }
 
 fn left_out(file: &File, setting: &EditionSetting, why: &Diagnostic) -> Diagnostic {
@@ -110,7 +97,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn only_the_setting_that_causes_a_mistake_is_left_out() {
+    async fn only_a_setting_that_is_itself_refused_is_left_out() {
         let file = File::parse("cluster.yaml", "defaults: 2027").unwrap();
         let entry = json!({ "edition": 2027, "setting": "/x", "value": true });
         let settings = ["/a", "/b", "/c"].map(|pointer| EditionSetting {
@@ -121,7 +108,7 @@ mod tests {
         // Every list has the empty cause.
         for (cause, at, wanted) in [
             ("b", "/b", Some("ac")),
-            ("b", "/other", Some("ac")),
+            ("b", "/other", None),
             ("", "/other", None),
         ] {
             let attempt = |settings: &[EditionSetting]| {

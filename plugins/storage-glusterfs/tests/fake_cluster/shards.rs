@@ -236,14 +236,6 @@ fn a_protection_by_hand_that_the_disks_would_lack_is_named() {
 }
 
 #[test]
-fn old_disks_get_heal_threads_and_are_healthy_without_them() {
-    let mut lab = applied(common::with_agent(common::ha()));
-    set_by_hand(&lab, "data", "cluster.shd-max-threads", None);
-    assert_eq!(bad(&lab), [""; 0]);
-    assert_eq!(lab.apply().performed(), ["options:data"]);
-}
-
-#[test]
 fn faults_of_the_second_volume_are_named_and_its_bricks_restart() {
     let mut lab = applied(sharded());
     for name in ["disks-heal", "disks-split-brain"] {

@@ -22,7 +22,8 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use self::archive::Files;
 use super::device::Device;
-use super::{guard_at, image};
+use super::header::Header;
+use super::{check, guard_at, image};
 use crate::config::Config;
 use crate::node::{PORT, folders, kernel};
 
@@ -208,11 +209,18 @@ fn read(config: &Config, volume: &str) -> Result<Files> {
         file.metadata()?.modified()
     };
     let before = changed()?;
-    let (device, _held) = Device::attach(&file, None)?;
+    let (device, disk) = Device::attach(&file, None)?;
+    // tar would not miss a folder that the damage hides.
+    let damage = check::noted_damage(&check::damage_note(shared, volume)?, &disk)?;
+    ensure!(
+        damage.is_none() && !Header::read(&disk)?.needs_check(),
+        "the disk has errors; start a pod with the claim, and run `arcus verify`"
+    );
     let root = device.open_root(MountFlags::RDONLY).context(
         "the disk was not unmounted, and no node sends its files; start a pod with the claim",
     )?;
     let files = archive::finish(archive::start(&image::path_of(&root), Stdio::inherit())?)?;
+    ensure!(!device.has_errors(), "the disk has failed");
     // The client of GlusterFS has a cache of its own, for one second.
     std::thread::sleep(Duration::from_millis(1100));
     ensure!(changed()? == before, "a pod has mounted the disk meanwhile");

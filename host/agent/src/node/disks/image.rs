@@ -9,13 +9,15 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use jiff::Timestamp;
 use rustix::mount::MountFlags;
+use rustix::thread::{CapabilitySet, capabilities};
 
 use super::device::Device;
 use super::header::{BLOCK, Header};
 use super::places::{self, Places};
 use super::{check, run};
 use crate::config::Config;
-use crate::node::{folders, kernel, usage};
+use crate::node::directory::Presence;
+use crate::node::{folders, kernel, mounting, usage};
 
 /// Has unfinished disks, and in the shared directory also notes. Backups leave it out.
 pub const WORK: &str = ".arcus-disks";
@@ -44,7 +46,9 @@ pub fn find(config: &Config, volume: &str) -> Result<PathBuf> {
         );
         Ok(path)
     };
-    let disks = config.disk_directory.as_deref().map(mounted).transpose();
+    let is_current = |path: &&Path| mounting::presence(config, path) != Presence::Migrated;
+    let disks = config.disk_directory.as_deref().filter(is_current);
+    let disks = disks.map(mounted).transpose();
     Places::of(volume, places::shared(config)?, disks)?.find(volume)
 }
 
@@ -106,7 +110,7 @@ pub fn note_holder(shared: &Path, volume: &str, node: &str, disk: &File) -> Resu
     Ok(fs::write(work(shared, volume)?, text)?)
 }
 
-/// Checks an unmounted disk if it needs that or `has_failed`, and enlarges it if it has less than `bytes`.
+/// Checks an unmounted disk if it needs that or `has_failed`. Enlarges it to `bytes` if [`grow_to_claim`] cannot.
 /// `fenced`: nodes whose mounts cannot write.
 pub fn prepare(
     (shared, volume): (&Path, &str),
@@ -127,13 +131,29 @@ pub fn prepare(
         run("tune2fs", &["-f", "-E", "clear_mmp"], &device.path())?;
         eprintln!("{volume}: its last user has ended");
     }
-    let is_small = header.is_smaller_than(bytes, file.metadata()?.len());
+    // resize2fs 1.47 can damage an unmounted disk that grows more than 1024 times.
+    let is_small = !can_grow_mounted()
+        && header.is_smaller_than(bytes, file.metadata()?.len())
+        && bytes / 1024 <= header.bytes;
     if has_failed || header.needs_check() || is_small {
         check::safely(Command::new("e2fsck"), volume, &device.path())?;
     }
     if is_small {
         grow(file, device, bytes).context("cannot enlarge the disk to the size of its claim")?;
         eprintln!("{volume}: enlarged the disk to {} MiB", bytes >> 20);
+    }
+    Ok(())
+}
+
+/// A node in a container can lack this right.
+fn can_grow_mounted() -> bool {
+    capabilities(None).is_ok_and(|it| it.effective.contains(CapabilitySet::SYS_RESOURCE))
+}
+
+/// Enlarges a mounted disk that has less than `bytes`. The journal makes this safe against an interruption.
+pub fn grow_to_claim((file, device, disk): (&Path, &Device, &File), bytes: u64) -> Result<()> {
+    if can_grow_mounted() && Header::read(disk)?.is_smaller_than(bytes, file.metadata()?.len()) {
+        grow(file, device, bytes)?;
     }
     Ok(())
 }

@@ -140,6 +140,12 @@ fn size_note(volume: &str) -> Result<PathBuf> {
     device::note(&format!("{volume}.bytes"))
 }
 
+/// 0 if an agent of release 4 has mounted the disk.
+fn claimed_bytes(volume: &str) -> Result<u64> {
+    let text = fs::read_to_string(size_note(volume)?).unwrap_or_default();
+    Ok(text.parse().unwrap_or_default())
+}
+
 /// Works in the directories of a volume. The result counts only if they are still mounted.
 fn in_places<T>(
     mount: &Mount,
@@ -166,9 +172,7 @@ fn attach(mount: &Mount, volume: &str, file: &Path) -> Result<(Device, fs::File)
     );
     // This agent has seen its own mount end.
     ended.extend(note.exists().then(|| mount.node.to_owned()));
-    // An agent of release 4 has noted no size.
-    let bytes = fs::read_to_string(size_note(volume)?).unwrap_or_default();
-    let bytes = bytes.parse().unwrap_or_default();
+    let bytes = claimed_bytes(volume)?;
     check::unless_damaged(&check::damage_note(shared, volume)?, &disk, || {
         image::prepare(
             (shared, volume),
@@ -202,7 +206,7 @@ fn cover(
             Device::wait_for_end(volume)?;
             let file = in_places(mount, volume, |it| it.open(volume, pack))?;
             let (device, disk) = attach(mount, volume, &file)?;
-            (device, Some(disk))
+            (device, Some((file, disk)))
         }
     };
     for target in targets {
@@ -228,13 +232,17 @@ fn cover(
             )?;
         }
     }
-    if let Some(disk) = disk {
+    if let Some((file, disk)) = disk {
         image::note_holder(shared, volume, mount.node, &disk)?;
         // An error that was only in the journal shows now.
         ensure!(
             !device.has_errors(),
             "ext4 has noted an error; wait for the agent's check"
         );
+        // The pod can work with the old size, and `arcus verify` warns of it.
+        if let Err(error) = image::grow_to_claim((&file, &device, &disk), claimed_bytes(volume)?) {
+            eprintln!("{volume}: cannot enlarge the disk: {error:#}");
+        }
         in_places(mount, volume, |it| {
             it.clean(volume);
             Ok(())
