@@ -90,8 +90,11 @@ fn state(world: &World) -> Value {
     let mut items = vec![json!({ "data": { "lost": world.memory.get("lost") } })];
     for (node, machine) in world.machines.iter().filter(|it| it.1.reachable) {
         let failed = (machine.memory.get("failed")).map(|it| it.parse::<Value>().unwrap());
-        let report =
-            json!({ "failed": failed, "registered": !machine.memory.contains_key("no-driver") });
+        let report = json!({
+            "failed": failed,
+            "registered": !machine.memory.contains_key("no-driver"),
+            "disconnected": machine.memory.contains_key("no-storage"),
+        });
         let leases = [
             ("arcus-agent.service", format!("node-{node}")),
             ("arcus-controller.service", "controller".into()),

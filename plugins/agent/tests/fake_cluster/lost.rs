@@ -26,6 +26,18 @@ fn status_and_verify_say_why_pods_wait() {
 }
 
 #[test]
+fn a_node_without_the_storage_fails_verify_and_is_not_off() {
+    let mut lab = installed(4);
+    let lost = json!({ "w1": { "phase": "rejoining", "without-storage": true } });
+    lab.world().memory.insert("lost".into(), lost.to_string());
+    (lab.world().machine("w1").memory).insert("no-storage".into(), String::new());
+    let (_, check) = lab.checks().into_iter().find(|it| it.0 == "lost").unwrap();
+    assert_eq!(check.outcome, Outcome::Failed);
+    lab.fencing("w1");
+    assert_eq!(lab.refusal()[0].code, "agent.still-runs");
+}
+
+#[test]
 fn the_operator_can_declare_only_a_silent_node_off() {
     let mut lab = installed(4);
     lab.fencing("k1");

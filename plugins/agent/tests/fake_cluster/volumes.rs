@@ -130,6 +130,15 @@ fn a_running_agent_learns_of_the_place_only_when_it_is_mounted() {
 }
 
 #[test]
+fn a_file_that_hides_a_mounted_place_is_refused() {
+    let lab = installed(3);
+    let mut place = lab.world().machine("k1").mounts[0].clone();
+    place.target = arcus_sdk::DISK_DIRECTORY.into();
+    lab.world().machine("k1").mounts.push(place);
+    assert_eq!(lab.refusal()[0].code, "agent.hidden-disks");
+}
+
+#[test]
 fn verify_covers_the_place_for_disks() {
     let mut lab = with_new_place();
     lab.apply();
