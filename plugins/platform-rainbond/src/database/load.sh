@@ -2,7 +2,7 @@
 # Loads the dump of a backup, in the empty cluster of a restore. Then Rainbond's worker, which returns with etcd, never
 # sees an empty database: it would delete all applications. A database that has survived is newer, and stays.
 cd /var/lib/arcus-restore/plugins/rainbond || exit
-namespace=arcus-database pod=database
+namespace=arcus-database pod=database disks=/srv/arcus-disks
 
 # The file `loading-NAME` shows that the tables are those of an interrupted run.
 load() {
@@ -39,13 +39,16 @@ load_own() {
       echo "the files of the database have survived, and stay as they are"
       return 0
     fi
-    # These were read while the server ran, so they do not fit together.
-    if [ -e "$folder" ]; then
-      old=$shared/deleted-claims/$(date +%F)
+    # These were read while the server ran, so they do not fit together. A restored disk would also hide the new folder.
+    if grep -qs "^[^#]* $disks " /etc/fstab; then mountpoint -q $disks || fail "$disks is not mounted"; fi
+    for root in "$shared" $disks; do
+      saved=$root/${folder#"$shared"/}
+      [ -e "$saved" ] || continue
+      old=$root/deleted-claims/$(date +%F)
       mkdir -p "$old"
-      mv -T "$folder" "$old/${folder##*/}.$(date +%s)-$$"
+      mv -T "$saved" "$old/${folder##*/}.$(date +%s)-$$"
       echo "the saved files of the database are in $old"
-    fi
+    done
     [ -d "${folder%/*}" ] || mkdir -m 755 "${folder%/*}"
     mkdir -m 777 "$folder"
     place="\"nodeName\":\"$node\",\"affinity\":null,\"nodeSelector\":null,"

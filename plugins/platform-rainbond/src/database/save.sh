@@ -4,6 +4,7 @@
 #   pod.json       for Rainbond's own server: its pod
 #   objects.json   the ConfigMaps and Secrets of that pod
 #   folder         the path of its volume, if that is a folder on the nodes
+#   covers         the same below the shared directory, which tells the backup that this volume needs no hook
 cd "$1" || exit
 namespace=rbd-system
 
@@ -35,10 +36,12 @@ use_own_server() {
   source=$(get pv "$volume" --output 'jsonpath={.spec.hostPath.path}{.spec.local.path}{.spec.csi.driver}:{.spec.csi.volumeHandle}')
   source=${source%:}
   case $source in
-    volumes.arcus:*) echo "$shared/claims/${source#*:}" >folder ;;
-    /var/lib/arcus-volumes/*) echo "$shared/rainbond/${source##*/}" >folder ;;
+    volumes.arcus:*) echo "claims/${source#*:}" >covers ;;
+    /var/lib/arcus-volumes/*) echo "rainbond/${source##*/}" >covers ;;
+    "${shared:-none}"/*) echo "${source#"$shared"/}" >covers ;;
     /*) echo "$source" >folder ;;
   esac
+  [ ! -e covers ] || echo "$shared/$(cat covers)" >folder
 }
 
 own=$(get statefulset rbd-db --ignore-not-found --output name)

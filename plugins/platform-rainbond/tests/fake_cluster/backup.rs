@@ -53,7 +53,7 @@ impl Machine {
     fn run(&self, lab: &Lab<Rainbond>, program: &str) -> Result<(), String> {
         let top = self.0.display();
         let mut text = lab.world().text("k1", program).unwrap();
-        for folder in ["/var/lib/arcus-r", "/srv/shared"] {
+        for folder in ["/var/lib/arcus-r", "/srv/shared", "/srv/arcus-disks"] {
             text = text.replace(folder, &format!("{top}{folder}"));
         }
         let ran = Command::new("timeout")
@@ -149,6 +149,8 @@ fn only_a_complete_dump_counts() {
         machine.write("/volume", volume);
         machine.run(&lab, SAVE).unwrap();
         assert!(machine.read("/folder").unwrap().ends_with(folder));
+        let covers = machine.read("/covers").unwrap();
+        assert_eq!(format!("/srv/shared/{covers}"), folder);
     }
     assert_eq!(machine.read("/dump.sql").unwrap(), DUMP);
     let arguments = machine.read("/arguments").unwrap();
@@ -179,8 +181,11 @@ fn the_password_of_an_external_database_is_no_argument() {
 fn the_dump_replaces_restored_files_but_not_those_that_have_survived() {
     let lab = loaded("{}", &OWN);
     let machine = Machine::restoring(&lab, "0");
+    machine.write("/srv/arcus-disks/claims/db", "torn");
     machine.run(&lab, LOAD).unwrap();
     assert!(machine.has_dump());
+    assert_eq!(machine.read("/srv/arcus-disks/claims/db"), None);
+    assert!(machine.path("/srv/arcus-disks/deleted-claims").exists());
     assert_eq!(machine.read(&format!("{FOLDER}/ibdata1")), None);
     assert!(machine.path("/srv/shared/deleted-claims").exists());
 
