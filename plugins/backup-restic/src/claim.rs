@@ -75,12 +75,13 @@ pub fn plan(
     Ok(())
 }
 
-/// Warns of a mark, and refuses a download that would fill the storage. `inspected`: the output of the query `inspect`.
+/// Warns of a mark or a dump, and refuses a download that would fill the storage. `inspected`: the output of the query `inspect`.
 fn check_download(inspected: &str, claim: &str, plan: &mut Plan) -> Result<(), Problem> {
     let is_more = |one: &str, other: &str| Some(one.parse::<u64>().ok()? > other.parse().ok()?);
     for line in inspected.lines() {
         match line.splitn(4, ' ').collect::<Vec<_>>()[..] {
             ["mark", mark] => plan.warn(marks::warning(&marks::describe(claim, mark))),
+            ["dump", ref arguments @ ..] => restore::warn_of_dump(&arguments.join(" "), plan),
             ["acls"] => plan.warn(
                 problem("backup.acls", format!("files of {claim} can have ACLs, which a folder keeps only if its storage has ACLs"))
                     .help("run `arcus verify` before you start the pods; its check `acls` warns if any were lost"),

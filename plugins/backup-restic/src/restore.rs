@@ -5,6 +5,7 @@ use crate::status::{Backup, Kind, Status};
 use crate::{Config, TRANSFER_S, claim, marks};
 use arcus_sdk::backup::RESTORING;
 use arcus_sdk::prelude::*;
+use std::collections::BTreeSet;
 
 pub fn plan(
     cluster: &Cluster<Config>,
@@ -83,8 +84,21 @@ pub fn warn_of_older(behind: &[(&str, &str)], plan: &mut Plan) {
     }
 }
 
-/// Names the volumes that the stage `data` has not restored, or has restored from a backup with a mark.
+/// `arguments`: those of `arcus-backup dump`, with the pod first.
+pub fn warn_of_dump(arguments: &str, plan: &mut Plan) {
+    let pod = arguments.split(' ').next().unwrap_or_default();
+    let message =
+        format!("you must load the dump of the pod {pod}: its files were saved while it ran");
+    plan.warn(problem("backup.load-dump", message).help(format!(
+        "`arcus-backup dump {arguments}` prints it on a control plane; docs/backup.md shows how to load it"
+    )));
+}
+
+/// Names the volumes that the stage `data` has not restored, or has restored from a backup with a mark or a dump.
 fn warn_of_volumes(status: &Status, plan: &mut Plan) {
+    for arguments in BTreeSet::from_iter(status.volumes("dump")) {
+        warn_of_dump(arguments, plan);
+    }
     let marked = status.volumes("marked");
     if !marked.is_empty() {
         plan.warn(marks::warning(&marked.join(", ")));
@@ -110,12 +124,17 @@ fn warn_of_volumes(status: &Status, plan: &mut Plan) {
         ),
     ] {
         let paths = status.volumes(word);
+        // The kubelet creates these folders.
+        let empty = match word != "left" && paths.iter().any(|it| it.starts_with("rainbond/")) {
+            true => "; pods start with an empty folder for those in rainbond/, so stop them now",
+            false => "",
+        };
         if !paths.is_empty() {
             plan.warn(
                 problem(
                     code,
                     format!(
-                        "these are not restored, because {why}: {}",
+                        "these are not restored, because {why}: {}{empty}",
                         paths.join(", ")
                     ),
                 )

@@ -127,6 +127,7 @@ impl Status {
     }
 
     /// The volumes that a restore has `left`, that have `failed` or are `marked`, or that its backup `lacks`.
+    /// With `dump`: the arguments that get each dump of the restored ones.
     pub fn volumes(&self, word: &str) -> Vec<&str> {
         let all = self.lines("volume").filter_map(|it| it.split_once(' '));
         all.filter(|it| it.0 == word).map(|it| it.1).collect()

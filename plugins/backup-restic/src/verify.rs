@@ -30,7 +30,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
         let lost = status.known().map(Status::lost_acls).unwrap_or_default();
         if !lost.is_empty() {
             checks.on(node, "acls").warned(format!(
-                "the storage has refused the ACLs of {}, so groups can have more rights than before",
+                "the storage has refused the ACLs of {}, so users and groups have lost their rights to those files",
                 lost.join(", ")
             ));
         }

@@ -23,6 +23,14 @@ find_dumps() {
     END { printf "%s", of_pod != "" ? of_pod : of_claim }' snapshots members
 }
 
+# dumps_of BACKUP PATH: prints `dump` and the arguments that get it, for each dump of this volume.
+dumps_of() {
+  awk -v backup="$1" -v tag=" of=$2 " '
+    FILENAME == "snapshots" { time[$4] = $1; if (index($0 " ", tag)) is_own[$4]; next }
+    $1 == backup && $3 in is_own { print substr($2, 6), time[$1] }' snapshots members |
+    while read -r pod seconds; do echo "dump $pod --before '$(date -d "@$((seconds + 1))" '+%F %T')'"; done
+}
+
 # dump NAMESPACE/NAME [--before TIME]
 dump() {
   case $#,${1:-},${2:-} in

@@ -58,14 +58,14 @@ wait_for_unmount() {
   fail 'the storage has not taken all writes to the new disk'
 }
 
-# write_image ID FILE BYTES [INODES]
+# write_image ID FILE BYTES [INODES [EXTENDED-OPTION]]
 write_image() {
   rm -f "$2" "$notes/unpacked"
   truncate --size $((($3 + 4095) / 4096 * 4096)) "$2"
   # A journal inside the first shard of GlusterFS saves requests in each commit.
   journal=location=1
   [ "$3" -lt $((1024 * mib)) ] || journal=size=24,$journal
-  mkfs.ext4 -qF -Tdefault -b4096 -m0 ${4:+"-N$4"} -O $features -E $holes -J $journal "$2" >/dev/null
+  mkfs.ext4 -qF -Tdefault -b4096 -m0 ${4:+"-N$4"} -O $features -E "$holes${5:+,$5}" -J $journal "$2" >/dev/null
   attach "$2"
   fill "$1"
   wait_for_unmount
@@ -84,8 +84,14 @@ make_disk() {
   fi
   measured=$(with_archive "$1" measure_archive)
   bytes=$(larger $((${measured% *} * 1024 * 11 / 10)) "$3")
+  growth=
+  if [ "$3" = 0 ]; then
+    # Its claim can have any size, and resize2fs 1.47.0 damages a disk that grows beyond its reserved descriptor blocks.
+    # They take 4 MiB with each copy of the superblock.
+    growth=resize=4000000000 bytes=$((bytes + 4 * mib + (bytes < 1024 * mib ? bytes / 32 : 32 * mib)))
+  fi
   bytes=$(larger $((bytes + 16 * mib)) $((32 * mib)))
   # A disk keeps its inodes per 128 MiB when the agent enlarges it. mkfs gives 8192 to a large one.
   inodes=$(larger $(((bytes / (128 * mib) + 1) * 8192)) $((${measured#* } * 11 / 10)))
-  (write_image "$1" "$2" "$bytes" "$inodes")
+  (write_image "$1" "$2" "$bytes" "$inodes" "$growth")
 }

@@ -32,6 +32,7 @@ require_single() {
 
 # Sets the variables of `read_member`. In a backup of release 3, `.` has all volumes.
 choose_member() {
+  grep -q "^$backup " members || fail "a newer backup has replaced the chosen one; run \`arcus restore\` again"
   found=$(members_of "$backup" | grep -v '^[^ ]* - ' | best_matches)
   [ -n "$found" ] || found=$(members_of "$backup" | sed -n '/^\. [^-]/p')
   require_single "$found"
@@ -40,11 +41,13 @@ $found
 END
 }
 
-# For the plan. Prints `mark MARK`, `acls` if a folder may get some, and before the download `space NEEDED FREE DIRECTORY`, in MiB.
+# For the plan. Prints `mark MARK`, the lines of `dumps_of`, `acls` if a folder may get some, and before the download
+# `space NEEDED FREE DIRECTORY`, in MiB.
 inspect() {
   read_arguments "$@"
   choose_member
   [ "$path" = . ] || [ "$mark" = - ] || echo "mark $mark"
+  [ "$path" = . ] || dumps_of "$backup" "$path"
   if ! becomes_disk && { [ "$acls" = acls ] || is_disk "$id"; }; then echo acls; fi
   [ ! -e "fetched-$run" ] || return 0
   enter_target

@@ -34,22 +34,35 @@ dig_holes() {
   done' sh {} +
 }
 
-# `arcus verify` names these volumes.
-note_lost_acls() { echo "$path" >>"$notes/lost-acls"; }
+# Reads an archive. Prints ./NAME and a zero byte for each entry with an ACL. `printf` undoes the quoting of tar.
+names_with_acls() {
+  tar --list -vv --file=- --ignore-zeros --numeric-owner --acls --xattrs --xattrs-include='*' --quoting-style=c |
+    sed -nE '/^[^ ]/h; /^  (a: (.*,)?mask::|x: [0-9]+ system.posix_acl_access$)/ {
+      g; s/^[^"]*"(\.?\/)?(([^"\\]|\\.)*)".*/.\/\2/; s/\/$//; s/%/%%/g; s/$/\\0/p
+    }' | xargs -r -d '\n' -n 1 printf
+}
+
+# note_lost_acls DIRECTORY SOURCE: `arcus verify` names these volumes. Without its ACL, a file gives the rights of the mask to
+# its group, so the group loses all. SOURCE is the directory's path in the snapshot. `find` keeps links out of the paths.
+note_lost_acls() {
+  echo "$path" >>"$notes/lost-acls"
+  restic "$lookup" dump --quiet --no-lock "$id" "$2" | names_with_acls | sort -zu >"$notes/had-acls"
+  (cd "$1" && find . ! -type l -print0 | sort -z | comm -z -12 - "$notes/had-acls" | xargs -0r chmod g-rwx)
+}
 
 # get_folder OPTION...: restic reports no error if the storage refuses ACLs.
 get_folder() {
   if restores_holes; then set -- --sparse "$@"; fi
   (umask 022 && restic "$lookup" restore --quiet --no-lock "$id" --target "$work" "$@")
   [ "${1:-}" = --sparse ] || dig_holes
-  if [ "$acls" = acls ] && ! (cd "$work" && has_acls "$path"); then note_lost_acls; fi
+  if [ "$acls" = acls ] && ! (cd "$work" && has_acls "$path"); then note_lost_acls "$work" /; fi
 }
 
 # For a claim that was a disk, and is a folder now. GlusterFS keeps its own state in `trusted.*`.
 get_disk_as_folder() {
   mkdir -p "$work/$path"
   with_archive "$id" unpack --directory "$work/$path" --xattrs-exclude='trusted.*' || exit 1
-  if grep -q posix_acl "$notes/unpacked"; then note_lost_acls; fi
+  if grep -q posix_acl "$notes/unpacked"; then note_lost_acls "$work/$path" /files.tar; fi
 }
 
 # get OPTION...: enters the directory that gets the volume, and downloads it. The options select files of a folder.

@@ -80,7 +80,7 @@ try_parts() {
   path=.
 }
 
-# files BACKUP: the result has a line for each volume that is `left`, has `failed`, is `marked`, or that the backup `lacks`.
+# files BACKUP: the result has a line for each volume that is `left`, has `failed`, is `marked`, has a `dump`, or that the backup `lacks`.
 files() {
   members_of "$1" | grep -v ^dump/ >chosen || fail "the repository has no backup $1"
   touch restored
@@ -94,6 +94,7 @@ files() {
     if grep -qF "failed $path (" result; then continue; fi
     if grep -qxF "$path" restored || { [ "$path" = . ] && [ "$id" != - ]; }; then
       [ "${mark:--}" = - ] || echo "marked $path ($mark)" >>result
+      dumps_of "$1" "$path" >>result
     else
       echo "lacks $path" >>result
       remove_empty "$path"

@@ -15,7 +15,9 @@ save_kubernetes() {
     timeout 3600 "$program" "$own" </dev/null >&2 9>&- || fail "$program has failed with status $?"
   done
   if [ -d "/var/lib/arcus/$cluster/secrets" ]; then cp -rp "/var/lib/arcus/$cluster/secrets" kubernetes; fi
-  (cd kubernetes && snapshot --tag kubernetes .)
+  # As tags, because another node can save the volumes.
+  covered=$(grep -shx '[a-z]*/[A-Za-z0-9][A-Za-z0-9._-]*' kubernetes/plugins/*/covers | sed 's/^/,covers=/' | tr -d '\n')
+  (cd kubernetes && snapshot --tag "kubernetes$covered" .)
   rm -r kubernetes
 }
 

@@ -35,6 +35,7 @@ choose_paths() {
 }
 
 # write_list TAG: volumes that this run has not saved keep their last complete snapshot. One of release 3 has all volumes.
+# They also keep their dumps, although the pod can have another name by now.
 write_list() {
   list
   cut -d ' ' -f 1 saved wanted | sort -ru >named
@@ -42,6 +43,7 @@ write_list() {
     FILENAME == "saved" { run[$1] = "run=" $2; facts[$1] = $3; next }
     FILENAME == "snapshots" {
       if ($5 == "volume") is_part[$4]
+      if ($6 ~ /^path=dump\//) dump_tags[$4] = $0 " "
       if ($5 == "volumes" && $1 <= limit) { whole = $4; whole_time = $1 }
       if ((path = substr($6, 6)) in run && $7 == run[path]) new[path] = $4 "," $4 ":" facts[path]
       next
@@ -50,9 +52,15 @@ write_list() {
       if ($3 in is_part && $4 <= limit) { old[$2] = $3 "," $3 ":" $5 ":" $6 ":" $7 ":" $8; time[$2] = $4 }
       next
     }
+    { is_named[$0] }
     $0 in new { print "--tag=" new[$0]; next }
-    $0 in old && time[$0] >= whole_time + 0 { print "--tag=" old[$0]; next }
-    { print "--tag=" (whole == "" || /^dump\// ? "lacks" : whole) "=" $0 }' saved snapshots members named >tags
+    $0 in old && time[$0] >= whole_time + 0 { print "--tag=" old[$0]; is_old[$0]; next }
+    { print "--tag=" (whole == "" || /^dump\// ? "lacks" : whole) "=" $0 }
+    END {
+      for (dump in old) if (!(dump in is_named)) for (path in is_old) {
+        if (time[dump] >= time[path] && index(dump_tags[substr(old[dump], 1, 8)], " of=" path " ")) { print "--tag=" old[dump]; break }
+      }
+    }' saved snapshots members named >tags
   # shellcheck disable=SC2046 # Plain words.
   restic "$lookup" backup --quiet --host "$cluster" --tag "$1,full=$full" $(cat tags) --stdin --stdin-filename volumes <named
 }

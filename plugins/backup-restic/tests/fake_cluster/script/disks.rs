@@ -119,4 +119,8 @@ fn a_disk_that_release_4_has_saved_returns_with_its_acls() {
         cluster.in_disk(SHARED, "cat rows; getfacl -cn rows | xargs"),
         "one\nuser::rw- user:1:rw- group::r-- mask::rw- other::---"
     );
+    cluster.sh(&format!(
+        "tune2fs -f -O ^mmp /srv/{SHARED}; truncate -s 100G /srv/{SHARED}; resize2fs -f /srv/{SHARED}"
+    ));
+    assert_eq!(cluster.in_disk(SHARED, "cat rows"), "one");
 }

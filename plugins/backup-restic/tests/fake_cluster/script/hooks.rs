@@ -1,6 +1,7 @@
 //! A pod's command before its volume is saved. The lab suite `kubernetes` has the real kubectl.
 
 use super::cluster::TestCluster;
+use super::restore::open_for_claim;
 
 fn with_hook() -> TestCluster {
     let cluster = TestCluster::saved(&[
@@ -98,7 +99,10 @@ fn a_dump_goes_to_the_repository_and_returns_by_claim_pod_and_time() {
     assert!(old.save_now());
 
     let mut new = old.reinstalled();
-    assert_eq!(new.restore_with_warnings(), [""; 0]);
+    assert_eq!(
+        new.restore_with_warnings(),
+        ["you must load the dump of the pod shop/db-2: its files were saved while it ran"]
+    );
     assert_eq!(
         new.files("claims"),
         "shop_db_1/rows:one shop_web_2/page:hello"
@@ -123,7 +127,7 @@ fn a_dump_goes_to_the_repository_and_returns_by_claim_pod_and_time() {
 #[test]
 #[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn a_hook_that_has_not_ended_well_replaces_no_dump() {
-    let cluster = with_dump("echo complete");
+    let mut cluster = with_dump("echo complete");
     assert!(cluster.save_now());
     for (command, event, says) in [
         ("(echo half; exit 2) | cat", ":", "has failed with status 2"),
@@ -142,6 +146,17 @@ fn a_hook_that_has_not_ended_well_replaces_no_dump() {
         assert!(check.contains(says), "{command}: {check}");
     }
     assert_eq!(cluster.sh("arcus-backup dump shop/db"), "complete");
+
+    // The pod gets a new name, and all earlier lists expire.
+    cluster.install("/srv/pods", "shop db-2 Running hooks=dump claim=data\n");
+    cluster.sh("sed -i 's/--keep-within.* >/--keep-last 1 >/' /usr/local/sbin/arcus-backup");
+    assert!(!cluster.save_now());
+    assert_eq!(cluster.count("volumes"), 1);
+    assert_eq!(cluster.sh("arcus-backup dump shop/data"), "complete");
+    open_for_claim(&mut cluster, "shop_db_1");
+    let warning = cluster.lab.plan().unwrap().warnings.pop().unwrap();
+    let help = warning.help.unwrap();
+    assert_eq!(cluster.sh(help.split('`').nth(1).unwrap()), "complete");
 }
 
 #[test]

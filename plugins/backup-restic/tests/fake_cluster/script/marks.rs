@@ -32,6 +32,11 @@ fn a_folder_that_changes_is_marked_and_its_last_unmarked_backup_stays() {
         cluster.reinstalled().restore_with_warnings(),
         ["the saved files may not fit together: claims/shop_db_1 (changed)"]
     );
+
+    let covers = "#!/bin/sh\necho claims/shop_db_1 >$1/covers";
+    cluster.install("/usr/local/sbin/arcus-save-shop", covers);
+    assert!(cluster.save_now());
+    assert!(cluster.check("consistency").starts_with("passed"));
 }
 
 #[test]

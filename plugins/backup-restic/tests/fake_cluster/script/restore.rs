@@ -308,9 +308,9 @@ fn a_damaged_folder_is_named_and_all_others_return() {
     for is_of_release_3 in [false, true] {
         let mut old = TestCluster::new();
         old.write(&FILES);
-        old.write(&[("claims/shop_mail_3/small", "a")]);
+        old.write(&[("rainbond/mail/small", "a")]);
         old.sh(&format!(
-            "{} >/srv/shared/claims/shop_mail_3/large",
+            "{} >/srv/shared/rainbond/mail/large",
             noise("300K")
         ));
         if is_of_release_3 {
@@ -326,7 +326,8 @@ fn a_damaged_folder_is_named_and_all_others_return() {
         let mut new = old.reinstalled();
         let warnings = new.restore_with_warnings().join("\n");
         assert!(
-            warnings.contains("has failed: claims/shop_mail_3 ("),
+            warnings.contains("has failed: rainbond/mail (")
+                && warnings.contains("an empty folder"),
             "{warnings}"
         );
         assert_eq!(new.files("."), ALL);
@@ -352,6 +353,8 @@ fn a_running_backup_does_not_delay_the_restore_of_a_claim() {
     cluster.sh("rm /srv/shared/claims/shop_db_1/rows; exec 3>/run/arcus-backup.lock; flock 3; arcus-backup open 1
         id=$(awk '$1 == \"volumes\" { print $2 }' /var/lib/arcus-backup/notes/catalog)
         for task in fetch claim; do arcus-backup $task $id 1 folder claims shop_db_1; done");
+    let said = cluster.sh("! arcus-backup fetch 0123abcd 2 folder claims shop_db_1 2>&1");
+    assert!(said.contains("a newer backup has replaced"), "{said}");
     assert_eq!(cluster.files("."), ALL);
 }
 
@@ -360,11 +363,13 @@ fn a_running_backup_does_not_delay_the_restore_of_a_claim() {
 fn acls_that_the_storage_refuses_are_reported() {
     let mut cluster = TestCluster::new();
     cluster.write(&FILES[1..]);
-    cluster.sh("setfacl -m u:70:rw /srv/shared/claims/shop_web_2/page");
+    let acls = r#"touch -- "$(printf -- '-a "%%s\n\\\0011数')"; setfacl -m u:70:rw . ./*
+        install -m 664 /dev/null plain"#;
+    cluster.sh(&format!("cd /srv/shared/claims/shop_web_2; {acls}"));
     cluster.add_disk(
         "shared/claims/shop_db_1",
         32,
-        "echo one >rows; setfacl -m u:70:rw rows",
+        &format!("echo one >rows; {acls}"),
     );
     cluster.lab.apply();
     // ramfs has no ACLs, and does not tell its free space.
@@ -378,6 +383,10 @@ fn acls_that_the_storage_refuses_are_reported() {
     assert_eq!(cluster.files("claims"), "shop_db_9/rows:one");
     cluster.write(&[("claims/shop_db_1", "has survived")]);
     cluster.restore_all(None);
+    assert_eq!(
+        cluster.sh("cd /srv/shared/claims; find shop_db_9 shop_web_2 -perm /070"),
+        "shop_db_9/plain\nshop_web_2/plain"
+    );
     let check = cluster.check("acls");
     assert!(
         check.contains("of claims/shop_db_1, claims/shop_web_2,"),
