@@ -34,7 +34,7 @@ fn a_database_returns_with_its_rows() -> Result<()> {
     world.stop()
 }
 
-pub fn refuses_half_a_dump(users: &Users<'_>) -> Result<()> {
+fn refuses_half_a_dump(users: &Users<'_>) -> Result<()> {
     let claim = Claim::disk(users, "slow", "32Mi")?;
     let hook = "echo first half; touch /files/begun; sleep 100; echo second half";
     (users.node).kubectl(&format!("annotate pod slow 'arcus/backup-dump={hook}'"))?;
@@ -49,7 +49,7 @@ pub fn refuses_half_a_dump(users: &Users<'_>) -> Result<()> {
     claim.delete()
 }
 
-pub fn survives_the_loss_of_the_cluster(users: &Users<'_>, checkout: &Checkout<'_>) -> Result<()> {
+fn survives_the_loss_of_the_cluster(users: &Users<'_>, checkout: &Checkout<'_>) -> Result<()> {
     let grown = Claim::disk(users, "grown", "64Mi")?;
     stage("a claim has grown, and a file has an ACL", || {
         grown.sh(&format!(

@@ -105,7 +105,13 @@ fn a_claim_behaves_like_a_disk() -> Result<()> {
         cluster.allows_another_default()
     });
     scenes.play("a node without the storage is fenced, and rejoins", || {
-        damage::pods_leave_a_node_without_storage(users)
+        damage::pods_leave_a_node_without_storage(users)?;
+        // Nothing replaces a pod without a controller.
+        let events = "get events --field-selector reason=VolumeFailed";
+        users.until(events, |all| all.contains("delete the pod"))?;
+        cluster.ends()?;
+        cluster.starts()?;
+        cluster.has_its_files()
     });
     scenes.end();
     drop(cluster);

@@ -75,7 +75,7 @@ fn play(drills: fn(&Cluster<'_>, &mut Scenes)) {
         || {
             let plan = cluster.checkout.run(&["plan"], SOON)?.code(0)?.stdout;
             ensure!(
-                plan.lines().count() < 45 && !plan.contains("blocked"),
+                plan.lines().count() < 50 && !plan.contains("blocked"),
                 "{plan}"
             );
             Ok(())

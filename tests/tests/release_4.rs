@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use arcus_lab::World;
 use arcus_lab::claim::Claim;
 use arcus_lab::users::Users;
 use arcus_tests::{Checkout, releases, root, stage};
@@ -19,17 +18,12 @@ const WRITER: &str = "systemd-run --unit writer --same-dir sh -ec \
 #[ignore = "needs root and time: cargo xtask test --long releases"]
 fn a_cluster_of_release_4_gets_the_defaults() -> Result<()> {
     let world = promises::lab(&[])?;
-    takes_over(&world)?;
-    world.stop()
-}
-
-pub fn takes_over(world: &World) -> Result<()> {
     let file = root().join("tests/fixtures/release-4/examples/kubernetes.yaml");
-    let mut checkout = Checkout::new(world, &file)?;
-    let (users, holder) = (Users::on(world, "k2")?, world.node("k1")?);
+    let mut checkout = Checkout::new(&world, &file)?;
+    let (users, holder) = (Users::on(&world, "k2")?, world.node("k1")?);
     checkout.use_binary(releases::binary(4));
     let claim = stage("release 4 builds the cluster, and saves a disk", || {
-        promises::add_backups(world, &checkout)?;
+        promises::add_backups(&world, &checkout)?;
         let claim = Claim::disk(&users, "old", "256Mi")?;
         claim.sh("head -c 5000000 /dev/urandom >file; sha256sum file >sum")?;
         users.node.sh("arcus-backup now")?;
@@ -63,5 +57,5 @@ pub fn takes_over(world: &World) -> Result<()> {
         claim.start()?;
         claim.sh("sha256sum -c sum; test -f /srv/arcus-disks/claims/default_old_*")
     })?;
-    claim.delete()
+    world.stop()
 }

@@ -88,6 +88,5 @@ pub fn pods_leave_a_node_without_storage(users: &Users<'_>) -> Result<()> {
     node.sh(&format!("iptables -D {CUT}"))?;
     let lost: serde_json::Map<_, _> = serde_json::from_str(&lost?)?;
     ensure!(lost.keys().eq(["k1"]), "{lost:?}");
-    users.all_have_rejoined()?;
-    Claim::disk(users, "rejoined", "32Mi")?.delete()
+    users.all_have_rejoined()
 }

@@ -49,6 +49,10 @@ impl Failures {
         }
     }
 
+    pub fn has(&self, volume: &str) -> bool {
+        self.0.values().any(|(name, ..)| name == volume)
+    }
+
     pub fn forget(&mut self, target: &Path) {
         self.0.remove(target);
     }

@@ -87,13 +87,19 @@ fn report(volume: &str, result: &Result<()>) {
 }
 
 fn repair(mount: &Mount, volume: &str) -> Result<()> {
+    ensure!(
+        !fence_note(volume)?.exists(),
+        "this node was fenced while the pod had the disk; delete the pod"
+    );
     // Before the storage is asked, because it can hang.
-    if Device::of(volume).is_some_and(|it| it.has_errors()) {
+    let is_reported = failures::of_this_node().has(volume);
+    if !is_reported && Device::of(volume).is_some_and(|it| it.has_errors()) {
         report(volume, &Err(anyhow!("ext4 has stopped after an error")));
     }
     mount
         .inside(rustix::fs::statfs)?
         .context("the shared directory does not answer")?;
+    // A fence can have begun meanwhile.
     ensure!(
         !fence_note(volume)?.exists() && !pause::is_shutting_down()?,
         InProgress
