@@ -60,8 +60,7 @@ pub fn check_protection(
         return Ok(None);
     }
     if let Some(Ok(objects)) = ask("ingresses").known().map(Objects::read) {
-        let help =
-            "delete the Ingress; or protect the page in its application, and remove the annotation; or write `strict: false`";
+        let help = "delete the Ingress; or protect the page in its application, and remove the annotation; or write `strict: false`";
         let refuse = |message| {
             problem("traefik.unprotected", message)
                 .at("/strict")
@@ -93,7 +92,8 @@ fn other_class(line: &str, is_strict: bool) -> Option<Problem> {
         [name, "true", _] => (name, "the default ingress class"),
         [NGINX, ..] if is_strict => {
             let message = "Kubernetes already has an ingress class `nginx`";
-            let help = "to keep it, write `strict: false`; else run `kubectl delete ingressclass nginx`";
+            let help =
+                "to keep it, write `strict: false`; else run `kubectl delete ingressclass nginx`";
             return Some(problem("traefik.class", message).at("/strict").help(help));
         }
         _ => return None,
