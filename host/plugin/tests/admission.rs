@@ -1,7 +1,7 @@
 //! Tests that a third-party plugin is used only if exactly this file is pinned and approved for this cluster.
 
 use std::fs;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
 use arcus_plan::manifest::Manifest;
@@ -183,15 +183,16 @@ fn copied_or_edited_approvals_are_invalid() {
     );
     approve(&approvals, &one, "2026-01-01");
     let copy = |to: &Path, edit: &dyn Fn(String) -> String| {
-        fs::create_dir_all(to.parent().unwrap()).unwrap();
+        let mut private = fs::DirBuilder::new();
+        (private.recursive(true).mode(0o700))
+            .create(to.parent().unwrap())
+            .unwrap();
         fs::write(
             to,
             edit(fs::read_to_string(folders.record(CLUSTER, &one)).unwrap()),
         )
         .unwrap();
-        for (path, mode) in [(to, 0o600), (to.parent().unwrap(), 0o700)] {
-            fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
-        }
+        fs::set_permissions(to, fs::Permissions::from_mode(0o600)).unwrap();
     };
     copy(&folders.record(OTHER, &one), &|text| text);
     assert!(matches!(
