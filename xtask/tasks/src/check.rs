@@ -17,7 +17,7 @@ use std::time::Instant;
 use anyhow::{Context, Result, bail};
 
 use crate::build::{cargo, has_lints, run};
-use crate::test::{self, Selection};
+use crate::test;
 
 /// A check, with its name.
 type Check = (&'static str, fn(&Path) -> Result<()>);
@@ -74,7 +74,7 @@ fn format(root: &Path) -> Result<()> {
 fn lints(root: &Path) -> Result<()> {
     // Cargo repeats the warnings of the build, and compiles nothing twice.
     if has_lints() {
-        return test::build(root, Selection::All).map(drop);
+        return test::build(root).map(drop);
     }
     run(cargo(root).args([
         "clippy",

@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use anyhow::{Context, Result, bail};
 
-use crate::test::{self, Level, Program, Selection};
+use crate::test::{self, Level, Program};
 
 /// The variable that `tests/fuzz` reads.
 const SECONDS: &str = "ARCUS_FUZZ_SECONDS";
@@ -15,7 +15,7 @@ const SECONDS: &str = "ARCUS_FUZZ_SECONDS";
 pub fn fuzz(root: &Path, minutes: u32, words: &[String]) -> Result<()> {
     crate::build::arcus(root)?;
     let mut all = Vec::new();
-    for suite in test::build(root, Selection::All)? {
+    for suite in test::build(root)? {
         let names = names(&suite, words)?;
         all.extend(
             names

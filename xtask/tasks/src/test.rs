@@ -14,7 +14,7 @@ use std::{fs, thread};
 
 use anyhow::{Context, Result, ensure};
 use arcus_lab::{Base, Folder};
-pub use compile::{Program, Selection, build};
+pub use compile::{Program, build};
 pub use level::{Level, Wanted};
 use results::Results;
 use rustix::thread::{CapabilitySet, remove_capability_from_bounding_set};
@@ -97,10 +97,7 @@ fn programs(root: &Path, wanted: &Wanted) -> Result<Vec<Program>> {
         ensure_target(THIRD_PARTY_TARGET)?;
     }
     crate::build::arcus(root)?;
-    match wanted.long && !words().any(is_seeded) {
-        true => build(root, Selection::Lab),
-        false => build(root, Selection::All),
-    }
+    build(root)
 }
 
 fn run_suites(root: &Path, suites: &[Suite<'_>], results: &Results) -> Result<()> {

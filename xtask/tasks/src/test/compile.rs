@@ -24,21 +24,11 @@ pub struct Program {
     folder: PathBuf,
 }
 
-/// Which programs to build. Most long parts need only those of the lab.
-#[derive(Clone, Copy, PartialEq)]
-pub enum Selection {
-    Lab,
-    All,
-}
-
 /// Builds tests. Call [`crate::build::arcus`] first.
-pub fn build(root: &Path, selection: Selection) -> Result<Vec<Program>> {
+pub fn build(root: &Path) -> Result<Vec<Program>> {
     eprintln!("xtask: building the tests (about 6 minutes the first time)");
     let mut cargo = cargo(root);
     cargo.args(["test", "--no-run"]).arg(WORKSPACE);
-    if selection == Selection::Lab {
-        cargo.args(["--test", LAB]);
-    }
     compile(cargo)
 }
 
