@@ -1,5 +1,5 @@
 # The cluster of Rainbond's manual: version 5.0, two storage nodes, gateways on the managers, one virtual address.
-# Use this file to adopt a cluster that was built by hand. See docs/guide.md.
+# Use this file to adopt a cluster that was built by hand. See docs/reference/rainbond-guide-2019.md.
 cluster:
   name: guide
   id: 3f0c6a7e-58b2-4d19-9c41-7ab2e50d6f84

@@ -1,5 +1,5 @@
 # Migration from NFS on the first manager, as Rainbond's installer sets it up, to GlusterFS on three machines. Run `arcus migrate start`
-# and `arcus migrate confirm`, then delete the settings about nfs. See docs/migrate.md.
+# and `arcus migrate confirm`, then delete the settings about nfs. See docs/tasks/migrate-storage.md.
 cluster:
   name: nfs-then-glusterfs
   id: 2f6b8d14-9c3e-4a75-b0d1-5e8a7c4f2913

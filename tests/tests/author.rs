@@ -1,4 +1,4 @@
-//! The work of a plugin author: runs the commands of `docs/first-plugin.md`, and builds a crate for each concern.
+//! The work of a plugin author: runs the commands of `docs/writing-plugins/first-plugin.md`, and builds a crate for each concern.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -120,7 +120,8 @@ fn choose(file: &Path, section: &str, line: &str) -> Result<()> {
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long plugins"]
 fn commands_of_the_plugin_guide_work() {
-    let page = fs::read_to_string(root().join("docs/first-plugin.md")).expect("the guide");
+    let page =
+        fs::read_to_string(root().join("docs/writing-plugins/first-plugin.md")).expect("the guide");
     let (commands, yaml) = (fenced(&page, "sh"), fenced(&page, "yaml"));
     assert!(
         commands.len() >= 6 && yaml.len() == 1,
@@ -182,7 +183,7 @@ fn edited_template_can_be_applied_to_nodes() {
 }
 
 fn on_nodes() -> Result<()> {
-    let page = fs::read_to_string(root().join("docs/first-plugin.md"))?;
+    let page = fs::read_to_string(root().join("docs/writing-plugins/first-plugin.md"))?;
     let as_network = |block: &String| {
         // With the repository's SDK, which the other tests have compiled.
         block

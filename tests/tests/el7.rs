@@ -1,4 +1,4 @@
-//! A cluster whose nodes resemble CentOS 7.4: yum, systemd 219, OpenSSH 7.4, no python3 and no perl. `docs/systems.md`
+//! A cluster whose nodes resemble CentOS 7.4: yum, systemd 219, OpenSSH 7.4, no python3 and no perl. `docs/reference/support-matrix.md`
 //! describes what this test proves.
 
 use std::time::Duration;

@@ -156,7 +156,7 @@ struct Broken(
     &'static [&'static str],
 );
 
-/// The same modes for `docs/attacks.md`: attack and defence.
+/// The same modes for `docs/reference/attacks.md`: attack and defence.
 const ATTACKS: [(&str, &str, &str); 29] = [
     ("trap", "panics", "the sandbox: only this call fails"),
     ("hang", "never returns", "10 s of CPU time per call"),
@@ -285,7 +285,7 @@ const ATTACKS: [(&str, &str, &str); 29] = [
     ),
 ];
 
-const PAGE: &str = "docs/attacks.md";
+const PAGE: &str = "docs/reference/attacks.md";
 
 const BROKEN: [Broken; 24] = [
     Broken(
@@ -437,7 +437,7 @@ fn plugins_need_the_operators_approval() {
     scenes.play("control characters in a manifest are escaped", || {
         admission::escapes(&hostile, &mut rows)
     });
-    scenes.play("docs/attacks.md is up to date", || {
+    scenes.play("docs/reference/attacks.md is up to date", || {
         page::table(PAGE, "| Pinning and approval | Defence | Error |", &rows)
     });
     scenes.end();
@@ -549,16 +549,19 @@ fn plugins_from_registries_and_bundles_can_be_approved_by_signature() {
     scenes.play("approve by signature", || {
         registry::approved_by_signature(&registries, &hostile, &mut rows)
     });
-    scenes.play("docs/attacks.md is up to date", || {
+    scenes.play("docs/reference/attacks.md is up to date", || {
         page::table(PAGE, "| Signatures and bundles | Defence | Error |", &rows)
     });
-    scenes.play("hostile registries, as in docs/attacks.md", || {
-        page::table(
-            PAGE,
-            "| Registry | Defence | Error |",
-            &registry::hostile_registries(&registries, &hostile)?,
-        )
-    });
+    scenes.play(
+        "hostile registries, as in docs/reference/attacks.md",
+        || {
+            page::table(
+                PAGE,
+                "| Registry | Defence | Error |",
+                &registry::hostile_registries(&registries, &hostile)?,
+            )
+        },
+    );
     scenes.end();
 }
 
@@ -578,7 +581,7 @@ fn errors_of_broken_plugins_have_their_name() {
         rows.push(flood(&hostile)?);
         Ok(())
     });
-    scenes.play("docs/attacks.md is up to date", || {
+    scenes.play("docs/reference/attacks.md is up to date", || {
         page::table(PAGE, "| Plugin | Defence | Error |", &rows)
     });
     scenes.play("a valid plugin", || good(&hostile));
@@ -595,13 +598,15 @@ fn invalid_plugin_files_and_results_are_refused() {
     scenes.play("invalid plugin files", || {
         invalid_files::refused(&hostile, &mut files)
     });
-    scenes.play("docs/attacks.md is up to date about files", || {
-        page::table(PAGE, "| Plugin file | Defence | Error |", &files)
-    });
+    scenes.play(
+        "docs/reference/attacks.md is up to date about files",
+        || page::table(PAGE, "| Plugin file | Defence | Error |", &files),
+    );
     scenes.play("invalid results", || invalid_files::returned(&mut values));
-    scenes.play("docs/attacks.md is up to date about results", || {
-        page::table(PAGE, "| Returned value | Defence | Error |", &values)
-    });
+    scenes.play(
+        "docs/reference/attacks.md is up to date about results",
+        || page::table(PAGE, "| Returned value | Defence | Error |", &values),
+    );
     scenes.end();
 }
 
@@ -620,7 +625,7 @@ fn plugins_cannot_misuse_a_node() {
             .try_for_each(|row| keep(Ok(row)))
     });
     scenes.play("more", || keep(on_node::adds_a_step(&hostile)));
-    scenes.play("docs/attacks.md is up to date", || {
+    scenes.play("docs/reference/attacks.md is up to date", || {
         page::table(PAGE, "| Plugin, during an apply | Defence | Error |", &rows)
     });
     scenes.end();
@@ -661,7 +666,7 @@ fn row(mode: &str, error: &Value) -> Result<String> {
     let (_, attack, stopped) = ATTACKS
         .iter()
         .find(|(name, ..)| *name == mode)
-        .with_context(|| format!("{mode} has no row in docs/attacks.md"))?;
+        .with_context(|| format!("{mode} has no row in docs/reference/attacks.md"))?;
     let message = error["message"].as_str().context("no message")?;
     // Remove the location of a panic in the plugin's source.
     let message = match (message.split_once("panicked at "), message.lines().last()) {

@@ -1,4 +1,4 @@
-//! `docs/cluster-file.md` names every key of the cluster file and every plugin.
+//! `docs/reference/cluster-file.md` names every key of the cluster file and every plugin.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,7 +7,7 @@ use std::path::Path;
 use arcus_plan::manifest::Manifest;
 use serde_json::Value;
 
-const PAGE: &str = include_str!("../../../docs/cluster-file.md");
+const PAGE: &str = include_str!("../../../docs/reference/cluster-file.md");
 
 /// All keys in `properties` and all values in `enum`, at any depth.
 fn words<'a>(schema: &'a Value, found: &mut BTreeSet<&'a str>) {
@@ -57,7 +57,7 @@ fn every_key_and_role_is_documented() {
     let missing: Vec<_> = expected.difference(&documented).collect();
     assert!(
         missing.is_empty(),
-        "add to docs/cluster-file.md: {missing:?}"
+        "add to docs/reference/cluster-file.md: {missing:?}"
     );
 }
 
@@ -70,7 +70,10 @@ fn every_plugin_with_a_section_is_linked() {
         .collect();
     assert!(names.len() > 5, "{names:?}");
     for name in names {
-        let link = format!("](../plugins/{name}/README.md)");
-        assert!(PAGE.contains(&link), "add {name} to docs/cluster-file.md");
+        let link = format!("](../../plugins/{name}/README.md)");
+        assert!(
+            PAGE.contains(&link),
+            "add {name} to docs/reference/cluster-file.md"
+        );
     }
 }

@@ -86,7 +86,7 @@ agent: { Volumes: yes }",
     );
     for name in names {
         assert!(
-            include_str!("../../../docs/cluster-file.md").contains(&name),
+            include_str!("../../../docs/reference/cluster-file.md").contains(&name),
             "{name}"
         );
     }

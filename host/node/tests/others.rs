@@ -1,5 +1,5 @@
 //! Tests of attacks by other users and programs on a node, in real shells. They also write the table "Local users and
-//! programs" in `docs/attacks.md`.
+//! programs" in `docs/reference/attacks.md`.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
@@ -72,7 +72,7 @@ async fn attacks_by_other_users_of_a_node_fail() {
         .into_iter()
         .flat_map(|rows| rows.0.into_inner().unwrap())
         .collect();
-    page::table("docs/attacks.md", HEAD, &rows).unwrap();
+    page::table("docs/reference/attacks.md", HEAD, &rows).unwrap();
 }
 
 /// A thread that replaces files with links as fast as it can.

@@ -126,7 +126,7 @@ impl Diagnostic for CallError {
         Some(Box::new(match self.kind {
             Kind::Missing => "use a plugin of the right concern",
             Kind::OldContract => {
-                "use a version of the plugin for today's contract; docs/versions-of-the-contract.md tells its author how to build one"
+                "use a version of the plugin for today's contract; docs/writing-plugins/versions-of-the-contract.md tells its author how to build one"
             }
             Kind::Host => {
                 "free memory or address space on this machine, then run the same command again"

@@ -840,13 +840,13 @@ mod tests {
             "Options of all commands",
             common_options().term_width(100).render_help().to_string(),
         );
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/commands.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/commands.md");
         if std::env::var_os("INSTA_UPDATE").is_some_and(|mode| mode == "always") {
             std::fs::write(path, &page).unwrap();
         }
         assert!(
             std::fs::read_to_string(path).is_ok_and(|old| old == page),
-            "docs/commands.md is out of date: run this test with INSTA_UPDATE=always"
+            "docs/reference/commands.md is out of date: run this test with INSTA_UPDATE=always"
         );
     }
 

@@ -1,4 +1,4 @@
-//! Exit codes, and their order if a run has several causes. Documented in `docs/exit-codes.md`.
+//! Exit codes, and their order if a run has several causes. Documented in `docs/reference/exit-codes.md`.
 
 use std::collections::BTreeSet;
 
@@ -115,7 +115,7 @@ mod tests {
 
     #[test]
     fn every_cause_is_ordered_and_documented() {
-        let documented = include_str!("../../../docs/exit-codes.md");
+        let documented = include_str!("../../../docs/reference/exit-codes.md");
         for cause in UNCHANGED {
             assert!(CHANGED.contains(&cause));
             assert!(

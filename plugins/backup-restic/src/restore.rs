@@ -90,7 +90,7 @@ pub fn warn_of_dump(arguments: &str, plan: &mut Plan) {
     let message =
         format!("you must load the dump of the pod {pod}: its files were saved while it ran");
     plan.warn(problem("backup.load-dump", message).help(format!(
-        "`arcus-backup dump {arguments}` prints it on a control plane; docs/backup.md shows how to load it"
+        "`arcus-backup dump {arguments}` prints it on a control plane; docs/tasks/backup.md shows how to load it"
     )));
 }
 

@@ -12,7 +12,7 @@ use serde_json::{Map, Number, Value};
 
 use crate::pattern::is_url;
 
-/// The supported keywords, for `docs/manifest.md`.
+/// The supported keywords, for `docs/writing-plugins/manifest.md`.
 pub const KEYWORDS: [(&str, &str); 33] = [
     (
         "type",
@@ -437,7 +437,7 @@ fn rule(keyword: &str, value: &Value, place: &str) -> Result<Rule, String> {
             return wrong(
                 place,
                 &format!(
-                    "the keyword `{keyword}` is not supported; docs/manifest.md lists the supported ones"
+                    "the keyword `{keyword}` is not supported; docs/writing-plugins/manifest.md lists the supported ones"
                 ),
             );
         }

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Builds the layer for nodes like CentOS 7.4: yum with RPM packages, and programs with only the options of that time. It
-# is not CentOS; docs/systems.md explains the differences. Arguments: BASE ARCHIVE. Needs its own mount namespace, but
+# is not CentOS; docs/reference/support-matrix.md explains the differences. Arguments: BASE ARCHIVE. Needs its own mount namespace, but
 # no network.
 set -eu
 base=$1 archive=$2

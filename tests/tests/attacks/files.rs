@@ -22,7 +22,7 @@ nodes:
 storage: { use: nfs, nfs: { server: 10.96.0.9, export: /srv/grdata } }
 ";
 
-/// Name, defence, original text, replacement, and the error's code. The first two are in `docs/attacks.md`.
+/// Name, defence, original text, replacement, and the error's code. The first two are in `docs/reference/attacks.md`.
 struct Attack(
     &'static str,
     &'static str,

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::operator::{Operator, control_character};
 
-/// Name, defence, the command that replaces the shell, and the error's code. The first two are in `docs/attacks.md`.
+/// Name, defence, the command that replaces the shell, and the error's code. The first two are in `docs/reference/attacks.md`.
 struct Attack(&'static str, &'static str, &'static str, &'static str);
 
 /// Reads the random number from the script that Arcus sends. The node can know it.

@@ -754,7 +754,7 @@ pub fn without_tls_and_elsewhere(registries: &Registries) -> Result<()> {
     said(&untrusted, 7, "registry.tls").map(drop)
 }
 
-/// Rows for the table of hostile registries in `docs/attacks.md`.
+/// Rows for the table of hostile registries in `docs/reference/attacks.md`.
 pub fn hostile_registries(registries: &Registries, hostile: &Path) -> Result<Vec<String>> {
     let component = fs::read(hostile)?;
     let size = component.len().to_string();

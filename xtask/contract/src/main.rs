@@ -1,4 +1,4 @@
-//! `cargo xtask contract`: generates `sdk/contract/src/*.rs`, `docs/contract.md` and `docs/manifest.md` from `wit/` and
+//! `cargo xtask contract`: generates `sdk/contract/src/*.rs`, `docs/writing-plugins/contract.md` and `docs/writing-plugins/manifest.md` from `wit/` and
 //! from the code that reads manifests. Fails if the contract or the SDK breaks plugins of a release.
 
 #[cfg(test)]
@@ -53,12 +53,12 @@ pub fn generate(root: &Path, check: bool) -> Result<()> {
         .context("cannot parse wit/")?;
     documented(&resolve)?;
     put(
-        &root.join("docs/contract.md"),
+        &root.join("docs/writing-plugins/contract.md"),
         &page::of(&resolve, package)?,
         check,
     )?;
     put(
-        &root.join("docs/manifest.md"),
+        &root.join("docs/writing-plugins/manifest.md"),
         &manifest::page(root)?,
         check,
     )?;

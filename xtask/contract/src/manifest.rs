@@ -1,4 +1,4 @@
-//! Writes `docs/manifest.md` from the doc comments and constants of the code that reads a manifest.
+//! Writes `docs/writing-plugins/manifest.md` from the doc comments and constants of the code that reads a manifest.
 
 use std::fmt::Write as _;
 use std::fs;

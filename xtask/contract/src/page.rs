@@ -1,4 +1,4 @@
-//! Writes `docs/contract.md` from the documentation in the WIT.
+//! Writes `docs/writing-plugins/contract.md` from the documentation in the WIT.
 
 use std::fmt::Write as _;
 

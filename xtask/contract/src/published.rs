@@ -62,7 +62,7 @@ pub fn check(wit: &Path) -> Result<()> {
     let lost = lost(released, today)?;
     ensure!(
         lost.is_empty(),
-        "wit/ removes or changes these parts of wit/{last}/, which breaks its plugins; only add (docs/versions-of-the-contract.md):\n{}",
+        "wit/ removes or changes these parts of wit/{last}/, which breaks its plugins; only add (docs/writing-plugins/versions-of-the-contract.md):\n{}",
         lost.join("\n")
     );
     Ok(())

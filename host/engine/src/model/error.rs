@@ -17,7 +17,7 @@ pub struct Fault {
     pub diagnostics: Vec<Diagnostic>,
 }
 
-/// Kinds of fault. `docs/exit-codes.md` documents the exit codes and their precedence.
+/// Kinds of fault. `docs/reference/exit-codes.md` documents the exit codes and their precedence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
     /// A step failed.

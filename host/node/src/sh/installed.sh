@@ -1,4 +1,4 @@
-# Notes what Arcus adds to the node, so that `arcus reset` can undo it. docs/stored-formats.md describes the notes.
+# Notes what Arcus adds to the node, so that `arcus reset` can undo it. docs/reference/stored-formats.md describes the notes.
 
 # is_noted LINE: whether a note begins with these words. The last such note is in REPLY.
 is_noted() {

@@ -114,7 +114,7 @@ pub(crate) fn live_steps() -> Fault {
     Fault::new(
         "plugin.live-steps",
         ManifestError::LiveSteps.to_string(),
-        "its author must replace each `call` step with `command` or `job` steps that have a goal; see docs/versions-of-the-contract.md",
+        "its author must replace each `call` step with `command` or `job` steps that have a goal; see docs/writing-plugins/versions-of-the-contract.md",
     )
 }
 

@@ -115,7 +115,7 @@ pub fn manifest(folder: &Path) -> Result<Manifest, Fault> {
         Fault::new(
             "plugin.manifest-wrong",
             format!("{}: {error}", path.display()),
-            "fix the manifest; docs/manifest.md describes each field",
+            "fix the manifest; docs/writing-plugins/manifest.md describes each field",
         )
     })
 }

@@ -27,7 +27,7 @@ pub fn componentize(module: &[u8], manifest: &Manifest) -> Result<(Vec<u8>, Insp
             Fault::new(
                 "plugin.encode",
                 format!("cannot convert the core module into a component: {error}"),
-                "in Rust, build it for `wasm32-unknown-unknown` as a `cdylib` that exports a plugin with the SDK's macro; for other languages see docs/other-languages.md",
+                "in Rust, build it for `wasm32-unknown-unknown` as a `cdylib` that exports a plugin with the SDK's macro; for other languages see docs/writing-plugins/other-languages.md",
             )
         })?
     };

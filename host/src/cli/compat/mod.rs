@@ -1,4 +1,4 @@
-//! What release 1 had on the command line, in JSON output and in the operator's files. See `docs/compatibility.md`.
+//! What release 1 had on the command line, in JSON output and in the operator's files. See `docs/reference/compatibility.md`.
 
 pub mod arguments;
 pub mod files;

@@ -1,4 +1,4 @@
-//! Checks that Arcus prints the messages in the last column of `docs/machines-in-use.md`.
+//! Checks that Arcus prints the messages in the last column of `docs/getting-started/machines-in-use.md`.
 
 use std::fs;
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
-const PAGE: &str = "docs/machines-in-use.md";
+const PAGE: &str = "docs/getting-started/machines-in-use.md";
 
 /// Returns one line for each part of a message that is not in the source.
 pub fn check(root: &Path) -> Result<Vec<String>> {

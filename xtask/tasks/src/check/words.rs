@@ -20,9 +20,15 @@ const FROZEN: &str = ":!wit/v*/*";
 
 const RULES: [Rule; 3] = [
     Rule {
-        problem: "retired names; use those of docs/glossary.md",
+        problem: "retired names; use those of docs/reference/glossary.md",
         pattern: r"\b(Outlook|Likeness|Veil|Vault|Cast|Heard|Seat|Performer|Weighing|hatch|mend(s|ed|ing)?|demands|blackout)\b",
-        paths: &[".", ":!docs/glossary.md", ":!CHANGELOG.md", FROZEN, SELF],
+        paths: &[
+            ".",
+            ":!docs/reference/glossary.md",
+            ":!CHANGELOG.md",
+            FROZEN,
+            SELF,
+        ],
     },
     Rule {
         problem: "retired phrases; write plain English",
@@ -55,7 +61,7 @@ const EARLIER_RELEASES: [&str; 5] = [
     ":!*/compat/*",
     ":!*/tests/release_1.rs",
     ":!tests/fixtures",
-    ":!docs/compatibility.md",
+    ":!docs/reference/compatibility.md",
 ];
 
 /// Returns one line, `FILE:LINE:TEXT`, for each finding, below the rule that it breaks.

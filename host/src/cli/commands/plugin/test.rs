@@ -52,7 +52,7 @@ pub fn run(context: &Context, args: &PluginTest) -> Result<(), Fault> {
     if skipped > 0 {
         let message = format!("{skipped} of {} tests could not run", all.len());
         return Err(Fault::new(Kind::Verification, "plugin.tests-skipped", message).help(
-            "describe the machines and the plugin's commands with `--world FILE`; see docs/plugin-test.md",
+            "describe the machines and the plugin's commands with `--world FILE`; see docs/writing-plugins/plugin-test.md",
         ));
     }
     Ok(())
@@ -66,11 +66,11 @@ fn describe(path: &Path) -> Result<Description, Fault> {
             "plugin.world",
             format!("cannot read {shown}: {error}"),
         )
-        .help("--world needs a TOML file; see docs/plugin-test.md")
+        .help("--world needs a TOML file; see docs/writing-plugins/plugin-test.md")
     })?;
     Description::parse(&text).map_err(|error| {
         Fault::new(Kind::Input, "plugin.world", format!("{shown}: {error}"))
-            .help("see docs/plugin-test.md")
+            .help("see docs/writing-plugins/plugin-test.md")
     })
 }
 
