@@ -1,4 +1,4 @@
-//! `arcus plugin new` without the sources of Arcus. `tests/tests/author.rs` builds the crate.
+//! `arcus plugin new` without the sources of Arcus. `tests/tests/plugins/author.rs` builds the crate.
 
 use std::fs;
 use std::path::{Path, PathBuf};

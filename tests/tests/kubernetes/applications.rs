@@ -1,182 +1,175 @@
-//! What an application that is written for any cloud gets: a volume, an address and an ingress.
+//! A running cluster gets the agent, an ingress and hardening.
+//! Then its volumes move to a third party's storage, which has no fence.
 
-use std::process::Command;
+mod ingress;
+mod local_traffic;
+
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use arcus_lab::users::{ADDRESS, Users};
-use arcus_lab::{KUBECTL, World, wait_until};
-use arcus_tests::{Checkout, Running, root};
+use arcus_lab::users::{Users, without_agent};
+use arcus_lab::{World, nodes_of};
+use arcus_tests::{Checkout, bare, outside, root, stage};
 
-use super::SOON;
+use crate::kubernetes::new_cluster::hardening;
 
-pub fn run_unchanged(users: &Users<'_>) -> Result<()> {
-    users.apply(include_str!("../../cases/ordinary-app.yaml"))?;
-    users.gets(8080, "any", "shop")?;
-    users.gets(80, "shop.example", "shop")?;
-    let shown =
-        "get service/shop ingress/shop -o jsonpath='{.items[*].status.loadBalancer.ingress[*].ip}'";
-    users
-        .until(shown, |both| both == format!("{ADDRESS} {ADDRESS}"))
-        .map(drop)
-}
+const LIMIT: Duration = Duration::from_secs(900);
+const PLACE: &str = "/srv/arcus-disks";
+const GLUSTERFS: &str = "  glusterfs:\n    volume: data\n    brick: /data/brick\n";
 
-pub fn get_tls_from_a_secret(users: &Users<'_>) -> Result<()> {
-    users.node.sh(
-        "cd /tmp && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key -out crt \
-         -subj /CN=shop.example -addext subjectAltName=DNS:shop.example",
+#[test]
+#[ignore = "needs root and time: cargo xtask test --long faults"]
+fn an_application_keeps_its_volume_through_an_upgrade_a_migration_and_a_loss() -> Result<()> {
+    let file = root().join("examples/kubernetes/cluster.yaml");
+    // These volumes need a shared directory that only root can change, and MooseFS's is open to all.
+    let example =
+        std::fs::read_to_string(&file)?.replace("    volumes:\n      uploads: 10Gi\n", "");
+    let moosefs = outside("storage-moosefs")?;
+    let world = bare(&nodes_of(&file)?, |options| options)?;
+    hardening::remove_user_etcd(&world)?;
+    let plain = without_agent(&example).replace("defaults: 2027\n", "");
+    let checkout = Checkout::from_text(&world, &plain)?;
+    let users = Users::on(&world, "k2")?;
+    stage("build a cluster without the agent", || {
+        checkout.converged(&[], LIMIT)?;
+        let failed = hardening::failures(&world, "k1")?;
+        ensure!(failed.len() == 12, "{failed:?}");
+        let verified = checkout.run(&["-o", "json", "verify", "--read-only"], LIMIT)?;
+        verified.code(0)?.says(&failed.join(", ")).map(drop)
+    })?;
+    stage("add the lines: no application restarts", || {
+        users.apply(include_str!("../../cases/failover.yaml"))?;
+        let pods = "get pods -o jsonpath='{range .items[*]}{.metadata.uid} {.status.containerStatuses[*].state}{end}'";
+        let before = users.until(pods, |all| all.matches("running").count() == 5)?;
+        checkout.write(&example)?;
+        checkout.converged(&[], LIMIT)?;
+        ensure!(users.until(pods, |_| true)? == before, "a pod has changed");
+        hardening::holds(&world)?;
+        hardening::approves_only_own_names(&world, &checkout)?;
+        users
+            .node
+            .kubectl("delete deployment,statefulset --all")
+            .map(drop)
+    })?;
+    stage("a Service for local traffic waits for its pods", || {
+        local_traffic::waits_for_its_pods(&users, &checkout)
+    })?;
+    stage("an ordinary application stores a file", || {
+        // The master of MooseFS will be on k1, so another node must fail.
+        users.node.kubectl("cordon k1 k2")?;
+        users.apply(include_str!("../../cases/ordinary-app.yaml"))?;
+        users.gets(80, "shop.example", "shop")?;
+        users
+            .node
+            .kubectl("exec deployment/shop -- sh -c 'echo kept > /files/order'")
+            .map(drop)
+    })?;
+    stage(
+        "an Ingress does what it says, or Arcus says why not",
+        || ingress::does_what_it_says(&users, &checkout),
     )?;
-    users
-        .node
-        .kubectl("create secret tls shop --cert /tmp/crt --key /tmp/key")?;
-    let tls = r#"{"spec":{"tls":[{"hosts":["shop.example"],"secretName":"shop"}]}}"#;
-    users
-        .node
-        .kubectl(&format!("patch ingress shop -p '{tls}'"))?;
-    let get = format!(
-        "curl -sf -m 5 --cacert /tmp/crt --resolve shop.example:443:{ADDRESS} https://shop.example"
-    );
-    let has_page = || Ok(users.node.sh(&get).is_ok_and(|page| page == "shop\n"));
-    wait_until("the page, with this certificate", SOON, has_page).map(drop)
-}
-
-pub fn never_take_a_used_port(users: &Users<'_>) -> Result<()> {
-    for (port, user) in [
-        (22, "the cluster itself"),
-        (6443, "the cluster itself"),
-        (8080, "the Service default/shop"),
-    ] {
-        users.node.kubectl(&format!(
-            "create service loadbalancer port-{port} --tcp {port}"
+    let plugin = "plugins: { storage-moosefs: ./moosefs.wasm }\n";
+    let moved = example.replace("use: glusterfs", "use: moosefs") + plugin;
+    stage("a rollback returns the disk, with a later write", || {
+        has_its_disk_in(&world, PLACE)?;
+        checkout.write(&moved.replace(
+            GLUSTERFS,
+            &format!("  migrating-from: glusterfs\n{GLUSTERFS}"),
         ))?;
-        let events = format!("get events --field-selector involvedObject.name=port-{port}");
-        users.until(&events, |all| all.contains(&format!("is used by {user}")))?;
-        let status = format!("get service port-{port} -o jsonpath='{{.status.loadBalancer}}'");
-        ensure!(
-            users.node.kubectl(&status)? == "{}",
-            "port {port} has the address"
-        );
-    }
-    let edit = r#"patch service shop --type json -p '[{"op":"replace","path":"/spec/ports/0/port","value":6443}]'"#;
-    let refused = format!("{:?}", users.node.kubectl(edit));
-    ensure!(
-        refused.contains("the cluster itself uses the ports"),
-        "{refused}"
-    );
-    for (address, port, is_allowed) in [
-        ("10.99.0.100", 6443, false),
-        ("10.99.0.12", 24007, false),
-        ("10.99.0.12", 50000, false),
-        ("10.99.0.12", 4789, false),
-        ("10.96.0.1", 8443, false),
-        ("10.99.0.12", 8443, true),
-        ("192.0.2.1", 6443, true),
-    ] {
-        let expose = format!(
-            "expose deployment shop --name outside --dry-run=server --external-ip {address} --port {port}"
-        );
-        let said = format!("{:?}", users.node.kubectl(&expose));
-        let wanted = if is_allowed {
-            "service/outside exposed"
-        } else {
-            "arcus-external-addresses"
-        };
-        ensure!(said.contains(wanted), "{address}:{port}: {said}");
-    }
-    Ok(())
-}
-
-pub fn keep_their_image(users: &Users<'_>) -> Result<()> {
-    let pod = users.node.kubectl("get pods -l app=shop -o name")?;
-    let patch = |path: &str, value: &str| {
-        let patch = format!(r#"[{{"op":"replace","path":"/spec/{path}","value":{value}}}]"#);
-        // kubectl reads the pod first, which the controller may not.
-        users.node.sh(&format!(
-            "curl -sS --cacert /etc/kubernetes/pki/ca.crt -X PATCH -H 'Content-Type: application/json-patch+json' -d '{patch}' \
-             -H \"Authorization: Bearer $({KUBECTL} -n arcus-system create token controller)\" \
-             'https://10.99.0.100:6443/api/v1/namespaces/default/pods/{}?dryRun=All'",
-            pod.trim().trim_start_matches("pod/")
-        ))
-    };
-    let refused = patch("containers/0/image", "\"other\"")?;
-    ensure!(refused.contains("may change neither images"), "{refused}");
-    let allowed = patch("tolerations/0/tolerationSeconds", "12345")?;
-    ensure!(
-        allowed.contains("12345") && !allowed.contains("Failure"),
-        "{allowed}"
-    );
-    Ok(())
-}
-
-/// A rollout on another node waits until the first pod has ended.
-pub fn write_on_one_node_at_a_time(users: &Users<'_>) -> Result<()> {
-    let first = users.runs("app=shop", "")?;
-    users.node.kubectl(&format!("cordon {first}"))?;
-    users.node.kubectl("rollout restart deployment shop")?;
-    let waited = users.until("get events", |all| all.contains("Multi-Attach"));
-    users.node.kubectl(&format!("uncordon {first}"))?;
-    waited?;
-    let mounts = "grep -c 'kubernetes.io~csi.* ext4 ' /proc/mounts || true";
-    for node in users.world.nodes() {
-        let wanted = if node.name() == first { "1\n" } else { "0\n" };
-        ensure!(node.sh(mounts)? == wanted, "mounts on {}", node.name());
-    }
-    Ok(())
-}
-
-pub fn delete(users: &Users<'_>) -> Result<()> {
-    users
-        .node
-        .kubectl("delete deployment/shop pvc/shop --wait=false")?;
-    users
-        .node
-        .kubectl("delete pods -l app=shop --grace-period=1 --wait=false")
-        .map(drop)
-}
-
-pub fn keep_the_files_of_a_deleted_claim(users: &Users<'_>, checkout: &Checkout<'_>) -> Result<()> {
-    users.until("get pv -o name", |all| !all.contains("pvc-"))?;
-    let kept = users
-        .node
-        .sh("debugfs -R 'cat index.html' /srv/arcus-disks/deleted-claims/20*/default_shop_*")?;
-    ensure!(kept == "shop\n", "{kept}");
-    let verified = checkout.run(&["verify"], SOON)?.code(0)?;
-    verified
-        .says("/srv/arcus-disks/deleted-claims has a folder")
-        .map(drop)
-}
-
-/// The real `promtool` accepts the metrics and the rules, and each metric that a rule uses exists.
-pub fn are_watched(world: &World, users: &Users<'_>) -> Result<()> {
-    let folder = root().join("host/agent");
-    let metrics = users
-        .node
-        .sh("systemctl start arcus-backup && curl -sf http://127.0.0.1:9471/metrics http://127.0.0.1:9472/metrics")?;
-    let rules = std::fs::read_to_string(folder.join("alerts.yaml"))?;
-    let words = rules.split(|c: char| !(c.is_ascii_alphanumeric() || c == '_'));
-    // This one has a value only for a broken volume, as in the long part `disks`.
-    let words = words.filter(|word| *word != "arcus_volume_failed");
-    for name in words.filter(|word| word.starts_with("arcus_")) {
-        ensure!(
-            metrics.contains(&format!("\n{name}{{")) || metrics.contains(&format!("\n{name} ")),
-            "no {name} in:\n{metrics}"
-        );
-    }
-    let file = world.dir().join("metrics");
-    std::fs::write(&file, metrics)?;
-    for words in [
-        "check metrics",
-        "check rules alerts.yaml",
-        "test rules alerts.test.yaml",
-    ] {
-        let mut promtool = Command::new("sh");
-        promtool.args(["-c", &format!("exec \"$0\" {words} <\"$1\"")]);
-        promtool
-            .arg(world.promtool()?)
-            .arg(&file)
-            .current_dir(&folder);
-        Running::start(format!("promtool {words}"), &mut promtool)?
-            .end(SOON)?
+        checkout.approve("storage-moosefs", &moosefs)?;
+        migrate(&checkout, "start")?;
+        has_its_file(&users, "", "fuse.moosefs")?;
+        users
+            .node
+            .kubectl("exec deployment/shop -- sh -c 'echo later > /files/later'")?;
+        migrate(&checkout, "rollback")?;
+        has_its_file(&users, "", "fuse.glusterfs")?;
+        users.until("exec deployment/shop -- cat /files/later", |it| {
+            it.trim() == "later"
+        })?;
+        has_its_disk_in(&world, PLACE)
+    })?;
+    stage("migrate to MooseFS: the pod stops and starts again", || {
+        let pod = users.node.kubectl("get pods -l app=shop -o name")?;
+        migrate(&checkout, "start")?;
+        has_its_disk_in(&world, "/srv/shared")?;
+        has_its_file(&users, "", "fuse.moosefs")?;
+        ensure!(users.node.kubectl("get pods -l app=shop -o name")? != pod);
+        checkout
+            .run(&["migrate", "confirm", "--yes"], LIMIT)?
             .code(0)?;
+        checkout.write(&moved.replace(GLUSTERFS, ""))?;
+        checkout.converged(&[], LIMIT)
+    })?;
+    stage("without a fence, the pod waits for the operator", || {
+        waits(&world, &checkout, &users)
+    })?;
+    drop((checkout, users));
+    world.stop()
+}
+
+fn migrate(checkout: &Checkout<'_>, command: &str) -> Result<()> {
+    let words = ["migrate", command, "--yes", "--accept", "outage"];
+    checkout.run(&words, LIMIT)?.code(0).map(drop)
+}
+
+/// Each node sees the application's disk only in this directory, and has the place for disks only if the disk is there.
+fn has_its_disk_in(world: &World, directory: &str) -> Result<()> {
+    for name in ["k1", "k2", "k3"] {
+        let node = world.node(name)?;
+        let found = node.sh(&format!(
+            "find /srv/shared {PLACE} -type f -path '*/claims/*shop*' -printf %H"
+        ))?;
+        ensure!(found.trim() == directory, "{name}: {found}");
+        let mounts = node.sh("cat /etc/fstab /proc/mounts")?;
+        ensure!(
+            mounts.contains(PLACE) == (directory == PLACE),
+            "{name}: {mounts}"
+        );
     }
     Ok(())
+}
+
+/// The application runs on another node than `not`, with its file, on this storage.
+fn has_its_file(users: &Users<'_>, not: &str, storage: &str) -> Result<()> {
+    let node = users.world.node(&users.runs("app=shop", not)?)?;
+    users.gets(8080, "any", "shop")?;
+    let words = "exec deployment/shop -- sh -c 'cat /files/order; grep /files /proc/mounts'";
+    let found = users.until(words, |_| true)? + &node.sh("findmnt /srv/shared")?;
+    ensure!(
+        found.starts_with("kept\n/dev/loop") && found.contains(storage),
+        "{found}"
+    );
+    Ok(())
+}
+
+fn waits(world: &World, checkout: &Checkout<'_>, users: &Users<'_>) -> Result<()> {
+    let fence = ["node", "fence", "k3", "--yes", "--accept", "data-loss:k3"];
+    ensure!(users.runs("app=shop", "")? == "k3");
+    users.node.kubectl("uncordon k1 k2")?;
+    checkout.run(&fence, LIMIT)?.says("agent.still-runs")?;
+    world.node("k3")?.power_off()?;
+    users.until("get events --field-selector reason=NodeLost", |all| {
+        all.contains("k3")
+    })?;
+    let status = checkout.run(&["status"], LIMIT)?;
+    status.says("k3 is lost")?.says("arcus node fence k3")?;
+    let placed = users
+        .node
+        .kubectl("get pods -l app=shop -o jsonpath='{.items[*].spec.nodeName}'")?;
+    ensure!(
+        placed == "k3",
+        "the pod has moved without a fence: {placed}"
+    );
+    checkout
+        .run(&fence[..4], LIMIT)?
+        .says("data-loss:k3")?
+        .never_says("is fenced;")?;
+    let fenced = checkout.run(&fence, LIMIT)?.code(0)?;
+    fenced.never_says("check that the machine is up")?;
+    has_its_file(users, "k3", "fuse.moosefs")?;
+    world.node("k3")?.power_on()?;
+    users.all_have_rejoined()?;
+    users.until("get node k3 -o jsonpath='{.spec.taints}'", str::is_empty)?;
+    checkout.run(&["verify"], LIMIT)?.code(0).map(drop)
 }

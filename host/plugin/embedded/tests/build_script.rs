@@ -1,4 +1,4 @@
-//! Tests of the build script. `tests/tests/install.rs` runs all of it, in `cargo install`.
+//! Tests of the build script. `tests/tests/commands/install.rs` runs all of it, in `cargo install`.
 
 #[path = "../build/agent.rs"]
 mod agent;

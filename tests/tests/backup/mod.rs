@@ -1,0 +1,5 @@
+//! Backups, and restores of whole clusters.
+
+mod cluster;
+mod database;
+mod rainbond;

@@ -1,0 +1,9 @@
+//! Kubernetes: its nodes, applications and faults.
+
+mod addons;
+mod adopted;
+mod applications;
+mod faults;
+mod large;
+pub mod new_cluster;
+mod nodes;

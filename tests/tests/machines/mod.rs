@@ -1,0 +1,8 @@
+//! Machines as users bring them: other systems, firewalls, and sites without the internet.
+
+mod bundles;
+mod el7;
+mod firewalls;
+mod offline;
+mod prepared;
+mod vm;

@@ -1,0 +1,5 @@
+//! Pod networks and network policies.
+
+mod flannel;
+mod policies;
+mod real;

@@ -1,0 +1,363 @@
+//! Rainbond 6 on three bare machines, with a stand-in for its chart or with its real programs. A new platform is closed.
+//! Every node reaches its image registry, whose password is a secret. It survives the loss of a machine.
+
+mod closed;
+mod losses;
+
+use std::fs;
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+use arcus_lab::users::Users;
+use arcus_lab::{KUBECTL, World, nodes_of, rainbond_chart};
+use arcus_tests::{Checkout, Scenes, registry_is_at, root};
+use uuid::Uuid;
+
+use crate::platform::rainbond_real::{self, Console};
+
+/// Longest time for an apply, on a busy machine.
+const APPLY: Duration = Duration::from_secs(1800);
+/// Longest time for other commands.
+const SOON: Duration = Duration::from_secs(180);
+const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 100);
+/// An image of the lab's registry that no node has, because the cluster runs another version.
+const IMAGE: &str = "kube-scheduler";
+
+pub const EXAMPLE: &str = "examples/rainbond-6/cluster.yaml";
+/// The roles of each node of the example.
+const ALL_ROLES: &str = "control-plane, worker, gateway, build, storage";
+
+/// Lets the lab's stand-in for the internet offer Helm and this chart, as their publishers do.
+pub fn publish(world: &World, chart: &Path) -> Result<()> {
+    let folder = world.dir().join("published");
+    fs::create_dir_all(folder.join("linux-amd64"))?;
+    fs::copy(world.helm()?, folder.join("linux-amd64/helm"))?;
+    let archive = folder.join("helm.tar.gz");
+    let mut tar = Command::new("tar");
+    tar.args([
+        "--use-compress-program=gzip -1",
+        "-cf",
+        "helm.tar.gz",
+        "linux-amd64",
+    ]);
+    ensure!(tar.current_dir(&folder).status()?.success(), "tar failed");
+    let digest = |file: &Path| -> Result<String> {
+        let sum = Command::new("sha256sum").arg(file).output()?.stdout;
+        Ok(String::from_utf8(sum)?.chars().take(64).collect())
+    };
+    let helm = "https://get.helm.sh/helm-v4.2.0-linux-amd64.tar.gz";
+    world.publish(helm, fs::read(&archive)?)?;
+    world.publish(
+        &format!("{helm}.sha256sum"),
+        format!("{}  helm.tar.gz\n", digest(&archive)?),
+    )?;
+    let entry = format!(
+        "{{ version: 6.9.3, digest: {}, urls: [rainbond-6.9.3.tgz] }}",
+        digest(chart)?
+    );
+    world.publish(
+        "https://chart.rainbond.com/index.yaml",
+        format!("entries:\n  rainbond:\n  - {entry}\n"),
+    )?;
+    world.publish(
+        "https://chart.rainbond.com/rainbond-6.9.3.tgz",
+        fs::read(chart)?,
+    )
+}
+
+/// Installs the stand-in, and plays further scenes. `roles`: those of the second and third node.
+fn with_rainbond(roles: &str, play: impl FnOnce(&Rainbond<'_>, &mut Scenes)) {
+    let nodes = nodes_of(&root().join(EXAMPLE)).expect("the example");
+    let world = arcus_tests::bare(&nodes, |options| options).expect("a lab");
+    let chart = rainbond_chart(world.dir()).expect("the chart");
+    installed(world, &chart, roles, play);
+}
+
+/// Installs Rainbond from the internet, while a stranger tries to register. Later scenes have no internet.
+fn installed(
+    world: World,
+    chart: &Path,
+    roles: &str,
+    play: impl FnOnce(&Rainbond<'_>, &mut Scenes),
+) {
+    publish(&world, chart).expect("the downloads");
+    let rainbond = Rainbond {
+        checkout: Checkout::new(&world, &root().join(EXAMPLE)).expect("a checkout"),
+        world: &world,
+    };
+    for node in &world.nodes()[1..] {
+        let line = |roles| format!("{}, roles: [{roles}]", node.address());
+        let changed = rainbond.checkout.replace(&line(ALL_ROLES), &line(roles));
+        changed.expect("the cluster file");
+    }
+    let mut scenes = Scenes::default();
+    scenes.play("apply and verify", || {
+        let applied = closed::beside_a_stranger(&world, || {
+            rainbond.checkout.run(&["apply", "--yes"], APPLY)
+        })?;
+        applied
+            .code(0)?
+            .looks_healthy()?
+            .says("http://10.99.0.100:7070, user admin")?;
+        world.unpublish()?;
+        rainbond.checkout.nothing_is_left("applied", SOON)?;
+        registry_is_at(&world.nodes(), ADDRESS)
+    });
+    play(&rainbond, &mut scenes);
+    scenes.end();
+    world.stop().expect("the end of the lab");
+}
+
+/// With one control plane, because each further one takes a minute.
+#[test]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-6"]
+fn rainbond_6_keeps_its_registry_on_every_node() {
+    with_rainbond("worker, storage", |rainbond, scenes| {
+        scenes.play("strangers get neither an account nor the routes", || {
+            rainbond.is_closed()
+        });
+        scenes.play("the registry accepts only a generated password", || {
+            rainbond.is_generated()
+        });
+        scenes.play("verify finds a wrong line, and apply corrects it", || {
+            rainbond.is_corrected()
+        });
+        scenes.play("every node downloads an image from the registry", || {
+            rainbond.push()?;
+            rainbond.pull()
+        });
+        scenes.play(
+            "a derived password stays until a setting replaces it",
+            || {
+                rainbond.is_rotated()?;
+                rainbond.pull()
+            },
+        );
+    });
+}
+
+#[test]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-6"]
+fn rainbond_6_survives_the_loss_of_a_machine() {
+    with_rainbond(ALL_ROLES, |rainbond, scenes| {
+        scenes.play("the machine of the database loses power", || {
+            rainbond.survives("rainbond-database-power")
+        });
+        scenes.play("apply moves the second gateway of a node", || {
+            rainbond.gateway_is_moved()
+        });
+    });
+}
+
+#[test]
+#[ignore = "needs root and time: cargo xtask test --long real-rainbond"]
+fn real_rainbond_is_closed_and_survives_the_loss_of_a_machine() {
+    let (folder, chart) = rainbond_real::folder().expect("the folder");
+    let nodes = nodes_of(&root().join(EXAMPLE)).expect("the example");
+    let world = arcus_tests::bare(&nodes, |options| options.folder(&folder)).expect("a lab");
+    installed(world, &chart, ALL_ROLES, |rainbond, scenes| {
+        scenes.play("strangers get neither an account nor the routes", || {
+            rainbond.is_closed()
+        });
+        let mut deployed = None;
+        scenes.play("the administrator deploys an application", || {
+            let console = Console::login(
+                rainbond.world,
+                ADDRESS,
+                "admin",
+                &rainbond.admin_password()?,
+            )?;
+            let image = "goodrain.me/test/busybox:1";
+            rainbond.copy_image("docker.io/library/busybox:latest", image)?;
+            let application = console.deploy(&console.create_team("shop")?, "web", image)?;
+            let page = console.wait_for(&application, SOON)?;
+            deployed = Some((console, application, page));
+            Ok(())
+        });
+        // The database moves each time, so the drills take different machines.
+        for drill in ["rainbond-database-power"; 3] {
+            scenes.play("the machine of the database loses power", || {
+                rainbond.survives(drill)?;
+                let (console, application, page) = deployed.as_ref().context("no application")?;
+                ensure!(
+                    console.wait_for(application, SOON)? == *page,
+                    "the application has lost its files"
+                );
+                Ok(())
+            });
+        }
+    });
+}
+
+pub struct Rainbond<'w> {
+    pub checkout: Checkout<'w>,
+    pub world: &'w World,
+}
+
+impl Rainbond<'_> {
+    /// A field of an object of Rainbond.
+    fn field(&self, object: &str, path: &str) -> Result<String> {
+        let get = format!("{KUBECTL} -n rbd-system get {object} -o jsonpath='{{{path}}}'");
+        Ok(self.world.nodes()[0].sh(&get)?.trim().to_owned())
+    }
+
+    /// The password that Rainbond has for its registry.
+    fn password(&self) -> Result<String> {
+        self.field("rainbondcluster rainbondcluster", ".spec.imageHub.password")
+    }
+
+    /// The password that follows from the cluster file.
+    fn derived(&self) -> Result<String> {
+        let text = self.checkout.text()?;
+        let id = text
+            .lines()
+            .find_map(|line| line.trim().strip_prefix("id: "));
+        let id: Uuid = id.context("the cluster file has no id")?.parse()?;
+        Ok(Uuid::new_v5(&id, b"goodrain.me").to_string())
+    }
+
+    /// The registry's status code for a login with this password.
+    fn login(&self, password: &str) -> Result<String> {
+        let code = self.world.nodes()[0].sh(&format!(
+            "curl --silent --insecure --noproxy '*' --max-time 30 --output /dev/null --write-out '%{{http_code}}' \
+             --user 'admin:{password}' https://goodrain.me/v2/"
+        ))?;
+        Ok(code.trim().to_owned())
+    }
+
+    fn is_generated(&self) -> Result<()> {
+        let password = self.password()?;
+        ensure!(password.len() == 32, "the password has another length");
+        ensure!(self.login(&password)? == "200", "the password is refused");
+        for known in [self.derived()?.as_str(), "admin1234"] {
+            ensure!(self.login(known)? == "401", "{known} is not refused");
+        }
+        let variable = r#".spec.template.spec.containers[0].env[?(@.name=="DISABLE_LOG")].value"#;
+        let is_disabled = self.field("deployment rainbond-operator", variable)? == "true";
+        ensure!(is_disabled, "the operator sends reports");
+        let plan = self.checkout.run(&["-o", "json", "plan"], SOON)?.code(0)?;
+        plan.never_says(&password)?
+            .never_says("rainbond.derived-password")
+            .map(drop)
+    }
+
+    /// Gives the cluster the derived password and no stored one, as release 2 did. Then replaces it.
+    fn is_rotated(&self) -> Result<()> {
+        let (first, derived, original) = (self.password()?, self.derived()?, self.checkout.text()?);
+        let choose = |origin: &str| {
+            let setting = format!("  use: rainbond\n  rainbond: {{ hub-password: {origin} }}\n");
+            self.checkout.write(&original)?;
+            self.checkout.replace("  use: rainbond\n", &setting)?;
+            self.checkout.converged(&[], APPLY)
+        };
+        choose("derived")?;
+        for node in self.world.nodes() {
+            node.sh("rm /var/lib/arcus/*/secrets/platform-rainbond.hub-password")?;
+        }
+        self.checkout.write(&original)?;
+        let plan = self.checkout.run(&["-o", "json", "plan"], SOON)?.code(0)?;
+        plan.says("rainbond.derived-password")?;
+        let (steps, _) = self.checkout.planned(SOON)?;
+        ensure!(
+            !steps.iter().any(|step| step.contains("of kubernetes-")),
+            "the nodes would get another login: {steps:?}"
+        );
+        self.checkout.converged(&[], APPLY)?;
+        ensure!(self.password()? == derived, "the password has changed");
+        ensure!(
+            self.login(&derived)? == "200",
+            "the derived password is refused"
+        );
+        choose("generated")?;
+        ensure!(self.password()? != first, "the password is the first one");
+        self.is_generated()
+    }
+
+    /// Rainbond's operator leaves such a line if the first gateway has changed.
+    fn is_corrected(&self) -> Result<()> {
+        let nodes = self.world.nodes();
+        let (first, last) = (&nodes[0], &nodes[nodes.len() - 1]);
+        last.sh(&format!(
+            "sed -i '1i {} goodrain.me' /etc/hosts",
+            first.address()
+        ))?;
+        ensure!(
+            registry_is_at(&self.world.nodes(), ADDRESS).is_err(),
+            "the line has no effect"
+        );
+        self.checkout
+            .run(&["verify", "--no-wait"], SOON)?
+            .code(6)?
+            .says("goodrain.me")?;
+        self.checkout.converged(&[], APPLY)?;
+        registry_is_at(&self.world.nodes(), ADDRESS)
+    }
+
+    /// Starts an application of the stand-in from this image of BusyBox: a row in its database, and a namespace with a
+    /// Deployment and a claim at `/data`. All have this name.
+    pub fn create_application(&self, name: &str, image: &str) -> Result<()> {
+        let users = Users::on(self.world, "k1")?;
+        users.node.kubectl(&format!(
+            "-n rbd-system exec deployment/rbd-app-ui -- sh /files/sql.sh \
+             \"CREATE TABLE IF NOT EXISTS region.applications (name VARCHAR(63) PRIMARY KEY); \
+             INSERT INTO region.applications VALUES ('{name}')\""
+        ))?;
+        users.apply(
+            &include_str!("rainbond/application.yaml")
+                .replace("NAME", name)
+                .replace("IMAGE", image),
+        )?;
+        users.runs(&format!("app={name}"), "").map(drop)
+    }
+
+    fn push(&self) -> Result<()> {
+        self.copy_image(
+            &format!("registry.k8s.io/{IMAGE}:v1.33.4"),
+            &format!("goodrain.me/test/{IMAGE}:1"),
+        )
+    }
+
+    /// Copies an image of the lab to Rainbond's registry, from the first node.
+    pub fn copy_image(&self, from: &str, to: &str) -> Result<()> {
+        let login = "{.spec.imageHub.username}:{.spec.imageHub.password}";
+        self.world.nodes()[0]
+            .sh(&format!(
+                "login=$({KUBECTL} -n rbd-system get rainbondcluster rainbondcluster -o jsonpath='{login}') \
+                 && images='ctr --namespace k8s.io images' \
+                 && $images pull --hosts-dir /etc/containerd/certs.d {from} > /dev/null \
+                 && $images tag {from} {to} \
+                 && $images push --skip-verify --user \"$login\" {to} > /dev/null"
+            ))
+            .map(drop)
+    }
+
+    /// Runs a pod with this image on each node.
+    fn pull(&self) -> Result<()> {
+        let nodes = self.world.nodes();
+        for node in &nodes {
+            let (name, begun) = (node.name(), Instant::now());
+            let pod = format!("{IMAGE}-{name}");
+            nodes[0].sh(&format!(
+                r#"{KUBECTL} delete pod/{pod} --ignore-not-found || exit
+{KUBECTL} apply -f - << 'END'
+apiVersion: v1
+kind: Pod
+metadata: {{ name: {pod} }}
+spec:
+  nodeName: {name}
+  restartPolicy: Never
+  containers: [{{ name: pull, image: "goodrain.me/test/{IMAGE}:1", imagePullPolicy: Always, command: [{IMAGE}, --version] }}]
+END
+{KUBECTL} wait pod/{pod} --for=jsonpath='{{.status.phase}}'=Succeeded --timeout=170s"#
+            ))?;
+            eprintln!(
+                "          {name} has the image after {:.1} s",
+                begun.elapsed().as_secs_f32()
+            );
+        }
+        Ok(())
+    }
+}

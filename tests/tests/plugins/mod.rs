@@ -1,0 +1,5 @@
+//! Plugins of third parties: writing, adding and running them.
+
+mod author;
+mod hostile;
+mod third_party;
