@@ -1,4 +1,4 @@
-//! The plugin on the fake cluster. The lab suite `kubernetes_machines` runs it with a real HAProxy.
+//! The plugin on the fake cluster. The lab suite `firewalls` runs it with a real HAProxy.
 
 use arcus_gateway_existing::Existing;
 use arcus_sdk::contract::checks::Outcome;

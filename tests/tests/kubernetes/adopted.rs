@@ -94,7 +94,7 @@ fn cluster_of_others_is_adopted_upgraded_and_restored() -> Result<()> {
                         .says("reset.adopted")
                         .map(drop)
                 }),
-                // Each control plane takes three minutes, so only the long suite `kubernetes_nodes` upgrades three.
+                // Each control plane takes three minutes, so only the long suite `kubernetes::nodes` upgrades three.
                 ("upgrade", Cluster::is_upgraded),
                 ("save a snapshot between two changes", Cluster::is_saved),
                 ("destroy the data of etcd", |cluster| {

@@ -1,4 +1,4 @@
-//! `arcus reset --delete-data` deletes only bricks. The lab suite `storage_repair` runs its script.
+//! `arcus reset --delete-data` deletes only bricks. The lab suite `storage::repair` runs its script.
 
 use crate::common::{self, HA, converged};
 use arcus_sdk::fake::Lab;

@@ -1,4 +1,4 @@
-//! Simulates the plugin's own scripts. The lab suites `kubernetes_faults` and `kubernetes` run the real ones.
+//! Simulates the plugin's own scripts. The lab suites `kubernetes::faults` and `kubernetes` run the real ones.
 //!
 //! A test adds lines to the queries with `signs` and `parts` in the memory of a machine. With `fails`, it
 //! names a word of the queries that fail.
