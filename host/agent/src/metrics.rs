@@ -14,7 +14,7 @@ use hyper::{Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
 
-use crate::node::disks::export::FIRST_BYTE;
+use crate::node::volumes::disks::export::FIRST_BYTE;
 
 /// Time limit of a connection.
 const CONNECTION: Duration = Duration::from_secs(5);

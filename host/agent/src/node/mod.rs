@@ -1,20 +1,9 @@
 //! The part that needs root, on each node: fences, the mount of the shared directory, and volumes for the kubelet.
 
-mod csi;
-pub mod directory;
-pub mod disks;
-mod failures;
-pub mod fence;
-mod folders;
-mod kernel;
-pub mod machine;
 pub mod mount;
-mod mounting;
-pub mod pause;
-mod recovery;
-pub mod unreachable;
-mod usage;
-mod wake;
+pub mod network;
+pub mod system;
+pub mod volumes;
 
 use std::collections::BTreeMap;
 use std::os::unix::net::UnixDatagram;
@@ -39,15 +28,13 @@ use crate::repeat;
 #[cfg(test)]
 use crate::simulation::spawn_blocking;
 use crate::state::{self, Phase, REPORT, Report, STATE, State};
-use fence::Fences;
-use machine::{Linux, Machine};
 use mount::{Chore, Mount};
-use unreachable::Unreachable;
+use network::fence::Fences;
+use network::unreachable::Unreachable;
+use system::PORT;
+use system::machine::{Linux, Machine};
+use volumes::{csi, disks, failures, usage};
 
-const PORT: u16 = 9472;
-/// What the agent must remember after a reboot.
-const FOLDER: &str = "/var/lib/arcus-agent";
-const KUBELET: &str = "/var/lib/kubelet";
 /// Files `*.prom` of other programs, such as those of the storage. The agent serves them with its own metrics.
 const METRICS: &str = "/run/arcus-metrics";
 const TICK: Duration = Duration::from_millis(700);

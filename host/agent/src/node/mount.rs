@@ -8,13 +8,13 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use rustix::io::Errno;
 
-use super::directory::{Directory, Presence};
-use super::disks::Places;
-use super::fence::Fences;
-use super::kernel;
-use super::machine::Machine;
-use super::recovery::Recovery;
 use crate::config::Config;
+use crate::node::network::fence::Fences;
+use crate::node::system::directory::{Directory, Presence};
+use crate::node::system::kernel;
+use crate::node::system::machine::Machine;
+use crate::node::volumes::disks::Places;
+use crate::node::volumes::recovery::Recovery;
 
 pub const TICK: Duration = Duration::from_millis(500);
 /// Pause after a mount has failed. systemd refuses a unit that starts more often.

@@ -14,11 +14,11 @@ use super::scenario::{Millis, SERVERS};
 use super::storage::{BRICK_PORTS, DISK_DIRECTORY, DISKS, SHARED};
 use super::world::{World, address, world};
 use crate::config::Config;
-use crate::node::directory::Presence;
-use crate::node::disks::Places;
-use crate::node::machine::Machine;
 use crate::node::mount::Chore;
-use crate::node::unreachable::EXPIRY;
+use crate::node::network::unreachable::EXPIRY;
+use crate::node::system::directory::Presence;
+use crate::node::system::machine::Machine;
+use crate::node::volumes::disks::Places;
 use crate::state::Report;
 
 /// Addresses, each with the volume whose port a rule covers.

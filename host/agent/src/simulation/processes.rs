@@ -22,9 +22,9 @@ use super::world::{address, index, world};
 use crate::config::{Config, Member};
 use crate::controller::Controller;
 use crate::node::Agent;
-use crate::node::fence::{Fences, GUARD};
 use crate::node::mount::{Mount, RETRY, TICK};
-use crate::node::unreachable::{self, Applied, Unreachable};
+use crate::node::network::fence::{Fences, GUARD};
+use crate::node::network::unreachable::{self, Applied, Unreachable};
 
 /// Those of one node.
 #[derive(Default)]

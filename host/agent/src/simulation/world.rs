@@ -10,7 +10,7 @@ use super::machine::Table;
 use super::objects::Objects;
 use super::scenario::Kind::{self, *};
 use super::scenario::{LOSSES, Millis, NAMES, Random, SERVERS, Scenario};
-use crate::node::directory::Presence;
+use crate::node::system::directory::Presence;
 use crate::state::{Phase, State};
 
 thread_local! {

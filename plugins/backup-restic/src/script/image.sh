@@ -1,7 +1,7 @@
 # shellcheck shell=sh disable=SC2034,SC2154 # The files of this folder are joined to one program.
 # Unpacks the archive of a disk straight into a new file with ext4.
 
-# As in the agent's node/disks/image.rs.
+# As in the agent's node/volumes/disks/image.rs.
 features=none,has_journal,ext_attr,resize_inode,dir_index,filetype,extent,64bit,flex_bg,sparse_super,large_file,huge_file,dir_nlink,extra_isize,metadata_csum,mmp
 holes=nodiscard,lazy_itable_init=1,lazy_journal_init=1
 mib=1048576

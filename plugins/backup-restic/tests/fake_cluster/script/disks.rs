@@ -19,7 +19,7 @@ fn saved(path: &str, mib: u32, commands: &str) -> TestCluster {
 fn a_restored_disk_has_the_features_of_the_agents_disks() {
     let script = include_str!("../../../src/script/image.sh");
     let features = script.lines().find_map(|it| it.strip_prefix("features="));
-    let agent = include_str!("../../../../../host/agent/src/node/disks/image.rs");
+    let agent = include_str!("../../../../../host/agent/src/node/volumes/disks/image.rs");
     let agent = agent.replace(['\\', '\n', ' '], "");
     assert!(agent.contains(&format!("\"{}\"", features.unwrap())));
 }

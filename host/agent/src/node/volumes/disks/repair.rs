@@ -13,7 +13,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::device::{self, Device};
 use super::{Busy, GUARD, InProgress, cover};
 use crate::node::mount::Mount;
-use crate::node::{failures, kernel, pause, recovery};
+use crate::node::system::{kernel, pause};
+use crate::node::volumes::{failures, recovery};
 
 /// Pause after a repair has failed.
 const RETRY: Duration = Duration::from_secs(5);

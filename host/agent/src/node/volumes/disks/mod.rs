@@ -27,8 +27,9 @@ use anyhow::{Context, Result, ensure};
 use rustix::io::Errno;
 use rustix::mount::{MountFlags, UnmountFlags, mount_remount, unmount};
 
-use super::mount::Mount;
-use super::{folders, kernel};
+use super::folders;
+use crate::node::mount::Mount;
+use crate::node::system::kernel;
 pub use check::Damaged;
 use device::Device;
 pub use places::Places;

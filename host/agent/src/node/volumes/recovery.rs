@@ -13,8 +13,9 @@ use rustix::io::Errno;
 use rustix::mount::{MountFlags, UnmountFlags, mount, mount_bind, mount_remount, unmount};
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::kernel::{self, Mounted};
-use super::{KUBELET, disks, folders};
+use super::{disks, folders};
+use crate::node::system::KUBELET;
+use crate::node::system::kernel::{self, Mounted};
 use crate::state::DRIVER;
 
 /// Held while a volume is replaced or removed, so that the volume of a deleted pod does not come back.

@@ -25,7 +25,8 @@ use super::device::Device;
 use super::header::Header;
 use super::{check, guard_at, image};
 use crate::config::Config;
-use crate::node::{PORT, folders, kernel};
+use crate::node::system::{PORT, kernel};
+use crate::node::volumes::folders;
 
 /// The first byte of a request. No request of HTTP begins with it.
 pub const FIRST_BYTE: u8 = 0;

@@ -17,7 +17,8 @@ use super::header::Header;
 use super::places::{self, COPY, REPAIRED};
 use super::{check, image, run};
 use crate::config::Config;
-use crate::node::{folders, pause};
+use crate::node::system::pause;
+use crate::node::volumes::folders;
 
 /// Bytes of one read, and of the smallest hole in the copy.
 const CHUNK: usize = 8 << 20;

@@ -1,4 +1,4 @@
-//! Makes idle TCP connections send one packet, so that the rules of [`super::unreachable`] can end them.
+//! Makes idle TCP connections send one packet, so that the rules of [`crate::node::network::unreachable`] can end them.
 //!
 //! A program that only waits for an answer sends nothing, and would wait for ever. So its socket gets a stray SYN-ACK,
 //! which never leaves its network namespace. TCP ignores that, but repeats its last ACK (RFC 5961, 4.2). A living peer

@@ -21,9 +21,10 @@ use prost::Message;
 use rustix::mount::{MountFlags, UnmountFlags, mount_bind, mount_remount, unmount};
 use tokio::net::UnixListener;
 
-use super::mount::Mount;
-use super::{KUBELET, disks, failures, folders, kernel, recovery, usage};
+use super::{disks, failures, folders, recovery, usage};
 use crate::config::Config;
+use crate::node::mount::Mount;
+use crate::node::system::{KUBELET, kernel};
 use crate::repeat;
 use crate::state::{ALL_PODS, DISK, DRIVER, READERS};
 

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 
 use super::image::{WORK, work};
 use crate::config::Config;
-use crate::node::folders;
+use crate::node::volumes::folders;
 
 /// Endings of unfinished work: a new disk, and the folder that it replaces.
 const NEW: &str = ".new";

@@ -12,10 +12,12 @@ use ipnet::IpNet;
 use rustix::io::Errno;
 
 use super::directory::Presence;
-use super::disks::Places;
-use super::mount::{Chore, Space};
-use super::{KUBELET, csi, disks, fence, kernel, mounting, pause, wake};
+use super::{KUBELET, kernel, mounting, pause, wake};
 use crate::config::{Config, KUBELET_PORT};
+use crate::node::mount::{Chore, Space};
+use crate::node::network::fence;
+use crate::node::volumes::disks::Places;
+use crate::node::volumes::{csi, disks};
 use crate::state::{self, Report};
 
 /// A program of the storage plugin. `wit/inputs.wit` describes it.

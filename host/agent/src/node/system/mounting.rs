@@ -1,4 +1,4 @@
-//! Starts, tests and ends a mount of the storage on Linux. [`super::mount`] decides when.
+//! Starts, tests and ends a mount of the storage on Linux. [`crate::node::mount`] decides when.
 
 use std::fs;
 use std::path::Path;
@@ -11,9 +11,9 @@ use rustix::mount::{UnmountFlags, unmount};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::directory::Presence;
-use super::mount::{Space, TICK};
 use super::{FOLDER, kernel, pause};
 use crate::config::Config;
+use crate::node::mount::{Space, TICK};
 use crate::state;
 
 /// Exit status of `systemctl`.

@@ -10,7 +10,7 @@ use rustix::io::Errno;
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 
 use super::{ioctl, run};
-use crate::node::kernel;
+use crate::node::system::kernel;
 
 /// Has a note for each volume that has had a device since the boot.
 const NOTES: &str = "/run/arcus-agent";

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 
-use super::FOLDER;
-use super::directory::Presence;
-use super::machine::Machine;
 use crate::config::{Config, Group};
+use crate::node::system::FOLDER;
+use crate::node::system::directory::Presence;
+use crate::node::system::machine::Machine;
 use crate::state::{Lost, Phase};
 
 const TABLE: &str = "inet arcus_fence";

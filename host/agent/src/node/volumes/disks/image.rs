@@ -16,8 +16,9 @@ use super::header::{BLOCK, Header};
 use super::places::{self, Places};
 use super::{check, run};
 use crate::config::Config;
-use crate::node::directory::Presence;
-use crate::node::{folders, kernel, mounting, usage};
+use crate::node::system::directory::Presence;
+use crate::node::system::{kernel, mounting};
+use crate::node::volumes::{folders, usage};
 
 /// Has unfinished disks, and in the shared directory also notes. Backups leave it out.
 pub const WORK: &str = ".arcus-disks";

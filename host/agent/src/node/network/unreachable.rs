@@ -11,8 +11,8 @@ use std::time::Duration;
 use anyhow::Result;
 use tokio::time::Instant;
 
-use super::machine::Machine;
 use crate::config::Config;
+use crate::node::system::machine::Machine;
 use crate::state::Lost;
 
 const TABLE: &str = "inet arcus_lost";

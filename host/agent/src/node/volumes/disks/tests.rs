@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::config::Config;
-use crate::node::fence::Fences;
+use crate::node::network::fence::Fences;
 use crate::simulation::{in_empty_cluster, machine};
 
 const MIB: u64 = 1 << 20;
