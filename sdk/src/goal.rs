@@ -1,8 +1,10 @@
 //! Evaluates goals, with one function for each verb of step ids.
 
-use crate::{Cluster, FactType};
-use arcus_contract::checks::{GoalInput, Observation, Verdict};
-use arcus_contract::facts::{Answer, Request};
+use crate::{Ask, Cluster, FactType};
+use arcus_contract::checks::{GoalInput, Observation, Remaining, Verdict};
+use arcus_contract::facts::{
+    Answer, FileFact, FileMatch, JobFact, Output, Probe, Request, ServiceFact,
+};
 use arcus_contract::types::{Node, Problem};
 
 /// The result of a goal, or of a part of it; `Ok(())` is met. Use [`met`], [`unmet`], [`will_fail`] and `?`: a text as
@@ -16,6 +18,12 @@ pub fn met() -> GoalResult {
 /// The goal is not met yet. Arcus shows `missing` while it waits.
 pub fn unmet<T>(missing: impl Into<String>) -> GoalResult<T> {
     Err(Verdict::Unmet(missing.into()))
+}
+/// Like [`unmet`], with the amount of work that remains, such as a number of files. Arcus waits as long as the amount
+/// falls: each time that it falls to a new value, the time limit of the goal starts again.
+pub fn remaining<T>(amount: u64, missing: impl Into<String>) -> GoalResult<T> {
+    let missing = missing.into();
+    Err(Verdict::Remaining(Remaining { amount, missing }))
 }
 /// The goal cannot be met any more, for example after a failed installation. The step fails at once.
 pub fn will_fail<T>(problem: Problem) -> GoalResult<T> {
@@ -155,6 +163,51 @@ impl<'a> Case<'a> {
                 seen.request.node, problem.message
             ))),
         }
+    }
+
+    /// The fact of the first request with this probe. Without an answer, the goal is not met, as with [`Case::get`].
+    pub fn fact<T: FactType>(&self, ask: Ask<T>) -> GoalResult<&'a T> {
+        self.find(std::any::type_name::<T>(), |it| *it == ask.probe)
+    }
+
+    /// The output of the first query with this id, with any arguments.
+    pub fn query(&self, id: &str) -> GoalResult<&'a Output> {
+        self.find(id, |it| matches!(it, Probe::Query(query) if query.id == id))
+    }
+
+    /// The fact of the first request for a job.
+    pub fn job(&self) -> GoalResult<&'a Option<JobFact>> {
+        self.find("a job", |it| matches!(it, Probe::Job(_)))
+    }
+
+    /// The fact of the first request for this file or its content.
+    pub fn file(&self, path: &str) -> GoalResult<&'a Option<FileFact>> {
+        self.find(path, |it| matches!(it, Probe::File(it) if it.path == path))
+    }
+
+    /// The fact of the first request for this systemd unit.
+    pub fn service(&self, unit: &str) -> GoalResult<&'a Option<ServiceFact>> {
+        let is_wanted = |it: &Probe| matches!(it, Probe::Service(it) if it.name == unit);
+        self.find(unit, is_wanted)
+    }
+
+    /// True if no request of [`crate::probe::file_is`] has found a difference.
+    pub fn files_match(&self) -> GoalResult<bool> {
+        for (place, seen) in self.seen.iter().enumerate() {
+            let compares = matches!(seen.request.probe, Probe::FileIs(_));
+            if compares && *self.get::<FileMatch>(place)? != FileMatch::Same {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn find<T: FactType>(&self, name: &str, fits: impl Fn(&Probe) -> bool) -> GoalResult<&'a T> {
+        let Some(place) = self.seen.iter().position(|it| fits(&it.request.probe)) else {
+            let message = format!("step {} has no request for {name}", self.step);
+            return will_fail(crate::problem("plugin.goal", message));
+        };
+        self.get(place)
     }
 
     /// All facts, for goals that send the same probe to many nodes. If one is missing, the goal is not met.

@@ -56,6 +56,31 @@ pub struct Observation {
     pub answer: crate::facts::Answer,
 }
 
+/// Work that remains until a goal is met.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(record)
+)]
+pub struct Remaining {
+    /// In any unit, such as files or bytes.
+    #[cfg_attr(feature = "host", component(name = "amount"))]
+    pub amount: u64,
+    /// Shown while the host waits.
+    #[cfg_attr(feature = "host", component(name = "missing"))]
+    pub missing: String,
+}
+
 /// State of a goal.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 #[cfg_attr(
@@ -82,6 +107,10 @@ pub enum Verdict {
     /// Waiting does not help.
     #[cfg_attr(feature = "host", component(name = "failed"))]
     Failed(crate::types::Problem),
+    /// Like `unmet`, for long work. `within-s` of the goal starts again whenever the amount falls to a value to which it has
+    /// not fallen before in this wait. Drills keep their fixed time.
+    #[cfg_attr(feature = "host", component(name = "remaining"))]
+    Remaining(crate::checks::Remaining),
 }
 
 impl Verdict {
@@ -91,6 +120,7 @@ impl Verdict {
             Self::Met => "met",
             Self::Unmet(_) => "unmet",
             Self::Failed(_) => "failed",
+            Self::Remaining(_) => "remaining",
         }
     }
 }

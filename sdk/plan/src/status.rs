@@ -119,6 +119,7 @@ pub fn step_status(
         (StepStatus::InSync, Some(verdict)) => match verdict {
             Verdict::Met => StepStatus::InSync,
             Verdict::Unmet(what) => StepStatus::OutOfSync(what.clone()),
+            Verdict::Remaining(work) => StepStatus::OutOfSync(work.missing.clone()),
             // Executing a step again can repair it, unless it may run only once.
             Verdict::Failed(problem) if step.once => StepStatus::Conflict(problem.clone()),
             Verdict::Failed(problem) => StepStatus::OutOfSync(problem.message.clone()),

@@ -164,8 +164,9 @@ impl<P: Subject> Lab<P> {
         let Some(goal) = &step.goal else {
             return Ok(());
         };
-        let mut waited = 0;
+        let (mut waited, mut patience) = (0, arcus_plan::patience::Patience::new(goal));
         loop {
+            let now = std::time::Duration::from_secs(waited);
             let what = match self
                 .evaluate_goals(std::slice::from_ref(step))
                 .pop()
@@ -174,8 +175,12 @@ impl<P: Subject> Lab<P> {
                 None | Some((Verdict::Met, _)) => return Ok(()),
                 Some((Verdict::Failed(problem), _)) => return Err(problem.message),
                 Some((Verdict::Unmet(what), _)) => what,
+                Some((Verdict::Remaining(work), _)) => {
+                    patience.note(work.amount, now);
+                    work.missing
+                }
             };
-            if waited >= goal.within_s {
+            if patience.left(now).is_zero() {
                 return Err(format!(
                     "the goal is not met after {waited} s: {what} (expected: {})",
                     goal.expect

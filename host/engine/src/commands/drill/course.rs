@@ -377,6 +377,7 @@ impl Drills<'_> {
                 let what = match self.site.prober.goal(instance, step, requests).await {
                     Ok(Verdict::Met) => break,
                     Ok(Verdict::Unmet(what)) => what,
+                    Ok(Verdict::Remaining(work)) => work.missing,
                     Ok(Verdict::Failed(problem)) => problem.message,
                     Err(fault) => return Err(fault.to_string()),
                 };

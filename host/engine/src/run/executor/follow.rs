@@ -6,6 +6,7 @@ use arcus_contract::actions::{Action, Step};
 use arcus_contract::checks::Verdict;
 use arcus_contract::facts::{Answer, Fact, JobFact, Request};
 use arcus_contract::types::Problem;
+use arcus_plan::patience::Patience;
 use arcus_plan::status;
 use arcus_plan::status::StepStatus;
 use arcus_plugin::Wanted;
@@ -53,7 +54,7 @@ impl Executor<'_> {
         let Some(goal) = &step.goal else {
             return Ok(StepEnd::Done);
         };
-        let until = Instant::now() + Duration::from_secs(u64::from(goal.within_s));
+        let mut patience = Patience::new(goal);
         let begun = Instant::now();
         loop {
             let (requests, asked) = (goal.requests.clone(), Instant::now());
@@ -65,11 +66,17 @@ impl Executor<'_> {
                     ));
                 }
                 Verdict::Unmet(what) => what,
+                Verdict::Remaining(work) => {
+                    patience.note(work.amount, begun.elapsed());
+                    work.missing
+                }
             };
-            if Instant::now() >= until {
+            let left = patience.left(begun.elapsed());
+            if left.is_zero() {
                 let message = format!(
-                    "applied, but its goal is not met after {} s: {} (expected: {})",
-                    goal.within_s, what, goal.expect
+                    "applied, but its goal is not met after {}: {what} (expected: {})",
+                    patience.describe(),
+                    goal.expect
                 );
                 let found = step.problem("step.goal-unmet", message);
                 return Ok(StepEnd::Failed(
@@ -86,7 +93,7 @@ impl Executor<'_> {
             }
             // A goal can run expensive programs, so its probes get at most a third of the time.
             let pause = pause(begun).max(asked.elapsed() * 2).min(POLL.1);
-            tokio::time::sleep(pause.min(until.saturating_duration_since(Instant::now()))).await;
+            tokio::time::sleep(pause.min(left)).await;
         }
     }
 
