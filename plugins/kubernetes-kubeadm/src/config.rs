@@ -1,7 +1,15 @@
 //! Settings of the plugin in the cluster file.
 
-use crate::version::Version;
-use crate::{hardening, paths, serving};
+pub mod containerd_config;
+pub mod layout;
+pub mod package_source;
+pub mod paths;
+pub mod requirements;
+pub mod version;
+
+use crate::config::version::Version;
+use crate::steps::components::hardening;
+use crate::steps::keys::serving;
 use arcus_kubernetes::objects::Volumes;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;

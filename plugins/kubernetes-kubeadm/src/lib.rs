@@ -1,61 +1,28 @@
 //! Runs Kubernetes on the nodes with kubeadm: control planes behind one address, and workers.
 
-mod adopt;
-mod backup;
-mod certificates;
-mod change_endpoint;
+mod checks;
 mod config;
-mod containerd;
-mod drills;
-mod encryption;
-mod etcd;
-mod failover;
-mod hardening;
-mod init;
-mod installed;
-mod join;
-mod kubeadm;
-mod layout;
-mod machine;
-mod maintenance;
-mod membership;
-mod metrics;
-mod name_servers;
-mod objects;
-mod obstacles;
-mod parts;
-mod paths;
-mod pending;
-mod preflight;
-mod published;
-mod reconfigure;
-mod remove_node;
-mod repair;
-mod repository;
-mod requirements;
-mod resolve;
-mod restore;
-mod serving;
-mod settings;
-mod shutdown;
-mod signing_key;
-mod signs;
-mod state;
-mod system_pods;
-mod taints;
-mod upgrade;
-mod verify;
-mod version;
+mod facts;
+mod steps;
 
+pub use crate::config::Config;
+use crate::config::layout::{self, Endpoint};
+use crate::config::version::Version;
+use crate::config::{paths, requirements};
+use crate::facts::releases;
+use crate::facts::state::State;
+use crate::steps::addons::{coredns, metrics, system_pods};
+use crate::steps::components::{change_endpoint, component_repair, failover, hardening, settings};
+use crate::steps::keys::{certificates, encryption, serving};
+use crate::steps::machine::{self, Programs, repository};
+use crate::steps::nodes::join::{self, Prepared};
+use crate::steps::nodes::upgrade::{self, Upgrade};
+use crate::steps::nodes::{init, labels_and_volumes, remove_node, reset, taints};
+use crate::steps::recovery::{backup, repair, restore};
+use crate::steps::shared::{adopt, membership, obstacles};
 use arcus_kubernetes::checks::still_there;
-use arcus_kubernetes::{admin, job, test_app, yaml};
+use arcus_kubernetes::{admin, test_app};
 use arcus_sdk::prelude::*;
-pub use config::Config;
-use layout::Endpoint;
-use machine::Programs;
-use state::State;
-use upgrade::Upgrade;
-use version::Version;
 
 /// The plugin.
 pub struct Kubeadm;
@@ -65,7 +32,7 @@ impl Plugin for Kubeadm {
 
     fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
         let state = State::look(cluster, Endpoint::of(cluster)?);
-        let version = resolve::version(cluster, &state)?;
+        let version = releases::version(cluster, &state)?;
         let nodes = layout::all(cluster);
         let mut refused = state.foreign(cluster, &nodes);
         refused.extend(state.split());
@@ -95,7 +62,7 @@ impl Plugin for Kubeadm {
                 return Ok(());
             }
         };
-        let mut prepared: join::Prepared = nodes
+        let mut prepared: Prepared = nodes
             .iter()
             .map(|node| {
                 let programs = match upgrade.has(node) {
@@ -111,7 +78,7 @@ impl Plugin for Kubeadm {
         backup::plan(cluster, &mut prepared, plan);
         hardening::prepare(cluster, &mut prepared, plan);
         serving::prepare(cluster, &mut prepared, plan);
-        let restored = parts::plan(cluster, &state, &prepared, plan);
+        let restored = component_repair::plan(cluster, &state, &prepared, plan);
         let mut address = change_endpoint::plan(cluster, &state, &prepared, plan);
         // A snapshot of etcd needs `kubectl exec`.
         let approved = serving::plan(cluster, &state, &prepared, plan);
@@ -134,7 +101,7 @@ impl Plugin for Kubeadm {
             let settled = [listed.clone(), address.done.clone()].concat();
             membership::snapshot(&state, membership::RECENT, &settled, plan);
         }
-        objects::plan(cluster, &state, &listed, plan);
+        labels_and_volumes::plan(cluster, &state, &listed, plan);
         certificates::plan_timers(cluster, &prepared, plan);
         let mut started = Vec::from_iter(created.cloned());
         still_there(cluster, &state.listed, plan);
@@ -166,7 +133,7 @@ impl Plugin for Kubeadm {
             started.extend(failover::plan(cluster, &state, &settled, &joined, plan));
         }
         started.extend(rewrites);
-        started.extend(name_servers::plan(cluster, &state, &listed, &started, plan));
+        started.extend(coredns::plan(cluster, &state, &listed, &started, plan));
         started.extend(listed);
         started.extend(restored);
         metrics::plan(cluster, &state, &started, plan);
@@ -181,7 +148,7 @@ impl Plugin for Kubeadm {
             .on("repository", repository::is_offered)
             .on("docker-repository", repository::is_offered)
             .on("renew-key", repository::has_valid_key)
-            .on("reset", maintenance::is_reset)
+            .on("reset", reset::is_reset)
             .on("rebooted", upgrade::is_restarted)
             .on("settle", admin::has_settled)
             .on("address", init::has_address)
@@ -200,9 +167,9 @@ impl Plugin for Kubeadm {
             .on("revoke", join::is_revoked)
             .on("ready", join::is_ready)
             .on("returned", join::has_returned)
-            .on("apply-objects", objects::are_applied)
-            .on("name-servers", name_servers::have_settled)
-            .on("spread-name-servers", name_servers::are_spread)
+            .on("apply-objects", labels_and_volumes::are_applied)
+            .on("name-servers", coredns::have_settled)
+            .on("spread-name-servers", coredns::are_spread)
             .on("system-pods", system_pods::are_ready)
             .on("reach", change_endpoint::is_valid)
             .on("certify", change_endpoint::is_valid)
@@ -220,29 +187,29 @@ impl Plugin for Kubeadm {
             .on("delete-metrics", metrics::is_deleted)
             .on("protect", hardening::is_protected)
             .on("taints", taints::are_set)
-            .on("parts", parts::are_restored)
-            .on("service-rules", parts::have_rules)
-            .on("older-kubelet", parts::is_older)
+            .on("parts", component_repair::are_restored)
+            .on("service-rules", component_repair::have_rules)
+            .on("older-kubelet", component_repair::is_older)
             .on("register", join::is_registered)
             .on("move-data", repair::is_moved)
             .on("shrink", repair::has_space)
-            .on("disarm", drills::has_quorum)
+            .on("disarm", checks::drills::has_quorum)
             .on("bootstrap", repair::has_certificate)
             .on("drain", admin::is_drained)
-            .on("others-before-upgrade", drills::has_quorum)
-            .on("others-before-restart", drills::has_quorum)
+            .on("others-before-upgrade", checks::drills::has_quorum)
+            .on("others-before-restart", checks::drills::has_quorum)
             .on("upgrade", upgrade::is_upgraded)
             .on("restart-kubelet", upgrade::is_restarted)
             .on("uncordon", upgrade::is_uncordoned)
             .on("read-snapshot", restore::is_read)
             .on("stop-etcd", restore::is_stopped)
             .on("restore", restore::is_restored)
-            .on("quorum", drills::has_quorum)
+            .on("quorum", checks::drills::has_quorum)
             .on("test-app", test_app::answers)
     }
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
-        verify::verify(cluster, checks)
+        checks::verify(cluster, checks)
     }
 
     fn requirements(cluster: &Cluster<Config>) -> Result<RequirementSet, Vec<Problem>> {
@@ -276,7 +243,7 @@ impl Plugin for Kubeadm {
     }
 
     fn reset(cluster: &Cluster<Config>, _: bool, plan: &mut Plan) -> Result<(), Vec<Problem>> {
-        maintenance::reset(cluster, plan)
+        reset::reset(cluster, plan)
     }
 
     fn before_reboot(
@@ -284,7 +251,7 @@ impl Plugin for Kubeadm {
         node: &Node,
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
-        maintenance::before_reboot(cluster, node, plan)
+        reset::before_reboot(cluster, node, plan)
     }
 
     fn after_reboot(
@@ -292,7 +259,7 @@ impl Plugin for Kubeadm {
         node: &Node,
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
-        maintenance::after_reboot(cluster, node, plan)
+        reset::after_reboot(cluster, node, plan)
     }
 
     fn restore(
@@ -311,11 +278,11 @@ impl Plugin for Kubeadm {
     }
 
     fn pending(cluster: &Cluster<Config>) -> Result<Vec<Problem>, Vec<Problem>> {
-        pending::find(cluster)
+        checks::pending::find(cluster)
     }
 
     fn drills(cluster: &Cluster<Config>) -> Result<Vec<Drill>, Vec<Problem>> {
-        drills::drills(cluster)
+        checks::drills::drills(cluster)
     }
 }
 

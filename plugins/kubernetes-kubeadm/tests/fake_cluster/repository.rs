@@ -40,7 +40,7 @@ fn on_node(line: &str, script: &str) -> String {
 }
 
 fn query(id: &str, arguments: &[&str]) -> String {
-    let manifest = arcus_plan::manifest::Manifest::from_toml(MANIFEST).unwrap();
+    let manifest = arcus_plan::manifest::Manifest::read(env!("CARGO_MANIFEST_DIR")).unwrap();
     let arguments = Vec::from_iter(arguments.iter().map(ToString::to_string));
     manifest.query(id).unwrap().filled(&arguments).unwrap().1
 }
@@ -74,7 +74,7 @@ fn the_first_key_that_works_stays_and_an_expired_one_is_named() {
         let line = format!(
             r#"sh -c "$1" x kubeadm 1.34.10 {URL} {keys}; echo "status $?"; ls /etc/apt/keyrings"#
         );
-        on_node(&line, include_str!("../../src/repository.sh"))
+        on_node(&line, include_str!("../../src/steps/machine/repository.sh"))
     };
     let said = add(&["1.35", "1.34", "1.36"]);
     assert!(said.ends_with("status 0\narcus-kubeadm.asc\n"), "{said}");

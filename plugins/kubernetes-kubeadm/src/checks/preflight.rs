@@ -1,0 +1,108 @@
+//! Checks what Kubernetes needs from a machine: resource limits of the kernel, no swap, and a registry.
+
+use crate::Kubeadm;
+use crate::config::version::Version;
+use crate::config::{Config, containerd_config, layout, package_source};
+use crate::facts::node_report::NodeReport;
+use crate::steps::machine;
+use crate::steps::shared::kubeadm_config;
+use arcus_kubernetes::{preflight, registry};
+use arcus_sdk::Finding;
+use arcus_sdk::prelude::*;
+
+impl Preflight for Kubeadm {
+    type Config = Config;
+
+    fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        let (config, nodes) = (&cluster.config, layout::all(cluster));
+        let version = Version::supported(&config.version)?;
+        preflight::inspect(cluster, &nodes, version.minor, checks);
+        let swaps = cluster.ask_each(nodes.iter().copied(), probe::query("swaps", []));
+        for node in &nodes {
+            checks
+                .on(node, "swap")
+                .evaluate(swaps.of(node), |output| swap(config, output));
+        }
+        let seen = cluster.ask_each(
+            nodes.iter().copied(),
+            (probe::os(), probe::query("signs", [])),
+        );
+        for node in &nodes {
+            let (os, signs) = seen.of(node);
+            if !config.kubelet.contains_key("resolvConf") {
+                checks.on(node, "resolver").evaluate(signs, resolver);
+            }
+            if cluster.preparation.proxy.is_none()
+                && signs.is_known_and(|it| NodeReport::of(it).first("proxy").is_some())
+            {
+                checks.on(node, "proxy").warned("/etc/environment has a proxy: containerd ignores it, and kubeadm copies it into the pods of Kubernetes; write `machines: { proxy: URL }`");
+            }
+            // Earlier and later versions only warn.
+            if [32, 33].contains(&version.minor) && !kubeadm_config::ignores_system(config) {
+                checks.on(node, "kernel-version").evaluate(os, kernel);
+            }
+        }
+        containerd_config::inspect(cluster, version, &nodes, checks);
+        if cluster.preparation.bundle.is_some() {
+            return Ok(());
+        }
+        if !config.image_bundle {
+            let image = format!("{}/pause:{}", config.image_repository(), version.pause());
+            let mirrors = config.mirrors();
+            let private = config.private_registry.as_deref();
+            let access = (private, cluster.preparation.proxy.as_ref());
+            registry::inspect(cluster, &nodes, &image, &mirrors, access, checks);
+            let network = cluster.offers.network.as_ref();
+            let mut others = vec!["docker.io/library/busybox:latest"];
+            others.extend(network.and_then(|it| match it.kind.as_str() {
+                "calico" => Some("quay.io/calico/node:latest"),
+                "flannel" => Some("ghcr.io/flannel-io/flannel:latest"),
+                _ => None,
+            }));
+            registry::inspect_others(cluster, &nodes, &others, &mirrors, access, checks);
+        }
+        if !config.artifacts {
+            package_source::inspect(cluster, version, &nodes, checks);
+        }
+        Ok(())
+    }
+}
+
+fn swap(config: &Config, output: &Output) -> Finding {
+    let text = output.text();
+    let areas: Vec<&str> = text
+        .lines()
+        .skip(1)
+        .filter_map(|line| line.split_whitespace().next())
+        .collect();
+    match areas.join(", ") {
+        areas if areas.is_empty() => passed("none"),
+        areas if machine::allows_swap(config) => passed(areas),
+        areas => warned(format!(
+            "{areas}; `arcus apply` turns it off, also for later boots"
+        )),
+    }
+}
+
+/// The name servers of Kubernetes pass questions on to those of the node. In a pod, a loopback address is the pod.
+pub fn resolver(signs: &Output) -> Finding {
+    match NodeReport::of(signs).first("loopback") {
+        Some(line) => failed(format!(
+            "{line} is a loopback address, so CoreDNS would ask itself, and end"
+        )),
+        None => passed("pods can use them"),
+    }
+}
+
+fn kernel(os: &Os) -> Finding {
+    let numbers: Vec<u32> = os
+        .kernel
+        .split('.')
+        .take(2)
+        .filter_map(|part| part.parse().ok())
+        .collect();
+    match numbers < vec![4, 19] {
+        true => failed(format!("{}, which this kubeadm refuses", os.kernel)),
+        false => passed(os.kernel.as_str()),
+    }
+}

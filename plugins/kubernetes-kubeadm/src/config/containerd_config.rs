@@ -1,0 +1,194 @@
+//! Configuration of containerd, which runs the containers.
+
+use crate::config::version::Version;
+use crate::config::{CgroupDriver, Config, paths};
+use crate::steps::machine;
+use arcus_kubernetes::registry::{LOGIN, authority};
+use arcus_sdk::prelude::*;
+use arcus_sdk::{base64_secret, quoted};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use std::collections::BTreeMap;
+
+/// How files that Arcus writes begin.
+pub const HEADER: &str = "# Written by Arcus.";
+
+/// The keys in the files that packages bring.
+const OF_PACKAGES: [&str; 5] = ["version", "bin_dir", "conf_dir", "path", "disabled_plugins"];
+
+/// Settings of containerd's unit. Containers inherit the limit. By the distribution, it would be so high that programs run
+/// out of memory, or 1024.
+pub fn drop_in(cluster: &Cluster<Config>) -> String {
+    let proxy = cluster.preparation.proxy.as_ref().map(|proxy| {
+        let (url, direct) = (&proxy.url, proxy.direct.join(","));
+        format!("Environment=HTTP_PROXY={url} HTTPS_PROXY={url} NO_PROXY={direct}\n")
+    });
+    format!(
+        "{HEADER}\n[Service]\nLimitNOFILE=1048576\n{}",
+        proxy.unwrap_or_default()
+    )
+}
+
+/// Whether Arcus takes the package of this system. Earlier openEuler and Kylin have only containerd 1.2.
+pub fn is_in_system(os: &Os) -> bool {
+    let major = os.version.trim_start_matches(['V', 'v']).split('.').next();
+    let major = major.and_then(|it| it.parse().ok()).unwrap_or(0);
+    match os.id.to_ascii_lowercase().as_str() {
+        _ if Family::of(os) != Some(Family::RedHat) => true,
+        "fedora" => true,
+        "openeuler" => major >= 24,
+        "kylin" => major >= 11,
+        _ => false,
+    }
+}
+
+/// Adds the preflight check `containerd-version`, on nodes where the version is known.
+pub fn inspect(cluster: &Cluster<Config>, version: Version, nodes: &[&Node], checks: &mut Checks) {
+    let probes = (
+        probe::os(),
+        probe::package(machine::CONTAINERD_IO),
+        probe::package("containerd"),
+        probe::service(machine::CONTAINERD_UNIT),
+        probe::query("offered", ["containerd", "any"]),
+    );
+    let seen = cluster.ask_each(nodes.iter().copied(), probes);
+    let least = (1, if version.minor < 26 { 3 } else { 6 });
+    let numbers = |text: &str| {
+        let mut parts = text.rsplit(':').next()?.split('.').map(str::parse::<u32>);
+        Some((parts.next()?.ok()?, parts.next()?.ok()?))
+    };
+    for node in nodes {
+        let (os, dockers, own, unit, offered) = seen.of(node);
+        let installed = [dockers, own]
+            .into_iter()
+            .find_map(|it| it.known()?.clone());
+        let takes_it = os.is_known_and(is_in_system) && unit.is_known_and(Option::is_none);
+        let offered = offered.known().filter(|it| takes_it && it.is_ok());
+        let text = installed.or(offered.map(OutputText::text));
+        let Some(found) = text.and_then(|it| it.lines().filter_map(numbers).max()) else {
+            continue;
+        };
+        let name = format!("containerd {}.{}", found.0, found.1);
+        checks
+            .on(node, "containerd-version")
+            .is(match found >= least {
+                true => passed(name),
+                false => failed(format!("{name}, but this Kubernetes needs 1.{}", least.1)),
+            });
+    }
+}
+
+fn key(line: &str) -> Option<&str> {
+    Some(line.split_once('=')?.0.trim()).filter(|key| !key.starts_with('#'))
+}
+
+/// Whether somebody has written settings into this configuration file.
+pub fn has_settings_of_others(text: &str) -> bool {
+    !text.starts_with(HEADER)
+        && text
+            .lines()
+            .filter_map(key)
+            .any(|key| !OF_PACKAGES.contains(&key))
+}
+
+/// The configuration file. containerd 2 converts this version of the format. The places of data stay as in `found`.
+pub fn text(config: &Config, version: Version, found: &str) -> String {
+    let top = found
+        .lines()
+        .map(str::trim)
+        .take_while(|line| !line.starts_with('['));
+    let places: String = top
+        .filter(|line| matches!(key(line), Some("root" | "state")))
+        .map(|line| format!("{line}\n"))
+        .collect();
+    let pause = quoted(&format!(
+        "{}/pause:{}",
+        config.image_repository(),
+        version.pause()
+    ));
+    let [programs, cni, mirrors] =
+        [config.cni_programs.as_str(), paths::CNI, paths::MIRRORS].map(quoted);
+    // containerd 2.4 has only the second key. It needs none for its default.
+    let folders = match config.cni_programs.as_str() {
+        "/opt/cni/bin" => String::new(),
+        _ => format!("\n  bin_dirs = [{programs}]"),
+    };
+    let systemd = config.cgroup_driver == CgroupDriver::Systemd;
+    format!(
+        r#"{HEADER} It overwrites manual changes. The original file is {path}.arcus-original.
+version = 2
+{places}
+[plugins."io.containerd.grpc.v1.cri"]
+  sandbox_image = {pause}
+
+[plugins."io.containerd.grpc.v1.cri".cni]
+  bin_dir = {programs}{folders}
+  conf_dir = {cni}
+
+[plugins."io.containerd.grpc.v1.cri".registry]
+  config_path = {mirrors}
+
+[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
+  runtime_type = "io.containerd.runc.v2"
+
+[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc.options]
+  SystemdCgroup = {systemd}
+"#,
+        path = paths::CONTAINERD,
+    )
+}
+
+/// Settings of registries, by name: the private one and the mirrors of the operator, and those that a platform brings.
+/// containerd reads these files at each download.
+/// `has_bundle`: the node asks its own mirror first.
+pub fn registries(
+    config: &Config,
+    brought: &[Registry],
+    has_bundle: bool,
+) -> BTreeMap<String, Vec<Piece>> {
+    let private = config.private_registry.as_deref();
+    let local = Vec::from_iter(has_bundle.then(|| format!("http://{}", arcus_sdk::bundle::MIRROR)));
+    let hosts_of = |(name, urls): (String, Vec<String>)| {
+        (name, hosts(&[local.clone(), urls].concat(), None, private))
+    };
+    let own = private.map(|name| (name.to_owned(), vec![format!("https://{name}")]));
+    let others = has_bundle.then(|| ("_default".to_owned(), Vec::new()));
+    // A platform must not get the operator's login.
+    let brought = brought.iter().map(|registry| {
+        (
+            registry.name.clone(),
+            hosts(&registry.urls, Some(registry), None),
+        )
+    });
+    let given = others.into_iter().chain(own).chain(config.mirrors());
+    brought.chain(given.map(hosts_of)).collect()
+}
+
+/// The URLs to download from, with the login and certificate of the registry. `private`: the host that gets the
+/// operator's login.
+fn hosts(urls: &[String], registry: Option<&Registry>, private: Option<&str>) -> Vec<Piece> {
+    let mut pieces = text![HEADER, " It overwrites manual changes.\n"];
+    for url in urls {
+        let host = quoted(url.trim_end_matches('/'));
+        pieces.extend(text![format!(
+            "\n[host.{host}]\n  capabilities = [\"pull\", \"resolve\"]\n"
+        )]);
+        if registry.is_some_and(|registry| !registry.verify_certificate) {
+            pieces.extend(text!["  skip_verify = true\n"]);
+        }
+        let own = (private == Some(authority(url))).then(|| secret(LOGIN));
+        if let Some(login) = registry.and_then(login).or(own) {
+            let header = format!("\n[host.{host}.header]\n  Authorization = \"Basic ");
+            pieces.extend(text![header, login, "\"\n"]);
+        }
+    }
+    pieces
+}
+
+/// `USER:PASSWORD` of a platform's registry, in Base64.
+fn login(registry: &Registry) -> Option<Piece> {
+    let (user, password) = registry.login.as_ref()?;
+    Some(match registry.secret() {
+        Some(name) => base64_secret(format!("{user}:"), name),
+        None => Piece::Text(BASE64_STANDARD.encode(format!("{user}:{password}"))),
+    })
+}

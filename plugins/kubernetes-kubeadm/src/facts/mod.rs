@@ -1,0 +1,8 @@
+//! What the nodes and the API report. Nothing here adds a step or a check.
+
+pub mod etcd;
+pub mod installed;
+pub mod node_report;
+pub mod releases;
+pub mod signing_key;
+pub mod state;

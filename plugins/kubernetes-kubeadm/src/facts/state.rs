@@ -1,0 +1,517 @@
+//! What is installed: whether the cluster exists, and which machines belong to it.
+
+use crate::config::layout::{self, Endpoint};
+use crate::config::version::Version;
+use crate::config::{Config, paths};
+use crate::facts::etcd::{self, Member};
+use crate::facts::installed::Installed;
+use crate::facts::node_report::NodeReport;
+use crate::steps::machine;
+use crate::steps::nodes::upgrade;
+use arcus_kubernetes::api::{self, Listed};
+use arcus_sdk::prelude::*;
+use std::collections::BTreeMap;
+
+/// What a control plane knows about the cluster.
+#[derive(Clone)]
+struct View {
+    /// Nodes as the API lists them.
+    listed: Observed<Vec<Listed>>,
+    /// Members of etcd.
+    etcd: Observed<Vec<Member>>,
+    /// Id of the cluster that etcd belongs to.
+    etcd_cluster: Option<String>,
+    /// Output of `kubeadm certs check-expiration`.
+    certificates: Observed<Output>,
+    /// Output of the query `snapshot-age`.
+    snapshot: Observed<Output>,
+    /// Version of the API on this control plane.
+    version: Observed<Version>,
+    installed: Observed<Installed>,
+    /// Output of the queries `parts` and `addons`.
+    parts: (Observed<Output>, Observed<Output>),
+    key: Observed<Option<FileFact>>,
+}
+
+/// The state of all nodes.
+pub struct State<'a> {
+    pub endpoint: Endpoint<'a>,
+    machines: BTreeMap<String, Machine>,
+    /// Control planes that have the administrator's kubeconfig, so they belong to the cluster.
+    members: Vec<&'a Node>,
+    /// All control planes answered, and none has Kubernetes.
+    has_no_cluster: bool,
+    /// The operator has not configured the encryption of Secrets.
+    wants_key: bool,
+    /// The job that creates the cluster.
+    init: Observed<Option<JobFact>>,
+    /// The control plane that runs commands for the whole cluster.
+    pub leader: &'a Node,
+    views: BTreeMap<String, View>,
+    /// Nodes as the API lists them.
+    pub listed: Observed<Vec<Listed>>,
+    /// Members of etcd.
+    pub etcd: Observed<Vec<Member>>,
+    /// Settings of the cluster.
+    pub installed: Observed<Installed>,
+}
+
+/// One machine.
+pub struct Machine {
+    pub facts: machine::Facts,
+    /// Id of the cluster that it belongs to. `None`: Arcus has installed nothing.
+    pub mark: Observed<Option<FileFact>>,
+    /// The kubelet's kubeconfig.
+    kubelet: Observed<Option<FileFact>>,
+    join: Observed<Option<JobFact>>,
+    /// Why Arcus keeps new pods away.
+    pub closed: Observed<Option<FileFact>>,
+    /// Certificate of the authority that it trusts.
+    authority: Observed<Option<FileFact>>,
+    /// Exists if Arcus has changed the address of the API in the kubelet's kubeconfig.
+    old_kubelet: Observed<Option<FileFact>>,
+    /// Lines with a server in its kubeconfig files, after the path.
+    pub servers: Observed<Output>,
+    /// Output of the query `signs`.
+    pub signs: Observed<Output>,
+    /// The note of its settings.
+    pub settings: Observed<Option<FileFact>>,
+}
+
+/// Whether a node belongs to the cluster.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Standing {
+    Joined,
+    /// It has no Kubernetes. If the cluster lists it, its machine was replaced.
+    Bare {
+        replaced: bool,
+    },
+    /// It has files of Kubernetes, but the cluster does not list it: joining failed, or etcd has lost it.
+    Left,
+    /// It joins now.
+    Joining,
+    /// It did not answer, and the API does not list it.
+    Unknown,
+}
+
+impl<'a> State<'a> {
+    /// Reads all nodes in one round trip.
+    pub fn look(cluster: &'a Cluster<Config>, endpoint: Endpoint<'a>) -> Self {
+        let (planes, all) = (layout::control_planes(cluster), layout::all(cluster));
+        let mut batch = cluster.batch();
+        let own = batch.each_of(all.iter().map(|node| {
+            let probes = (
+                machine::Facts::ask(),
+                probe::content(paths::MARK, 100),
+                probe::file(paths::KUBELET),
+                probe::job(format!("join:{}", node.name)),
+                probe::content(paths::CLOSED, 100),
+                probe::file(paths::CA),
+                (
+                    probe::file(paths::OLD_KUBELET),
+                    probe::query("servers", []),
+                    probe::query("signs", []),
+                    probe::content(paths::SETTINGS, 65_536),
+                ),
+            );
+            (*node, probes)
+        }));
+        let views = batch.each_of(planes.iter().map(|node| {
+            let probes = (
+                probe::file(paths::ADMIN),
+                probe::query("nodes", []),
+                probe::query("etcd-members", []),
+                probe::query("certificates", []),
+                probe::query("version", [layout::own_api(node).as_str()]),
+                probe::query("configuration", []),
+                probe::query("snapshot-age", []),
+                (
+                    probe::query("parts", []),
+                    probe::query("addons", []),
+                    probe::file(paths::KEY),
+                ),
+            );
+            (*node, probes)
+        }));
+        let init = batch.one(
+            endpoint.first,
+            probe::job(format!("init:{}", endpoint.first.name)),
+        );
+        let mut got = batch.send();
+        let (own, views, init) = (got.take(own), got.take(views), got.take(init));
+
+        let machines = own
+            .iter()
+            .map(
+                |(name, (facts, mark, kubelet, join, closed, authority, address))| {
+                    let machine = Machine {
+                        facts: machine::Facts::of(facts),
+                        mark: mark.clone(),
+                        kubelet: kubelet.clone(),
+                        join: join.clone(),
+                        closed: closed.clone(),
+                        authority: authority.clone(),
+                        old_kubelet: address.0.clone(),
+                        servers: address.1.clone(),
+                        signs: address.2.clone(),
+                        settings: address.3.clone(),
+                    };
+                    (name.to_owned(), machine)
+                },
+            )
+            .collect();
+        let is_member = |node: &&Node| views.of(node).0.is_known_and(Option::is_some);
+        let is_bare = |node: &&Node| views.of(node).0.is_known_and(Option::is_none);
+        let has_no_cluster = planes.iter().all(is_bare);
+        let members: Vec<&Node> = planes.iter().copied().filter(is_member).collect();
+        let views: BTreeMap<String, View> = planes
+            .into_iter()
+            .map(|node| {
+                let (_, nodes, etcd, certificates, version, installed, snapshot, parts) =
+                    views.of(node).clone();
+                let view = View {
+                    etcd_cluster: etcd.known().and_then(etcd::cluster_id),
+                    listed: api::parsed(nodes, api::nodes, node),
+                    etcd: api::parsed(etcd, etcd::members, node),
+                    certificates,
+                    snapshot,
+                    parts: (parts.0, parts.1),
+                    key: parts.2,
+                    version: api::parsed(version, upgrade::version_of, node),
+                    installed: api::parsed(installed, Installed::read, node),
+                };
+                (node.name.clone(), view)
+            })
+            .collect();
+        // The oldest stays the same while others join. It needs etcd to change members.
+        let listed = members
+            .iter()
+            .find_map(|node| views[&node.name].listed.known());
+        let age = |node: &&&Node| {
+            let answers = views[&node.name].etcd.known().is_some();
+            let own = listed.and_then(|nodes| api::find(nodes, &node.name));
+            let created = own.map(|own| own.created.clone());
+            (!answers, created.is_none(), created)
+        };
+        let leader = members.iter().min_by_key(age).copied();
+        let leader = leader.unwrap_or(endpoint.first);
+        let view = views[&leader.name].clone();
+        State {
+            endpoint,
+            machines,
+            members,
+            has_no_cluster,
+            wants_key: cluster.config.wants_key(),
+            init,
+            leader,
+            views,
+            listed: view.listed,
+            etcd: view.etcd,
+            installed: view.installed,
+        }
+    }
+
+    /// Whether a control plane belongs to the cluster, also if its installation was interrupted.
+    pub fn exists(&self) -> bool {
+        !self.members.is_empty()
+    }
+
+    /// The control plane that `kubeadm init` creates the cluster on. `None`: the cluster exists without it, so it joins
+    /// like the others.
+    pub fn founder(&self) -> Option<&'a Node> {
+        let first = self.endpoint.first;
+        let is_member = self.members.iter().any(|node| node.name == first.name);
+        (self.members.is_empty() || is_member).then_some(first)
+    }
+
+    /// Control planes that belong to the cluster, by name.
+    pub fn members(&self) -> &[&'a Node] {
+        &self.members
+    }
+
+    /// A worker of this cluster, if no control plane has Kubernetes any more.
+    pub fn orphan<'c>(&self, cluster: &'c Cluster<Config>) -> Option<&'c Node> {
+        let has_kubelet = |node: &&Node| self.machine(node).kubelet.is_known_and(Option::is_some);
+        let mut nodes = layout::all(cluster).into_iter();
+        nodes.find(|node| self.has_no_cluster && has_kubelet(node))
+    }
+
+    /// Refuses control planes with different data: nobody knows which is right.
+    pub fn split(&self) -> Option<Problem> {
+        let settled = |node: &&&Node| self.standing(node) != Standing::Joining;
+        let mut known = self.members.iter().filter(settled).filter_map(|node| {
+            let view = &self.views[&node.name];
+            let members = view.etcd.known()?;
+            // Others can have installed etcd with another address than that of the node.
+            etcd::find(members, &node.address)?;
+            Some((node, view.etcd_cluster.as_ref()?, members))
+        });
+        let lists = |members: &[Member], node: &Node| etcd::find(members, &node.address).is_some();
+        let (first, id, members) = known.next()?;
+        // The first control plane starts an empty cluster with the old id if its data is lost.
+        let (other, ..) = known.find(|(other, other_id, others)| {
+            *other_id != id || lists(members, other) != lists(others, first)
+        })?;
+        let message = format!(
+            "{} and {} have different data in etcd",
+            first.name, other.name
+        );
+        Some(problem("kubernetes.two-clusters", message).help(
+            "one of them lost its data, or returned after a snapshot was restored: switch it off, reinstall it, and run `arcus apply`",
+        ))
+    }
+
+    /// Whether `kubeadm init` has finished. An interrupted one continues.
+    pub fn is_initialised(&self) -> bool {
+        let first = self.endpoint.first;
+        let is_first = |node: &&Node| node.name == first.name;
+        if self.members.iter().any(|node| !is_first(node)) {
+            return true;
+        }
+        let listed = self.listed.known().map(Vec::as_slice);
+        self.exists()
+            && self
+                .init
+                .is_known_and(|job| has_finished(job.as_ref(), first, listed))
+    }
+
+    /// Output of `kubeadm certs check-expiration` on this control plane.
+    pub fn certificates(&self, node: &Node) -> &Observed<Output> {
+        &self.views[&node.name].certificates
+    }
+
+    /// The time of this control plane, and that of its snapshot of etcd.
+    pub fn snapshot(&self, node: &Node) -> &Observed<Output> {
+        &self.views[&node.name].snapshot
+    }
+
+    /// What can be wrong on this node.
+    pub fn signs(&self, node: &Node) -> NodeReport {
+        NodeReport::seen(&self.machine(node).signs)
+    }
+
+    /// Output of the query `parts` on this control plane.
+    pub fn parts(&self, node: &Node) -> &Observed<Output> {
+        &self.views[&node.name].parts.0
+    }
+
+    /// Whether the cluster has the key of Arcus for its Secrets, or will be created with it.
+    pub fn encrypts(&self) -> bool {
+        match self.is_initialised() {
+            true => self.installed.is_known_and(Installed::has_key),
+            false => self.wants_key,
+        }
+    }
+
+    /// The key that encrypts Secrets, on this control plane.
+    pub fn key(&self, node: &Node) -> &Observed<Option<FileFact>> {
+        &self.views[&node.name].key
+    }
+
+    /// Output of the query `addons`.
+    pub fn addons(&self) -> &Observed<Output> {
+        &self.views[&self.leader.name].parts.1
+    }
+
+    /// Whether the last attempt to join has failed, so the node has never worked.
+    fn failed_to_join(&self, node: &Node) -> bool {
+        let failed = |job: &Option<JobFact>| job.as_ref().is_some_and(|job| job.status != Some(0));
+        self.machine(node).join.is_known_and(failed)
+    }
+
+    /// Whether the cluster is created, and the node belongs to it.
+    pub fn has_joined(&self, node: &Node) -> bool {
+        self.is_initialised() && self.standing(node) == Standing::Joined
+    }
+
+    /// Whether the node works, but somebody has deleted it from the API.
+    pub fn is_deleted(&self, node: &Node) -> bool {
+        self.has_joined(node)
+            && self
+                .listed
+                .is_known_and(|nodes| api::find(nodes, &node.name).is_none())
+    }
+
+    /// Whether a reset of this node would destroy something that works. A restore or repair moves the data aside.
+    pub fn has_something_to_lose(&self, node: &Node) -> bool {
+        let is_emptied = self.members.iter().any(|member| member.name == node.name)
+            && self.machine(node).signs.is_known_and(OutputText::is_ok)
+            && !self.signs(node).has_etcd_file("member");
+        !self.failed_to_join(node) && !is_emptied
+    }
+
+    /// Version of the API on this node. `None`: it has none, or does not answer.
+    pub fn version(&self, node: &Node) -> Option<Version> {
+        self.views.get(&node.name)?.version.known().copied()
+    }
+
+    /// Whether the node has programs, and the cluster does not say which version it needs.
+    pub fn may_differ(&self, node: &Node) -> bool {
+        self.installed.known().is_none() && self.machine(node).kubelet.is_known_and(Option::is_some)
+    }
+
+    /// Whether Arcus keeps new pods away from this node.
+    pub fn is_closed(&self, node: &Node) -> bool {
+        self.machine(node).closed.is_known_and(Option::is_some)
+    }
+
+    /// Whether others keep new pods away from this node. That stays so.
+    pub fn stays_closed(&self, node: &Node) -> bool {
+        let is_cordoned = |nodes: &Vec<Listed>| {
+            api::find(nodes, &node.name).is_some_and(|listed| listed.cordoned)
+        };
+        self.listed.is_known_and(is_cordoned) && !self.is_closed(node)
+    }
+
+    /// Whether Arcus has changed the address of the API in the kubelet's kubeconfig.
+    pub fn has_moved(&self, node: &Node) -> bool {
+        self.machine(node).old_kubelet.is_known_and(Option::is_some)
+    }
+
+    /// The same state, with the first of these control planes that knows the cluster as leader.
+    pub fn led_by(mut self, mut nodes: impl Iterator<Item = &'a Node>) -> Option<Self> {
+        self.leader = nodes.find(|node| self.knows_nodes(node))?;
+        let View { listed, etcd, .. } = self.views[&self.leader.name].clone();
+        (self.listed, self.etcd) = (listed, etcd);
+        Some(self)
+    }
+
+    /// Whether the API answers this control plane.
+    pub fn knows_nodes(&self, node: &Node) -> bool {
+        self.views[&node.name].listed.known().is_some()
+    }
+
+    /// Whether etcd on this control plane answers.
+    pub fn runs_etcd(&self, node: &Node) -> bool {
+        self.views[&node.name].etcd.known().is_some()
+    }
+
+    /// Unknown for a node that must leave first: `kubeadm reset` deletes its files and certificates.
+    pub fn after_leaving(&self, node: &Node) -> Observed<()> {
+        match self.standing(node) {
+            Standing::Left => Unknown(problem("kubernetes.changes", "the node has left")),
+            _ => Known(()),
+        }
+    }
+
+    /// Whether the machine answers.
+    pub fn answers(&self, node: &Node) -> bool {
+        self.machine(node).kubelet.known().is_some()
+    }
+
+    pub fn machine(&self, node: &Node) -> &Machine {
+        &self.machines[&node.name]
+    }
+
+    /// Whether the node belongs to the cluster.
+    pub fn standing(&self, node: &Node) -> Standing {
+        let machine = self.machine(node);
+        let is_listed = |nodes: &Vec<Listed>| api::find(nodes, &node.name).is_some();
+        let (Known(kubelet), Known(join)) = (&machine.kubelet, &machine.join) else {
+            return match self.listed.is_known_and(is_listed) {
+                true => Standing::Joined,
+                false => Standing::Unknown,
+            };
+        };
+        if join.as_ref().is_some_and(|job| job.running) {
+            return Standing::Joining;
+        }
+        let member = |members: &Vec<Member>| etcd::find(members, &node.address).cloned();
+        if kubelet.is_none() {
+            let is_plane = layout::is_control_plane(node);
+            let replaced = self.listed.is_known_and(is_listed)
+                || is_plane && self.etcd.is_known_and(|members| member(members).is_some());
+            return Standing::Bare { replaced };
+        }
+        // Without an answer, a machine with Kubernetes stays as it is.
+        let is_missing = match (&self.listed, &self.etcd) {
+            (Known(nodes), Known(members)) => {
+                let votes = member(members).is_some_and(|member| member.votes());
+                // A kubelet with a valid certificate registers its node again.
+                let can_register = !self.failed_to_join(node)
+                    && !self.is_elsewhere(node)
+                    && machine.mark.is_known_and(Option::is_some)
+                    && self
+                        .signs(node)
+                        .expiry()
+                        .is_some_and(|(_, has_expired)| !has_expired);
+                !is_listed(nodes) && !can_register || layout::is_control_plane(node) && !votes
+            }
+            _ => self.has_no_cluster,
+        };
+        match is_missing {
+            true => Standing::Left,
+            false => Standing::Joined,
+        }
+    }
+
+    /// A node that belonged to the cluster and joins again.
+    pub fn returning<'c>(&self, cluster: &'c Cluster<Config>) -> Option<&'c Node> {
+        let returns = |node: &&Node| {
+            let standing = self.standing(node);
+            matches!(standing, Standing::Left | Standing::Bare { replaced: true })
+                || self.is_deleted(node)
+        };
+        layout::all(cluster).into_iter().find(returns)
+    }
+
+    /// Whether the machine belongs to this cluster, but others have installed its Kubernetes.
+    pub fn is_adopted(&self, node: &Node) -> bool {
+        let machine = self.machine(node);
+        self.exists()
+            && machine.kubelet.is_known_and(Option::is_some)
+            && machine.mark.is_known_and(Option::is_none)
+            && self.authority(node).is_some()
+            && self.authority(node) == self.authority(self.leader)
+    }
+
+    /// Whether the machine trusts the authority of another cluster: somebody has moved it there.
+    pub fn is_elsewhere(&self, node: &Node) -> bool {
+        let both = self.authority(node).zip(self.authority(self.leader));
+        both.is_some_and(|(own, ours)| own != ours)
+    }
+
+    /// Digest of the authority that the machine trusts.
+    fn authority(&self, node: &Node) -> Option<&str> {
+        let file = self.machine(node).authority.known()?.as_ref()?;
+        Some(&file.sha256)
+    }
+
+    /// Refuses machines whose Kubernetes belongs to another cluster.
+    pub fn foreign(&self, cluster: &Cluster<Config>, nodes: &[&Node]) -> Vec<Problem> {
+        let problem_of = |node: &&Node| {
+            let machine = self.machine(node);
+            let Known(mark) = &machine.mark else {
+                return None;
+            };
+            let id = mark.as_ref().map(|mark| mark.text().trim().to_owned());
+            if machine.kubelet.is_known_and(Option::is_none)
+                || id.as_ref() == Some(&cluster.cluster_id)
+                || self.is_adopted(node)
+            {
+                return None;
+            }
+            let (message, help) = match id {
+                Some(id) => (
+                    format!("{} belongs to the cluster with the id {id}", node.name),
+                    format!("use its cluster file; if that is lost, remove {} on the node, and Arcus adopts its Kubernetes", paths::MARK),
+                ),
+                None => (
+                    format!("{} already has a Kubernetes that does not belong to this cluster", node.name),
+                    "use another machine, or delete that Kubernetes with `kubeadm reset`; for a cluster that somebody else runs, write `kubernetes: { use: existing }`".into(),
+                ),
+            };
+            Some(problem("kubernetes.foreign", message).on(node).help(help))
+        };
+        nodes.iter().filter_map(problem_of).collect()
+    }
+}
+
+/// Whether the job that created the cluster has succeeded. An adopted cluster has no record of it. Then only an API that
+/// answers without this node shows that it has not: a cluster that is down must not be created again.
+pub fn has_finished(job: Option<&JobFact>, founder: &Node, listed: Option<&[Listed]>) -> bool {
+    match job {
+        Some(job) => !job.running && job.status == Some(0),
+        None => listed.is_none_or(|nodes| api::find(nodes, &founder.name).is_some()),
+    }
+}

@@ -1,0 +1,144 @@
+//! Spreads the name servers of Kubernetes over the control planes. kubeadm starts all of them on the first one, because
+//! there is no other node yet. If that one fails, applications would find no service for more than five minutes.
+
+use crate::config::{Config, layout};
+use crate::facts::state::{Standing, State};
+use crate::steps::shared::membership;
+use arcus_kubernetes::api;
+use arcus_sdk::prelude::*;
+
+/// Time in seconds until the new name servers have their nodes.
+const SPREAD_S: u32 = 180;
+
+/// Adds the step, if there is another control plane. `system_pods.rs` waits until they are ready: as a part of
+/// this goal, that would restart them whenever one is not. `joined`: the steps that add nodes. `after`: other steps
+/// that can replace the name servers.
+pub fn plan(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    joined: &[Planned],
+    after: &[Planned],
+    plan: &mut Plan,
+) -> Option<Planned> {
+    let planes = layout::control_planes(cluster);
+    if planes.len() < 2 {
+        return None;
+    }
+    let argv = membership::admin(state).kubectl(&[
+        "--namespace",
+        "kube-system",
+        "rollout",
+        "restart",
+        "deployment",
+        "coredns",
+    ]);
+    let (nodes, joined) = match early_nodes(cluster, state) {
+        Some(nodes) => (nodes, &[][..]),
+        None => (planes, joined),
+    };
+    // The scheduler also avoids nodes with pods that are ending. So new ones could all get the one node without any.
+    let settled = plan
+        .wait(
+            "name-servers",
+            state.leader,
+            [probe::query("name-servers", []).on(state.leader)],
+            "no name servers are being replaced",
+            SPREAD_S,
+        )
+        .needs(milestone::KUBERNETES_JOINED, nodes.clone())
+        .after(joined)
+        .after(after);
+    let spread = plan
+        .command("spread-name-servers", state.leader, argv)
+        .until(
+            [probe::query("name-servers", []).on(state.leader)],
+            "the name servers are on several nodes",
+            SPREAD_S,
+        )
+        .title("spread the name servers over the control planes")
+        // The wait is skipped if it is in sync.
+        .needs(milestone::KUBERNETES_JOINED, nodes)
+        .after([&settled]);
+    Some(spread)
+}
+
+/// Three nodes are enough for a restart to spread the name servers. So the restart need not wait for a new third
+/// control plane, if there is a new worker. An old worker can have taints of others.
+fn early_nodes<'a>(cluster: &'a Cluster<Config>, state: &State<'_>) -> Option<Vec<&'a Node>> {
+    let is_new = |node: &&Node| state.standing(node) == Standing::Bare { replaced: false };
+    let all = layout::all(cluster);
+    // Any other node may be drained, which moves its name server.
+    let only_grows = all
+        .iter()
+        .all(|node| is_new(node) || state.has_joined(node));
+    let (planes, workers): (Vec<&Node>, Vec<&Node>) = all
+        .into_iter()
+        .partition(|node| layout::is_control_plane(node));
+    match (&planes[..], workers.into_iter().find(is_new)) {
+        ([first, second, .., last], Some(worker))
+            if only_grows && is_new(last) && cluster.config.taints.is_empty() =>
+        {
+            Some(vec![first, second, worker])
+        }
+        _ => None,
+    }
+}
+
+/// The wanted number of name servers, from the query `name-servers`.
+pub fn replicas(text: &str) -> u32 {
+    let replicas = text.lines().find_map(|line| line.strip_suffix('/'));
+    replicas.and_then(|count| count.parse().ok()).unwrap_or(0)
+}
+
+/// The query prints `2/` for the deployment, and `/k1` for each of its pods. Before that stands the time at which a pod
+/// ends, or why it has failed. An old pod is among them until its successor is ready.
+fn are_replaced(text: &str) -> bool {
+    text.lines().filter(|line| line.starts_with('/')).count() > replicas(text) as usize
+}
+
+/// Evaluates `name-servers`.
+pub fn have_settled(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let answer = case.get::<Output>(0)?;
+    let text = answer.text();
+    match answer.is_ok() && !are_replaced(&text) && !text.contains("Z/") {
+        true => met(),
+        false => are_spread(cluster, case),
+    }
+}
+
+/// Evaluates `spread-name-servers`.
+pub fn are_spread(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let answer = case.get::<Output>(0)?;
+    if !answer.is_ok() {
+        return unmet(api::reason(answer));
+    }
+    let text = answer.text();
+    if replicas(&text) < 2 {
+        // None or one is the operator's decision.
+        return met();
+    }
+    if are_replaced(&text) {
+        return unmet("the name servers are being replaced");
+    }
+    let pods = text.lines().filter_map(|line| line.strip_prefix('/'));
+    let mut nodes: Vec<&str> = pods.filter(|node| !node.is_empty()).collect();
+    nodes.dedup();
+    match nodes.as_slice() {
+        [] => unmet("the name servers wait for a node"),
+        [node] => unmet(format!("all name servers run on {node}")),
+        _ => met(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::are_replaced;
+
+    #[test]
+    fn only_old_pods_that_still_run_count_as_being_replaced() {
+        assert!(are_replaced("2/\n/k1\n/k3\n/\n"));
+        assert!(!are_replaced(
+            "2/\n2026-05-01T10:00:00Z/k1\nEvicted/k1\n/k2\n/k3\n"
+        ));
+    }
+}

@@ -1,0 +1,209 @@
+//! Restores what kubeadm has installed and somebody has broken: manifests, add-ons, rules for Services, the kubelet.
+
+use crate::config::version::Version;
+use crate::config::{Config, layout};
+use crate::facts::node_report::{NodeReport, PARTS};
+use crate::facts::state::State;
+use crate::steps::components::settings;
+use crate::steps::machine::KUBELET_UNIT;
+use crate::steps::nodes::join::Prepared;
+use crate::steps::shared::{kubeadm_config, obstacles, reconfigure};
+use arcus_kubernetes::{api, yaml};
+use arcus_sdk::prelude::*;
+
+const GROUP: &str = "parts";
+
+/// Whether `coredns` or `kube-proxy` is installed.
+pub fn has_addon(state: &State<'_>, name: &str) -> bool {
+    state
+        .addons()
+        .is_known_and(|found| found.text().contains(&format!(".apps/{name}\n")))
+}
+
+/// Add-ons that were deleted. If their ConfigMap is gone too, somebody has replaced them on purpose.
+pub fn deleted_addons(config: &Config, addons: &Output) -> Vec<&'static str> {
+    let text = addons.text();
+    let is_deleted = |name: &&str| {
+        text.contains(&format!("configmap/{name}\n"))
+            && !text.contains(&format!(".apps/{name}\n"))
+            && !config.skip_phases.contains(&format!("addon/{name}"))
+    };
+    ["coredns", "kube-proxy"]
+        .into_iter()
+        .filter(is_deleted)
+        .collect()
+}
+
+/// Programs whose manifest is missing, or has a flag that they do not know.
+fn broken(parts: &NodeReport) -> Vec<&'static str> {
+    let is_broken = |name: &&str| {
+        parts
+            .first(name)
+            .is_some_and(|state| state == "missing" || state.contains("unknown flag"))
+    };
+    PARTS[..3].iter().copied().filter(is_broken).collect()
+}
+
+/// The version of the node's kubelet, if its minor version is newer than the cluster's. Kubernetes forbids that.
+pub fn newer_kubelet(state: &State<'_>, node: &Node) -> Option<Version> {
+    let running = api::find(state.listed.known()?, &node.name)
+        .and_then(|listed| Version::parse(&listed.version));
+    let newest = running.max(state.machine(node).facts.kubelet_package())?;
+    (newest.minor > state.installed.known()?.version.minor).then_some(newest)
+}
+
+/// Adds the steps, and returns them. `installed`: the steps that install the packages of each node.
+pub fn plan(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    installed: &Prepared,
+    plan: &mut Plan,
+) -> Vec<Planned> {
+    let (config, mut done) = (&cluster.config, Vec::new());
+    let joined = |node: &&Node| state.has_joined(node);
+    for node in layout::all(cluster).into_iter().filter(joined) {
+        done.extend(manifests_and_addons(
+            cluster,
+            state,
+            node,
+            &installed[&node.name],
+            plan,
+        ));
+        if state.signs(node).lacks_rules() {
+            let restart = plan.command(
+                "service-rules",
+                node,
+                ["pkill", "--ns", "1", "--nslist", "net", "^kube-proxy"],
+            );
+            let restart = restart.until(
+                [probe::query("signs", []).on(node)],
+                "the kernel has the rules for Services",
+                330,
+            );
+            done.push(restart.title("restart kube-proxy, whose rules were removed"));
+        }
+        let wanted = Version::supported(&config.version).ok().map(|it| it.minor);
+        if !config.artifacts
+            && newer_kubelet(state, node).is_some_and(|own| Some(own.minor) > wanted)
+        {
+            let restart = plan.command(
+                "older-kubelet",
+                node,
+                ["systemctl", "restart", KUBELET_UNIT],
+            );
+            let requests = [probe::query("nodes", []).on(state.leader)];
+            let restart = restart.until(
+                requests,
+                format!("{} is Ready with {}", node.name, config.version),
+                300,
+            );
+            done.push(
+                restart
+                    .title("restart the kubelet in the version of the cluster")
+                    .disrupts(Disruption::Outage)
+                    .group(GROUP)
+                    .after(&installed[&node.name]),
+            );
+        }
+    }
+    done
+}
+
+fn manifests_and_addons(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    node: &Node,
+    before: &[Planned],
+    plan: &mut Plan,
+) -> Option<Planned> {
+    let installed = state
+        .installed
+        .known()
+        .filter(|_| layout::is_control_plane(node))?;
+    let addons = state
+        .addons()
+        .known()
+        .filter(|_| node.name == state.leader.name);
+    let addons = addons
+        .map(|found| deleted_addons(&cluster.config, found))
+        .unwrap_or_default();
+    let programs = broken(&NodeReport::seen(state.parts(node)));
+    if programs.is_empty() && addons.is_empty() {
+        return None;
+    }
+    if !programs.is_empty()
+        && let Some(problem) = obstacles::manual_edits(cluster, state, &[node], &programs).pop()
+    {
+        plan.problem(problem);
+        return None;
+    }
+    let mut settings = kubeadm_config::stored(installed, node, &yaml::document(&installed.value()));
+    if addons.contains(&"kube-proxy") {
+        // Without it, kubeadm would write the defaults.
+        settings += &format!(
+            "---\n{}",
+            settings::stored(cluster, state, "kube-proxy", "config.conf").ok()??
+        );
+    }
+    let phases = programs
+        .iter()
+        .map(|name| format!("control-plane {}\n", name.trim_start_matches("kube-")));
+    let phases = phases
+        .chain(addons.iter().map(|name| format!("addon {name}\n")))
+        .collect();
+    let input = [("cluster", settings), ("phases", phases)];
+    let (job, written) = reconfigure::job("parts", node, &input, |step| step.after(before), plan);
+    let mut requests = vec![probe::query("parts", []).on(node)];
+    requests.extend((!addons.is_empty()).then(|| probe::query("addons", []).on(node)));
+    let title = format!("restore {}", [programs, addons].concat().join(", "));
+    Some(
+        job.until(requests, "all of them run", 180)
+            .title(title)
+            .group(GROUP)
+            .after(&written),
+    )
+}
+
+/// What is wrong with the programs of a control plane, each with the reason from its log.
+pub fn faults(parts: &NodeReport, names: &[&str]) -> Option<String> {
+    let fault = |name: &&str| match parts.first(name).unwrap_or("down") {
+        "listens" => None,
+        "missing" => Some(format!("/etc/kubernetes/manifests/{name}.yaml is missing")),
+        state => Some(format!(
+            "{name} does not run:{}",
+            state.trim_start_matches("down")
+        )),
+    };
+    let faults: Vec<String> = names.iter().filter_map(fault).collect();
+    (!faults.is_empty()).then(|| faults.join("; "))
+}
+
+/// Evaluates `parts`.
+pub fn are_restored(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    if case.len() > 1
+        && let Some(name) = deleted_addons(&cluster.config, case.get(1)?).first()
+    {
+        return unmet(format!("{name} was deleted"));
+    }
+    faults(&NodeReport::of(case.get(0)?), &PARTS[..3]).map_or(met(), unmet)
+}
+
+/// Evaluates `service-rules`.
+pub fn have_rules(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    NodeReport::of(case.get(0)?)
+        .first("flushed")
+        .map_or(met(), |chain| unmet(format!("{chain} lacks its rules")))
+}
+
+/// Evaluates `older-kubelet`.
+pub fn is_older(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match api::find(&api::nodes_of(case, 0)?, case.subject()) {
+        Some(listed)
+            if listed.not_ready.is_none()
+                && Version::parse(&listed.version).is_some_and(|it| cluster.config.accepts(it)) =>
+        {
+            met()
+        }
+        _ => unmet("it has another version, or is not Ready"),
+    }
+}

@@ -1,0 +1,7 @@
+//! Changes the programs of a running cluster: API server, controller manager, scheduler, kubelet and kube-proxy.
+
+pub mod change_endpoint;
+pub mod component_repair;
+pub mod failover;
+pub mod hardening;
+pub mod settings;

@@ -1,0 +1,99 @@
+//! New clusters encrypt their Secrets in etcd. All control planes have the same key.
+
+use crate::config::paths::{self, KEY};
+use crate::config::{Config, layout};
+use crate::facts::state::State;
+use crate::steps::nodes::join::Prepared;
+use arcus_sdk::contract::files::{EncodedSecret, Encoding};
+use arcus_sdk::prelude::*;
+
+/// The key has its own name in each cluster. So a restore can see whether it fits a snapshot.
+fn configuration() -> Vec<Piece> {
+    vec![
+        Piece::Text(
+            "# Written by Arcus. Without this key, nobody can read the Secrets in etcd or in its snapshots.\n\
+             apiVersion: apiserver.config.k8s.io/v1\n\
+             kind: EncryptionConfiguration\n\
+             resources:\n\
+             - resources: [secrets]\n  providers:\n  - secretbox:\n      keys:\n      - name: arcus-"
+                .into(),
+        ),
+        Piece::Secret("encryption-key-name".into()),
+        Piece::Text("\n        secret: ".into()),
+        Piece::EncodedSecret(EncodedSecret {
+            name: "encryption-key".into(),
+            prefix: String::new(),
+            encoding: Encoding::Base64,
+            fallback: None,
+        }),
+        Piece::Text("\n  - identity: {}\n".into()),
+    ]
+}
+
+/// Creates the key on the first control plane, and copies it to those that have lost theirs.
+pub fn plan(state: &State<'_>, prepared: &mut Prepared, plan: &mut Plan) {
+    if !state.encrypts() {
+        return;
+    }
+    if !state.is_initialised() {
+        let first = state.endpoint.first;
+        let own = prepared.entry(first.name.clone()).or_default();
+        let folders = folders(first, own, plan);
+        let key = plan.file(
+            "encryption-key",
+            first,
+            file(KEY).content(configuration()).mode(0o600),
+        );
+        own.push(
+            key.title("write the key that encrypts Secrets")
+                .after([&folders]),
+        );
+    }
+    let joined = state.members().iter().filter(|node| state.has_joined(node));
+    for node in joined.filter(|node| state.key(node).is_known_and(Option::is_none)) {
+        copy(state, node, &[], plan);
+    }
+}
+
+/// Creates the directory of the keys.
+pub fn folders(node: &Node, after: &[Planned], plan: &mut Plan) -> Planned {
+    let parent = plan
+        .directory("settings-folder", node, "/etc/kubernetes", 0o755)
+        .after(after);
+    plan.directory("keys-folder", node, paths::PKI, 0o755)
+        .after([&parent])
+}
+
+/// Copies the key from another control plane.
+pub fn copy(state: &State<'_>, node: &Node, after: &[Planned], plan: &mut Plan) -> Planned {
+    let mut all = std::iter::once(&state.leader).chain(state.members());
+    let source = all.find(|it| state.key(it).is_known_and(Option::is_some));
+    let key = file(KEY)
+        .from_node(source.unwrap_or(&state.leader), KEY)
+        .mode(0o600);
+    let steps = [folders(node, after, plan)];
+    let copied = plan.file("encryption-key", node, key).after(&steps);
+    let copied = copied.title("copy the key that encrypts Secrets");
+    let later = state.after_leaving(node);
+    steps[0].clone().known(&later);
+    copied.known(&later)
+}
+
+/// Adds the check `encryption`.
+pub fn verify(cluster: &Cluster<Config>, state: &State<'_>, checks: &mut Checks) {
+    let first = state.key(state.leader).known().and_then(Option::as_ref);
+    for node in layout::control_planes(cluster)
+        .into_iter()
+        .filter(|_| state.exists() && state.encrypts())
+    {
+        checks
+            .on(node, "encryption")
+            .evaluate(state.key(node), |key| match key {
+                None => failed(format!("{KEY} is missing, so the API cannot start again")),
+                Some(key) if first.is_some_and(|first| first.sha256 != key.sha256) => {
+                    failed(format!("{KEY} differs from that on {}", state.leader.name))
+                }
+                Some(_) => passed("Secrets are encrypted in etcd"),
+            });
+    }
+}

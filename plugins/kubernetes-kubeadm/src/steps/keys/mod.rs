@@ -1,0 +1,5 @@
+//! Certificates, and the key that encrypts Secrets.
+
+pub mod certificates;
+pub mod encryption;
+pub mod serving;

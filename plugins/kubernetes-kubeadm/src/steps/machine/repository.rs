@@ -1,0 +1,190 @@
+//! Adds the package repositories of Kubernetes and containerd, unless the node's own repositories have the packages.
+
+use crate::config::package_source::{self, is_red_hat};
+use crate::config::version::Version;
+use crate::config::{Config, Region, paths};
+use crate::facts::node_report::NodeReport;
+use crate::facts::signing_key;
+use crate::steps::addons::metrics;
+use crate::steps::machine::{self, CONTAINERD_IO};
+use arcus_sdk::prelude::*;
+
+/// Stands for every version, in the query `offered` and in `repository.sh`.
+const ANY: &str = "any";
+
+/// Docker's repository for the Red Hat family, and its key.
+fn docker_source(config: &Config, release: &str, arch: &str) -> (String, String) {
+    let base = match config.region {
+        Some(Region::China) => "https://mirrors.aliyun.com/docker-ce/linux/centos",
+        None => "https://download.docker.com/linux/centos",
+    };
+    (
+        format!("{base}/{release}/{arch}/stable/"),
+        format!("{base}/gpg"),
+    )
+}
+
+/// The steps that add repositories to one node.
+pub struct Sources<'a> {
+    cluster: &'a Cluster<Config>,
+    node: &'a Node,
+    os: &'a Observed<Os>,
+    folder: &'a Planned,
+    program: Option<Planned>,
+}
+
+impl<'a> Sources<'a> {
+    pub fn new(
+        cluster: &'a Cluster<Config>,
+        node: &'a Node,
+        os: &'a Observed<Os>,
+        folder: &'a Planned,
+    ) -> Self {
+        Self {
+            cluster,
+            node,
+            os,
+            folder,
+            program: None,
+        }
+    }
+
+    /// `after`: the steps that install the certificates of authorities.
+    pub fn kubernetes(&mut self, version: Version, after: &[Planned], plan: &mut Plan) -> Planned {
+        self.add("repository", &self.of_kubernetes(version), plan)
+            .title(format!(
+                "find the packages of Kubernetes {version}; add their repository if needed"
+            ))
+            .after(after)
+    }
+
+    /// With an expired key, `apt-get update` fails for the operator too. If no key is valid, the repository is removed.
+    pub fn renew_key(&mut self, version: Version, signs: &NodeReport, plan: &mut Plan) {
+        if has_expired_key(signs) {
+            let signs = [probe::query("signs", []).on(self.node)];
+            let program = self.program(plan);
+            plan.job("renew-key", self.node, argv(&self.of_kubernetes(version)))
+                .ignore_exit_status()
+                .until(signs, "the node has no expired key", 10)
+                .timeout_s(600)
+                .after([&program])
+                .title("renew the expired key of Kubernetes' package repository");
+        }
+    }
+
+    fn of_kubernetes(&self, version: Version) -> Vec<String> {
+        let (config, is_rpm) = (&self.cluster.config, is_red_hat(self.os));
+        let url = package_source::url(config, version.minor, is_rpm);
+        let mut arguments = vec!["kubeadm".into(), version.to_string(), url];
+        arguments.extend(package_source::keys(config, version.minor, is_rpm));
+        arguments
+    }
+
+    /// Docker's repository for the Red Hat family. None: the bundle has the package.
+    pub fn docker(&mut self, plan: &mut Plan) -> Option<Planned> {
+        if self.cluster.preparation.bundle.is_some() {
+            return None;
+        }
+        let os = self.os.known();
+        let (release, arch) = os.map_or(("", ""), |os| {
+            (os.version.split('.').next().unwrap_or_default(), &os.arch)
+        });
+        // Docker has no folders for systems that count differently, such as openEuler and Anolis 23.
+        let release = ["7", "9", "10"].into_iter().find(|it| *it == release);
+        let (url, key) = docker_source(&self.cluster.config, release.unwrap_or("8"), arch);
+        let arguments = [CONTAINERD_IO.into(), ANY.into(), url, key];
+        let found = self.add("docker-repository", &arguments, plan);
+        Some(found.title("find the package of containerd; add Docker's repository if needed"))
+    }
+
+    fn add(&mut self, verb: &str, arguments: &[String], plan: &mut Plan) -> Planned {
+        let (name, version) = (arguments[0].as_str(), arguments[1].as_str());
+        let program = self.program(plan);
+        plan.job(verb, self.node, argv(arguments))
+            .until(
+                [probe::query("offered", [name, version]).on(self.node)],
+                format!("the node can install {name}"),
+                10,
+            )
+            .timeout_s(600)
+            .known(self.os)
+            .after([&program])
+    }
+
+    fn program(&mut self, plan: &mut Plan) -> Planned {
+        let written = self.program.get_or_insert_with(|| {
+            let program = file(paths::REPOSITORY).content(include_str!("repository.sh"));
+            plan.file("repository-program", self.node, program.mode(0o700))
+                .after([self.folder])
+        });
+        written.clone()
+    }
+}
+
+/// `arguments`: those of `repository.sh`.
+fn argv(arguments: &[String]) -> impl Iterator<Item = &str> {
+    std::iter::once(paths::REPOSITORY).chain(arguments.iter().map(String::as_str))
+}
+
+/// What a bundle needs.
+pub fn downloads(config: &Config, version: Version) -> DownloadSet {
+    let (packages, release) = match config.exact_version() {
+        Some(exact) => (config.packages(exact), format!("v{exact}")),
+        None => (format!("1.{}.*", version.minor), "version:kubeadm".into()),
+    };
+    let public = |is_rpm| {
+        let key = package_source::keys(config, version.minor, is_rpm).remove(0);
+        Some((package_source::url(config, version.minor, is_rpm), key))
+    };
+    let source = |name: &str| PackageSource {
+        name: name.into(),
+        version: Some(packages.clone()),
+        deb: public(false),
+        rpm: public(true),
+    };
+    let mut packages = machine::PROGRAMS.map(source).to_vec();
+    packages.push(PackageSource {
+        name: CONTAINERD_IO.into(),
+        version: None,
+        deb: None,
+        rpm: Some(docker_source(config, "$releasever", "$basearch")),
+    });
+    let images = config.image_repository();
+    let list = format!(
+        "/usr/bin/kubeadm config images list --kubernetes-version {release} --image-repository {images}"
+    );
+    DownloadSet {
+        packages,
+        images: [
+            format!("{images}/pause:{}", version.pause()),
+            config.drill_image.clone(),
+        ]
+        .into_iter()
+        .chain(metrics::image(config))
+        .collect(),
+        image_lists: vec![list.split(' ').map(str::to_owned).collect()],
+        mirrors: config.mirrors().into_iter().collect(),
+    }
+}
+
+/// Evaluates `repository` and `docker-repository`.
+pub fn is_offered(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match case.get::<Output>(0)?.is_ok() {
+        true => met(),
+        false => unmet("the package lists of the node lack it"),
+    }
+}
+
+fn has_expired_key(signs: &NodeReport) -> bool {
+    let key = Vec::from_iter(signs.all("key")).join("\n");
+    let now = signs.first("seconds").and_then(|it| it.parse().ok());
+    (signing_key::expiry(&key).zip(now)).is_some_and(|(end, now)| end <= now)
+}
+
+/// Evaluates `renew-key`.
+pub fn has_valid_key(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match has_expired_key(&NodeReport::of(case.get::<Output>(0)?)) {
+        true => unmet("the key has expired"),
+        false => met(),
+    }
+}

@@ -1,0 +1,9 @@
+//! The steps.
+
+pub mod addons;
+pub mod components;
+pub mod keys;
+pub mod machine;
+pub mod nodes;
+pub mod recovery;
+pub mod shared;

@@ -1,0 +1,5 @@
+//! Snapshots of etcd, `arcus restore` and `arcus repair`.
+
+pub mod backup;
+pub mod repair;
+pub mod restore;

@@ -1,0 +1,263 @@
+//! Repairs an interrupted membership change: a control plane that failed to join leaves etcd, so that it does not count
+//! for the majority. With a snapshot from the operator, restores that. Also renews expired certificates, replaces a
+//! damaged member of etcd, and frees its space.
+
+use crate::config::layout::{self, Endpoint};
+use crate::config::{Config, paths};
+use crate::facts::node_report::NodeReport;
+use crate::facts::state::{Standing, State};
+use crate::facts::{etcd, releases};
+use crate::steps::keys::certificates;
+use crate::steps::nodes::join;
+use crate::steps::recovery::restore;
+use crate::steps::shared::{kubeadm_config, membership};
+use arcus_sdk::prelude::*;
+
+const PROGRAM: &str = include_str!("repair.sh");
+/// From this percentage of its limit on, etcd should be compacted.
+pub const NEARLY_FULL: f64 = 80.0;
+
+/// Adds the steps. None: there is nothing to repair.
+pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+    let state = State::look(cluster, Endpoint::of(cluster)?);
+    if cluster
+        .artifacts
+        .iter()
+        .any(|name| name == restore::ARTIFACT)
+    {
+        return Ok(restore::plan(
+            cluster,
+            &state,
+            restore::Source::Operator,
+            plan,
+        )?);
+    }
+    if certificates::expired(&state).is_some() {
+        certificates::plan(cluster, &state, plan);
+        return Ok(());
+    }
+    if let Some(problem) = without_majority(cluster, &state) {
+        return Err(problem.into());
+    }
+    free_space(cluster, &state, plan);
+    new_certificates(cluster, &state, plan)?;
+    let nodes = half_joined(cluster, &state);
+    if nodes.is_empty()
+        && let Some(node) = state.members().iter().find(|node| is_damaged(&state, node))
+    {
+        replace_member(&state, node, plan);
+    }
+    if nodes.is_empty() {
+        return Ok(());
+    }
+    let mut before = vec![membership::snapshot(&state, membership::FRESH, &[], plan)];
+    for node in nodes {
+        before.extend(membership::expel(&state, node, &before, plan));
+    }
+    Ok(())
+}
+
+/// What the operator can do if the API answers nowhere.
+pub fn without_majority(cluster: &Cluster<Config>, state: &State<'_>) -> Option<Problem> {
+    let mut answering = state.members().iter();
+    if !state.is_initialised() || answering.any(|node| state.knows_nodes(node)) {
+        return None;
+    }
+    let members: Vec<&Node> = match &state.etcd {
+        Known(listed) => layout::control_planes(cluster)
+            .into_iter()
+            .filter(|node| etcd::find(listed, &node.address).is_some())
+            .collect(),
+        Unknown(_) => state.members().to_vec(),
+    };
+    let silent = members.iter().filter(|node| !state.runs_etcd(node));
+    let silent: Vec<&str> = silent.map(|node| node.name.as_str()).collect();
+    let message = match !silent.is_empty() && silent.len() * 2 >= members.len() {
+        true => format!(
+            "etcd does not answer on {}, so it has no majority",
+            silent.join(", ")
+        ),
+        false => "the API answers on no control plane".into(),
+    };
+    Some(problem("kubernetes.no-quorum", message).retryable().help(format!(
+        "start the control planes that are down; if their data is lost, restore a snapshot: `arcus repair --artifact {}=FILE`, with a file of `.arcus/kept`",
+        restore::ARTIFACT
+    )))
+}
+
+/// Control planes that etcd counts as members, but that have never worked.
+pub fn half_joined<'a>(cluster: &'a Cluster<Config>, state: &State<'_>) -> Vec<&'a Node> {
+    let members = state.etcd.known().map_or(&[][..], Vec::as_slice);
+    let is_half = |node: &Node| {
+        let member = etcd::find(members, &node.address);
+        state.standing(node) == Standing::Left && member.is_some_and(|member| !member.votes())
+    };
+    layout::control_planes(cluster)
+        .into_iter()
+        .filter(|node| is_half(node))
+        .collect()
+}
+
+/// Whether etcd on this control plane ends at its start or has no manifest, while the others work.
+fn is_damaged(state: &State<'_>, node: &Node) -> bool {
+    let parts = NodeReport::seen(state.parts(node));
+    let ends = parts
+        .first("etcd")
+        .is_some_and(|log| log == "missing" || log.contains("panic") || log.contains("fatal"));
+    ends && state.standing(node) == Standing::Joined && state.runs_etcd(state.leader)
+}
+
+/// Removes a member and moves its data aside. `arcus apply` adds the node again, as after a restore.
+fn replace_member(state: &State<'_>, node: &Node, plan: &mut Plan) {
+    let saved = membership::snapshot(state, membership::FRESH, &[], plan);
+    let expelled =
+        membership::expel(state, node, &[saved], plan).map(|step| step.disrupts(Disruption::Data));
+    let program = restore::program(node, plan).after(&expelled);
+    plan.job("move-data", node, [paths::RESTORE, "stop"])
+        .until(
+            [probe::query("signs", []).on(node)],
+            "its data is moved aside",
+            10,
+        )
+        .title("move the damaged data of etcd aside")
+        .after(expelled.iter().chain([&program]));
+    let message = format!(
+        "etcd on {} does not start, so its member is removed; the others have all data",
+        node.name
+    );
+    plan.warn(
+        problem("kubernetes.damaged-member", message)
+            .on(node)
+            .help("afterwards, run `arcus apply`, which adds a new member there"),
+    );
+}
+
+/// Evaluates `move-data`.
+pub fn is_moved(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match NodeReport::of(case.get(0)?).has_etcd_file("member") {
+        true => unmet("etcd still has its data"),
+        false => met(),
+    }
+}
+
+fn program(verb: &str, node: &Node, plan: &mut Plan) -> Planned {
+    plan.file(verb, node, file(paths::REPAIR).content(PROGRAM).mode(0o700))
+}
+
+/// Compacts etcd, defragments one member at a time, and ends the alarm.
+fn free_space(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
+    let is_full = |node: &&Node| {
+        NodeReport::seen(state.parts(node))
+            .etcd_use()
+            .is_some_and(|used| used >= NEARLY_FULL)
+    };
+    let health = cluster.ask_one(state.leader, probe::query("etcd-health", []));
+    if !state.members().iter().any(is_full)
+        && !health.is_known_and(|health| health.text().contains("NOSPACE"))
+    {
+        return;
+    }
+    let mut done = Vec::new();
+    for node in state.members().iter().filter(|node| state.runs_etcd(node)) {
+        let written = program("shrink-program", node, plan);
+        let shrunk = plan.job("shrink", node, [paths::REPAIR, "shrink"]).until(
+            [probe::query("parts", []).on(node)],
+            "etcd has free space",
+            30,
+        );
+        let shrunk = shrunk
+            .title("compact and defragment etcd")
+            .after(&done)
+            .after([&written]);
+        done.extend([written, shrunk]);
+    }
+    plan.command("disarm", state.leader, [paths::REPAIR, "disarm"])
+        .until(
+            [probe::query("etcd-health", []).on(state.leader)],
+            "etcd is healthy",
+            30,
+        )
+        .title("end the alarm of etcd")
+        .after(&done);
+}
+
+/// Evaluates `shrink`.
+pub fn has_space(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match NodeReport::of(case.get(0)?).etcd_use() {
+        Some(used) if used < NEARLY_FULL => met(),
+        Some(used) => unmet(format!(
+            "etcd takes {used:.0} % of its limit; delete objects, or raise `quota-backend-bytes`"
+        )),
+        None => unmet("etcd does not report its size"),
+    }
+}
+
+/// Gives kubelets whose certificate has expired a token, with which they ask for a new one.
+fn new_certificates(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    plan: &mut Plan,
+) -> Result<(), Problem> {
+    let all = layout::all(cluster);
+    let has_expired = |node: &&Node| {
+        state
+            .signs(node)
+            .expiry()
+            .is_some_and(|(_, has_expired)| has_expired)
+    };
+    let expired: Vec<&Node> = all.iter().copied().filter(has_expired).collect();
+    if expired.is_empty() {
+        let has_token = || {
+            cluster
+                .ask_one(state.leader, probe::file(paths::INVITATION))
+                .is_known_and(Option::is_some)
+        };
+        if all
+            .iter()
+            .all(|node| state.standing(node) == Standing::Joined)
+            && has_token()
+        {
+            join::revoke(state, &Default::default(), None, &Known(()), plan);
+        }
+        return Ok(());
+    }
+    let gate = join::invite(
+        cluster,
+        releases::version(cluster, state)?,
+        state,
+        false,
+        &[],
+        plan,
+    );
+    for node in expired {
+        let kubeconfig = file(paths::BOOTSTRAP)
+            .content(kubeadm_config::bootstrap(state.endpoint))
+            .mode(0o600);
+        let written = [
+            plan.file("bootstrap-file", node, kubeconfig).after(&gate),
+            program("bootstrap-program", node, plan),
+        ];
+        plan.job("bootstrap", node, [paths::REPAIR, "bootstrap"])
+            .until(
+                [probe::query("signs", []).on(node)],
+                "its certificate is valid",
+                10,
+            )
+            .title("give the kubelet a new certificate")
+            .after(&written);
+    }
+    let later = Unknown(problem(
+        "kubernetes.changes",
+        "the kubelets have their certificates",
+    ));
+    join::revoke(state, &Default::default(), None, &later, plan);
+    Ok(())
+}
+
+/// Evaluates `bootstrap`.
+pub fn has_certificate(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match NodeReport::of(case.get(0)?).expiry() {
+        Some((_, false)) => met(),
+        _ => unmet("its certificate has expired"),
+    }
+}
