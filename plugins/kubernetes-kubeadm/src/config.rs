@@ -1,15 +1,16 @@
 //! Settings of the plugin in the cluster file.
 
+pub mod arguments;
 pub mod containerd_config;
+pub mod downloads;
 pub mod layout;
+pub mod names;
 pub mod package_source;
 pub mod paths;
 pub mod requirements;
 pub mod version;
 
 use crate::config::version::Version;
-use crate::steps::components::hardening;
-use crate::steps::keys::serving;
 use arcus_kubernetes::objects::Volumes;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -105,23 +106,23 @@ impl Config {
     /// Whether Arcus gives the kubelets serving certificates. The operator's own field wins.
     pub(crate) fn has_serving_certificates(&self) -> bool {
         (self.is_hardened() || self.metrics)
-            && self.kubelet.get(serving::FIELD) != Some(&false.into())
+            && self.kubelet.get(arguments::SERVER_TLS_BOOTSTRAP) != Some(&false.into())
     }
 
     /// `kubelet`, with the fields that other settings need.
     pub(crate) fn kubelet_fields(&self) -> Map<String, Value> {
         let mut fields = self.kubelet.clone();
         if self.has_serving_certificates() {
-            fields.insert(serving::FIELD.into(), true.into());
+            fields.insert(arguments::SERVER_TLS_BOOTSTRAP.into(), true.into());
         }
         fields
     }
 
     /// `api-server`, with the arguments that other settings need. Those of the operator win.
     pub(crate) fn api_arguments(&self) -> BTreeMap<String, String> {
-        let hardened = (hardening::API_SERVER.into_iter()).filter(|_| self.is_hardened());
+        let hardened = (arguments::HARDENED_API_SERVER.into_iter()).filter(|_| self.is_hardened());
         let authority =
-            (self.has_serving_certificates()).then_some((serving::AUTHORITY, paths::CA));
+            (self.has_serving_certificates()).then_some((arguments::KUBELET_AUTHORITY, paths::CA));
         let own = (hardened.chain(authority)).map(|(name, value)| (name.into(), value.into()));
         own.chain(self.api_server.clone()).collect()
     }

@@ -8,20 +8,19 @@ mod steps;
 pub use crate::config::Config;
 use crate::config::layout::{self, Endpoint};
 use crate::config::version::Version;
-use crate::config::{paths, requirements};
+use crate::config::{downloads, paths, requirements};
 use crate::facts::releases;
 use crate::facts::state::State;
 use crate::steps::addons::{coredns, metrics, system_pods};
 use crate::steps::components::{change_endpoint, component_repair, failover, hardening, settings};
 use crate::steps::keys::{certificates, encryption, serving};
-use crate::steps::machine::{self, Programs, repository};
-use crate::steps::nodes::join::{self, Prepared};
-use crate::steps::nodes::upgrade::{self, Upgrade};
-use crate::steps::nodes::{init, labels_and_volumes, remove_node, reset, taints};
-use crate::steps::recovery::{backup, repair, restore};
-use crate::steps::shared::{adopt, membership, obstacles};
+use crate::steps::machine::programs::Programs;
+use crate::steps::nodes::upgrade_scope::Upgrade;
+use crate::steps::nodes::{init, join, labels_and_volumes, reboot, remove_node, reset, upgrade};
+use crate::steps::recovery::{backup, repair};
+use crate::steps::shared::{Prepared, adopt, obstacles, snapshot};
+use crate::steps::{goals, machine};
 use arcus_kubernetes::checks::still_there;
-use arcus_kubernetes::{admin, test_app};
 use arcus_sdk::prelude::*;
 
 /// The plugin.
@@ -99,7 +98,7 @@ impl Plugin for Kubeadm {
         // Otherwise, a step before those changes saves it.
         if !is_saved && !upgrade.changes_settings() {
             let settled = [listed.clone(), address.done.clone()].concat();
-            membership::snapshot(&state, membership::RECENT, &settled, plan);
+            snapshot::save(&state, snapshot::RECENT, &settled, plan);
         }
         labels_and_volumes::plan(cluster, &state, &listed, plan);
         certificates::plan_timers(cluster, &prepared, plan);
@@ -142,70 +141,7 @@ impl Plugin for Kubeadm {
     }
 
     fn goals() -> Goals<Config> {
-        Goals::new()
-            .on("mask-swap", machine::is_swap_masked)
-            .on("swapoff", machine::is_without_swap)
-            .on("repository", repository::is_offered)
-            .on("docker-repository", repository::is_offered)
-            .on("renew-key", repository::has_valid_key)
-            .on("reset", reset::is_reset)
-            .on("rebooted", upgrade::is_restarted)
-            .on("settle", admin::has_settled)
-            .on("address", init::has_address)
-            .on("init", init::is_initialised)
-            .on("pull", join::has_pulled)
-            .on("token", join::has_token)
-            .on("certificates", join::has_certificates)
-            .on("snapshot", membership::is_saved)
-            .on("keep-snapshot", membership::is_saved)
-            .on("keep-key", membership::is_saved)
-            .on("expel", membership::is_expelled)
-            .on("delete", admin::is_deleted)
-            .on("clean", membership::is_clean)
-            .on("join", join::has_joined)
-            .on("member", membership::is_member)
-            .on("revoke", join::is_revoked)
-            .on("ready", join::is_ready)
-            .on("returned", join::has_returned)
-            .on("apply-objects", labels_and_volumes::are_applied)
-            .on("name-servers", coredns::have_settled)
-            .on("spread-name-servers", coredns::are_spread)
-            .on("system-pods", system_pods::are_ready)
-            .on("reach", change_endpoint::is_valid)
-            .on("certify", change_endpoint::is_valid)
-            .on("announce", change_endpoint::is_announced)
-            .on("timeouts", failover::has_timeouts)
-            .on("store-election", failover::is_stored)
-            .on("election", failover::elects_fast)
-            .on("renew", certificates::are_valid)
-            .on("hold", machine::are_held)
-            .on("settings", settings::are_changed)
-            .on("presettings", settings::are_prepared)
-            .on("approve", serving::is_approved)
-            .on("apply-metrics", arcus_kubernetes::addon::is_applied)
-            .on("metrics", metrics::is_ready)
-            .on("delete-metrics", metrics::is_deleted)
-            .on("protect", hardening::is_protected)
-            .on("taints", taints::are_set)
-            .on("parts", component_repair::are_restored)
-            .on("service-rules", component_repair::have_rules)
-            .on("older-kubelet", component_repair::is_older)
-            .on("register", join::is_registered)
-            .on("move-data", repair::is_moved)
-            .on("shrink", repair::has_space)
-            .on("disarm", checks::drills::has_quorum)
-            .on("bootstrap", repair::has_certificate)
-            .on("drain", admin::is_drained)
-            .on("others-before-upgrade", checks::drills::has_quorum)
-            .on("others-before-restart", checks::drills::has_quorum)
-            .on("upgrade", upgrade::is_upgraded)
-            .on("restart-kubelet", upgrade::is_restarted)
-            .on("uncordon", upgrade::is_uncordoned)
-            .on("read-snapshot", restore::is_read)
-            .on("stop-etcd", restore::is_stopped)
-            .on("restore", restore::is_restored)
-            .on("quorum", checks::drills::has_quorum)
-            .on("test-app", test_app::answers)
+        goals::all()
     }
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
@@ -218,7 +154,7 @@ impl Plugin for Kubeadm {
 
     fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
         let mut found = requirements::mistakes_in_offers(cluster);
-        found.extend(metrics::mistake(&cluster.config));
+        found.extend(requirements::metrics_mistake(&cluster.config));
         found
     }
 
@@ -251,7 +187,7 @@ impl Plugin for Kubeadm {
         node: &Node,
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
-        reset::before_reboot(cluster, node, plan)
+        reboot::before(cluster, node, plan)
     }
 
     fn after_reboot(
@@ -259,7 +195,7 @@ impl Plugin for Kubeadm {
         node: &Node,
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
-        reset::after_reboot(cluster, node, plan)
+        reboot::after(cluster, node, plan)
     }
 
     fn restore(
@@ -271,7 +207,7 @@ impl Plugin for Kubeadm {
     }
 
     fn downloads(cluster: &Cluster<Config>) -> Result<DownloadSet, Vec<Problem>> {
-        Ok(repository::downloads(
+        Ok(downloads::all(
             &cluster.config,
             Version::supported(&cluster.config.version)?,
         ))
@@ -283,6 +219,14 @@ impl Plugin for Kubeadm {
 
     fn drills(cluster: &Cluster<Config>) -> Result<Vec<Drill>, Vec<Problem>> {
         checks::drills::drills(cluster)
+    }
+}
+
+impl Preflight for Kubeadm {
+    type Config = Config;
+
+    fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        checks::preflight::inspect(cluster, checks)
     }
 }
 

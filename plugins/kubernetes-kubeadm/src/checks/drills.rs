@@ -3,7 +3,6 @@
 
 use crate::config::layout::{self, Endpoint};
 use crate::config::{Config, paths};
-use crate::facts::etcd;
 use crate::facts::state::State;
 use arcus_kubernetes::test_app::{API, TestApp};
 use arcus_sdk::prelude::*;
@@ -79,13 +78,4 @@ fn of_control_plane(cluster: &Cluster<Config>, lost: &Node) -> Vec<Drill> {
             lost,
         )),
     ]
-}
-
-/// Evaluates `quorum`. A member of etcd is healthy only with a quorum.
-pub fn has_quorum(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let answers = case.all::<Output>()?;
-    match answers.iter().find(|(_, output)| !etcd::is_healthy(output)) {
-        Some((node, _)) => unmet(format!("etcd on {node} is not healthy")),
-        None => met(),
-    }
 }

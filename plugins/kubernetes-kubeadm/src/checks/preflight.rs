@@ -1,71 +1,67 @@
 //! Checks what Kubernetes needs from a machine: resource limits of the kernel, no swap, and a registry.
 
-use crate::Kubeadm;
+use super::packages;
 use crate::config::version::Version;
-use crate::config::{Config, containerd_config, layout, package_source};
+use crate::config::{Config, layout};
 use crate::facts::node_report::NodeReport;
-use crate::steps::machine;
+use crate::steps::machine::kernel;
 use crate::steps::shared::kubeadm_config;
 use arcus_kubernetes::{preflight, registry};
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 
-impl Preflight for Kubeadm {
-    type Config = Config;
-
-    fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
-        let (config, nodes) = (&cluster.config, layout::all(cluster));
-        let version = Version::supported(&config.version)?;
-        preflight::inspect(cluster, &nodes, version.minor, checks);
-        let swaps = cluster.ask_each(nodes.iter().copied(), probe::query("swaps", []));
-        for node in &nodes {
-            checks
-                .on(node, "swap")
-                .evaluate(swaps.of(node), |output| swap(config, output));
-        }
-        let seen = cluster.ask_each(
-            nodes.iter().copied(),
-            (probe::os(), probe::query("signs", [])),
-        );
-        for node in &nodes {
-            let (os, signs) = seen.of(node);
-            if !config.kubelet.contains_key("resolvConf") {
-                checks.on(node, "resolver").evaluate(signs, resolver);
-            }
-            if cluster.preparation.proxy.is_none()
-                && signs.is_known_and(|it| NodeReport::of(it).first("proxy").is_some())
-            {
-                checks.on(node, "proxy").warned("/etc/environment has a proxy: containerd ignores it, and kubeadm copies it into the pods of Kubernetes; write `machines: { proxy: URL }`");
-            }
-            // Earlier and later versions only warn.
-            if [32, 33].contains(&version.minor) && !kubeadm_config::ignores_system(config) {
-                checks.on(node, "kernel-version").evaluate(os, kernel);
-            }
-        }
-        containerd_config::inspect(cluster, version, &nodes, checks);
-        if cluster.preparation.bundle.is_some() {
-            return Ok(());
-        }
-        if !config.image_bundle {
-            let image = format!("{}/pause:{}", config.image_repository(), version.pause());
-            let mirrors = config.mirrors();
-            let private = config.private_registry.as_deref();
-            let access = (private, cluster.preparation.proxy.as_ref());
-            registry::inspect(cluster, &nodes, &image, &mirrors, access, checks);
-            let network = cluster.offers.network.as_ref();
-            let mut others = vec!["docker.io/library/busybox:latest"];
-            others.extend(network.and_then(|it| match it.kind.as_str() {
-                "calico" => Some("quay.io/calico/node:latest"),
-                "flannel" => Some("ghcr.io/flannel-io/flannel:latest"),
-                _ => None,
-            }));
-            registry::inspect_others(cluster, &nodes, &others, &mirrors, access, checks);
-        }
-        if !config.artifacts {
-            package_source::inspect(cluster, version, &nodes, checks);
-        }
-        Ok(())
+pub fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+    let (config, nodes) = (&cluster.config, layout::all(cluster));
+    let version = Version::supported(&config.version)?;
+    preflight::inspect(cluster, &nodes, version.minor, checks);
+    let swaps = cluster.ask_each(nodes.iter().copied(), probe::query("swaps", []));
+    for node in &nodes {
+        checks
+            .on(node, "swap")
+            .evaluate(swaps.of(node), |output| swap(config, output));
     }
+    let seen = cluster.ask_each(
+        nodes.iter().copied(),
+        (probe::os(), probe::query("signs", [])),
+    );
+    for node in &nodes {
+        let (os, signs) = seen.of(node);
+        if !config.kubelet.contains_key("resolvConf") {
+            checks.on(node, "resolver").evaluate(signs, resolver);
+        }
+        if cluster.preparation.proxy.is_none()
+            && signs.is_known_and(|it| NodeReport::of(it).first("proxy").is_some())
+        {
+            checks.on(node, "proxy").warned("/etc/environment has a proxy: containerd ignores it, and kubeadm copies it into the pods of Kubernetes; write `machines: { proxy: URL }`");
+        }
+        // Earlier and later versions only warn.
+        if [32, 33].contains(&version.minor) && !kubeadm_config::ignores_system(config) {
+            checks.on(node, "kernel-version").evaluate(os, kernel);
+        }
+    }
+    packages::check_containerd(cluster, version, &nodes, checks);
+    if cluster.preparation.bundle.is_some() {
+        return Ok(());
+    }
+    if !config.image_bundle {
+        let image = format!("{}/pause:{}", config.image_repository(), version.pause());
+        let mirrors = config.mirrors();
+        let private = config.private_registry.as_deref();
+        let access = (private, cluster.preparation.proxy.as_ref());
+        registry::inspect(cluster, &nodes, &image, &mirrors, access, checks);
+        let network = cluster.offers.network.as_ref();
+        let mut others = vec!["docker.io/library/busybox:latest"];
+        others.extend(network.and_then(|it| match it.kind.as_str() {
+            "calico" => Some("quay.io/calico/node:latest"),
+            "flannel" => Some("ghcr.io/flannel-io/flannel:latest"),
+            _ => None,
+        }));
+        registry::inspect_others(cluster, &nodes, &others, &mirrors, access, checks);
+    }
+    if !config.artifacts {
+        packages::check_kubernetes(cluster, version, &nodes, checks);
+    }
+    Ok(())
 }
 
 fn swap(config: &Config, output: &Output) -> Finding {
@@ -77,7 +73,7 @@ fn swap(config: &Config, output: &Output) -> Finding {
         .collect();
     match areas.join(", ") {
         areas if areas.is_empty() => passed("none"),
-        areas if machine::allows_swap(config) => passed(areas),
+        areas if kernel::allows_swap(config) => passed(areas),
         areas => warned(format!(
             "{areas}; `arcus apply` turns it off, also for later boots"
         )),

@@ -2,7 +2,6 @@
 
 use crate::config::version::Version;
 use crate::config::{CgroupDriver, Config, paths};
-use crate::steps::machine;
 use arcus_kubernetes::registry::{LOGIN, authority};
 use arcus_sdk::prelude::*;
 use arcus_sdk::{base64_secret, quoted};
@@ -38,42 +37,6 @@ pub fn is_in_system(os: &Os) -> bool {
         "openeuler" => major >= 24,
         "kylin" => major >= 11,
         _ => false,
-    }
-}
-
-/// Adds the preflight check `containerd-version`, on nodes where the version is known.
-pub fn inspect(cluster: &Cluster<Config>, version: Version, nodes: &[&Node], checks: &mut Checks) {
-    let probes = (
-        probe::os(),
-        probe::package(machine::CONTAINERD_IO),
-        probe::package("containerd"),
-        probe::service(machine::CONTAINERD_UNIT),
-        probe::query("offered", ["containerd", "any"]),
-    );
-    let seen = cluster.ask_each(nodes.iter().copied(), probes);
-    let least = (1, if version.minor < 26 { 3 } else { 6 });
-    let numbers = |text: &str| {
-        let mut parts = text.rsplit(':').next()?.split('.').map(str::parse::<u32>);
-        Some((parts.next()?.ok()?, parts.next()?.ok()?))
-    };
-    for node in nodes {
-        let (os, dockers, own, unit, offered) = seen.of(node);
-        let installed = [dockers, own]
-            .into_iter()
-            .find_map(|it| it.known()?.clone());
-        let takes_it = os.is_known_and(is_in_system) && unit.is_known_and(Option::is_none);
-        let offered = offered.known().filter(|it| takes_it && it.is_ok());
-        let text = installed.or(offered.map(OutputText::text));
-        let Some(found) = text.and_then(|it| it.lines().filter_map(numbers).max()) else {
-            continue;
-        };
-        let name = format!("containerd {}.{}", found.0, found.1);
-        checks
-            .on(node, "containerd-version")
-            .is(match found >= least {
-                true => passed(name),
-                false => failed(format!("{name}, but this Kubernetes needs 1.{}", least.1)),
-            });
     }
 }
 

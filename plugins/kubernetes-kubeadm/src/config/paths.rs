@@ -84,3 +84,5 @@ pub const REPAIR: &str = "/var/lib/arcus-kubernetes/repair";
 pub const BOOTSTRAP: &str = "/etc/kubernetes/bootstrap-kubelet.conf";
 /// The settings for the download of a control plane's images.
 pub const DOWNLOAD: &str = "/var/lib/arcus-kubernetes/download.yaml";
+
+pub const KUBELET_FILE: &str = "/etc/systemd/system/kubelet.service";

@@ -2,12 +2,12 @@
 
 use crate::config::layout::{self, CONTROL_PLANE, PORT, WORKER};
 use crate::config::version::Version;
-use crate::config::{Config, paths};
-use crate::steps::shared::kubeadm_config;
+use crate::config::{Config, arguments, paths};
 use arcus_kubernetes::objects;
 use arcus_kubernetes::requirements::{self, connection, counts, health, range};
 use arcus_sdk::net;
 use arcus_sdk::prelude::*;
+use serde_json::{Value, json};
 
 /// All requirements, or all mistakes in the settings.
 pub fn all(cluster: &Cluster<Config>) -> Result<RequirementSet, Vec<Problem>> {
@@ -120,10 +120,7 @@ fn mistakes(cluster: &Cluster<Config>) -> Vec<Problem> {
                     .help("write the name of a node with the role `worker`; kubeadm sets the taints of the others"),
             ),
         }
-        for taint in taints
-            .iter()
-            .filter(|taint| kubeadm_config::read(taint).is_none())
-        {
+        for taint in taints.iter().filter(|taint| parse_taint(taint).is_none()) {
             found.push(
                 problem("kubernetes.taint", format!("{taint} is not a taint"))
                     .at(&pointer)
@@ -169,4 +166,26 @@ pub fn mistakes_in_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
     }
     found.extend(requirements::mistakes_in_offers(cluster, config.volumes()));
     found
+}
+
+/// A taint, written as `key=value:Effect` or `key:Effect`.
+pub fn parse_taint(taint: &str) -> Option<Value> {
+    let (name, effect) = taint.rsplit_once(':')?;
+    Some(match name.split_once('=') {
+        Some((key, value)) => json!({ "key": key, "value": value, "effect": effect }),
+        None => json!({ "key": name, "effect": effect }),
+    })
+}
+
+pub fn metrics_mistake(config: &Config) -> Option<Problem> {
+    (config.metrics && !config.has_serving_certificates()).then(|| {
+        let message = "metrics-server needs serving certificates for the kubelets";
+        let help = format!(
+            "remove `{}: false` from `kubelet`, or remove this line",
+            arguments::SERVER_TLS_BOOTSTRAP
+        );
+        problem("kubernetes.metrics-certificates", message)
+            .at("/metrics")
+            .help(help)
+    })
 }

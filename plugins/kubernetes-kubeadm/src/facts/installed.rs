@@ -172,6 +172,12 @@ fn add_names(lines: &mut Vec<String>, names: &[&str]) {
     lines.splice(list + 1..list + 1, new);
 }
 
+/// Reads the query `version`.
+pub fn version_of(output: &Output) -> Result<Version, String> {
+    let text = api::version(output)?;
+    Version::parse(&text).ok_or_else(|| format!("{text} is not a version of Kubernetes"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,8 +1,13 @@
 //! What the nodes and the API report. Nothing here adds a step or a check.
 
+pub mod applied;
+pub mod cis;
 pub mod etcd;
+pub mod expiry;
 pub mod installed;
 pub mod node_report;
 pub mod releases;
 pub mod signing_key;
+pub mod snapshot_age;
 pub mod state;
+pub mod system;

@@ -3,7 +3,7 @@
 use crate::config::version::Version;
 use crate::config::{Config, layout, package_source};
 use crate::facts::state::State;
-use arcus_kubernetes::api;
+use arcus_kubernetes::{api, registry};
 use arcus_sdk::prelude::*;
 
 pub fn version(cluster: &Cluster<Config>, state: &State<'_>) -> Result<Version, Problem> {
@@ -48,12 +48,12 @@ fn newest(cluster: &Cluster<Config>, node: &Node, least: Version) -> Result<Vers
     let own = probe::query("offered", ["kubeadm", cluster.config.version.as_str()]);
     let seen = cluster.ask_each([node], (probe::os(), own));
     let (os, own) = seen.of(node);
-    if let Some(found) = package_source::versions(own.as_ref().or_problem()?, least.minor).max() {
+    if let Some(found) = versions(own.as_ref().or_problem()?, least.minor).max() {
         return Ok(found);
     }
-    let public = cluster.ask_one(node, package_source::ask(cluster, least, os));
+    let public = cluster.ask_one(node, ask_published(cluster, least, os));
     let public = public.as_ref().or_problem()?;
-    package_source::versions(public, least.minor).max().ok_or_else(|| {
+    versions(public, least.minor).max().ok_or_else(|| {
         let message = format!(
             "{} finds no release of Kubernetes 1.{}: {}",
             node.name,
@@ -74,4 +74,26 @@ fn other_bundle(own: Version, bundled: Version) -> Problem {
         .help(format!(
             "write `version: {own}`, or a newer one to upgrade, and create the bundle again"
         ))
+}
+
+/// Lets the package manager read the repository, in a temporary folder.
+pub fn ask_published(
+    cluster: &Cluster<Config>,
+    version: Version,
+    os: &Observed<Os>,
+) -> Ask<Output> {
+    let (config, is_rpm) = (&cluster.config, package_source::is_red_hat(os));
+    let url = package_source::url(config, version.minor, is_rpm);
+    let [way, proxy] = registry::way(&url, cluster.preparation.proxy.as_ref());
+    let keys = Vec::from_iter(package_source::with_key(version.minor).map(|it| format!("v1.{it}")))
+        .join("-");
+    probe::query("published", [way.as_str(), &proxy, &url, &keys])
+}
+
+/// Reads the queries `offered` and `published`.
+pub fn versions(output: &Output, minor: u32) -> impl Iterator<Item = Version> {
+    let text = output.text();
+    let without_epoch = text.lines().filter_map(|it| it.rsplit(':').next());
+    let all = Vec::from_iter(without_epoch.filter_map(Version::parse));
+    all.into_iter().filter(move |it| it.minor == minor)
 }

@@ -4,10 +4,10 @@ use crate::config::layout::{self, Endpoint};
 use crate::config::version::Version;
 use crate::config::{Config, paths};
 use crate::facts::etcd::{self, Member};
-use crate::facts::installed::Installed;
+use crate::facts::installed::{self, Installed};
 use crate::facts::node_report::NodeReport;
-use crate::steps::machine;
-use crate::steps::nodes::upgrade;
+use crate::facts::system::SystemFacts;
+use arcus_kubernetes::admin::Admin;
 use arcus_kubernetes::api::{self, Listed};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
@@ -58,7 +58,7 @@ pub struct State<'a> {
 
 /// One machine.
 pub struct Machine {
-    pub facts: machine::Facts,
+    pub facts: SystemFacts,
     /// Id of the cluster that it belongs to. `None`: Arcus has installed nothing.
     pub mark: Observed<Option<FileFact>>,
     /// The kubelet's kubeconfig.
@@ -101,7 +101,7 @@ impl<'a> State<'a> {
         let mut batch = cluster.batch();
         let own = batch.each_of(all.iter().map(|node| {
             let probes = (
-                machine::Facts::ask(),
+                SystemFacts::ask(),
                 probe::content(paths::MARK, 100),
                 probe::file(paths::KUBELET),
                 probe::job(format!("join:{}", node.name)),
@@ -145,7 +145,7 @@ impl<'a> State<'a> {
             .map(
                 |(name, (facts, mark, kubelet, join, closed, authority, address))| {
                     let machine = Machine {
-                        facts: machine::Facts::of(facts),
+                        facts: SystemFacts::of(facts),
                         mark: mark.clone(),
                         kubelet: kubelet.clone(),
                         join: join.clone(),
@@ -177,7 +177,7 @@ impl<'a> State<'a> {
                     snapshot,
                     parts: (parts.0, parts.1),
                     key: parts.2,
-                    version: api::parsed(version, upgrade::version_of, node),
+                    version: api::parsed(version, installed::version_of, node),
                     installed: api::parsed(installed, Installed::read, node),
                 };
                 (node.name.clone(), view)
@@ -208,6 +208,14 @@ impl<'a> State<'a> {
             listed: view.listed,
             etcd: view.etcd,
             installed: view.installed,
+        }
+    }
+
+    /// `kubectl` on the leader.
+    pub fn admin(&self) -> Admin<'a> {
+        Admin {
+            node: self.leader,
+            program: ["kubectl", "--kubeconfig", paths::ADMIN],
         }
     }
 

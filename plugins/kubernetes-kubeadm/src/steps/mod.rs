@@ -2,6 +2,7 @@
 
 pub mod addons;
 pub mod components;
+pub mod goals;
 pub mod keys;
 pub mod machine;
 pub mod nodes;

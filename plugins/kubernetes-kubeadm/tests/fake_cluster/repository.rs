@@ -1,6 +1,6 @@
 //! The patch release of a minor version, and the key of the public repository. The scripts run with the real apt.
 
-use crate::common::{FEW, MANIFEST, faults, offer, with, world};
+use crate::common::{FEW, faults, offer, with, world};
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::inputs::Bundle;
 use arcus_sdk::fake::Lab;

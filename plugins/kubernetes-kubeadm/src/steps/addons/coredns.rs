@@ -3,7 +3,6 @@
 
 use crate::config::{Config, layout};
 use crate::facts::state::{Standing, State};
-use crate::steps::shared::membership;
 use arcus_kubernetes::api;
 use arcus_sdk::prelude::*;
 
@@ -24,7 +23,7 @@ pub fn plan(
     if planes.len() < 2 {
         return None;
     }
-    let argv = membership::admin(state).kubectl(&[
+    let argv = state.admin().kubectl(&[
         "--namespace",
         "kube-system",
         "rollout",

@@ -1,49 +1,24 @@
 //! Runs metrics-server, for `kubectl top` and autoscalers. It needs the certificates of `serving.rs`.
 
-use crate::config::{Config, layout, paths};
+use crate::config::{Config, downloads, layout, paths};
 use crate::facts::state::State;
-use crate::steps::keys::serving;
-use crate::steps::shared::membership;
-use arcus_kubernetes::{api, pods};
+use arcus_kubernetes::api;
 use arcus_sdk::prelude::*;
 use arcus_sdk::quoted;
 
 const OBJECTS: &str = "/var/lib/arcus-kubernetes/metrics.yaml";
-const VERSION: &str = "v0.8.1";
 /// Time in seconds until it answers. Nodes download its image first.
 const READY_S: u32 = 600;
 
-/// `None`: the cluster has no metrics-server of Arcus.
-pub fn image(config: &Config) -> Option<String> {
-    // As for CoreDNS, mirrors have no folder for it.
-    config.metrics.then(|| match config.image_repository() {
-        public @ "registry.k8s.io" => format!("{public}/metrics-server/metrics-server:{VERSION}"),
-        other => format!("{other}/metrics-server:{VERSION}"),
-    })
-}
-
-pub fn mistake(config: &Config) -> Option<Problem> {
-    (config.metrics && !config.has_serving_certificates()).then(|| {
-        let message = "metrics-server needs serving certificates for the kubelets";
-        let help = format!(
-            "remove `{}: false` from `kubelet`, or remove this line",
-            serving::FIELD
-        );
-        problem("kubernetes.metrics-certificates", message)
-            .at("/metrics")
-            .help(help)
-    })
-}
-
 /// The API for metrics.
-struct Service {
+pub struct Service {
     is_own: bool,
     /// Why it does not answer.
     trouble: Option<String>,
 }
 
 /// Reads the query `metrics`. `None`: the cluster has no such API.
-fn service(answer: &Output) -> Result<Option<Service>, String> {
+pub fn service(answer: &Output) -> Result<Option<Service>, String> {
     if !answer.is_ok() {
         return Err(api::reason(answer));
     }
@@ -57,13 +32,13 @@ fn service(answer: &Output) -> Result<Option<Service>, String> {
     })
 }
 
-fn ask() -> Ask<Output> {
+pub fn ask() -> Ask<Output> {
     probe::query("metrics", [])
 }
 
 /// Adds the steps after those that change the nodes.
 pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, after: &[Planned], plan: &mut Plan) {
-    let Some(image) = image(&cluster.config) else {
+    let Some(image) = downloads::metrics_image(&cluster.config) else {
         return remove(cluster, plan);
     };
     let leader = state.leader;
@@ -83,7 +58,7 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, after: &[Planned], pla
     let written = plan
         .file("metrics-objects", leader, objects.clone())
         .after(after);
-    let argv = membership::admin(state).kubectl(&["apply", "--filename", OBJECTS]);
+    let argv = state.admin().kubectl(&["apply", "--filename", OBJECTS]);
     let requests = [
         probe::file_is(objects).on(leader),
         probe::query("metrics-difference", []).on(leader),
@@ -139,7 +114,7 @@ pub fn is_deleted(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
 }
 
-fn answers(answer: &Output) -> Result<(), String> {
+pub fn answers(answer: &Output) -> Result<(), String> {
     let service = service(answer)?.ok_or("metrics-server is not installed")?;
     service.trouble.map_or(Ok(()), Err)
 }
@@ -147,27 +122,4 @@ fn answers(answer: &Output) -> Result<(), String> {
 /// Evaluates `metrics`.
 pub fn is_ready(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     Ok(answers(case.get(0)?)?)
-}
-
-/// Adds the check `metrics`. Without the setting, only if an autoscaler waits for them.
-pub fn verify(cluster: &Cluster<Config>, state: &State<'_>, checks: &mut Checks) {
-    if cluster.config.metrics {
-        let found = cluster.ask_one(state.leader, ask());
-        return checks
-            .of_cluster("metrics")
-            .evaluate(&found, |it| match answers(it) {
-                Ok(()) => passed("metrics-server answers"),
-                Err(why) => pending(pods::START_S, why),
-            });
-    }
-    let scalers = api::text(&cluster.ask_one(state.leader, probe::query("autoscalers", [])));
-    if let Some(first) = scalers.unwrap_or_default().lines().next()
-        && cluster
-            .ask_one(state.leader, ask())
-            .is_known_and(|it| matches!(service(it), Ok(None)))
-    {
-        checks.of_cluster("metrics").warned(format!(
-            "the autoscaler {first} gets no metrics; write `metrics: true` below `kubeadm`"
-        ));
-    }
 }

@@ -3,7 +3,6 @@
 use crate::config::{Config, layout};
 use crate::facts::state::State;
 use crate::steps::addons::coredns;
-use crate::steps::components::component_repair;
 use arcus_kubernetes::api::{self, Listed};
 use arcus_kubernetes::pods;
 use arcus_sdk::prelude::*;
@@ -11,7 +10,7 @@ use arcus_sdk::prelude::*;
 /// Time in seconds until they are ready. Nodes download their images first.
 const READY_S: u32 = 600;
 /// The queries for [`state`].
-const QUERIES: [&str; 3] = ["nodes", "system-pods", "name-servers"];
+pub const QUERIES: [&str; 3] = ["nodes", "system-pods", "name-servers"];
 
 /// Adds the last step, after all those that start or replace such pods.
 pub fn wait(cluster: &Cluster<Config>, state: &State<'_>, after: &[Planned], plan: &mut Plan) {
@@ -33,37 +32,8 @@ pub fn are_ready(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     met()
 }
 
-/// Adds the check. Without a list of nodes, other checks report the API.
-pub fn verify(cluster: &Cluster<Config>, seen: &State<'_>, checks: &mut Checks) {
-    let Known(nodes) = &seen.listed else {
-        return;
-    };
-    let deleted = seen
-        .addons()
-        .known()
-        .map(|found| component_repair::deleted_addons(&cluster.config, found));
-    if let Some(name) = deleted.iter().flatten().next() {
-        return checks
-            .of_cluster("system-pods")
-            .failed(format!("{name} was deleted"));
-    }
-    let [_, own @ ..] = QUERIES.map(|id| probe::query(id, []));
-    let answers = cluster.ask_each([seen.leader], own.to_vec());
-    let answers = answers.of(seen.leader).iter().map(Observed::as_ref);
-    let answers: Observed<Vec<&Output>> = answers.collect();
-    checks
-        .of_cluster("system-pods")
-        .evaluate(&answers, |answers| {
-            match state(cluster, nodes, answers[0], answers[1]) {
-                Ok(count) => passed(format!("{count} are ready")),
-                // Also if they crash: they do after a reboot, until the API answers.
-                Err(why) => pending(pods::START_S, why),
-            }
-        });
-}
-
 /// The number of ready pods. `Err`: what is not ready.
-fn state(
+pub fn state(
     cluster: &Cluster<Config>,
     nodes: &[Listed],
     listed: &Output,

@@ -1,13 +1,12 @@
 //! Restores what kubeadm has installed and somebody has broken: manifests, add-ons, rules for Services, the kubelet.
 
+use crate::config::names::KUBELET_UNIT;
 use crate::config::version::Version;
 use crate::config::{Config, layout};
 use crate::facts::node_report::{NodeReport, PARTS};
 use crate::facts::state::State;
-use crate::steps::components::settings;
-use crate::steps::machine::KUBELET_UNIT;
-use crate::steps::nodes::join::Prepared;
-use crate::steps::shared::{kubeadm_config, obstacles, reconfigure};
+use crate::steps::components::settings_input;
+use crate::steps::shared::{Prepared, kubeadm_config, obstacles, reconfigure};
 use arcus_kubernetes::{api, yaml};
 use arcus_sdk::prelude::*;
 
@@ -142,7 +141,7 @@ fn manifests_and_addons(
         // Without it, kubeadm would write the defaults.
         settings += &format!(
             "---\n{}",
-            settings::stored(cluster, state, "kube-proxy", "config.conf").ok()??
+            settings_input::stored(cluster, state, "kube-proxy", "config.conf").ok()??
         );
     }
     let phases = programs

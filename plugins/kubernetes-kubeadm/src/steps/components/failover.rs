@@ -1,53 +1,17 @@
 //! Settings of Kubernetes for `failover: fast`: a quick election, and no long waits on dead connections. The agent
 //! notices lost nodes, so the grace period and the tolerations of Kubernetes stay as they are.
 
-use crate::config::{Config, layout, paths};
+use crate::config::{Config, arguments, layout, paths};
 use crate::facts::installed::Installed;
 use crate::facts::state::{Standing, State};
-use crate::steps::shared::{kubeadm_config, membership};
+use crate::steps::shared::kubeadm_config;
 use arcus_kubernetes::{api, job};
 use arcus_sdk::prelude::*;
 
 const PROGRAM: &str = include_str!("failover.sh");
 
-/// Arguments of the controller manager and the scheduler. A renewal survives a pause of 3 s and an election of etcd.
-pub const ELECTION: [(&str, &str); 3] = [
-    ("leader-elect-lease-duration", "8s"),
-    ("leader-elect-renew-deadline", "6s"),
-    ("leader-elect-retry-period", "1s"),
-];
-/// Their sections in the settings of the cluster.
-pub const COMPONENTS: [&str; 2] = ["controllerManager", "scheduler"];
-
-/// Clients of the API notice a dead connection in 2 to 7 s, instead of 45.
-const CONNECTION: [&str; 2] = [
-    "HTTP2_READ_IDLE_TIMEOUT_SECONDS=2",
-    "HTTP2_PING_TIMEOUT_SECONDS=5",
-];
-const DROP_INS: &str = "/etc/systemd/system/kubelet.service.d";
-pub const DROP_IN: &str = "/etc/systemd/system/kubelet.service.d/30-arcus-failover.conf";
-/// The kernel remembers the pod that it chose for a connection. Without this, it sends a new connection with the same
-/// ports to the pod of a lost node for 120 s.
-pub const UNANSWERED: &str = "net.netfilter.nf_conntrack_tcp_timeout_syn_sent";
 /// Kind and name of the pods that applications need from the start.
-const ADDONS: [(&str, &str); 2] = [("daemonset", "kube-proxy"), ("deployment", "coredns")];
-
-/// Prepares one machine. `has_conntrack`: the kernel has the module built in, so nothing can load it.
-pub fn machine(node: &Node, has_conntrack: bool, plan: &mut Plan) -> Vec<Planned> {
-    let loaded =
-        (!has_conntrack).then(|| plan.kernel_module("load-conntrack", node, "nf_conntrack"));
-    let folder = plan.directory("kubelet-folder", node, DROP_INS, 0o755);
-    let text = format!(
-        "# Written by Arcus.\n[Service]\nEnvironment={}\n",
-        CONNECTION.join(" ")
-    );
-    vec![
-        plan.sysctl("forget-unanswered", node, UNANSWERED, "4")
-            .after(&loaded),
-        plan.file("kubelet-timeouts", node, file(DROP_IN).content(text))
-            .after([&folder]),
-    ]
-}
+pub const ADDONS: [(&str, &str); 2] = [("daemonset", "kube-proxy"), ("deployment", "coredns")];
 
 /// Adds the steps for kube-proxy and the name servers, and returns them. They need not wait for new nodes, whose pods
 /// would be replaced one at a time. `settled`: unknown while other steps rewrite the same objects.
@@ -61,7 +25,9 @@ pub fn addons(
     let mut done = Vec::new();
     for (kind, name) in ADDONS {
         let start = ["--namespace", "kube-system", "set", "env", kind, name];
-        let argv = membership::admin(state).kubectl(&[&start[..], &CONNECTION].concat());
+        let argv = state
+            .admin()
+            .kubectl(&[&start[..], &arguments::CONNECTION].concat());
         let step = plan
             .command("timeouts", leader, argv)
             .until(
@@ -100,7 +66,7 @@ pub fn plan(
     };
     let planes = layout::control_planes(cluster);
     let manifests = cluster.ask_each(planes.iter().copied(), probe::query("election", []));
-    let is_stored = installed.has_arguments(&COMPONENTS, &ELECTION);
+    let is_stored = installed.has_arguments(&arguments::COMPONENTS, &arguments::ELECTION);
     let needs_change = |node: &&Node| match state.standing(node) {
         Standing::Joined => !manifests.of(node).is_known_and(has_arguments),
         _ => !is_stored,
@@ -111,7 +77,7 @@ pub fn plan(
         let text = kubeadm_config::stored(
             installed,
             leader,
-            &installed.with_arguments(&COMPONENTS, &ELECTION),
+            &installed.with_arguments(&arguments::COMPONENTS, &arguments::ELECTION),
         );
         let settings = file(paths::FAILOVER_SETTINGS).content(text);
         let settings = plan
@@ -153,14 +119,14 @@ pub fn plan(
 }
 
 fn arguments() -> [String; 3] {
-    ELECTION.map(|(name, value)| format!("--{name}={value}"))
+    arguments::ELECTION.map(|(name, value)| format!("--{name}={value}"))
 }
 
 /// Reads the query `election`: both manifests have all arguments.
-fn has_arguments(found: &Output) -> bool {
+pub fn has_arguments(found: &Output) -> bool {
     let text = found.text();
     (arguments().iter())
-        .all(|one| text.lines().filter(|line| line == one).count() == COMPONENTS.len())
+        .all(|one| text.lines().filter(|line| line == one).count() == arguments::COMPONENTS.len())
 }
 
 /// Evaluates `timeouts`. A cluster without this part needs none.
@@ -168,11 +134,11 @@ pub fn has_timeouts(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     Ok(timeouts(case.subject(), case.get(0)?)?)
 }
 
-fn timeouts(name: &str, environment: &Output) -> Result<(), String> {
+pub fn timeouts(name: &str, environment: &Output) -> Result<(), String> {
     let text = environment.text();
     let has = |wanted: &&str| text.split(' ').any(|found| found == *wanted);
     match environment.is_ok() {
-        true if text.is_empty() || CONNECTION.iter().all(has) => Ok(()),
+        true if text.is_empty() || arguments::CONNECTION.iter().all(has) => Ok(()),
         true => Err(format!("{name} waits 45 s on a dead connection")),
         false => Err(api::reason(environment)),
     }
@@ -180,7 +146,8 @@ fn timeouts(name: &str, environment: &Output) -> Result<(), String> {
 
 /// Evaluates `store-election`.
 pub fn is_stored(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match Installed::read(case.get(0)?)?.has_arguments(&COMPONENTS, &ELECTION) {
+    match Installed::read(case.get(0)?)?.has_arguments(&arguments::COMPONENTS, &arguments::ELECTION)
+    {
         true => met(),
         false => unmet("they have the default election"),
     }
@@ -194,33 +161,4 @@ pub fn elects_fast(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         Some(ended) if ended.status != Some(0) => unmet(job::failure("failover components", ended)),
         _ => unmet("they have the default election"),
     }
-}
-
-/// Checks the settings that an upgrade or an edit by hand can lose.
-pub fn verify(cluster: &Cluster<Config>, state: &State<'_>, checks: &mut Checks) {
-    let planes = layout::control_planes(cluster);
-    let mut batch = cluster.batch();
-    let manifests = batch.each(planes.iter().copied(), probe::query("election", []));
-    let addons = ADDONS.map(|(kind, name)| probe::query("environment", [kind, name]));
-    let addons = batch.one(state.leader, addons.to_vec());
-    let mut got = batch.send();
-    let (manifests, addons) = (got.take(manifests), got.take(addons));
-    for node in planes {
-        (checks.on(node, "election")).evaluate(manifests.of(node), |found| {
-            match has_arguments(found) {
-                true => passed("a new leader after 8 s"),
-                false => failed(
-                    "the controller manager or the scheduler elects slowly; run `arcus apply`",
-                ),
-            }
-        });
-    }
-    let addons: Observed<Vec<&Output>> = addons.iter().map(Observed::as_ref).collect();
-    checks.of_cluster("timeouts").evaluate(&addons, |found| {
-        let mut each = ADDONS.iter().zip(found);
-        match each.try_for_each(|((_, name), found)| timeouts(name, found)) {
-            Ok(()) => passed("short"),
-            Err(why) => failed(format!("{why}; run `arcus apply`")),
-        }
-    });
 }

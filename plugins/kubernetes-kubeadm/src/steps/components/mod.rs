@@ -5,3 +5,4 @@ pub mod component_repair;
 pub mod failover;
 pub mod hardening;
 pub mod settings;
+pub mod settings_input;

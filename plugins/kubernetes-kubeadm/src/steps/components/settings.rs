@@ -1,17 +1,13 @@
 //! Gives a running cluster the settings that kubeadm reads only once: `names`, `api-server`, `kubelet`, `kube-proxy`,
 //! `hardening`.
-//!
-//! Each node has a note with the settings that it has. So Arcus can remove its own, and keeps those of others.
 
-use crate::config::{Config, ENCRYPTION, layout, paths};
-use crate::facts::installed::Installed;
+use crate::config::{Config, ENCRYPTION, arguments, layout, paths};
+use crate::facts::applied;
 use crate::facts::node_report::PARTS;
 use crate::facts::state::State;
-use crate::steps::components::{component_repair, failover, hardening};
+use crate::steps::components::{component_repair, settings_input};
 use crate::steps::keys::serving;
-use crate::steps::nodes::join::Prepared;
-use crate::steps::shared::{kubeadm_config, membership, obstacles, reconfigure};
-use arcus_kubernetes::yaml;
+use crate::steps::shared::{Prepared, membership, obstacles, reconfigure};
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
 
@@ -36,51 +32,6 @@ const OF_KUBEADM: [&str; 8] = [
     "staticPodPath",
 ];
 
-/// The note that this node should have.
-fn wanted(config: &Config, node: &Node) -> Value {
-    let mut all = json!({ "kubelet": config.kubelet_fields() });
-    if layout::is_control_plane(node) {
-        all["names"] = json!(config.names);
-        all["api-server"] = json!(config.api_arguments());
-        if config.is_hardened() {
-            all["hardening"] = json!("cis");
-        }
-        all["kube-proxy"] = json!(config.kube_proxy);
-        all["skip-phases"] = json!(config.skip_phases);
-    }
-    let set = all
-        .as_object()
-        .into_iter()
-        .flatten()
-        .filter(|(_, value)| **value != json!({}) && **value != json!([]));
-    set.map(|(key, value)| (key.clone(), value.clone()))
-        .collect()
-}
-
-fn note(file: Option<&FileFact>) -> Value {
-    let note = file.and_then(|file| serde_json::from_slice(&file.content).ok());
-    note.filter(Value::is_object).unwrap_or_else(|| json!({}))
-}
-
-/// The note that a node has.
-pub fn had(state: &State<'_>, node: &Node) -> Observed<Value> {
-    state
-        .machine(node)
-        .settings
-        .as_ref()
-        .map(|file| note(file.as_ref()))
-}
-
-/// Whether the node has joined with other settings than those of the cluster file.
-pub fn differ(config: &Config, state: &State<'_>, node: &Node) -> bool {
-    state.has_joined(node) && had(state, node).is_known_and(|had| *had != wanted(config, node))
-}
-
-/// Whether [`plan`] restarts the kubelet of this node with other fields.
-pub fn changes_kubelet(config: &Config, state: &State<'_>, node: &Node) -> bool {
-    had(state, node).is_known_and(|had| had["kubelet"] != wanted(config, node)["kubelet"])
-}
-
 /// The keys that all nodes get before the others, when the API begins or ends to check the certificates of kubelets.
 /// In the other order, `kubectl logs` would fail in between.
 fn first_keys(config: &Config) -> &'static [&'static str] {
@@ -103,8 +54,11 @@ fn changes<'a>(cluster: &'a Cluster<Config>, state: &State<'_>) -> Vec<Change<'a
     let config = &cluster.config;
     let mut all = Vec::new();
     for node in layout::all(cluster) {
-        if let (true, Known(old)) = (differ(config, state, node), had(state, node)) {
-            let (task, new) = ("settings", wanted(config, node));
+        if let (true, Known(old)) = (
+            applied::differ(config, state, node),
+            applied::had(state, node),
+        ) {
+            let (task, new) = ("settings", applied::wanted(config, node));
             all.push(Change {
                 task,
                 node,
@@ -113,13 +67,13 @@ fn changes<'a>(cluster: &'a Cluster<Config>, state: &State<'_>) -> Vec<Change<'a
             });
         }
     }
-    let checks = |note: &Value| !note["api-server"][serving::AUTHORITY].is_null();
+    let checks = |note: &Value| !note["api-server"][arguments::KUBELET_AUTHORITY].is_null();
     if all.iter().all(|it| checks(&it.old) == checks(&it.new)) {
         return all;
     }
     let mut first = Vec::new();
     for change in &mut all {
-        let new = partly(&change.old, &change.new, first_keys(config));
+        let new = settings_input::partly(&change.old, &change.new, first_keys(config));
         let old = std::mem::replace(&mut change.old, new.clone());
         let (task, node) = ("presettings", change.node);
         first.push(Change {
@@ -144,7 +98,10 @@ pub fn plan(
 ) -> Vec<Planned> {
     // A new node gets the settings from the cluster when it joins.
     for node in layout::all(cluster) {
-        let (new, old) = (wanted(&cluster.config, node), had(state, node));
+        let (new, old) = (
+            applied::wanted(&cluster.config, node),
+            applied::had(state, node),
+        );
         if !state.has_joined(node) && (new != json!({}) || old.is_known_and(|old| *old != new)) {
             let own = prepared.entry(node.name.clone()).or_default();
             let note = file(paths::SETTINGS).content(format!("{new}\n"));
@@ -168,8 +125,10 @@ pub fn plan(
         new,
     } in changes(cluster, state)
     {
-        let input = refusal(cluster, state, node, &old, &new)
-            .map_or_else(|| input(cluster, state, installed, node, &old, &new), Err);
+        let input = refusal(cluster, state, node, &old, &new).map_or_else(
+            || settings_input::input(cluster, state, installed, node, &old, &new),
+            Err,
+        );
         let input = match input {
             Ok(input) => input,
             Err(problem) => {
@@ -204,20 +163,20 @@ pub fn plan(
 
 /// Evaluates `settings`.
 pub fn are_changed(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let new = wanted(&cluster.config, case.node()?);
+    let new = applied::wanted(&cluster.config, case.node()?);
     serves_with(case, |had| *had == new)
 }
 
 /// Evaluates `presettings`.
 pub fn are_prepared(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let new = wanted(&cluster.config, case.node()?);
+    let new = applied::wanted(&cluster.config, case.node()?);
     serves_with(case, |had| {
-        *had == partly(had, &new, first_keys(&cluster.config))
+        *had == settings_input::partly(had, &new, first_keys(&cluster.config))
     })
 }
 
 fn serves_with(case: &Case<'_>, is_wanted: impl Fn(&Value) -> bool) -> GoalResult {
-    if !is_wanted(&note(case.get::<Option<FileFact>>(0)?.as_ref())) {
+    if !is_wanted(&applied::note(case.get::<Option<FileFact>>(0)?.as_ref())) {
         return unmet("it has other settings");
     }
     match case.len() {
@@ -258,12 +217,14 @@ fn refusal(
         );
     }
     let (had, skips) = (
-        json!(texts(&old["skip-phases"])),
-        texts(&new["skip-phases"]),
+        json!(settings_input::texts(&old["skip-phases"])),
+        settings_input::texts(&new["skip-phases"]),
     );
     let is_installed =
         |phase: &&str| component_repair::has_addon(state, phase.trim_start_matches("addon/"));
-    if texts(&had).iter().any(|phase| !skips.contains(phase))
+    if settings_input::texts(&had)
+        .iter()
+        .any(|phase| !skips.contains(phase))
         || (had != json!(skips) && skips.iter().any(is_installed))
     {
         return fixed(
@@ -286,190 +247,4 @@ fn refusal(
     }
     (old["api-server"] != new["api-server"])
         .then(|| obstacles::manual_edits(cluster, state, &[node], &PARTS).pop())?
-}
-
-fn texts(list: &Value) -> Vec<&str> {
-    list.as_array()
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_str)
-        .collect()
-}
-
-/// The files for `reconfigure settings`.
-fn input(
-    cluster: &Cluster<Config>,
-    state: &State<'_>,
-    installed: &Installed,
-    node: &Node,
-    old: &Value,
-    new: &Value,
-) -> Result<Vec<(&'static str, String)>, Problem> {
-    let changes = |key: &str| old[key] != new[key];
-    let changed = |key: &str, text: &str| {
-        let unreadable = || {
-            problem(
-                "kubernetes.unreadable",
-                format!("cannot read the settings `{key}` that {} has", node.name),
-            )
-            .help("correct their YAML")
-        };
-        let mut value = yaml::read(text)
-            .filter(Value::is_object)
-            .ok_or_else(unreadable)?;
-        merge(&mut value, &old[key], &new[key]);
-        Ok::<_, Problem>(yaml::document(&value))
-    };
-    let patch = |key: &str, text: &str| json!({ "data": { key: text } }).to_string();
-    let mut input = vec![("note", new.to_string())];
-    if changes("kubelet") {
-        input.push((
-            "kubelet",
-            changed("kubelet", &state.machine(node).facts.kubelet_text())?,
-        ));
-    }
-    if !layout::is_control_plane(node) {
-        return Ok(input);
-    }
-    input.extend([
-        (
-            "note-after-kubelet",
-            partly(old, new, &["kubelet"]).to_string(),
-        ),
-        (
-            "note-after-api",
-            partly(old, new, &["kubelet", "names", "api-server", "hardening"]).to_string(),
-        ),
-    ]);
-    input.push((
-        "cluster",
-        kubeadm_config::stored(installed, node, &of_cluster(installed, old, new)),
-    ));
-    input.extend(
-        ["names", "api-server", "hardening"]
-            .into_iter()
-            .filter(|key| changes(key))
-            .map(|key| (key, String::new())),
-    );
-    if changes("kubelet") {
-        let name = match installed.version.minor {
-            minor @ ..24 => format!("kubelet-config-1.{minor}"),
-            _ => "kubelet-config".into(),
-        };
-        if let Some(text) = stored(cluster, state, &name, "kubelet")? {
-            input.extend([
-                (
-                    "stored-kubelet",
-                    patch("kubelet", &changed("kubelet", &text)?),
-                ),
-                ("kubelet-map", name),
-            ]);
-        }
-    }
-    if changes("kube-proxy")
-        && let Some(text) = stored(cluster, state, "kube-proxy", "config.conf")?
-    {
-        input.push((
-            "kube-proxy",
-            patch("config.conf", &changed("kube-proxy", &text)?),
-        ));
-        input.push(("old-kube-proxy", patch("config.conf", &text)));
-    }
-    Ok(input)
-}
-
-/// The note of a node that has only these keys of the new settings.
-fn partly(old: &Value, new: &Value, keys: &[&str]) -> Value {
-    let fields = |note: &Value| note.as_object().cloned().unwrap_or_default();
-    let (mut note, mut changed) = (fields(old), fields(new));
-    note.retain(|key, _| !keys.contains(&key.as_str()));
-    changed.retain(|key, _| keys.contains(&key.as_str()));
-    note.extend(changed);
-    Value::Object(note)
-}
-
-/// A text in a ConfigMap. `None`: there is no such ConfigMap.
-pub fn stored(
-    cluster: &Cluster<Config>,
-    state: &State<'_>,
-    name: &str,
-    key: &str,
-) -> Result<Option<String>, Problem> {
-    let answer = cluster.ask_one(state.leader, probe::query("config-map", [name]));
-    let data = |output: &Output| match output.is_ok() {
-        true => Ok(output.json::<Value>().unwrap_or_default()),
-        false => Err(arcus_kubernetes::api::reason(output)),
-    };
-    let data = arcus_kubernetes::api::parsed(answer, data, state.leader).or_problem()?;
-    Ok(data[key].as_str().map(str::to_owned))
-}
-
-/// The settings that kubeadm stores, with the new names and arguments.
-fn of_cluster(installed: &Installed, old: &Value, new: &Value) -> String {
-    let mut all = installed.value();
-    let server = &mut all["apiServer"];
-    let (had, wanted) = (texts(&old["names"]), texts(&new["names"]));
-    let mut names = texts(&server["certSANs"]);
-    names.retain(|name| !had.contains(name) && !wanted.contains(name));
-    server["certSANs"] = json!([names, wanted].concat());
-    let is_list = installed.format().ends_with("v1beta4");
-    change_arguments(server, &old["api-server"], &new["api-server"], is_list);
-    if old["hardening"] != new["hardening"] {
-        let own = hardening::volumes();
-        let mut volumes = server["extraVolumes"]
-            .as_array()
-            .cloned()
-            .unwrap_or_default();
-        volumes.retain(|it| own.iter().all(|own| own["name"] != it["name"]));
-        volumes.extend(own.into_iter().filter(|_| !new["hardening"].is_null()));
-        server["extraVolumes"] = volumes.into();
-        let (name, value) = hardening::PROFILING;
-        let [old, new] = [old, new].map(|note| match note["hardening"] {
-            Value::Null => Value::Null,
-            _ => json!({ name: value }),
-        });
-        for component in failover::COMPONENTS {
-            change_arguments(&mut all[component], &old, &new, is_list);
-        }
-    }
-    yaml::document(&all)
-}
-
-/// Removes the arguments `old` from the section of a program, and adds those of `new`.
-fn change_arguments(section: &mut Value, old: &Value, new: &Value, is_list: bool) {
-    if !is_list {
-        return merge(&mut section["extraArgs"], old, new);
-    }
-    let mut list = section["extraArgs"].as_array().cloned().unwrap_or_default();
-    list.retain(|entry| {
-        entry["name"]
-            .as_str()
-            .is_some_and(|name| old[name].is_null() && new[name].is_null())
-    });
-    let added = new.as_object().into_iter().flatten();
-    list.extend(added.map(|(name, value)| json!({ "name": name, "value": value })));
-    section["extraArgs"] = list.into();
-}
-
-/// Removes the fields of `old` from a mapping, and adds those of `new`.
-fn merge(value: &mut Value, old: &Value, new: &Value) {
-    if !value.is_object() {
-        *value = json!({});
-    }
-    let fields = [old, new]
-        .into_iter()
-        .flat_map(|all| all.as_object().into_iter().flatten());
-    for (key, field) in fields {
-        match &new[key] {
-            Value::Object(_) => merge(&mut value[key], &old[key], &new[key]),
-            Value::Null if field.is_object() => merge(&mut value[key], field, &Value::Null),
-            given => value[key] = given.clone(),
-        }
-        if let Some(all) = value
-            .as_object_mut()
-            .filter(|all| all[key].is_null() || all[key] == json!({}))
-        {
-            all.remove(key);
-        }
-    }
 }

@@ -1,9 +1,8 @@
 //! New clusters encrypt their Secrets in etcd. All control planes have the same key.
 
 use crate::config::paths::{self, KEY};
-use crate::config::{Config, layout};
 use crate::facts::state::State;
-use crate::steps::nodes::join::Prepared;
+use crate::steps::shared::Prepared;
 use arcus_sdk::contract::files::{EncodedSecret, Encoding};
 use arcus_sdk::prelude::*;
 
@@ -77,23 +76,4 @@ pub fn copy(state: &State<'_>, node: &Node, after: &[Planned], plan: &mut Plan) 
     let later = state.after_leaving(node);
     steps[0].clone().known(&later);
     copied.known(&later)
-}
-
-/// Adds the check `encryption`.
-pub fn verify(cluster: &Cluster<Config>, state: &State<'_>, checks: &mut Checks) {
-    let first = state.key(state.leader).known().and_then(Option::as_ref);
-    for node in layout::control_planes(cluster)
-        .into_iter()
-        .filter(|_| state.exists() && state.encrypts())
-    {
-        checks
-            .on(node, "encryption")
-            .evaluate(state.key(node), |key| match key {
-                None => failed(format!("{KEY} is missing, so the API cannot start again")),
-                Some(key) if first.is_some_and(|first| first.sha256 != key.sha256) => {
-                    failed(format!("{KEY} differs from that on {}", state.leader.name))
-                }
-                Some(_) => passed("Secrets are encrypted in etcd"),
-            });
-    }
 }

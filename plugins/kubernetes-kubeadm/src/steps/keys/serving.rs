@@ -1,19 +1,15 @@
 //! Gives kubelets serving certificates from the cluster's authority. Kubernetes approves no request for one by itself.
 
-use crate::config::{Config, layout, paths};
+use crate::config::{Config, arguments, layout, paths};
+use crate::facts::applied;
 use crate::facts::state::State;
-use crate::steps::components::settings;
-use crate::steps::nodes::join::Prepared;
+use crate::steps::shared::Prepared;
 use arcus_kubernetes::api;
 use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
 
-/// The field of the kubelet with which it asks for a certificate, and renews it.
-pub const FIELD: &str = "serverTLSBootstrap";
-/// The argument with which the API server checks these certificates.
-pub const AUTHORITY: &str = "kubelet-certificate-authority";
 /// Exit codes of curl: the server has no certificate, or one of another authority.
-const UNTRUSTED: [i32; 2] = [35, 60];
+pub const UNTRUSTED: [i32; 2] = [35, 60];
 
 /// The program that approves the requests. `None`: the cluster needs none.
 pub fn program(cluster: &Cluster<Config>) -> Option<FileSpec> {
@@ -47,8 +43,9 @@ pub fn problems(cluster: &Cluster<Config>, state: &State<'_>) -> Vec<Problem> {
             node.name
         );
         let help = format!(
-            "start its kubelet with `--node-ip={}`; or write `kubelet: {{ {FIELD}: false }}`, which leaves out the check 1.2.5",
-            node.address
+            "start its kubelet with `--node-ip={}`; or write `kubelet: {{ {}: false }}`, which leaves out the check 1.2.5",
+            node.address,
+            arguments::SERVER_TLS_BOOTSTRAP
         );
         Some(
             problem("kubernetes.other-address", message)
@@ -69,7 +66,7 @@ fn connect(node: &Node) -> Ask<Output> {
     )
 }
 
-fn connections(cluster: &Cluster<Config>) -> Vec<(&Node, Observed<Output>)> {
+pub fn connections(cluster: &Cluster<Config>) -> Vec<(&Node, Observed<Output>)> {
     let mut nodes = layout::all(cluster);
     nodes.retain(|_| cluster.config.has_serving_certificates());
     let mut batch = cluster.batch();
@@ -119,7 +116,7 @@ pub fn plan(
     let mut waiting = connections(cluster);
     waiting.retain(|(node, answer)| {
         state.has_joined(node)
-            && !settings::changes_kubelet(&cluster.config, state, node)
+            && !applied::changes_kubelet(&cluster.config, state, node)
             && state.is_initialised()
             && answer.is_known_and(|it| UNTRUSTED.contains(&it.status))
     });
@@ -127,7 +124,7 @@ pub fn plan(
     waiting.iter().map(approve).collect()
 }
 
-fn has_certificate(answer: &Output) -> Result<(), String> {
+pub fn has_certificate(answer: &Output) -> Result<(), String> {
     match answer.status {
         0 => Ok(()),
         status if UNTRUSTED.contains(&status) => {
@@ -140,17 +137,4 @@ fn has_certificate(answer: &Output) -> Result<(), String> {
 /// Evaluates `approve`.
 pub fn is_approved(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     Ok(has_certificate(case.get(0)?)?)
-}
-
-/// Adds the check `serving-certificate`.
-pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
-    for (node, answer) in connections(cluster) {
-        (checks.on(node, "serving-certificate")).evaluate(&answer, |answer| match has_certificate(
-            answer,
-        ) {
-            Ok(()) => passed("from the authority of the cluster"),
-            Err(why) if UNTRUSTED.contains(&answer.status) => failed(why),
-            Err(why) => pending(arcus_kubernetes::pods::START_S, why),
-        });
-    }
 }

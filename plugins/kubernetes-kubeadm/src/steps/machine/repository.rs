@@ -1,28 +1,15 @@
 //! Adds the package repositories of Kubernetes and containerd, unless the node's own repositories have the packages.
 
+use crate::config::names::CONTAINERD_IO;
 use crate::config::package_source::{self, is_red_hat};
 use crate::config::version::Version;
-use crate::config::{Config, Region, paths};
+use crate::config::{Config, paths};
 use crate::facts::node_report::NodeReport;
 use crate::facts::signing_key;
-use crate::steps::addons::metrics;
-use crate::steps::machine::{self, CONTAINERD_IO};
 use arcus_sdk::prelude::*;
 
 /// Stands for every version, in the query `offered` and in `repository.sh`.
 const ANY: &str = "any";
-
-/// Docker's repository for the Red Hat family, and its key.
-fn docker_source(config: &Config, release: &str, arch: &str) -> (String, String) {
-    let base = match config.region {
-        Some(Region::China) => "https://mirrors.aliyun.com/docker-ce/linux/centos",
-        None => "https://download.docker.com/linux/centos",
-    };
-    (
-        format!("{base}/{release}/{arch}/stable/"),
-        format!("{base}/gpg"),
-    )
-}
 
 /// The steps that add repositories to one node.
 pub struct Sources<'a> {
@@ -91,7 +78,8 @@ impl<'a> Sources<'a> {
         });
         // Docker has no folders for systems that count differently, such as openEuler and Anolis 23.
         let release = ["7", "9", "10"].into_iter().find(|it| *it == release);
-        let (url, key) = docker_source(&self.cluster.config, release.unwrap_or("8"), arch);
+        let (url, key) =
+            package_source::docker_source(&self.cluster.config, release.unwrap_or("8"), arch);
         let arguments = [CONTAINERD_IO.into(), ANY.into(), url, key];
         let found = self.add("docker-repository", &arguments, plan);
         Some(found.title("find the package of containerd; add Docker's repository if needed"))
@@ -124,47 +112,6 @@ impl<'a> Sources<'a> {
 /// `arguments`: those of `repository.sh`.
 fn argv(arguments: &[String]) -> impl Iterator<Item = &str> {
     std::iter::once(paths::REPOSITORY).chain(arguments.iter().map(String::as_str))
-}
-
-/// What a bundle needs.
-pub fn downloads(config: &Config, version: Version) -> DownloadSet {
-    let (packages, release) = match config.exact_version() {
-        Some(exact) => (config.packages(exact), format!("v{exact}")),
-        None => (format!("1.{}.*", version.minor), "version:kubeadm".into()),
-    };
-    let public = |is_rpm| {
-        let key = package_source::keys(config, version.minor, is_rpm).remove(0);
-        Some((package_source::url(config, version.minor, is_rpm), key))
-    };
-    let source = |name: &str| PackageSource {
-        name: name.into(),
-        version: Some(packages.clone()),
-        deb: public(false),
-        rpm: public(true),
-    };
-    let mut packages = machine::PROGRAMS.map(source).to_vec();
-    packages.push(PackageSource {
-        name: CONTAINERD_IO.into(),
-        version: None,
-        deb: None,
-        rpm: Some(docker_source(config, "$releasever", "$basearch")),
-    });
-    let images = config.image_repository();
-    let list = format!(
-        "/usr/bin/kubeadm config images list --kubernetes-version {release} --image-repository {images}"
-    );
-    DownloadSet {
-        packages,
-        images: [
-            format!("{images}/pause:{}", version.pause()),
-            config.drill_image.clone(),
-        ]
-        .into_iter()
-        .chain(metrics::image(config))
-        .collect(),
-        image_lists: vec![list.split(' ').map(str::to_owned).collect()],
-        mirrors: config.mirrors().into_iter().collect(),
-    }
 }
 
 /// Evaluates `repository` and `docker-repository`.

@@ -1,9 +1,9 @@
 //! Lets a node end its pods before systemd takes the shared directory, the storage and the network away.
 
 use crate::config::Config;
+use crate::config::names::END_PODS_UNIT;
 use arcus_sdk::prelude::*;
 
-const UNIT: &str = "arcus-end-pods.service";
 const PROGRAM: &str = "/var/lib/arcus-kubernetes/end-pods";
 /// Settings for the units of all containers.
 const CONTAINERS: &str = "/etc/systemd/system/cri-containerd-.scope.d";
@@ -32,9 +32,9 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, before: &[Planned], plan: &m
         mounts, node.name
     );
     let program = file(PROGRAM).content(include_str!("end-pods.sh"));
-    let unit = file(format!("/etc/systemd/system/{UNIT}")).content(unit);
+    let unit = file(format!("/etc/systemd/system/{END_PODS_UNIT}")).content(unit);
     // Otherwise, systemd signals the containers at once, while they still get requests.
-    let order = format!("# Written by Arcus.\n[Unit]\nBefore={UNIT}\n");
+    let order = format!("# Written by Arcus.\n[Unit]\nBefore={END_PODS_UNIT}\n");
     let order = file(format!("{CONTAINERS}/30-arcus-end-pods.conf")).content(order);
     let folder = (plan.directory("end-pods-folder", node, CONTAINERS, 0o755)).after(before);
     let written = [
@@ -42,24 +42,8 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, before: &[Planned], plan: &m
         (plan.file("end-pods-program", node, program.mode(0o700))).after(before),
         plan.file("end-pods-unit", node, unit).after(before),
     ];
-    plan.service("end-pods", node, UNIT).after(&written);
-}
-
-/// Adds the check `end-pods`.
-pub fn verify(cluster: &Cluster<Config>, nodes: &[&Node], checks: &mut Checks) {
-    let seen = cluster.ask_each(nodes.iter().copied(), probe::service(UNIT));
-    for node in nodes {
-        (checks.on(node, "end-pods")).evaluate(seen.of(node), |unit| match unit {
-            Some(unit) if unit.active && unit.enabled => {
-                passed("before the storage and the network")
-            }
-            // At a boot, it waits for the shared directory.
-            Some(unit) if unit.enabled => pending(120, format!("{UNIT} does not run")),
-            _ => warned(format!(
-                "{UNIT} is not enabled, so a reboot kills pods; run `arcus apply`"
-            )),
-        });
-    }
+    plan.service("end-pods", node, END_PODS_UNIT)
+        .after(&written);
 }
 
 /// As `systemd-escape --path --suffix=mount`.

@@ -2,9 +2,8 @@
 
 use crate::config::layout::{self, Endpoint};
 use crate::config::version::Version;
-use crate::config::{Config, paths};
+use crate::config::{Config, names, paths};
 use crate::facts::state::{self, State};
-use crate::steps::recovery::restore;
 use crate::steps::shared::kubeadm_config;
 use arcus_kubernetes::{api, job};
 use arcus_sdk::prelude::*;
@@ -90,7 +89,7 @@ fn lost_cluster(founder: &Node, worker: &Node) -> Problem {
     problem("kubernetes.lost", message).on(worker).help(format!(
         "`arcus apply --accept data-loss:{}` creates an empty cluster; then `arcus repair --artifact {}=FILE` restores a snapshot; if disks are missing, mount them instead",
         founder.name,
-        restore::ARTIFACT
+        names::SNAPSHOT_ARTIFACT
     ))
 }
 

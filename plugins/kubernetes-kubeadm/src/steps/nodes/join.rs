@@ -1,15 +1,15 @@
 //! Adds nodes to the cluster: control planes one at a time, and workers in parallel.
 
+use crate::config::names::KUBELET_UNIT;
 use crate::config::version::Version;
 use crate::config::{Config, layout, paths};
 use crate::facts::etcd;
 use crate::facts::state::{Standing, State};
 use crate::steps::components::change_endpoint::Change;
 use crate::steps::keys::{encryption, serving};
-use crate::steps::machine::{self, KUBELET_UNIT};
-use crate::steps::shared::{kubeadm_config, membership};
-use arcus_kubernetes::api::{self, Listed};
-use arcus_kubernetes::{job, objects};
+use crate::steps::nodes::{invitation, kubelet, rejoin};
+use crate::steps::shared::{Prepared, kubeadm_config, membership};
+use arcus_kubernetes::{api, job, objects};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
@@ -17,12 +17,6 @@ use std::collections::BTreeMap;
 const JOIN_S: u32 = 1200;
 /// Time in seconds until a new member of etcd is healthy.
 const MEMBER_S: u32 = 300;
-/// Time in seconds until a node is Ready. Not shorter: the kubelet can wait five minutes before it starts etcd or the API
-/// again.
-const READY_S: u32 = 300;
-
-/// The steps before `kubeadm join`, by node.
-pub type Prepared = BTreeMap<String, Vec<Planned>>;
 
 /// Adds the steps. `created`: the cluster exists. `address`: it gets another one. Returns the steps after which the API
 /// lists all nodes that answer, and whether one saves a snapshot of etcd.
@@ -50,12 +44,12 @@ pub fn plan(
     let mut gate: Vec<Planned> = created.into_iter().chain(&address.done).cloned().collect();
     let has_planes = !planes.is_empty();
     if has_planes || !workers.is_empty() {
-        gate = invite(cluster, version, state, has_planes, &gate, plan);
+        gate = invitation::invite(cluster, version, state, has_planes, &gate, plan);
     }
     let join = |node: &Node, standing: &Standing, gate: &[Planned], plan: &mut Plan| {
         let mut before = prepared[&node.name].clone();
         before.extend(gate.iter().cloned());
-        let before = leave(state, node, standing, &before, plan);
+        let before = rejoin::leave(state, node, standing, &before, plan);
         let joined = join(cluster, version, state, node, &before, plan);
         serving::after(cluster, state, node, joined, prepared, plan)
     };
@@ -79,7 +73,7 @@ pub fn plan(
             // The next control plane joins after this one.
             gate.push(member.clone());
         }
-        gate.extend(returned(state, node, standing, &member, plan));
+        gate.extend(rejoin::returned(state, node, standing, &member, plan));
         joined.insert(node.name.as_str(), member);
     }
     for (node, standing) in workers {
@@ -88,7 +82,7 @@ pub fn plan(
         let gate = if is_new { &invited } else { &gate };
         joined.insert(&node.name, join(node, standing, gate, plan));
     }
-    revoke(
+    invitation::revoke(
         state,
         &joined,
         created,
@@ -128,7 +122,7 @@ pub fn plan(
             // If the new settings do not work, only one node is affected.
             before.extend(changed.into_iter().chain(&restarted).cloned());
         }
-        let ready = run(cluster, state, node, moves, &before, plan);
+        let ready = kubelet::run(cluster, state, node, moves, &before, plan);
         if moves || is_tuned && state.machine(node).facts.os.known().is_some() {
             restarted = Some(ready);
         }
@@ -172,253 +166,6 @@ pub fn has_pulled(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         Some(job) if !job.running => met(),
         _ => unmet("the images are not downloaded yet"),
     }
-}
-
-/// Lets new nodes join: creates a token, and uploads the certificates for control planes.
-pub fn invite(
-    cluster: &Cluster<Config>,
-    version: Version,
-    state: &State<'_>,
-    has_planes: bool,
-    after: &[Planned],
-    plan: &mut Plan,
-) -> Vec<Planned> {
-    let leader = state.leader;
-    let settings = kubeadm_config::invitation(cluster, version, state.endpoint, leader);
-    let settings = file(paths::INVITATION).content(settings).mode(0o600);
-    let written = plan
-        .file("invitation", leader, settings)
-        .title("write the token for new nodes")
-        .after(after);
-    let invited = || [probe::query("invited", []).on(leader)];
-    let token = [
-        "kubeadm",
-        "init",
-        "phase",
-        "bootstrap-token",
-        "--config",
-        paths::INVITATION,
-        "--skip-token-print",
-    ];
-    let mut gate = vec![
-        plan.command("token", leader, token)
-            .until(invited(), "the API accepts the token", 10)
-            .title("let new nodes join for two hours")
-            .after([&written]),
-    ];
-    if has_planes {
-        let certificates = [
-            "kubeadm",
-            "init",
-            "phase",
-            "upload-certs",
-            "--upload-certs",
-            "--config",
-            paths::INVITATION,
-            "--skip-certificate-key-print",
-        ];
-        gate.push(
-            plan.command("certificates", leader, certificates)
-                .until(invited(), "the API has the certificates", 10)
-                .title("upload the encrypted certificates for new control planes")
-                .after(&gate),
-        );
-        gate.push(membership::snapshot(state, membership::FRESH, &gate, plan));
-    }
-    gate
-}
-
-/// Names of Secrets in the cluster while nodes join.
-const TOKEN: &str = "bootstrap-token-arcus0";
-const CERTIFICATES: &str = "kubeadm-certs";
-
-/// Evaluates `token`.
-pub fn has_token(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    has_secret(case, TOKEN)
-}
-
-/// Evaluates `certificates`.
-pub fn has_certificates(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    has_secret(case, CERTIFICATES)
-}
-
-fn has_secret(case: &Case<'_>, name: &str) -> GoalResult {
-    let answer = case.get::<Output>(0)?;
-    match answer.text().contains(name) {
-        true => met(),
-        false if answer.is_ok() => unmet(format!("there is no Secret {name}")),
-        false => unmet(api::reason(answer)),
-    }
-}
-
-/// Deletes the token and the certificates after all nodes have joined.
-pub fn revoke(
-    state: &State<'_>,
-    joined: &BTreeMap<&str, Planned>,
-    created: Option<&Planned>,
-    settled: &Observed<()>,
-    plan: &mut Plan,
-) {
-    let leader = state.leader;
-    let argv = membership::admin(state).kubectl(&[
-        "--namespace",
-        "kube-system",
-        "delete",
-        "secret",
-        TOKEN,
-        CERTIFICATES,
-        "--ignore-not-found",
-    ]);
-    let mut requests = vec![probe::query("invited", []).on(leader)];
-    // Before that, the Secrets may not exist yet.
-    requests.extend(
-        joined
-            .keys()
-            .map(|name| arcus_sdk::contract::facts::Request {
-                node: (*name).to_owned(),
-                probe: Probe::File(arcus_sdk::contract::facts::FileProbe {
-                    path: paths::KUBELET.into(),
-                    content: 0,
-                }),
-            }),
-    );
-    let revoked = plan
-        .command("revoke", leader, argv)
-        .until(requests, "the token is deleted", 10)
-        .title("delete the token for new nodes")
-        .after(joined.values())
-        .after(created)
-        .known(settled);
-    plan.absent("forget-invitation", leader, paths::INVITATION)
-        .after([&revoked]);
-}
-
-/// Evaluates `revoke`.
-pub fn is_revoked(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    for place in 1..case.len() {
-        if case.get::<Option<FileFact>>(place)?.is_none() {
-            return unmet("not all nodes have joined");
-        }
-    }
-    let answer = case.get::<Output>(0)?;
-    match answer.text().trim() {
-        "" if answer.is_ok() => met(),
-        "" => unmet(api::reason(answer)),
-        _ => unmet("new nodes can still join"),
-    }
-}
-
-/// Removes what is left of an earlier membership, so that the node can join again.
-fn leave(
-    state: &State<'_>,
-    node: &Node,
-    standing: &Standing,
-    before: &[Planned],
-    plan: &mut Plan,
-) -> Vec<Planned> {
-    let mut before = before.to_vec();
-    let replaced = *standing == Standing::Bare { replaced: true };
-    if !replaced && *standing != Standing::Left {
-        return before;
-    }
-    if works(state, node, standing) {
-        plan.warn(joins_again(state, node));
-        let stays_closed = state.stays_closed(node);
-        before.push(membership::admin(state).empty(node, stays_closed, &before, plan));
-    }
-    if let Some(mut expelled) = membership::expel(state, node, &before, plan) {
-        if replaced {
-            // If the machine only lacks a disk, its data still exists.
-            expelled = expelled.disrupts(Disruption::Data);
-            plan.warn(replaced_plane(node));
-        }
-        before.push(expelled);
-    }
-    before.extend(membership::delete(state, node, &before, plan));
-    if !replaced {
-        let mut cleaned = membership::clean(node, &before, plan);
-        if state.has_something_to_lose(node) {
-            cleaned = cleaned.disrupts(Disruption::Data);
-        }
-        for (verb, path) in [
-            ("forget-kubeconfig", paths::OLD_KUBELET),
-            ("forget-closed", paths::CLOSED),
-        ] {
-            before.push(plan.absent(verb, node, path).after([&cleaned]));
-        }
-        before.push(cleaned);
-    }
-    before
-}
-
-/// Whether the node works, but must join again to get its new role.
-fn works(state: &State<'_>, node: &Node, standing: &Standing) -> bool {
-    let is_ready = |nodes: &Vec<Listed>| {
-        api::find(nodes, &node.name).is_some_and(|listed| listed.not_ready.is_none())
-    };
-    *standing == Standing::Left && state.listed.is_known_and(is_ready)
-}
-
-/// Waits until a node that worked before is Ready again: the pods of the next one need a place.
-fn returned(
-    state: &State<'_>,
-    node: &Node,
-    standing: &Standing,
-    member: &Planned,
-    plan: &mut Plan,
-) -> Option<Planned> {
-    if !works(state, node, standing) {
-        return None;
-    }
-    let expect = format!("{} is Ready again", node.name);
-    let nodes = probe::query("nodes", []).on(state.leader);
-    let waited = plan.wait("returned", node, [nodes], &expect, READY_S);
-    Some(waited.after([member]))
-}
-
-/// Evaluates `register`.
-pub fn is_registered(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    api::find(&api::nodes_of(case, 0)?, case.subject())
-        .map_or(unmet("the API does not list it"), |_| met())
-}
-
-/// Evaluates `returned`.
-pub fn has_returned(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let node = case.node()?;
-    match api::find(&api::nodes_of(case, 0)?, &node.name) {
-        Some(listed) if listed.not_ready.is_none() => met(),
-        _ => unmet(format!("{} is not Ready", node.name)),
-    }
-}
-
-/// What the operator must know before a node that works leaves for a moment.
-fn joins_again(state: &State<'_>, node: &Node) -> Problem {
-    let name = &node.name;
-    let (why, help) = match state.members().iter().any(|member| member.name == *name) {
-        true => ("etcd has no member there", String::new()),
-        false => (
-            "it is no control plane yet",
-            format!(
-                "; to keep {name} as it is, do not give it the role `{}`",
-                layout::CONTROL_PLANE
-            ),
-        ),
-    };
-    let message = format!("{name} leaves the cluster and joins again, because {why}");
-    problem("kubernetes.joins-again", message)
-        .on(node)
-        .help(format!("its pods move to other nodes{help}"))
-}
-
-/// What the operator must know before accepting the loss of a control plane.
-pub fn replaced_plane(node: &Node) -> Problem {
-    let name = &node.name;
-    let message = format!(
-        "{name} is a control plane of the cluster, but the machine has no Kubernetes; perhaps it was reinstalled, or a disk is missing"
-    );
-    problem("kubernetes.replaced", message).on(node).help(format!(
-        "`arcus apply --accept data-loss:{name}` removes the old member from etcd and adds the machine as a new one; if a disk is missing, mount it instead"
-    ))
 }
 
 fn join(
@@ -504,62 +251,4 @@ pub fn has_joined(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         return unmet(format!("etcd has no member on {}", node.name));
     }
     met()
-}
-
-/// Runs the kubelet from now on, removes the files for kubeadm, and waits until the node is Ready. `moves`: the server in
-/// its kubeconfig has changed.
-fn run(
-    cluster: &Cluster<Config>,
-    state: &State<'_>,
-    node: &Node,
-    moves: bool,
-    after: &[Planned],
-    plan: &mut Plan,
-) -> Planned {
-    let runs = plan
-        .service("run-kubelet", node, KUBELET_UNIT)
-        .newer_than(machine::kubelet_files(cluster))
-        .newer_than(moves.then_some(paths::KUBELET))
-        .after(after);
-    plan.absent("forget", node, paths::CONFIG)
-        .title("remove the settings for kubeadm")
-        .after(after);
-    if layout::is_control_plane(node) {
-        plan.absent("forget-pull", node, paths::DOWNLOAD)
-            .title("remove the settings for the download of images")
-            .after(after);
-    }
-    let expect = match cluster.offers.network {
-        Some(_) => format!("{} is Ready", node.name),
-        None => format!("the API lists {}", node.name),
-    };
-    let ready = plan
-        .wait(
-            "ready",
-            node,
-            [probe::query("nodes", []).on(state.leader)],
-            &expect,
-            READY_S,
-        )
-        // Its kubelet can run already, although it joins again.
-        .after(after)
-        .after([&runs])
-        .provides(milestone::KUBERNETES_JOINED);
-    match cluster.offers.network {
-        Some(_) => ready.needs(milestone::NETWORK_READY, [node]),
-        None => ready,
-    }
-}
-
-/// Evaluates `ready`. Without a network plugin, nodes are Ready only after the operator has installed a network.
-pub fn is_ready(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let node = case.node()?;
-    let nodes = api::nodes_of(case, 0)?;
-    let Some(listed) = api::find(&nodes, &node.name) else {
-        return unmet(format!("the API does not list {}", node.name));
-    };
-    match &listed.not_ready {
-        Some(why) if cluster.offers.network.is_some() => unmet(format!("{}: {why}", node.name)),
-        _ => met(),
-    }
 }

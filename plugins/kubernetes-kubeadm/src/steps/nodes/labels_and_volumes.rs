@@ -3,7 +3,6 @@
 use crate::config::{Config, layout};
 use crate::facts::state::{Standing, State};
 use crate::steps::nodes::taints;
-use crate::steps::shared::membership;
 use arcus_kubernetes::objects;
 use arcus_sdk::prelude::*;
 
@@ -14,7 +13,7 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, joined: &[Planned], pl
     // `kubectl apply` would create a node that has not joined.
     let joins = |node: &&Node| state.standing(node) != Standing::Unknown;
     let nodes: Vec<&Node> = nodes.into_iter().filter(joins).collect();
-    let (admin, volumes) = (membership::admin(state), cluster.config.volumes());
+    let (admin, volumes) = (state.admin(), cluster.config.volumes());
     let returning = state.returning(cluster);
     objects::plan(cluster, admin, &nodes, returning, volumes, joined, plan);
 }

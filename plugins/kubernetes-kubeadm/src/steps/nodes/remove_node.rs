@@ -1,11 +1,12 @@
 //! Removes a node: moves its pods away, removes it from etcd and from the API, and cleans the machine.
 
 use crate::config::layout::{self, Endpoint};
+use crate::config::names::KUBELET_UNIT;
 use crate::config::{Config, paths};
 use crate::facts::etcd::{self, Member};
 use crate::facts::state::State;
-use crate::steps::machine;
-use crate::steps::shared::membership;
+use crate::steps::nodes::reset;
+use crate::steps::shared::{membership, snapshot};
 use arcus_kubernetes::{api, mark};
 use arcus_sdk::prelude::*;
 
@@ -40,18 +41,18 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(
         if let Some(problem) = majority_without(cluster, &state, members, node) {
             return Err(problem.into());
         }
-        before.push(membership::snapshot(&state, membership::FRESH, &[], plan));
+        before.push(snapshot::save(&state, snapshot::FRESH, &[], plan));
     }
     // The pods of a dead machine cannot end. They are deleted with its record.
     if state.answers(node) && api::find(listed, &node.name).is_some() {
         let stays_closed = state.stays_closed(node);
-        before.push(membership::admin(&state).empty(node, stays_closed, &before, plan));
+        before.push(state.admin().empty(node, stays_closed, &before, plan));
     }
     before.extend(membership::expel(&state, node, &before, plan));
     // A kubelet that still runs would register its node again.
-    let cleaned = membership::clean(node, &before, plan).disrupts(Disruption::Data);
+    let cleaned = reset::clean(node, &before, plan).disrupts(Disruption::Data);
     let disabled = plan
-        .service("stop-kubelet", node, machine::KUBELET_UNIT)
+        .service("stop-kubelet", node, KUBELET_UNIT)
         .stopped()
         .disabled()
         .after([&cleaned]);
@@ -71,7 +72,7 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(
         true => vec![disabled],
         false => before,
     };
-    membership::delete(&state, node, &after, plan);
+    reset::delete(&state, node, &after, plan);
     Ok(())
 }
 

@@ -1,12 +1,8 @@
-//! Removes Kubernetes from all machines, and moves pods away for a reboot.
+//! Removes Kubernetes from all machines, or from one that leaves the cluster.
 
-use crate::config::layout::{self, Endpoint};
-use crate::config::{Config, paths};
+use crate::config::{Config, layout, paths};
 use crate::facts::state::State;
-use crate::steps::machine::KUBELET_UNIT;
-use crate::steps::nodes::upgrade;
-use crate::steps::shared::membership;
-use arcus_kubernetes::{admin, budgets, mark};
+use arcus_kubernetes::{api, job, mark};
 use arcus_sdk::prelude::*;
 
 /// `Err`: others have installed Kubernetes on a machine. It needs the address and the storage, so all of it stays.
@@ -75,49 +71,48 @@ pub fn is_reset(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
 }
 
-pub fn before_reboot(
-    cluster: &Cluster<Config>,
+/// Deletes the node from the API, if it is listed.
+pub fn delete(
+    state: &State<'_>,
     node: &Node,
+    after: &[Planned],
     plan: &mut Plan,
-) -> Result<(), Vec<Problem>> {
-    if !layout::runs_pods(node) {
-        return Ok(());
-    }
-    let state = State::look(cluster, Endpoint::of(cluster)?);
-    let blocking = budgets::blocking(cluster, state.leader);
-    if !blocking.is_empty() {
-        return Err(blocking);
-    }
-    let closed = (!state.stays_closed(node)).then(|| admin::close(node, "reboot", &[], plan));
-    let drained = membership::admin(&state).drain(node, closed.as_slice(), plan);
-    upgrade::others_are_healthy(cluster, "others-before-restart", node, &[drained], plan);
-    Ok(())
+) -> Option<Planned> {
+    api::find(state.listed.known()?, &node.name)?;
+    Some(state.admin().delete(node, after, plan))
 }
 
-pub fn after_reboot(
-    cluster: &Cluster<Config>,
-    node: &Node,
-    plan: &mut Plan,
-) -> Result<(), Vec<Problem>> {
-    if !layout::runs_pods(node) {
-        return Ok(());
+/// Removes Kubernetes from the machine: its containers, certificates and data.
+pub fn clean(node: &Node, after: &[Planned], plan: &mut Plan) -> Planned {
+    let (role, etcd) = match layout::is_control_plane(node) {
+        true => ("control-plane", ", /var/lib/etcd"),
+        false => ("worker", ""),
+    };
+    let program = reset_program(node, plan);
+    plan.job("clean", node, ["sh", paths::RESET, role])
+        .until(
+            [
+                probe::file(paths::KUBELET).on(node),
+                probe::job(format!("clean:{}", node.name)).on(node),
+            ],
+            "the machine has no Kubernetes",
+            30,
+        )
+        .title(format!(
+            "remove Kubernetes from {}: its files in /etc/kubernetes, /var/lib/kubelet{etcd}",
+            node.name
+        ))
+        .timeout_s(600)
+        .after(after.iter().chain([&program]))
+}
+
+/// Evaluates `clean`.
+pub fn is_clean(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let job = case.get::<Option<JobFact>>(1)?.as_ref();
+    match (case.get::<Option<FileFact>>(0)?, job) {
+        (_, Some(job)) if job.running => unmet(job::progress("kubeadm", job)),
+        (None, _) => met(),
+        (Some(_), Some(job)) if job.status != Some(0) => unmet(job::failure("kubeadm reset", job)),
+        (Some(_), _) => unmet(format!("{} still exists", paths::KUBELET)),
     }
-    let state = State::look(cluster, Endpoint::of(cluster)?);
-    let expect = format!("{} is Ready", node.name);
-    let back = plan.wait(
-        "rebooted",
-        node,
-        upgrade::restart_probes(&state, node),
-        &expect,
-        2 * upgrade::READY_S,
-    );
-    if state.is_closed(node) {
-        let admin = membership::admin(&state);
-        let opened = admin.uncordon(node, &[back], plan);
-        plan.absent("opened", node, paths::CLOSED)
-            .title("remove the note about new pods")
-            .after([&opened]);
-        admin.settle(node, KUBELET_UNIT, &[opened], plan);
-    }
-    Ok(())
 }

@@ -1,14 +1,14 @@
 //! Upgrades the cluster to the version in the cluster file: control planes first, one node at a time.
 
+use crate::config::names::KUBELET_UNIT;
 use crate::config::version::Version;
-use crate::config::{self, Config, layout, paths};
-use crate::facts::installed::Installed;
-use crate::facts::state::{Standing, State};
-use crate::steps::machine::{self, KUBELET_UNIT};
-use crate::steps::nodes::join::Prepared;
-use crate::steps::shared::{kubeadm_config, membership, obstacles};
-use arcus_kubernetes::api::{self, Listed};
-use arcus_kubernetes::{admin, job};
+use crate::config::{Config, layout, paths};
+use crate::facts::installed::{self, Installed};
+use crate::facts::state::State;
+use crate::steps::machine::programs;
+use crate::steps::nodes::upgrade_scope::{self, Upgrade};
+use crate::steps::shared::{Prepared, kubeadm_config, membership, snapshot};
+use arcus_kubernetes::{admin, api, job};
 use arcus_sdk::prelude::*;
 
 /// The group of all steps here: the next node starts when the one before is Ready.
@@ -19,175 +19,6 @@ const UPGRADE_S: u32 = 1800;
 pub const READY_S: u32 = 300;
 /// Time in seconds in which a new kubelet restarts the API and etcd of a control plane. Before that, both still answer.
 const SETTLE_S: u64 = 30;
-
-/// Reads the query `version`.
-pub fn version_of(output: &Output) -> Result<Version, String> {
-    let text = api::version(output)?;
-    Version::parse(&text).ok_or_else(|| format!("{text} is not a version of Kubernetes"))
-}
-
-/// What is to be upgraded.
-#[derive(Debug, Default)]
-pub struct Upgrade<'a> {
-    /// In this order.
-    nodes: Vec<&'a Node>,
-    /// The control plane that upgrades the settings of the cluster. `None`: they have the new version.
-    first: Option<&'a Node>,
-}
-
-impl<'a> Upgrade<'a> {
-    /// Compares the versions. `Err`: settings that an existing cluster cannot get.
-    pub fn of(
-        cluster: &'a Cluster<Config>,
-        version: Version,
-        state: &State<'_>,
-    ) -> Result<Self, Vec<Problem>> {
-        let Known(installed) = &state.installed else {
-            return Ok(Self::default());
-        };
-        let driver = state
-            .machine(state.leader)
-            .facts
-            .kubelet_setting("cgroupDriver");
-        let mut problems = changed(cluster, installed, &driver.unwrap_or_default());
-        let (old, new) = (installed.version, version);
-        let wrong = |code: &str, message: String, help: String| {
-            problem(code, message).at("/version").help(help)
-        };
-        if new < old {
-            problems.push(wrong(
-                "kubernetes.downgrade",
-                format!("the cluster runs Kubernetes {old}, and cannot go back to {new}"),
-                format!("write `version: {old}`"),
-            ));
-        } else if new.minor > old.minor + 1 {
-            problems.push(wrong(
-                "kubernetes.skipped",
-                format!(
-                    "the cluster runs Kubernetes {old}, and cannot skip 1.{}",
-                    old.minor + 1
-                ),
-                format!("upgrade to 1.{} first", old.minor + 1),
-            ));
-        } else if new > old {
-            problems.extend(not_ready(cluster, state, old));
-            // Later, a node has the new kubeadm, which writes other manifests.
-            if !layout::all(cluster)
-                .iter()
-                .any(|node| state.is_closed(node))
-            {
-                problems.extend(obstacles::of_upgrade(cluster, state));
-            }
-        }
-        if !problems.is_empty() {
-            return Err(problems);
-        }
-        let planes = layout::control_planes(cluster);
-        let first = planes.first().copied().filter(|_| new > old);
-        let is_old = |node: &&Node| {
-            first.is_some_and(|first| first.name == node.name)
-                || state.is_closed(node)
-                || state.standing(node) == Standing::Joined && needs_programs(version, state, node)
-        };
-        let nodes: Vec<&Node> = layout::all(cluster).into_iter().filter(is_old).collect();
-        Ok(Upgrade { nodes, first })
-    }
-
-    /// Whether all nodes have the wanted version.
-    pub fn is_done(&self) -> bool {
-        self.nodes.is_empty()
-    }
-
-    /// Whether the settings of the cluster get the new version. A snapshot of etcd is saved before.
-    pub fn changes_settings(&self) -> bool {
-        self.first.is_some()
-    }
-
-    /// Whether the steps here install the programs of this node.
-    pub fn has(&self, node: &Node) -> bool {
-        self.nodes.iter().any(|own| own.name == node.name)
-    }
-}
-
-/// Whether the node runs an old API or kubelet.
-fn needs_programs(version: Version, state: &State<'_>, node: &Node) -> bool {
-    let kubelet = |nodes: &Vec<Listed>| {
-        let listed = api::find(nodes, &node.name);
-        listed
-            .is_some_and(|listed| Version::parse(&listed.version).is_some_and(|own| own < version))
-    };
-    state.listed.is_known_and(kubelet) || state.version(node).is_some_and(|own| own < version)
-}
-
-/// Settings that are fixed when the cluster is created. `driver`: what limits the resources of containers now.
-fn changed(cluster: &Cluster<Config>, installed: &Installed, driver: &str) -> Vec<Problem> {
-    let config = &cluster.config;
-    let (pods, repository) = (layout::pods(cluster), installed.repository());
-    [
-        (
-            "image-repository",
-            "the repository of images",
-            repository.as_str(),
-            config.image_repository(),
-        ),
-        (
-            "services",
-            "the range of the services",
-            installed.services.as_str(),
-            config.services.as_str(),
-        ),
-        (
-            "pods",
-            "the range of the pods",
-            installed.pods.as_str(),
-            pods,
-        ),
-        (
-            "domain",
-            "the domain of the services",
-            installed.domain.as_str(),
-            config.domain.as_str(),
-        ),
-        (
-            "cgroup-driver",
-            "the manager of resource limits",
-            driver,
-            config.cgroup_driver.word(),
-        ),
-    ]
-    .into_iter()
-    // kubeadm knows the range of the pods only if somebody has told it.
-    .filter(|(_, _, old, new)| old != new && !old.is_empty())
-    .map(|(key, what, old, new)| {
-        let found = obstacles::fixed(what, old, new);
-        // The network plugin can set the range of the pods.
-        match key == "pods" && config.pods.is_none() {
-            true => found,
-            false if key == "image-repository" && [old, new].contains(&config::CHINA) => found.at("/region").help(format!(
-                "`region: china` selects another one; to keep the cluster's, write `image-repository: {old}`")),
-            false => found.at(format!("/{key}")),
-        }
-    })
-    .collect()
-}
-
-/// Refuses an upgrade before all nodes have joined: new nodes would need the old programs.
-fn not_ready(cluster: &Cluster<Config>, state: &State<'_>, old: Version) -> Option<Problem> {
-    let mut nodes = layout::all(cluster).into_iter();
-    let node = nodes.find(|node| state.standing(node) != Standing::Joined)?;
-    let message = format!(
-        "{} has not joined the cluster, so it cannot be upgraded",
-        node.name
-    );
-    Some(
-        problem("kubernetes.upgrade-waits", message)
-            .on(node)
-            .at("/version")
-            .help(format!(
-                "write `version: {old}`, and run `arcus apply` first"
-            )),
-    )
-}
 
 /// Adds the steps, and returns those that end the upgrade of a node.
 pub fn plan(
@@ -201,18 +32,13 @@ pub fn plan(
     let mut last = Vec::new();
     let mut before: Vec<Planned> = prepared.values().flatten().cloned().collect();
     if upgrade.first.is_some() {
-        before.push(membership::snapshot(
-            state,
-            membership::FRESH,
-            &before,
-            plan,
-        ));
+        before.push(snapshot::save(state, snapshot::FRESH, &before, plan));
     }
     for node in &upgrade.nodes {
         let stays_closed = state.stays_closed(node);
         let mut done = before.clone();
         let is_first = upgrade.first.is_some_and(|first| first.name == node.name);
-        if is_first || needs_programs(version, state, node) {
+        if is_first || upgrade_scope::needs_programs(version, state, node) {
             if !stays_closed {
                 done.push(admin::close(node, "upgrade", &done, plan).rolling(GROUP));
             }
@@ -221,15 +47,13 @@ pub fn plan(
             )];
         }
         if !stays_closed {
-            let opened = membership::admin(state)
-                .uncordon(node, &done, plan)
-                .rolling(GROUP);
+            let opened = state.admin().uncordon(node, &done, plan).rolling(GROUP);
             plan.absent("opened", node, paths::CLOSED)
                 .title("remove the note about new pods")
                 .rolling(GROUP)
                 .after([&opened]);
             done.push(opened.clone());
-            let settled = membership::admin(state).settle(node, KUBELET_UNIT, &[opened], plan);
+            let settled = state.admin().settle(node, KUBELET_UNIT, &[opened], plan);
             done.push(settled.rolling(GROUP));
         }
         last.extend(done);
@@ -248,7 +72,7 @@ fn programs(
     plan: &mut Plan,
 ) -> Planned {
     let config = &cluster.config;
-    let installed = machine::program(config, node, "kubeadm", Some(version), plan)
+    let installed = programs::program(config, node, "kubeadm", Some(version), plan)
         .rolling(GROUP)
         .after(before);
     let version_text = format!("v{version}");
@@ -283,11 +107,9 @@ fn programs(
         .timeout_s(UPGRADE_S)
         .rolling(GROUP)
         .after(&ready);
-    let drained = membership::admin(state)
-        .drain(node, &[upgraded], plan)
-        .rolling(GROUP);
+    let drained = state.admin().drain(node, &[upgraded], plan).rolling(GROUP);
     let kubelet = ["kubelet", "kubectl"].map(|name| {
-        machine::program(config, node, name, Some(version), plan)
+        programs::program(config, node, name, Some(version), plan)
             .rolling(GROUP)
             .after([&drained])
     });
@@ -351,7 +173,7 @@ pub fn is_upgraded(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
     let is_done = match case.len() {
         3 => {
-            let api = version_of(case.get::<Output>(1)?);
+            let api = installed::version_of(case.get::<Output>(1)?);
             let settings = Installed::read(case.get::<Output>(2)?);
             api.is_ok_and(|api| api >= version)
                 && settings.is_ok_and(|settings| settings.version >= version)

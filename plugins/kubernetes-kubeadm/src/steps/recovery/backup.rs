@@ -4,8 +4,8 @@ use crate::config::layout::{self, Endpoint};
 use crate::config::{Config, paths};
 use crate::facts::state::State;
 use crate::steps::keys::encryption;
-use crate::steps::nodes::join::Prepared;
 use crate::steps::recovery::restore::{self, Source};
+use crate::steps::shared::Prepared;
 use arcus_sdk::backup::{RESTORING, SAVE};
 use arcus_sdk::prelude::*;
 

@@ -3,14 +3,14 @@
 //! damaged member of etcd, and frees its space.
 
 use crate::config::layout::{self, Endpoint};
-use crate::config::{Config, paths};
+use crate::config::{Config, names, paths};
 use crate::facts::node_report::NodeReport;
 use crate::facts::state::{Standing, State};
 use crate::facts::{etcd, releases};
 use crate::steps::keys::certificates;
-use crate::steps::nodes::join;
+use crate::steps::nodes::invitation;
 use crate::steps::recovery::restore;
-use crate::steps::shared::{kubeadm_config, membership};
+use crate::steps::shared::{kubeadm_config, membership, snapshot};
 use arcus_sdk::prelude::*;
 
 const PROGRAM: &str = include_str!("repair.sh");
@@ -23,7 +23,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     if cluster
         .artifacts
         .iter()
-        .any(|name| name == restore::ARTIFACT)
+        .any(|name| name == names::SNAPSHOT_ARTIFACT)
     {
         return Ok(restore::plan(
             cluster,
@@ -50,7 +50,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     if nodes.is_empty() {
         return Ok(());
     }
-    let mut before = vec![membership::snapshot(&state, membership::FRESH, &[], plan)];
+    let mut before = vec![snapshot::save(&state, snapshot::FRESH, &[], plan)];
     for node in nodes {
         before.extend(membership::expel(&state, node, &before, plan));
     }
@@ -81,7 +81,7 @@ pub fn without_majority(cluster: &Cluster<Config>, state: &State<'_>) -> Option<
     };
     Some(problem("kubernetes.no-quorum", message).retryable().help(format!(
         "start the control planes that are down; if their data is lost, restore a snapshot: `arcus repair --artifact {}=FILE`, with a file of `.arcus/kept`",
-        restore::ARTIFACT
+        names::SNAPSHOT_ARTIFACT
     )))
 }
 
@@ -109,7 +109,7 @@ fn is_damaged(state: &State<'_>, node: &Node) -> bool {
 
 /// Removes a member and moves its data aside. `arcus apply` adds the node again, as after a restore.
 fn replace_member(state: &State<'_>, node: &Node, plan: &mut Plan) {
-    let saved = membership::snapshot(state, membership::FRESH, &[], plan);
+    let saved = snapshot::save(state, snapshot::FRESH, &[], plan);
     let expelled =
         membership::expel(state, node, &[saved], plan).map(|step| step.disrupts(Disruption::Data));
     let program = restore::program(node, plan).after(&expelled);
@@ -217,11 +217,11 @@ fn new_certificates(
             .all(|node| state.standing(node) == Standing::Joined)
             && has_token()
         {
-            join::revoke(state, &Default::default(), None, &Known(()), plan);
+            invitation::revoke(state, &Default::default(), None, &Known(()), plan);
         }
         return Ok(());
     }
-    let gate = join::invite(
+    let gate = invitation::invite(
         cluster,
         releases::version(cluster, state)?,
         state,
@@ -250,7 +250,7 @@ fn new_certificates(
         "kubernetes.changes",
         "the kubelets have their certificates",
     ));
-    join::revoke(state, &Default::default(), None, &later, plan);
+    invitation::revoke(state, &Default::default(), None, &later, plan);
     Ok(())
 }
 

@@ -1,16 +1,14 @@
 //! Restores a snapshot of etcd on one control plane: its data is lost, or it has no majority for good. `arcus apply` adds
 //! the other control planes again, as new members.
 
-use crate::config::{Config, layout, paths};
+use crate::config::{Config, layout, names, paths};
 use crate::facts::etcd;
 use crate::facts::state::State;
-use crate::steps::shared::membership;
+use crate::steps::shared::snapshot;
 use arcus_kubernetes::api;
 use arcus_sdk::contract::facts::Request;
 use arcus_sdk::prelude::*;
 
-/// The operator's file.
-pub const ARTIFACT: &str = "etcd-snapshot";
 /// The key of its Secrets, if the cluster has another one.
 const KEY: &str = "encryption-key";
 const PROGRAM: &str = include_str!("restore.sh");
@@ -64,12 +62,7 @@ pub fn plan(
     // The API answers, so its data can be newer than the snapshot.
     if source == Source::Operator && state.listed.known().is_some() && !has_snapshot(cluster, first)
     {
-        before.push(membership::snapshot(
-            state,
-            membership::FRESH,
-            &before,
-            plan,
-        ));
+        before.push(snapshot::save(state, snapshot::FRESH, &before, plan));
     }
     let saved = before.clone();
     for node in others {
@@ -146,7 +139,7 @@ fn old_member(node: &Node) -> Problem {
 
 fn snapshot() -> arcus_sdk::contract::files::File {
     file(paths::SNAPSHOT_COPY)
-        .artifact(ARTIFACT)
+        .artifact(names::SNAPSHOT_ARTIFACT)
         .mode(0o600)
         .into()
 }
@@ -202,7 +195,10 @@ fn is_noted(cluster: &Cluster<Config>, case: &Case<'_>, place: usize) -> GoalRes
 }
 
 fn is_of_operator(cluster: &Cluster<Config>) -> bool {
-    cluster.artifacts.iter().any(|name| name == ARTIFACT)
+    cluster
+        .artifacts
+        .iter()
+        .any(|name| name == names::SNAPSHOT_ARTIFACT)
 }
 
 /// Evaluates `read-snapshot`.

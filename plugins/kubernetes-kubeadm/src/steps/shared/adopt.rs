@@ -2,6 +2,7 @@
 
 use crate::config::version::Version;
 use crate::config::{Config, layout};
+use crate::facts::snapshot_age;
 use crate::facts::state::{Standing, State};
 use arcus_kubernetes::api;
 use arcus_sdk::prelude::*;
@@ -50,7 +51,7 @@ pub fn warn(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
     let is_missing = |node: &&Node| {
         state
             .snapshot(node)
-            .is_known_and(crate::checks::lacks_snapshot)
+            .is_known_and(snapshot_age::lacks_snapshot)
     };
     if state.is_adopted(state.leader) && layout::control_planes(cluster).iter().all(is_missing) {
         let message = "Arcus finds no recent snapshot of etcd: if its disks fail, all settings of Kubernetes are lost";

@@ -2,10 +2,9 @@
 
 use crate::config::layout::{self, Endpoint, PORT};
 use crate::config::version::Version;
-use crate::config::{Config, ENCRYPTION, paths};
+use crate::config::{Config, ENCRYPTION, arguments, paths, requirements};
 use crate::facts::installed::Installed;
 use crate::facts::node_report::NodeReport;
-use crate::steps::components::{failover, hardening};
 use arcus_kubernetes::yaml;
 use arcus_sdk::prelude::*;
 use serde_json::{Map, Value, json};
@@ -224,13 +223,13 @@ fn cluster_configuration(
         arguments(version, key.into_iter().chain(config.api_arguments())),
     );
     if config.is_hardened() {
-        server.insert("extraVolumes".into(), json!(hardening::volumes()));
+        server.insert("extraVolumes".into(), json!(arguments::audit_volumes()));
     }
     value["apiServer"] = Value::Object(server);
-    let election = (failover::ELECTION.into_iter()).filter(|_| cluster.fast_failover);
-    let own = election.chain(config.is_hardened().then_some(hardening::PROFILING));
+    let election = (arguments::ELECTION.into_iter()).filter(|_| cluster.fast_failover);
+    let own = election.chain(config.is_hardened().then_some(arguments::PROFILING));
     let own = Vec::from_iter(own.map(|(name, value)| (name.to_owned(), value.to_owned())));
-    for component in failover::COMPONENTS.iter().filter(|_| !own.is_empty()) {
+    for component in arguments::COMPONENTS.iter().filter(|_| !own.is_empty()) {
         value[component] = json!({ "extraArgs": arguments(version, own.clone()) });
     }
     let is_official = config.image_repository() == "registry.k8s.io";
@@ -253,7 +252,10 @@ fn registration(cluster: &Cluster<Config>, version: Version, node: &Node, left: 
     // Without this field, kubeadm keeps applications away from control planes.
     if node.has_role(layout::WORKER) {
         let taints = config.taints.get(&node.name);
-        let taints = taints.into_iter().flatten().filter_map(|taint| read(taint));
+        let taints = taints
+            .into_iter()
+            .flatten()
+            .filter_map(|taint| requirements::parse_taint(taint));
         value["taints"] = taints.collect();
     }
     let own = config.ignore_preflight_errors.iter().map(String::as_str);
@@ -290,15 +292,6 @@ fn arguments(version: Version, all: impl IntoIterator<Item = (String, String)>) 
             .collect(),
         false => json!(BTreeMap::from_iter(all)),
     }
-}
-
-/// A taint, written as `key=value:Effect` or `key:Effect`.
-pub fn read(taint: &str) -> Option<Value> {
-    let (name, effect) = taint.rsplit_once(':')?;
-    Some(match name.split_once('=') {
-        Some((key, value)) => json!({ "key": key, "value": value, "effect": effect }),
-        None => json!({ "key": name, "effect": effect }),
-    })
 }
 
 /// The configuration of a component, with the operator's fields.

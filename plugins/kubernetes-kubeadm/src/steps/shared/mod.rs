@@ -1,7 +1,22 @@
 //! What the steps of several subjects need.
 
+use arcus_sdk::prelude::*;
+use std::collections::BTreeMap;
+
 pub mod adopt;
 pub mod kubeadm_config;
 pub mod membership;
 pub mod obstacles;
 pub mod reconfigure;
+pub mod snapshot;
+
+/// The steps that prepare each machine, by node.
+pub type Prepared = BTreeMap<String, Vec<Planned>>;
+
+pub fn command(argv: &[&str]) -> Action {
+    Action::Command(Command {
+        argv: argv.iter().map(ToString::to_string).collect(),
+        stdin: Vec::new(),
+        ignore_exit_status: false,
+    })
+}

@@ -1,10 +1,9 @@
 //! Finds what would stop an apply half-way, or lose something, before the first change.
 
 use crate::config::{Config, layout};
-use crate::facts::etcd;
 use crate::facts::node_report::{NodeReport, PARTS};
 use crate::facts::state::{Standing, State};
-use crate::steps::components::settings;
+use crate::facts::{applied, etcd};
 use arcus_kubernetes::{api, budgets};
 use arcus_sdk::prelude::*;
 
@@ -107,7 +106,7 @@ pub fn manual_edits(
     );
     let of = |node: &&Node| {
         let (had, parts) = (
-            settings::had(state, node).or_problem().ok()?,
+            applied::had(state, node).or_problem().ok()?,
             NodeReport::seen(state.parts(node)),
         );
         let text = match api::text(answers.of(node)) {

@@ -1,0 +1,47 @@
+//! Checks of the CIS benchmark.
+
+use crate::config::{Config, layout};
+use crate::facts::cis::{self, CisCheck};
+use crate::facts::node_report::NodeReport;
+use arcus_sdk::prelude::*;
+
+/// Adds a check `cis-NUMBER` for each check of the benchmark. Without the setting, it adds only `hardening`.
+pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
+    let (config, nodes) = (&cluster.config, layout::all(cluster));
+    let seen = cluster.ask_each(nodes.iter().copied(), probe::query("hardening", []));
+    if !config.is_hardened() {
+        let fails = |check: &&CisCheck| {
+            let fails = |it: &Output| check.result(&NodeReport::of(it)).is_err();
+            (nodes.iter()).any(|node| check.applies_to(node) && seen.of(node).is_known_and(fails))
+        };
+        let failed =
+            Vec::from_iter(cis::CHECKS.iter().filter(fails).map(|it| it.number)).join(", ");
+        if !failed.is_empty() {
+            let found = format!("the cluster fails these checks of the CIS benchmark: {failed}");
+            checks.of_cluster("hardening").warned(found);
+        }
+        return;
+    }
+    for node in &nodes {
+        for check in cis::CHECKS.iter().filter(|it| it.applies_to(node)) {
+            let id = format!("cis-{}", check.number.replace('.', "-"));
+            checks.on(node, &id).evaluate(seen.of(node), |output| {
+                let seen = NodeReport::of(output);
+                let program = check.argument().map(|it| it.0);
+                if let Some(name) = program.filter(|name| !seen.all("runs").any(|it| it == *name)) {
+                    return pending(
+                        arcus_kubernetes::pods::START_S,
+                        format!("{name} does not run"),
+                    );
+                }
+                match check.result(&seen) {
+                    Ok(value) => passed(value),
+                    Err(why) if check.is_overridden(config) => {
+                        warned(format!("{why}, because of a setting in the cluster file"))
+                    }
+                    Err(why) => failed(why),
+                }
+            });
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! Preflight checks of the packages of Kubernetes and containerd.
+
+use crate::config::names::{CONTAINERD_IO, CONTAINERD_UNIT};
+use crate::config::version::Version;
+use crate::config::{Config, containerd_config, package_source};
+use crate::facts::releases;
+use arcus_kubernetes::{api, registry};
+use arcus_sdk::Finding;
+use arcus_sdk::prelude::*;
+
+/// Adds the preflight check `packages`: the node's repositories have the version, or the public one has it.
+pub fn check_kubernetes(
+    cluster: &Cluster<Config>,
+    version: Version,
+    nodes: &[&Node],
+    checks: &mut Checks,
+) {
+    let config = &cluster.config;
+    let offered = probe::query("offered", ["kubeadm", config.version.as_str()]);
+    let seen = cluster.ask_each(nodes.iter().copied(), (probe::os(), offered));
+    let lacking = nodes
+        .iter()
+        .filter(|node| !seen.of(node).1.is_known_and(OutputText::is_ok));
+    let mut batch = cluster.batch();
+    let found = batch.each_of(lacking.map(|it| {
+        (
+            *it,
+            releases::ask_published(cluster, version, &seen.of(it).0),
+        )
+    }));
+    let found = batch.send().take(found);
+    for node in nodes {
+        let (os, own) = seen.of(node);
+        let url = package_source::url(config, version.minor, package_source::is_red_hat(os));
+        checks
+            .on(node, "packages")
+            .evaluate(own, |own| match found.get(&node.name) {
+                None => passed("in the repositories of the node"),
+                Some(Known(output)) => public(config, &url, version.minor, output, own),
+                Some(Unknown(problem)) => unknown(problem.message.as_str()),
+            });
+    }
+}
+
+/// `own`: the query `offered`, which names repositories of the operator that look like those of Kubernetes.
+fn public(config: &Config, url: &str, minor: u32, found: &Output, own: &Output) -> Finding {
+    let why = match found.is_ok() {
+        true if releases::versions(found, minor).any(|it| config.accepts(it)) => {
+            return passed(format!("from {}", registry::authority(url)));
+        }
+        true => format!("{url} has no version {}", config.version),
+        false => format!("{url}: {}", api::reason(found)),
+    };
+    match own.text().lines().next() {
+        Some(file) => warned(format!(
+            "{why}; the apply fails unless the repository in {file} has it"
+        )),
+        None => failed(why),
+    }
+}
+
+/// Adds the preflight check `containerd-version`, on nodes where the version is known.
+pub fn check_containerd(
+    cluster: &Cluster<Config>,
+    version: Version,
+    nodes: &[&Node],
+    checks: &mut Checks,
+) {
+    let probes = (
+        probe::os(),
+        probe::package(CONTAINERD_IO),
+        probe::package("containerd"),
+        probe::service(CONTAINERD_UNIT),
+        probe::query("offered", ["containerd", "any"]),
+    );
+    let seen = cluster.ask_each(nodes.iter().copied(), probes);
+    let least = (1, if version.minor < 26 { 3 } else { 6 });
+    let numbers = |text: &str| {
+        let mut parts = text.rsplit(':').next()?.split('.').map(str::parse::<u32>);
+        Some((parts.next()?.ok()?, parts.next()?.ok()?))
+    };
+    for node in nodes {
+        let (os, dockers, own, unit, offered) = seen.of(node);
+        let installed = [dockers, own]
+            .into_iter()
+            .find_map(|it| it.known()?.clone());
+        let takes_it =
+            os.is_known_and(containerd_config::is_in_system) && unit.is_known_and(Option::is_none);
+        let offered = offered.known().filter(|it| takes_it && it.is_ok());
+        let text = installed.or(offered.map(OutputText::text));
+        let Some(found) = text.and_then(|it| it.lines().filter_map(numbers).max()) else {
+            continue;
+        };
+        let name = format!("containerd {}.{}", found.0, found.1);
+        checks
+            .on(node, "containerd-version")
+            .is(match found >= least {
+                true => passed(name),
+                false => failed(format!("{name}, but this Kubernetes needs 1.{}", least.1)),
+            });
+    }
+}

@@ -1,0 +1,195 @@
+//! Builds the files with which `reconfigure settings` gives a node new settings.
+
+use crate::config::{Config, arguments, layout};
+use crate::facts::installed::Installed;
+use crate::facts::state::State;
+use crate::steps::shared::kubeadm_config;
+use arcus_kubernetes::yaml;
+use arcus_sdk::prelude::*;
+use serde_json::{Value, json};
+
+/// The files for `reconfigure settings`.
+pub fn input(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    installed: &Installed,
+    node: &Node,
+    old: &Value,
+    new: &Value,
+) -> Result<Vec<(&'static str, String)>, Problem> {
+    let changes = |key: &str| old[key] != new[key];
+    let changed = |key: &str, text: &str| {
+        let unreadable = || {
+            problem(
+                "kubernetes.unreadable",
+                format!("cannot read the settings `{key}` that {} has", node.name),
+            )
+            .help("correct their YAML")
+        };
+        let mut value = yaml::read(text)
+            .filter(Value::is_object)
+            .ok_or_else(unreadable)?;
+        merge(&mut value, &old[key], &new[key]);
+        Ok::<_, Problem>(yaml::document(&value))
+    };
+    let patch = |key: &str, text: &str| json!({ "data": { key: text } }).to_string();
+    let mut input = vec![("note", new.to_string())];
+    if changes("kubelet") {
+        input.push((
+            "kubelet",
+            changed("kubelet", &state.machine(node).facts.kubelet_text())?,
+        ));
+    }
+    if !layout::is_control_plane(node) {
+        return Ok(input);
+    }
+    input.extend([
+        (
+            "note-after-kubelet",
+            partly(old, new, &["kubelet"]).to_string(),
+        ),
+        (
+            "note-after-api",
+            partly(old, new, &["kubelet", "names", "api-server", "hardening"]).to_string(),
+        ),
+    ]);
+    input.push((
+        "cluster",
+        kubeadm_config::stored(installed, node, &of_cluster(installed, old, new)),
+    ));
+    input.extend(
+        ["names", "api-server", "hardening"]
+            .into_iter()
+            .filter(|key| changes(key))
+            .map(|key| (key, String::new())),
+    );
+    if changes("kubelet") {
+        let name = match installed.version.minor {
+            minor @ ..24 => format!("kubelet-config-1.{minor}"),
+            _ => "kubelet-config".into(),
+        };
+        if let Some(text) = stored(cluster, state, &name, "kubelet")? {
+            input.extend([
+                (
+                    "stored-kubelet",
+                    patch("kubelet", &changed("kubelet", &text)?),
+                ),
+                ("kubelet-map", name),
+            ]);
+        }
+    }
+    if changes("kube-proxy")
+        && let Some(text) = stored(cluster, state, "kube-proxy", "config.conf")?
+    {
+        input.push((
+            "kube-proxy",
+            patch("config.conf", &changed("kube-proxy", &text)?),
+        ));
+        input.push(("old-kube-proxy", patch("config.conf", &text)));
+    }
+    Ok(input)
+}
+
+/// The note of a node that has only these keys of the new settings.
+pub fn partly(old: &Value, new: &Value, keys: &[&str]) -> Value {
+    let fields = |note: &Value| note.as_object().cloned().unwrap_or_default();
+    let (mut note, mut changed) = (fields(old), fields(new));
+    note.retain(|key, _| !keys.contains(&key.as_str()));
+    changed.retain(|key, _| keys.contains(&key.as_str()));
+    note.extend(changed);
+    Value::Object(note)
+}
+
+pub fn texts(list: &Value) -> Vec<&str> {
+    list.as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_str)
+        .collect()
+}
+
+/// A text in a ConfigMap. `None`: there is no such ConfigMap.
+pub fn stored(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    name: &str,
+    key: &str,
+) -> Result<Option<String>, Problem> {
+    let answer = cluster.ask_one(state.leader, probe::query("config-map", [name]));
+    let data = |output: &Output| match output.is_ok() {
+        true => Ok(output.json::<Value>().unwrap_or_default()),
+        false => Err(arcus_kubernetes::api::reason(output)),
+    };
+    let data = arcus_kubernetes::api::parsed(answer, data, state.leader).or_problem()?;
+    Ok(data[key].as_str().map(str::to_owned))
+}
+
+/// The settings that kubeadm stores, with the new names and arguments.
+fn of_cluster(installed: &Installed, old: &Value, new: &Value) -> String {
+    let mut all = installed.value();
+    let server = &mut all["apiServer"];
+    let (had, wanted) = (texts(&old["names"]), texts(&new["names"]));
+    let mut names = texts(&server["certSANs"]);
+    names.retain(|name| !had.contains(name) && !wanted.contains(name));
+    server["certSANs"] = json!([names, wanted].concat());
+    let is_list = installed.format().ends_with("v1beta4");
+    change_arguments(server, &old["api-server"], &new["api-server"], is_list);
+    if old["hardening"] != new["hardening"] {
+        let own = arguments::audit_volumes();
+        let mut volumes = server["extraVolumes"]
+            .as_array()
+            .cloned()
+            .unwrap_or_default();
+        volumes.retain(|it| own.iter().all(|own| own["name"] != it["name"]));
+        volumes.extend(own.into_iter().filter(|_| !new["hardening"].is_null()));
+        server["extraVolumes"] = volumes.into();
+        let (name, value) = arguments::PROFILING;
+        let [old, new] = [old, new].map(|note| match note["hardening"] {
+            Value::Null => Value::Null,
+            _ => json!({ name: value }),
+        });
+        for component in arguments::COMPONENTS {
+            change_arguments(&mut all[component], &old, &new, is_list);
+        }
+    }
+    yaml::document(&all)
+}
+
+/// Removes the arguments `old` from the section of a program, and adds those of `new`.
+fn change_arguments(section: &mut Value, old: &Value, new: &Value, is_list: bool) {
+    if !is_list {
+        return merge(&mut section["extraArgs"], old, new);
+    }
+    let mut list = section["extraArgs"].as_array().cloned().unwrap_or_default();
+    list.retain(|entry| {
+        entry["name"]
+            .as_str()
+            .is_some_and(|name| old[name].is_null() && new[name].is_null())
+    });
+    let added = new.as_object().into_iter().flatten();
+    list.extend(added.map(|(name, value)| json!({ "name": name, "value": value })));
+    section["extraArgs"] = list.into();
+}
+
+/// Removes the fields of `old` from a mapping, and adds those of `new`.
+fn merge(value: &mut Value, old: &Value, new: &Value) {
+    if !value.is_object() {
+        *value = json!({});
+    }
+    let fields = [old, new]
+        .into_iter()
+        .flat_map(|all| all.as_object().into_iter().flatten());
+    for (key, field) in fields {
+        match &new[key] {
+            Value::Object(_) => merge(&mut value[key], &old[key], &new[key]),
+            Value::Null if field.is_object() => merge(&mut value[key], field, &Value::Null),
+            given => value[key] = given.clone(),
+        }
+        if let Some(all) = value
+            .as_object_mut()
+            .filter(|all| all[key].is_null() || all[key] == json!({}))
+        {
+            all.remove(key);
+        }
+    }
+}

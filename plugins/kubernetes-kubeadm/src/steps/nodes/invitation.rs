@@ -1,0 +1,143 @@
+//! The token and the certificates with which new nodes join. Both are deleted afterwards.
+
+use crate::config::version::Version;
+use crate::config::{Config, paths};
+use crate::facts::state::State;
+use crate::steps::shared::{kubeadm_config, snapshot};
+use arcus_kubernetes::api;
+use arcus_sdk::prelude::*;
+use std::collections::BTreeMap;
+
+/// Names of Secrets in the cluster while nodes join.
+const TOKEN: &str = "bootstrap-token-arcus0";
+const CERTIFICATES: &str = "kubeadm-certs";
+
+/// Lets new nodes join: creates a token, and uploads the certificates for control planes.
+pub fn invite(
+    cluster: &Cluster<Config>,
+    version: Version,
+    state: &State<'_>,
+    has_planes: bool,
+    after: &[Planned],
+    plan: &mut Plan,
+) -> Vec<Planned> {
+    let leader = state.leader;
+    let settings = kubeadm_config::invitation(cluster, version, state.endpoint, leader);
+    let settings = file(paths::INVITATION).content(settings).mode(0o600);
+    let written = plan
+        .file("invitation", leader, settings)
+        .title("write the token for new nodes")
+        .after(after);
+    let invited = || [probe::query("invited", []).on(leader)];
+    let token = [
+        "kubeadm",
+        "init",
+        "phase",
+        "bootstrap-token",
+        "--config",
+        paths::INVITATION,
+        "--skip-token-print",
+    ];
+    let mut gate = vec![
+        plan.command("token", leader, token)
+            .until(invited(), "the API accepts the token", 10)
+            .title("let new nodes join for two hours")
+            .after([&written]),
+    ];
+    if has_planes {
+        let certificates = [
+            "kubeadm",
+            "init",
+            "phase",
+            "upload-certs",
+            "--upload-certs",
+            "--config",
+            paths::INVITATION,
+            "--skip-certificate-key-print",
+        ];
+        gate.push(
+            plan.command("certificates", leader, certificates)
+                .until(invited(), "the API has the certificates", 10)
+                .title("upload the encrypted certificates for new control planes")
+                .after(&gate),
+        );
+        gate.push(snapshot::save(state, snapshot::FRESH, &gate, plan));
+    }
+    gate
+}
+
+/// Evaluates `token`.
+pub fn has_token(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    has_secret(case, TOKEN)
+}
+
+/// Evaluates `certificates`.
+pub fn has_certificates(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    has_secret(case, CERTIFICATES)
+}
+
+fn has_secret(case: &Case<'_>, name: &str) -> GoalResult {
+    let answer = case.get::<Output>(0)?;
+    match answer.text().contains(name) {
+        true => met(),
+        false if answer.is_ok() => unmet(format!("there is no Secret {name}")),
+        false => unmet(api::reason(answer)),
+    }
+}
+
+/// Deletes the token and the certificates after all nodes have joined.
+pub fn revoke(
+    state: &State<'_>,
+    joined: &BTreeMap<&str, Planned>,
+    created: Option<&Planned>,
+    settled: &Observed<()>,
+    plan: &mut Plan,
+) {
+    let leader = state.leader;
+    let argv = state.admin().kubectl(&[
+        "--namespace",
+        "kube-system",
+        "delete",
+        "secret",
+        TOKEN,
+        CERTIFICATES,
+        "--ignore-not-found",
+    ]);
+    let mut requests = vec![probe::query("invited", []).on(leader)];
+    // Before that, the Secrets may not exist yet.
+    requests.extend(
+        joined
+            .keys()
+            .map(|name| arcus_sdk::contract::facts::Request {
+                node: (*name).to_owned(),
+                probe: Probe::File(arcus_sdk::contract::facts::FileProbe {
+                    path: paths::KUBELET.into(),
+                    content: 0,
+                }),
+            }),
+    );
+    let revoked = plan
+        .command("revoke", leader, argv)
+        .until(requests, "the token is deleted", 10)
+        .title("delete the token for new nodes")
+        .after(joined.values())
+        .after(created)
+        .known(settled);
+    plan.absent("forget-invitation", leader, paths::INVITATION)
+        .after([&revoked]);
+}
+
+/// Evaluates `revoke`.
+pub fn is_revoked(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    for place in 1..case.len() {
+        if case.get::<Option<FileFact>>(place)?.is_none() {
+            return unmet("not all nodes have joined");
+        }
+    }
+    let answer = case.get::<Output>(0)?;
+    match answer.text().trim() {
+        "" if answer.is_ok() => met(),
+        "" => unmet(api::reason(answer)),
+        _ => unmet("new nodes can still join"),
+    }
+}

@@ -1,0 +1,76 @@
+//! Runs the kubelets of nodes that have joined, and waits until the nodes are Ready.
+
+use crate::config::names::KUBELET_UNIT;
+use crate::config::{Config, layout, paths};
+use crate::facts::state::State;
+use crate::steps::machine::programs;
+use arcus_kubernetes::api;
+use arcus_sdk::prelude::*;
+
+/// Time in seconds until a node is Ready. Not shorter: the kubelet can wait five minutes before it starts etcd or the API
+/// again.
+pub const READY_S: u32 = 300;
+
+/// Runs the kubelet from now on, removes the files for kubeadm, and waits until the node is Ready. `moves`: the server in
+/// its kubeconfig has changed.
+pub fn run(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    node: &Node,
+    moves: bool,
+    after: &[Planned],
+    plan: &mut Plan,
+) -> Planned {
+    let runs = plan
+        .service("run-kubelet", node, KUBELET_UNIT)
+        .newer_than(programs::kubelet_files(cluster))
+        .newer_than(moves.then_some(paths::KUBELET))
+        .after(after);
+    plan.absent("forget", node, paths::CONFIG)
+        .title("remove the settings for kubeadm")
+        .after(after);
+    if layout::is_control_plane(node) {
+        plan.absent("forget-pull", node, paths::DOWNLOAD)
+            .title("remove the settings for the download of images")
+            .after(after);
+    }
+    let expect = match cluster.offers.network {
+        Some(_) => format!("{} is Ready", node.name),
+        None => format!("the API lists {}", node.name),
+    };
+    let ready = plan
+        .wait(
+            "ready",
+            node,
+            [probe::query("nodes", []).on(state.leader)],
+            &expect,
+            READY_S,
+        )
+        // Its kubelet can run already, although it joins again.
+        .after(after)
+        .after([&runs])
+        .provides(milestone::KUBERNETES_JOINED);
+    match cluster.offers.network {
+        Some(_) => ready.needs(milestone::NETWORK_READY, [node]),
+        None => ready,
+    }
+}
+
+/// Evaluates `ready`. Without a network plugin, nodes are Ready only after the operator has installed a network.
+pub fn is_ready(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let node = case.node()?;
+    let nodes = api::nodes_of(case, 0)?;
+    let Some(listed) = api::find(&nodes, &node.name) else {
+        return unmet(format!("the API does not list {}", node.name));
+    };
+    match &listed.not_ready {
+        Some(why) if cluster.offers.network.is_some() => unmet(format!("{}: {why}", node.name)),
+        _ => met(),
+    }
+}
+
+/// Evaluates `register`.
+pub fn is_registered(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    api::find(&api::nodes_of(case, 0)?, case.subject())
+        .map_or(unmet("the API does not list it"), |_| met())
+}

@@ -1,0 +1,115 @@
+//! Removes what is left of an earlier membership, so that a node can join again.
+
+use crate::config::{Config, layout, paths};
+use crate::facts::state::{Standing, State};
+use crate::steps::nodes::{kubelet, reset};
+use crate::steps::shared::membership;
+use arcus_kubernetes::api::{self, Listed};
+use arcus_sdk::prelude::*;
+
+/// Removes what is left of an earlier membership, so that the node can join again.
+pub fn leave(
+    state: &State<'_>,
+    node: &Node,
+    standing: &Standing,
+    before: &[Planned],
+    plan: &mut Plan,
+) -> Vec<Planned> {
+    let mut before = before.to_vec();
+    let replaced = *standing == Standing::Bare { replaced: true };
+    if !replaced && *standing != Standing::Left {
+        return before;
+    }
+    if works(state, node, standing) {
+        plan.warn(joins_again(state, node));
+        let stays_closed = state.stays_closed(node);
+        before.push(state.admin().empty(node, stays_closed, &before, plan));
+    }
+    if let Some(mut expelled) = membership::expel(state, node, &before, plan) {
+        if replaced {
+            // If the machine only lacks a disk, its data still exists.
+            expelled = expelled.disrupts(Disruption::Data);
+            plan.warn(replaced_plane(node));
+        }
+        before.push(expelled);
+    }
+    before.extend(reset::delete(state, node, &before, plan));
+    if !replaced {
+        let mut cleaned = reset::clean(node, &before, plan);
+        if state.has_something_to_lose(node) {
+            cleaned = cleaned.disrupts(Disruption::Data);
+        }
+        for (verb, path) in [
+            ("forget-kubeconfig", paths::OLD_KUBELET),
+            ("forget-closed", paths::CLOSED),
+        ] {
+            before.push(plan.absent(verb, node, path).after([&cleaned]));
+        }
+        before.push(cleaned);
+    }
+    before
+}
+
+/// Whether the node works, but must join again to get its new role.
+fn works(state: &State<'_>, node: &Node, standing: &Standing) -> bool {
+    let is_ready = |nodes: &Vec<Listed>| {
+        api::find(nodes, &node.name).is_some_and(|listed| listed.not_ready.is_none())
+    };
+    *standing == Standing::Left && state.listed.is_known_and(is_ready)
+}
+
+/// Waits until a node that worked before is Ready again: the pods of the next one need a place.
+pub fn returned(
+    state: &State<'_>,
+    node: &Node,
+    standing: &Standing,
+    member: &Planned,
+    plan: &mut Plan,
+) -> Option<Planned> {
+    if !works(state, node, standing) {
+        return None;
+    }
+    let expect = format!("{} is Ready again", node.name);
+    let nodes = probe::query("nodes", []).on(state.leader);
+    let waited = plan.wait("returned", node, [nodes], &expect, kubelet::READY_S);
+    Some(waited.after([member]))
+}
+
+/// Evaluates `returned`.
+pub fn has_returned(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let node = case.node()?;
+    match api::find(&api::nodes_of(case, 0)?, &node.name) {
+        Some(listed) if listed.not_ready.is_none() => met(),
+        _ => unmet(format!("{} is not Ready", node.name)),
+    }
+}
+
+/// What the operator must know before a node that works leaves for a moment.
+fn joins_again(state: &State<'_>, node: &Node) -> Problem {
+    let name = &node.name;
+    let (why, help) = match state.members().iter().any(|member| member.name == *name) {
+        true => ("etcd has no member there", String::new()),
+        false => (
+            "it is no control plane yet",
+            format!(
+                "; to keep {name} as it is, do not give it the role `{}`",
+                layout::CONTROL_PLANE
+            ),
+        ),
+    };
+    let message = format!("{name} leaves the cluster and joins again, because {why}");
+    problem("kubernetes.joins-again", message)
+        .on(node)
+        .help(format!("its pods move to other nodes{help}"))
+}
+
+/// What the operator must know before accepting the loss of a control plane.
+pub fn replaced_plane(node: &Node) -> Problem {
+    let name = &node.name;
+    let message = format!(
+        "{name} is a control plane of the cluster, but the machine has no Kubernetes; perhaps it was reinstalled, or a disk is missing"
+    );
+    problem("kubernetes.replaced", message).on(node).help(format!(
+        "`arcus apply --accept data-loss:{name}` removes the old member from etcd and adds the machine as a new one; if a disk is missing, mount it instead"
+    ))
+}
