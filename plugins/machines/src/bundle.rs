@@ -2,6 +2,7 @@
 //! image must be downloaded each time, such as those without a tag.
 
 use crate::Config;
+use arcus_sdk::Unit;
 use arcus_sdk::bundle::MIRROR;
 use arcus_sdk::contract::inputs::Bundle;
 use arcus_sdk::prelude::*;
@@ -13,121 +14,111 @@ const SOCKET: &str = "arcus-bundle.socket";
 /// Time limit in seconds for one piece, and for unpacking.
 const COPY_S: u32 = 3600;
 
-/// Returns for each node the step after which it can install the packages.
-pub fn plan(
-    cluster: &Cluster<Config>,
-    plan: &mut Plan,
-) -> Result<Vec<Option<Planned>>, Vec<Problem>> {
-    let Some(bundle) = &cluster.preparation.bundle else {
-        return Ok(vec![None; cluster.nodes.len()]);
-    };
-    let pieces = format!("{FOLDER}/pieces-{}", bundle.id);
-    let note = probe::file(format!("{FOLDER}/unpacked-{}", bundle.id));
-    let seen = cluster.ask_each(
-        &cluster.nodes,
-        (
-            probe::os(),
-            note.clone(),
-            probe::mounts(),
-            probe::directory(&pieces),
-        ),
-    );
-    let mut refused = Vec::new();
-    let of_node = |node: &Node| {
-        let (os, unpacked, mounts, begun) = seen.of(node);
-        let runs_pods = cluster.offers.kubernetes.is_some()
-            && ["control-plane", "worker"]
-                .iter()
-                .any(|it| node.has_role(it));
-        let own = Vec::from_iter(
-            bundle
-                .pieces
-                .iter()
-                .filter(|(name, _)| runs_pods || name.starts_with("packages")),
-        );
-        let has_images = own.iter().any(|(name, _)| name.starts_with("images"));
-        refused.extend(os.known().and_then(|os| other_system(bundle, node, os)));
-        let mut last = None;
-        if !unpacked.is_known_and(Option::is_some) {
-            let copies = if begun.is_known_and(Option::is_some) {
-                1
-            } else {
-                2
-            };
-            let bytes = own.iter().map(|(_, size)| size * copies).sum();
-            refused.extend(mounts.known().and_then(|it| too_full(node, it, bytes)));
-            let folder = plan
-                .directory("bundle-folder", node, FOLDER, 0o755)
-                .known(unpacked);
-            let program = plan
-                .file(
-                    "unpack-program",
-                    node,
-                    file(UNPACK).content(include_str!("unpack.sh")).mode(0o700),
-                )
-                .after([&folder]);
-            let mut before = plan
-                .directory("pieces-folder", node, &pieces, 0o700)
-                .after([&program]);
-            for (number, (name, _)) in (1..).zip(&own) {
-                let copied = plan.file(
-                    &format!("copy-{name}"),
-                    node,
-                    file(format!("{pieces}/{name}")).artifact(name).mode(0o600),
-                );
-                before = copied
-                    .title(format!("copy the bundle, part {number} of {}", own.len()))
-                    .timeout_s(COPY_S)
-                    .after([&before]);
-            }
-            let job = plan.job("unpack", node, [UNPACK, &bundle.id]).until(
-                [note.on(node)],
-                "the bundle is unpacked",
-                10,
-            );
-            last = Some(
-                job.title("unpack the bundle")
-                    .timeout_s(COPY_S)
-                    .after([&before]),
-            );
-        }
-        if has_images {
-            serve(node, last.as_ref(), plan);
-        }
-        last
-    };
-    let unpacked = cluster.nodes.iter().map(of_node).collect();
-    if refused.is_empty() {
-        Ok(unpacked)
-    } else {
-        Err(refused)
+probes! {
+    pub struct Facts(bundle: &Bundle) {
+        os: Observed<Os> = probe::os(),
+        unpacked: Observed<Option<FileFact>> = ask_unpacked(bundle),
+        mounts: Observed<Vec<Mounted>> = probe::mounts(),
+        begun: Observed<Option<DirectoryFact>> = probe::directory(pieces_folder(bundle)),
     }
 }
 
+fn ask_unpacked(bundle: &Bundle) -> Ask<Option<FileFact>> {
+    probe::file(format!("{FOLDER}/unpacked-{}", bundle.id))
+}
+
+fn pieces_folder(bundle: &Bundle) -> String {
+    format!("{FOLDER}/pieces-{}", bundle.id)
+}
+
+/// Returns the step after which the node can install the packages.
+pub fn plan(
+    cluster: &Cluster<Config>,
+    node: &Node,
+    facts: Option<&Facts>,
+    plan: &mut Plan,
+) -> Option<Planned> {
+    let (bundle, facts) = cluster.preparation.bundle.as_ref().zip(facts)?;
+    let has_role = node.has_role("control-plane") || node.has_role("worker");
+    let runs_pods = has_role && cluster.offers.kubernetes.is_some();
+    let all = bundle.pieces.iter();
+    let own = Vec::from_iter(all.filter(|(name, _)| runs_pods || name.starts_with("packages")));
+    if let Some(problem) = facts
+        .os
+        .known()
+        .and_then(|os| other_system(bundle, node, os))
+    {
+        plan.problem(problem);
+    }
+    let is_unpacked = facts.unpacked.is_known_and(Option::is_some);
+    let last = (!is_unpacked).then(|| copy(bundle, &own, node, facts, plan));
+    if own.iter().any(|(name, _)| name.starts_with("images")) {
+        serve(node, last.as_ref(), plan);
+    }
+    last
+}
+
+/// `own`: the names and sizes of the pieces that this node needs.
+fn copy(
+    bundle: &Bundle,
+    own: &[&(String, u64)],
+    node: &Node,
+    facts: &Facts,
+    plan: &mut Plan,
+) -> Planned {
+    let has_begun = facts.begun.is_known_and(Option::is_some);
+    let copies = if has_begun { 1 } else { 2 };
+    let bytes = own.iter().map(|(_, size)| size * copies).sum();
+    if let Some(problem) = facts
+        .mounts
+        .known()
+        .and_then(|it| too_full(node, it, bytes))
+    {
+        plan.problem(problem);
+    }
+    let folder = (plan.directory("bundle-folder", node, FOLDER, 0o755)).known(&facts.unpacked);
+    let program = file(UNPACK).content(include_str!("unpack.sh")).mode(0o700);
+    let program = plan.file("unpack-program", node, program).after([&folder]);
+    let pieces = pieces_folder(bundle);
+    let mut before = (plan.directory("pieces-folder", node, &pieces, 0o700)).after([&program]);
+    for (number, (name, _)) in (1..).zip(own) {
+        let piece = file(format!("{pieces}/{name}")).artifact(name).mode(0o600);
+        before = (plan.file(&format!("copy-{name}"), node, piece))
+            .title(format!("copy the bundle, part {number} of {}", own.len()))
+            .timeout_s(COPY_S)
+            .after([&before]);
+    }
+    let note = ask_unpacked(bundle).on(node);
+    plan.job("unpack", node, [UNPACK, &bundle.id])
+        .until([note], "the bundle is unpacked", 10)
+        .title("unpack the bundle")
+        .timeout_s(COPY_S)
+        .after([&before])
+}
+
 fn serve(node: &Node, unpacked: Option<&Planned>, plan: &mut Plan) {
-    let head = "# Written by Arcus.\n[Unit]\nDescription=Images of the bundle\n";
-    let socket = format!(
-        "{head}\n[Socket]\nListenStream={MIRROR}\nAccept=yes\nMaxConnections=256\nTriggerLimitIntervalSec=0\n\n[Install]\nWantedBy=sockets.target\n"
-    );
-    let service = format!(
-        "{head}CollectMode=inactive-or-failed\n\n[Service]\nExecStart=-{SERVER}\nUser=nobody\nStandardInput=socket\nStandardError=journal\nLogLevelMax=notice\nRuntimeMaxSec=3600\n"
-    );
+    let socket = Unit::new("Images of the bundle")
+        .section("Socket")
+        .set("ListenStream", MIRROR)
+        .set("Accept", "yes")
+        .set("MaxConnections", "256")
+        .set("TriggerLimitIntervalSec", "0")
+        .wanted_by("sockets.target");
+    let service = Unit::new("Images of the bundle")
+        .set("CollectMode", "inactive-or-failed")
+        .section("Service")
+        .set("ExecStart", format!("-{SERVER}"))
+        .set("User", "nobody")
+        .set("StandardInput", "socket")
+        .set("StandardError", "journal")
+        .set("LogLevelMax", "notice")
+        .set("RuntimeMaxSec", "3600")
+        .file("arcus-bundle@.service");
+    let program = file(SERVER).content(include_str!("images.sh")).mode(0o755);
     let written = [
-        plan.file(
-            "images-program",
-            node,
-            file(SERVER).content(include_str!("images.sh")).mode(0o755),
-        ),
-        plan.file(
-            "images-socket",
-            node,
-            file(format!("/etc/systemd/system/{SOCKET}")).content(socket),
-        ),
-        plan.file(
-            "images-service",
-            node,
-            file("/etc/systemd/system/arcus-bundle@.service").content(service),
-        ),
+        plan.file("images-program", node, program),
+        plan.file("images-socket", node, socket.file(SOCKET)),
+        plan.file("images-service", node, service),
     ];
     plan.service("serve-images", node, SOCKET)
         .after(&written)

@@ -18,6 +18,26 @@ pub struct Config {
     time_servers: Vec<String>,
 }
 
+probes! {
+    /// What a plan reads from each node.
+    struct PlanFacts(cluster: &Cluster<Config>) {
+        bundle: Option<bundle::Facts> = cluster.preparation.bundle.as_ref().map(bundle::Facts::ask),
+        ports: ports::Facts = ports::Facts::ask(),
+        storage_rules: Observed<Option<FileFact>> = storage::ask(),
+        time: time::Facts = time::Facts::ask(),
+    }
+}
+
+probes! {
+    /// What `verify` reads from each node. `None`: the cluster file does not ask for it.
+    struct CheckFacts(cluster: &Cluster<Config>, node: &Node) {
+        proxy: Option<Observed<FileMatch>> = proxy::settings(cluster).map(probe::file_is),
+        ports: Option<ports::Opened> = cluster.preparation.firewall.then(|| ports::Opened::ask(cluster, node)),
+        storage: Option<storage::Closed> = storage::wanted(cluster).map(|it| storage::Closed::ask(cluster, it, node)),
+        time: Option<time::Kept> = cluster.preparation.time_sync.then(|| time::Kept::ask(cluster, node)),
+    }
+}
+
 /// The plugin.
 pub struct Machines;
 
@@ -26,19 +46,17 @@ impl Plugin for Machines {
 
     fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
         storage::check_clients(cluster)?;
-        let seen = cluster.ask_each(&cluster.nodes, (ports::ask(), time::ask(), storage::ask()));
+        let seen = cluster.ask_each(&cluster.nodes, PlanFacts::ask(cluster));
         let mut closing = Vec::new();
-        for (node, unpacked) in cluster.nodes.iter().zip(bundle::plan(cluster, plan)?) {
-            let (ports, time, storage) = seen.of(node);
-            let mut folder = Folder { node, step: None };
-            let sources = Vec::from_iter(
-                unpacked
-                    .into_iter()
-                    .chain([proxy::plan(cluster, node, plan)]),
-            );
-            ports::plan(cluster, ports, &mut folder, plan);
-            time::plan(cluster, time, &mut folder, &sources, plan);
-            closing.extend(storage::plan(cluster, storage, &mut folder, &sources, plan));
+        for node in &cluster.nodes {
+            let (facts, mut folder) = (seen.of(node), Folder { node, step: None });
+            let mut sources =
+                Vec::from_iter(bundle::plan(cluster, node, facts.bundle.as_ref(), plan));
+            sources.push(proxy::plan(cluster, node, plan));
+            ports::plan(cluster, &facts.ports, &mut folder, plan);
+            time::plan(cluster, &facts.time, &mut folder, &sources, plan);
+            let rules = &facts.storage_rules;
+            closing.extend(storage::plan(cluster, rules, &mut folder, &sources, plan));
         }
         storage::servers_first(&closing);
         Ok(())
@@ -54,10 +72,18 @@ impl Plugin for Machines {
     }
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
-        proxy::verify(cluster, checks);
-        ports::verify(cluster, checks);
-        storage::verify(cluster, checks);
-        time::verify(cluster, checks);
+        let ask = |node: &Node| CheckFacts::ask(cluster, node);
+        let seen = cluster.survey(survey::each_of(&cluster.nodes, ask));
+        storage::warn_of_unknown_ports(cluster, checks);
+        for node in &cluster.nodes {
+            let facts = seen.of(node);
+            if let Some(found) = &facts.proxy {
+                checks.on(node, "proxy").evaluate(found, proxy::check);
+            }
+            facts.ports.iter().for_each(|it| it.check(node, checks));
+            facts.storage.iter().for_each(|it| it.check(node, checks));
+            facts.time.iter().for_each(|it| it.check(node, checks));
+        }
         Ok(())
     }
 

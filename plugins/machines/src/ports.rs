@@ -8,14 +8,20 @@ use std::collections::BTreeSet;
 const PROGRAM: &str = "/var/lib/arcus-machines/firewall";
 const RULES: &str = "/var/lib/arcus-machines/rules";
 
-type Probes = (
-    (Ask<Option<ServiceFact>>, Ask<Option<FileFact>>),
-    Ask<Option<FileFact>>,
-);
-type Answers = (firewall::Answers, Observed<Option<FileFact>>);
+probes! {
+    pub struct Facts() {
+        running: Observed<Option<&'static str>> = firewall::ask().convert(|it| firewall::running(&it)),
+        written: Observed<Option<FileFact>> = probe::file(RULES),
+    }
+}
 
-pub fn ask() -> Probes {
-    (firewall::ask(), probe::file(RULES))
+probes! {
+    pub struct Opened(cluster: &Cluster<Config>, node: &Node) {
+        running: Observed<Option<&'static str>> = firewall::ask().convert(|it| firewall::running(&it)),
+        rules: Observed<FileMatch> = probe::file_is(rules(cluster, node)),
+        program: Observed<FileMatch> = probe::file_is(program()),
+        differences: Observed<Output> = probe::query("firewall", []),
+    }
 }
 
 fn program() -> FileSpec {
@@ -54,52 +60,35 @@ fn rules(cluster: &Cluster<Config>, node: &Node) -> FileSpec {
     file(RULES).content(String::from_iter(lines))
 }
 
-/// The requests for [`difference`].
-fn requests(
-    cluster: &Cluster<Config>,
-    node: &Node,
-) -> (Ask<FileMatch>, Ask<FileMatch>, Ask<Output>) {
-    (
-        probe::file_is(rules(cluster, node)),
-        probe::file_is(program()),
-        probe::query("firewall", []),
-    )
-}
-
-pub fn plan(
-    cluster: &Cluster<Config>,
-    (answers, written): &Answers,
-    folder: &mut Folder<'_>,
-    plan: &mut Plan,
-) {
-    let (node, running) = (folder.node, firewall::running(answers));
+pub fn plan(cluster: &Cluster<Config>, facts: &Facts, folder: &mut Folder<'_>, plan: &mut Plan) {
+    let (node, running) = (folder.node, &facts.running);
     // After the setting is switched off, the rules are removed.
-    let is_wanted = cluster.preparation.firewall || written.is_known_and(Option::is_some);
-    if !is_wanted || running == Known(None) {
+    let is_wanted = cluster.preparation.firewall || facts.written.is_known_and(Option::is_some);
+    if !is_wanted || *running == Known(None) {
         return;
     }
     let folder = folder.created(plan);
     let files = [("rules", rules(cluster, node)), ("firewall", program())];
     let files = files.map(|(verb, content)| plan.file(verb, node, content).after([&folder]));
-    let (rules, program, check) = requests(cluster, node);
+    let requests = [
+        probe::file_is(rules(cluster, node)).on(node),
+        probe::file_is(program()).on(node),
+        probe::query("firewall", []).on(node),
+    ];
     let name = running.known().copied().flatten().unwrap_or("the firewall");
     plan.job("open", node, [PROGRAM, "open"])
-        .until(
-            [rules.on(node), program.on(node), check.on(node)],
-            "the firewall has the rules of the cluster",
-            30,
-        )
+        .until(requests, "the firewall has the rules of the cluster", 30)
         .title(match cluster.preparation.firewall {
             true => format!("open the ports of the cluster in {name}"),
             false => format!("remove the rules of Arcus from {name}"),
         })
-        .known(&running)
+        .known(running)
         .after(&files);
 }
 
 /// `Err`: how the firewall differs from the cluster file.
-fn difference(files: [&FileMatch; 2], check: Option<&Output>) -> Result<(), String> {
-    let check = check.filter(|_| files == [&FileMatch::Same; 2]);
+fn difference(files_match: bool, check: Option<&Output>) -> Result<(), String> {
+    let check = check.filter(|_| files_match);
     let check = check.ok_or("it has no rules for this cluster file")?;
     if !check.is_ok() {
         return Err(format!(
@@ -116,35 +105,27 @@ fn difference(files: [&FileMatch; 2], check: Option<&Output>) -> Result<(), Stri
 
 /// Evaluates `open`.
 pub fn are_open(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    Ok(difference([case.get(0)?, case.get(1)?], case.get(2).ok())?)
+    Ok(difference(
+        case.files_match()?,
+        case.query("firewall").ok(),
+    )?)
 }
 
-pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
-    if !cluster.preparation.firewall {
-        return;
-    }
-    let mut batch = cluster.batch();
-    let each = cluster
-        .nodes
-        .iter()
-        .map(|node| (node, (firewall::ask(), requests(cluster, node))));
-    let seen = batch.each_of(each);
-    let seen = batch.send().take(seen);
-    for node in &cluster.nodes {
-        let (answers, (rules, program, check)) = seen.of(node);
-        checks
-            .on(node, "firewall")
-            .evaluate(&firewall::running(answers), |running| {
-                let (Some(name), Known(rules), Known(program)) = (running, rules, program) else {
-                    return match running {
-                        None => passed("neither firewalld nor ufw runs"),
-                        Some(_) => unknown("the files of its rules cannot be read"),
-                    };
-                };
-                match difference([rules, program], check.known()) {
-                    Ok(()) => passed(format!("open in {name}, also after a reload")),
-                    Err(why) => failed(format!("{name}: {why}")),
-                }
-            });
+impl Opened {
+    pub fn check(&self, node: &Node, checks: &mut Checks) {
+        let check = checks.on(node, "firewall");
+        check.evaluate(&self.running, |running| {
+            let Some(name) = running else {
+                return passed("neither firewalld nor ufw runs");
+            };
+            let (Known(rules), Known(program)) = (&self.rules, &self.program) else {
+                return unknown("the files of its rules cannot be read");
+            };
+            let files_match = [rules, program] == [&FileMatch::Same; 2];
+            match difference(files_match, self.differences.known()) {
+                Ok(()) => passed(format!("open in {name}, also after a reload")),
+                Err(why) => failed(format!("{name}: {why}")),
+            }
+        });
     }
 }

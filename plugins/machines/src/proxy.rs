@@ -6,7 +6,7 @@ use arcus_sdk::prelude::*;
 
 const PATH: &str = "/etc/arcus-proxy";
 
-fn settings(cluster: &Cluster<Config>) -> Option<FileSpec> {
+pub fn settings(cluster: &Cluster<Config>) -> Option<FileSpec> {
     let proxy = cluster.preparation.proxy.as_ref()?;
     let (url, direct) = (&proxy.url, proxy.direct.join(","));
     let text =
@@ -21,19 +21,9 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Planned 
     }
 }
 
-pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
-    let Some(settings) = settings(cluster) else {
-        return;
-    };
-    let seen = cluster.ask_each(&cluster.nodes, probe::file_is(settings));
-    for node in &cluster.nodes {
-        checks
-            .on(node, "proxy")
-            .evaluate(seen.of(node), |found| match found {
-                FileMatch::Same => passed("as in the cluster file"),
-                FileMatch::Differs | FileMatch::Absent => {
-                    failed(format!("{PATH} is missing or differs"))
-                }
-            });
+pub fn check(found: &FileMatch) -> arcus_sdk::Finding {
+    match found {
+        FileMatch::Same => passed("as in the cluster file"),
+        FileMatch::Differs | FileMatch::Absent => failed(format!("{PATH} is missing or differs")),
     }
 }

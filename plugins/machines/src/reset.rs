@@ -146,9 +146,7 @@ mod tests {
 
     #[test]
     fn the_notes_of_a_release_are_undone() {
-        let manifest = include_str!("../manifest.toml");
-        let (_, script) = manifest.split_once("\n# installed\n").unwrap();
-        let (script, _) = script.split_once("\"\"\"").unwrap();
+        let script = include_str!("../queries/installed.sh");
         for release in [3, 4] {
             let folder = format!("../../tests/fixtures/release-{release}/reset");
             let script = script.replace("/var/lib/arcus/<uuid>", &folder);

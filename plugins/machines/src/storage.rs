@@ -1,33 +1,15 @@
 //! Closes the storage to pods, and its servers in the cluster to other machines. `close-storage.sh` has the rules.
 
 use crate::{Config, Folder};
-use arcus_sdk::FileSpec;
 use arcus_sdk::net::{self, IpNet};
 use arcus_sdk::prelude::*;
+use arcus_sdk::{FileSpec, Unit};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 const PROGRAM: &str = "/usr/local/sbin/arcus-close-storage";
 const RULES: &str = "/var/lib/arcus-machines/storage";
 const UNIT: &str = "arcus-close-storage.service";
-const UNIT_TEXT: &str = "# Written by Arcus.
-[Unit]
-Description=Close the storage to pods and other machines
-After=local-fs.target nftables.service
-Before=glusterd.service containerd.service docker.service kubelet.service rke2-agent.service rke2-server.service
-StartLimitIntervalSec=0
-
-[Service]
-ExecStartPre=/usr/local/sbin/arcus-close-storage load
-ExecStart=/usr/local/sbin/arcus-close-storage keep
-ExecReload=/usr/local/sbin/arcus-close-storage load
-ExecStop=/usr/local/sbin/arcus-close-storage open
-Restart=always
-RestartSec=2
-
-[Install]
-WantedBy=multi-user.target
-";
 
 type Ports = (u16, u16);
 
@@ -86,6 +68,22 @@ fn program() -> FileSpec {
         .mode(0o700)
 }
 
+fn unit() -> FileSpec {
+    let users = "glusterd.service containerd.service docker.service kubelet.service rke2-agent.service rke2-server.service";
+    Unit::new("Close the storage to pods and other machines")
+        .set("After", "local-fs.target nftables.service")
+        .set("Before", users)
+        .set("StartLimitIntervalSec", "0")
+        .section("Service")
+        .set("ExecStartPre", format!("{PROGRAM} load"))
+        .set("ExecStart", format!("{PROGRAM} keep"))
+        .set("ExecReload", format!("{PROGRAM} load"))
+        .set("ExecStop", format!("{PROGRAM} open"))
+        .restart_after(2)
+        .at_boot()
+        .file(UNIT)
+}
+
 /// The step that closes the storage on one node.
 pub struct Closing {
     step: Planned,
@@ -137,11 +135,7 @@ pub fn plan(
     let before = [
         plan.package("nftables", node, "nftables").after(sources),
         plan.file("storage-program", node, program()),
-        plan.file(
-            "storage-unit",
-            node,
-            file(format!("/etc/systemd/system/{UNIT}")).content(UNIT_TEXT),
-        ),
+        plan.file("storage-unit", node, unit()),
         rules,
     ];
     let step = plan
@@ -187,7 +181,7 @@ pub fn servers_first(all: &[Closing]) {
 }
 
 /// The allowed clients, if there is a storage to close.
-fn wanted(cluster: &Cluster<Config>) -> Option<&[String]> {
+pub fn wanted(cluster: &Cluster<Config>) -> Option<&[String]> {
     let clients = cluster.preparation.storage_clients.as_deref();
     clients.filter(|_| !cluster.offers.storage.is_empty())
 }
@@ -228,45 +222,36 @@ fn other_client(cluster: &Cluster<Config>, clients: &[String], node: &Node) -> O
     addresses.find(|it| !it.is_loopback() && !clients.iter().any(|client| allows(client, it)))
 }
 
-pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
-    let Some(clients) = wanted(cluster) else {
-        return;
-    };
-    if let Some(offer) = offers(cluster).find(|offer| shared::servers(offer).is_empty()) {
+pub fn warn_of_unknown_ports(cluster: &Cluster<Config>, checks: &mut Checks) {
+    let unknown = offers(cluster).find(|offer| shared::servers(offer).is_empty());
+    if let Some(offer) = wanted(cluster).and(unknown) {
         checks.of_cluster("storage").warned(format!(
             "Arcus does not know the ports of {} ({}), so pods can reach it; close it with a rule of your own",
             offer.source, offer.fstype
         ));
     }
-    let mut batch = cluster.batch();
-    let seen = batch.each_of(cluster.nodes.iter().map(|node| {
-        let rules = probe::file_is(file(RULES).content(rules(cluster, clients, node)));
-        (
-            node,
-            (
-                rules,
-                probe::service_with(UNIT, [PROGRAM, RULES]),
-                probe::query("closed", []),
-            ),
-        )
-    }));
-    let seen = batch.send().take(seen);
-    for node in &cluster.nodes {
-        let (rules, unit, closed) = seen.of(node);
-        let runs = |it: &Option<ServiceFact>| {
-            it.as_ref()
-                .is_some_and(|it| it.active && it.enabled && !it.stale)
-        };
-        checks
-            .on(node, "storage")
-            .evaluate(rules, |rules| match closed {
-                _ if *rules != FileMatch::Same => failed("it has no rules for this cluster file"),
-                _ if !unit.is_known_and(runs) => failed(format!(
-                    "{UNIT} does not run with its current files, or is not enabled"
-                )),
-                Known(closed) if closed.is_ok() => passed("in the kernel"),
-                Known(closed) => pending(10, closed.text().trim()),
-                Unknown(problem) => failed(problem.message.clone()),
-            });
+}
+
+probes! {
+    pub struct Closed(cluster: &Cluster<Config>, clients: &[String], node: &Node) {
+        rules: Observed<FileMatch> = probe::file_is(file(RULES).content(rules(cluster, clients, node))),
+        unit: Observed<Option<ServiceFact>> = probe::service_with(UNIT, [PROGRAM, RULES]),
+        in_kernel: Observed<Output> = probe::query("closed", []),
+    }
+}
+
+impl Closed {
+    pub fn check(&self, node: &Node, checks: &mut Checks) {
+        let runs = matches!(&self.unit, Known(Some(it)) if it.active && it.enabled && !it.stale);
+        let check = checks.on(node, "storage");
+        check.evaluate(&self.rules, |rules| match &self.in_kernel {
+            _ if *rules != FileMatch::Same => failed("it has no rules for this cluster file"),
+            _ if !runs => failed(format!(
+                "{UNIT} does not run with its current files, or is not enabled"
+            )),
+            Known(closed) if closed.is_ok() => passed("in the kernel"),
+            Known(closed) => pending(10, closed.text().trim()),
+            Unknown(problem) => failed(problem.message.clone()),
+        });
     }
 }

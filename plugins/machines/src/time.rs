@@ -20,21 +20,13 @@ const PORT: u16 = 123;
 /// Time in seconds in which a started chrony chooses its source.
 const START_S: u32 = 120;
 
-type Probes = (
-    Ask<Os>,
-    Ask<Clock>,
-    Ask<Option<FileFact>>,
-    Vec<Ask<Option<ServiceFact>>>,
-);
-type Answers = <Probes as arcus_sdk::Probes>::Answers;
-
-pub fn ask() -> Probes {
-    (
-        probe::os(),
-        probe::clock(),
-        probe::file(NOTE),
-        DAEMONS.map(probe::service).to_vec(),
-    )
+probes! {
+    pub struct Facts() {
+        os: Observed<Os> = probe::os(),
+        clock: Observed<Clock> = probe::clock(),
+        note: Observed<Option<FileFact>> = probe::file(NOTE),
+        daemons: Vec<Observed<Option<ServiceFact>>> = DAEMONS.map(probe::service).to_vec(),
+    }
 }
 
 pub fn opening(cluster: &Cluster<Config>) -> Option<Opening> {
@@ -43,11 +35,24 @@ pub fn opening(cluster: &Cluster<Config>) -> Option<Opening> {
         .then(|| firewall::internal(&servers, Protocol::Udp, PORT..=PORT))
 }
 
-/// The configuration file and the unit.
-fn names(os: &Observed<Os>) -> (&'static str, &'static str) {
+/// chrony's configuration file and unit in a family of systems.
+struct Names {
+    path: &'static str,
+    unit: &'static str,
+}
+const DEBIAN: Names = Names {
+    path: "/etc/chrony/chrony.conf",
+    unit: "chrony.service",
+};
+const RED_HAT: Names = Names {
+    path: "/etc/chrony.conf",
+    unit: "chronyd.service",
+};
+
+fn by_family<T>(os: &Observed<Os>, debian: T, red_hat: T) -> T {
     match os.known().and_then(Family::of) {
-        Some(Family::RedHat) => ("/etc/chrony.conf", "chronyd.service"),
-        Some(Family::Debian) | None => ("/etc/chrony/chrony.conf", "chrony.service"),
+        Some(Family::RedHat) => red_hat,
+        Some(Family::Debian) | None => debian,
     }
 }
 
@@ -75,13 +80,14 @@ fn settings(cluster: &Cluster<Config>, node: &Node, path: &str) -> arcus_sdk::Fi
 
 pub fn plan(
     cluster: &Cluster<Config>,
-    (os, clock, note, daemons): &Answers,
+    facts: &Facts,
     folder: &mut Folder<'_>,
     sources: &[Planned],
     plan: &mut Plan,
 ) {
-    let (node, is_ours) = (folder.node, note.is_known_and(Option::is_some));
-    let (path, unit) = names(os);
+    let (node, is_ours) = (folder.node, facts.note.is_known_and(Option::is_some));
+    let Facts { os, clock, .. } = facts;
+    let Names { path, unit } = by_family(os, DEBIAN, RED_HAT);
     if !cluster.preparation.time_sync {
         if is_ours {
             let message = format!(
@@ -113,7 +119,7 @@ pub fn plan(
     };
     if let Some((other, _)) = DAEMONS
         .iter()
-        .zip(daemons)
+        .zip(&facts.daemons)
         .find(|(_, found)| !is_ours && runs(found))
     {
         let title =
@@ -134,31 +140,27 @@ pub fn plan(
         .after([&written]);
 }
 
-pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
-    if !cluster.preparation.time_sync {
-        return;
+probes! {
+    struct Chrony(cluster: &Cluster<Config>, node: &Node, names: Names) {
+        written: Observed<FileMatch> = probe::file_is(settings(cluster, node, names.path)),
+        unit: Observed<Option<ServiceFact>> = probe::service_with(names.unit, [names.path]),
     }
-    let seen = cluster.ask_each(&cluster.nodes, ask());
-    let mut batch = cluster.batch();
-    let chrony = batch.each_of(cluster.nodes.iter().map(|node| {
-        let (path, unit) = names(&seen.of(node).0);
-        let written = probe::file_is(settings(cluster, node, path));
-        (
-            node,
-            (
-                written,
-                probe::service_with(unit, [path]),
-                probe::query("tracking", []),
-            ),
-        )
-    }));
-    let chrony = batch.send().take(chrony);
-    for node in &cluster.nodes {
-        let ((_, clock, note, _), (written, unit, tracking)) = (seen.of(node), chrony.of(node));
-        let runs = unit.is_known_and(|it| {
-            it.as_ref()
-                .is_some_and(|it| it.active && it.enabled && !it.stale)
-        });
+}
+
+probes! {
+    pub struct Kept(cluster: &Cluster<Config>, node: &Node) {
+        facts: Facts = Facts::ask(),
+        debian: Chrony = Chrony::ask(cluster, node, DEBIAN),
+        red_hat: Chrony = Chrony::ask(cluster, node, RED_HAT),
+        tracking: Observed<Output> = probe::query("tracking", []),
+    }
+}
+
+impl Kept {
+    pub fn check(&self, node: &Node, checks: &mut Checks) {
+        let Facts { clock, note, .. } = &self.facts;
+        let Chrony { written, unit } = by_family(&self.facts.os, &self.debian, &self.red_hat);
+        let runs = matches!(unit, Known(Some(it)) if it.active && it.enabled && !it.stale);
         checks.on(node, "time").evaluate(note, |note| match note {
             None if clock.is_known_and(|it| it.synchronised) => {
                 passed("another program synchronises the clock")
@@ -168,7 +170,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
                 failed("chrony lacks the settings of the cluster file")
             }
             Some(_) if !runs => failed("chrony does not run with its current settings"),
-            Some(_) => match tracking.known().and_then(source) {
+            Some(_) => match self.tracking.known().and_then(source) {
                 Some(source) => passed(source),
                 None => pending(START_S, "no time server answers chrony"),
             },

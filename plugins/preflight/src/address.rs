@@ -12,7 +12,7 @@ pub fn check(observed: &Observations<'_>, checks: &mut Checks) {
     };
     checks
         .on(node, "address")
-        .evaluate(&observed.interfaces, |interfaces| {
+        .evaluate(&observed.facts.interfaces, |interfaces| {
             let holder = interfaces
                 .iter()
                 .find(|interface| addresses(interface).any(|address| address == wanted));
@@ -35,7 +35,7 @@ fn own_address(
     interfaces: &[NetworkInterface],
     ipv4: bool,
 ) -> Option<IpAddr> {
-    let routes = observed.routes.known();
+    let routes = observed.facts.routes.known();
     let is_default = |interface: &&NetworkInterface| {
         routes.into_iter().flatten().any(|route| {
             matches!(route.to.as_str(), "0.0.0.0/0" | "::/0") && route.dev == interface.name

@@ -10,7 +10,7 @@ const FAIL_MS: i64 = 30_000;
 pub fn check(all: &[Observations<'_>], sets_up: bool, checks: &mut Checks) {
     let mut offsets: Vec<i64> = all
         .iter()
-        .filter_map(|observed| observed.clock.known().map(|clock| clock.offset_ms))
+        .filter_map(|observed| observed.facts.clock.known().map(|clock| clock.offset_ms))
         .collect();
     offsets.sort_unstable();
     let median = offsets.get(offsets.len() / 2).copied().unwrap_or_default();
@@ -19,7 +19,7 @@ pub fn check(all: &[Observations<'_>], sets_up: bool, checks: &mut Checks) {
         .zip(offsets.first())
         .map_or(0, |(last, first)| last - first);
     for observed in all {
-        checks.on(observed.node, "time-offset").evaluate(&observed.clock, |clock| {
+        checks.on(observed.node, "time-offset").evaluate(&observed.facts.clock, |clock| {
             // The largest difference between two nodes counts. At least one of them is half of that from the median.
             let away = clock.offset_ms - median;
             let sure = (away.abs() - i64::from(clock.error_ms)).max(0);
@@ -36,7 +36,7 @@ pub fn check(all: &[Observations<'_>], sets_up: bool, checks: &mut Checks) {
         });
         checks
             .on(observed.node, "time-sync")
-            .evaluate(&observed.clock, |clock| match clock.synchronised {
+            .evaluate(&observed.facts.clock, |clock| match clock.synchronised {
                 true => passed("the clock is synchronised"),
                 false if sets_up => passed("`arcus apply` sets up chrony"),
                 false => failed("no program synchronises the clock: write `machines: { time-sync: true }`, or relax `time-sync`"),

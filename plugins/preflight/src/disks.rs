@@ -62,7 +62,7 @@ pub fn check(observed: &Observations<'_>, checks: &mut Checks) {
     if !needs.is_empty() {
         checks
             .on(observed.node, "disk-size")
-            .evaluate(&observed.mounts, |mounts| {
+            .evaluate(&observed.facts.mounts, |mounts| {
                 disk_size(&minimum, &needs, mounts)
             });
     }
@@ -73,11 +73,11 @@ pub fn check(observed: &Observations<'_>, checks: &mut Checks) {
     if !local.is_empty() {
         checks
             .on(observed.node, "disk-type")
-            .evaluate(&observed.mounts, |mounts| types(&local, mounts));
+            .evaluate(&observed.facts.mounts, |mounts| types(&local, mounts));
     }
     checks
         .on(observed.node, "disk-free")
-        .evaluate(&observed.mounts, |mounts| {
+        .evaluate(&observed.facts.mounts, |mounts| {
             let holders = SYSTEM.iter().filter_map(|path| holder(mounts, path));
             let Some(mount) = holders.min_by_key(|mount| mount.free_bytes) else {
                 return arcus_sdk::unknown("no file system is mounted at /");

@@ -14,11 +14,20 @@ mod sizes;
 mod system;
 
 use arcus_sdk::prelude::*;
-use observations::Observations;
+use observations::{Facts, Observations};
 
 /// The plugin has no settings. The host handles `preflight.relax`.
 #[derive(Debug, Default, serde::Deserialize)]
 pub struct Config {}
+
+survey! {
+    struct Seen(cluster: &Cluster<Config>, connections: &[(&Node, Vec<reach::Connection>)]) {
+        nodes: PerNode<Facts> = survey::each_of(&cluster.nodes, |node| Facts::ask(cluster, node)),
+        reached: PerNode<Vec<Observed<Reachability>>> = survey::pairs(connections.iter().map(|(node, own)| {
+            (*node, Vec::from_iter(own.iter().map(reach::Connection::probe)))
+        })),
+    }
+}
 
 /// The plugin.
 pub struct Inspection;
@@ -27,32 +36,12 @@ impl Preflight for Inspection {
     type Config = Config;
 
     fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
-        let mut batch = cluster.batch();
-        let observations = batch.each_of(
-            cluster
-                .nodes
-                .iter()
-                .map(|node| (node, observations::probes(cluster, node))),
-        );
         let connections = reach::connections(cluster);
-        let reached = batch.each_of(connections.iter().map(|(node, connections)| {
-            let probes: Vec<_> = connections.iter().map(reach::Connection::probe).collect();
-            (*node, probes)
-        }));
-        let opened = cluster
-            .nodes
-            .iter()
-            .filter(|_| cluster.preparation.firewall);
-        let firewalls = batch.each(opened, firewall::ask());
-        let mut answers = batch.send();
-        let firewalls = answers.take(firewalls);
-        let observations = answers.take(observations);
-        let reached = answers.take(reached);
-
+        let Seen { nodes, reached } = cluster.survey(Seen::ask(cluster, &connections));
         let mut answering: Vec<Observations<'_>> = Vec::new();
         let mut silent: Vec<&str> = Vec::new();
         for node in &cluster.nodes {
-            let observed = Observations::new(cluster, node, observations.of(node).clone());
+            let observed = Observations::new(cluster, node, nodes.of(node));
             // A node that does not answer gets one check, not one for each unknown fact.
             match observed.no_answer() {
                 Some(problem) => {
@@ -72,11 +61,7 @@ impl Preflight for Inspection {
         }
         clocks::check(&answering, cluster.preparation.time_sync, checks);
         names::check(&answering, checks);
-        let is_opened = |node: &str| {
-            firewalls
-                .get(node)
-                .is_some_and(|it| firewall::running(it).is_known_and(Option::is_some))
-        };
+        let is_opened = |node: &str| nodes.get(node).is_some_and(|it| it.is_opened == Some(true));
         for (node, connections) in &connections {
             if !silent.contains(&node.name.as_str()) {
                 reach::check(

@@ -6,11 +6,11 @@ use arcus_sdk::prelude::*;
 /// The checks `hostname-unique` and `machine-id-unique`.
 pub fn check(all: &[Observations<'_>], checks: &mut Checks) {
     let twins = |observed: &Observations<'_>, of: fn(&Os) -> &str| -> Vec<&str> {
-        let own = observed.os.known().map(of);
+        let own = observed.facts.os.known().map(of);
         let same = |other: &&Observations<'_>| {
             other.node.name != observed.node.name
                 && own.is_some()
-                && other.os.known().map(of) == own
+                && other.facts.os.known().map(of) == own
         };
         all.iter()
             .filter(same)
@@ -20,7 +20,7 @@ pub fn check(all: &[Observations<'_>], checks: &mut Checks) {
     for observed in all {
         checks
             .on(observed.node, "hostname-unique")
-            .evaluate(&observed.os, |os| {
+            .evaluate(&observed.facts.os, |os| {
                 let twins = twins(observed, |os| &os.hostname);
                 if os.hostname.is_empty() || os.hostname.starts_with("localhost") {
                     failed(format!(
@@ -37,7 +37,7 @@ pub fn check(all: &[Observations<'_>], checks: &mut Checks) {
                     ))
                 }
             });
-        checks.on(observed.node, "machine-id-unique").evaluate(&observed.os, |os| {
+        checks.on(observed.node, "machine-id-unique").evaluate(&observed.facts.os, |os| {
             let twins = twins(observed, |os| &os.machine_id);
             if os.machine_id.is_empty() {
                 failed("no machine id: run systemd-machine-id-setup")

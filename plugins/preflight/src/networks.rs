@@ -27,7 +27,7 @@ pub fn check(cluster: &Cluster<Config>, observed: &Observations<'_>, checks: &mu
     if ranges.is_empty() || !pods.is_some_and(|pods| pods.nodes.contains(&observed.node.name)) {
         return;
     }
-    let used = match (&observed.interfaces, &observed.routes) {
+    let used = match (&observed.facts.interfaces, &observed.facts.routes) {
         (Known(interfaces), Known(routes)) => Known(used(cluster, interfaces, routes)),
         (Unknown(problem), _) | (_, Unknown(problem)) => Unknown(problem.clone()),
     };

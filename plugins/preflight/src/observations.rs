@@ -6,49 +6,25 @@ use arcus_sdk::prelude::*;
 /// The port of the kubelet. The software that requires it runs the pods.
 pub const KUBELET: u16 = 10250;
 
-type Machine = (
-    Ask<Os>,
-    Ask<Hardware>,
-    Ask<Vec<Mounted>>,
-    Ask<Vec<NetworkInterface>>,
-    Ask<Vec<Route>>,
-    Ask<Vec<Socket>>,
-    Ask<Clock>,
-);
-type Rest = (
-    Ask<Option<DirectoryFact>>,
-    Ask<Output>,
-    Ask<FileChange>,
-    Vec<Ask<Option<ServiceFact>>>,
-    Vec<Ask<Output>>,
-);
-/// All probes of a node.
-pub type Probes = (Machine, Rest);
-/// Their answers, in the same shape.
-pub type Answers = <Probes as arcus_sdk::Probes>::Answers;
-
-/// All probes of a node.
-pub fn probes(cluster: &Cluster<Config>, node: &Node) -> Probes {
-    let installed = units(cluster, node).map(probe::service).collect();
-    let has_disks = disks(cluster, node).next().is_some();
-    (
-        (
-            probe::os(),
-            probe::hardware(),
-            probe::mounts(),
-            probe::interfaces(),
-            probe::routes(),
-            probe::sockets(),
-            probe::clock(),
-        ),
-        (
-            probe::directory("/run/systemd/system"),
-            probe::query("user", []),
-            probe::file_change("/etc/hosts"),
-            installed,
-            Vec::from_iter(has_disks.then(|| probe::query("resolve", paths(cluster, node)))),
-        ),
-    )
+probes! {
+    pub struct Facts(cluster: &Cluster<Config>, node: &Node) {
+        pub os: Observed<Os> = probe::os(),
+        pub hardware: Observed<Hardware> = probe::hardware(),
+        pub mounts: Observed<Vec<Mounted>> = probe::mounts(),
+        pub interfaces: Observed<Vec<NetworkInterface>> = probe::interfaces(),
+        pub routes: Observed<Vec<Route>> = probe::routes(),
+        pub sockets: Observed<Vec<Socket>> = probe::sockets(),
+        pub clock: Observed<Clock> = probe::clock(),
+        pub systemd: Observed<Option<DirectoryFact>> = probe::directory("/run/systemd/system"),
+        pub user: Observed<Output> = probe::query("user", []),
+        pub hosts: Observed<FileChange> = probe::file_change("/etc/hosts"),
+        /// `Some(true)`: the node has a firewall, which Arcus will open.
+        pub is_opened: Option<bool> = cluster.preparation.firewall.then(|| {
+            firewall::ask().convert(|it| firewall::running(&it).is_known_and(Option::is_some))
+        }),
+        services: Vec<Observed<Option<ServiceFact>>> = Vec::from_iter(units(cluster, node).map(probe::service)),
+        resolved: Option<Observed<Output>> = disks(cluster, node).next().map(|_| probe::query("resolve", paths(cluster, node))),
+    }
 }
 
 /// Requirements for the roles of a node.
@@ -88,26 +64,14 @@ pub struct Observations<'a> {
     pub minimum: Vec<&'a arcus_sdk::contract::inputs::Machine>,
     /// Each disk, with its path after all symbolic links.
     pub disks: Vec<(&'a Disk, String)>,
-    pub os: Observed<Os>,
-    pub hardware: Observed<Hardware>,
-    pub mounts: Observed<Vec<Mounted>>,
-    pub interfaces: Observed<Vec<NetworkInterface>>,
-    pub routes: Observed<Vec<Route>>,
-    pub sockets: Observed<Vec<Socket>>,
-    pub clock: Observed<Clock>,
-    pub systemd: Observed<Option<DirectoryFact>>,
-    pub user: Observed<Output>,
-    pub hosts: Observed<FileChange>,
+    pub facts: &'a Facts,
     /// The units of the requirements that exist on the node.
     installed: Vec<&'a str>,
 }
 
 impl<'a> Observations<'a> {
-    /// Names the answers.
-    pub fn new(cluster: &'a Cluster<Config>, node: &'a Node, answers: Answers) -> Self {
-        let ((os, hardware, mounts, interfaces, routes, sockets, clock), rest) = answers;
-        let (systemd, user, hosts, services, resolved) = rest;
-        let resolved = resolved.first().and_then(Observed::known);
+    pub fn new(cluster: &'a Cluster<Config>, node: &'a Node, facts: &'a Facts) -> Self {
+        let resolved = facts.resolved.as_ref().and_then(Observed::known);
         let text = resolved.map(OutputText::text).unwrap_or_default();
         let disks: Vec<&Disk> = disks(cluster, node).collect();
         let resolved: Vec<&str> = text.lines().skip(1).collect();
@@ -129,18 +93,9 @@ impl<'a> Observations<'a> {
                 })
                 .collect(),
             disks: disks.iter().copied().enumerate().map(place).collect(),
-            os,
-            hardware,
-            mounts,
-            interfaces,
-            routes,
-            sockets,
-            clock,
-            systemd,
-            user,
-            hosts,
+            facts,
             installed: units(cluster, node)
-                .zip(services)
+                .zip(&facts.services)
                 .filter(|(_, service)| service.is_known_and(Option::is_some))
                 .map(|(unit, _)| unit)
                 .collect(),
@@ -169,7 +124,7 @@ impl<'a> Observations<'a> {
 
     /// Why the node did not answer, if it did not.
     pub fn no_answer(&self) -> Option<&Problem> {
-        match &self.os {
+        match &self.facts.os {
             Unknown(problem) if problem.code == "node.unreachable" => Some(problem),
             _ => None,
         }

@@ -24,7 +24,7 @@ pub fn check(observed: &Observations<'_>, checks: &mut Checks) {
     if wanted.is_empty() {
         return check.passed("in use by the installed software");
     }
-    check.evaluate(&observed.sockets, |sockets| {
+    check.evaluate(&observed.facts.sockets, |sockets| {
         let used: Vec<String> = wanted
             .iter()
             .filter_map(|port| Some((*port, listener(sockets, *port)?)))

@@ -23,14 +23,14 @@ pub fn check(observed: &Observations<'_>, checks: &mut Checks) {
     }
     checks
         .on(observed.node, "cpu")
-        .evaluate(&observed.hardware, |hardware| {
+        .evaluate(&observed.facts.hardware, |hardware| {
             let is_enough = |cpus: u32| enough(hardware.cpus.into(), cpus.into());
             let have = format!("{} processors", hardware.cpus);
             compare(observed, "cpu", &have, |machine| machine.cpus, is_enough)
         });
     checks
         .on(observed.node, "memory")
-        .evaluate(&observed.hardware, |hardware| {
+        .evaluate(&observed.facts.hardware, |hardware| {
             let is_enough = |gib: u32| enough(hardware.memory_bytes, u64::from(gib) * GIB);
             let have = format!("{} GiB", tenths(hardware.memory_bytes, GIB));
             compare(

@@ -8,14 +8,14 @@ pub fn check(observed: &Observations<'_>, checks: &mut Checks) {
     let node = observed.node;
     checks
         .on(node, "os")
-        .evaluate(&observed.os, |os| system(observed, os));
+        .evaluate(&observed.facts.os, |os| system(observed, os));
     let architectures: Vec<&str> = observed
         .requirements
         .iter()
         .flat_map(|machine| machine.architectures.iter().map(String::as_str))
         .collect();
     if !architectures.is_empty() {
-        checks.on(node, "arch").evaluate(&observed.os, |os| {
+        checks.on(node, "arch").evaluate(&observed.facts.os, |os| {
             if architectures.contains(&os.arch.as_str()) {
                 return passed(os.arch.clone());
             }
@@ -25,20 +25,20 @@ pub fn check(observed: &Observations<'_>, checks: &mut Checks) {
     }
     checks
         .on(node, "kernel")
-        .evaluate(&observed.os, |os| match version(&os.kernel) {
+        .evaluate(&observed.facts.os, |os| match version(&os.kernel) {
             Some(found) if found >= (3, 10) => passed(os.kernel.clone()),
             Some(_) => failed(format!("{}: containers need 3.10", os.kernel)),
             None => arcus_sdk::unknown(format!("cannot read the version {:?}", os.kernel)),
         });
     checks
         .on(node, "systemd")
-        .evaluate(&observed.systemd, |directory| match directory {
+        .evaluate(&observed.facts.systemd, |directory| match directory {
             Some(_) => passed("running"),
             None => failed("/run/systemd/system does not exist: use a system with systemd"),
         });
     checks
         .on(node, "root")
-        .evaluate(&observed.user, |output| match output.text().trim() {
+        .evaluate(&observed.facts.user, |output| match output.text().trim() {
             "0" => passed("user id 0"),
             other => failed(format!(
                 "user id {other}: log in as root, or as a user with sudo"
@@ -46,7 +46,7 @@ pub fn check(observed: &Observations<'_>, checks: &mut Checks) {
         });
     checks
         .on(node, "hosts-file")
-        .evaluate(&observed.hosts, |change| match &change.template {
+        .evaluate(&observed.facts.hosts, |change| match &change.template {
             None => passed("its names stay after a boot"),
             Some(template) => warned(format!(
                 "cloud-init writes it at each boot: add your own names to {template}, too"

@@ -175,7 +175,7 @@ fn machines_that_meet_the_requirements_pass() {
         .filter(|check| check.outcome != Outcome::Passed)
         .collect();
     assert!(bad.is_empty(), "{bad:#?}");
-    let manifest = arcus_plan::manifest::Manifest::from_toml(MANIFEST).unwrap();
+    let manifest = arcus_plan::manifest::Manifest::read(env!("CARGO_MANIFEST_DIR")).unwrap();
     for id in manifest.checks.keys().filter(|id| *id != "answers") {
         assert!(
             checks.iter().any(|check| check.id == *id),
