@@ -28,8 +28,8 @@ pub fn version(installed: Version, config: &Config) -> arcus_sdk::Finding {
 
 /// Checks the programs of a control plane. They end and start again whenever they lose the API or an election.
 pub fn check_programs(state: &State<'_>, node: &Node, checks: &mut Checks) {
-    let signs = state.signs(node);
-    checks.on(node, "parts").evaluate(state.parts(node), |output| match (signs.second_manifest(), component_repair::faults(&NodeReport::of(output), &PARTS)) {
+    let report = state.report(node);
+    checks.on(node, "parts").evaluate(state.parts(node), |output| match (report.second_manifest(), component_repair::faults(&NodeReport::of(output), &PARTS)) {
         (_, Some(faults)) if faults.contains("unknown flag") || faults.contains("is missing") => failed(faults),
         (_, Some(faults)) => pending(arcus_kubernetes::pods::START_S, faults),
         (Some(path), None) => failed(format!("{path} is a second manifest, which the kubelet can run instead of the right one")),

@@ -32,7 +32,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     let (planes, all) = (layout::control_planes(cluster), layout::all(cluster));
     let mut batch = cluster.batch();
     let units = batch.each_of(all.iter().map(|node| {
-        let containerd = containerd::files(&state.machine(node).facts);
+        let containerd = containerd::files(&state.machine(node).system);
         let probes = (
             probe::service_with(CONTAINERD_UNIT, containerd),
             probe::service_with(KUBELET_UNIT, programs::kubelet_files(cluster)),
@@ -65,7 +65,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     for node in &all {
         nodes::check_node(&state, node, units.of(node), any_starts, checks);
         nodes::check_report(cluster, &state, node, checks);
-        if let Some(unit) = state.signs(node).first("bundle") {
+        if let Some(unit) = state.report(node).first("bundle") {
             checks.on(node, "bundle").is(match unit {
                 "active" => passed("the node serves them"),
                 other => failed(format!("arcus-bundle.socket is {other}")),
@@ -74,8 +74,8 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         checks.on(node, "swap").evaluate(swap.of(node), |target| {
             state
                 .machine(node)
-                .facts
-                .swap(&state.signs(node), target.as_ref())
+                .system
+                .swap(&state.report(node), target.as_ref())
         });
         if let Some(unit) = images.get(&node.name) {
             checks
@@ -131,7 +131,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     addons::check_system_pods(cluster, &state, checks);
     arcus_sdk::files::verify(cluster, checks, all.iter().copied(), |node| {
         let mut files = programs::kubelet_files(cluster);
-        let containerd = containerd::files(&state.machine(node).facts);
+        let containerd = containerd::files(&state.machine(node).system);
         files.extend(
             containerd
                 .into_iter()

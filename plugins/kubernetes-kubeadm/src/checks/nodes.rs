@@ -57,13 +57,13 @@ pub fn check_report(
     node: &Node,
     checks: &mut Checks,
 ) {
-    let (seen, signs) = (&state.machine(node).signs, state.signs(node));
+    let (seen, report) = (&state.machine(node).report, state.report(node));
     checks
         .on(node, "resolver")
         .evaluate(seen, preflight::resolver);
     checks
         .on(node, "service-rules")
-        .evaluate(seen, |_| match signs.lacks_rules() {
+        .evaluate(seen, |_| match report.lacks_rules() {
             true => failed("the table nat was flushed, so Services do not work here"),
             false => passed("none is missing"),
         });
@@ -75,7 +75,7 @@ pub fn check_report(
                 false => passed("applied"),
             }
         });
-    match signs.expiry() {
+    match report.expiry() {
         Some((day, true)) => checks
             .on(node, "kubelet-certificate")
             .failed(format!("expired on {day}")),
@@ -102,7 +102,7 @@ pub fn check_test_pods(cluster: &Cluster<Config>, state: &State<'_>, checks: &mu
         &cluster.config.image_repository(),
         installed.version.pause(),
     );
-    let image = state.machine(state.leader).facts.pause_image();
+    let image = state.machine(state.leader).system.pause_image();
     let test = test_pod::Test {
         leader: state.leader,
         listed,

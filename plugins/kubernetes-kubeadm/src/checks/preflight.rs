@@ -25,12 +25,12 @@ pub fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec
         (probe::os(), probe::query("signs", [])),
     );
     for node in &nodes {
-        let (os, signs) = seen.of(node);
+        let (os, report) = seen.of(node);
         if !config.kubelet.contains_key("resolvConf") {
-            checks.on(node, "resolver").evaluate(signs, resolver);
+            checks.on(node, "resolver").evaluate(report, resolver);
         }
         if cluster.preparation.proxy.is_none()
-            && signs.is_known_and(|it| NodeReport::of(it).first("proxy").is_some())
+            && report.is_known_and(|it| NodeReport::of(it).first("proxy").is_some())
         {
             checks.on(node, "proxy").warned("/etc/environment has a proxy: containerd ignores it, and kubeadm copies it into the pods of Kubernetes; write `machines: { proxy: URL }`");
         }
@@ -81,8 +81,8 @@ fn swap(config: &Config, output: &Output) -> Finding {
 }
 
 /// The name servers of Kubernetes pass questions on to those of the node. In a pod, a loopback address is the pod.
-pub fn resolver(signs: &Output) -> Finding {
-    match NodeReport::of(signs).first("loopback") {
+pub fn resolver(report: &Output) -> Finding {
+    match NodeReport::of(report).first("loopback") {
         Some(line) => failed(format!(
             "{line} is a loopback address, so CoreDNS would ask itself, and end"
         )),

@@ -35,9 +35,9 @@ fn present(cluster: &Cluster<Config>, state: &State<'_>, minor: u32) -> Option<V
         return Some(installed.version).filter(fits);
     }
     let of_node = |node: &Node| {
-        let facts = &state.machine(node).facts;
+        let facts = &state.machine(node).system;
         let kubelet = facts.kubelet_package().filter(|_| facts.has_joined());
-        let saved = state.signs(node).first("saved").and_then(Version::parse);
+        let saved = state.report(node).first("saved").and_then(Version::parse);
         saved.or(kubelet).filter(fits)
     };
     layout::all(cluster).into_iter().filter_map(of_node).min()

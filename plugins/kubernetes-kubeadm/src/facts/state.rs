@@ -58,7 +58,7 @@ pub struct State<'a> {
 
 /// One machine.
 pub struct Machine {
-    pub facts: SystemFacts,
+    pub system: SystemFacts,
     /// Id of the cluster that it belongs to. `None`: Arcus has installed nothing.
     pub mark: Observed<Option<FileFact>>,
     /// The kubelet's kubeconfig.
@@ -73,7 +73,7 @@ pub struct Machine {
     /// Lines with a server in its kubeconfig files, after the path.
     pub servers: Observed<Output>,
     /// Output of the query `signs`.
-    pub signs: Observed<Output>,
+    pub report: Observed<Output>,
     /// The note of its settings.
     pub settings: Observed<Option<FileFact>>,
 }
@@ -145,7 +145,7 @@ impl<'a> State<'a> {
             .map(
                 |(name, (facts, mark, kubelet, join, closed, authority, address))| {
                     let machine = Machine {
-                        facts: SystemFacts::of(facts),
+                        system: SystemFacts::of(facts),
                         mark: mark.clone(),
                         kubelet: kubelet.clone(),
                         join: join.clone(),
@@ -153,7 +153,7 @@ impl<'a> State<'a> {
                         authority: authority.clone(),
                         old_kubelet: address.0.clone(),
                         servers: address.1.clone(),
-                        signs: address.2.clone(),
+                        report: address.2.clone(),
                         settings: address.3.clone(),
                     };
                     (name.to_owned(), machine)
@@ -294,8 +294,8 @@ impl<'a> State<'a> {
     }
 
     /// What can be wrong on this node.
-    pub fn signs(&self, node: &Node) -> NodeReport {
-        NodeReport::seen(&self.machine(node).signs)
+    pub fn report(&self, node: &Node) -> NodeReport {
+        NodeReport::seen(&self.machine(node).report)
     }
 
     /// Output of the query `parts` on this control plane.
@@ -343,8 +343,8 @@ impl<'a> State<'a> {
     /// Whether a reset of this node would destroy something that works. A restore or repair moves the data aside.
     pub fn has_something_to_lose(&self, node: &Node) -> bool {
         let is_emptied = self.members.iter().any(|member| member.name == node.name)
-            && self.machine(node).signs.is_known_and(OutputText::is_ok)
-            && !self.signs(node).has_etcd_file("member");
+            && self.machine(node).report.is_known_and(OutputText::is_ok)
+            && !self.report(node).has_etcd_file("member");
         !self.failed_to_join(node) && !is_emptied
     }
 
@@ -440,7 +440,7 @@ impl<'a> State<'a> {
                     && !self.is_elsewhere(node)
                     && machine.mark.is_known_and(Option::is_some)
                     && self
-                        .signs(node)
+                        .report(node)
                         .expiry()
                         .is_some_and(|(_, has_expired)| !has_expired);
                 !is_listed(nodes) && !can_register || layout::is_control_plane(node) && !votes

@@ -78,14 +78,14 @@ impl SystemFacts {
     }
 
     /// Whether the machine uses swap now or after a boot, as far as it answered, and its kubelet does not allow that.
-    pub fn may_swap(&self, signs: &NodeReport) -> bool {
-        (!self.swaps.is_known_and(|output| !swaps(output)) || signs.first("swap").is_some())
+    pub fn may_swap(&self, report: &NodeReport) -> bool {
+        (!self.swaps.is_known_and(|output| !swaps(output)) || report.first("swap").is_some())
             && self.kubelet_setting("failSwapOn").as_deref() != Some("false")
     }
 
     /// The check `swap`: the kubelet does not start with it. `target`: the unit that turns it on at boot.
-    pub fn swap(&self, signs: &NodeReport, target: Option<&ServiceFact>) -> arcus_sdk::Finding {
-        if !self.may_swap(signs) {
+    pub fn swap(&self, report: &NodeReport, target: Option<&ServiceFact>) -> arcus_sdk::Finding {
+        if !self.may_swap(report) {
             passed("none that the kubelet refuses")
         } else if self.swaps.is_known_and(swaps) {
             failed("in use, so the kubelet will not start again")
@@ -94,7 +94,7 @@ impl SystemFacts {
         } else {
             failed(format!(
                 "the next boot turns on swap, and the kubelet will not start: {}",
-                signs.first("swap").unwrap_or_default()
+                report.first("swap").unwrap_or_default()
             ))
         }
     }

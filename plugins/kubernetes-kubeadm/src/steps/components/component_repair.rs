@@ -47,7 +47,7 @@ fn broken(parts: &NodeReport) -> Vec<&'static str> {
 pub fn newer_kubelet(state: &State<'_>, node: &Node) -> Option<Version> {
     let running = api::find(state.listed.known()?, &node.name)
         .and_then(|listed| Version::parse(&listed.version));
-    let newest = running.max(state.machine(node).facts.kubelet_package())?;
+    let newest = running.max(state.machine(node).system.kubelet_package())?;
     (newest.minor > state.installed.known()?.version.minor).then_some(newest)
 }
 
@@ -68,7 +68,7 @@ pub fn plan(
             &installed[&node.name],
             plan,
         ));
-        if state.signs(node).lacks_rules() {
+        if state.report(node).lacks_rules() {
             let restart = plan.command(
                 "service-rules",
                 node,

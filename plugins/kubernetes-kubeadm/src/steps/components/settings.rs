@@ -7,7 +7,7 @@ use crate::facts::node_report::PARTS;
 use crate::facts::state::State;
 use crate::steps::components::{component_repair, settings_input};
 use crate::steps::keys::serving;
-use crate::steps::shared::{Prepared, membership, obstacles, reconfigure};
+use crate::steps::shared::{self, Prepared, membership, obstacles, reconfigure};
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
 
@@ -114,10 +114,7 @@ pub fn plan(
         return done;
     };
     // A new address of the API rewrites the same settings first.
-    let settled = match before.is_empty() {
-        true => Known(()),
-        false => Unknown(problem("kubernetes.changes", "the API has its new address")),
-    };
+    let settled = shared::known_after(before, "the API has its new address");
     for Change {
         task,
         node,

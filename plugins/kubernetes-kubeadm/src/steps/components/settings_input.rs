@@ -37,7 +37,7 @@ pub fn input(
     if changes("kubelet") {
         input.push((
             "kubelet",
-            changed("kubelet", &state.machine(node).facts.kubelet_text())?,
+            changed("kubelet", &state.machine(node).system.kubelet_text())?,
         ));
     }
     if !layout::is_control_plane(node) {

@@ -3,7 +3,7 @@
 use crate::config::names::CONTAINERD_UNIT;
 use crate::config::version::Version;
 use crate::config::{Config, containerd_config, paths};
-use crate::facts::node_report::NodeReport;
+use crate::facts::state::State;
 use crate::facts::system::SystemFacts;
 use arcus_sdk::prelude::*;
 
@@ -11,82 +11,25 @@ use arcus_sdk::prelude::*;
 const RESTARTS: &str = "containerd";
 const LIMITS: &str = "/etc/systemd/system/containerd.service.d/30-arcus-limits.conf";
 
-/// Configures and runs containerd.
+/// Adds the steps after those that install containerd, and returns the one that runs it.
 pub fn plan(
     cluster: &Cluster<Config>,
     version: Version,
+    state: &State<'_>,
     node: &Node,
-    (facts, signs): (&SystemFacts, &NodeReport),
     installed: &[Planned],
     plan: &mut Plan,
 ) -> Planned {
-    let config = &cluster.config;
+    let facts = &state.machine(node).system;
     let folder = plan
         .directory("containerd-folder", node, "/etc/containerd", 0o755)
         .after(installed);
     let mut before = vec![folder.clone()];
-    let own = facts.own_configuration();
-    if own.is_none() {
+    if facts.own_configuration().is_none() {
         let found = facts.containerd_text().unwrap_or_default();
-        let text = containerd_config::text(config, version, &found);
-        let settings = file(paths::CONTAINERD).content(text).keep_original();
-        let mut written = plan.file("configure-containerd", node, settings);
-        if containerd_config::has_settings_of_others(&found) {
-            written = written
-                .of(format!("containerd@{}", node.name))
-                .title("replace the settings of containerd, except the places of its data")
-                .disrupts(Disruption::Adopt);
-        }
-        let folder = plan
-            .directory(
-                "limits-folder",
-                node,
-                "/etc/systemd/system/containerd.service.d",
-                0o755,
-            )
-            .after([&folder]);
-        before.push(
-            plan.file(
-                "limits",
-                node,
-                file(LIMITS).content(containerd_config::drop_in(cluster)),
-            )
-            .after([&folder]),
-        );
-        before.push(written.after([&folder]));
+        before.extend(configure(cluster, version, node, &found, &folder, plan));
     }
-    let has_bundle = cluster.preparation.bundle.is_some() || signs.first("bundle").is_some();
-    let registries =
-        containerd_config::registries(config, &cluster.requirements.registries, has_bundle);
-    for path in signs.all("mirror") {
-        let name = path.rsplit('/').nth(1).unwrap_or_default();
-        if !registries.contains_key(name) {
-            plan.absent("old-mirror", node, path)
-                .of(format!("{name}@{}", node.name));
-        }
-    }
-    if !registries.is_empty() && own.is_some_and(|text| !text.contains(paths::MIRRORS)) {
-        plan.problem(reads_no_mirrors(node));
-    }
-    if !registries.is_empty() {
-        let parent = plan
-            .directory("mirrors-folder", node, paths::MIRRORS, 0o755)
-            .after([&folder]);
-        for (name, text) in registries {
-            let subject = format!("{name}@{}", node.name);
-            let path = format!("{}/{name}", paths::MIRRORS);
-            let folder = plan
-                .directory("mirror-folder", node, &path, 0o755)
-                .of(&subject)
-                .after([&parent]);
-            let hosts = file(format!("{path}/hosts.toml")).content(text).mode(0o600);
-            before.push(
-                plan.file("mirror", node, hosts)
-                    .of(&subject)
-                    .after([&folder]),
-            );
-        }
-    }
+    before.extend(mirrors(cluster, state, node, &folder, plan));
     let runs = plan
         .service("run-containerd", node, CONTAINERD_UNIT)
         .newer_than(files(facts))
@@ -95,6 +38,69 @@ pub fn plan(
         true => runs.rolling(RESTARTS),
         false => runs,
     }
+}
+
+/// Replaces the configuration that the node has, `found`.
+fn configure(
+    cluster: &Cluster<Config>,
+    version: Version,
+    node: &Node,
+    found: &str,
+    folder: &Planned,
+    plan: &mut Plan,
+) -> [Planned; 2] {
+    let text = containerd_config::text(&cluster.config, version, found);
+    let settings = file(paths::CONTAINERD).content(text).keep_original();
+    let mut written = plan.file("configure-containerd", node, settings);
+    if containerd_config::has_settings_of_others(found) {
+        written = written
+            .of(format!("containerd@{}", node.name))
+            .title("replace the settings of containerd, except the places of its data")
+            .disrupts(Disruption::Adopt);
+    }
+    let drop_ins = "/etc/systemd/system/containerd.service.d";
+    let folder = (plan.directory("limits-folder", node, drop_ins, 0o755)).after([folder]);
+    let limits = file(LIMITS).content(containerd_config::drop_in(cluster));
+    [plan.file("limits", node, limits), written].map(|step| step.after([&folder]))
+}
+
+/// Writes a file for each registry, and removes those that Arcus no longer needs.
+fn mirrors(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    node: &Node,
+    folder: &Planned,
+    plan: &mut Plan,
+) -> Vec<Planned> {
+    let (config, report) = (&cluster.config, state.report(node));
+    let has_bundle = cluster.preparation.bundle.is_some() || report.first("bundle").is_some();
+    let registries =
+        containerd_config::registries(config, &cluster.requirements.registries, has_bundle);
+    let subject = |name: &str| format!("{name}@{}", node.name);
+    for path in report.all("mirror") {
+        let name = path.rsplit('/').nth(1).unwrap_or_default();
+        if !registries.contains_key(name) {
+            plan.absent("old-mirror", node, path).of(subject(name));
+        }
+    }
+    let mut written = Vec::new();
+    if registries.is_empty() {
+        return written;
+    }
+    let of_others = state.machine(node).system.own_configuration();
+    if of_others.is_some_and(|text| !text.contains(paths::MIRRORS)) {
+        plan.problem(reads_no_mirrors(node));
+    }
+    let parent = (plan.directory("mirrors-folder", node, paths::MIRRORS, 0o755)).after([folder]);
+    for (name, text) in registries {
+        let path = format!("{}/{name}", paths::MIRRORS);
+        let folder = plan.directory("mirror-folder", node, &path, 0o755);
+        let folder = folder.of(subject(&name)).after([&parent]);
+        let hosts = file(format!("{path}/hosts.toml")).content(text).mode(0o600);
+        let hosts = plan.file("mirror", node, hosts).of(subject(&name));
+        written.push(hosts.after([&folder]));
+    }
+    written
 }
 
 fn reads_no_mirrors(node: &Node) -> Problem {

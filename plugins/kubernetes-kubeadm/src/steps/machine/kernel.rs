@@ -10,7 +10,7 @@ pub fn plan(
     config: &Config,
     node: &Node,
     facts: &SystemFacts,
-    signs: &NodeReport,
+    report: &NodeReport,
     plan: &mut Plan,
 ) -> Vec<Planned> {
     let mut done = vec![plan.kernel_module("load-overlay", node, "overlay")];
@@ -21,7 +21,7 @@ pub fn plan(
         let set = plan.sysctl(verb, node, key, "1").after(&done);
         done.push(set);
     }
-    if facts.may_swap(signs) && !allows_swap(config) {
+    if facts.may_swap(report) && !allows_swap(config) {
         let masked = plan
             .command("mask-swap", node, ["systemctl", "mask", "swap.target"])
             .until(

@@ -4,8 +4,10 @@ use crate::config::names::{CONTAINERD_IO, PROGRAMS};
 use crate::config::paths::{self, KUBELET_FILE};
 use crate::config::version::Version;
 use crate::config::{Config, containerd_config};
+use crate::facts::state::State;
 use crate::facts::system::SystemFacts;
 use crate::steps::machine::{repository, timeouts};
+use crate::steps::shared;
 use arcus_sdk::prelude::*;
 
 const KUBELET_PROGRAM: &str = "/usr/local/bin/kubelet";
@@ -19,6 +21,57 @@ pub enum Programs {
     Present,
     /// An upgrade installs them.
     Upgraded,
+}
+
+/// Returns the step that adds the repository of Kubernetes, if it is needed, and the steps that install something.
+pub fn plan(
+    cluster: &Cluster<Config>,
+    version: Version,
+    state: &State<'_>,
+    node: &Node,
+    programs: Programs,
+    folder: &Planned,
+    plan: &mut Plan,
+) -> (Option<Planned>, Vec<Planned>) {
+    let (facts, report) = (&state.machine(node).system, state.report(node));
+    let (config, present) = (&cluster.config, programs == Programs::Present);
+    let mut sources = repository::Sources::new(cluster, node, &facts.os, folder);
+    let mut installed = dependencies(config, version, node, facts, &mut sources, plan);
+    let downloads = cluster.preparation.bundle.is_none() && !config.image_bundle;
+    if downloads && report.first("no-authorities").is_some() && !facts.has_joined() {
+        installed.push(plan.package("authorities", node, "ca-certificates"));
+    }
+    let has_version = facts
+        .kubelet_package()
+        .is_some_and(|own| present || own == version);
+    let source = (!config.artifacts && !has_version && cluster.preparation.bundle.is_none())
+        .then(|| sources.kubernetes(version, &installed, plan));
+    if source.is_none() && cluster.preparation.bundle.is_none() {
+        sources.renew_key(version, &report, plan);
+    }
+    installed.extend(
+        PROGRAMS
+            .into_iter()
+            .filter(|_| programs != Programs::Upgraded)
+            // A file has only the wanted version.
+            .filter(|name| !(present && config.artifacts && *name == "kubelet"))
+            .map(|name| {
+                program(config, node, name, (!present).then_some(version), plan).after(&source)
+            }),
+    );
+    if !config.artifacts && facts.family() != Some(Family::RedHat) {
+        hold(node, plan).known(&facts.os).after(&installed);
+    }
+    (source, installed)
+}
+
+fn hold(node: &Node, plan: &mut Plan) -> Planned {
+    let mark = |how| [&["apt-mark", how][..], &PROGRAMS].concat();
+    let held = [probe::query("held", []).on(node)];
+    plan.command("hold", node, mark("hold"))
+        .until(held, "no system update changes them", 10)
+        .undo(shared::command(&mark("unhold")))
+        .title("hold the packages of Kubernetes")
 }
 
 /// Installs kubeadm, the kubelet or kubectl. Without a version, an installed one stays.
@@ -48,7 +101,7 @@ fn artifact(node: &Node, name: &str, plan: &mut Plan) -> Planned {
         .title(format!("copy {name} to the node"))
 }
 
-pub fn dependencies(
+fn dependencies(
     config: &Config,
     version: Version,
     node: &Node,

@@ -46,13 +46,13 @@ impl<'a> Sources<'a> {
     }
 
     /// With an expired key, `apt-get update` fails for the operator too. If no key is valid, the repository is removed.
-    pub fn renew_key(&mut self, version: Version, signs: &NodeReport, plan: &mut Plan) {
-        if has_expired_key(signs) {
-            let signs = [probe::query("signs", []).on(self.node)];
+    pub fn renew_key(&mut self, version: Version, report: &NodeReport, plan: &mut Plan) {
+        if has_expired_key(report) {
+            let report = [probe::query("signs", []).on(self.node)];
             let program = self.program(plan);
             plan.job("renew-key", self.node, argv(&self.of_kubernetes(version)))
                 .ignore_exit_status()
-                .until(signs, "the node has no expired key", 10)
+                .until(report, "the node has no expired key", 10)
                 .timeout_s(600)
                 .after([&program])
                 .title("renew the expired key of Kubernetes' package repository");
@@ -122,9 +122,9 @@ pub fn is_offered(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
 }
 
-fn has_expired_key(signs: &NodeReport) -> bool {
-    let key = Vec::from_iter(signs.all("key")).join("\n");
-    let now = signs.first("seconds").and_then(|it| it.parse().ok());
+fn has_expired_key(report: &NodeReport) -> bool {
+    let key = Vec::from_iter(report.all("key")).join("\n");
+    let now = report.first("seconds").and_then(|it| it.parse().ok());
     (signing_key::expiry(&key).zip(now)).is_some_and(|(end, now)| end <= now)
 }
 

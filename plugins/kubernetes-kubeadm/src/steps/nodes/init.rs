@@ -31,7 +31,7 @@ pub fn plan(
             version,
             endpoint,
             state.exists(),
-            &state.signs(founder),
+            &state.report(founder),
         );
         let written = plan
             .file(

@@ -1,13 +1,12 @@
 //! Adds nodes to the cluster: control planes one at a time, and workers in parallel.
 
-use crate::config::names::KUBELET_UNIT;
 use crate::config::version::Version;
 use crate::config::{Config, layout, paths};
 use crate::facts::etcd;
 use crate::facts::state::{Standing, State};
 use crate::steps::components::change_endpoint::Change;
 use crate::steps::keys::{encryption, serving};
-use crate::steps::nodes::{invitation, kubelet, rejoin};
+use crate::steps::nodes::{invitation, rejoin};
 use crate::steps::shared::{Prepared, kubeadm_config, membership};
 use arcus_kubernetes::{api, job, objects};
 use arcus_sdk::prelude::*;
@@ -18,27 +17,32 @@ const JOIN_S: u32 = 1200;
 /// Time in seconds until a new member of etcd is healthy.
 const MEMBER_S: u32 = 300;
 
-/// Adds the steps. `created`: the cluster exists. `address`: it gets another one. Returns the steps after which the API
-/// lists all nodes that answer, and whether one saves a snapshot of etcd.
-pub fn plan(
-    cluster: &Cluster<Config>,
+/// The standing of a node. The founder needs no `kubeadm join`.
+pub fn standing(state: &State<'_>, node: &Node) -> Standing {
+    match state.founder() {
+        Some(founder) if founder.name == node.name => Standing::Joined,
+        _ => state.standing(node),
+    }
+}
+
+pub fn adds_control_plane(cluster: &Cluster<Config>, state: &State<'_>) -> bool {
+    let mut planes = layout::control_planes(cluster).into_iter();
+    planes.any(|node| standing(state, node) != Standing::Joined)
+}
+
+/// Adds the steps after `created` and the change of the address. Returns the last step of each node that joins.
+pub fn plan<'a>(
+    cluster: &'a Cluster<Config>,
     version: Version,
     state: &State<'_>,
     prepared: &Prepared,
     created: Option<&Planned>,
     address: &Change,
     plan: &mut Plan,
-) -> (Vec<Planned>, bool) {
-    let founder = state.founder().map(|node| node.name.as_str());
-    let nodes: Vec<(&Node, Standing)> = layout::all(cluster)
+) -> BTreeMap<&'a str, Planned> {
+    let (planes, workers): (Vec<_>, Vec<_>) = layout::all(cluster)
         .into_iter()
-        .map(|node| match founder {
-            Some(founder) if founder == node.name => (node, Standing::Joined),
-            _ => (node, state.standing(node)),
-        })
-        .collect();
-    let (planes, workers): (Vec<_>, Vec<_>) = nodes
-        .iter()
+        .map(|node| (node, standing(state, node)))
         .filter(|(_, standing)| *standing != Standing::Joined)
         .partition(|(node, _)| layout::is_control_plane(node));
     let mut gate: Vec<Planned> = created.into_iter().chain(&address.done).cloned().collect();
@@ -54,7 +58,7 @@ pub fn plan(
         serving::after(cluster, state, node, joined, prepared, plan)
     };
     let (invited, mut joined) = (gate.clone(), BTreeMap::new());
-    for (node, standing) in planes {
+    for (node, standing) in &planes {
         if !cluster.config.image_bundle {
             let settings = kubeadm_config::images(cluster, version, state.endpoint, node);
             download_images(node, settings, &prepared[&node.name], plan);
@@ -76,58 +80,15 @@ pub fn plan(
         gate.extend(rejoin::returned(state, node, standing, &member, plan));
         joined.insert(node.name.as_str(), member);
     }
-    for (node, standing) in workers {
+    for (node, standing) in &workers {
         // A new worker needs only the API. One that leaves first waits until the control planes are back.
         let is_new = *standing == Standing::Bare { replaced: false };
         let gate = if is_new { &invited } else { &gate };
         joined.insert(&node.name, join(node, standing, gate, plan));
     }
-    invitation::revoke(
-        state,
-        &joined,
-        created,
-        &objects::settled(state.returning(cluster)),
-        plan,
-    );
-    for (node, _) in nodes.iter().filter(|(node, _)| state.is_deleted(node)) {
-        let restart = plan.command("register", node, ["systemctl", "restart", KUBELET_UNIT]);
-        let restart = restart.until(
-            [probe::query("nodes", []).on(state.leader)],
-            format!("the API lists {}", node.name),
-            120,
-        );
-        joined.insert(
-            &node.name,
-            restart.title("restart the kubelet, which registers its node again"),
-        );
-    }
-    let mut listed: Vec<Planned> = created.into_iter().cloned().collect();
-    let mut restarted = None;
-    for (node, standing) in &nodes {
-        let own = match joined.get(node.name.as_str()) {
-            Some(joined) => Some(joined),
-            None => created.filter(|_| founder == Some(&node.name)),
-        };
-        if *standing != Standing::Unknown {
-            listed.extend(own.cloned());
-        }
-        let mut before: Vec<Planned> = own.into_iter().cloned().collect();
-        let changed = address.kubelets.get(&node.name);
-        let moves = changed.is_some() || *standing == Standing::Joined && state.has_moved(node);
-        let is_tuned = cluster.fast_failover && state.standing(node) == Standing::Joined;
-        if is_tuned {
-            before.extend(prepared[&node.name].iter().cloned());
-        }
-        if moves || is_tuned {
-            // If the new settings do not work, only one node is affected.
-            before.extend(changed.into_iter().chain(&restarted).cloned());
-        }
-        let ready = kubelet::run(cluster, state, node, moves, &before, plan);
-        if moves || is_tuned && state.machine(node).facts.os.known().is_some() {
-            restarted = Some(ready);
-        }
-    }
-    (listed, has_planes)
+    let settled = objects::settled(state.returning(cluster));
+    invitation::revoke(state, &joined, created, &settled, plan);
+    joined
 }
 
 /// Downloads the images of a control plane while it waits for its turn. Nothing depends on this step, and it may fail:
@@ -191,7 +152,7 @@ fn join(
             cluster,
             version,
             node,
-            &state.signs(node),
+            &state.report(node),
         ))
         .mode(0o600);
     let settings = plan

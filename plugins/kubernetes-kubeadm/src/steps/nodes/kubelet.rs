@@ -2,18 +2,70 @@
 
 use crate::config::names::KUBELET_UNIT;
 use crate::config::{Config, layout, paths};
-use crate::facts::state::State;
+use crate::facts::state::{Standing, State};
+use crate::steps::components::change_endpoint::Change;
 use crate::steps::machine::programs;
+use crate::steps::nodes::join;
+use crate::steps::shared::Prepared;
 use arcus_kubernetes::api;
 use arcus_sdk::prelude::*;
+use std::collections::BTreeMap;
 
 /// Time in seconds until a node is Ready. Not shorter: the kubelet can wait five minutes before it starts etcd or the API
 /// again.
 pub const READY_S: u32 = 300;
 
+/// Adds the steps after those in `joined`. Returns the steps after which the API lists all nodes that answer.
+pub fn plan<'a>(
+    cluster: &'a Cluster<Config>,
+    state: &State<'_>,
+    prepared: &Prepared,
+    created: Option<&Planned>,
+    mut joined: BTreeMap<&'a str, Planned>,
+    address: &Change,
+    plan: &mut Plan,
+) -> Vec<Planned> {
+    let nodes = layout::all(cluster);
+    for node in nodes.iter().filter(|node| state.is_deleted(node)) {
+        joined.insert(&node.name, register(state, node, plan));
+    }
+    let mut listed = Vec::from_iter(created.cloned());
+    let mut restarted = None;
+    for node in nodes {
+        let standing = join::standing(state, node);
+        let founded = created.filter(|_| state.endpoint.first.name == node.name);
+        let mut before = Vec::from_iter(joined.get(node.name.as_str()).or(founded).cloned());
+        if standing != Standing::Unknown {
+            listed.extend(before.clone());
+        }
+        let changed = address.kubelets.get(&node.name);
+        let moves = changed.is_some() || standing == Standing::Joined && state.has_moved(node);
+        let is_tuned = cluster.fast_failover && state.standing(node) == Standing::Joined;
+        if is_tuned {
+            before.extend(prepared[&node.name].iter().cloned());
+        }
+        if moves || is_tuned {
+            // If the new settings do not work, only one node is affected.
+            before.extend(changed.into_iter().chain(&restarted).cloned());
+        }
+        let ready = run(cluster, state, node, moves, &before, plan);
+        if moves || is_tuned && state.machine(node).system.os.known().is_some() {
+            restarted = Some(ready);
+        }
+    }
+    listed
+}
+
+fn register(state: &State<'_>, node: &Node, plan: &mut Plan) -> Planned {
+    let listed = [probe::query("nodes", []).on(state.leader)];
+    plan.command("register", node, ["systemctl", "restart", KUBELET_UNIT])
+        .until(listed, format!("the API lists {}", node.name), 120)
+        .title("restart the kubelet, which registers its node again")
+}
+
 /// Runs the kubelet from now on, removes the files for kubeadm, and waits until the node is Ready. `moves`: the server in
 /// its kubeconfig has changed.
-pub fn run(
+fn run(
     cluster: &Cluster<Config>,
     state: &State<'_>,
     node: &Node,

@@ -29,7 +29,7 @@ impl<'a> Upgrade<'a> {
         };
         let driver = state
             .machine(state.leader)
-            .facts
+            .system
             .kubelet_setting("cgroupDriver");
         let mut problems = changed(cluster, installed, &driver.unwrap_or_default());
         let (old, new) = (installed.version, version);

@@ -201,7 +201,7 @@ fn new_certificates(
     let all = layout::all(cluster);
     let has_expired = |node: &&Node| {
         state
-            .signs(node)
+            .report(node)
             .expiry()
             .is_some_and(|(_, has_expired)| has_expired)
     };

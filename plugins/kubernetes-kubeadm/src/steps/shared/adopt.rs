@@ -104,7 +104,7 @@ fn obstacle(cluster: &Cluster<Config>, state: &State<'_>, node: &Node) -> Option
             "Arcus needs containerd: change the container runtime of this node first",
         );
     }
-    if !cluster.config.artifacts && state.machine(node).facts.lacks_package() {
+    if !cluster.config.artifacts && state.machine(node).system.lacks_package() {
         return wrong(
             "kubernetes.no-package",
             format!("the kubelet of {name} was not installed as a package"),

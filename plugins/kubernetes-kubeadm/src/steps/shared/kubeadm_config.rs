@@ -36,12 +36,12 @@ pub fn init(
     version: Version,
     endpoint: Endpoint<'_>,
     continues: bool,
-    signs: &NodeReport,
+    report: &NodeReport,
 ) -> Vec<Piece> {
     let left: &[&str] = if continues {
         &LEFT_BY_INIT
     } else {
-        harmless(signs)
+        harmless(report)
     };
     let config = &cluster.config;
     let mut documents = vec![
@@ -125,7 +125,7 @@ pub fn join(
     cluster: &Cluster<Config>,
     version: Version,
     node: &Node,
-    signs: &NodeReport,
+    report: &NodeReport,
 ) -> Vec<Piece> {
     let mut join = json!({
         "apiVersion": version.config(),
@@ -134,7 +134,7 @@ pub fn join(
             "file": { "kubeConfigPath": paths::DISCOVERY },
             "tlsBootstrapToken": token(),
         },
-        "nodeRegistration": registration(cluster, version, node, harmless(signs)),
+        "nodeRegistration": registration(cluster, version, node, harmless(report)),
     });
     if layout::is_control_plane(node) {
         join["controlPlane"] = json!({
@@ -146,8 +146,8 @@ pub fn join(
 }
 
 /// kubeadm refuses a folder for etcd that is not empty, but a disk of its own always has `lost+found`.
-fn harmless(signs: &NodeReport) -> &'static [&'static str] {
-    &LEFT_BY_INIT[..usize::from(signs.has_etcd_file("lost+found"))]
+fn harmless(report: &NodeReport) -> &'static [&'static str] {
+    &LEFT_BY_INIT[..usize::from(report.has_etcd_file("lost+found"))]
 }
 
 /// A kubeconfig with the token for new nodes.

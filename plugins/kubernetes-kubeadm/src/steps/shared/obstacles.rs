@@ -18,7 +18,7 @@ pub fn of_node(state: &State<'_>, node: &Node) -> Option<Problem> {
     let (name, address) = (&node.name, &node.address);
     if matches!(state.standing(node), Standing::Bare { .. }) {
         let message = format!("/var/lib/etcd/member on {name} has the data of an earlier etcd");
-        let has_data = layout::is_control_plane(node) && state.signs(node).has_etcd_file("member");
+        let has_data = layout::is_control_plane(node) && state.report(node).has_etcd_file("member");
         return has_data.then(|| {
             problem("kubernetes.old-data", message)
                 .on(node)
@@ -39,7 +39,7 @@ pub fn of_node(state: &State<'_>, node: &Node) -> Option<Problem> {
     let Some(listed) = api::find(nodes, name) else {
         let id = state
             .machine(node)
-            .facts
+            .system
             .os
             .known()
             .map(|os| &os.machine_id)
@@ -74,7 +74,7 @@ pub fn of_upgrade(cluster: &Cluster<Config>, state: &State<'_>) -> Vec<Problem> 
     let mut found = budgets::blocking(cluster, state.leader);
     found.extend(manual_edits(cluster, state, &planes, &PARTS));
     for node in planes {
-        if let Some(path) = state.signs(node).second_manifest() {
+        if let Some(path) = state.report(node).second_manifest() {
             let message = format!(
                 "{path} on {} is a second manifest, which the kubelet would run instead of the new one",
                 node.name
