@@ -1,5 +1,10 @@
 //! Settings of the plugin in the cluster file.
 
+pub mod health;
+pub mod paths;
+pub mod vip_kind;
+pub mod vrrp;
+
 /// Settings of the plugin in the cluster file.
 #[derive(Debug, serde::Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]

@@ -1,28 +1,16 @@
 //! Gateway plugin for keepalived: a virtual address for the gateways, and optionally a second one for the managers.
 
-mod compat;
-mod conf;
+mod checks;
 mod config;
-mod configuration;
-mod daemon;
-mod drills;
-mod further;
-mod gateways;
-mod health;
-mod holder;
-mod leftovers;
-mod plan;
-mod remove_node;
-mod unlisted;
-mod verify;
-mod vip_kind;
-mod vrid;
-mod vrrp;
+mod facts;
+mod steps;
 
 use arcus_sdk::prelude::*;
+use checks::{drills, verify};
 pub use config::Config;
-use vip_kind::VipKind;
-use vrrp::VrrpInstance;
+use config::vip_kind::VipKind;
+use config::vrrp::VrrpInstance;
+use steps::{holder, plan, remove_node};
 
 pub struct Keepalived;
 

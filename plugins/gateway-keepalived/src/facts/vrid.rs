@@ -1,9 +1,9 @@
 //! Chooses the virtual router id: it never changes, differs between clusters, and is not used by others in the segment.
 
 use crate::config::Config;
-use crate::configuration;
-use crate::vip_kind::VipKind;
-use crate::vrrp::VrrpInstance;
+use crate::config::vip_kind::VipKind;
+use crate::config::vrrp::VrrpInstance;
+use crate::facts::configuration;
 use arcus_sdk::prelude::*;
 
 /// The virtual router id in a keepalived.conf for the instance with this address.

@@ -1,8 +1,8 @@
 //! Finds the holder of the address by the interfaces of all gateways, not by keepalived's own state.
 
-use crate::conf;
 use crate::config::Config;
-use crate::vrrp::VrrpInstance;
+use crate::config::paths;
+use crate::config::vrrp::VrrpInstance;
 use arcus_sdk::prelude::*;
 
 /// Nodes that hold the address.
@@ -31,7 +31,7 @@ pub fn is_held(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 /// The probes for [`is_on_best_gateway`].
 pub fn probes(instance: &VrrpInstance) -> Vec<Request> {
     let mut requests = probe::interfaces().on_each(instance.nodes());
-    requests.extend(probe::service(conf::UNIT).on_each(instance.nodes()));
+    requests.extend(probe::service(paths::UNIT).on_each(instance.nodes()));
     for query in instance.health_queries() {
         requests.extend(query.on_each(instance.nodes()));
     }

@@ -1,8 +1,8 @@
 //! A VRRP instance, built from the cluster file only: its address, members, priorities and interval.
 
 use crate::config::Config;
-use crate::health::Check;
-use crate::vip_kind::VipKind;
+use crate::config::health::Check;
+use crate::config::vip_kind::VipKind;
 use arcus_sdk::net::{self, IpNet, Ipv4Net};
 use arcus_sdk::prelude::*;
 use std::net::{IpAddr, Ipv4Addr};

@@ -1,12 +1,15 @@
 //! Desired state: keepalived on every gateway, each with its own priority. They reload one at a time, the holder last.
 
-use crate::conf;
 use crate::config::Config;
-use crate::gateways::GatewayStates;
-use crate::unlisted;
-use crate::vrid::{self, HeardRouters};
-use crate::vrrp::{InterfaceNames, Member, VrrpInstance, interfaces};
-use crate::{health, holder, leftovers};
+use crate::config::health;
+use crate::config::paths;
+use crate::config::vrrp::{InterfaceNames, Member, VrrpInstance, interfaces};
+use crate::facts::gateways::GatewayStates;
+use crate::facts::vrid::{self, HeardRouters};
+use crate::steps::conf;
+use crate::steps::holder;
+use crate::steps::leftovers;
+use crate::steps::unlisted;
 use arcus_sdk::prelude::*;
 
 /// Adds the desired state to the plan, or problems if something conflicts with it.
@@ -34,7 +37,7 @@ fn plan_instance(
         .map(|node| name_interfaces(config, instance, node, &gateways.at(node).interfaces, plan))
         .collect();
     warn_of_routes(instance, &named, plan);
-    crate::further::check(cluster, instance, &gateways, &named, plan);
+    crate::steps::further::check(cluster, instance, &gateways, &named, plan);
     let own = gateways.vrid(instance);
     // Other machines with this id are a problem only before its first use. Later, the gateways' own advertisements are
     // heard too.
@@ -133,7 +136,7 @@ fn prepare<'a>(
         plan.file("password", node, conf::auth()).after(&first)
     } else {
         // Only version 2 reads the password file.
-        plan.absent("no-password", node, conf::AUTH)
+        plan.absent("no-password", node, paths::AUTH)
     });
     let place = state.place(&instance.address());
     if let Some(problem) = place.refusal(node) {
@@ -191,8 +194,8 @@ fn run(
     let mut running: Vec<Planned> = Vec::new();
     for gateway in prepared {
         let mut step = plan
-            .service("run", gateway.node, conf::UNIT)
-            .newer_than(conf::read_at_start(config, instance, &gateway.main))
+            .service("run", gateway.node, paths::UNIT)
+            .newer_than(paths::read_at_start(config, instance, &gateway.main))
             .after(&gateway.steps)
             .group(instance.id("keepalived"))
             .until(

@@ -4,7 +4,7 @@
 //! fail alike, so the first one holds the address. It keeps the address while the platform starts there first, which
 //! can take minutes.
 
-use crate::vip_kind::VipKind;
+use crate::config::vip_kind::VipKind;
 use arcus_sdk::prelude::*;
 
 pub const PATH: &str = "/etc/keepalived/arcus-gateway-check";

@@ -1,9 +1,9 @@
 //! The further addresses for Services. They move with the address of the users.
 
 use crate::config::Config;
-use crate::gateways::GatewayStates;
-use crate::vip_kind::VipKind;
-use crate::vrrp::{InterfaceNames, VrrpInstance};
+use crate::config::vip_kind::VipKind;
+use crate::config::vrrp::{InterfaceNames, VrrpInstance};
+use crate::facts::gateways::GatewayStates;
 use arcus_sdk::prelude::*;
 use std::net::{IpAddr, Ipv4Addr};
 

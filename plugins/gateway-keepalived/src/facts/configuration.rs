@@ -1,8 +1,8 @@
 //! What keepalived reads on a gateway: a file, and the files that it includes. Others may have instances there. Then
 //! Arcus adds a file of its own, and leaves theirs as they are.
 
-use crate::conf::{self, Place};
-use crate::daemon;
+use crate::config::paths::{self, Place};
+use crate::facts::daemon;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
@@ -74,7 +74,7 @@ impl Configuration {
     /// added its file, this stays so.
     fn is_shared(&self, address: &str, in_use: bool) -> bool {
         let main = self.main().unwrap_or_default();
-        if main.contains(conf::ADDED) {
+        if main.contains(paths::ADDED) {
             return true;
         }
         if !in_use || self.is_own() {
@@ -91,8 +91,9 @@ impl Configuration {
     pub fn others(&self) -> Vec<Vrrp> {
         let mut routers: Vec<Vrrp> = Vec::new();
         let mut others = self.clone();
-        let is_theirs =
-            |path: &String, text: &mut String| path != conf::ADDED && !text.starts_with(conf::HEAD);
+        let is_theirs = |path: &String, text: &mut String| {
+            path != paths::ADDED && !text.starts_with(paths::HEAD)
+        };
         others.files.retain(is_theirs);
         for (first, second) in words(&others.text()) {
             if first == "vrrp_instance" {
@@ -115,13 +116,14 @@ impl Configuration {
 
     /// Whether Arcus wrote the main file.
     pub fn is_own(&self) -> bool {
-        self.main().is_some_and(|text| text.starts_with(conf::HEAD))
+        self.main()
+            .is_some_and(|text| text.starts_with(paths::HEAD))
     }
 
     /// The file with the instance that Arcus wrote for this cluster.
     pub fn of_cluster(&self, id: &str) -> Option<&str> {
-        let head = format!("{} {id}.", conf::HEAD);
-        [self.main(), self.file(conf::ADDED)]
+        let head = format!("{} {id}.", paths::HEAD);
+        [self.main(), self.file(paths::ADDED)]
             .into_iter()
             .flatten()
             .find(|text| text.starts_with(&head))
@@ -237,7 +239,7 @@ mod tests {
             // It may have anything.
             (vec![(main, "include /opt/lb/*.conf")], true),
             (vec![(main, "virtual_server 10.0.0.50 80 {\n}\n")], true),
-            (vec![(main, conf::HEAD), parts], false),
+            (vec![(main, paths::HEAD), parts], false),
             (vec![(main, "include /etc/keepalived/arcus.conf")], true),
         ] {
             let found = configuration(&files);

@@ -1,11 +1,12 @@
 //! Drills: the gateway that holds the address stops, is isolated, loses power, or only its gateway process is killed.
 //! The outage is measured from the operator's machine, or from a node that the operator chooses.
 
+use crate::config::health::Check;
+use crate::config::paths;
+use crate::config::vrrp::VrrpInstance;
 use crate::config::{Config, Health};
-use crate::gateways::GatewayStates;
-use crate::health::Check;
-use crate::vrrp::VrrpInstance;
-use crate::{conf, holder};
+use crate::facts::gateways::GatewayStates;
+use crate::steps::holder;
 use arcus_sdk::prelude::*;
 
 /// Milliseconds between two connection attempts.
@@ -71,7 +72,12 @@ pub fn list(
     };
     let mut drills = vec![
         drill(
-            DrillBuilder::stop("vip-stop", title("stop keepalived on"), current, conf::UNIT),
+            DrillBuilder::stop(
+                "vip-stop",
+                title("stop keepalived on"),
+                current,
+                paths::UNIT,
+            ),
             stop,
         ),
         drill(

@@ -2,9 +2,9 @@
 //! file. Arcus changes nothing on them: plans warn, and verify fails.
 
 use crate::config::Config;
-use crate::gateways::GatewayStates;
-use crate::vrid::HeardRouters;
-use crate::vrrp::VrrpInstance;
+use crate::config::vrrp::VrrpInstance;
+use crate::facts::gateways::GatewayStates;
+use crate::facts::vrid::HeardRouters;
 use arcus_sdk::{Finding, prelude::*};
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! The file that keepalived reads: the one in the arguments with which systemd starts it.
 
-use crate::conf;
+use crate::config::paths;
 
 /// Options that name the file.
 const OPTIONS: [&str; 2] = ["--use-file", "-f"];
@@ -33,7 +33,7 @@ pub fn file(start: &str, environment: &str) -> String {
             return file.to_owned();
         }
     }
-    conf::PATH.to_owned()
+    paths::PATH.to_owned()
 }
 
 /// The last value of a variable, without quotes.
@@ -55,8 +55,8 @@ mod tests {
     fn the_file_is_in_the_arguments_of_the_daemon() {
         let other = "/etc/keepalived/lb.conf";
         for (arguments, environment, wanted) in [
-            ("", "", conf::PATH),
-            ("--dont-fork", "", conf::PATH),
+            ("", "", paths::PATH),
+            ("--dont-fork", "", paths::PATH),
             ("--dont-fork -f /etc/keepalived/lb.conf", "", other),
             ("--dont-fork -f/etc/keepalived/lb.conf", "", other),
             ("--use-file=/etc/keepalived/lb.conf -D", "", other),
@@ -75,12 +75,12 @@ mod tests {
             (
                 "$DAEMON_ARGS",
                 "#DAEMON_ARGS=\"-f /etc/keepalived/lb.conf\"",
-                conf::PATH,
+                paths::PATH,
             ),
             (
                 "$DAEMON_ARGS",
                 "DAEMON_ARGS=\"-f /a\"\nDAEMON_ARGS=\"\"",
-                conf::PATH,
+                paths::PATH,
             ),
         ] {
             let start = format!(
@@ -92,6 +92,6 @@ mod tests {
                 "{arguments} {environment}"
             );
         }
-        assert_eq!(file("", ""), conf::PATH);
+        assert_eq!(file("", ""), paths::PATH);
     }
 }

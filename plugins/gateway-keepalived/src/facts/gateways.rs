@@ -1,11 +1,12 @@
 //! The current state of the gateways.
 
-use crate::conf::Place;
 use crate::config::Config;
-use crate::configuration::Configuration;
-use crate::vrid::HeardRouters;
-use crate::vrrp::VrrpInstance;
-use crate::{conf, vrid};
+use crate::config::paths;
+use crate::config::paths::Place;
+use crate::config::vrrp::VrrpInstance;
+use crate::facts::configuration::Configuration;
+use crate::facts::vrid;
+use crate::facts::vrid::HeardRouters;
 use arcus_sdk::prelude::*;
 use arcus_sdk::{Batch, Ticket};
 use std::collections::BTreeMap;
@@ -47,7 +48,7 @@ impl GatewayState {
     /// operator approves them.
     pub fn place(&self, address: &str) -> Place {
         let unknown = || Place {
-            main: conf::PATH.into(),
+            main: paths::PATH.into(),
             added: true,
             selinux: false,
         };
@@ -136,8 +137,8 @@ impl GatewayStates {
                 probe::query("configuration", []),
                 probe::query("start", []),
                 probe::service_with(
-                    conf::UNIT,
-                    conf::read_at_start(config, instance, conf::PATH),
+                    paths::UNIT,
+                    paths::read_at_start(config, instance, paths::PATH),
                 ),
                 probe::file(SELINUX),
             ),

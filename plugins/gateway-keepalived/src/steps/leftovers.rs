@@ -1,11 +1,11 @@
 //! Addresses that are configured on a node, but not in the cluster file.
 
-use crate::conf;
 use crate::config::Config;
-use crate::configuration::{self, Configuration};
-use crate::gateways::GatewayState;
-use crate::vip_kind::VipKind;
-use crate::vrrp::{self, VrrpInstance};
+use crate::config::paths;
+use crate::config::vip_kind::VipKind;
+use crate::config::vrrp::{self, VrrpInstance};
+use crate::facts::configuration::{self, Configuration};
+use crate::facts::gateways::GatewayState;
 use arcus_sdk::prelude::*;
 
 /// The addresses of others in a keepalived that is stopped, but enabled. The host cannot see them on an interface.
@@ -58,7 +58,7 @@ pub fn removed_address(cluster: &Cluster<Config>, gateways: &VrrpInstance) -> Op
         return None;
     }
     let probes = (
-        probe::service(conf::UNIT),
+        probe::service(paths::UNIT),
         probe::query("configuration", []),
         probe::query("start", []),
     );
@@ -72,7 +72,7 @@ let address = configuration::addresses(text).into_iter().find(|it| it.split('/')
 let message = format!("{} serves the address {address}, but the cluster file has no `control-plane`", node.name);
 let retire = match files.is_own() {
 true => "run `systemctl disable --now keepalived`".to_owned(),
-false => format!("empty {} and reload keepalived", conf::ADDED),
+false => format!("empty {} and reload keepalived", paths::ADDED),
 };
 let help = format!("add `control-plane: {address}`; or, if nothing uses the address, {retire} on each node with the role `{role}`");
 Some(problem("vip.removed", message).at("").help(help))

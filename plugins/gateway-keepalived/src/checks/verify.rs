@@ -1,11 +1,12 @@
 //! Verification of keepalived's files and service, the holder of the address, and the machine that answers for it.
 
-use crate::conf;
 use crate::config::Config;
-use crate::gateways::GatewayStates;
-use crate::unlisted;
-use crate::vrid;
-use crate::vrrp::{InterfaceNames, VrrpInstance, interfaces};
+use crate::config::paths;
+use crate::config::vrrp::{InterfaceNames, VrrpInstance, interfaces};
+use crate::facts::gateways::GatewayStates;
+use crate::facts::vrid;
+use crate::steps::conf;
+use crate::steps::unlisted;
 use arcus_sdk::{Finding, prelude::*};
 
 /// Largest number of other nodes that are asked who answers for the address.
@@ -79,8 +80,8 @@ pub fn verify(cluster: &Cluster<Config>, instance: &VrrpInstance, checks: &mut C
                 .unzip();
             // Only now it is known which file keepalived reads.
             let service = probe::service_with(
-                conf::UNIT,
-                conf::read_at_start(config, instance, &place.main),
+                paths::UNIT,
+                paths::read_at_start(config, instance, &place.main),
             );
             let service = batch.one(member.node, service);
             (member.node, paths, batch.one(member.node, asks), service)

@@ -1,10 +1,10 @@
 //! Removing a gateway: keepalived stops on it, or loses Arcus's instance if others use it, and another gateway takes the
 //! address.
 
-use crate::conf;
 use crate::config::Config;
-use crate::gateways::GatewayStates;
-use crate::vrrp::VrrpInstance;
+use crate::config::paths;
+use crate::config::vrrp::VrrpInstance;
+use crate::facts::gateways::GatewayStates;
 use arcus_sdk::prelude::*;
 
 /// Adds the steps. Fails if no other node could hold the address.
@@ -43,15 +43,15 @@ pub fn plan(
     let leave = if state.place(&instance.address()).added {
         // Only Arcus's own file becomes empty: the others still include it.
         let emptied = plan
-            .file("empty", node, file(conf::ADDED).content(""))
+            .file("empty", node, file(paths::ADDED).content(""))
             .title(format!("remove {} from keepalived", instance.address()));
-        plan.service("leave", node, conf::UNIT)
-            .newer_than([conf::ADDED])
+        plan.service("leave", node, paths::UNIT)
+            .newer_than([paths::ADDED])
             .reload()
             .after([&emptied])
             .title(format!("reload keepalived on {}", node.name))
     } else {
-        plan.service("leave", node, conf::UNIT)
+        plan.service("leave", node, paths::UNIT)
             .stopped()
             .disabled()
             .title(format!("stop keepalived on {}", node.name))

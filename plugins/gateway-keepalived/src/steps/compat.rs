@@ -1,6 +1,6 @@
 //! Keeps the files that release 1 wrote. Only their comments differ, and that is no reason to reload keepalived.
 
-use crate::gateways::GatewayState;
+use crate::facts::gateways::GatewayState;
 
 /// Parts of today's comments, with those of release 1.
 const COMMENTS: [(&str, &str); 6] = [

@@ -1,0 +1,4 @@
+//! Checks and drills.
+
+pub mod drills;
+pub mod verify;

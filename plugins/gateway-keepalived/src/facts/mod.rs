@@ -1,0 +1,6 @@
+//! What the gateways have now.
+
+pub mod configuration;
+pub mod daemon;
+pub mod gateways;
+pub mod vrid;

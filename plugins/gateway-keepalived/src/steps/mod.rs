@@ -1,0 +1,10 @@
+//! The desired state. `plan` has its phases.
+
+pub mod compat;
+pub mod conf;
+pub mod further;
+pub mod holder;
+pub mod leftovers;
+pub mod plan;
+pub mod remove_node;
+pub mod unlisted;
