@@ -25,7 +25,7 @@ pub fn list(
         // No other gateway could take over.
         return Ok(Vec::new());
     }
-    let gateways = GatewayStates::observe(cluster, instance);
+    let gateways = cluster.survey(GatewayStates::ask(&cluster.config, instance));
     if let Some(problem) = instance
         .nodes()
         .find_map(|node| gateways.at(node).interfaces.problem())
@@ -129,16 +129,18 @@ impl Endpoint {
 
 /// Tries the users' port, then SSH.
 fn find_endpoint(cluster: &Cluster<Config>, from: &Node, address: &str) -> Endpoint {
-    let (users, ssh) = (
-        probe::reach(address, cluster.config.port),
-        probe::reach(address, SSH),
-    );
-    let mut batch = cluster.batch();
-    let ticket = batch.one(from, (users, ssh));
-    match batch.send().take(ticket) {
+    let ports = cluster.ask_node(from, Ports::ask(address, cluster.config.port));
+    match (ports.users, ports.ssh) {
         (Known(Reachability::Open), _) => Endpoint::Users,
         (_, Known(Reachability::Open)) => Endpoint::Ssh,
         _ => Endpoint::Nothing,
+    }
+}
+
+probes! {
+    struct Ports(address: &str, port: u16) {
+        users: Observed<Reachability> = probe::reach(address, port),
+        ssh: Observed<Reachability> = probe::reach(address, SSH),
     }
 }
 

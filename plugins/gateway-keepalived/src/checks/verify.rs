@@ -2,12 +2,12 @@
 
 use crate::config::Config;
 use crate::config::paths;
-use crate::config::vrrp::{InterfaceNames, VrrpInstance, interfaces};
-use crate::facts::gateways::GatewayStates;
+use crate::config::vrrp::{InterfaceNames, Member, VrrpInstance, interfaces};
+use crate::facts::gateways::{GatewayState, GatewayStates};
 use crate::facts::vrid;
 use crate::steps::conf;
 use crate::steps::unlisted;
-use arcus_sdk::{Finding, prelude::*};
+use arcus_sdk::{Asks, Finding, prelude::*};
 
 /// Largest number of other nodes that are asked who answers for the address.
 const OBSERVERS: usize = 3;
@@ -15,130 +15,111 @@ const PACKAGE: &str = "keepalived";
 /// Seconds until the address stays on one gateway.
 const SETTLE: u32 = 20;
 
-pub fn verify(cluster: &Cluster<Config>, instance: &VrrpInstance, checks: &mut Checks) {
-    let config = &cluster.config;
-    let address = instance.address();
-    let outsiders: Vec<&Node> = cluster
-        .nodes
-        .iter()
-        .filter(|node| instance.nodes().all(|gateway| gateway.name != node.name))
-        .take(OBSERVERS)
-        .collect();
-    let mut batch = cluster.batch();
-    let gateways = GatewayStates::ask(&mut batch, &cluster.config, instance);
-    let outside = batch.each(outsiders.iter().copied(), probe::interfaces());
-    let versions = batch.each(instance.nodes(), probe::package(PACKAGE));
-    let healthy = batch.each(instance.nodes(), instance.health_queries());
-    let mut got = batch.send();
-    let (gateways, outside) = (GatewayStates::of(&got.take(gateways)), got.take(outside));
-    let healthy = got.take(healthy);
-    let versions = got.take(versions);
-    for node in instance.nodes() {
-        checks.package(node, PACKAGE, versions.of(node));
+survey! {
+    struct Facts(config: &Config, instance: &VrrpInstance, outsiders: &[&Node]) {
+        gateways: GatewayStates = GatewayStates::ask(config, instance),
+        outside: PerNode<Observed<Vec<NetworkInterface>>> = survey::each(outsiders.iter().copied(), probe::interfaces()),
+        versions: PerNode<Observed<Option<String>>> = survey::each(instance.nodes(), probe::package(PACKAGE)),
+        healthy: PerNode<Vec<Observed<Output>>> = survey::each(instance.nodes(), instance.health_queries()),
     }
 
-    let holders = gateways.holders(instance);
-    let silent: Vec<&str> = instance
+    /// The second round trip. Only the first shows the interfaces, the holder, and which file keepalived reads.
+    struct Details(cluster: &Cluster<Config>, instance: &VrrpInstance, gateways: &GatewayStates, vrid: u8, observer: Option<&Node>) {
+        listened: PerNode<Observed<Vec<Vrrp>>> = survey::pairs(instance.nodes().filter_map(|node| {
+            let names = interfaces(&cluster.config, instance, node, gateways.interfaces(node)?).ok()?;
+            Some((node, probe::vrrp_heard(names.vrrp)))
+        })),
+        daemons: PerNode<Daemon> = survey::pairs(instance.members.iter().map(|member| {
+            (member.node, daemon(cluster, instance, member, gateways.at(member.node), vrid))
+        })),
+        /// The MAC address that answers for the virtual address.
+        owner: Option<Observed<Option<String>>> =
+            survey::optional(observer.map(|node| survey::one(node, probe::neighbour(instance.address())))),
+    }
+}
+
+probes! {
+    struct Daemon(files: Vec<File>, read_at_start: Vec<&str>) {
+        files: Observed<Finding> = compare(files),
+        service: Observed<Option<ServiceFact>> = probe::service_with(paths::UNIT, read_at_start),
+    }
+}
+
+pub fn verify(cluster: &Cluster<Config>, instance: &VrrpInstance, checks: &mut Checks) {
+    let address = instance.address();
+    let is_outside = |node: &&Node| instance.nodes().all(|gateway| gateway.name != node.name);
+    let outsiders = Vec::from_iter(cluster.nodes.iter().filter(is_outside).take(OBSERVERS));
+    let facts = cluster.survey(Facts::ask(&cluster.config, instance, &outsiders));
+    let (gateways, holders) = (&facts.gateways, facts.gateways.holders(instance));
+    let silent = instance
         .nodes()
-        .filter(|node| gateways.interfaces(node).is_none())
-        .map(|node| node.name.as_str())
-        .collect();
+        .filter(|it| gateways.interfaces(it).is_none());
+    let silent = Vec::from_iter(silent.map(|node| node.name.as_str()));
+    let vrid = vrid::choose(cluster, instance, gateways.vrid(instance), None, &[]).ok();
+    let observer = observer(instance, &holders, &outsiders, &facts.outside);
+    let details = Details::ask(cluster, instance, gateways, vrid.unwrap_or(0), observer);
+    let details = cluster.survey(details);
 
-    // Second batch: compare the files, and look at the address from another node.
-    let vrid = vrid::choose(cluster, instance, gateways.vrid(instance), None, &[]);
-    let mut batch = cluster.batch();
-    let named = |node: &Node| {
-        gateways
-            .interfaces(node)
-            .and_then(|seen| interfaces(config, instance, node, seen).ok())
-    };
-    let listened = batch.each_of(
-        instance
-            .nodes()
-            .filter_map(|node| Some((node, probe::vrrp_heard(named(node)?.vrrp)))),
-    );
-    let files: Vec<_> = instance
-        .members
-        .iter()
-        .map(|member| {
-            let names = named(member.node).unwrap_or_else(|| InterfaceNames {
-                vip: "unknown".into(),
-                vrrp: "unknown".into(),
-                prefix_len: instance.prefix_len.unwrap_or_default(),
-            });
-            let state = gateways.at(member.node);
-            let place = state.place(&address);
-            let vrid = vrid.as_ref().copied().unwrap_or_default();
-            let text = conf::text(cluster, instance, member, &names, vrid, &place);
-            let mut files = conf::files(text, &place, state);
-            files.extend(conf::programs(instance, state).into_iter().map(|it| it.1));
-            files.extend((config.version == 2).then(conf::auth));
-            let copies = conf::copies(instance, state).into_iter().map(|it| it.1);
-            let files = files.into_iter().map(File::from).chain(copies);
-            let (paths, asks): (Vec<_>, Vec<_>) = files
-                .map(|file| (file.path.clone(), probe::file_is(file)))
-                .unzip();
-            // Only now it is known which file keepalived reads.
-            let service = probe::service_with(
-                paths::UNIT,
-                paths::read_at_start(config, instance, &place.main),
-            );
-            let service = batch.one(member.node, service);
-            (member.node, paths, batch.one(member.node, asks), service)
-        })
-        .collect();
-    let observer = observer(instance, &holders, &outsiders, &outside);
-    let answered = observer.map(|node| (node, batch.one(node, probe::neighbour(&address))));
-    let mut got = batch.send();
-
-    let listened = got.take(listened);
-    for (node, paths, ticket, service) in files {
-        let file_matches: Observed<Vec<FileMatch>> = got.take(ticket).into_iter().collect();
+    for node in instance.nodes() {
+        let Daemon { files, service } = details.daemons.of(node);
+        checks.package(node, PACKAGE, facts.versions.of(node));
         checks
             .on(node, "configuration")
-            .evaluate(&file_matches, |found| right_files(&paths, found));
-        checks
-            .on(node, "keepalived")
-            .evaluate(&got.take(service), running);
+            .evaluate(files, Finding::clone);
+        checks.on(node, "keepalived").evaluate(service, running);
     }
-    checks
-        .of_cluster(instance.id("one-holder"))
-        .is(one_holder(&address, &holders, &silent));
-    checks
-        .of_cluster(instance.id("right-holder"))
-        .is(right_holder(instance, &holders, &silent, &healthy));
-    if let Ok(vrid) = vrid {
-        let check = checks.of_cluster(instance.id("unlisted"));
-        check.is(unlisted::finding(
-            cluster, instance, &gateways, vrid, &listened,
-        ));
+    let mut add = |id: &str, finding| checks.of_cluster(instance.id(id)).is(finding);
+    add("one-holder", one_holder(&address, &holders, &silent));
+    let preferred = right_holder(instance, &holders, &silent, &facts.healthy);
+    add("right-holder", preferred);
+    if let Some(vrid) = vrid {
+        let others = unlisted::finding(cluster, instance, gateways, vrid, &details.listened);
+        add("unlisted", others);
     }
     let check = checks.of_cluster(instance.id("answers"));
-    match answered {
-        None => check.warned(format!("no other node is in the network of {address}")),
-        Some((node, ticket)) => {
-            let mac = holders.first().and_then(|holder| {
-                Some(
-                    gateways
-                        .interfaces(holder)?
-                        .with_address(&address)?
-                        .mac
-                        .to_lowercase(),
-                )
-            });
-            check.evaluate(&got.take(ticket), |answer| {
-                // The address can move between the two batches.
-                let is_own = |mac: &&str| {
-                    let all = instance
-                        .nodes()
-                        .filter_map(|node| gateways.interfaces(node));
-                    all.flatten().any(|own| own.mac.eq_ignore_ascii_case(mac))
-                };
-                let moves = answer.as_deref().filter(is_own).map(|_| SETTLE);
-                right_answer(&address, node, answer.as_deref(), mac).pending_for(moves)
-            });
-        }
-    }
+    let Some((node, owner)) = observer.zip(details.owner) else {
+        return check.warned(format!("no other node is in the network of {address}"));
+    };
+    let held = (holders.first()).and_then(|it| gateways.interfaces(it)?.with_address(&address));
+    let mac = held.map(|interface| interface.mac.to_lowercase());
+    check.evaluate(&owner, |answer| {
+        // The address can move between the two round trips.
+        let is_own = |mac: &&str| gateways.macs().contains(&mac.to_lowercase());
+        let moves = answer.as_deref().filter(is_own).map(|_| SETTLE);
+        right_answer(&address, node, answer.as_deref(), mac).pending_for(moves)
+    });
+}
+
+/// The probes for the files that a gateway should have, and for its service.
+fn daemon(
+    cluster: &Cluster<Config>,
+    instance: &VrrpInstance,
+    member: &Member,
+    state: &GatewayState,
+    vrid: u8,
+) -> Asks<Daemon> {
+    let (config, seen) = (&cluster.config, state.interfaces.known());
+    let names = seen.and_then(|seen| interfaces(config, instance, member.node, seen).ok());
+    let names = names.unwrap_or_else(|| InterfaceNames {
+        vip: "unknown".into(),
+        vrrp: "unknown".into(),
+        prefix_len: instance.prefix_len.unwrap_or_default(),
+    });
+    let place = state.place(&instance.address());
+    let text = conf::text(cluster, instance, member, &names, vrid, &place);
+    let mut files = conf::files(text, &place, state);
+    files.extend(conf::programs(instance, state).into_iter().map(|it| it.1));
+    files.extend((config.version == 2).then(conf::auth));
+    let copies = conf::copies(instance, state).into_iter().map(|it| it.1);
+    let files = files.into_iter().map(File::from).chain(copies).collect();
+    Daemon::ask(files, paths::read_at_start(config, instance, &place.main))
+}
+
+fn compare(files: Vec<File>) -> Asks<Observed<Finding>> {
+    let paths = Vec::from_iter(files.iter().map(|file| file.path.clone()));
+    Vec::from_iter(files.into_iter().map(probe::file_is)).convert(move |found| {
+        Observed::<Vec<_>>::from_iter(found).map(|found| right_files(&paths, &found))
+    })
 }
 
 /// Whether a gateway has the right files.

@@ -7,23 +7,43 @@ use crate::config::vrrp::VrrpInstance;
 use crate::facts::configuration::Configuration;
 use crate::facts::vrid;
 use crate::facts::vrid::HeardRouters;
+use arcus_sdk::Survey;
 use arcus_sdk::prelude::*;
-use arcus_sdk::{Batch, Ticket};
-use std::collections::BTreeMap;
 
 /// Exists while SELinux is enforcing or permissive. The second can become the first at any time.
 const SELINUX: &str = "/sys/fs/selinux/enforce";
 
-/// Observations on a gateway.
-pub struct GatewayState {
-    /// Interfaces with their addresses, including the virtual address on its holder.
-    pub interfaces: Observed<Vec<NetworkInterface>>,
-    /// The files in keepalived's folder.
-    pub configuration: Observed<Configuration>,
-    /// keepalived's unit.
-    pub service: Observed<Option<ServiceFact>>,
-    /// Whether SELinux is enabled.
-    pub selinux: Observed<bool>,
+probes! {
+    /// Observations on a gateway.
+    pub struct GatewayState(config: &Config, instance: &VrrpInstance) {
+        /// With their addresses, including the virtual address on its holder.
+        pub interfaces: Observed<Vec<NetworkInterface>> = probe::interfaces(),
+        /// The files in keepalived's folder.
+        pub configuration: Observed<Configuration> = Folder::ask().convert(Folder::read),
+        pub service: Observed<Option<ServiceFact>> =
+            probe::service_with(paths::UNIT, paths::read_at_start(config, instance, paths::PATH)),
+        /// Whether SELinux is enabled.
+        pub selinux: Observed<bool> = probe::file(SELINUX).convert(|it| it.map(|file| file.is_some())),
+    }
+
+    struct Folder() {
+        files: Observed<Output> = probe::query("configuration", []),
+        start: Observed<Output> = probe::query("start", []),
+    }
+}
+
+impl Folder {
+    fn read(self) -> Observed<Configuration> {
+        let too_long = "/etc/keepalived has more than 64 KiB of text";
+        match (self.files, self.start) {
+            (Known(files), _) if files.truncated => Unknown(
+                problem("vrrp.long-folder", too_long)
+                    .help("move files that keepalived does not read to another folder"),
+            ),
+            (Known(files), Known(start)) => Known(Configuration::read(&files, &start)),
+            (Unknown(problem), _) | (_, Unknown(problem)) => Unknown(problem),
+        }
+    }
 }
 
 impl GatewayState {
@@ -112,74 +132,16 @@ fn essentials(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Observations on all gateways, by node name.
-pub struct GatewayStates(BTreeMap<String, GatewayState>);
-
-/// Answers of one gateway: interfaces, configuration files, start command, service, SELinux.
-type Answers = (
-    Observed<Vec<NetworkInterface>>,
-    Observed<Output>,
-    Observed<Output>,
-    Observed<Option<ServiceFact>>,
-    Observed<Option<FileFact>>,
-);
+pub struct GatewayStates(PerNode<GatewayState>);
 
 impl GatewayStates {
-    /// Adds the probes for all gateways to a batch.
-    pub fn ask(
-        batch: &mut Batch<'_, Config>,
-        config: &Config,
-        instance: &VrrpInstance,
-    ) -> Ticket<PerNode<Answers>> {
-        batch.each(
-            instance.nodes(),
-            (
-                probe::interfaces(),
-                probe::query("configuration", []),
-                probe::query("start", []),
-                probe::service_with(
-                    paths::UNIT,
-                    paths::read_at_start(config, instance, paths::PATH),
-                ),
-                probe::file(SELINUX),
-            ),
-        )
-    }
-
-    pub fn of(answers: &PerNode<Answers>) -> Self {
-        let state = |(interfaces, files, start, service, selinux): Answers| GatewayState {
-            interfaces,
-            configuration: match (files, start) {
-                (Known(files), _) if files.truncated => Unknown(
-                    problem(
-                        "vrrp.long-folder",
-                        "/etc/keepalived has more than 64 KiB of text",
-                    )
-                    .help("move files that keepalived does not read to another folder"),
-                ),
-                (Known(files), Known(start)) => Known(Configuration::read(&files, &start)),
-                (Unknown(problem), _) | (_, Unknown(problem)) => Unknown(problem),
-            },
-            service,
-            selinux: selinux.map(|file| file.is_some()),
-        };
-        GatewayStates(
-            answers
-                .iter()
-                .map(|(node, answers)| (node.to_owned(), state(answers.clone())))
-                .collect(),
-        )
-    }
-
-    /// Reads the state of all gateways in a batch of its own.
-    pub fn observe(cluster: &Cluster<Config>, instance: &VrrpInstance) -> Self {
-        let mut batch = cluster.batch();
-        let ticket = Self::ask(&mut batch, &cluster.config, instance);
-        Self::of(&batch.send().take(ticket))
+    pub fn ask(config: &Config, instance: &VrrpInstance) -> Survey<Self> {
+        survey::each(instance.nodes(), GatewayState::ask(config, instance)).convert(Self)
     }
 
     /// The state of one gateway.
     pub fn at(&self, node: &Node) -> &GatewayState {
-        &self.0[&node.name]
+        self.0.of(node)
     }
 
     /// The interfaces of a gateway; `None` if it did not answer.
@@ -223,8 +185,8 @@ impl GatewayStates {
     pub fn addresses(&self, instance: &VrrpInstance) -> Vec<String> {
         let seen = self
             .0
-            .values()
-            .filter_map(|state| state.interfaces.known())
+            .iter()
+            .filter_map(|(_, state)| state.interfaces.known())
             .flatten()
             .flat_map(|interface| &interface.addresses);
         let seen = seen
@@ -238,8 +200,8 @@ impl GatewayStates {
     pub fn macs(&self) -> Vec<String> {
         let interfaces = self
             .0
-            .values()
-            .filter_map(|state| state.interfaces.known())
+            .iter()
+            .filter_map(|(_, state)| state.interfaces.known())
             .flatten();
         interfaces
             .map(|interface| interface.mac.to_lowercase())

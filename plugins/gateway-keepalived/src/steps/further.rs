@@ -14,43 +14,31 @@ pub fn addresses(cluster: &Cluster<Config>, instance: &VrrpInstance) -> Vec<Ipv4
     }
 }
 
-/// Refuses those outside the network of the first address, and new ones that another machine has.
-pub fn check(
+pub const HELP: &str = "choose other `addresses` below `agent`";
+
+/// Those that no gateway has yet. Refuses those outside the network of the first address.
+pub fn new_addresses(
     cluster: &Cluster<Config>,
     instance: &VrrpInstance,
     gateways: &GatewayStates,
     named: &[Observed<InterfaceNames>],
     plan: &mut Plan,
-) {
-    let mut known = instance.nodes().zip(named);
-    let Some((node, names)) = known.find_map(|(node, it)| Some((node, it.known()?))) else {
-        return;
+) -> Vec<String> {
+    let Some(names) = named.iter().find_map(Observed::known) else {
+        return Vec::new();
     };
     let network = format!("{}/{}", instance.vip, names.prefix_len).parse::<net::IpNet>();
-    let (all, help) = (
-        addresses(cluster, instance),
-        "choose other `addresses` below `agent`",
-    );
+    let all = addresses(cluster, instance);
     if let Ok(network) = network.map(|it| it.trunc())
         && network.prefix_len() < network.max_prefix_len()
         && let Some(outside) = all.iter().find(|it| !network.contains(&IpAddr::V4(**it)))
     {
         let message = format!("{outside} is not in {network}, the network of the virtual address");
-        return plan.problem(problem("vip.other-network", message).help(help));
+        plan.problem(problem("vip.other-network", message).help(HELP));
+        return Vec::new();
     }
     let own = gateways.addresses(instance);
     let mut new = Vec::from_iter(all.iter().map(ToString::to_string));
     new.retain(|it| !own.contains(it));
-    let seen = cluster.ask_each([node], Vec::from_iter(new.iter().map(probe::neighbour)));
-    for (address, answer) in new.iter().zip(seen.of(node)) {
-        if let Known(Some(mac)) = answer
-            && !gateways.macs().contains(&mac.to_lowercase())
-        {
-            let message = format!(
-                "another machine already has {address}: {mac}, seen from {}",
-                node.name
-            );
-            plan.problem(problem("vip.taken", message).on(node).help(help));
-        }
-    }
+    new
 }

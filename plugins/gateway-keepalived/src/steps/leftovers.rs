@@ -48,33 +48,36 @@ pub fn warning(node: &Node, addresses: &[String], is_kept: bool) -> Problem {
     problem("vrrp.stopped", message).on(node).help(help)
 }
 
-/// Refuses a cluster file without `control-plane` while that address is served: kubelets and users may depend on it.
-pub fn removed_address(cluster: &Cluster<Config>, gateways: &VrrpInstance) -> Option<Problem> {
+/// The control planes that are no gateways, if the cluster file gives them no address.
+pub fn without_address<'a>(cluster: &'a Cluster<Config>, gateways: &VrrpInstance) -> Vec<&'a Node> {
     let role = vrrp::role(cluster, VipKind::ControlPlane)
-        .filter(|_| cluster.config.control_plane.is_none())?;
-    let mut nodes = cluster.role(role);
+        .filter(|_| cluster.config.control_plane.is_none());
+    let mut nodes = role.map(|role| cluster.role(role)).unwrap_or_default();
     nodes.retain(|node| gateways.nodes().all(|gateway| gateway.name != node.name));
-    if nodes.is_empty() {
-        return None;
-    }
-    let probes = (
-        probe::service(paths::UNIT),
-        probe::query("configuration", []),
-        probe::query("start", []),
+    nodes
+}
+
+/// Refuses a cluster file without `control-plane` while this node serves that address: kubelets and users may depend on it.
+pub fn removed_address(
+    cluster: &Cluster<Config>,
+    gateways: &VrrpInstance,
+    node: &str,
+    state: &GatewayState,
+) -> Option<Problem> {
+    let files = state.configuration.known().filter(|_| state.runs())?;
+    let mut addresses =
+        configuration::addresses(files.of_cluster(&cluster.cluster_id)?).into_iter();
+    // A former gateway has the address of the gateways. `unlisted` reports it.
+    let address = addresses.find(|it| it.split('/').next() != Some(&gateways.address()))?;
+    let message =
+        format!("{node} serves the address {address}, but the cluster file has no `control-plane`");
+    let retire = match files.is_own() {
+        true => "run `systemctl disable --now keepalived`".to_owned(),
+        false => format!("empty {} and reload keepalived", paths::ADDED),
+    };
+    let role = vrrp::role(cluster, VipKind::ControlPlane)?;
+    let help = format!(
+        "add `control-plane: {address}`; or, if nothing uses the address, {retire} on each node with the role `{role}`"
     );
-    let seen = cluster.ask_each(nodes.iter().copied(), probes);
-    nodes.into_iter().find_map(|node| {
-let (Known(Some(service)), Known(files), Known(start)) = seen.of(node) else { return None; };
-let files = Configuration::read(files, start);
-let text = files.of_cluster(&cluster.cluster_id).filter(|_| service.active)?;
-// A former gateway has the address of the gateways. `unlisted` reports it.
-let address = configuration::addresses(text).into_iter().find(|it| it.split('/').next() != Some(&gateways.address()))?;
-let message = format!("{} serves the address {address}, but the cluster file has no `control-plane`", node.name);
-let retire = match files.is_own() {
-true => "run `systemctl disable --now keepalived`".to_owned(),
-false => format!("empty {} and reload keepalived", paths::ADDED),
-};
-let help = format!("add `control-plane: {address}`; or, if nothing uses the address, {retire} on each node with the role `{role}`");
-Some(problem("vip.removed", message).at("").help(help))
-})
+    Some(problem("vip.removed", message).at("").help(help))
 }

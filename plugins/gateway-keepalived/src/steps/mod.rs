@@ -7,4 +7,5 @@ pub mod holder;
 pub mod leftovers;
 pub mod plan;
 pub mod remove_node;
+mod segment;
 pub mod unlisted;

@@ -4,22 +4,34 @@ use crate::config::Config;
 use crate::config::health;
 use crate::config::paths;
 use crate::config::vrrp::{InterfaceNames, Member, VrrpInstance, interfaces};
-use crate::facts::gateways::GatewayStates;
-use crate::facts::vrid::{self, HeardRouters};
+use crate::facts::gateways::{GatewayState, GatewayStates};
 use crate::steps::conf;
 use crate::steps::holder;
 use crate::steps::leftovers;
-use crate::steps::unlisted;
+use crate::steps::segment;
 use arcus_sdk::prelude::*;
+
+survey! {
+    struct Facts(cluster: &Cluster<Config>, instances: &[VrrpInstance]) {
+        /// Of each instance.
+        gateways: Vec<GatewayStates> = survey::all(instances.iter().map(|it| GatewayStates::ask(&cluster.config, it))),
+        without_address: PerNode<GatewayState> = survey::each(
+            leftovers::without_address(cluster, &instances[0]),
+            GatewayState::ask(&cluster.config, &instances[0]),
+        ),
+    }
+}
 
 /// Adds the desired state to the plan, or problems if something conflicts with it.
 pub fn plan(cluster: &Cluster<Config>, instances: &[VrrpInstance], plan: &mut Plan) {
-    if let Some(problem) = leftovers::removed_address(cluster, &instances[0]) {
+    let facts = cluster.survey(Facts::ask(cluster, instances));
+    let removed = |(node, state)| leftovers::removed_address(cluster, &instances[0], node, state);
+    if let Some(problem) = facts.without_address.iter().find_map(removed) {
         plan.problem(problem);
     }
     let mut used_vrid = None;
-    for instance in instances {
-        used_vrid = plan_instance(cluster, instance, used_vrid, plan).or(used_vrid);
+    for (instance, gateways) in instances.iter().zip(&facts.gateways) {
+        used_vrid = plan_instance(cluster, instance, gateways, used_vrid, plan).or(used_vrid);
     }
 }
 
@@ -27,51 +39,24 @@ pub fn plan(cluster: &Cluster<Config>, instances: &[VrrpInstance], plan: &mut Pl
 fn plan_instance(
     cluster: &Cluster<Config>,
     instance: &VrrpInstance,
+    gateways: &GatewayStates,
     used: Option<u8>,
     plan: &mut Plan,
 ) -> Option<u8> {
     let config = &cluster.config;
-    let gateways = GatewayStates::observe(cluster, instance);
     let named: Vec<Observed<InterfaceNames>> = instance
         .nodes()
         .map(|node| name_interfaces(config, instance, node, &gateways.at(node).interfaces, plan))
         .collect();
     warn_of_routes(instance, &named, plan);
-    crate::steps::further::check(cluster, instance, &gateways, &named, plan);
-    let own = gateways.vrid(instance);
-    // Other machines with this id are a problem only before its first use. Later, the gateways' own advertisements are
-    // heard too.
-    let is_new = own.is_none()
-        || vrid::asked_for(config, instance).is_some_and(|wanted| Some(wanted) != own);
-    let (before, after) = match is_new {
-        true => {
-            let mut heard = listen_before_first_start(cluster, instance, &gateways, &named, plan);
-            heard.extend(gateways.others(instance));
-            (heard, Vec::new())
-        }
-        false => (
-            Vec::new(),
-            listen_on_running_cluster(cluster, instance, &named),
-        ),
-    };
-    let vrid = match vrid::choose(cluster, instance, own, used, &before) {
-        Ok(vrid) => {
-            unlisted::plan(cluster, instance, &gateways, vrid, &after, plan);
-            vrid
-        }
-        Err(problem) => {
-            plan.problem(problem);
-            return None;
-        }
-    };
-
+    let vrid = segment::check(cluster, instance, gateways, &named, used, plan)?;
     let prepared: Vec<Prepared<'_>> = instance
         .members
         .iter()
         .zip(&named)
-        .map(|(member, names)| prepare(cluster, instance, &gateways, member, names, vrid, plan))
+        .map(|(member, names)| prepare(cluster, instance, gateways, member, names, vrid, plan))
         .collect();
-    let running = run(config, instance, &gateways, prepared, plan);
+    let running = run(config, instance, gateways, prepared, plan);
     if let Some(first) = instance.nodes().next() {
         // Wait until the address is on the best gateway. Before that, it may still move, and clients may not reach it.
         plan.wait(
@@ -258,108 +243,4 @@ fn name_interfaces(
             }
         },
     }
-}
-
-/// Checks before the first start whether other machines have the address or use VRRP. Each gateway listens for two
-/// seconds.
-fn listen_before_first_start<'a>(
-    cluster: &Cluster<Config>,
-    instance: &VrrpInstance<'a>,
-    gateways: &GatewayStates,
-    named: &[Observed<InterfaceNames>],
-    plan: &mut Plan,
-) -> Vec<HeardRouters<'a>> {
-    let address = instance.address();
-    let asked: Vec<(&'a Node, _)> = instance
-        .nodes()
-        .zip(named)
-        .filter_map(|(node, interface)| {
-            Some((
-                node,
-                (
-                    probe::neighbour(&address),
-                    probe::vrrp_heard(&interface.known()?.vrrp),
-                ),
-            ))
-        })
-        .collect();
-    let nodes: Vec<&'a Node> = asked.iter().map(|(node, _)| *node).collect();
-    let mut batch = cluster.batch();
-    let ticket = batch.each_of(asked);
-    let seen = batch.send().take(ticket);
-
-    let own = gateways.macs();
-    let mut heard = Vec::new();
-    let mut address_conflict = None;
-    for node in nodes {
-        let (answered, routers) = seen.of(node);
-        match answered {
-            Known(Some(mac)) if !own.contains(&mac.to_lowercase()) => {
-                let message = format!(
-                    "another machine already has {address}: {mac}, seen from {}",
-                    node.name
-                );
-                // One report is enough: all gateways see the same machine.
-                address_conflict.get_or_insert_with(|| {
-                    problem("vip.taken", message)
-                        .on(node)
-                        .at(instance.kind.pointer())
-                        .help("choose a free address")
-                });
-            }
-            Known(_) => {}
-            Unknown(why) => plan.warn(unheard(
-                "vip.unchecked",
-                format!("cannot check whether {address} is free"),
-                node,
-                why,
-            )),
-        }
-        match routers {
-            Known(routers) => heard.push(HeardRouters {
-                node,
-                routers: routers.clone(),
-            }),
-            Unknown(why) => plan.warn(unheard(
-                "vrid.unchecked",
-                "cannot check whether the virtual router id is free".into(),
-                node,
-                why,
-            )),
-        }
-    }
-    if let Some(problem) = address_conflict {
-        plan.problem(problem);
-    }
-    heard
-}
-
-/// Listens on a running cluster. Nodes that cannot listen are ignored; a warning was shown before the first start.
-fn listen_on_running_cluster<'a>(
-    cluster: &Cluster<Config>,
-    instance: &VrrpInstance<'a>,
-    named: &[Observed<InterfaceNames>],
-) -> Vec<HeardRouters<'a>> {
-    let asked: Vec<(&'a Node, _)> = instance
-        .nodes()
-        .zip(named)
-        .filter_map(|(node, interface)| Some((node, probe::vrrp_heard(&interface.known()?.vrrp))))
-        .collect();
-    let nodes: Vec<&'a Node> = asked.iter().map(|(node, _)| *node).collect();
-    let mut batch = cluster.batch();
-    let ticket = batch.each_of(asked);
-    let heard = batch.send().take(ticket);
-    nodes
-        .into_iter()
-        .filter_map(|node| {
-            Some(HeardRouters {
-                node,
-                routers: heard.of(node).known()?.clone(),
-            })
-        })
-        .collect()
-}
-
-fn unheard(code: &str, message: String, node: &Node, why: &Problem) -> Problem {
-    problem(code, format!("{message} on {}: {}", node.name, why.message)).on(node)
 }

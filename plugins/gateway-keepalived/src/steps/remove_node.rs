@@ -35,7 +35,7 @@ pub fn plan(
             .help("add another node with its role first")
             .into());
     }
-    let gateways = GatewayStates::observe(cluster, instance);
+    let gateways = cluster.survey(GatewayStates::ask(&cluster.config, instance));
     let state = gateways.at(node);
     if state.service.is_known_and(Option::is_none) {
         return Ok(());
