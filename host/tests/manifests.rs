@@ -9,13 +9,12 @@ pub fn manifests() -> Vec<Manifest> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let folders =
         ["plugins", "examples/plugins"].map(|folder| root.join(folder).read_dir().unwrap());
-    let files = folders
+    let all: Vec<Manifest> = folders
         .into_iter()
         .flatten()
-        .map(|entry| entry.unwrap().path().join("manifest.toml"));
-    let texts = files.filter_map(|path| std::fs::read_to_string(path).ok());
-    let all: Vec<Manifest> = texts
-        .map(|text| Manifest::from_toml(&text).unwrap())
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| path.join("manifest.toml").exists())
+        .map(|path| Manifest::read(path).unwrap())
         .collect();
     assert!(all.len() > 15);
     all

@@ -2,7 +2,7 @@
 //! different types.
 
 use crate::fact::FactType;
-use crate::{Cluster, problem};
+use crate::{Asks, Cluster, Survey, problem, survey};
 use arcus_contract::facts::{Answer, Probe, Request};
 use arcus_contract::types::{Node, Problem};
 use std::collections::BTreeMap;
@@ -92,7 +92,7 @@ impl<T: FactType> Observed<T> {
 /// A probe whose fact is a `T`. Created by the functions of [`crate::probe`].
 #[derive(Debug, Clone, PartialEq)]
 pub struct Ask<T> {
-    probe: Probe,
+    pub(crate) probe: Probe,
     answer: PhantomData<fn() -> T>,
 }
 
@@ -116,7 +116,8 @@ impl<T> Ask<T> {
     }
 }
 
-/// One or more probes: an [`Ask`], a tuple of up to eight, or a `Vec`.
+/// One or more probes: an [`Ask`], the result of `ask` of [`crate::probes!`], or an `Option`, array, `Vec`, `BTreeMap`
+/// or tuple of these.
 pub trait Probes {
     /// One [`Observed`] for each probe, in the same shape.
     type Answers;
@@ -124,6 +125,14 @@ pub trait Probes {
     fn probes(&self, to: &mut Vec<Probe>);
     #[doc(hidden)]
     fn seen(&self, answers: &mut dyn Iterator<Item = Answer>) -> Self::Answers;
+
+    /// Converts the answers when they arrive, for example to parse the output of a query.
+    fn convert<T>(self, change: impl Fn(Self::Answers) -> T + 'static) -> Asks<T>
+    where
+        Self: Sized + 'static,
+    {
+        Asks::new(probes_of(&self), move |answers| change(self.seen(answers)))
+    }
 }
 
 impl<T: FactType> Probes for Ask<T> {
@@ -194,9 +203,28 @@ impl<S> PerNode<S> {
     pub fn get(&self, node: &str) -> Option<&S> {
         self.seen.get(node)
     }
+    /// Takes the result for this node out, if it was probed.
+    pub fn remove(&mut self, node: &Node) -> Option<S> {
+        self.seen.remove(&node.name)
+    }
     /// All results, sorted by node name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &S)> {
         self.seen.iter().map(|(node, seen)| (node.as_str(), seen))
+    }
+}
+
+impl<S> IntoIterator for PerNode<S> {
+    type Item = (String, S);
+    type IntoIter = std::collections::btree_map::IntoIter<String, S>;
+    fn into_iter(self) -> Self::IntoIter {
+        self.seen.into_iter()
+    }
+}
+
+impl<S> FromIterator<(String, S)> for PerNode<S> {
+    fn from_iter<I: IntoIterator<Item = (String, S)>>(results: I) -> Self {
+        let seen = BTreeMap::from_iter(results);
+        PerNode { seen }
     }
 }
 
@@ -222,7 +250,7 @@ impl<T> PerNode<Observed<T>> {
     }
 }
 
-/// Collects probes for several nodes and sends them together.
+/// Collects probes for several nodes and sends them together. [`crate::survey!`] does the same with less code.
 ///
 /// ```no_run
 /// # use arcus_sdk::prelude::*;
@@ -247,7 +275,7 @@ pub struct Ticket<S> {
 }
 
 /// Reads the results of a ticket from the answers.
-type Read<S> = Box<dyn FnOnce(&mut dyn Iterator<Item = Answer>) -> S>;
+pub(crate) type Read<S> = Box<dyn FnOnce(&mut dyn Iterator<Item = Answer>) -> S>;
 
 impl<'a, C> Batch<'a, C> {
     pub(crate) fn new(cluster: &'a Cluster<C>) -> Self {
@@ -259,12 +287,7 @@ impl<'a, C> Batch<'a, C> {
 
     /// Adds probes for one node.
     pub fn one<P: Probes + 'static>(&mut self, node: &Node, probes: P) -> Ticket<P::Answers> {
-        let start = self.requests.len();
-        self.add(node, &probes);
-        Ticket {
-            start,
-            read: Box::new(move |answers| probes.seen(answers)),
-        }
+        self.add(survey::one(node, probes))
     }
 
     /// Adds the same probes for many nodes.
@@ -273,19 +296,7 @@ impl<'a, C> Batch<'a, C> {
         nodes: impl IntoIterator<Item = &'n Node>,
         probes: P,
     ) -> Ticket<PerNode<P::Answers>> {
-        let start = self.requests.len();
-        let mut names = Vec::new();
-        for node in nodes {
-            names.push(node.name.clone());
-            self.add(node, &probes);
-        }
-        let read: Read<PerNode<P::Answers>> = Box::new(move |answers| PerNode {
-            seen: names
-                .into_iter()
-                .map(|node| (node, probes.seen(answers)))
-                .collect(),
-        });
-        Ticket { start, read }
+        self.add(survey::each(nodes, probes))
     }
 
     /// Adds probes that differ by node, such as the reachability of all *other* nodes.
@@ -293,27 +304,13 @@ impl<'a, C> Batch<'a, C> {
         &mut self,
         nodes: impl IntoIterator<Item = (&'n Node, P)>,
     ) -> Ticket<PerNode<P::Answers>> {
-        let start = self.requests.len();
-        let mut asked = Vec::new();
-        for (node, probes) in nodes {
-            self.add(node, &probes);
-            asked.push((node.name.clone(), probes));
-        }
-        let read: Read<PerNode<P::Answers>> = Box::new(move |answers| PerNode {
-            seen: asked
-                .into_iter()
-                .map(|(node, probes)| (node, probes.seen(answers)))
-                .collect(),
-        });
-        Ticket { start, read }
+        self.add(survey::pairs(nodes))
     }
 
-    fn add<P: Probes>(&mut self, node: &Node, probes: &P) {
-        let asked = probes_of(probes).into_iter();
-        self.requests.extend(asked.map(|probe| Request {
-            node: node.name.clone(),
-            probe,
-        }));
+    fn add<S>(&mut self, survey: Survey<S>) -> Ticket<S> {
+        let start = self.requests.len();
+        let read = survey.add_to(&mut self.requests);
+        Ticket { start, read }
     }
 
     /// Sends all probes: at most one round trip per node.
@@ -324,7 +321,7 @@ impl<'a, C> Batch<'a, C> {
     }
 }
 
-fn probes_of(probes: &impl Probes) -> Vec<Probe> {
+pub(crate) fn probes_of(probes: &impl Probes) -> Vec<Probe> {
     let mut all = Vec::new();
     probes.probes(&mut all);
     all

@@ -104,7 +104,7 @@ impl<C> Cluster<C> {
     }
 
     /// Sends untyped probes; the answers have the order of the requests. Each call takes at most one round trip per
-    /// node, so send all probes together. [`Cluster::batch`] does the same with types.
+    /// node, so send all probes together. [`Cluster::survey`] does the same with types.
     pub fn ask(&self, requests: Vec<Request>) -> Vec<Answer> {
         if requests.is_empty() {
             return Vec::new();
@@ -128,16 +128,25 @@ impl<C> Cluster<C> {
         ask.seen(&mut self.ask(vec![ask.on(node)]).into_iter())
     }
 
-    /// Sends one or several probes to many nodes, in one call. A tuple such as `(probe::os(), probe::mounts())` gives a
-    /// tuple of results per node, a `Vec` gives a `Vec`.
+    /// Sends one or several probes to one node; see [`crate::probes!`].
+    pub fn ask_node<P: Probes + 'static>(&self, node: &Node, probes: P) -> P::Answers {
+        self.survey(crate::survey::one(node, probes))
+    }
+
+    /// Sends one or several probes to many nodes, in one call; see [`crate::probes!`].
     pub fn ask_each<'a, P: Probes + 'static>(
         &self,
         nodes: impl IntoIterator<Item = &'a Node>,
         probes: P,
     ) -> PerNode<P::Answers> {
-        let mut batch = self.batch();
-        let ticket = batch.each(nodes, probes);
-        batch.send().take(ticket)
+        self.survey(crate::survey::each(nodes, probes))
+    }
+
+    /// Sends different probes to different nodes, in one call; see [`crate::survey!`].
+    pub fn survey<S>(&self, survey: crate::Survey<S>) -> S {
+        let mut requests = Vec::new();
+        let read = survey.add_to(&mut requests);
+        read(&mut self.ask(requests).into_iter())
     }
 
     /// Collects different probes for different nodes, to send them in one call.

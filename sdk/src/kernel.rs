@@ -1,7 +1,17 @@
 //! Checks kernel parameters and modules, now and at the next boot.
 
-use crate::{Checks, Cluster, Observed, failed, passed, probe};
-use arcus_contract::types::Node;
+use crate::prelude::*;
+use arcus_contract::facts::BootLine;
+
+probes! {
+    /// Kernel parameters and modules of a node. As a field of [`probes!`], it saves the round trip of [`verify`].
+    pub struct Facts(parameters: &[(&str, &str)], modules: &[&str]) {
+        now: Vec<Observed<Option<String>>> = Vec::from_iter(parameters.iter().map(|(key, _)| probe::sysctl(*key))),
+        /// For the parameters, then for the modules.
+        at_boot: Vec<Observed<Option<BootLine>>> =
+            Vec::from_iter(parameters.iter().map(|(key, _)| key).chain(modules).map(|it| probe::at_boot(*it))),
+    }
+}
 
 /// Adds the check `at-boot` on each node: these parameters have these values, now and after a boot, and nothing keeps
 /// these modules from loading.
@@ -12,23 +22,23 @@ pub fn verify<'a, C>(
     parameters: &[(&str, &str)],
     modules: &[&str],
 ) {
-    let keys = || parameters.iter().map(|(key, _)| *key);
-    let now: Vec<_> = keys().map(probe::sysctl).collect();
-    let later: Vec<_> = keys()
-        .chain(modules.iter().copied())
-        .map(probe::at_boot)
-        .collect();
-    let seen = cluster.ask_each(nodes.clone(), (now, later));
+    let seen = cluster.ask_each(nodes.clone(), Facts::ask(parameters, modules));
     for node in nodes {
-        let (now, later) = seen.of(node).clone();
-        let now: Observed<Vec<_>> = now.into_iter().collect();
-        let later: Observed<Vec<_>> = later.into_iter().collect();
+        seen.of(node).check(checks, node, parameters);
+    }
+}
+
+impl Facts {
+    /// Adds the check `at-boot`. `parameters` are those of `ask`.
+    pub fn check(&self, checks: &mut Checks, node: &Node, parameters: &[(&str, &str)]) {
+        let now: Observed<Vec<_>> = self.now.iter().cloned().collect();
+        let later: Observed<Vec<_>> = self.at_boot.iter().cloned().collect();
         let check = checks.on(node, "at-boot");
         let (now, later) = match (now.or_problem(), later.or_problem()) {
             (Ok(now), Ok(later)) => (now, later),
             (Err(problem), _) | (_, Err(problem)) => {
                 check.unanswered(&problem);
-                continue;
+                return;
             }
         };
         let mut wrong = Vec::new();

@@ -70,6 +70,8 @@
 //!
 //! - **Crate**: `crate-type = ["cdylib", "rlib"]`, and `manifest.toml` beside `Cargo.toml`, with the plugin's permissions
 //!   and the titles of its checks.
+//! - **Facts**: [`probes!`] names the facts of one node, and [`survey!`] those of several. Ask for all facts at once:
+//!   each call is a round trip to the nodes.
 //! - **Ids** are `VERB:SUBJECT`. The subject is the step's node, another node ([`Planned::about`]) or any word
 //!   ([`Planned::of`]). The verb selects the function in [`Plugin::goals`] that evaluates the step's goal.
 //! - **Order**: [`Planned::after`] between steps, [`Planned::needs`] and [`Planned::provides`] between plugins (see
@@ -105,18 +107,23 @@ mod host;
 pub mod kernel;
 pub mod milestone;
 pub mod net;
+pub mod objects;
 pub mod parse;
 mod plan;
 mod plugin;
 pub mod probe;
+mod probes;
 mod problem;
 pub mod shared;
+pub mod survey;
 mod system;
 pub mod timer;
+mod unit;
 pub mod worlds;
 
 pub use arcus_contract as contract;
 pub use arcus_contract::DISK_DIRECTORY;
+pub use arcus_contract::secret_name;
 pub use arcus_contract::text::{quoted, secret_password};
 pub use ask::{Ask, Batch, Got, Observed, PerNode, Probes, Ticket};
 pub use checks::{
@@ -128,11 +135,14 @@ pub use content::{
 };
 pub use drill::{DrillBuilder, connect, get, ping, post, responds, write};
 pub use fact::{FactType, FileText, Interfaces, JobText, Mounts, OsKind, OutputText, Sockets};
-pub use goal::{Case, GoalResult, Goals, met, unmet, will_fail};
+pub use goal::{Case, GoalResult, Goals, met, remaining, unmet, will_fail};
 pub use plan::{CommandStep, Plan, Planned};
 pub use plugin::{Disks, Gateway, Kubernetes, Migration, Network, Plugin, Preflight, Storage};
+pub use probes::Asks;
 pub use problem::problem;
+pub use survey::Survey;
 pub use system::{Family, Software};
+pub use unit::Unit;
 
 #[cfg(not(target_family = "wasm"))]
 #[doc(hidden)]
@@ -143,12 +153,12 @@ pub use host::{debug, info, warn};
 pub mod prelude {
     pub use crate::ask::Observed::{Known, Unknown};
     pub use crate::{
-        Ask, Case, Checks, Cluster, Disks, DrillBuilder, Family, FileText, Gateway, GoalResult,
-        Goals, Interfaces, JobText, Kubernetes, Migration, Mounts, Network, Observed, OsKind,
-        OutputText, PerNode, Plan, Planned, Plugin, Preflight, Sockets, Software, Storage, connect,
-        debug, failed, file, firewall, info, met, milestone, mount, net, parse, passed, pending,
-        ping, post, probe, problem, responds, secret, shared, text, unknown, unmet, warn, warned,
-        will_fail, write,
+        Ask, Asks, Case, Checks, Cluster, Disks, DrillBuilder, Family, FileText, Gateway,
+        GoalResult, Goals, Interfaces, JobText, Kubernetes, Migration, Mounts, Network, Observed,
+        OsKind, OutputText, PerNode, Plan, Planned, Plugin, Preflight, Probes, Sockets, Software,
+        Storage, Survey, connect, debug, failed, file, firewall, info, met, milestone, mount, net,
+        object, parse, passed, pending, ping, post, probe, probes, problem, remaining, responds,
+        secret, shared, survey, text, unknown, unmet, warn, warned, will_fail, write,
     };
     pub use arcus_contract::actions::{Action, Command, Disruption, MayReplace};
     pub use arcus_contract::checks::{AssetKind, AvailabilityCheck, Drill, Fault};

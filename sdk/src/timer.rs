@@ -1,8 +1,16 @@
 //! A command that systemd runs every hour on several nodes, on each at another minute.
 
-use crate::{Checks, Cluster, FileSpec, Plan, Planned, failed, file, passed, probe};
-use arcus_contract::facts::FileMatch;
-use arcus_contract::types::Node;
+use crate::prelude::*;
+use crate::{FileSpec, Unit};
+
+probes! {
+    struct Installed(timer: &Hourly, node: &Node, programs: &[FileSpec]) {
+        unit: Observed<Option<ServiceFact>> = probe::service(timer.unit()),
+        files: Observed<Vec<FileMatch>> =
+            Vec::from_iter(timer.files(node).iter().chain(programs).cloned().map(probe::file_is))
+                .convert(Observed::from_iter),
+    }
+}
 
 /// The manifest must allow the files `NAME.service` and `NAME.timer` in /etc/systemd/system, and the unit `NAME.timer`.
 pub struct Hourly<'a> {
@@ -17,6 +25,12 @@ pub struct Hourly<'a> {
 }
 
 impl Hourly<'_> {
+    /// Adds a command that runs after the earlier ones have succeeded.
+    pub fn then(mut self, command: &str) -> Self {
+        self.command += &format!("\nExecStart={command}");
+        self
+    }
+
     /// The unit of the timer.
     pub fn unit(&self) -> String {
         format!("{}.timer", self.name)
@@ -30,18 +44,18 @@ impl Hourly<'_> {
         let place = self.nodes.iter().filter(|it| it.name < node.name).count();
         // In steps of 7 minutes after the first three, so that a node keeps its minute when others are added after it.
         let minute = (place % 3 * 20 + place / 3 * 7 + 3) % 60;
-        let head = format!(
-            "# Written by Arcus.\n[Unit]\nDescription={}\n\n",
-            self.description
-        );
+        let service = Unit::new(self.description)
+            .section("Service")
+            .set("Type", "oneshot")
+            .set("Nice", 10);
         [
-            file(self.path("service")).content(format!(
-                "{head}[Service]\nType=oneshot\nNice=10\nExecStart={}\n",
-                self.command
-            )),
-            file(self.path("timer")).content(format!(
-                "{head}[Timer]\nOnCalendar=*:{minute:02}\n\n[Install]\nWantedBy=timers.target\n"
-            )),
+            // Not with `set`: the command can have further lines.
+            file(self.path("service")).content(format!("{service}ExecStart={}\n", self.command)),
+            Unit::new(self.description)
+                .section("Timer")
+                .set("OnCalendar", format!("*:{minute:02}"))
+                .wanted_by("timers.target")
+                .file(self.unit()),
         ]
     }
 
@@ -77,24 +91,13 @@ impl Hourly<'_> {
         programs: &[FileSpec],
         checks: &mut Checks,
     ) {
-        let mut batch = cluster.batch();
-        let seen = batch.each_of(self.nodes.iter().map(|node| {
-            let files = self.files(node).into_iter().chain(programs.iter().cloned());
-            (
-                *node,
-                (
-                    probe::service(self.unit()),
-                    Vec::from_iter(files.map(probe::file_is)),
-                ),
-            )
-        }));
-        let seen = batch.send().take(seen);
+        let ask = |node| Installed::ask(self, node, programs);
+        let seen = cluster.survey(survey::each_of(self.nodes.iter().copied(), ask));
         for node in &self.nodes {
-            let (unit, files) = seen.of(node);
-            let files: crate::Observed<Vec<_>> = files.iter().cloned().collect();
+            let Installed { unit, files } = seen.of(node);
             let runs =
                 unit.is_known_and(|it| it.as_ref().is_some_and(|it| it.active && it.enabled));
-            checks.on(node, id).evaluate(&files, |files| {
+            checks.on(node, id).evaluate(files, |files| {
                 if !runs {
                     failed(format!("{} does not run, or is not enabled", self.unit()))
                 } else if files.iter().any(|found| *found != FileMatch::Same) {

@@ -169,10 +169,11 @@ mod tests {
                 ..Report::default()
             })
         });
-        let manifest = include_str!("../../../plugins/platform-rainbond/manifest.toml");
-        let roles = arcus_plan::manifest::Manifest::from_toml(manifest)
-            .unwrap()
-            .roles;
+        let folder = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../../plugins/platform-rainbond"
+        );
+        let roles = arcus_plan::manifest::Manifest::read(folder).unwrap().roles;
         let found = read(&transport, &Endpoint::new("10.0.0.11", "10.0.0.11"), &roles).await;
         let trips = *trips.lock().unwrap();
         (found, trips)

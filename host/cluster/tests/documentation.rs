@@ -32,8 +32,8 @@ pub fn plugins() -> Vec<(String, Manifest)> {
         .map(|entry| entry.expect("an entry"))
         .filter_map(|entry| {
             let name = entry.file_name().into_string().expect("a plain name");
-            let text = fs::read_to_string(entry.path().join("manifest.toml")).ok()?;
-            Some((name, Manifest::from_toml(&text).expect("a manifest")))
+            let is_plugin = entry.path().join("manifest.toml").exists();
+            is_plugin.then(|| (name, Manifest::read(entry.path()).expect("a manifest")))
         })
         .collect()
 }

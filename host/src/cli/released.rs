@@ -124,10 +124,10 @@ fn settings(top: &Value, schema: &Value, path: &str, names: &mut Names) {
 /// The manifests of the built-in plugins.
 fn manifests() -> Vec<Manifest> {
     let folders = fs::read_dir(root().join("plugins")).unwrap();
-    let paths = folders.map(|folder| folder.unwrap().path().join("manifest.toml"));
-    paths
-        .filter(|path| path.exists())
-        .map(|path| Manifest::from_toml(&fs::read_to_string(path).unwrap()).unwrap())
+    folders
+        .map(|folder| folder.unwrap().path())
+        .filter(|path| path.join("manifest.toml").exists())
+        .map(|path| Manifest::read(path).unwrap())
         .collect()
 }
 

@@ -781,3 +781,21 @@ fn with_kubernetes_only_its_own_sizes_are_a_minimum() {
     assert_eq!(outcomes(2, 2, 20), [const { Outcome::Warned }; 3]);
     assert_eq!(outcomes(1, 1, 10), [const { Outcome::Failed }; 3]);
 }
+
+#[test]
+fn kernels_of_rocky_10_and_ubuntu_26_get_their_remedy() {
+    let found = |kernel: &str| {
+        let mut world = world();
+        world.machine("compute01").os.kernel = kernel.into();
+        world.simulate(|_, run| (run.argv[0] == "modprobe").then(|| run.fails(1, "not found")));
+        world.on_probe(|_, _, probe| {
+            matches!(probe, Probe::Sysctl(_)).then(|| Fact::Sysctl(Some("1".into())))
+        });
+        let checks = inspect::<Inspection>(fixture(world)).unwrap().into_iter();
+        let others = checks.filter(|it| it.outcome != Outcome::Passed);
+        Vec::from_iter(others.map(|it| format!("{} {}", it.id, it.outcome.word())))
+    };
+    assert_eq!(found("6.12.0-55.el10_0.x86_64"), ["kernel-modules failed"]);
+    assert_eq!(found("7.0.0-14-generic"), ["apparmor warned"]);
+    assert_eq!(found("6.8.0-31-generic"), [""; 0]);
+}

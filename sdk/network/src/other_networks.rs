@@ -45,18 +45,29 @@ type Answers = (
     Vec<Vec<Observed<Option<FileFact>>>>,
 );
 
-/// Adds the probes to a batch.
+survey! {
+    /// What the nodes have of all known networks.
+    pub struct Traces(cluster: &Cluster<impl Sized>, members: &[&Node]) {
+        answers: PerNode<Answers> = survey::each(members.iter().copied(), asks(cluster)),
+    }
+}
+
+/// Adds the probes of [`Traces`] to a batch.
 pub fn search<C>(cluster: &Cluster<C>, members: &[&Node], batch: &mut Batch<'_, C>) -> Search {
+    batch.each(members.iter().copied(), asks(cluster))
+}
+
+fn asks<C>(cluster: &Cluster<C>) -> Asks<Answers> {
     let units = TRACES.map(|trace| probe::service(trace.unit)).to_vec();
     let file = |name: &&str| probe::file(cni_file(cluster, name));
     let files: Vec<Vec<_>> = TRACES
         .iter()
         .map(|trace| trace.cni.iter().map(file).collect())
         .collect();
-    batch.each(members.iter().copied(), (units, files))
+    (units, files).convert(|answers| answers)
 }
 
-/// One problem for each other network. Nodes that did not answer are ignored.
+/// As [`conflicts`], from the answers to [`search`].
 pub fn find<C>(
     cluster: &Cluster<C>,
     members: &[&Node],
@@ -65,6 +76,16 @@ pub fn find<C>(
     got: &mut Got,
 ) -> Vec<Problem> {
     let answers = got.take(search);
+    conflicts(cluster, members, network, &Traces { answers })
+}
+
+/// One problem for each other network. Nodes that did not answer are ignored.
+pub fn conflicts<C>(
+    cluster: &Cluster<C>,
+    members: &[&Node],
+    network: &str,
+    Traces { answers }: &Traces,
+) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (place, trace) in TRACES.iter().enumerate() {
         if trace.network == network {
@@ -111,7 +132,7 @@ pub fn find<C>(
     problems
 }
 
-/// Adds the check `alone` with the result of [`find`].
+/// Adds the check `alone` with the result of [`conflicts`].
 pub fn check(checks: &mut Checks, others: &[Problem]) {
     let found: Vec<&str> = others.iter().map(|other| other.message.as_str()).collect();
     checks.of_cluster("alone").is(match found.is_empty() {

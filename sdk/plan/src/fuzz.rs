@@ -3,11 +3,16 @@
 use crate::manifest::Manifest;
 use crate::pattern;
 
-const PLUGINS: [&str; 3] = [
-    include_str!("../../../plugins/storage-glusterfs/manifest.toml"),
-    include_str!("../../../plugins/platform-rainbond-5/manifest.toml"),
-    include_str!("../../../plugins/gateway-keepalived/manifest.toml"),
-];
+fn plugins() -> [Manifest; 3] {
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../plugins");
+    [
+        "storage-glusterfs",
+        "platform-rainbond-5",
+        "gateway-keepalived",
+    ]
+    .map(|name| Manifest::read(format!("{folder}/{name}")).unwrap())
+}
+
 const WORDS: [&str; 14] = [
     "[permissions]",
     "[[permissions.command]]",
@@ -35,7 +40,8 @@ fn is_harmless(word: &str) -> bool {
 
 #[test]
 fn random_toml_manifests_keep_their_meaning() {
-    arcus_fuzz::text(&PLUGINS, &WORDS, |text| {
+    let texts = plugins().map(|it| toml::to_string(&it).unwrap());
+    arcus_fuzz::text(&texts.each_ref().map(String::as_str), &WORDS, |text| {
         if let Ok(manifest) = Manifest::from_toml(text) {
             assert_eq!(
                 Manifest::parse(&manifest.to_section()).unwrap(),
@@ -49,10 +55,7 @@ fn random_toml_manifests_keep_their_meaning() {
 
 #[test]
 fn random_manifest_sections_keep_their_meaning() {
-    let sections: Vec<Vec<u8>> = PLUGINS
-        .iter()
-        .map(|text| Manifest::from_toml(text).unwrap().to_section())
-        .collect();
+    let sections = plugins().map(|it| it.to_section());
     let sections: Vec<&[u8]> = sections.iter().map(Vec::as_slice).collect();
     arcus_fuzz::bytes(&sections, &WORDS, |bytes| {
         if let Ok(manifest) = Manifest::parse(bytes) {

@@ -15,9 +15,12 @@ pub mod file_match;
 mod fuzz;
 pub mod loss;
 pub mod manifest;
+pub mod marks;
+pub mod objects;
 #[cfg(test)]
 #[path = "../../../tests/odd_lines.rs"]
 mod odd_lines;
+pub mod patience;
 pub mod pattern;
 pub mod placeholders;
 pub mod replace;
@@ -26,5 +29,6 @@ pub mod rounds;
 mod samples;
 pub mod schema;
 pub mod sequence;
+pub mod source;
 pub mod status;
 pub mod vet;

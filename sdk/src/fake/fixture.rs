@@ -39,20 +39,25 @@ pub struct Fixture {
 }
 
 impl Fixture {
-    /// Creates a fixture from the text of `manifest.toml`, the settings as JSON, and a world.
+    /// Creates a fixture from the text of `manifest.toml`, the settings as JSON, and a world. Scripts and included
+    /// files are read from the crate that is tested.
     ///
     /// # Panics
     /// If the manifest is invalid.
     pub fn new(manifest: &str, config: impl Into<String>, world: World) -> Self {
+        let folder = std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default();
+        let manifest = Manifest::from_source(manifest, folder.as_ref());
         Self::of(
-            Manifest::from_toml(manifest).unwrap_or_else(|error| panic!("{error}")),
+            manifest.unwrap_or_else(|error| panic!("{error}")),
             config,
             world,
         )
     }
 
     /// As [`Fixture::new`], from a parsed manifest.
-    pub fn of(manifest: Manifest, config: impl Into<String>, world: World) -> Self {
+    pub fn of(mut manifest: Manifest, config: impl Into<String>, world: World) -> Self {
+        let config = config.into();
+        arcus_plan::marks::grant(&mut manifest, &config);
         let value = |(name, secret): (&String, &Secret)| {
             let mut value = format!("value-of-{name}-0123456789abcdef").into_bytes();
             if let Secret::Generated { length, .. } = secret {
@@ -70,7 +75,7 @@ impl Fixture {
             .collect();
         Fixture {
             world,
-            config: config.into(),
+            config,
             given: Given::default(),
             manifest,
             cluster_id: "6b0d6a51-3a3f-4f0e-9a55-2f7d1c1e8a10".into(),

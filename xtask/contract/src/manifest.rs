@@ -14,12 +14,13 @@ const MANIFEST: &str = "sdk/plan/src/manifest.rs";
 const EDITION: &str = "sdk/plan/src/edition.rs";
 const PLACEHOLDERS: &str = "sdk/plan/src/placeholders.rs";
 const PATTERN: &str = "sdk/plan/src/pattern.rs";
+const SOURCE: &str = "sdk/plan/src/source.rs";
 const SCHEMA: &str = "sdk/plan/src/schema.rs";
 const POWERS: &str = "host/src/cli/output/permissions.rs";
 const EXAMPLE: &str = "sdk/templates/storage/manifest.toml.in";
 
 const HEAD: &str = "\
-<!-- Written by `cargo xtask contract` from sdk/plan/src/manifest.rs, edition.rs, pattern.rs, placeholders.rs, schema.rs and host/src/cli/output/permissions.rs: edit those. -->
+<!-- Written by `cargo xtask contract` from sdk/plan/src/manifest.rs, edition.rs, pattern.rs, placeholders.rs, schema.rs, source.rs and host/src/cli/output/permissions.rs: edit those. -->
 # The manifest
 
 `manifest.toml` is next to a plugin's `Cargo.toml`. It names the plugin, its settings and its permissions. `arcus plugin build`
@@ -56,6 +57,8 @@ pub fn page(root: &Path) -> Result<String> {
         }
     }
     secrets(&mut out, manifest.choice("Secret")?)?;
+    let source = docs(&Source::read(root, SOURCE)?.file.attrs);
+    let _ = writeln!(out, "## Scripts and included files\n\n{source}\n");
     let _ = writeln!(
         out,
         "## Typed placeholders\n\n{}\n",
@@ -263,6 +266,7 @@ fn plain(ty: &Type) -> Result<String> {
         "Option" => format!("{}, optional", inner()?.concat()),
         "BTreeMap" if inner().is_ok_and(|it| it == ["text", "text"]) => "text by name".into(),
         "BTreeMap" => "tables by name, below".into(),
+        "FromSettings" => "`files`, `downloads`, `secrets`".into(),
         "AnyValue" => "any value".into(),
         "Value" => "table".into(),
         "Concern" => "[one of these](#concerns)".into(),

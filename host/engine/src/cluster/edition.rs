@@ -126,11 +126,9 @@ mod tests {
 
     #[test]
     fn only_warnings_that_the_line_would_end_are_marked() {
-        let manifest = |text| Manifest::from_toml(text).unwrap();
-        let machines = manifest(include_str!("../../../../plugins/machines/manifest.toml"));
-        let nfs = manifest(include_str!(
-            "../../../../plugins/storage-nfs/manifest.toml"
-        ));
+        let plugins = concat!(env!("CARGO_MANIFEST_DIR"), "/../../plugins");
+        let manifest = |name| Manifest::read(format!("{plugins}/{name}")).unwrap();
+        let (machines, nfs) = (manifest("machines"), manifest("storage-nfs"));
         let file = File::parse("cluster.yaml", "storage: nfs").unwrap();
         let is_marked = |id: &str, result: &str, section: Option<Value>| {
             let configured = |manifest, pointer, config| Configured {

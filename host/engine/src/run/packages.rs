@@ -84,11 +84,9 @@ mod tests {
 
     #[test]
     fn rebuilds_of_red_hat_get_the_commands_for_their_version() {
-        let manifests = [
-            include_str!("../../../../plugins/storage-glusterfs/manifest.toml"),
-            include_str!("../../../../plugins/backup-restic/manifest.toml"),
-        ];
-        let all = manifests.map(|it| Manifest::from_toml(it).unwrap().repositories);
+        let plugins = concat!(env!("CARGO_MANIFEST_DIR"), "/../../plugins");
+        let manifest = |name| Manifest::read(format!("{plugins}/{name}")).unwrap();
+        let all = ["storage-glusterfs", "backup-restic"].map(|it| manifest(it).repositories);
         let help = |package, system| super::help(&all.concat(), package, system);
         assert!(help("glusterfs-server", Some("rocky 9.5")).contains("--set-enabled crb`"));
         assert!(help("glusterfs-server", Some("almalinux 8.10")).contains("powertools`"));

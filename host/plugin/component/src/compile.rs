@@ -108,7 +108,7 @@ pub fn manifest(folder: &Path) -> Result<Manifest, Fault> {
             "to create a plugin crate, run `arcus plugin new`",
         )
     })?;
-    Manifest::from_toml(&text).map_err(|error| {
+    Manifest::from_source(&text, folder).map_err(|error| {
         if matches!(error, ManifestError::LiveSteps) {
             return compat::live_steps();
         }

@@ -203,7 +203,7 @@ fn the_vendors_placeholder_is_no_domain_of_the_cluster() {
 
 #[test]
 fn a_password_that_the_installer_would_change_is_refused() {
-    let manifest = arcus_plan::manifest::Manifest::from_toml(MANIFEST).unwrap();
+    let manifest = arcus_plan::manifest::Manifest::read(env!("CARGO_MANIFEST_DIR")).unwrap();
     let keeps = |password: &str| manifest.permissions.secrets["exdb"].accepts(password.as_bytes());
     for good in [
         "Ab-,=+%@._-1",

@@ -9,10 +9,9 @@ fn lines_of_the_acceptance_page_name_existing_checks() {
     let plugins = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let manifests: Vec<Manifest> = std::fs::read_dir(plugins)
         .unwrap()
-        .filter_map(|plugin| {
-            std::fs::read_to_string(plugin.unwrap().path().join("manifest.toml")).ok()
-        })
-        .map(|text| Manifest::from_toml(&text).unwrap())
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| path.join("manifest.toml").exists())
+        .map(|path| Manifest::read(path).unwrap())
         .collect();
     let own = manifests
         .iter()

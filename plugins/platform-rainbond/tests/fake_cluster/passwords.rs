@@ -1,6 +1,6 @@
 //! Tests the password of Rainbond's registry, the operator's passwords, and reports to the vendor.
 
-use crate::common::{MANIFEST, MIRROR, VALUES, installed, login, with, world};
+use crate::common::{MIRROR, VALUES, installed, login, with, world};
 use arcus_plan::manifest::Manifest;
 use arcus_platform_rainbond::Rainbond;
 use arcus_sdk::contract::checks::Outcome;
@@ -144,7 +144,10 @@ fn passwords_and_users_arrive_unchanged() {
         "database": {"host": "10.99.0.9", "user": "me@example.org"},
         "registry": {"host": "registry.example.com", "namespace": "apps", "user": "<database-password>$ci"}
     }"#;
-    let secrets = Manifest::from_toml(MANIFEST).unwrap().permissions.secrets;
+    let secrets = Manifest::read(env!("CARGO_MANIFEST_DIR"))
+        .unwrap()
+        .permissions
+        .secrets;
     let mut fixture = with(config, world());
     for name in ["database-password", "registry-password"] {
         assert!(secrets[name].accepts(PASSWORD.as_bytes()));
