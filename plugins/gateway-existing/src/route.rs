@@ -2,8 +2,8 @@
 //! back to the machine where it began.
 
 use crate::Config;
-use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
+use arcus_sdk::{FileSpec, Unit};
 
 pub const UNIT: &str = "arcus-api-route.service";
 const UNIT_FILE: &str = "/etc/systemd/system/arcus-api-route.service";
@@ -52,26 +52,18 @@ impl<'a> Api<'a> {
         let Api {
             host, port, path, ..
         } = self;
-        let unit = format!(
-            "# Written by Arcus.\n\
-             [Unit]\n\
-             Description=Reach the API without the load balancer\n\
-             After=network.target\n\
-             StartLimitIntervalSec=0\n\
-             \n\
-             [Service]\n\
-             ExecStart={PROGRAM} {host} {port} /{path} {}\n\
-             ExecStopPost={PROGRAM}\n\
-             Restart=always\n\
-             RestartSec=1\n\
-             \n\
-             [Install]\n\
-             WantedBy=multi-user.target\n",
-            targets.join(" ")
-        );
+        let start = format!("{PROGRAM} {host} {port} /{path} {}", targets.join(" "));
+        let unit = Unit::new("Reach the API without the load balancer")
+            .set("After", "network.target")
+            .set("StartLimitIntervalSec", 0)
+            .section("Service")
+            .set("ExecStart", start)
+            .set("ExecStopPost", PROGRAM)
+            .restart_after(1)
+            .at_boot();
         [
             file(PROGRAM).content(include_str!("route.sh")).mode(0o755),
-            file(UNIT_FILE).content(unit),
+            unit.file(UNIT),
         ]
     }
 

@@ -40,22 +40,19 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
     }
 }
 
+probes! {
+    struct Routing(api: &Api, node: &Node) {
+        files: [Observed<FileMatch>; 2] = api.files(node).map(probe::file_is),
+        unit: Observed<Option<ServiceFact>> = probe::service_with(UNIT, [PROGRAM]),
+        rules: Observed<Output> = probe::query("route", []),
+    }
+}
+
 fn routes(cluster: &Cluster<Config>, api: &Api<'_>, checks: &mut Checks) {
-    let mut batch = cluster.batch();
-    let seen = batch.each_of(api.nodes.iter().map(|node| {
-        let files = api.files(node).map(probe::file_is).to_vec();
-        (
-            *node,
-            (
-                files,
-                probe::service_with(UNIT, [PROGRAM]),
-                probe::query("route", []),
-            ),
-        )
-    }));
-    let seen = batch.send().take(seen);
+    let nodes = api.nodes.iter().copied();
+    let seen = cluster.survey(survey::each_of(nodes, |node| Routing::ask(api, node)));
     for node in &api.nodes {
-        let (files, unit, rules) = seen.of(node);
+        let Routing { files, unit, rules } = seen.of(node);
         let rules = rules.known().map(OutputText::text).unwrap_or_default();
         let target = rules
             .lines()

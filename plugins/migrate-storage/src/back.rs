@@ -30,7 +30,7 @@ pub fn plan(route: &Route, seen: &Observations, phase: Phase, plan: &mut Plan) {
 fn refuse(route: &Route, plan: &mut Plan) {
     let message = format!(
         "the migration to {} was confirmed, so Arcus cannot roll back to {}",
-        route.new.0, route.old.0
+        route.new.name, route.old.name
     );
     plan.problem(problem("migrate.confirmed", message).on(route.copier).help(
         "start a new migration in the other direction: swap `use` and `migrating-from` in the cluster file",
@@ -52,7 +52,7 @@ fn reverse(route: &Route, seen: &Observations, phase: Phase, plan: &mut Plan) ->
         false => "users are stopped for about as long as in the first freeze".into(),
     };
     plan.warn(
-        problem("migrate.reverse", format!("{} has been in use: the rollback copies its changes to {}, stops the users and compares all files", route.new.0, route.old.0))
+        problem("migrate.reverse", format!("{} has been in use: the rollback copies its changes to {}, stops the users and compares all files", route.new.name, route.old.name))
             .help(help),
     );
     let memory = steps::memory(route, plan);
@@ -80,7 +80,7 @@ fn reverse(route: &Route, seen: &Observations, phase: Phase, plan: &mut Plan) ->
             route,
             member,
             "leave",
-            &route.new.1,
+            route.new.offer,
             &[quiet],
             plan,
         ));

@@ -27,7 +27,7 @@ pub fn plan(route: &Route, seen: &Observations, phase: Phase, plan: &mut Plan) {
         .iter()
         .filter(|member| !member.is_switched(route))
     {
-        let message = format!("{} does not use {} yet", member.node.name, route.new.0);
+        let message = format!("{} does not use {} yet", member.node.name, route.new.name);
         plan.problem(
             problem("migrate.not-there", message)
                 .on(member.node)
@@ -59,8 +59,8 @@ pub fn plan(route: &Route, seen: &Observations, phase: Phase, plan: &mut Plan) {
             node.name, route.shared.path
         ),
         false => match route.disks {
-            Some(disks) => format!("it is on {} and {}", route.old.1.source, disks.source),
-            None => format!("it is on {}", route.old.1.source),
+            Some(disks) => format!("it is on {} and {}", route.old.offer.source, disks.source),
+            None => format!("it is on {}", route.old.offer.source),
         },
     };
     plan.warn(

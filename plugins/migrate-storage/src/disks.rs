@@ -63,7 +63,7 @@ fn mounts_of<'m>(member: &'m Member) -> impl Iterator<Item = &'m Mounted> {
 
 /// Reports if the cluster file and the nodes disagree about the place.
 pub fn mismatch(route: &Route, seen: &Observations, phase: Phase) -> Option<Problem> {
-    let old = &route.old.0;
+    let old = route.old.name;
     let help = format!(
         "keep `defaults`, `agent` and the section `{old}` of the cluster file as in the last apply, until the migration is confirmed"
     );

@@ -29,7 +29,7 @@ pub fn plan(route: &Route, seen: &Observations, phase: Phase, plan: &mut Plan) {
                     "migrate.may_replace",
                     format!(
                         "every node already uses {}, and no migration is in progress",
-                        route.new.0
+                        route.new.name
                     ),
                 )
                 .help("remove `migrating-from` and the section of the old storage from the cluster file"),
@@ -112,7 +112,7 @@ fn freeze(route: &Route, seen: &Observations, before: &[Planned], plan: &mut Pla
                 route,
                 member,
                 "detach",
-                &route.old.1,
+                route.old.offer,
                 &quiet,
                 plan,
             ));
@@ -187,7 +187,7 @@ fn thawed(route: &Route, seen: &Observations, plan: &mut Plan) {
         steps::release(route, member, &[switched], plan);
     }
     plan.warn(
-        problem("migrate.unconfirmed", format!("{} is in use, and the old data on {} is kept", route.new.0, route.old.0))
+        problem("migrate.unconfirmed", format!("{} is in use, and the old data on {} is kept", route.new.name, route.old.name))
             .help("run `arcus migrate confirm` to finish, or `arcus migrate rollback` to copy all changes back"),
     );
 }
@@ -235,13 +235,13 @@ fn check_mounts(route: &Route, seen: &Observations, plan: &mut Plan) -> bool {
         .filter(|member| !route.is_server(member.node))
     {
         let foreign = member.live(path).filter(|mounted| {
-            !crate::observations::is(mounted, &route.old.1)
-                && !crate::observations::is(mounted, &route.new.1)
+            !crate::observations::is(mounted, route.old.offer)
+                && !crate::observations::is(mounted, route.new.offer)
         });
         if let Some(mounted) = foreign {
             let message = format!(
                 "{path} on {} is {} ({}), neither {} nor {}",
-                member.node.name, mounted.source, mounted.fstype, route.old.0, route.new.0
+                member.node.name, mounted.source, mounted.fstype, route.old.name, route.new.name
             );
             refuse(
                 problem("migrate.foreign-mount", message)

@@ -36,14 +36,45 @@ pub struct Observations<'a> {
     pub failed: Option<String>,
 }
 
-/// The new storage, mounted on the copying node.
-pub struct Target {
-    /// The file that marks the storage as the target of this migration.
-    pub claim: Observed<Option<FileFact>>,
-    /// The root directory.
-    pub directory: Observed<Option<DirectoryFact>>,
-    /// The storage's own directory in it, if any.
-    pub own: Observed<Option<DirectoryFact>>,
+probes! {
+    /// The new storage, mounted on the copying node.
+    pub struct Target() {
+        /// The file that marks the storage as the target of this migration.
+        pub claim: Observed<Option<FileFact>> = content(claim()),
+        /// The root directory.
+        pub directory: Observed<Option<DirectoryFact>> = probe::directory(NEW),
+        /// The storage's own directory in it, if any.
+        pub own: Observed<Option<DirectoryFact>> = probe::directory(NEW_OWN),
+    }
+
+    struct OnMember(route: &Route, node: &Node) {
+        mounts: Observed<Vec<Mounted>> = probe::mounts(),
+        recorded: Observed<Option<FileFact>> = content(users::path()),
+        holders: Observed<Vec<FileUser>> = probe::open_files(&route.shared.path),
+        /// The units that the platform names.
+        units: Vec<Observed<Option<ServiceFact>>> = Vec::from_iter(users::named(route, node).iter().map(probe::service)),
+    }
+
+    struct OnCopier(node: &Node) {
+        os: Observed<Os> = probe::os(),
+        exported: Observed<Option<FileFact>> = content(exports::FILE),
+        kept: Observed<Option<FileFact>> = content(exports::KEPT),
+        receipts: [Observed<Option<FileFact>>; 4] = RECEIPTS.map(receipt).map(probe::file),
+        jobs: [Observed<Option<JobFact>>; 4] = RECEIPTS.map(|name| probe::job(format!("copy-{name}:{}", node.name))),
+        target: Target = Target::ask(),
+    }
+}
+
+survey! {
+    struct Facts(route: &Route) {
+        members: PerNode<OnMember> = survey::each_of(route.members.iter().copied(), |node| OnMember::ask(route, node)),
+        phases: PerNode<Observed<Option<FileFact>>> = survey::each(route.keepers.iter().copied(), content(phase::path())),
+        copier: OnCopier = survey::one(route.copier, OnCopier::ask(route.copier)),
+    }
+}
+
+fn content(path: impl Into<String>) -> Ask<Option<FileFact>> {
+    probe::content(path, 65_536)
 }
 
 const RECEIPTS: [&str; 4] = ["live", "final", "back-live", "back"];
@@ -62,68 +93,28 @@ pub fn claim() -> String {
 impl<'a> Observations<'a> {
     /// Reads the state of all nodes. Fails if the migration cannot be planned at all.
     pub fn observe(cluster: &'a Cluster<Config>, route: &Route<'a>) -> Result<Self, Vec<Problem>> {
-        let content = |path: String| probe::content(path, 65_536);
-        let mut batch = cluster.batch();
-        let on_members = batch.each(
-            route.members.iter().copied(),
-            (
-                probe::mounts(),
-                content(users::path()),
-                probe::open_files(route.shared.path.as_str()),
-            ),
-        );
-        let on_units = batch.each_of(route.members.iter().map(|node| {
-            let asks: Vec<_> = users::named(route, node)
-                .into_iter()
-                .map(probe::service)
-                .collect();
-            (*node, asks)
-        }));
-        let on_keepers = batch.each(route.keepers.iter().copied(), content(phase::path()));
-        let on_copier = batch.one(
-            route.copier,
-            (
-                probe::os(),
-                content(exports::FILE.into()),
-                content(exports::KEPT.into()),
-                RECEIPTS.map(|name| probe::file(receipt(name))).to_vec(),
-                RECEIPTS
-                    .map(|name| probe::job(format!("copy-{name}:{}", route.copier.name)))
-                    .to_vec(),
-                (
-                    content(claim()),
-                    probe::directory(NEW),
-                    probe::directory(NEW_OWN),
-                ),
-            ),
-        );
-        let mut got = batch.send();
-        let (on_members, on_units, on_keepers) = (
-            got.take(on_members),
-            got.take(on_units),
-            got.take(on_keepers),
-        );
-        let (os, exported, kept, receipts, jobs, (claim, directory, own)) = got.take(on_copier);
-
+        let facts = cluster.survey(Facts::ask(route));
+        let copier = facts.copier;
         let members = route
             .members
             .iter()
-            .map(|node| Member::new(route, node, on_members.of(node), on_units.of(node)))
+            .map(|node| Member::new(route, node, facts.members.of(node)))
             .collect();
         let mut problems = Vec::new();
-        let phase = latest_phase(route, &on_keepers, &mut problems);
+        let phase = latest_phase(route, &facts.phases, &mut problems);
         let export = if route.serves {
-            line(route, &exported, &kept, &phase, &mut problems)
+            line(route, &copier.exported, &copier.kept, &phase, &mut problems)
         } else {
             Known(None)
         };
         let receipts: Observed<Vec<Option<&str>>> = RECEIPTS
             .into_iter()
-            .zip(receipts)
+            .zip(copier.receipts)
             .map(|(name, observed)| observed.map(|file| file.map(|_| name)))
             .collect();
         let receipts = receipts.map(|names| names.into_iter().flatten().collect());
-        let running = jobs
+        let running = copier
+            .jobs
             .iter()
             .filter_map(Observed::known)
             .flatten()
@@ -132,7 +123,7 @@ impl<'a> Observations<'a> {
         let due = phase.known().and_then(|phase| phase.copy());
         let of_phase = RECEIPTS
             .iter()
-            .zip(&jobs)
+            .zip(&copier.jobs)
             .find(|(name, _)| Some(**name) == due)
             .and_then(|(_, job)| job.known()?.as_ref());
         let failed = of_phase
@@ -144,14 +135,10 @@ impl<'a> Observations<'a> {
         Ok(Observations {
             members,
             phase,
-            os,
+            os: copier.os,
             export,
             receipts,
-            target: Target {
-                claim,
-                directory,
-                own,
-            },
+            target: copier.target,
             copying,
             failed,
         })
@@ -171,24 +158,11 @@ impl<'a> Observations<'a> {
     }
 }
 
-/// Mounts, the recorded units and open files.
-type OnMember = (
-    Observed<Vec<Mounted>>,
-    Observed<Option<FileFact>>,
-    Observed<Vec<FileUser>>,
-);
-
 impl<'a> Member<'a> {
-    /// `units` are those that the platform names.
-    fn new(
-        route: &Route,
-        node: &'a Node,
-        (mounts, recorded, holders): &OnMember,
-        units: &[Observed<Option<ServiceFact>>],
-    ) -> Self {
+    fn new(route: &Route, node: &'a Node, facts: &OnMember) -> Self {
         let units: Observed<Vec<(String, Option<ServiceFact>)>> = users::named(route, node)
             .into_iter()
-            .zip(units)
+            .zip(&facts.units)
             .map(|(unit, observed)| observed.clone().map(|fact| (unit, fact)))
             .collect();
         let known_units = units.known().map(Vec::as_slice).unwrap_or_default();
@@ -200,7 +174,8 @@ impl<'a> Member<'a> {
                 .collect()
         };
         let (blocked, active) = (named(|fact| fact.blocked), named(|fact| fact.active));
-        let recorded = recorded
+        let recorded = facts
+            .recorded
             .clone()
             .map(|file| file.map(|file| users::parse(&file.text())));
         let stopped = match (&units, &recorded) {
@@ -213,7 +188,7 @@ impl<'a> Member<'a> {
         };
         Member {
             node,
-            mounts: mounts.clone(),
+            mounts: facts.mounts.clone(),
             users: match recorded {
                 Known(Some(users)) => Known(users),
                 Known(None) => units.map(|units| users::of(&units)),
@@ -221,7 +196,7 @@ impl<'a> Member<'a> {
             },
             stopped,
             blocked,
-            holders: holders.clone(),
+            holders: facts.holders.clone(),
         }
     }
 
@@ -234,7 +209,7 @@ impl<'a> Member<'a> {
     /// Whether the node uses the new storage.
     pub fn is_switched(&self, route: &Route) -> bool {
         self.live(&route.shared.path)
-            .is_some_and(|mounted| is(mounted, &route.new.1))
+            .is_some_and(|mounted| is(mounted, route.new.offer))
     }
 }
 

@@ -81,7 +81,7 @@ pub fn path() -> String {
 /// that an edited cluster file hides it.
 pub fn ends(route: &Route) -> String {
     let disks = route.disks.map_or("", |_| " and its place for disks");
-    format!("from {}{disks} to {}", route.old.0, route.new.0)
+    format!("from {}{disks} to {}", route.old.name, route.new.name)
 }
 
 /// Content of the phase file.

@@ -24,13 +24,17 @@ pub const OLD: &str = "/mnt/arcus-migration/old";
 /// Writable mount of the old storage for a rollback.
 pub const BACK: &str = "/mnt/arcus-migration/back";
 
+/// The old or the new storage.
+pub struct Side<'a> {
+    pub name: &'a str,
+    pub offer: &'a StorageOffer,
+}
+
 /// A migration from one storage to another.
 pub struct Route<'a> {
     pub shared: &'a SharedDirectory,
-    /// Name and offer of the old storage.
-    pub old: &'a (String, StorageOffer),
-    /// Name and offer of the new storage.
-    pub new: &'a (String, StorageOffer),
+    pub old: Side<'a>,
+    pub new: Side<'a>,
     /// The old storage's place for disks. That of the new storage takes no part: the next apply mounts it.
     pub disks: Option<&'a StorageOffer>,
     /// All nodes that use the directory, without excluded ones.
@@ -63,6 +67,7 @@ impl<'a> Route<'a> {
                 .help(help),
             ]);
         };
+        let [new, old] = [new, old].map(|(name, offer)| Side { name, offer });
         let mut problems = Vec::new();
         for (place, name) in cluster.config.exclude.iter().enumerate() {
             let pointer = format!("/exclude/{place}");
@@ -74,17 +79,17 @@ impl<'a> Route<'a> {
                     )
                     .at(&pointer),
                 );
-            } else if old.1.local.is_empty() {
+            } else if old.offer.local.is_empty() {
                 let message = format!(
                     "{name} cannot be excluded: the server of {} is not a node of the cluster, so Arcus cannot make it refuse {name}",
-                    old.1.source
+                    old.offer.source
                 );
                 problems.push(
                     problem("migrate.cannot-fence", message)
                         .at(&pointer)
                         .help("repair the node, or remove it from the cluster"),
                 );
-            } else if old.1.local.contains(name) {
+            } else if old.offer.local.contains(name) {
                 problems.push(
                     problem(
                         "migrate.exclude",
@@ -94,18 +99,22 @@ impl<'a> Route<'a> {
                 );
             }
         }
-        if old.1.local.len() > 1 || !new.1.local.is_empty() {
+        if old.offer.local.len() > 1 || !new.offer.local.is_empty() {
             let message = format!(
                 "migration from {} to {} is not supported: only the old storage may be served by a node, and only by one",
-                old.0, new.0
+                old.name, new.name
             );
             problems.push(problem("migrate.unsupported", message));
         }
-        let disks = cluster.offers.disks.iter().find(|(name, _)| *name == old.0);
-        if disks.is_some() && !old.1.local.is_empty() {
+        let disks = cluster
+            .offers
+            .disks
+            .iter()
+            .find(|(name, _)| *name == old.name);
+        if disks.is_some() && !old.offer.local.is_empty() {
             let message = format!(
                 "migration from {} is not supported: it has a place for disks, and a node serves its directory",
-                old.0
+                old.name
             );
             problems.push(problem("migrate.unsupported", message));
         }
@@ -119,7 +128,7 @@ impl<'a> Route<'a> {
             .copied()
             .filter(|node| cluster.lock_nodes.contains(&node.name))
             .collect();
-        let serving = old.1.local.first().and_then(|name| cluster.node(name));
+        let serving = old.offer.local.first().and_then(|name| cluster.node(name));
         let Some(copier) = serving.or(keepers.first().copied()) else {
             problems.push(problem(
                 "migrate.no-manager",
@@ -147,7 +156,7 @@ impl<'a> Route<'a> {
 
     /// The new storage's name for the operator: the volume's name for GlusterFS.
     pub fn target(&self) -> &str {
-        let (name, offer) = self.new;
+        let Side { name, offer } = self.new;
         let volume = offer
             .source
             .split_once(":/")

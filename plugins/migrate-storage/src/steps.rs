@@ -24,7 +24,7 @@ pub fn memory(route: &Route, plan: &mut Plan) -> Vec<Planned> {
 /// Mounts the new storage on the copying node.
 pub fn stage(route: &Route, seen: &Observations, after: &[Planned], plan: &mut Plan) -> Planned {
     let node = route.copier;
-    let (_, offer) = route.new;
+    let offer = route.new.offer;
     let mut options = offer.options.clone();
     // Without this option, access control lists cannot be copied.
     if offer.fstype == "glusterfs" {
@@ -37,7 +37,7 @@ pub fn stage(route: &Route, seen: &Observations, after: &[Planned], plan: &mut P
             .options(options)
             .live_only(),
     )
-    .title(format!("mount {} at {NEW}", route.new.0))
+    .title(format!("mount {} at {NEW}", route.new.name))
     .after(after)
     .needs_anywhere(milestone::STORAGE_READY)
     .needs(milestone::STORAGE_CLIENT, [node])
@@ -53,7 +53,7 @@ pub fn old_at(
     after: &[Planned],
     plan: &mut Plan,
 ) -> Option<Planned> {
-    let (_, offer) = route.old;
+    let offer = route.old.offer;
     let options = offer
         .options
         .iter()
@@ -68,7 +68,7 @@ pub fn old_at(
                 .options(options)
                 .live_only(),
         )
-        .title(format!("mount {} at {place}", route.old.0))
+        .title(format!("mount {} at {place}", route.old.name))
         .after(after)
     })
 }
@@ -243,12 +243,12 @@ pub fn is_sealed<C>(cluster: &Cluster<C>, case: &Case<'_>) -> GoalResult {
 
 /// Mounts the new storage in place of the old one.
 pub fn switch(route: &Route, member: &Member, after: &[Planned], plan: &mut Plan) -> Planned {
-    let (_, offer) = route.new;
+    let offer = route.new.offer;
     let path = route.shared.path.as_str();
     let over = if route.is_server(member.node) {
         path.to_owned()
     } else {
-        source(member, route, &route.old.1)
+        source(member, route, route.old.offer)
     };
     plan.mount(
         "switch",
@@ -271,7 +271,7 @@ pub fn switch(route: &Route, member: &Member, after: &[Planned], plan: &mut Plan
 
 /// Mounts the old storage again.
 pub fn restore(route: &Route, member: &Member, after: &[Planned], plan: &mut Plan) -> Planned {
-    let (_, offer) = route.old;
+    let offer = route.old.offer;
     let path = route.shared.path.as_str();
     if route.is_server(member.node) {
         return plan
@@ -289,7 +289,7 @@ pub fn restore(route: &Route, member: &Member, after: &[Planned], plan: &mut Pla
         member.node,
         mount(source.as_str(), path, offer.fstype.as_str())
             .options(options(member, route, offer))
-            .over_mount(&route.new.1.source),
+            .over_mount(&route.new.offer.source),
     )
     .until(
         [probe::mounts().on(member.node)],
@@ -369,11 +369,11 @@ pub fn release(route: &Route, member: &Member, after: &[Planned], plan: &mut Pla
 pub fn place(route: &Route, member: &Member) -> Finding {
     let path = &route.shared.path;
     match member.live(path) {
-        Some(mounted) if is(mounted, &route.new.1) => {
-            arcus_sdk::passed(format!("{path} is {} ({})", route.new.0, mounted.source))
+        Some(mounted) if is(mounted, route.new.offer) => {
+            arcus_sdk::passed(format!("{path} is {} ({})", route.new.name, mounted.source))
         }
-        Some(mounted) if is(mounted, &route.old.1) => {
-            arcus_sdk::passed(format!("{path} is {} ({})", route.old.0, mounted.source))
+        Some(mounted) if is(mounted, route.old.offer) => {
+            arcus_sdk::passed(format!("{path} is {} ({})", route.old.name, mounted.source))
         }
         Some(mounted) if route.is_server(member.node) && mounted.source == *path => {
             arcus_sdk::passed(format!("{path} is a local directory, read-only"))

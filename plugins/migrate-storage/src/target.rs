@@ -22,7 +22,7 @@ enum TargetState {
 fn line(route: &Route) -> String {
     format!(
         "{} holds what a migration copies there\n",
-        route.new.1.source
+        route.new.offer.source
     )
 }
 
@@ -37,7 +37,7 @@ fn blocked(route: &Route, seen: &Observations, phase: Phase) -> TargetState {
     let staged = seen
         .of(route.copier)
         .live(NEW)
-        .is_some_and(|mounted| is(mounted, &route.new.1));
+        .is_some_and(|mounted| is(mounted, route.new.offer));
     match (&target.directory, &target.own) {
         (Known(Some(there)), Known(own)) if staged => match others(there, own.as_ref()) {
             0 => TargetState::Nothing,
@@ -100,25 +100,23 @@ pub fn claim(
 
 /// Evaluates `empty`: the new storage is mounted and has no files.
 pub fn is_empty(cluster: &Cluster<crate::Config>, case: &Case<'_>) -> GoalResult {
-    let (mounts, there) = (
-        case.get::<Vec<Mounted>>(0)?,
-        case.get::<Option<DirectoryFact>>(1)?,
-    );
+    let mounts = case.fact(probe::mounts())?;
+    let there = case.fact(probe::directory(NEW))?;
     let Ok(route) = Route::read(cluster) else {
         return unmet("the cluster file has mistakes");
     };
     if !mounts
         .iter()
-        .any(|mounted| mounted.live && mounted.target == NEW && is(mounted, &route.new.1))
+        .any(|mounted| mounted.live && mounted.target == NEW && is(mounted, route.new.offer))
     {
         return unmet(format!("it is not mounted at {NEW} yet"));
     }
-    let own = case.get::<Option<DirectoryFact>>(2)?;
+    let own = case.fact(probe::directory(NEW_OWN))?;
     match there.as_ref().map(|there| others(there, own.as_ref())) {
         Some(0) => met(),
         None => unmet(format!("{NEW} does not exist")),
         Some(entries) => will_fail(
-            problem("migrate.not-empty", format!("{} ({}) already has {}, which the copy would delete", route.target(), route.new.1.source, counted(entries)))
+            problem("migrate.not-empty", format!("{} ({}) already has {}, which the copy would delete", route.target(), route.new.offer.source, counted(entries)))
                 .on(route.copier)
                 .help(format!("check {NEW} on {} and move the files that you need; then run `arcus migrate start` again, which asks before it deletes the others", route.copier.name)),
         ),

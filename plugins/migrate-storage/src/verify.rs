@@ -46,7 +46,7 @@ pub fn verify(route: &Route, seen: &Observations, checks: &mut Checks) {
             .evaluate(&look, |_| match switched {
                 true => failed(format!(
                     "does not use {} yet; run `arcus migrate start`",
-                    route.new.0
+                    route.new.name
                 )),
                 false => steps::place(route, member),
             });
@@ -74,7 +74,7 @@ pub fn pending(route: &Route, seen: &Observations) -> Vec<Problem> {
 
 /// Phase, writable storage, progress, problems and next command.
 fn status_message(route: &Route, seen: &Observations, phase: Phase) -> String {
-    let (old, new) = (&route.old.0, &route.new.0);
+    let (old, new) = (route.old.name, route.new.name);
     let mut words = vec![format!(
         "migration {}: {}",
         phase::ends(route),

@@ -51,28 +51,28 @@ fn hosts(cluster: &Cluster<Config>) -> Vec<&Node> {
     hosts.collect()
 }
 
+survey! {
+    struct Facts(cluster: &Cluster<Config>) {
+        found: parts::Installation = parts::Installation::ask(cluster),
+        interfaces: PerNode<Observed<Vec<NetworkInterface>>> = survey::each(hosts(cluster), probe::interfaces()),
+        routes: PerNode<Observed<Vec<Route>>> = survey::each(hosts(cluster), probe::routes()),
+    }
+}
+
 impl Plugin for Midonet {
     type Config = Config;
 
     fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
         let hosts = hosts(cluster);
-        let mut batch = cluster.batch();
-        let asked = parts::ask(cluster, &mut batch);
-        let ways = batch.each(
-            hosts.iter().copied(),
-            (probe::interfaces(), probe::routes()),
-        );
-        let search = other_networks::search(cluster, &hosts, &mut batch);
-        let mut got = batch.send();
-        let parts = asked.take(cluster, &mut got);
-        let ways = got.take(ways);
-
-        for problem in other_networks::find(cluster, &hosts, "midonet", search, &mut got) {
+        let facts = cluster.survey(Facts::ask(cluster));
+        for problem in other_networks::conflicts(cluster, &hosts, "midonet", &facts.found.others) {
             plan.problem(problem);
         }
         if let Ok(range) = SHARE.range(&cluster.config.pods) {
             for node in &hosts {
-                let (Known(interfaces), Known(routes)) = ways.of(node) else {
+                let (Known(interfaces), Known(routes)) =
+                    (facts.interfaces.of(node), facts.routes.of(node))
+                else {
                     continue;
                 };
                 SHARE
@@ -81,7 +81,7 @@ impl Plugin for Midonet {
                     .for_each(|problem| plan.problem(problem));
             }
         }
-        for problem in parts::missing(&parts) {
+        for problem in parts::missing(&facts.found.parts(cluster)) {
             plan.problem(problem);
         }
         // This step never changes anything. It provides the milestone that the platform waits for.

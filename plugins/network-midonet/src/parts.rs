@@ -3,9 +3,9 @@
 use crate::{Config, Page, cni, hosts};
 use arcus_network::cni_file;
 use arcus_network::module::{self, Module};
+use arcus_network::other_networks::Traces;
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
-use arcus_sdk::{Batch, Got, Ticket};
 
 /// MidoNet's agent, which runs on every host.
 pub const AGENT: &str = "midolman.service";
@@ -67,22 +67,36 @@ pub fn missing(parts: &[Part]) -> Vec<Problem> {
     merged.into_iter().map(problem_of).collect()
 }
 
-type OfHost = (
-    Observed<Option<ServiceFact>>,
-    module::Observations,
-    Vec<Observed<Reachability>>,
-    Vec<Observed<Reachability>>,
-    Observed<Reachability>,
-);
-/// Answers of the APIs and of the ZooKeeper servers.
-type Outside = (Vec<Observed<Output>>, Vec<Observed<Output>>);
-type OfMember = (Observed<Option<FileFact>>, Vec<Observed<Option<FileFact>>>);
+probes! {
+    struct Host(config: &Config) {
+        agent: Observed<Option<ServiceFact>> = probe::service(AGENT),
+        switch: Observed<bool> = SWITCH.ask().convert(|it| module::exists(&it)),
+        zookeeper: Observed<Vec<Reachability>> = reach(&config.zookeeper, ZOOKEEPER),
+        cassandra: Observed<Vec<Reachability>> = reach(&config.cassandra, CASSANDRA),
+        api: Option<Observed<Reachability>> = Page::of(&config.api).map(|it| probe::reach(it.host, it.port)),
+    }
 
-/// Probes for all parts, as part of a larger batch.
-pub struct Asked {
-    hosts: Ticket<PerNode<OfHost>>,
-    members: Ticket<PerNode<OfMember>>,
-    outside: Option<Ticket<Outside>>,
+    struct Member(cluster: &Cluster<Config>) {
+        conf: Observed<Option<FileFact>> = probe::content(cni_file(cluster, cni::FILE), 16_384),
+        programs: Observed<Vec<Option<FileFact>>> = programs(cluster).map(probe::file).convert(Observed::from_iter),
+    }
+
+    /// Answers of the servers outside the cluster.
+    struct Outside(config: &Config) {
+        pages: Vec<Observed<Output>> = Vec::from_iter(pages(config).iter().map(|(.., url)| probe::query("page", [*url]))),
+        zookeeper: Vec<Observed<Output>> =
+            Vec::from_iter(config.zookeeper.iter().map(|it| probe::query("zookeeper-ok", [it.as_str()]))),
+    }
+}
+
+survey! {
+    /// All parts of MidoNet, and traces of other networks.
+    pub struct Installation(cluster: &Cluster<Config>) {
+        hosts: PerNode<Host> = survey::each(hosts(cluster), Host::ask(&cluster.config)),
+        members: PerNode<Member> = survey::each(cluster.pod_nodes(), Member::ask(cluster)),
+        outside: PerNode<Outside> = survey::each(asker(cluster), Outside::ask(&cluster.config)),
+        pub others: Traces = Traces::ask(cluster, &hosts(cluster)),
+    }
 }
 
 /// The node that tests the servers outside the cluster: a network node, or any host.
@@ -113,66 +127,27 @@ fn programs(cluster: &Cluster<Config>) -> [String; 2] {
     cni::PROGRAMS.map(|name| format!("{directory}/{name}"))
 }
 
-/// Adds the probes for all parts to a batch.
-pub fn ask(cluster: &Cluster<Config>, batch: &mut Batch<'_, Config>) -> Asked {
-    let config = &cluster.config;
-    let reach = |addresses: &[String], port| {
-        addresses
-            .iter()
-            .map(|address| probe::reach(address.as_str(), port))
-            .collect::<Vec<_>>()
-    };
-    let api = Page::of(&config.api).unwrap_or(Page {
-        host: "127.0.0.1",
-        port: 8080,
-    });
-    let of_host = (
-        probe::service(AGENT),
-        SWITCH.ask(),
-        reach(&config.zookeeper, ZOOKEEPER),
-        reach(&config.cassandra, CASSANDRA),
-        probe::reach(api.host, api.port),
-    );
-    let of_member = (
-        probe::content(cni_file(cluster, cni::FILE), 16_384),
-        programs(cluster).map(probe::file).to_vec(),
-    );
-    let pages = pages(config)
-        .into_iter()
-        .map(|(.., url)| probe::query("page", [url]))
-        .collect::<Vec<_>>();
-    let words = config
-        .zookeeper
-        .iter()
-        .map(|address| probe::query("zookeeper-ok", [address.as_str()]))
-        .collect::<Vec<_>>();
-    Asked {
-        hosts: batch.each(hosts(cluster), of_host),
-        members: batch.each(cluster.pod_nodes(), of_member),
-        outside: asker(cluster).map(|node| batch.one(node, (pages, words))),
-    }
+fn reach(addresses: &[String], port: u16) -> Asks<Observed<Vec<Reachability>>> {
+    Vec::from_iter(addresses.iter().map(|it| probe::reach(it, port))).convert(Observed::from_iter)
 }
 
-impl Asked {
+impl Installation {
     /// Evaluates the answers.
-    pub fn take(self, cluster: &Cluster<Config>, got: &mut Got) -> Vec<Part> {
+    pub fn parts(&self, cluster: &Cluster<Config>) -> Vec<Part> {
         let config = &cluster.config;
         let mut parts = Vec::new();
-        let of_hosts = got.take(self.hosts);
         for node in hosts(cluster) {
-            host(config, node, of_hosts.of(node), &mut parts);
+            host(config, node, self.hosts.of(node), &mut parts);
         }
-        let of_members = got.take(self.members);
         let path = cni_file(cluster, cni::FILE);
         let paths = programs(cluster);
         for node in cluster.pod_nodes() {
-            let (conf, programs) = of_members.of(node);
-            let programs: Observed<Vec<Option<FileFact>>> = programs.iter().cloned().collect();
+            let Member { conf, programs } = self.members.of(node);
             parts.push(part("cni", Some(node), conf, |file| cni::read(&path, file.as_ref(), &config.api)).help(
                 "install MidoNet's CNI file and program before the platform; note that the published example has an extra quote",
             ));
             parts.push(
-                part("cni-program", Some(node), &programs, |files| {
+                part("cni-program", Some(node), programs, |files| {
                     let runs = |file: &Option<FileFact>| {
                         file.as_ref().is_some_and(|file| file.mode & 0o111 != 0)
                     };
@@ -184,15 +159,15 @@ impl Asked {
                 .help("build it from goodrain/midonet-cni and install it"),
             );
         }
-        if let Some((pages_seen, words)) = self.outside.map(|ticket| got.take(ticket)) {
-            for ((id, pointer, url), look) in pages(config).into_iter().zip(&pages_seen) {
+        for (_, outside) in self.outside.iter() {
+            for ((id, pointer, url), look) in pages(config).into_iter().zip(&outside.pages) {
                 parts.push(
                     part(id, None, look, |said| page(url, said))
                         .at(pointer)
                         .help("start it, or correct its URL"),
                 );
             }
-            for (address, look) in config.zookeeper.iter().zip(&words) {
+            for (address, look) in config.zookeeper.iter().zip(&outside.zookeeper) {
                 // Some machines have no nc. The connection to the port is tested separately.
                 if matches!(look, Unknown(problem) if problem.code == "query.missing") {
                     continue;
@@ -218,11 +193,9 @@ impl Asked {
     }
 }
 
-fn host(config: &Config, node: &Node, seen: &OfHost, parts: &mut Vec<Part>) {
-    let (agent, switch, zookeeper, cassandra, api) = seen;
-    let switch = module::exists(switch);
+fn host(config: &Config, node: &Node, seen: &Host, parts: &mut Vec<Part>) {
     parts.push(
-        part("agent", Some(node), agent, |unit| match unit {
+        part("agent", Some(node), &seen.agent, |unit| match unit {
             None => Err(format!("there is no {AGENT}")),
             Some(unit) if !unit.active => Err(format!("{AGENT} does not run")),
             Some(unit) if !unit.enabled => Err(format!("{AGENT} runs, but is not started at boot")),
@@ -231,7 +204,7 @@ fn host(config: &Config, node: &Node, seen: &OfHost, parts: &mut Vec<Part>) {
         .help("install MidoNet's agent (midolman), set its ZooKeeper servers, then enable and start it"),
     );
     parts.push(
-        part("switch", Some(node), &switch, |there| match there {
+        part("switch", Some(node), &seen.switch, |there| match there {
             true => Ok("openvswitch".into()),
             false => Err("the kernel has no module openvswitch".into()),
         })
@@ -242,23 +215,22 @@ fn host(config: &Config, node: &Node, seen: &OfHost, parts: &mut Vec<Part>) {
             "zookeeper-reached",
             &config.zookeeper,
             ZOOKEEPER,
-            zookeeper,
+            &seen.zookeeper,
             "/zookeeper",
         ),
         (
             "cassandra-reached",
             &config.cassandra,
             CASSANDRA,
-            cassandra,
+            &seen.cassandra,
             "/cassandra",
         ),
     ] {
         if addresses.is_empty() {
             continue;
         }
-        let all: Observed<Vec<Reachability>> = looks.iter().cloned().collect();
         parts.push(
-            part(id, Some(node), &all, |seen| {
+            part(id, Some(node), looks, |seen| {
                 let shut: Vec<String> = addresses
                     .iter()
                     .zip(seen)
@@ -278,7 +250,7 @@ fn host(config: &Config, node: &Node, seen: &OfHost, parts: &mut Vec<Part>) {
             .help("start it, or open the port in the firewall"),
         );
     }
-    if let Some(page) = Page::of(&config.api) {
+    if let Some((page, api)) = Page::of(&config.api).zip(seen.api.as_ref()) {
         parts.push(
             part("api-reached", Some(node), api, |seen| {
                 match shut(page.host, page.port, *seen) {

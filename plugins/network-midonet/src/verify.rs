@@ -5,15 +5,10 @@ use arcus_network::other_networks;
 use arcus_sdk::prelude::*;
 
 pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
-    let hosts = hosts(cluster);
-    let mut batch = cluster.batch();
-    let asked = parts::ask(cluster, &mut batch);
-    let search = other_networks::search(cluster, &hosts, &mut batch);
-    let mut got = batch.send();
-    let parts = asked.take(cluster, &mut got);
-    let others = other_networks::find(cluster, &hosts, "midonet", search, &mut got);
+    let found = cluster.survey(parts::Installation::ask(cluster));
+    let others = other_networks::conflicts(cluster, &hosts(cluster), "midonet", &found.others);
     other_networks::check(checks, &others);
-    for part in parts {
+    for part in found.parts(cluster) {
         let check = match &part.node {
             Some(node) => checks.on(node, part.id),
             None => checks.of_cluster(part.id),

@@ -2,6 +2,7 @@
 
 mod access;
 mod config;
+mod facts;
 mod mounting;
 mod names;
 mod options;
@@ -40,6 +41,17 @@ impl Plugin for Nfs {
         Ok(())
     }
 
+    fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+let share = share::read(cluster)?;
+if let Some(directory) = shared::attached(cluster) {
+let (clients, _) = plan::members(cluster, &share, directory);
+// The server may have other names. Only `verify` resolves them.
+let is_ours = |it: &Mounted| mounting::server(it, &share).is_some();
+shared::health(cluster, &clients, checks, is_ours);
+}
+        Ok(())
+    }
+
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         verify::verify(cluster, &share::read(cluster)?, checks);
         shared::warn_if_open(cluster, "any pod", checks);
@@ -63,4 +75,4 @@ impl Storage for Nfs {
     }
 }
 
-arcus_sdk::export!(storage + membership: Nfs);
+arcus_sdk::export!(storage + membership + health: Nfs);

@@ -1,6 +1,7 @@
 //! Desired state: the NFS client, the mount, and proof that root access and locks work.
 
 use crate::config::{Config, Preset};
+use crate::facts::Link;
 use crate::mounting::{self, TYPE, differences, is_ours};
 use crate::share::{self, Share};
 use crate::{access, names};
@@ -117,11 +118,11 @@ fn plan_mount(client: &Client, path: &str, plan: &mut Plan) -> Planned {
     }
 }
 
-/// Whether the server answers. Access to a mount without its server hangs, and delays all other probes of the node.
-pub fn is_alive(reached: &[Observed<Reachability>]) -> bool {
-    reached
-        .first()
-        .is_some_and(|look| look.is_known_and(|how| *how == Reachability::Open))
+probes! {
+    struct Facts(config: &Config, share: &Share) {
+        os: Observed<Os> = probe::os(),
+        link: Link = Link::ask(config, share),
+    }
 }
 
 /// Two batches: the second reads the mounted directories of nodes whose server answers.
@@ -131,42 +132,22 @@ fn observe<'a>(
     shared: &SharedDirectory,
     nodes: &[&'a Node],
 ) -> Vec<Client<'a>> {
-    let reach: Vec<_> = share
-        .ports
-        .iter()
-        .map(|port| probe::reach(cluster.config.server.as_str(), *port))
-        .collect();
-    let mut batch = cluster.batch();
-    let seen = batch.each(nodes.iter().copied(), (probe::os(), probe::mounts()));
-    let reached = batch.each(nodes.iter().copied(), reach);
-    let mut got = batch.send();
-    let (seen, reached) = (got.take(seen), got.take(reached));
-    let found = nodes.iter().map(|node| (*node, &seen.of(node).1));
+    let seen = cluster.ask_each(nodes.iter().copied(), Facts::ask(&cluster.config, share));
+    let found = nodes.iter().map(|node| (*node, &seen.of(node).link.mounts));
     let shares = names::resolve(cluster, share, &shared.path, found);
-    let has_it = |node: &Node| {
-        seen.of(node).1.is_known_and(|mounts| {
-            mounts
-                .at(&shared.path)
-                .is_some_and(|found| is_ours(found, &shares[&node.name]))
-        })
-    };
-    let folders = cluster.ask_each(
-        nodes
-            .iter()
-            .copied()
-            .filter(|node| has_it(node) && is_alive(reached.of(node))),
-        access::ask(cluster),
-    );
+    let is_usable = |it: &&Node| seen.of(it).link.is_usable(&shares[&it.name], &shared.path);
+    let usable = nodes.iter().copied().filter(is_usable);
+    let folders = cluster.ask_each(usable, access::ask(cluster));
     let client = |node: &&'a Node| {
-        let (os, mounts) = seen.of(node).clone();
+        let Facts { os, link } = seen.of(node);
         let folder = folders.get(&node.name).cloned().unwrap_or(Known(None));
         Client {
             node,
             share: shares[&node.name].clone(),
-            os,
-            mounts,
+            os: os.clone(),
+            mounts: link.mounts.clone(),
             folder,
-            reached: reached.of(node).clone(),
+            reached: link.reached.clone(),
         }
     };
     nodes.iter().map(client).collect()
@@ -310,9 +291,9 @@ pub fn is_served(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let shared = shared::directory(cluster)?;
     match serving_problem(
         &shared.path,
-        case.get::<Option<DirectoryFact>>(0)?,
-        case.get::<Vec<Mounted>>(1)?,
-        case.get::<Vec<Socket>>(2)?,
+        case.fact(probe::directory(&shared.path))?,
+        case.fact(probe::mounts())?,
+        case.fact(probe::sockets())?,
     ) {
         None => met(),
         Some(words) => unmet(words),

@@ -1,11 +1,39 @@
 //! Verification of the server, the mounts, root access and locks.
 
 use crate::config::{Config, Preset};
+use crate::facts::Link;
 use crate::mounting::{self, differences, is_ours};
-use crate::plan::{SLOTS, is_alive, members, serving_problem};
+use crate::plan::{SLOTS, members, serving_problem};
 use crate::share::Share;
 use crate::{access, names};
 use arcus_sdk::{Finding, prelude::*};
+
+probes! {
+    struct Client(config: &Config, share: &Share) {
+        link: Link = Link::ask(config, share),
+        slots: Observed<Option<String>> = probe::sysctl("sunrpc.tcp_slot_table_entries"),
+    }
+
+    struct Server(path: &str) {
+        directory: Observed<Option<DirectoryFact>> = probe::directory(path),
+        mounts: Observed<Vec<Mounted>> = probe::mounts(),
+        sockets: Observed<Vec<Socket>> = probe::sockets(),
+    }
+
+    /// Read in a second round trip, where the mount is usable.
+    struct Inside(cluster: &Cluster<Config>, path: &str) {
+        directory: Observed<Option<DirectoryFact>> = probe::directory(path),
+        folder: Observed<Option<DirectoryFact>> = access::ask(cluster),
+        locked: Option<Observed<Output>> = cluster.config.locks().then(access::ask_lock),
+    }
+}
+
+survey! {
+    struct Facts(config: &Config, share: &Share, path: &str, clients: &[&Node], server: Option<&Node>) {
+        clients: PerNode<Client> = survey::each(clients.iter().copied(), Client::ask(config, share)),
+        server: PerNode<Server> = survey::each(server, Server::ask(path)),
+    }
+}
 
 pub fn verify(cluster: &Cluster<Config>, share: &Share, checks: &mut Checks) {
     let Some(shared) = shared::attached(cluster) else {
@@ -14,69 +42,28 @@ pub fn verify(cluster: &Cluster<Config>, share: &Share, checks: &mut Checks) {
     let (clients, local) = members(cluster, share, shared);
     let path = &shared.path;
 
-    let reach: Vec<_> = share
-        .ports
-        .iter()
-        .map(|port| probe::reach(cluster.config.server.as_str(), *port))
-        .collect();
-    let mut batch = cluster.batch();
-    let seen = batch.each(
-        clients.iter().copied(),
-        (
-            probe::mounts(),
-            probe::sysctl("sunrpc.tcp_slot_table_entries"),
-        ),
-    );
-    let reached = batch.each(clients.iter().copied(), reach);
-    let served = local.map(|node| {
-        batch.one(
-            node,
-            (probe::directory(path), probe::mounts(), probe::sockets()),
-        )
-    });
-    let mut got = batch.send();
-    let (seen, reached) = (got.take(seen), got.take(reached));
-    let found = clients.iter().map(|node| (*node, &seen.of(node).0));
+    let facts = cluster.survey(Facts::ask(&cluster.config, share, path, &clients, local));
+    let link = |node: &Node| &facts.clients.of(node).link;
+    let found = clients.iter().map(|node| (*node, &link(node).mounts));
     let shares = names::resolve(cluster, share, path, found);
-    // Without the mount, the directory would be on the node's own disk.
-    let has_it = |node: &Node| {
-        seen.of(node).0.is_known_and(|mounts| {
-            mounts
-                .at(path)
-                .is_some_and(|found| is_ours(found, &shares[&node.name]))
-        })
-    };
-    let alive: Vec<&Node> = clients
-        .iter()
-        .copied()
-        .filter(|node| has_it(node) && is_alive(reached.of(node)))
-        .collect();
-    let mut batch = cluster.batch();
-    let inside = batch.each(
-        alive.iter().copied(),
-        (probe::directory(path), access::ask(cluster)),
-    );
-    let locked = cluster
-        .config
-        .locks()
-        .then(|| batch.each(alive.iter().copied(), access::ask_lock()));
-    let mut got_inside = batch.send();
-    let inside = got_inside.take(inside);
-    let locked = locked.map(|locked| got_inside.take(locked));
+    let is_usable = |node: &&Node| link(node).is_usable(&shares[&node.name], path);
+    let usable = clients.iter().copied().filter(is_usable);
+    let inside = cluster.ask_each(usable, Inside::ask(cluster, path));
 
     for node in &clients {
         let share = &shares[&node.name];
-        let (mounts, slots) = seen.of(node);
+        let Link { mounts, reached } = link(node);
+        let slots = &facts.clients.of(node).slots;
         let inside = inside.get(&node.name);
-        verify_server(cluster, share, node, reached.of(node), checks);
-        let directory = inside.map(|(directory, _)| directory);
+        verify_server(cluster, share, node, reached, checks);
+        let directory = inside.map(|it| &it.directory);
         checks.on(node, "mounted").evaluate(mounts, |mounts| {
             mounted(cluster, share, path, mounts, directory)
         });
         checks
             .on(node, "fstab")
             .evaluate(mounts, |mounts| at_boot(share, path, mounts));
-        if let Some((_, folder)) = inside {
+        if let Some(Inside { folder, locked, .. }) = inside {
             let check = checks.on(node, "root");
             match (access::squashed(share, node, folder), folder) {
                 (Some(problem), _) => check.failed(problem.message),
@@ -90,10 +77,10 @@ pub fn verify(cluster: &Cluster<Config>, share: &Share, checks: &mut Checks) {
                 )),
                 (None, Unknown(problem)) => check.unanswered(problem),
             }
-            if let Some(locked) = &locked {
+            if let Some(locked) = locked {
                 checks
                     .on(node, "locks")
-                    .evaluate(locked.of(node), |output| match output.is_ok() {
+                    .evaluate(locked, |output| match output.is_ok() {
                         true => passed("locked a file"),
                         false => failed(access::refusal(output)),
                     });
@@ -105,10 +92,10 @@ pub fn verify(cluster: &Cluster<Config>, share: &Share, checks: &mut Checks) {
                 .evaluate(slots, |slots| slots_of(slots.as_deref()));
         }
     }
-    if let (Some(node), Some(served)) = (local, served) {
-        let (directory, mounts, sockets) = got.take(served);
+    if let Some(node) = local {
+        let server = facts.server.of(node);
         let check = checks.on(node, "serves");
-        match (&directory, &mounts, &sockets) {
+        match (&server.directory, &server.mounts, &server.sockets) {
             (Known(directory), Known(mounts), Known(sockets)) => {
                 check.is(match serving_problem(path, directory, mounts, sockets) {
                     None => warned(format!(

@@ -104,7 +104,7 @@ pub fn is_served(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `healed`: all storage nodes are connected and all files have their copies.
 pub fn is_whole(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match servers::is_whole(cluster, case.get(0)?, case.get(1)?) {
+    match servers::is_whole(cluster, case.query("servers")?, case.query("chunks")?) {
         Ok(()) => met(),
         Err(why) => unmet(why),
     }

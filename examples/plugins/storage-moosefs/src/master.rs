@@ -4,7 +4,7 @@ use crate::layout::Layout;
 use crate::{Config, servers};
 use arcus_sdk::contract::facts::Request;
 use arcus_sdk::prelude::*;
-use arcus_sdk::{FileSpec, Planned};
+use arcus_sdk::{FileSpec, Planned, Unit};
 use std::fmt::Write as _;
 
 /// The systemd unit.
@@ -23,46 +23,31 @@ const BACKUP: &str = "/var/lib/mfs/metadata_ml.mfs.back";
 /// Time until the master answers, in seconds. Reading much metadata takes long.
 const START_LIMIT_S: u32 = 120;
 
-/// The metadata files that a storage node has.
-pub type MetadataFiles = (
-    Observed<Option<FileFact>>,
-    Observed<Option<FileFact>>,
-    Observed<Option<FileFact>>,
-);
+probes! {
+    /// What a storage node has of an existing file system.
+    pub struct Data(config: &Config) {
+        metadata: [Observed<Option<FileFact>>; 2] = METADATA.map(probe::file),
+        backup: Observed<Option<FileFact>> = probe::file(BACKUP),
+        chunks: Observed<Option<DirectoryFact>> = probe::directory(&config.disk),
+    }
+}
 
-type AskFile = Ask<Option<FileFact>>;
+impl Data {
+    fn has_metadata(&self) -> bool {
+        self.metadata.iter().any(exists)
+    }
 
-/// The probes for every storage node.
-pub fn asks() -> (AskFile, AskFile, AskFile) {
-    (
-        probe::file(METADATA[0]),
-        probe::file(METADATA[1]),
-        probe::file(BACKUP),
-    )
+    fn has_chunks(&self) -> bool {
+        matches!(&self.chunks, Known(Some(folder)) if folder.entries > 0)
+    }
 }
 
 fn exists(observed: &Observed<Option<FileFact>>) -> bool {
     observed.is_known_and(Option::is_some)
 }
 
-/// Whether the node has metadata of a master.
-pub fn has_metadata_file(files: &MetadataFiles) -> bool {
-    exists(&files.0) || exists(&files.1)
-}
-
 /// Reports problems that make new metadata too dangerous: a master deletes all chunks that it does not know.
-pub fn report_problems(
-    layout: &Layout<'_>,
-    files: &[(&Node, &MetadataFiles)],
-    holds_chunks: &dyn Fn(&Node) -> bool,
-    plan: &mut Plan,
-) {
-    let of = |node: &Node| {
-        files
-            .iter()
-            .find(|(known, _)| known.name == node.name)
-            .map(|(_, files)| *files)
-    };
+pub fn report_problems(layout: &Layout<'_>, data: &PerNode<Data>, plan: &mut Plan) {
     let others = || {
         layout
             .servers
@@ -70,7 +55,7 @@ pub fn report_problems(
             .copied()
             .filter(|node| node.name != layout.master.name)
     };
-    if let Some(other) = others().find(|node| of(node).is_some_and(has_metadata_file)) {
+    if let Some(other) = others().find(|node| data.of(node).has_metadata()) {
         let message = format!(
             "{} has the metadata of a master, but the cluster file names {}",
             other.name, layout.master.name
@@ -86,17 +71,17 @@ pub fn report_problems(
                 .help(help),
         );
     }
-    if of(layout.master).is_some_and(has_metadata_file) {
+    if data.of(layout.master).has_metadata() {
         return;
     }
     let backup = others()
-        .find(|node| of(node).is_some_and(|files| exists(&files.2)))
+        .find(|node| exists(&data.of(node).backup))
         .map(|node| (node, "has a copy of a master's metadata"));
     let chunks = layout
         .servers
         .iter()
         .copied()
-        .find(|node| holds_chunks(node))
+        .find(|node| data.of(node).has_chunks())
         .map(|node| (node, "has chunks of existing files"));
     if let Some((node, what)) = backup.or(chunks) {
         let message = format!(
@@ -188,8 +173,13 @@ fn settings() -> FileSpec {
 
 /// After a crash, the package's unit does not start until somebody runs `mfsmaster -a`. This does it automatically.
 fn recovery() -> FileSpec {
-    let text = "# Written by Arcus (storage-moosefs).\n[Service]\nExecStart=\nExecStart=/usr/sbin/mfsmaster -c ${CFGFILE} -a -f start\nRestart=on-failure\nRestartSec=5\n";
-    file(format!("{OVERRIDES}/arcus.conf")).content(text)
+    Unit::with_header("# Written by Arcus (storage-moosefs).")
+        .section("Service")
+        .set("ExecStart", "")
+        .set("ExecStart", "/usr/sbin/mfsmaster -c ${CFGFILE} -a -f start")
+        .set("Restart", "on-failure")
+        .set("RestartSec", 5)
+        .file(format!("{UNIT}.d/arcus.conf"))
 }
 
 fn exports(cluster: &Cluster<Config>) -> FileSpec {

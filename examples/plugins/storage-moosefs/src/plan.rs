@@ -1,15 +1,24 @@
 //! The desired state of all nodes, and problems that are found before anything is changed.
 
 use crate::layout::Layout;
-use crate::master::{self, MetadataFiles};
+use crate::master::{self, Data};
 use crate::{Config, layout, mounting, servers};
 use arcus_sdk::prelude::*;
 
-type Server = (
-    MetadataFiles,
-    Observed<Vec<Mounted>>,
-    Observed<Option<DirectoryFact>>,
-);
+probes! {
+    struct Server() {
+        mounts: Observed<Vec<Mounted>> = probe::mounts(),
+        disks: Observed<Option<FileFact>> = probe::content(servers::DISKS, 4096),
+    }
+}
+
+survey! {
+    struct Facts(config: &Config, servers: &[&Node], clients: &[&Node]) {
+        data: PerNode<Data> = survey::each(servers.iter().copied(), Data::ask(config)),
+        servers: PerNode<Server> = survey::each(servers.iter().copied(), Server::ask()),
+        mounts: PerNode<Observed<Vec<Mounted>>> = survey::each(clients.iter().copied(), probe::mounts()),
+    }
+}
 
 /// Plans all nodes.
 pub fn plan(cluster: &Cluster<Config>, layout: &Layout<'_>, plan: &mut Plan) {
@@ -18,27 +27,12 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout<'_>, plan: &mut Plan) {
     let clients = shared
         .map(|shared| cluster.named(&shared.nodes))
         .unwrap_or_default();
-    let mut batch = cluster.batch();
-    let ticket = batch.each(
-        layout.servers.iter().copied(),
-        (
-            master::asks(),
-            probe::mounts(),
-            probe::directory(&config.disk),
-        ),
-    );
-    let mounted = batch.each(clients.iter().copied(), probe::mounts());
-    let disks = batch.each(
-        layout.servers.iter().copied(),
-        probe::content(servers::DISKS, 4096),
-    );
-    let mut got = batch.send();
-    let (seen, mounted) = (got.take(ticket), got.take(mounted));
+    let facts = cluster.survey(Facts::ask(config, &layout.servers, &clients));
 
-    report_problems(config, layout, &seen, plan);
-    let disks = got.take(disks);
+    master::report_problems(layout, &facts.data, plan);
+    report_problems(config, layout, &facts.servers, plan);
     for node in &layout.servers {
-        if let Known(Some(disks)) = disks.of(node)
+        if let Known(Some(disks)) = &facts.servers.of(node).disks
             && let Some(problem) = servers::other_disk(config, node, disks)
         {
             plan.problem(problem);
@@ -50,13 +44,8 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout<'_>, plan: &mut Plan) {
             .help("the metaloggers on other storage nodes have a copy of its metadata; the plugin's README describes how to replace it"),
     );
     // A node that does not answer may have the metadata, so do not create new metadata then.
-    let silent = layout.servers.iter().find_map(|node| {
-        if let Unknown(problem) = &seen.of(node).1 {
-            Some(problem.clone())
-        } else {
-            None
-        }
-    });
+    let problem_of = |node: &&Node| facts.servers.of(node).mounts.problem().cloned();
+    let silent = layout.servers.iter().find_map(problem_of);
     let all_answered: Observed<()> = silent.map_or(Known(()), Unknown);
     let ready = master::plan(cluster, layout, &all_answered, plan);
     let running: Vec<Planned> = layout
@@ -89,7 +78,7 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout<'_>, plan: &mut Plan) {
         let Some(shared) = shared.filter(|shared| shared.attach) else {
             continue;
         };
-        if let Known(mounts) = mounted.of(node)
+        if let Known(mounts) = facts.mounts.of(node)
             && let Some(problem) = mounting::conflicting_mount(layout, node, &shared.path, mounts)
         {
             plan.problem(problem);
@@ -128,21 +117,8 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout<'_>, plan: &mut Plan) {
 }
 
 fn report_problems(config: &Config, layout: &Layout<'_>, seen: &PerNode<Server>, plan: &mut Plan) {
-    let files: Vec<(&Node, &MetadataFiles)> = layout
-        .servers
-        .iter()
-        .map(|node| (*node, &seen.of(node).0))
-        .collect();
-    let has_chunks = |node: &Node| {
-        seen.of(node).2.is_known_and(|directory| {
-            directory
-                .as_ref()
-                .is_some_and(|directory| directory.entries > 0)
-        })
-    };
-    master::report_problems(layout, &files, &has_chunks, plan);
     for node in &layout.servers {
-        let Known(mounts) = &seen.of(node).1 else {
+        let Known(mounts) = &seen.of(node).mounts else {
             continue;
         };
         let below = |mounted: &&Mounted| {

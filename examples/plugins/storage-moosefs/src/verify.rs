@@ -7,6 +7,34 @@ use arcus_sdk::{Finding, prelude::*};
 /// Time in seconds in which missing copies are normally restored. The master first waits for the node to come back.
 const HEAL_LIMIT_S: u32 = 300;
 
+probes! {
+    struct Master(address: &str) {
+        unit: Observed<Option<ServiceFact>> = probe::service_with(master::UNIT, [master::SETTINGS, master::EXPORTS]),
+        connected: Observed<Output> = probe::query("servers", [address]),
+        chunks: Observed<Output> = probe::query("chunks", [address]),
+    }
+
+    struct Server() {
+        chunks: Observed<Option<ServiceFact>> = probe::service_with(servers::CHUNKS, [servers::SETTINGS, servers::DISKS]),
+        logger: Observed<Option<ServiceFact>> = probe::service_with(servers::LOGGER, [servers::LOGGER_SETTINGS]),
+    }
+
+    struct Client(path: &str) {
+        mounts: Observed<Vec<Mounted>> = probe::mounts(),
+        directory: Observed<Option<DirectoryFact>> = probe::directory(path),
+    }
+}
+
+survey! {
+    struct Facts(layout: &Layout, clients: &[&Node], path: &str) {
+        master: Master = survey::one(layout.master, Master::ask(&layout.master.address)),
+        servers: PerNode<Server> = survey::each(layout.servers.iter().copied(), Server::ask()),
+        clients: PerNode<Client> = survey::each(clients.iter().copied(), Client::ask(path)),
+        copies: Option<Observed<Output>> =
+            survey::optional(clients.first().map(|node| survey::one(node, probe::query("copies", [])))),
+    }
+}
+
 fn check_unit(unit: &str, service: Option<&ServiceFact>) -> Finding {
     match service {
         None => failed(format!("{unit} does not exist")),
@@ -39,46 +67,19 @@ pub fn verify(cluster: &Cluster<Config>, layout: &Layout<'_>, checks: &mut Check
         .map(|shared| cluster.named(&shared.nodes))
         .unwrap_or_default();
     let path = shared.map(|shared| shared.path.clone()).unwrap_or_default();
-    let address = layout.master.address.as_str();
-    let mut batch = cluster.batch();
-    let of_master = batch.one(
-        layout.master,
-        (
-            probe::service_with(master::UNIT, [master::SETTINGS, master::EXPORTS]),
-            probe::query("servers", [address]),
-            probe::query("chunks", [address]),
-        ),
-    );
-    let of_servers = batch.each(
-        layout.servers.iter().copied(),
-        (
-            probe::service_with(servers::CHUNKS, [servers::SETTINGS, servers::DISKS]),
-            probe::service_with(servers::LOGGER, [servers::LOGGER_SETTINGS]),
-        ),
-    );
-    let of_clients = batch.each(
-        clients.iter().copied(),
-        (probe::mounts(), probe::directory(&path)),
-    );
-    let copies = clients
-        .first()
-        .map(|node| batch.one(node, probe::query("copies", [])));
-    let mut got = batch.send();
-    let ((service, connected, chunks), of_servers, of_clients) = (
-        got.take(of_master),
-        got.take(of_servers),
-        got.take(of_clients),
-    );
-    let copies = copies.map(|ticket| got.take(ticket));
+    let facts = cluster.survey(Facts::ask(layout, &clients, &path));
+    let Master {
+        unit,
+        connected,
+        chunks,
+    } = facts.master;
 
     checks
         .on(layout.master, "master")
-        .evaluate(&service, |service| {
-            check_unit(master::UNIT, service.as_ref())
-        });
+        .evaluate(&unit, |service| check_unit(master::UNIT, service.as_ref()));
     let known = connected.known().and_then(servers::connected);
     for node in &layout.servers {
-        let (chunks, logger) = of_servers.of(node);
+        let Server { chunks, logger } = facts.servers.of(node);
         checks.on(node, "chunks").evaluate(chunks, |service| {
             check_unit(servers::CHUNKS, service.as_ref())
         });
@@ -109,7 +110,7 @@ pub fn verify(cluster: &Cluster<Config>, layout: &Layout<'_>, checks: &mut Check
             Some((_, none)) => failed(format!("{none} chunks have no readable copy")),
         }
     });
-    if let Some(copies) = copies {
+    if let Some(copies) = facts.copies {
         checks
             .of_cluster("copies")
             .evaluate(&copies, |output| match mounting::copies(output) {
@@ -122,7 +123,7 @@ pub fn verify(cluster: &Cluster<Config>, layout: &Layout<'_>, checks: &mut Check
             });
     }
     for node in &clients {
-        let (mounts, directory) = of_clients.of(node);
+        let Client { mounts, directory } = facts.clients.of(node);
         mounted(layout, node, &path, mounts, directory, checks);
     }
     if !clients.is_empty() {
