@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::io::Read as _;
-use std::net::IpAddr;
 
 use cap_std::fs::Dir;
 use serde_json::Value;
@@ -156,14 +155,6 @@ impl File {
     /// The position of a value in the text.
     pub(crate) fn span(&self, pointer: &str) -> Span {
         self.text.span(pointer)
-    }
-
-    /// The virtual address without its prefix length, and its pointer.
-    pub(crate) fn virtual_address(&self, cluster: &Cluster) -> Option<(String, IpAddr)> {
-        let gateway = cluster.gateway.as_ref()?;
-        let text = tidy::get(&gateway.config, "vip")?.as_str()?;
-        let address = text.split('/').next()?.parse::<IpAddr>().ok()?;
-        Some((pointer::join(&gateway.pointer, "vip"), address))
     }
 
     fn diagnose_finding(&self, kind: &str, finding: Finding) -> Option<Diagnostic> {
@@ -370,6 +361,7 @@ impl File {
             edition: defaults,
             nodes: members,
             lock_nodes: Vec::new(),
+            virtual_addresses: Vec::new(),
             migrating: storage.as_ref().and_then(migrating),
             storage: selected(Concern::Storage, storage),
             gateway: selected(Concern::Gateway, gateway),

@@ -22,6 +22,7 @@ mod edition;
 mod encoding;
 mod file;
 mod folder;
+mod marks;
 mod model;
 mod pointer;
 mod positioned_text;

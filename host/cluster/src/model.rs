@@ -1,9 +1,10 @@
 //! The content of a valid cluster file, with defaults filled in and names resolved.
 
 use std::collections::BTreeMap;
-use std::fmt;
+use std::net::IpAddr;
 
 use arcus_contract::types::Node;
+pub use arcus_plan::manifest::Concern;
 use serde_json::Value;
 use uuid::Uuid;
 
@@ -21,6 +22,8 @@ pub struct Cluster {
     pub nodes: Vec<Member>,
     /// Names of the nodes that store Arcus's lock. Set by [`crate::File::assign_roles`].
     pub lock_nodes: Vec<String>,
+    /// Each with its JSON Pointer. Set by [`crate::File::check_marks`].
+    pub virtual_addresses: Vec<(String, IpAddr)>,
     /// Plugin that prepares the machines. An edition needs it, too.
     pub machines: Option<Use>,
     /// Plugin for the shared storage.
@@ -135,69 +138,6 @@ pub struct Jump {
     pub port: Option<u16>,
     /// Login name.
     pub user: Option<String>,
-}
-
-/// The purpose of a plugin.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Concern {
-    /// Storage that all managers and compute nodes share.
-    Storage,
-    /// The virtual address for users.
-    Gateway,
-    /// The cluster that platforms are installed on.
-    Kubernetes,
-    /// The network between containers.
-    Network,
-    /// How HTTP requests reach applications.
-    Ingress,
-    /// The program that runs on the nodes. Its section has only settings.
-    Agent,
-    /// Firewall, time and proxy of every machine. Its section has only settings.
-    Machines,
-    /// The platform.
-    Platform,
-    /// The operator's charts and manifests. Its section is their list.
-    Addons,
-    /// Copies of the cluster's data in another place.
-    Backup,
-    /// Moving data from one storage to another. Has no section of its own.
-    Migration,
-}
-
-impl Concern {
-    /// Concerns whose section selects a plugin, in the order of the file.
-    pub const ALL: [Self; 7] = [
-        Self::Storage,
-        Self::Gateway,
-        Self::Kubernetes,
-        Self::Network,
-        Self::Ingress,
-        Self::Platform,
-        Self::Backup,
-    ];
-
-    /// The key in the file, which is also the first part of a plugin's name.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Storage => "storage",
-            Self::Gateway => "gateway",
-            Self::Kubernetes => "kubernetes",
-            Self::Network => "network",
-            Self::Ingress => "ingress",
-            Self::Agent => "agent",
-            Self::Machines => "machines",
-            Self::Platform => "platform",
-            Self::Addons => "addons",
-            Self::Backup => "backup",
-            Self::Migration => "migrate",
-        }
-    }
-}
-
-impl fmt::Display for Concern {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
-    }
 }
 
 /// A plugin that the file uses, with its settings.

@@ -140,7 +140,11 @@ impl File {
     }
 
     /// Adds findings to the cluster's notes, or to its relaxed ones.
-    fn add(&self, cluster: &mut Cluster, found: Vec<Diagnostic>) -> Result<(), Vec<Diagnostic>> {
+    pub(crate) fn add(
+        &self,
+        cluster: &mut Cluster,
+        found: Vec<Diagnostic>,
+    ) -> Result<(), Vec<Diagnostic>> {
         let relaxes = |one: &Diagnostic| {
             one.relax
                 .as_ref()
@@ -221,7 +225,7 @@ impl File {
         Some(relaxable(
             diagnostic,
             VIRTUAL_ADDRESS.into(),
-            "add `gateway: { use: keepalived, keepalived: { vip: ADDRESS/PREFIX } }`",
+            crate::template::ADD_GATEWAY,
         ))
     }
 
@@ -264,7 +268,7 @@ impl File {
                 whose,
             )
         });
-        let vip = self.virtual_address(cluster);
+        let vip = cluster.virtual_addresses.iter().cloned();
         let vip = vip.map(|(at, ip)| (ip.to_string(), at, "virtual address".to_owned()));
         let help = match range.pointer {
             Some(_) => "choose another range, without addresses of machines",

@@ -6,6 +6,10 @@ use uuid::Uuid;
 
 use crate::edition::NEWEST_EDITION;
 
+/// The help for a file without a virtual address.
+pub(crate) const ADD_GATEWAY: &str =
+    "add `gateway: { use: keepalived, keepalived: { vip: ADDRESS/PREFIX } }`";
+
 /// So many machines get every role. Further ones are workers.
 pub const FIRST_NODES: usize = 3;
 

@@ -110,7 +110,7 @@ pub fn drop_anchors(document: &mut Value) {
 
 /// Gives the settings of a plugin the key that `use` names. No schema lists these keys.
 pub fn sections(document: &mut Value) {
-    for concern in Concern::ALL {
+    for concern in Concern::SELECTABLE {
         if let Some(Value::Object(section)) = document.get_mut(concern.as_str()) {
             let selected = ["use", MIGRATING_FROM].map(|key| section.get(key)?.as_str());
             let names = selected.into_iter().flatten().chain([MIGRATION]);

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use serde_json::Value;
 
 use crate::model::Concern;
+use crate::pointer;
 use crate::positioned_text::PositionedText;
-use crate::{pointer, tidy};
 
 /// The valid parts of a cluster file.
 pub struct ValidParts<'a> {
@@ -72,14 +72,6 @@ impl<'a> ValidParts<'a> {
     /// Short name of the plugin for a concern.
     pub fn uses(&self, concern: Concern) -> Option<&'a str> {
         self.value.get(concern.as_str())?.get("use")?.as_str()
-    }
-
-    /// A text setting of the plugin for a concern, with its pointer.
-    pub fn setting(&self, concern: Concern, key: &str) -> Option<(String, &'a str)> {
-        let name = self.uses(concern)?;
-        let settings = self.value.get(concern.as_str())?.get(name)?;
-        let text = tidy::get(settings, key)?.as_str()?;
-        Some((pointer::join(&format!("/{concern}/{name}"), key), text))
     }
 }
 

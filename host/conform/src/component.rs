@@ -43,7 +43,8 @@ impl Sandboxed {
     /// The plugin with the permissions that it has in this cluster, as in the host.
     fn resolved(&self, input: &Input) -> Plugin {
         let manifest = self.plugin.manifest();
-        let manifest = placeholders::resolve(manifest, &input.requirements, &input.lock_nodes);
+        let mut manifest = placeholders::resolve(manifest, &input.requirements, &input.lock_nodes);
+        arcus_plan::marks::grant(&mut manifest, &input.config);
         self.plugin.with_manifest(manifest)
     }
 
@@ -55,6 +56,15 @@ impl Sandboxed {
     /// Calls `lifecycle.verify`.
     pub fn call_verify(&self, asker: impl Asker + 'static, input: &Input) -> CallResult<Verified> {
         self.run(self.resolved(input).verify(asker, input))
+    }
+
+    /// Calls `health.health`.
+    pub fn call_health(
+        &self,
+        asker: impl Asker + 'static,
+        input: &Input,
+    ) -> CallResult<Vec<Check>> {
+        self.run(self.resolved(input).health(asker, input))
     }
 
     /// Calls `lifecycle.drills`.

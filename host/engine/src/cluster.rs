@@ -1,9 +1,9 @@
 //! The parts of an opened cluster: nodes, plugins, secrets, probes and the lock.
 
-mod addons;
 pub mod admission;
 pub mod bundle;
 pub mod compat;
+mod deadline;
 mod disks;
 pub mod downloads;
 pub mod edition;
@@ -12,6 +12,7 @@ pub mod goals;
 mod kubectl;
 pub mod lock;
 pub mod maintenance;
+mod marked_files;
 pub mod migration;
 pub mod nodes;
 pub mod observer;

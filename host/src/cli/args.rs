@@ -212,7 +212,7 @@ pub struct Pace {
 }
 
 fn selectable() -> impl Iterator<Item = Concern> {
-    Concern::ALL
+    Concern::SELECTABLE
         .into_iter()
         .chain([Concern::Agent, Concern::Machines, Concern::Addons])
 }
@@ -257,9 +257,9 @@ pub enum Command {
     /// Check that the cluster works as configured
     #[command(after_help = "Example:\n  arcus verify --no-wait")]
     Verify(Verify),
-    /// Show pending work, running commands and which nodes answer
-    #[command(after_help = "Example:\n  arcus status")]
-    Status,
+    /// Show the cluster's health, pending work and running commands
+    #[command(after_help = "Example:\n  arcus status --health")]
+    Status(Status),
     /// Print a kubeconfig file, to use `kubectl` from this machine
     #[command(
         after_help = "Example:\n  arcus kubeconfig --out ~/.kube/demo\n  kubectl --kubeconfig ~/.kube/demo get nodes"
@@ -495,6 +495,16 @@ pub struct Verify {
 }
 
 #[derive(Debug, Args)]
+pub struct Status {
+    /// Show only the health. Exit with code 6 if a check fails or has no result
+    #[arg(long)]
+    pub health: bool,
+    /// Time limit of --health. Default: 4, and 1 more for every 10 nodes
+    #[arg(long, value_name = "SECONDS", requires = "health", value_parser = clap::value_parser!(u16).range(1..))]
+    pub timeout: Option<u16>,
+}
+
+#[derive(Debug, Args)]
 pub struct Kubeconfig {
     /// File to write, with mode 0600. Default: standard output
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
@@ -534,6 +544,9 @@ pub enum Node {
         /// Names in the cluster file. Default: all
         #[arg(value_name = "NODE", value_parser = node, add = ArgValueCompleter::new(complete::nodes))]
         nodes: Vec<String>,
+        /// Install the system's updates on each drained node. The packages of Kubernetes stay as they are
+        #[arg(long)]
+        update: bool,
         /// Show the steps before each reboot, and change nothing
         #[arg(long)]
         dry_run: bool,

@@ -403,15 +403,26 @@ pub fn block_on<T>(command: impl Future<Output = Result<T, Fault>>) -> Result<T,
 }
 
 /// Checks the plugins' sections of the cluster file against their schemas, without running a plugin.
-pub fn check_sections(file: &File, cluster: &Cluster) -> Result<(), Fault> {
+pub fn check_sections(file: &File, cluster: &mut Cluster) -> Result<(), Fault> {
     let known: Vec<&str> = embedded().iter().map(|plugin| plugin.name).collect();
     let mut found = file.unknown_plugins(cluster, &known);
-    for used in cluster.uses() {
+    for used in cluster.clone().uses() {
         let Some(plugin) = embedded().iter().find(|plugin| plugin.name == used.plugin) else {
             continue;
         };
         if let Ok(inspection) = arcus_plugin::inspect(plugin.bytes) {
-            found.extend(file.check_config(&used.pointer, &inspection.manifest.schema));
+            let (manifest, pointer) = (&inspection.manifest, &used.pointer);
+            let checked = file.config(pointer, &manifest.schema).and_then(|config| {
+                file.check_marks(
+                    cluster,
+                    &[arcus_cluster::Configured {
+                        manifest,
+                        pointer,
+                        config,
+                    }],
+                )
+            });
+            found.extend(checked.err().into_iter().flatten());
         }
     }
     if found.is_empty() {

@@ -13,9 +13,11 @@ pub mod boot;
 mod disks;
 mod problem;
 mod roles;
+mod secret;
 pub mod text;
 
 pub use disks::DISK_DIRECTORY;
+pub use secret::secret_name;
 
 /// Everything in one place.
 pub mod prelude {

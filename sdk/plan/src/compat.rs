@@ -3,6 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::manifest::{Concern, Manifest, ManifestError, Role};
+use crate::marks;
 use crate::schema::Schema;
 
 /// Earlier values of `contract` in a manifest.
@@ -10,6 +11,24 @@ pub(crate) const CONTRACTS: [&str; 3] = ["0.1", "0.2", "0.3"];
 
 /// Release 1's name for `permissions`, in manifests, lock files and approvals.
 pub const GRANT: &str = "grant";
+
+/// Before contract 0.4, schemas had no marks, and the host knew some settings by their keys. Returns a schema that marks those.
+pub(crate) fn marked_schema(manifest: &Manifest) -> Option<Value> {
+    let offers = marks::offers(manifest.concern).iter();
+    Some(match manifest.concern {
+        _ if !CONTRACTS.contains(&manifest.contract.as_str()) => return None,
+        Concern::Gateway => json!({ "properties": { "vip": { "x-address": true } } }),
+        Concern::Agent | Concern::Machines => {
+            json!({ "properties": Value::from_iter(offers.map(|it| (*it, json!({ "x-offer": it })))) })
+        }
+        Concern::Addons => json!({ "x-secrets": true, "items": { "properties": {
+            "chart": { "x-file": { "artifact": "addon-<name>", "content": "chart", "unless": "repository" } },
+            "manifest": { "x-file": { "artifact": "addon-<name>", "content": "objects" } },
+            "repository": { "x-download": { "chart": "chart", "version": "version" } },
+        } } }),
+        _ => return None,
+    })
+}
 
 /// Reads a manifest that does not have today's form. Returns `error` if it does not have an earlier one either.
 pub(crate) fn manifest(written: Option<Value>, error: String) -> Result<Manifest, ManifestError> {

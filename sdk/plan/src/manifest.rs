@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::compat;
 use crate::edition::{self, EditionDefault};
+use crate::marks::{self, FromSettings, MarkedFile};
 use crate::pattern;
 use crate::schema::{self, Schema};
 
@@ -34,6 +35,15 @@ pub struct Manifest {
     /// Systems it was tested on, such as `debian 12`. Shown, not enforced.
     #[serde(default)]
     pub tested_on: Vec<String>,
+    /// Steps that come due although the cluster has not changed, such as a weekly snapshot. Each is the id of a step, or its
+    /// verb before the `:`. `apply` runs them, but `plan --detailed-exitcode` and `status` count them only if they have a risk.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub routine_steps: Vec<String>,
+    /// Verbs of steps whose effect may be known only during an apply, such as the upgrade of a chart. If a later round gives
+    /// such a step another title or more risks, Arcus shows it and asks again. Describe the effect in warnings whose code ends
+    /// in `.changes`: a plan shows all of those.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub confirm_steps: Vec<String>,
     /// The last day of fixes for each minor version that the setting `version` can have: `"1.34" = "2026-10-27"`. The
     /// oldest entry also stands for all before it. After that day, `validate` warns, and so does the check `maintained`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -65,6 +75,9 @@ pub struct Manifest {
     /// The plugin's permissions.
     #[serde(default)]
     pub permissions: Permissions,
+    /// The files that the settings name. Set by [`marks::grant`].
+    #[serde(skip)]
+    pub files: Vec<MarkedFile>,
     /// The manifest as it was written, if it is of a plugin for release 1; see [`crate::compat`].
     #[serde(skip)]
     pub release_1: Option<serde_json::Value>,
@@ -89,6 +102,10 @@ pub struct Title {
     /// A systemd unit. If the check fails on a node, Arcus shows the last line that this unit logged there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log: Option<String>,
+    /// The check is quick and only reads, so the function `health` may return it. The value names its line in
+    /// `arcus status`: `nodes`, `etcd`, `address`, `storage`, `volumes`, `backup`, `certificates`, or another word. Needs `remedy`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub health: Option<String>,
 }
 
 /// What people check by hand when they accept a cluster, with the checks that prove it. Checks that the cluster does not
@@ -146,6 +163,17 @@ pub struct Publisher {
     /// The file is a `.tar.gz`, and the artifact is this path in it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<String>,
+    /// From the settings; see [`crate::marks`].
+    #[serde(skip)]
+    pub login: Option<Login>,
+}
+
+/// The operator's login for the host of a publisher.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Login {
+    pub user: String,
+    /// Name of the secret with the password.
+    pub secret: String,
 }
 
 /// If a node finds no such package, the error shows these commands. Arcus does not run them.
@@ -198,7 +226,24 @@ pub enum Concern {
     Addons,
 }
 
+impl std::fmt::Display for Concern {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str(self.as_str())
+    }
+}
+
 impl Concern {
+    /// Concerns whose section selects a plugin with `use`, in the order of the cluster file.
+    pub const SELECTABLE: [Self; 7] = [
+        Self::Storage,
+        Self::Gateway,
+        Self::Kubernetes,
+        Self::Network,
+        Self::Ingress,
+        Self::Platform,
+        Self::Backup,
+    ];
+
     /// The name in the manifest and in the cluster file.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -245,10 +290,26 @@ pub struct Permissions {
     pub kernel_modules: Vec<String>,
     /// Files of the operator that it may copy to nodes, by name.
     pub artifacts: Vec<String>,
+    /// What the operator can give it in its own section of the cluster file. Marks in the schema say where: `x-file`,
+    /// `x-download` and `x-secrets`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub from_settings: Vec<FromSettings>,
     /// Commands that change a node.
     pub command: Vec<Command>,
     /// Commands that are meant to only read. They run as root, also in `arcus plan`.
     pub query: Vec<Query>,
+    /// Resources of Kubernetes that it may read, such as `apps/v1/deployments`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub kubernetes: Vec<String>,
+    /// Namespaces in which it may read the names and labels of Secrets. `*`: all.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub kubernetes_secrets: Vec<String>,
+    /// The `kubectl` that reads them, if it is not in the `PATH`. Only for Kubernetes plugins.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kubectl: Option<String>,
+    /// Set from the offer of Kubernetes. No other plugin may choose it, because a kubeconfig can name a program to run.
+    #[serde(skip)]
+    pub kubeconfig: Option<String>,
     /// Secrets it may use, by name.
     pub secrets: BTreeMap<String, Secret>,
     /// It may write the secret passwords of the registries in the requirements. Only for Kubernetes plugins.
@@ -413,7 +474,7 @@ impl Manifest {
         }
     }
 
-    /// Parses `manifest.toml`.
+    /// Parses a `manifest.toml` that names no other files; see also [`Manifest::read`].
     ///
     /// # Errors
     /// As [`Manifest::parse`].
@@ -442,6 +503,11 @@ impl Manifest {
             .map(|(id, _)| id)
     }
 
+    /// The line of `arcus status` that shows this check. None: it is not a quick check.
+    pub fn health_line(&self, id: &str) -> Option<&str> {
+        self.checks.get(id)?.health.as_deref()
+    }
+
     /// The query with this id.
     pub fn query(&self, id: &str) -> Option<&Query> {
         self.permissions.query.iter().find(|query| query.id == id)
@@ -466,15 +532,7 @@ impl Manifest {
             );
         }
         let expected = format!("{}-", self.concern.as_str());
-        let built_in = matches!(
-            self.concern,
-            Concern::Preflight
-                | Concern::Migration
-                | Concern::Agent
-                | Concern::Machines
-                | Concern::Addons
-        );
-        if !built_in && !self.name.starts_with(&expected) {
+        if Concern::SELECTABLE.contains(&self.concern) && !self.name.starts_with(&expected) {
             return wrong(
                 "name",
                 format!("{:?} must begin with `{expected}`", self.name),
@@ -496,7 +554,10 @@ impl Manifest {
             );
         }
         match Schema::parse(&self.schema) {
-            Ok(schema) => edition::check(self, &schema).or_else(|why| wrong("defaults", why))?,
+            Ok(schema) => {
+                edition::check(self, &schema).or_else(|why| wrong("defaults", why))?;
+                marks::check(self, &schema).or_else(|why| wrong("schema", why))?;
+            }
             Err(reason) => return wrong("schema", reason),
         }
         for name in self.roles.keys() {
@@ -505,6 +566,15 @@ impl Manifest {
                     "roles",
                     format!("{name:?} is not lower-case letters, digits and dashes"),
                 );
+            }
+        }
+        for (id, title) in &self.checks {
+            if let Some(line) = &title.health
+                && (!plain(line) || title.remedy.is_none())
+            {
+                let reason =
+                    format!("`health` of {id:?} must be a lower-case word, and needs `remedy`");
+                return wrong("checks", reason);
             }
         }
         for unit in self.checks.values().filter_map(|title| title.log.as_ref()) {
@@ -562,6 +632,7 @@ impl Manifest {
     }
 
     fn check_permissions(&self) -> Result<(), ManifestError> {
+        crate::objects::check(self).or_else(|(field, reason)| wrong(field, reason))?;
         for kind in &self.permissions.actions {
             if !ACTIONS.contains(&kind.as_str()) {
                 return wrong(

@@ -10,10 +10,11 @@ use ipnet::Ipv4Net;
 use regex_lite::{Regex, RegexBuilder};
 use serde_json::{Map, Number, Value};
 
+use crate::marks::Mark;
 use crate::pattern::is_url;
 
 /// The supported keywords, for `docs/writing-plugins/manifest.md`.
-pub const KEYWORDS: [(&str, &str); 33] = [
+pub const KEYWORDS: [(&str, &str); 39] = [
     (
         "type",
         "`string`, `integer`, `number`, `boolean`, `array`, `object` or `null`, or a list of them. An `integer` is written without a fraction.",
@@ -77,6 +78,30 @@ pub const KEYWORDS: [(&str, &str); 33] = [
         "x-name",
         "`true`: the text names a node, a role or the like. The plugin gets it in lower case, with `-` for `_`. Also in `propertyNames`.",
     ),
+    (
+        "x-file",
+        "The text is the path of a file in the folder of the cluster file, and the plugin gets it as an artifact: `{ artifact = 'authority-<*>' }`. In that name, `<*>` is the nearest key of a map or index of a list, and `<KEY>` is a setting beside it. Optional: `content` is `text`, `certificates`, `chart` or `objects`; `unless` names a setting beside it that turns the mark off. Needs `files` in `permissions.from-settings`.",
+    ),
+    (
+        "x-download",
+        "The text is a repository of Helm charts, at `https://` or `oci://`. `{ chart = 'KEY', version = 'KEY', login = 'KEY' }` names settings beside it; the optional login has `user` and `password`. The plugin gets the artifact `chart-NAME-VERSION`, as if it were in `publishers`. Needs `downloads` in `permissions.from-settings`.",
+    ),
+    (
+        "x-secrets",
+        "`true`: the plugin may use each secret that the operator names with `<secret:NAME>` in this setting or below it. Needs `secrets` in `permissions.from-settings`.",
+    ),
+    (
+        "x-address",
+        "`true`: the text is a virtual address (VIP). Arcus refuses the address of a node, and one in the range of pods or services.",
+    ),
+    (
+        "x-offer",
+        "Arcus passes the setting to all plugins. For the concern `agent`: `disks` or `addresses`. For `machines`: `firewall`, `time-sync`, `proxy`, `no-proxy`, `close-storage` or `storage-clients`.",
+    ),
+    (
+        "x-helm-values",
+        "`true`: Arcus warns about each key and value below it that Helm would read differently, such as `no` or `0755`. With `defaults`, that is an error.",
+    ),
 ];
 
 /// A value of `format`: its name, its check, and the words of an error message.
@@ -139,6 +164,8 @@ pub struct Schema {
     pub code: Option<String>,
     /// Whether it is a name, in which letter case does not count.
     pub is_name: bool,
+    /// What the value means to the host.
+    pub marks: Vec<Mark>,
     cost: usize,
 }
 
@@ -196,18 +223,29 @@ impl Schema {
         .schema(schema, "", 0)
     }
 
+    /// The other schemas of the same value.
+    pub(crate) fn forms(&self) -> impl Iterator<Item = &Arc<Schema>> {
+        [&self.all_of, &self.any_of, &self.one_of]
+            .into_iter()
+            .flatten()
+    }
+
     fn parts(&self) -> impl Iterator<Item = &Arc<Schema>> {
-        let other_keys = match &self.other_keys {
-            OtherKeys::Fit(schema) => Some(schema),
-            OtherKeys::Any | OtherKeys::Forbidden => None,
-        };
-        let lists = [&self.all_of, &self.any_of, &self.one_of];
         self.properties
             .values()
             .chain(&self.items)
             .chain(&self.property_names)
-            .chain(other_keys)
-            .chain(lists.into_iter().flatten())
+            .chain(self.other_keys.schema())
+            .chain(self.forms())
+    }
+}
+
+impl OtherKeys {
+    pub(crate) fn schema(&self) -> Option<&Arc<Schema>> {
+        match self {
+            Self::Fit(schema) => Some(schema),
+            Self::Any | Self::Forbidden => None,
+        }
     }
 }
 
@@ -361,6 +399,10 @@ fn field(schema: &mut Schema, keyword: &str, value: &Value, place: &str) -> Resu
             Value::Bool(is_name) => schema.is_name = *is_name,
             _ => return wrong(place, "expected `true` or `false`"),
         },
+        "x-file" | "x-download" | "x-secrets" | "x-address" | "x-offer" | "x-helm-values" => {
+            let mark = Mark::parse(keyword, value).or_else(|why| wrong(place, &why))?;
+            schema.marks.push(mark);
+        }
         "x-code" => {
             let code = text(value, place)?;
             if !code.bytes().all(|b| b.is_ascii_lowercase() || b == b'-') {
@@ -466,7 +508,7 @@ fn wrong<T>(place: &str, reason: &str) -> Result<T, String> {
 }
 
 /// Appends a key to a JSON pointer.
-fn join(place: &str, key: &str) -> String {
+pub(crate) fn join(place: &str, key: &str) -> String {
     format!("{place}/{}", key.replace('~', "~0").replace('/', "~1"))
 }
 
@@ -528,6 +570,8 @@ mod tests {
             "x-expected": "-",
             "x-code": "bad-name",
             "x-name": true,
+            "x-file": { "artifact": "a" }, "x-download": { "chart": "a", "version": "b" }, "x-secrets": true,
+            "x-address": true, "x-offer": "disks", "x-helm-values": true,
             "type": ["string", "null"],
             "enum": ["a"],
             "const": "a",

@@ -5,6 +5,7 @@ mod layers;
 mod licences;
 mod links;
 mod messages;
+mod plugin_names;
 mod programs;
 mod venv;
 mod words;
@@ -23,12 +24,13 @@ use crate::test;
 type Check = (&'static str, fn(&Path) -> Result<()>);
 
 /// Fast checks first, and the lints last.
-const CHECKS: [Check; 12] = [
+const CHECKS: [Check; 13] = [
     ("format", format),
     ("links", |root| none(&links::check(root)?)),
     ("words", |root| none(&words::check(root)?)),
     ("messages", |root| none(&messages::check(root)?)),
     ("layers", |root| none(&layers::check(root)?)),
+    ("plugin names", |root| none(&plugin_names::check(root)?)),
     ("test programs", |root| none(&programs::check(root)?)),
     ("planted bugs", crate::simulation::check),
     ("scripts", scripts),

@@ -8,7 +8,6 @@ use ipnet::IpNet;
 use serde_json::Value;
 
 use crate::diagnostic::Diagnostic;
-use crate::model::Concern;
 use crate::valid_parts::{ValidParts, ip};
 use crate::{pointer, wording};
 
@@ -233,53 +232,4 @@ pub fn example(parts: &ValidParts<'_>) -> Vec<Diagnostic> {
     vec![found.fold(finding, |finding, at| {
         finding.related(parts.text.span(&at), "also reserved")
     })]
-}
-
-/// The virtual address is not the address of a node.
-pub fn virtual_is_free(parts: &ValidParts<'_>) -> Vec<Diagnostic> {
-    let Some((at, vip)) = virtual_address(parts) else {
-        return Vec::new();
-    };
-    let nodes = parts.nodes.iter().filter(|node| {
-        node.address == Some(vip)
-            || node
-                .ssh
-                .as_ref()
-                .is_some_and(|(address, _)| ip(address) == Some(vip))
-    });
-    nodes
-        .take(1)
-        .map(|node| {
-            let key = if node.address == Some(vip) {
-                "address"
-            } else {
-                "ssh/address"
-            };
-            parts
-                .text
-                .diagnose(
-                    "cluster.vip-is-node",
-                    &at,
-                    format!(
-                        "the virtual address {vip} is already the address of `{}`",
-                        node.label()
-                    ),
-                )
-                .help("choose an unused address in the nodes' network")
-                .related(
-                    parts.text.span(&format!("{}/{key}", node.pointer)),
-                    "used here",
-                )
-        })
-        .collect()
-}
-
-/// The virtual address without its prefix length, and its pointer.
-pub fn virtual_address(parts: &ValidParts<'_>) -> Option<(String, IpAddr)> {
-    let (at, text) = parts.setting(Concern::Gateway, "vip")?;
-    let address = match text.parse::<IpNet>() {
-        Ok(net) => net.addr().to_canonical(),
-        Err(_) => ip(text)?,
-    };
-    Some((at, address))
 }

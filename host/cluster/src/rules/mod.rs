@@ -21,7 +21,6 @@ const RULES: &[Rule] = &[
     addresses::unique,
     addresses::unique_over_ssh,
     addresses::example,
-    addresses::virtual_is_free,
     plugins::sections,
     plugins::used,
 ];

@@ -15,7 +15,7 @@ use crate::{pointer, wording};
 /// Besides `use`, a section has only the settings of the plugin that it uses.
 pub fn sections(parts: &ValidParts<'_>) -> Vec<Diagnostic> {
     let mut found = Vec::new();
-    for concern in Concern::ALL {
+    for concern in Concern::SELECTABLE {
         let Some(section) = parts.value.get(concern.as_str()).and_then(Value::as_object) else {
             continue;
         };
@@ -68,7 +68,7 @@ pub fn used(parts: &ValidParts<'_>) -> Vec<Diagnostic> {
     let mut found = Vec::new();
     for name in plugins.into_iter().flatten().map(|(name, _)| name) {
         // Other plugins have no section.
-        let Some((concern, rest)) = Concern::ALL.iter().find_map(|concern| {
+        let Some((concern, rest)) = Concern::SELECTABLE.iter().find_map(|concern| {
             Some((
                 *concern,
                 name.strip_prefix(concern.as_str())?.strip_prefix('-')?,

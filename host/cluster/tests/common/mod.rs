@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use arcus_cluster::{Cluster, Diagnostic, File};
+use arcus_cluster::{Cluster, Configured, Diagnostic, File};
 use arcus_contract::inputs::{
     AddressPurpose, AddressRange, HealthCheck, NodeCount, RequirementSet,
 };
-use arcus_plan::manifest::Role;
+use arcus_plan::manifest::{Manifest, Role};
 
 /// Three managers, two compute nodes, three storage nodes, and a plugin for each concern.
 pub const VALID: &str = "\
@@ -26,6 +26,15 @@ storage: { use: glusterfs, glusterfs: { volume: data, brick: /data/brick, arbite
 network: { use: calico, calico: { pods: 10.244.0.0/16 } }
 gateway: { use: keepalived, keepalived: { vip: 10.99.0.100/24 } }
 platform: { use: rainbond-5, rainbond-5: { version: 5.10 } }
+";
+
+const GATEWAY: &str = "
+name = 'gateway-keepalived'
+version = '1.0.0'
+concern = 'gateway'
+contract = '0.4'
+summary = 'Has a marked setting.'
+schema.properties.vip.x-address = true
 ";
 
 /// The valid file after these replacements. The text of each must exist.
@@ -70,6 +79,15 @@ pub fn cluster(text: &str) -> Cluster {
 /// Checks a file with the roles and requirements of plugins, as the host does.
 pub fn checked(file: &File) -> Result<Cluster, Vec<Diagnostic>> {
     let mut cluster = file.cluster()?;
+    let manifest = Manifest::from_toml(GATEWAY).unwrap();
+    if let Some(used) = cluster.gateway.clone() {
+        let gateway = Configured {
+            manifest: &manifest,
+            pointer: &used.pointer,
+            config: file.config(&used.pointer, &manifest.schema)?,
+        };
+        file.check_marks(&mut cluster, &[gateway])?;
+    }
     let unused = match uses(&cluster, "network-midonet") {
         true => BTreeSet::new(),
         false => BTreeSet::from(["network".to_owned()]),

@@ -42,7 +42,7 @@ fn too_old(manifest: &Manifest, input: &Input) -> Option<Problem> {
             manifest.name, manifest.contract
         );
         Problem::new("plugin.old-contract", message).help(
-            "use a version of the plugin for contract 0.4 or later; if no disk is there yet, you can turn that file system off instead (for GlusterFS: `shards: false`)",
+            "use a version of the plugin for contract 0.4 or later; if no disk is there yet, you can turn that file system off in the settings of the storage",
         )
     })
 }
@@ -57,7 +57,7 @@ fn nested(manifest: &Manifest, input: &Input) -> Option<Problem> {
             "the shared directory {shared} overlaps with {DISK_DIRECTORY}, where the storage {storage} mounts its file system for disks"
         );
         Problem::new("storage.disks-overlap", message).help(
-            "for a new cluster, choose another `shared-directory`; otherwise, turn that file system off (for GlusterFS: `shards: false`)",
+            "for a new cluster, choose another shared directory; otherwise, turn that file system off in the settings of the storage",
         )
     })
 }

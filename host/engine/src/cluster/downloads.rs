@@ -174,7 +174,7 @@ pub fn for_bundle(
         .filter(|it| it.outside.is_none());
     let Some(instance) = built_in.find(|it| it.plugin.manifest().publishers.contains_key(name))
     else {
-        // The file of an add-on.
+        // A file that a setting names.
         let part = format!("{name}@file");
         let content = site.store.artifacts.content(name);
         return Ok(content.map(|content| Published { part, content }));

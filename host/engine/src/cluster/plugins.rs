@@ -15,7 +15,7 @@ use arcus_contract::inputs::{
 use arcus_contract::types::{Node, Problem};
 use arcus_plan::manifest::{Manifest, Role};
 use arcus_plan::vet::{Denial, offers as vet};
-use arcus_plan::{manifest, placeholders};
+use arcus_plan::{marks, placeholders};
 use arcus_plugin::{Approval, Embedded, Export, Failure, LoadError, Plugin, Sandbox, Source};
 use futures::future::join_all;
 
@@ -121,6 +121,7 @@ impl PluginSet {
             pointer: &section.pointer,
             config,
         }));
+        file.check_marks(cluster, &written).map_err(Fault::file)?;
         let instance =
             |plugin: &Plugin, config: &serde_json::Value, pointer: &str| PluginInstance {
                 input: input(cluster, config),
@@ -183,7 +184,7 @@ impl PluginSet {
                 &cluster.lock_nodes,
             );
             lent.lend(&mut manifest)?;
-            super::addons::permit(&mut manifest, &instance.input.config);
+            marks::grant(&mut manifest, &instance.input.config);
             instance.plugin = instance.plugin.with_manifest(manifest);
             instance.input.requirements = requirements.clone();
         }
@@ -201,7 +202,7 @@ impl PluginSet {
     /// The plugins in the order in which they let go of a node: first it gets no more traffic, then its applications move,
     /// and in the end nothing uses the storage.
     pub fn leaving(&self) -> Vec<&str> {
-        use manifest::Concern::{
+        use Concern::{
             Agent, Backup, Gateway, Ingress, Kubernetes, Machines, Network, Platform, Storage,
         };
         let of = |concern| {
@@ -295,26 +296,23 @@ impl PluginSet {
     async fn offers(&self, file: &File) -> Result<Offers, Fault> {
         let mut findings = Findings::new(file);
         let mut instances = self.instances.iter();
-        let agent = instances.find(|it| it.plugin.manifest().concern == manifest::Concern::Agent);
+        let agent = instances.find(|it| it.plugin.manifest().concern == Concern::Agent);
         let mut offers = Offers {
-            agent: agent.map(|agent| preparation::of_agent(&agent.input)),
+            agent: agent.map(|agent| preparation::of_agent(agent.plugin.manifest(), &agent.input)),
             ..Offers::default()
         };
-        let is_kubernetes = |instance: &&PluginInstance| {
-            instance.plugin.manifest().concern == manifest::Concern::Kubernetes
-        };
+        let is_kubernetes =
+            |instance: &&PluginInstance| instance.plugin.manifest().concern == Concern::Kubernetes;
         let others = self.instances.iter().filter(|one| !is_kubernetes(one));
         for instance in others.chain(self.instances.iter().filter(is_kubernetes)) {
             let (plugin, input) = (&instance.plugin, &instance.input);
             let manifest = plugin.manifest();
             let failure = match manifest.concern {
-                manifest::Concern::Storage => {
-                    match add_storage(instance, &mut offers, &mut findings).await {
-                        Ok(()) => continue,
-                        Err(failure) => failure,
-                    }
-                }
-                manifest::Concern::Network => match plugin.offer_network(input).await {
+                Concern::Storage => match add_storage(instance, &mut offers, &mut findings).await {
+                    Ok(()) => continue,
+                    Err(failure) => failure,
+                },
+                Concern::Network => match plugin.offer_network(input).await {
                     Ok(offer) => {
                         findings.deny(Export::OfferNetwork, vet::network(manifest, &offer));
                         offers.network = Some(offer);
@@ -322,7 +320,7 @@ impl PluginSet {
                     }
                     Err(failure) => failure,
                 },
-                manifest::Concern::Gateway => match plugin.offer_gateway(input).await {
+                Concern::Gateway => match plugin.offer_gateway(input).await {
                     Ok(offer) => {
                         findings.deny(Export::OfferGateway, vet::gateway(manifest, &offer));
                         offers.gateway = Some(offer);
@@ -330,7 +328,7 @@ impl PluginSet {
                     }
                     Err(failure) => failure,
                 },
-                manifest::Concern::Kubernetes => {
+                Concern::Kubernetes => {
                     let input = Input {
                         offers: offers.clone(),
                         ..input.clone()
@@ -345,14 +343,14 @@ impl PluginSet {
                         Err(failure) => failure,
                     }
                 }
-                manifest::Concern::Agent
-                | manifest::Concern::Platform
-                | manifest::Concern::Ingress
-                | manifest::Concern::Addons
-                | manifest::Concern::Machines
-                | manifest::Concern::Backup
-                | manifest::Concern::Migration
-                | manifest::Concern::Preflight => continue,
+                Concern::Agent
+                | Concern::Platform
+                | Concern::Ingress
+                | Concern::Addons
+                | Concern::Machines
+                | Concern::Backup
+                | Concern::Migration
+                | Concern::Preflight => continue,
             };
             findings.add(instance, failure);
         }
@@ -361,13 +359,14 @@ impl PluginSet {
 
     /// Tells all plugins what the section `machines` prepares.
     async fn prepare(&mut self, file: &File) -> Result<(), Fault> {
-        let is_machines =
-            |it: &&PluginInstance| it.plugin.manifest().concern == manifest::Concern::Machines;
+        let is_machines = |it: &&PluginInstance| it.plugin.manifest().concern == Concern::Machines;
         let Some(machines) = self.instances.iter().find(is_machines) else {
             return Ok(());
         };
-        let (mut preparation, mut findings) =
-            (preparation::of(&machines.input), Findings::new(file));
+        let (mut preparation, mut findings) = (
+            preparation::of(machines.plugin.manifest(), &machines.input),
+            Findings::new(file),
+        );
         if preparation.firewall {
             for instance in &self.instances {
                 match instance.plugin.openings(&instance.input).await {
@@ -671,20 +670,7 @@ fn check_name(own: &str, name: &str) -> Result<(), Fault> {
 }
 
 fn expect_concern(plugin: &Plugin, used: &Use) -> Result<(), Fault> {
-    let wanted = match used.concern {
-        Concern::Storage => manifest::Concern::Storage,
-        Concern::Gateway => manifest::Concern::Gateway,
-        Concern::Kubernetes => manifest::Concern::Kubernetes,
-        Concern::Network => manifest::Concern::Network,
-        Concern::Ingress => manifest::Concern::Ingress,
-        Concern::Agent => manifest::Concern::Agent,
-        Concern::Machines => manifest::Concern::Machines,
-        Concern::Platform => manifest::Concern::Platform,
-        Concern::Addons => manifest::Concern::Addons,
-        Concern::Backup => manifest::Concern::Backup,
-        Concern::Migration => manifest::Concern::Migration,
-    };
-    if plugin.manifest().concern == wanted {
+    if plugin.manifest().concern == used.concern {
         return Ok(());
     }
     let message = format!(

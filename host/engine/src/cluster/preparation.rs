@@ -3,12 +3,16 @@
 use std::collections::BTreeSet;
 
 use arcus_contract::inputs::{AgentOffer, Input, Opening, Preparation, Protocol, Proxy};
+use arcus_plan::manifest::Manifest;
+use arcus_plan::marks::{self, Mark};
 use serde::Deserialize;
 
-/// The settings that other plugins need. The schema of the plugin `machines` has checked them.
+/// The settings that a schema has marked with `x-offer`, by the value of that mark.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
-struct Settings {
+struct Offered {
+    disks: bool,
+    addresses: Vec<String>,
     firewall: bool,
     time_sync: bool,
     proxy: Option<String>,
@@ -17,18 +21,27 @@ struct Settings {
     storage_clients: Vec<String>,
 }
 
-/// `input`: that of the plugin `agent`.
-pub fn of_agent(input: &Input) -> AgentOffer {
-    let settings: serde_json::Value = serde_json::from_str(&input.config).unwrap_or_default();
-    AgentOffer {
-        disks: settings["disks"] == true,
-        addresses: Vec::deserialize(&settings["addresses"]).unwrap_or_default(),
-    }
+fn offered(manifest: &Manifest, input: &Input) -> Offered {
+    let config = serde_json::from_str(&input.config).unwrap_or_default();
+    let marked = marks::find(manifest, &config).into_iter();
+    let fields = marked.filter_map(|(mark, setting)| match mark {
+        Mark::Offer(field) => Some((field, setting.value.clone())),
+        _ => None,
+    });
+    serde_json::from_value(fields.collect()).unwrap_or_default()
 }
 
-/// `input`: that of the plugin `machines`, with requirements and offers. The plugins can add openings.
-pub fn of(input: &Input) -> Preparation {
-    let settings: Settings = serde_json::from_str(&input.config).unwrap_or_default();
+/// For the plugin of the concern `agent`.
+pub fn of_agent(manifest: &Manifest, input: &Input) -> AgentOffer {
+    let Offered {
+        disks, addresses, ..
+    } = offered(manifest, input);
+    AgentOffer { disks, addresses }
+}
+
+/// For the plugin of the concern `machines`. `input` has requirements and offers. The plugins can add openings.
+pub fn of(manifest: &Manifest, input: &Input) -> Preparation {
+    let settings = offered(manifest, input);
     let proxy = settings.proxy.map(|url| Proxy {
         url: url.trim_end_matches('/').to_owned(),
         direct: [own_addresses(input), settings.no_proxy].concat(),

@@ -34,7 +34,7 @@ pub fn check(cluster: &Cluster, plugins: &PluginSet, file: &File) -> Result<(), 
     let message = "the plugins of this cluster cannot restore a backup";
     let found = file.diagnose("backup.unsupported", "/backup", message);
     Err(Fault::file(vec![found.help(
-        "backups need `kubernetes: { use: kubeadm }`; otherwise, remove this section",
+        "backups need a Kubernetes plugin that can restore, such as `kubeadm`; otherwise, remove this section",
     )]))
 }
 

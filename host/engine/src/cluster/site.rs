@@ -137,7 +137,7 @@ impl Site {
         }
         let downloads = Downloads::new(setup.bindings.internet.clone());
         let store = Arc::new(SecretStore::new(setup.bindings, folder));
-        for (name, content) in super::addons::files(&plugins, &file, &setup.folder)? {
+        for (name, content) in super::marked_files::read_all(&plugins, &file, &setup.folder)? {
             store.artifacts.add(&name, content);
         }
         for instance in &plugins.instances {

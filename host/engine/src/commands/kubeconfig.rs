@@ -21,10 +21,10 @@ pub async fn kubeconfig(site: &Site) -> Result<Hidden, Fault> {
     let Some(offer) = offer else {
         let message = "the cluster file has no section `kubernetes`";
         return Err(
-                Fault::new(Kind::Input, "kubeconfig.no-kubernetes", message).help(
-                    "add it: `use: kubeadm` installs Kubernetes, `use: existing` connects to one that runs",
-                ),
-            );
+            Fault::new(Kind::Input, "kubeconfig.no-kubernetes", message).help(
+                "add it, with a plugin such as `kubeadm`, or `existing` for a Kubernetes that runs",
+            ),
+        );
     };
     read_kubeconfig(site, offer).await
 }

@@ -94,12 +94,18 @@ async fn of_nodes(site: &Site) -> Vec<(String, String)> {
             parts.extend(look.map(|look| (format!("{}/{id}.txt", manifest.name), look)));
         }
     }
-    for (name, program, words) in [
-        ("machine.txt", MACHINE, &units),
-        ("services.log", SERVICES, &units),
-        ("files.log", FILES, &logs),
+    let mut instances = site.plugins.instances.iter();
+    let kubernetes = instances.find_map(|it| it.input.offers.kubernetes.as_ref());
+    let kubeconfig = kubernetes.map_or("", |it| &it.kubeconfig);
+    for (name, program, first, words) in [
+        ("machine.txt", MACHINE, Some(kubeconfig), &units),
+        ("services.log", SERVICES, None, &units),
+        ("files.log", FILES, None, &logs),
     ] {
-        let argv = ["sh", "-s", "--"].map(String::from).into_iter();
+        let argv = ["sh", "-s", "--"]
+            .into_iter()
+            .chain(first)
+            .map(String::from);
         let look = Look::Command {
             argv: argv.chain(words.iter().cloned()).collect(),
             stdin: format!("{{\n{program}\n}} </dev/null 2>&1\n"),

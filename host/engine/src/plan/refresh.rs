@@ -73,7 +73,7 @@ impl Planner<'_> {
         }
         self.site.emit(Event::Phase { name: "refresh" });
         migration::request_progress(&self.site.cluster, &observer);
-        let prefetch = *mode == PlanMode::Plan;
+        let prefetch = *mode == PlanMode::Plan && !self.only_selected;
         if prefetch {
             self.prefetch(&probes).await;
         }
@@ -102,6 +102,11 @@ impl Planner<'_> {
             }
         };
         self.vet(&plans)?;
+        if self.only_selected {
+            // The steps that provide the milestones are not known.
+            let steps = plans.iter_mut().flat_map(|desired| &mut desired.steps);
+            steps.for_each(|step| step.needs.clear());
+        }
         let lost = self.lost_machine(mode).await;
         if let Some(node) = lost {
             for desired in &mut plans {
@@ -275,12 +280,8 @@ impl Planner<'_> {
             ordered.push((name, steps));
         }
         if *mode == PlanMode::Plan && !self.is_running {
-            let goal = |index: usize, step: Step| async move {
-                let instance = &self.site.plugins.instances[index];
-                let requests = goal_requests(&step).collect();
-                self.site.prober.goal(instance, &step, requests).await
-            };
-            settle(&mut ordered, goal).await?;
+            let is_routine = |plugin: &str, step: &Step| self.is_routine(plugin, step);
+            settle(&mut ordered, is_routine, |steps| self.verdicts(steps)).await?;
         }
         let sequence = Sequence::new(ordered).map_err(|error| tangled(&error))?;
         Ok(EvaluatedPlan {
@@ -304,12 +305,12 @@ impl Planner<'_> {
                     PlanMode::Migrate(way) => {
                         migration::plan(&self.site.cluster, instance, *way, handle).await
                     }
+                    PlanMode::Plan if self.skips(plugin.name()) => Ok(Desired::default()),
                     PlanMode::Plan => plugin.plan(handle, input).await,
                     PlanMode::Repair => plugin.repair(handle, input).await,
                     PlanMode::Restore(_)
                         if mode.opens_restore()
-                            && plugin.manifest().concern
-                                == arcus_plan::manifest::Concern::Machines =>
+                            && plugin.manifest().concern == Concern::Machines =>
                     {
                         plugin.plan(handle, input).await
                     }

@@ -38,11 +38,12 @@ pub fn run(context: &Context, path: Option<PathBuf>) -> Result<(), Fault> {
                 .help("to read a file: -f FILE")
             })?;
         let file = File::from_bytes("standard input", &bytes).map_err(Fault::file)?;
-        let cluster = file.cluster().map_err(Fault::file)?;
+        let mut cluster = file.cluster().map_err(Fault::file)?;
         crate::cli::compat::hints(&context.console, &cluster);
+        let checked = check_sections(&file, &mut cluster);
         notes(context, &cluster);
         require_plugins(&cluster)?;
-        check_sections(&file, &cluster)?;
+        checked?;
         context
             .console
             .note("standard input: skipped the checks of the plugins");

@@ -1,6 +1,8 @@
 //! Shows a plugin's permissions, and which of them give root on a node.
 
-use arcus_plan::manifest::{Permissions, Secret};
+use arcus_plan::manifest::{Manifest, Permissions, Secret};
+use arcus_plan::marks::{self, FromSettings};
+use arcus_plan::schema::Schema;
 use arcus_plugin::{Approval, Inspection, beyond};
 
 use crate::cli::paint::Paint;
@@ -107,6 +109,7 @@ pub fn plugin(inspection: &Inspection, origin: &str, paint: Paint) -> Safe {
             origin
         ));
     }
+    text.push(&from_settings(manifest));
     if permissions.registry_passwords {
         text.line(&safe!(
             "  {:<15} {}",
@@ -125,6 +128,30 @@ pub fn plugin(inspection: &Inspection, origin: &str, paint: Paint) -> Safe {
             text.line(&safe!("  - {}", power));
         }
         text.line(&"Arcus applies no step outside the permissions, and shows each step first.");
+    }
+    text
+}
+
+/// The settings with which the operator gives the plugin files, downloads and secrets.
+fn from_settings(manifest: &Manifest) -> Safe {
+    let (schema, mut text) = (
+        Schema::parse(&manifest.schema).unwrap_or_default(),
+        Safe::new(),
+    );
+    for (at, mark) in marks::declared(&schema, "") {
+        let what = match mark.permission() {
+            Some(FromSettings::Files) => "the file",
+            Some(FromSettings::Downloads) => "the download",
+            Some(FromSettings::Secrets) => "the secrets",
+            None => continue,
+        };
+        let at = Untrusted::word(if at.is_empty() { "/" } else { &at });
+        text.line(&safe!(
+            "  {:<15} {} that you name at {}",
+            "from settings",
+            what,
+            at
+        ));
     }
     text
 }
@@ -221,6 +248,7 @@ pub fn powers(permissions: &Permissions) -> Vec<Safe> {
         actions: _,
         secret: _,
         artifacts: _,
+        from_settings: _,
         secrets: _,
         registry_passwords: _,
     } = permissions;
@@ -269,8 +297,6 @@ pub fn powers(permissions: &Permissions) -> Vec<Safe> {
 
 #[cfg(test)]
 mod tests {
-    use arcus_plan::manifest::Manifest;
-
     use super::*;
 
     const MANIFEST: &str = r#"

@@ -1,5 +1,8 @@
 # shellcheck shell=sh
 # Prints the versions and the state of a machine. It reads no network file system, which could hang.
+# Arguments: the kubeconfig or an empty word, and the units.
+kubeconfig=$1
+shift
 show() {
   command -v "$1" >/dev/null || return 0
   printf '\n== %s\n' "$*"
@@ -23,8 +26,4 @@ show systemctl --no-pager --failed
 show systemctl --no-pager --all list-units -- "$@"
 show dpkg-query --show
 show rpm --query --all
-for file in /etc/kubernetes/admin.conf /etc/rancher/rke2/rke2.yaml; do
-  [ -e $file ] || continue
-  PATH=$PATH:/var/lib/rancher/rke2/bin
-  show kubectl --kubeconfig $file --request-timeout=5s get nodes,pods,pvc,events --all-namespaces --output wide
-done
+[ ! -e "$kubeconfig" ] || show kubectl --kubeconfig "$kubeconfig" --request-timeout=5s get nodes,pods,pvc,events --all-namespaces --output wide
