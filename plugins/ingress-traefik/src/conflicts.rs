@@ -8,7 +8,7 @@ use arcus_kubernetes::{layout, pods};
 use arcus_sdk::prelude::*;
 
 /// All conflicts, as far as the nodes answer.
-pub fn find(cluster: &Cluster<Config>, addon: Addon<'_>) -> Vec<Problem> {
+pub fn find(cluster: &Cluster<Config>, addon: Addon<'_>, plan: &mut Plan) -> Vec<Problem> {
     let mut batch = cluster.batch();
     let sockets = batch.each(gateways(cluster), probe::sockets());
     let local = batch.each(gateways(cluster), probe::query("local-pods", []));
@@ -20,8 +20,21 @@ pub fn find(cluster: &Cluster<Config>, addon: Addon<'_>) -> Vec<Problem> {
     let text = |place| output(place).map(|it| it.text()).unwrap_or_default();
 
     let (classes, is_strict) = (text(0), cluster.config.strict);
-    let others = classes.lines().filter_map(|it| other_class(it, is_strict));
-    let mut found = Vec::from_iter(others);
+    let is_installed = classes.lines().any(|it| it.ends_with("|ingress"));
+    let mut found = Vec::new();
+    for line in classes.lines() {
+        match line.split('|').collect::<Vec<_>>()[..] {
+            [_, _, "ingress"] => {}
+            [name @ "traefik", ..] => found.push(other_class("an ingress class", name)),
+            [name, "true", _] if !is_installed => {
+                found.push(other_class("the default ingress class", name))
+            }
+            [NGINX, ..] if is_strict => found.push(nginx_class()),
+            // An add-on can bring it. A refusal would also stop the plan that corrects the add-on.
+            [name, "true", _] => plan.warn(second_default(name)),
+            _ => {}
+        }
+    }
     for node in gateways(cluster) {
         // Without a list of pods, a running Traefik may be this one.
         let is_ours = |process: &str| {
@@ -85,23 +98,26 @@ pub fn is_protected(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     objects.unprotected().next().map_or(met(), unmet)
 }
 
-fn other_class(line: &str, is_strict: bool) -> Option<Problem> {
-    let (name, how) = match line.split('|').collect::<Vec<_>>()[..] {
-        [_, _, "ingress"] => return None,
-        [name @ "traefik", ..] => (name, "an ingress class"),
-        [name, "true", _] => (name, "the default ingress class"),
-        [NGINX, ..] if is_strict => {
-            let message = "Kubernetes already has an ingress class `nginx`";
-            let help =
-                "to keep it, write `strict: false`; else run `kubectl delete ingressclass nginx`";
-            return Some(problem("traefik.class", message).at("/strict").help(help));
-        }
-        _ => return None,
-    };
+fn nginx_class() -> Problem {
+    let message = "Kubernetes already has an ingress class `nginx`";
+    let help = "to keep it, write `strict: false`; else run `kubectl delete ingressclass nginx`";
+    problem("traefik.class", message).at("/strict").help(help)
+}
+
+fn second_default(name: &str) -> Problem {
+    let message = format!(
+        "`{name}` is a second default ingress class, so a new Ingress without a class may not reach the gateways"
+    );
+    problem("traefik.second-default", message).help(format!(
+        "turn that off in the values of its chart, or run `kubectl annotate ingressclass {name} ingressclass.kubernetes.io/is-default-class-`"
+    ))
+}
+
+fn other_class(how: &str, name: &str) -> Problem {
     let message = format!("Kubernetes already has {how} `{name}`");
-    Some(problem("traefik.class", message).help(format!(
+    problem("traefik.class", message).help(format!(
         "to keep that ingress, remove the section `ingress`; else run `kubectl delete ingressclass {name}`"
-    )))
+    ))
 }
 
 /// The pod that has this port of the node, from the query `host-ports`.

@@ -46,7 +46,7 @@ impl Plugin for Traefik {
 
     fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
         let addon = Addon::with_file(cluster, OBJECTS)?;
-        let conflicts = conflicts::find(cluster, addon);
+        let conflicts = conflicts::find(cluster, addon, plan);
         if !conflicts.is_empty() {
             return Err(conflicts);
         }

@@ -97,6 +97,20 @@ fn what_others_run_is_never_replaced() {
     );
 }
 
+#[test]
+fn a_default_class_of_an_addon_refuses_no_plan() {
+    let mut lab = Lab::<Traefik>::new(bare());
+    lab.apply();
+    let classes = "public|true|\ntraefik|true|ingress\n";
+    lab.world().memory.insert("classes".into(), classes.into());
+    let warnings = lab.plan().unwrap().warnings;
+    assert!(
+        warnings
+            .iter()
+            .any(|it| it.code == "traefik.second-default")
+    );
+}
+
 /// After `kubectl delete node`, Kubernetes forgets the pods of that node before they have ended.
 #[test]
 fn its_own_pod_is_no_conflict_when_the_api_has_forgotten_it() {
