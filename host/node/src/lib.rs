@@ -39,6 +39,7 @@ mod frames;
 mod fuzz;
 #[cfg(test)]
 mod hostile;
+mod idle_shell;
 mod known_hosts;
 mod layout;
 mod library;
@@ -55,7 +56,6 @@ mod script;
 mod secret;
 mod shell;
 mod simulated;
-mod spare;
 mod ssh;
 mod tasks;
 mod watch;

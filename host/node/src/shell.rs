@@ -11,10 +11,10 @@ use tokio_util::task::AbortOnDropHandle;
 use zeroize::Zeroizing;
 
 use crate::frames::{Frame, Kind, Parser};
+use crate::idle_shell::IdleShell;
 use crate::layout::{NEWER_STATE, UNREADABLE_STATE};
 use crate::looks::{Part, Parts};
 use crate::script::{self, Script};
-use crate::spare::Spare;
 use crate::{
     Answer, Batch, Event, Failure, Layout, Link, Lost, Outcome, Report, Sink, Source, tasks,
 };
@@ -104,7 +104,7 @@ pub struct ShellLink {
     node: String,
     layout: Layout,
     shells: Box<dyn Shells>,
-    spare: Spare,
+    idle_shell: IdleShell,
 }
 
 /// The message for probes after a task that failed.
@@ -125,7 +125,7 @@ impl ShellLink {
             node: node.into(),
             layout: layout.clone(),
             shells,
-            spare: Spare::default(),
+            idle_shell: IdleShell::default(),
         })
     }
 
@@ -520,7 +520,7 @@ impl Link for ShellLink {
             deadline: Instant::now(),
         };
         let mut ended = None;
-        if let Some(shell) = self.spare.take() {
+        if let Some(shell) = self.idle_shell.take() {
             match running.converse(shell, SPARE_TIMEOUT).await? {
                 // Something has ended it while it waited. It has run nothing of this script.
                 (End::Closed(_), ..) if !running.greeted => {}
@@ -537,13 +537,13 @@ impl Link for ShellLink {
         let (end, noise, shell) = match ended {
             Some(ended) => ended,
             None => {
-                let shell = self.spare.instead(self.shells.open()).await;
+                let shell = self.idle_shell.instead(self.shells.open()).await;
                 let shell = shell.map_err(|broken| running.lost(broken.code, broken.reason))?;
                 running.converse(shell, GREETING_TIMEOUT).await?
             }
         };
         if let Some(shell) = shell {
-            self.spare.keep(shell).await;
+            self.idle_shell.keep(shell).await;
         }
         self.report(running, end, &noise)
     }

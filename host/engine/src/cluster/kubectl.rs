@@ -14,7 +14,7 @@ use arcus_node::{Answer, Look, Seen};
 use serde_json::Value;
 
 use crate::cluster::nodes::{Fleet, PATIENCE_S};
-use crate::cluster::shortcuts::{self, Needing, Shortcuts};
+use crate::cluster::prerequisites::{self, GatedProbe, Prerequisites};
 use get::Get;
 
 /// With fewer queries on a node, the proxy saves nothing.
@@ -28,8 +28,8 @@ enum Source {
     DryRun(usize),
 }
 
-/// Like [`shortcuts::look`].
-pub async fn look(fleet: &Fleet, shortcuts: Option<&Shortcuts>, asks: Vec<Needing>) -> Vec<Answer> {
+/// Like [`prerequisites::look`].
+pub async fn look(fleet: &Fleet, prerequisites: Option<&Prerequisites>, asks: Vec<GatedProbe>) -> Vec<Answer> {
     let gets = Vec::from_iter(asks.iter().map(|((_, look), _)| Get::of(argv(look))));
     let mut groups = BTreeMap::<_, Vec<usize>>::new();
     for (place, get) in gets.iter().enumerate() {
@@ -61,7 +61,7 @@ pub async fn look(fleet: &Fleet, shortcuts: Option<&Shortcuts>, asks: Vec<Needin
         }
     }
 
-    let seen = shortcuts::look(fleet, shortcuts, sent).await;
+    let seen = prerequisites::look(fleet, prerequisites, sent).await;
     let read = Vec::from_iter(paths.iter().zip(&seen).map(|it| bodies(it.0, it.1)));
     let mut seen = Vec::from_iter(seen.into_iter().map(Some));
     let mut answers = Vec::with_capacity(asks.len());
@@ -76,7 +76,7 @@ pub async fn look(fleet: &Fleet, shortcuts: Option<&Shortcuts>, asks: Vec<Needin
     }
     let open = asks.into_iter().zip(&answers).filter(|it| it.1.is_none());
     let open = Vec::from_iter(open.map(|it| it.0));
-    let mut late = shortcuts::look(fleet, shortcuts, open).await.into_iter();
+    let mut late = prerequisites::look(fleet, prerequisites, open).await.into_iter();
     let answers = answers.into_iter();
     answers
         .filter_map(|it| it.or_else(|| late.next()))

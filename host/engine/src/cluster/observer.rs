@@ -21,7 +21,7 @@ use crate::cluster::kubectl;
 use crate::cluster::nodes::Fleet;
 use crate::cluster::secrets::redact::Redactor;
 use crate::cluster::secrets::store::{Known, NodeFiles, SecretStore};
-use crate::cluster::shortcuts::Shortcuts;
+use crate::cluster::prerequisites::Prerequisites;
 use crate::cluster::vrrp::VrrpCache;
 
 /// The largest file that is copied from one node to another, in bytes.
@@ -44,7 +44,7 @@ pub struct Observer {
     /// Queries may make temporary changes.
     temporary: AtomicBool,
     /// Empty: every query runs.
-    shortcuts: OnceLock<Shortcuts>,
+    prerequisites: OnceLock<Prerequisites>,
 }
 
 impl Observer {
@@ -67,7 +67,7 @@ impl Observer {
             artifacts: Mutex::default(),
             conflicts: BTreeSet::new(),
             temporary: AtomicBool::new(false),
-            shortcuts: OnceLock::new(),
+            prerequisites: OnceLock::new(),
         }
     }
 
@@ -85,8 +85,8 @@ impl Observer {
 
     /// Skips queries if the query that they need fails. Not for a cluster that this run is changing: its services can fail
     /// such a test for a moment.
-    pub fn take_shortcuts(&self) {
-        self.shortcuts.get_or_init(Shortcuts::default);
+    pub fn run_prerequisites_first(&self) {
+        self.prerequisites.get_or_init(Prerequisites::default);
     }
 
     /// The query that shows whether the service of this probe answers. It can be the probe itself.
@@ -111,7 +111,7 @@ impl Observer {
     ) -> Vec<arcus_node::Answer> {
         let needed = needed.into_iter().chain(std::iter::repeat(None));
         let asks = asks.into_iter().zip(needed).collect();
-        kubectl::look(&self.fleet, self.shortcuts.get(), asks).await
+        kubectl::look(&self.fleet, self.prerequisites.get(), asks).await
     }
 
     fn conflict(&self, request: &Request) -> Option<Answer> {

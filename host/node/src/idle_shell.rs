@@ -5,13 +5,13 @@ use std::sync::{Arc, Mutex};
 use crate::shell::Shell;
 
 #[derive(Default)]
-pub struct Spare {
+pub struct IdleShell {
     shell: Mutex<Option<Shell>>,
     /// Each batch that waits for a new shell has a clone.
     waiting: Arc<()>,
 }
 
-impl Spare {
+impl IdleShell {
     pub fn take(&self) -> Option<Shell> {
         self.shell.lock().expect("no panic while held").take()
     }

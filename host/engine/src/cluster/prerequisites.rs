@@ -10,28 +10,28 @@ use crate::cluster::nodes::Fleet;
 
 /// The answers to needed queries, with their nodes. Plugins with the same command share them.
 #[derive(Default)]
-pub struct Shortcuts(Mutex<Vec<(String, Look, Answer)>>);
+pub struct Prerequisites(Mutex<Vec<(String, Look, Answer)>>);
 
 /// A probe with its node, and the query that it needs.
-pub type Needing = ((String, Look), Option<Look>);
+pub type GatedProbe = ((String, Look), Option<Look>);
 
 /// Like [`Fleet::look`]. A query that ends with an error runs once more, if the query that it needs passes.
-pub async fn look(fleet: &Fleet, shortcuts: Option<&Shortcuts>, asks: Vec<Needing>) -> Vec<Answer> {
+pub async fn look(fleet: &Fleet, prerequisites: Option<&Prerequisites>, asks: Vec<GatedProbe>) -> Vec<Answer> {
     let needing = asks.iter().enumerate().filter(|(_, ask)| ask.1.is_some());
     let needing: Vec<_> = needing.map(|(index, ask)| (index, ask.clone())).collect();
-    let mut answers = match shortcuts {
-        Some(shortcuts) => shortcuts.look(fleet, asks).await,
+    let mut answers = match prerequisites {
+        Some(prerequisites) => prerequisites.look(fleet, asks).await,
         None => fleet.look(asks.into_iter().map(|it| it.0).collect()).await,
     };
     let failed = needing.into_iter().filter(|it| is_error(&answers[it.0]));
-    let (places, failed): (Vec<usize>, Vec<Needing>) = failed.unzip();
+    let (places, failed): (Vec<usize>, Vec<GatedProbe>) = failed.unzip();
     if !failed.is_empty() {
-        let empty = Shortcuts::default();
-        let shortcuts = shortcuts.unwrap_or(&empty);
-        let again = shortcuts.look(fleet, failed.clone()).await;
+        let empty = Prerequisites::default();
+        let prerequisites = prerequisites.unwrap_or(&empty);
+        let again = prerequisites.look(fleet, failed.clone()).await;
         for ((index, ask), answer) in places.into_iter().zip(&failed).zip(again) {
             // The query's own error says more than that of the needed one.
-            if !shortcuts.answer(ask).is_some_and(|it| has_failed(&it)) {
+            if !prerequisites.answer(ask).is_some_and(|it| has_failed(&it)) {
                 answers[index] = answer;
             }
         }
@@ -65,10 +65,10 @@ async fn look_first(
     seen
 }
 
-impl Shortcuts {
+impl Prerequisites {
     /// Like [`Fleet::look`]. A probe gets the answer of the query that it needs, if that fails. All other probes travel
     /// with the needed queries, so that their waits overlap.
-    async fn look(&self, fleet: &Fleet, asks: Vec<Needing>) -> Vec<Answer> {
+    async fn look(&self, fleet: &Fleet, asks: Vec<GatedProbe>) -> Vec<Answer> {
         let mut first: Vec<(String, Look)> = Vec::new();
         for ((node, _), needed) in &asks {
             let open = needed.clone().filter(|it| self.known(node, it).is_none());
@@ -104,7 +104,7 @@ impl Shortcuts {
     }
 
     /// The answer to a probe that need not be sent: it has run, or the query that it needs has failed.
-    fn answer(&self, ((node, look), needed): &Needing) -> Option<Answer> {
+    fn answer(&self, ((node, look), needed): &GatedProbe) -> Option<Answer> {
         match needed {
             Some(needed) if needed != look => self.known(node, needed).filter(has_failed),
             _ => self.known(node, look),
@@ -192,7 +192,7 @@ mod tests {
     /// Each of `failures` happens once: a command, its exit status and its message. Returns the commands that ran, and
     /// the exit status in each answer.
     async fn ask(
-        takes_shortcuts: bool,
+        runs_them_first: bool,
         failures: &'static [(&str, i32, &str)],
     ) -> (Vec<String>, Vec<i32>) {
         let ran = Arc::new(Mutex::new(Vec::new()));
@@ -224,8 +224,8 @@ mod tests {
             manifests,
         );
         let (observer, probes) = prober.batch();
-        if takes_shortcuts {
-            observer.take_shortcuts();
+        if runs_them_first {
+            observer.run_prerequisites_first();
         }
         let wanted = |(node, id, args): (&str, &str, &[&str])| {
             let probe = Probe::Query(Query {
@@ -268,9 +268,9 @@ mod tests {
 
     #[tokio::test]
     async fn one_broken_connection_changes_no_answer() {
-        for takes_shortcuts in [true, false] {
+        for runs_them_first in [true, false] {
             for broken in [&[("m1 list a b", 1, "reset")], &[("m2 up a", 1, "reset")]] {
-                let (ran, statuses) = ask(takes_shortcuts, broken).await;
+                let (ran, statuses) = ask(runs_them_first, broken).await;
                 assert_eq!(statuses, [0, 0, 0], "{ran:?}");
             }
         }
@@ -279,8 +279,8 @@ mod tests {
     #[tokio::test]
     async fn a_query_is_repeated_only_once() {
         let failures = &[("m1 list a b", 2, "denied"), ("m1 list a b", 3, "denied")];
-        for takes_shortcuts in [true, false] {
-            assert_eq!(ask(takes_shortcuts, failures).await.1, [3, 0, 0]);
+        for runs_them_first in [true, false] {
+            assert_eq!(ask(runs_them_first, failures).await.1, [3, 0, 0]);
         }
     }
 
@@ -323,8 +323,8 @@ mod tests {
         let engine = TestEngine::new(transport).await;
         let asks = [("list", Some("up")), ("other", None), ("up", None)];
         let asks = asks.map(|(name, needed)| (("m1".into(), look(name)), needed.map(look)));
-        let shortcuts = Shortcuts::default();
-        let answers = shortcuts.look(&engine.site().fleet, asks.to_vec()).await;
+        let prerequisites = Prerequisites::default();
+        let answers = prerequisites.look(&engine.site().fleet, asks.to_vec()).await;
         assert_eq!(
             *batches.lock().unwrap(),
             [vec![look("up"), look("other")], vec![look("list")]]
