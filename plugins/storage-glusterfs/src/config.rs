@@ -1,5 +1,10 @@
 //! Settings of the plugin in the cluster file.
 
+pub mod layout;
+pub mod requirements;
+pub mod shards;
+
+use crate::steps::servers::disk;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
@@ -14,7 +19,7 @@ pub struct Config {
     #[serde(default = "default_brick")]
     pub brick: String,
     /// Empty disks that Arcus formats and mounts for the bricks.
-    pub disk: Option<crate::disk::Disks>,
+    pub disk: Option<disk::Disks>,
     /// Name of the storage node that stores only file names.
     pub arbiter: Option<String>,
     /// Allow two copies without an arbiter.

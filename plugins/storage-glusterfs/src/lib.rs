@@ -1,38 +1,23 @@
 //! Storage plugin for GlusterFS: a replicated volume on the storage nodes, mounted where the platform needs its shared
 //! directory. A second volume can hold the agent's disks.
 
-mod access;
-mod bricks;
-mod clones;
+mod checks;
 mod config;
-mod conflicts;
-mod disk;
-mod drills;
-mod failover;
-mod identity;
-mod layout;
-mod maintenance;
-mod marks;
-mod mounting;
-mod options;
-mod plan;
-mod pool;
-mod preflight;
-mod remove_node;
-mod repair;
-mod requirements;
-mod reset;
-mod role;
-mod shards;
-mod space;
-mod state;
-mod tls;
-mod verify;
-mod volume;
+mod facts;
+mod steps;
 
 use arcus_sdk::prelude::*;
+use checks::{drills, verify};
 pub use config::Config;
-use layout::{Layout, Purpose};
+use config::layout::{self, Layout, Purpose};
+use config::requirements;
+use facts::{pool, volume};
+use steps::{
+    operations::{reboot, remove_node, repair, reset},
+    plan,
+    servers::{clones, disk, failover},
+    volumes::{access, bricks, mounting, tls, tuning},
+};
 
 /// Gives each goal to the steps of both volumes; see [`Layout::id`].
 macro_rules! goals_of_volumes {
@@ -58,8 +43,8 @@ impl Plugin for Gluster {
             "tls-stop" => tls::is_stopped,
             "tls-unmount" => tls::is_unmounted,
             "tls" => tls::is_set,
-            "reset" => options::is_reset,
-            "unmark" => options::is_unmarked,
+            "reset" => tuning::is_reset,
+            "unmark" => tuning::is_unmarked,
             "restore" => repair::is_online,
             "start" => volume::is_started,
             "brick-start" => bricks::none_is_starting,
@@ -131,7 +116,7 @@ impl Plugin for Gluster {
         node: &Node,
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
-        maintenance::before_reboot(cluster, &layout::read(cluster)?, node, plan);
+        reboot::before_reboot(cluster, &layout::read(cluster)?, node, plan);
         Ok(())
     }
 
@@ -140,7 +125,7 @@ impl Plugin for Gluster {
         node: &Node,
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
-        Ok(maintenance::after_reboot(
+        Ok(reboot::after_reboot(
             cluster,
             &layout::read(cluster)?,
             node,
@@ -155,6 +140,15 @@ impl Plugin for Gluster {
 
     fn drills(cluster: &Cluster<Config>) -> Result<Vec<Drill>, Vec<Problem>> {
         Ok(drills::list(cluster, &layout::read(cluster)?))
+    }
+}
+
+impl Preflight for Gluster {
+    type Config = Config;
+
+    fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        checks::preflight::inspect(cluster, checks);
+        Ok(())
     }
 }
 

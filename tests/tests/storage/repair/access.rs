@@ -62,7 +62,7 @@ pub fn lifts_a_fence(world: &World, operator: &Checkout<'_>) -> Result<()> {
         ))
     };
     mounts()?;
-    let script = include_str!("../../../../plugins/storage-glusterfs/src/fence.sh");
+    let script = include_str!("../../../../plugins/storage-glusterfs/src/steps/servers/fence.sh");
     let script = script.replace("<volume>", "data");
     three
         .exec(["sh", "-c", &script, "fence", "10.99.0.77"])?
@@ -112,7 +112,7 @@ pub fn resets_only_bricks(world: &World, operator: &Checkout<'_>) -> Result<()> 
 
     // The script checks again, for a directory that has changed since the plan.
     let three = world.node("three")?;
-    let script = include_str!("../../../../plugins/storage-glusterfs/src/delete.sh");
+    let script = include_str!("../../../../plugins/storage-glusterfs/src/steps/operations/delete.sh");
     let delete = |brick| {
         Ok::<_, anyhow::Error>(format!(
             "{:?}",

@@ -1,0 +1,6 @@
+//! Checks and drills.
+
+pub mod drills;
+pub mod preflight;
+pub mod space;
+pub mod verify;

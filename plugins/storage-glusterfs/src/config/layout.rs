@@ -1,0 +1,394 @@
+//! The layout of each volume: its bricks, their nodes and their replica sets. It depends on the cluster file only, not
+//! on the order of nodes in it.
+
+use crate::config::{self, Config, shards};
+use crate::steps::servers::failover;
+use crate::steps::volumes::access;
+use arcus_sdk::prelude::*;
+use std::collections::BTreeMap;
+
+/// A directory on a node that stores files of the volume.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Brick {
+    /// Name of the node.
+    pub node: String,
+    /// Address of the node.
+    pub address: String,
+    /// Absolute path.
+    pub path: String,
+    /// Whether it stores only file names.
+    pub arbiter: bool,
+}
+
+impl Brick {
+    /// `ADDRESS:PATH`, as for `gluster volume create`.
+    pub fn word(&self) -> String {
+        format!("{}:{}", self.address, self.path)
+    }
+}
+
+/// Begins the ids of steps and checks for the volume of disks.
+const DISKS_PREFIX: &str = "disks-";
+
+/// What a volume is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    /// The shared directory.
+    Shared,
+    /// The agent's disks, in shards.
+    Disks,
+}
+
+/// A volume, with its bricks in the order of `gluster volume create`, one replica set after the other.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Layout {
+    /// Name of the volume.
+    pub volume: String,
+    pub purpose: Purpose,
+    pub bricks: Vec<Brick>,
+    /// Number of bricks in a replica set, including the arbiter.
+    pub replica: usize,
+    /// Whether the last brick of every set is an arbiter.
+    pub arbiter: bool,
+    /// Whether the cluster file asks for a fast failover.
+    pub fast: bool,
+    /// Whether files of the volume hold file systems.
+    pub disks: bool,
+}
+
+/// The options for the agent's disks. They are never reset, because disks outlive the setting.
+const FOR_DISKS: [(&str, &str); 2] = [
+    // Healing compares blocks, and copies only those that differ.
+    ("cluster.data-self-heal-algorithm", "diff"),
+    // Otherwise, a client confirms a direct write before it has sent it.
+    ("performance.strict-o-direct", "on"),
+];
+
+/// All volumes, that of the shared directory first; or every mistake that the cluster file shows.
+pub fn read(cluster: &Cluster<Config>) -> Result<Vec<Layout>, Vec<Problem>> {
+    let mut problems = config::option_mistakes(&cluster.config);
+    problems.extend(access::mistake(cluster));
+    if shards::are_wanted(cluster) {
+        problems.extend(shards::mistakes(&cluster.config));
+    }
+    if cluster
+        .config
+        .brick
+        .split('/')
+        .any(|part| part == "." || part == "..")
+    {
+        let message = format!(
+            "the path of the brick, {}, contains `.` or `..`",
+            cluster.config.brick
+        );
+        problems.push(
+            problem("gluster.brick-path", message)
+                .at("/brick")
+                .help("write it without `.` and `..`"),
+        );
+    }
+    for node in cluster.role("storage") {
+        if node.address.contains(':') {
+            let message = format!(
+                "{} has the IPv6 address {}, but bricks need IPv4",
+                node.name, node.address
+            );
+            problems.push(
+                problem("gluster.ipv6", message).help("give the storage nodes IPv4 addresses"),
+            );
+        }
+    }
+    match Layout::of(cluster) {
+        Ok(first) if problems.is_empty() => {
+            let second =
+                shards::are_wanted(cluster).then(|| first.clone().for_disks(&cluster.config));
+            Ok([first].into_iter().chain(second).collect())
+        }
+        Ok(_) => Err(problems),
+        Err(problem) => {
+            problems.push(problem);
+            Err(problems)
+        }
+    }
+}
+
+impl Layout {
+    /// Three copies; or two copies and an arbiter; or two copies if the operator accepted the risk. More nodes make
+    /// more sets.
+    pub fn of(cluster: &Cluster<Config>) -> Result<Self, Problem> {
+        let config = &cluster.config;
+        let nodes = storage(cluster);
+        let count = nodes.len();
+        let split = match &config.arbiter {
+            Some(name) => Some(
+                nodes
+                    .iter()
+                    .position(|node| node.name == *name)
+                    .ok_or_else(|| no_arbiter(cluster, name))?,
+            ),
+            None => None,
+        };
+        let Some(arbiter) = split else {
+            let replica = if count > 0 && count.is_multiple_of(3) {
+                3
+            } else if count > 0 && count.is_multiple_of(2) && config.accept_split_brain_risk {
+                2
+            } else {
+                return Err(wrong_count(count));
+            };
+            let bricks = nodes
+                .iter()
+                .map(|node| brick(node, &config.brick, false))
+                .collect();
+            return Ok(Layout {
+                volume: config.volume.clone(),
+                purpose: Purpose::Shared,
+                bricks,
+                replica,
+                arbiter: false,
+                fast: cluster.fast_failover,
+                disks: cluster.offers.agent.as_ref().is_some_and(|it| it.disks),
+            });
+        };
+        let (arbiter, data): (&Node, Vec<&Node>) = {
+            let mut data = nodes.clone();
+            (data.remove(arbiter), data)
+        };
+        if data.is_empty() || !data.len().is_multiple_of(2) {
+            let message = format!(
+                "an arbiter needs an even number of other storage nodes, but there are {}",
+                data.len()
+            );
+            return Err(problem("gluster.arbiter-count", message)
+                .at("/arbiter")
+                .help("use two storage nodes and the arbiter for one replica set, four for two"));
+        }
+        let mut bricks = Vec::new();
+        for (set, pair) in data.chunks(2).enumerate() {
+            bricks.extend(pair.iter().map(|node| brick(node, &config.brick, false)));
+            // One arbiter serves all sets, with one directory for each.
+            let path = if set == 0 {
+                config.brick.clone()
+            } else {
+                format!("{}-{}", config.brick, set + 1)
+            };
+            bricks.push(brick(arbiter, &path, true));
+        }
+        Ok(Layout {
+            volume: config.volume.clone(),
+            purpose: Purpose::Shared,
+            bricks,
+            replica: 3,
+            arbiter: true,
+            fast: cluster.fast_failover,
+            disks: cluster.offers.agent.as_ref().is_some_and(|it| it.disks),
+        })
+    }
+
+    /// The volume of disks, with the same nodes and replica sets. So one fence and one quorum hold for both.
+    fn for_disks(mut self, config: &Config) -> Self {
+        (self.volume, self.purpose) = (shards::volume(config), Purpose::Disks);
+        for brick in &mut self.bricks {
+            brick.path = shards::brick(&brick.path);
+        }
+        self
+    }
+
+    /// The volume that a goal is about.
+    pub fn of_case(cluster: &Cluster<Config>, case: &Case<'_>) -> Result<Self, Problem> {
+        let first = Self::of(cluster)?;
+        Ok(match case.verb().starts_with(DISKS_PREFIX) {
+            true => first.for_disks(&cluster.config),
+            false => first,
+        })
+    }
+
+    /// The verb of a step, or the id of a check, for this volume.
+    pub fn id(&self, word: &str) -> String {
+        match self.purpose {
+            Purpose::Shared => word.into(),
+            Purpose::Disks => format!("{DISKS_PREFIX}{word}"),
+        }
+    }
+
+    /// Where the nodes of the shared directory mount this volume.
+    pub fn target<'s>(&self, shared: &'s SharedDirectory) -> &'s str {
+        match self.purpose {
+            Purpose::Shared => &shared.path,
+            Purpose::Disks => arcus_sdk::DISK_DIRECTORY,
+        }
+    }
+
+    /// Whether a set keeps a majority when it loses a node.
+    pub fn has_majority(&self) -> bool {
+        self.replica > 2
+    }
+
+    /// All options that the volume should have.
+    pub fn options(&self, config: &Config) -> BTreeMap<String, String> {
+        let usual = (
+            config::HEAL_OPTION.to_owned(),
+            config::HEAL_TIMEOUT.to_string(),
+        );
+        let is_sharded = self.purpose == Purpose::Disks;
+        let given = config
+            .options
+            .iter()
+            .filter(|(name, _)| !(is_sharded && shards::is_option(name)))
+            .map(|(name, value)| (name.clone(), value.word()));
+        let own = config::own_options(config, self.has_majority(), self.fast)
+            .into_iter()
+            .map(|(name, value, _)| (name.to_owned(), value));
+        let tables = [
+            (self.fast, &failover::OPTIONS[..]),
+            (self.disks, &FOR_DISKS),
+            (is_sharded, shards::OPTIONS),
+        ];
+        let defaults = tables
+            .into_iter()
+            .filter(|(applies, _)| *applies)
+            .flat_map(|(_, table)| table)
+            .map(|&(name, value)| (name.to_owned(), value.to_owned()));
+        defaults.chain([usual]).chain(given).chain(own).collect()
+    }
+
+    /// The type in the output of `gluster volume info`.
+    pub fn kind(&self) -> &'static str {
+        if self.bricks.len() > self.replica {
+            "Distributed-Replicate"
+        } else {
+            "Replicate"
+        }
+    }
+
+    /// The number of bricks in the output of `gluster volume info`, e.g. `1 x (2 + 1) = 3`.
+    pub fn number(&self) -> String {
+        let (sets, all) = (self.bricks.len() / self.replica, self.bricks.len());
+        if self.arbiter {
+            format!("{sets} x (2 + 1) = {all}")
+        } else {
+            format!("{sets} x {} = {all}", self.replica)
+        }
+    }
+
+    /// The replica sets. The bricks of a set have the same files.
+    pub fn sets(&self) -> impl Iterator<Item = &[Brick]> {
+        self.bricks.chunks(self.replica)
+    }
+
+    /// The replica set of this brick, including itself.
+    pub fn set_of(&self, brick: &Brick) -> &[Brick] {
+        let own = self.sets().find(|set| set.contains(brick));
+        own.unwrap_or_default()
+    }
+
+    /// The bricks of this node.
+    pub fn on<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = &'a Brick> {
+        self.bricks.iter().filter(|brick| brick.node == node.name)
+    }
+
+    /// The command that creates the volume. `force` skips gluster's checks for bricks on the system disk and for marks
+    /// of an earlier attempt. The plan makes both checks itself.
+    pub fn create(&self, force: bool) -> Vec<String> {
+        let mut argv: Vec<String> = ["gluster", "--mode=script", "volume", "create"]
+            .map(str::to_owned)
+            .to_vec();
+        argv.extend([
+            self.volume.clone(),
+            "replica".into(),
+            self.replica.to_string(),
+        ]);
+        if self.arbiter {
+            argv.extend(["arbiter".to_owned(), "1".into()]);
+        }
+        argv.extend(self.bricks.iter().map(Brick::word));
+        if force {
+            argv.push("force".into());
+        }
+        argv
+    }
+
+    /// Addresses of the nodes that clients ask for the volume's layout, in this order. The arbiter is last because it
+    /// is usually the weakest machine.
+    pub fn servers(&self) -> Vec<&str> {
+        let mut servers: Vec<&Brick> = self.bricks.iter().collect();
+        servers.sort_by_key(|brick| (brick.arbiter, brick.node.as_str()));
+        let mut addresses: Vec<&str> = Vec::new();
+        for brick in servers {
+            if !addresses.contains(&brick.address.as_str()) {
+                addresses.push(&brick.address);
+            }
+        }
+        addresses
+    }
+
+    /// Source and options of the mount in fstab.
+    pub fn mounted(&self) -> (String, Vec<String>) {
+        let servers = self.servers();
+        let (first, others) = servers.split_first().expect("a layout has bricks");
+        // `backupvolfile-server` takes only one address. One backup is enough for a set of three: two of its nodes must
+        // run anyway.
+        let backup = match others {
+            [] => None,
+            [second] | [second, _] => Some(format!("backupvolfile-server={second}")),
+            more => Some(format!("backup-volfile-servers={}", more.join(":"))),
+        };
+        let rest = [
+            "use-readdirp=no",
+            "log-level=WARNING",
+            "log-file=/var/log/gluster.log",
+            "_netdev",
+        ];
+        (
+            format!("{first}:/{}", self.volume),
+            backup.into_iter().chain(rest.map(str::to_owned)).collect(),
+        )
+    }
+}
+
+/// Storage nodes by name, so that the order of the cluster file does not change the layout.
+pub fn storage(cluster: &Cluster<Config>) -> Vec<&Node> {
+    let mut nodes = cluster.role("storage");
+    nodes.sort_by(|one, other| one.name.cmp(&other.name));
+    nodes
+}
+
+fn brick(node: &Node, path: &str, arbiter: bool) -> Brick {
+    Brick {
+        node: node.name.clone(),
+        address: node.address.clone(),
+        path: path.into(),
+        arbiter,
+    }
+}
+
+fn no_arbiter(cluster: &Cluster<Config>, name: &str) -> Problem {
+    let message = match cluster.node(name) {
+        Some(_) => format!("the arbiter {name} does not have the role `storage`"),
+        None => format!("the arbiter {name} is not a node of this cluster"),
+    };
+    let names: Vec<&str> = storage(cluster)
+        .into_iter()
+        .map(|node| node.name.as_str())
+        .collect();
+    problem("gluster.arbiter-unknown", message)
+        .at("/arbiter")
+        .help(format!(
+            "use one of the storage nodes: {}",
+            names.join(", ")
+        ))
+}
+
+fn wrong_count(count: usize) -> Problem {
+    match count {
+        0 | 1 => problem("gluster.too-few-nodes", format!("the cluster has {count} storage nodes, but GlusterFS needs at least 2"))
+            .help("give three nodes the role `storage`; one of them may be an `arbiter`"),
+        _ if count.is_multiple_of(2) => problem(
+            "gluster.split-brain-risk",
+            format!("{count} storage nodes without an arbiter: if two nodes lose contact, both accept writes and files can be lost"),
+        )
+        .help("add a storage node as `arbiter` (a small machine is enough), or set `accept-split-brain-risk: true`"),
+        _ => problem("gluster.node-count", format!("{count} storage nodes cannot form replica sets of 3"))
+            .help("use 3, 6, 9, … storage nodes, or an even number and one more as `arbiter`"),
+    }
+}

@@ -1,0 +1,7 @@
+//! What the nodes report: probes, and parsers of their answers.
+
+pub mod identity;
+pub mod marks;
+pub mod pool;
+pub mod state;
+pub mod volume;

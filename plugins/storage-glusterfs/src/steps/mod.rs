@@ -1,0 +1,7 @@
+//! The desired state. [`plan`] lists its phases.
+
+pub mod operations;
+pub mod plan;
+pub mod refusals;
+pub mod servers;
+pub mod volumes;

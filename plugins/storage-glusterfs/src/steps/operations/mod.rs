@@ -1,0 +1,6 @@
+//! Plans of other commands than `arcus apply`.
+
+pub mod reboot;
+pub mod remove_node;
+pub mod repair;
+pub mod reset;

@@ -1,0 +1,4 @@
+//! What a plan refuses or warns of, before its first step.
+
+pub mod conflicts;
+pub mod role;

@@ -1,0 +1,5 @@
+//! Steps on each storage node, up to the pool.
+
+pub mod clones;
+pub mod disk;
+pub mod failover;
