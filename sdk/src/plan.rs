@@ -25,6 +25,8 @@ pub struct Plan {
     steps: Rc<RefCell<Vec<Draft>>>,
     warnings: Vec<Problem>,
     problems: Vec<Problem>,
+    /// The steps of [`Plan::file_once`], by node and path.
+    shared_files: BTreeMap<(String, String), Planned>,
 }
 
 /// A step of the plan. Its methods set more properties; other steps refer to it in `after`. Cheap to clone.
@@ -92,6 +94,24 @@ impl Plan {
             Part::Hosts => format!("write names in {}", file.path),
         };
         self.add(verb, node, title, Action::File(file), 60)
+    }
+
+    /// Writes a file that several steps need, such as a script. Only the first call for a node adds a step, and later
+    /// calls return it. A second step would find the file changed since the plan, and cost another round.
+    pub fn file_once(
+        &mut self,
+        verb: &str,
+        node: &Node,
+        file: impl Into<File>,
+        after: &[Planned],
+    ) -> Planned {
+        let file = file.into();
+        let key = (node.name.clone(), file.path.clone());
+        if let Some(step) = self.shared_files.get(&key) {
+            return step.clone();
+        }
+        let step = self.file(verb, node, file).after(after);
+        self.shared_files.entry(key).or_insert(step).clone()
     }
 
     /// Writes the block with this marker to a file that others also edit. A new file has owner root and mode 0644.
@@ -359,6 +379,7 @@ impl Plan {
             steps,
             warnings,
             mut problems,
+            ..
         } = self;
         let drafts = steps.take();
         let mut seen = BTreeSet::new();

@@ -149,7 +149,7 @@ impl<'a> Phases<'a> {
             let after = [&listed[..], &change.done].concat();
             snapshot::save(state, snapshot::RECENT, &after, plan);
         }
-        labels_and_volumes::plan(cluster, state, &listed, plan);
+        labels_and_volumes::plan(cluster, state, prepared, &listed, plan);
         certificates::plan_timers(cluster, prepared, plan);
         still_there(cluster, &state.listed, plan);
         layout::warn_of_one_address(cluster, state.endpoint.address, plan);

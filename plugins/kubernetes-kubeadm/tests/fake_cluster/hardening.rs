@@ -131,3 +131,18 @@ fn a_change_that_fails_stops_at_the_first_node() {
     assert_eq!(lab.failure().0, "settings:k1");
     assert!(!lab.world().at("k2").jobs.contains_key("settings:k2"));
 }
+
+/// The host would report the second write as a change by others.
+#[test]
+fn no_file_has_two_steps() {
+    let all = HARDENED.replace('}', r#", "taints": {"w1": ["a:NoSchedule"]}}"#);
+    let lab = Lab::<Kubeadm>::new(edited(CONFIG, &all));
+    (lab.world().machine("k1").memory).insert("days".into(), "20".into());
+    let mut written = std::collections::BTreeMap::new();
+    for step in lab.plan().unwrap().steps {
+        if let arcus_sdk::prelude::Action::File(file) = step.action {
+            let earlier = written.insert((step.node, file.path), step.id.clone());
+            assert_eq!(earlier, None, "{}", step.id);
+        }
+    }
+}

@@ -15,6 +15,7 @@ mod plans;
 mod preflight;
 mod programs;
 mod properties;
+mod replace;
 mod repository;
 mod reset;
 mod restore;

@@ -61,13 +61,7 @@ pub fn plan(
     let (config, mut done) = (&cluster.config, Vec::new());
     let joined = |node: &&Node| state.has_joined(node);
     for node in layout::all(cluster).into_iter().filter(joined) {
-        done.extend(manifests_and_addons(
-            cluster,
-            state,
-            node,
-            &installed[&node.name],
-            plan,
-        ));
+        done.extend(manifests_and_addons(cluster, state, node, installed, plan));
         if state.report(node).lacks_rules() {
             let restart = plan.command(
                 "service-rules",
@@ -112,7 +106,7 @@ fn manifests_and_addons(
     cluster: &Cluster<Config>,
     state: &State<'_>,
     node: &Node,
-    before: &[Planned],
+    prepared: &Prepared,
     plan: &mut Plan,
 ) -> Option<Planned> {
     let installed = state
@@ -151,7 +145,8 @@ fn manifests_and_addons(
         .chain(addons.iter().map(|name| format!("addon {name}\n")))
         .collect();
     let input = [("cluster", settings), ("phases", phases)];
-    let (job, written) = reconfigure::job("parts", node, &input, |step| step.after(before), plan);
+    let each = |step: Planned| step.after(&prepared[&node.name]);
+    let (job, written) = reconfigure::job("parts", node, &input, prepared, each, plan);
     let mut requests = vec![probe::query("parts", []).on(node)];
     requests.extend((!addons.is_empty()).then(|| probe::query("addons", []).on(node)));
     let title = format!("restore {}", [programs, addons].concat().join(", "));

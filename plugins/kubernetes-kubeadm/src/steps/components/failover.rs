@@ -4,7 +4,7 @@
 use crate::config::{Config, arguments, layout, paths};
 use crate::facts::installed::Installed;
 use crate::facts::state::{Standing, State};
-use crate::steps::shared::kubeadm_config;
+use crate::steps::shared::{kubeadm_config, reconfigure};
 use arcus_kubernetes::{api, job};
 use arcus_sdk::prelude::*;
 
@@ -60,9 +60,10 @@ pub fn plan(
         return done;
     };
     let program = |node: &Node, plan: &mut Plan| {
-        let text = PROGRAM.replace("<arguments>", &arguments().join(" "));
+        let text =
+            reconfigure::with_replace(PROGRAM).replace("<arguments>", &arguments().join(" "));
         let program = file(paths::FAILOVER).content(text).mode(0o700);
-        plan.file("failover-program", node, program).after(after)
+        plan.file_once("failover-program", node, program, after)
     };
     let planes = layout::control_planes(cluster);
     let manifests = cluster.ask_each(planes.iter().copied(), probe::query("election", []));
@@ -72,7 +73,7 @@ pub fn plan(
         _ => !is_stored,
     };
     let mut before = after.to_vec();
-    let mut own = None;
+
     if !is_stored {
         let text = kubeadm_config::stored(
             installed,
@@ -84,7 +85,7 @@ pub fn plan(
             .file("failover-settings", leader, settings)
             .known(settled)
             .after(after);
-        let program = own.insert(program(leader, plan));
+        let program = program(leader, plan);
         let stored = plan
             .command("store-election", leader, [paths::FAILOVER, "settings"])
             .until(
@@ -93,12 +94,11 @@ pub fn plan(
                 30,
             )
             .title("store the fast election in the settings of the cluster")
-            .after([&settings, program]);
+            .after([&settings, &program]);
         before.push(stored);
     }
     for node in planes.into_iter().filter(needs_change) {
-        let written = own.clone().filter(|_| node.name == leader.name);
-        let written = written.unwrap_or_else(|| program(node, plan));
+        let written = program(node, plan);
         let changed = plan
             .job("election", node, [paths::FAILOVER, "components"])
             .until(

@@ -11,23 +11,11 @@ settings() {
   kubeadm init phase upload-config kubeadm --kubeconfig /etc/kubernetes/admin.conf --config "$folder/failover.yaml"
 }
 
-# install FILE MANIFEST: the kubelet must never read half of a file, or a second one.
-install() {
-  cp -p "$1" /etc/kubernetes/.arcus-manifest
-  sync
-  mv /etc/kubernetes/.arcus-manifest "$2"
-}
+# <replace.sh>
 
-# runs NAME PORT: with the new arguments, and healthy.
-runs() {
-  tr '\0' ' ' <"/proc/$(pidof -s "$1")/cmdline" | grep -qF -e " $arguments " &&
-    curl -fsk --noproxy '*' --max-time 5 --output /dev/null "https://127.0.0.1:$2/healthz"
-}
-
-change() {
-  manifest=/etc/kubernetes/manifests/$1.yaml old=$folder/$1.old new=$folder/$1.new
-  [ -e "$old" ] || cp -p "$manifest" "$old"
-  cp -p "$old" "$new"
+add_arguments() {
+  manifest=/etc/kubernetes/manifests/$1.yaml new=$folder/$1.new
+  cp -p "$manifest" "$new"
   awk -v name="$1" -v arguments="$arguments" '
     /^ *- --leader-elect-(lease-duration|renew-deadline|retry-period)=/ { next }
     { print }
@@ -35,24 +23,13 @@ change() {
       indent = substr($0, 1, index($0, "-"))
       count = split(arguments, each, " ")
       for (place = 1; place <= count; place++) print indent " " each[place]
-    }' "$old" >"$new"
-  install "$new" "$manifest"
-  for _ in $(seq 180); do
-    if runs "$@" 2>/dev/null; then
-      rm "$old" "$new"
-      return
-    fi
-    sleep 1
-  done
-  install "$old" "$manifest"
-  rm "$old" "$new"
-  echo "error: $1 was not healthy after 180 s, and has its old settings again; see its log in /var/log/pods" >&2
-  exit 1
+    }' "$manifest" >"$new"
+  put "$new" "$manifest"
+  rm "$new"
 }
 
 components() {
-  change kube-controller-manager 10257
-  change kube-scheduler 10259
+  for program in kube-controller-manager kube-scheduler; do replace $program add_arguments $program; done
 }
 
 "$1"

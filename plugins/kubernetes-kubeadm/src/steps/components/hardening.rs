@@ -35,7 +35,7 @@ pub fn plan(
         };
         let input = [(role, "yes".to_owned())];
         let each = |step: Planned| step.after(prepared[&node.name].iter().chain(after));
-        let (job, written) = reconfigure::job("protect", node, &input, each, plan);
+        let (job, written) = reconfigure::job("protect", node, &input, prepared, each, plan);
         let seen = [probe::query("hardening", []).on(node)];
         job.until(seen, "only their owners can read them", 10)
             .title("protect the files of the kubelet and of etcd")

@@ -139,7 +139,7 @@ pub fn plan(
                 .known(&settled)
                 .after(own.iter().chain(before).chain(done.last()))
         };
-        let (job, written) = reconfigure::job(task, node, &input, each, plan);
+        let (job, written) = reconfigure::job(task, node, &input, prepared, each, plan);
         let mut requests = vec![probe::content(paths::SETTINGS, 65_536).on(node)];
         if layout::is_control_plane(node) {
             requests.extend(membership::member_probes(node, node));

@@ -44,9 +44,7 @@ pub fn timer(cluster: &Cluster<Config>) -> Hourly<'_> {
 pub fn plan_timers(cluster: &Cluster<Config>, prepared: &Prepared, plan: &mut Plan) {
     let timer = timer(cluster);
     for node in &timer.nodes {
-        let written = plan
-            .file("timer-program", node, program())
-            .after(&prepared[&node.name]);
+        let written = plan.file_once("timer-program", node, program(), &prepared[&node.name]);
         timer.plan(node, &[written], plan);
     }
 }
@@ -72,7 +70,7 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
         if days.is_none_or(|days| days >= RENEW_DAYS) {
             continue;
         }
-        let program = plan.file("renewal", node, program()).after(&before);
+        let program = plan.file_once("renewal", node, program(), &before);
         let renewed = plan
             .job("renew", node, [paths::RENEW])
             .until(

@@ -6,7 +6,8 @@ use crate::config::version::Version;
 use crate::config::{Config, containerd_config};
 use crate::facts::state::State;
 use crate::facts::system::SystemFacts;
-use crate::steps::machine::{repository, timeouts};
+use crate::steps::machine::repository::Sources;
+use crate::steps::machine::timeouts;
 use crate::steps::shared;
 use arcus_sdk::prelude::*;
 
@@ -35,8 +36,13 @@ pub fn plan(
 ) -> (Option<Planned>, Vec<Planned>) {
     let (facts, report) = (&state.machine(node).system, state.report(node));
     let (config, present) = (&cluster.config, programs == Programs::Present);
-    let mut sources = repository::Sources::new(cluster, node, &facts.os, folder);
-    let mut installed = dependencies(config, version, node, facts, &mut sources, plan);
+    let sources = Sources {
+        cluster,
+        node,
+        os: &facts.os,
+        folder,
+    };
+    let mut installed = dependencies(config, version, node, facts, &sources, plan);
     let downloads = cluster.preparation.bundle.is_none() && !config.image_bundle;
     if downloads && report.first("no-authorities").is_some() && !facts.has_joined() {
         installed.push(plan.package("authorities", node, "ca-certificates"));
@@ -59,6 +65,10 @@ pub fn plan(
                 program(config, node, name, (!present).then_some(version), plan).after(&source)
             }),
     );
+    // By name, because the kubelet's package may stop requiring it: https://github.com/kubernetes/release/issues/4156.
+    if !config.artifacts && !facts.has_joined() && config.cni_programs == "/opt/cni/bin" {
+        installed.push((plan.package("cni-programs", node, "kubernetes-cni")).after(&source));
+    }
     if !config.artifacts && facts.family() != Some(Family::RedHat) {
         hold(node, plan).known(&facts.os).after(&installed);
     }
@@ -106,7 +116,7 @@ fn dependencies(
     version: Version,
     node: &Node,
     facts: &SystemFacts,
-    sources: &mut repository::Sources<'_>,
+    sources: &Sources<'_>,
     plan: &mut Plan,
 ) -> Vec<Planned> {
     let is_debian = facts.family() != Some(Family::RedHat);
@@ -131,9 +141,8 @@ fn dependencies(
         // Gateways check the API with it. Red Hat always has one of two packages with this program.
         names.push(("curl", "curl"));
     }
-    if config.artifacts {
-        names.push(("iptables", "iptables"));
-    }
+    // The kubelet's package only recommends it, but `hostPort` and a reset need it.
+    names.push(("iptables", "iptables"));
     // The packages of 1.31.14 do not bring it: https://github.com/kubernetes/kubernetes/issues/135306.
     if version.needs_crictl_and_conntrack() {
         let conntrack = if is_debian {

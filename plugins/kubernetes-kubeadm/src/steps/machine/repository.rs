@@ -13,31 +13,15 @@ const ANY: &str = "any";
 
 /// The steps that add repositories to one node.
 pub struct Sources<'a> {
-    cluster: &'a Cluster<Config>,
-    node: &'a Node,
-    os: &'a Observed<Os>,
-    folder: &'a Planned,
-    program: Option<Planned>,
+    pub cluster: &'a Cluster<Config>,
+    pub node: &'a Node,
+    pub os: &'a Observed<Os>,
+    pub folder: &'a Planned,
 }
 
-impl<'a> Sources<'a> {
-    pub fn new(
-        cluster: &'a Cluster<Config>,
-        node: &'a Node,
-        os: &'a Observed<Os>,
-        folder: &'a Planned,
-    ) -> Self {
-        Self {
-            cluster,
-            node,
-            os,
-            folder,
-            program: None,
-        }
-    }
-
+impl Sources<'_> {
     /// `after`: the steps that install the certificates of authorities.
-    pub fn kubernetes(&mut self, version: Version, after: &[Planned], plan: &mut Plan) -> Planned {
+    pub fn kubernetes(&self, version: Version, after: &[Planned], plan: &mut Plan) -> Planned {
         self.add("repository", &self.of_kubernetes(version), plan)
             .title(format!(
                 "find the packages of Kubernetes {version}; add their repository if needed"
@@ -46,7 +30,7 @@ impl<'a> Sources<'a> {
     }
 
     /// With an expired key, `apt-get update` fails for the operator too. If no key is valid, the repository is removed.
-    pub fn renew_key(&mut self, version: Version, report: &NodeReport, plan: &mut Plan) {
+    pub fn renew_key(&self, version: Version, report: &NodeReport, plan: &mut Plan) {
         if has_expired_key(report) {
             let report = [probe::query("signs", []).on(self.node)];
             let program = self.program(plan);
@@ -68,7 +52,7 @@ impl<'a> Sources<'a> {
     }
 
     /// Docker's repository for the Red Hat family. None: the bundle has the package.
-    pub fn docker(&mut self, plan: &mut Plan) -> Option<Planned> {
+    pub fn docker(&self, plan: &mut Plan) -> Option<Planned> {
         if self.cluster.preparation.bundle.is_some() {
             return None;
         }
@@ -85,7 +69,7 @@ impl<'a> Sources<'a> {
         Some(found.title("find the package of containerd; add Docker's repository if needed"))
     }
 
-    fn add(&mut self, verb: &str, arguments: &[String], plan: &mut Plan) -> Planned {
+    fn add(&self, verb: &str, arguments: &[String], plan: &mut Plan) -> Planned {
         let (name, version) = (arguments[0].as_str(), arguments[1].as_str());
         let program = self.program(plan);
         plan.job(verb, self.node, argv(arguments))
@@ -99,13 +83,10 @@ impl<'a> Sources<'a> {
             .after([&program])
     }
 
-    fn program(&mut self, plan: &mut Plan) -> Planned {
-        let written = self.program.get_or_insert_with(|| {
-            let program = file(paths::REPOSITORY).content(include_str!("repository.sh"));
-            plan.file("repository-program", self.node, program.mode(0o700))
-                .after([self.folder])
-        });
-        written.clone()
+    fn program(&self, plan: &mut Plan) -> Planned {
+        let program = file(paths::REPOSITORY).content(include_str!("repository.sh"));
+        let after = std::slice::from_ref(self.folder);
+        plan.file_once("repository-program", self.node, program.mode(0o700), after)
     }
 }
 

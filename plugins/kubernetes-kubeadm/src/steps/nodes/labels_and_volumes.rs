@@ -3,13 +3,20 @@
 use crate::config::{Config, layout};
 use crate::facts::state::{Standing, State};
 use crate::steps::nodes::taints;
+use crate::steps::shared::Prepared;
 use arcus_kubernetes::objects;
 use arcus_sdk::prelude::*;
 
 /// Adds the steps after those in `joined`.
-pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, joined: &[Planned], plan: &mut Plan) {
+pub fn plan(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    prepared: &Prepared,
+    joined: &[Planned],
+    plan: &mut Plan,
+) {
     let nodes = layout::all(cluster);
-    taints::plan(cluster, state, joined, plan);
+    taints::plan(cluster, state, prepared, joined, plan);
     // `kubectl apply` would create a node that has not joined.
     let joins = |node: &&Node| state.standing(node) != Standing::Unknown;
     let nodes: Vec<&Node> = nodes.into_iter().filter(joins).collect();

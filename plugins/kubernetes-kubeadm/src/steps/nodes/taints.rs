@@ -3,7 +3,7 @@
 use crate::config::version::Version;
 use crate::config::{Config, layout};
 use crate::facts::state::State;
-use crate::steps::shared::reconfigure;
+use crate::steps::shared::{Prepared, reconfigure};
 use arcus_kubernetes::api::{self, Listed};
 use arcus_sdk::prelude::*;
 
@@ -51,7 +51,13 @@ fn difference(config: &Config, node: &Node, nodes: &[Listed]) -> Option<String> 
 }
 
 /// Adds the steps after those in `joined`, if there are taints or something differs.
-pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, joined: &[Planned], plan: &mut Plan) {
+pub fn plan(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    prepared: &Prepared,
+    joined: &[Planned],
+    plan: &mut Plan,
+) {
     let (config, nodes) = (&cluster.config, layout::all(cluster));
     let differs = |node: &&Node| {
         state.has_joined(node)
@@ -75,6 +81,7 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, joined: &[Planned], pl
         "taints",
         state.leader,
         &input,
+        prepared,
         |step| step.after(joined),
         plan,
     );

@@ -141,7 +141,8 @@ pub fn is_moved(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 }
 
 fn program(verb: &str, node: &Node, plan: &mut Plan) -> Planned {
-    plan.file(verb, node, file(paths::REPAIR).content(PROGRAM).mode(0o700))
+    let program = file(paths::REPAIR).content(PROGRAM).mode(0o700);
+    plan.file_once(verb, node, program, &[])
 }
 
 /// Compacts etcd, defragments one member at a time, and ends the alarm.

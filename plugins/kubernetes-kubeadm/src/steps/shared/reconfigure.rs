@@ -1,17 +1,23 @@
 //! Runs the program `reconfigure` on a node, with its input.
 
 use crate::config::paths;
+use crate::steps::shared::Prepared;
 use arcus_sdk::CommandStep;
 use arcus_sdk::prelude::*;
 
-const PROGRAM: &str = include_str!("reconfigure.sh");
+/// The script with the functions of `replace.sh` in it.
+pub fn with_replace(script: &str) -> String {
+    let functions = include_str!("replace.sh").trim_start_matches("#!/bin/sh\n");
+    script.replace("# <replace.sh>\n", functions)
+}
 
 /// Writes the program and the input of a task, and adds the job, whose verb is the task. `input`: texts by name.
-/// `each` sets what all of these steps have in common. The job needs it too, after its goal.
+/// `each` sets what the input and the job have in common. The job needs it too, after its goal.
 pub fn job(
     task: &str,
     node: &Node,
     input: &[(&str, String)],
+    prepared: &Prepared,
     each: impl Fn(Planned) -> Planned,
     plan: &mut Plan,
 ) -> (CommandStep, [Planned; 2]) {
@@ -19,11 +25,14 @@ pub fn job(
         .iter()
         .map(|(name, text)| format!("=== {name}\n{}\n", text.trim_end()))
         .collect();
-    let program = file(paths::RECONFIGURE).content(PROGRAM).mode(0o700);
+    let program = file(paths::RECONFIGURE).content(with_replace(include_str!("reconfigure.sh")));
+    let (verb, after) = (format!("{task}-program"), &prepared[&node.name]);
     let input = file(format!("{}.{task}", paths::RECONFIGURE))
         .content(text)
         .mode(0o600);
-    let written = [("program", program), ("input", input)]
-        .map(|(what, file)| each(plan.file(&format!("{task}-{what}"), node, file)));
+    let written = [
+        plan.file_once(&verb, node, program.mode(0o700), after),
+        each(plan.file(&format!("{task}-input"), node, input)),
+    ];
     (plan.job(task, node, [paths::RECONFIGURE, task]), written)
 }
