@@ -5,31 +5,11 @@ mod cni;
 mod parts;
 mod verify;
 
-use arcus_network::other_networks;
 use arcus_network::range::Share;
 use arcus_sdk::prelude::*;
 
-/// Settings of the plugin in the cluster file.
-#[derive(Debug, serde::Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Config {
-    /// IPv4 range of all pods, in CIDR notation.
-    #[serde(default = "default_pods")]
-    pub pods: String,
-    /// Addresses of the ZooKeeper servers, which store MidoNet's state.
-    pub zookeeper: Vec<String>,
-    /// Addresses of the Cassandra servers, which some versions need.
-    #[serde(default)]
-    pub cassandra: Vec<String>,
-    /// URL of MidoNet's API.
-    pub api: String,
-    /// URL of Keystone, if MidoNet uses it for logins.
-    pub keystone: Option<String>,
-}
-
-fn default_pods() -> String {
-    "172.16.0.0/16".into()
-}
+// Defines `Config` from the schema in manifest.toml.
+arcus_sdk::settings!();
 
 /// MidoNet has one range for all nodes.
 const SHARE: Share = Share {
@@ -65,7 +45,7 @@ impl Plugin for Midonet {
     fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
         let hosts = hosts(cluster);
         let facts = cluster.survey(Facts::ask(cluster));
-        for problem in other_networks::conflicts(cluster, &hosts, "midonet", &facts.found.others) {
+        for problem in facts.found.others.iter().cloned() {
             plan.problem(problem);
         }
         if let Ok(range) = SHARE.range(&cluster.config.pods) {

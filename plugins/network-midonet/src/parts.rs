@@ -3,7 +3,7 @@
 use crate::{Config, Page, cni, hosts};
 use arcus_network::cni_file;
 use arcus_network::module::{self, Module};
-use arcus_network::other_networks::Traces;
+use arcus_network::other_networks;
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 
@@ -90,12 +90,12 @@ probes! {
 }
 
 survey! {
-    /// All parts of MidoNet, and traces of other networks.
+    /// All parts of MidoNet, and conflicts with other networks.
     pub struct Installation(cluster: &Cluster<Config>) {
         hosts: PerNode<Host> = survey::each(hosts(cluster), Host::ask(&cluster.config)),
         members: PerNode<Member> = survey::each(cluster.pod_nodes(), Member::ask(cluster)),
         outside: PerNode<Outside> = survey::each(asker(cluster), Outside::ask(&cluster.config)),
-        pub others: Traces = Traces::ask(cluster, &hosts(cluster)),
+        pub others: Vec<Problem> = other_networks::ask(cluster, &hosts(cluster), "midonet"),
     }
 }
 

@@ -1,13 +1,12 @@
 //! Verification of MidoNet: all its parts, and that no other network runs.
 
-use crate::{Config, hosts, parts};
+use crate::{Config, parts};
 use arcus_network::other_networks;
 use arcus_sdk::prelude::*;
 
 pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
     let found = cluster.survey(parts::Installation::ask(cluster));
-    let others = other_networks::conflicts(cluster, &hosts(cluster), "midonet", &found.others);
-    other_networks::check(checks, &others);
+    other_networks::check(checks, &found.others);
     for part in found.parts(cluster) {
         let check = match &part.node {
             Some(node) => checks.on(node, part.id),
