@@ -49,6 +49,7 @@ fn new_crate_uses_no_path_outside_its_folder() {
         "arcus-sdk ",
         "arcus-contract ",
         "arcus-plan ",
+        "arcus-settings ",
         "arcus-kubernetes ",
         "arcus-network ",
     ] {

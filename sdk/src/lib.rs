@@ -6,9 +6,10 @@
 //! ```
 //! use arcus_sdk::prelude::*;
 //!
-//! #[derive(serde::Deserialize)]
-//! #[serde(deny_unknown_fields)]
-//! struct Config { source: String }
+//! # #[derive(serde::Deserialize)]
+//! # struct Config { source: String }
+//! # #[cfg(false)]
+//! arcus_sdk::settings!();                // `Config`, from the schema in manifest.toml
 //!
 //! struct Shelf;
 //!
@@ -125,6 +126,7 @@ pub use arcus_contract as contract;
 pub use arcus_contract::DISK_DIRECTORY;
 pub use arcus_contract::secret_name;
 pub use arcus_contract::text::{quoted, secret_password};
+pub use arcus_settings::settings;
 pub use ask::{Ask, Batch, Got, Observed, PerNode, Probes, Ticket};
 pub use checks::{
     Checking, Checks, Finding, failed, passed, pending, startup_time_left, unknown, warned,
@@ -141,6 +143,8 @@ pub use plugin::{Disks, Gateway, Kubernetes, Migration, Network, Plugin, Preflig
 pub use probes::Asks;
 pub use problem::problem;
 pub use survey::Survey;
+#[doc(hidden)]
+pub use serde_json as __json;
 pub use system::{Family, Software};
 pub use unit::Unit;
 

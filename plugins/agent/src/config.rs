@@ -8,36 +8,8 @@ use arcus_sdk::prelude::*;
 pub const CONTROLLER_PORT: u16 = 9471;
 pub const NODE_PORT: u16 = 9472;
 
-/// Settings of the plugin in the cluster file. `manifest.toml` describes them.
-#[derive(Debug, serde::Deserialize)]
-#[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
-pub struct Config {
-    pub volumes: bool,
-    pub disks: bool,
-    pub trim: bool,
-    pub fence_without_storage: bool,
-    pub default_class: bool,
-    pub load_balancer: bool,
-    pub addresses: Vec<String>,
-    pub shared_directory: String,
-    pub drill_image: String,
-}
-
-impl Default for Config {
-    fn default() -> Self {
-        Self {
-            volumes: false,
-            disks: false,
-            trim: false,
-            fence_without_storage: false,
-            default_class: true,
-            load_balancer: false,
-            addresses: Vec::new(),
-            shared_directory: "/srv/shared".into(),
-            drill_image: "busybox".into(),
-        }
-    }
-}
+// Defines `Config` from the schema in manifest.toml.
+arcus_sdk::settings!();
 
 pub fn requirements(cluster: &Cluster<Config>) -> RequirementSet {
     let machine = |role: &str, ports: &[u16]| Machine {

@@ -18,25 +18,8 @@ const TRANSFER_S: u32 = 24 * 3600;
 
 const EARLIER: &str = "the repository has the backups of an earlier cluster; to get its data, run `arcus reset` and `arcus restore`; to let new backups replace them, run `arcus apply --accept adopt:backups`";
 
-/// Settings of the plugin in the cluster file. `manifest.toml` describes them.
-#[derive(Debug, serde::Deserialize)]
-#[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub struct Config {
-    repository: String,
-    user: Option<String>,
-    s3_region: Option<String>,
-    #[serde(default = "number::<24>")]
-    every_hours: u32,
-    #[serde(default = "number::<14>")]
-    keep_days: u32,
-    #[serde(default = "number::<7>")]
-    keep_at_least: u32,
-    hook_minutes: Option<u32>,
-}
-
-fn number<const N: u32>() -> u32 {
-    N
-}
+// Defines `Config` from the schema in manifest.toml.
+arcus_sdk::settings!();
 
 /// The plugin.
 pub struct Restic;

@@ -5,61 +5,11 @@ pub mod paths;
 pub mod vip_kind;
 pub mod vrrp;
 
-/// Settings of the plugin in the cluster file.
-#[derive(Debug, serde::Deserialize)]
-#[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub struct Config {
-    /// The virtual address, with or without a prefix length.
-    pub vip: String,
-    /// Address of the control plane, if gateways are separate machines.
-    pub control_plane: Option<String>,
-    /// Interface for the address.
-    pub interface: Option<String>,
-    /// Virtual router id.
-    pub vrid: Option<u8>,
-    /// Version of VRRP: 2 or 3.
-    #[serde(default = "default_version")]
-    pub version: u8,
-    /// Advertisement interval.
-    pub advert: Option<Advert>,
-    /// Send advertisements to addresses instead of multicast.
-    #[serde(default = "default_unicast")]
-    pub unicast: bool,
-    /// Priority of the first gateway by name.
-    #[serde(default = "default_priority")]
-    pub priority: u8,
-    /// Health check of the gateways.
-    #[serde(default)]
-    pub health: Health,
-    /// TCP port that drills connect to.
-    #[serde(default = "default_port")]
-    pub port: u16,
-}
-
-/// Health check of the gateways.
-#[derive(Debug, serde::Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Health {
-    /// Seconds between two checks.
-    pub interval: u32,
-    /// Failed checks in a row that lower the priority.
-    pub fall: u32,
-    /// Passed checks in a row that raise it again.
-    pub rise: u32,
-}
-
-impl Default for Health {
-    fn default() -> Self {
-        Health {
-            interval: 2,
-            fall: 2,
-            rise: 2,
-        }
-    }
-}
+// Defines `Config` from the schema in manifest.toml.
+arcus_sdk::settings! { vrid: u8, version: u8, advert: Advert, priority: u8, port: u16 }
 
 /// `250ms`, `1s`, or a number of milliseconds.
-#[derive(Debug, serde::Deserialize)]
+#[derive(Debug, Clone, serde::Deserialize)]
 #[serde(untagged)]
 pub enum Advert {
     Number(u32),
@@ -93,19 +43,6 @@ impl Advert {
             .parse()
             .ok()
     }
-}
-
-fn default_version() -> u8 {
-    3
-}
-fn default_unicast() -> bool {
-    true
-}
-fn default_priority() -> u8 {
-    140
-}
-fn default_port() -> u16 {
-    80
 }
 
 #[cfg(test)]

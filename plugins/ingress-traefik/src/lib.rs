@@ -18,14 +18,8 @@ const PING_PORT: u16 = 9473;
 /// Time in seconds until it runs on all gateways. They download its image first.
 const READY_S: u32 = 600;
 
-/// Settings of the plugin in the cluster file. `manifest.toml` describes them.
-#[derive(Debug, Default, serde::Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Config {
-    image: Option<String>,
-    arguments: Vec<String>,
-    strict: bool,
-}
+// Defines `Config` from the schema in manifest.toml.
+arcus_sdk::settings!();
 
 impl Config {
     /// Clusters without `strict` keep the older one, which their bundles have.

@@ -9,23 +9,8 @@ use arcus_sdk::prelude::*;
 /// The nodes that have the administrator's kubeconfig.
 const ROLE: &str = "control-plane";
 
-/// Settings in the cluster file.
-#[derive(Debug, serde::Deserialize)]
-#[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub struct Config {
-    pub version: String,
-    /// URL of the API.
-    pub api: String,
-    pub pods: String,
-    pub services: String,
-    /// The administrator's kubeconfig.
-    #[serde(default = "default_kubeconfig")]
-    pub kubeconfig: String,
-}
-
-fn default_kubeconfig() -> String {
-    "/etc/kubernetes/admin.conf".into()
-}
+// Defines `Config` from the schema in manifest.toml.
+arcus_sdk::settings!();
 
 /// The plugin.
 pub struct Existing;

@@ -20,83 +20,8 @@ pub const CHINA: &str = "registry.aliyuncs.com/google_containers";
 /// The argument of the API server that names the key for Secrets.
 pub const ENCRYPTION: &str = "encryption-provider-config";
 
-/// Settings of the plugin in the cluster file. `manifest.toml` describes them.
-#[derive(Debug, serde::Deserialize)]
-#[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub struct Config {
-    pub version: String,
-    /// Version of the packages `kubeadm`, `kubelet` and `kubectl`, as the package manager writes it.
-    pub package_version: Option<String>,
-    /// The operator provides the programs as files.
-    #[serde(default)]
-    pub artifacts: bool,
-    /// The operator provides the container images as a file.
-    #[serde(default)]
-    pub image_bundle: bool,
-    pub region: Option<Region>,
-    image_repository: Option<String>,
-    /// URLs of mirrors, by registry.
-    #[serde(default)]
-    mirrors: BTreeMap<String, Vec<String>>,
-    /// Host of the registry that needs the login in the secret `registry-login`.
-    pub private_registry: Option<String>,
-    #[serde(default = "default_services")]
-    pub services: String,
-    /// Only without a network plugin.
-    pub pods: Option<String>,
-    #[serde(default = "default_domain")]
-    pub domain: String,
-    /// Further names and addresses in the certificate of the API.
-    #[serde(default)]
-    pub names: Vec<String>,
-    #[serde(default = "default_programs")]
-    pub cni_programs: String,
-    #[serde(default)]
-    pub cgroup_driver: CgroupDriver,
-    /// Taints by node, as `key=value:Effect`.
-    #[serde(default)]
-    pub taints: BTreeMap<String, Vec<String>>,
-    #[serde(default = "default_shared_directory")]
-    pub shared_directory: String,
-    /// Sizes of volumes in the shared directory, by name.
-    #[serde(default)]
-    pub volumes: BTreeMap<String, String>,
-    /// Container image of the test application of drills.
-    #[serde(default = "default_drill_image")]
-    pub drill_image: String,
-    /// Phases that `kubeadm init` skips.
-    #[serde(default)]
-    pub skip_phases: Vec<String>,
-    #[serde(default)]
-    pub ignore_preflight_errors: Vec<String>,
-    hardening: Option<Hardening>,
-    #[serde(default)]
-    pub metrics: bool,
-    /// Arguments of the API server.
-    #[serde(default)]
-    pub api_server: BTreeMap<String, String>,
-    /// Fields of `KubeletConfiguration`.
-    #[serde(default)]
-    pub kubelet: Map<String, Value>,
-    /// Fields of `KubeProxyConfiguration`.
-    #[serde(default)]
-    pub kube_proxy: Map<String, Value>,
-}
-
-/// Where the nodes are, if public servers are slow or unreachable from there.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Region {
-    China,
-}
-
-/// The benchmark whose checks the cluster passes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
-#[serde(rename_all = "kebab-case")]
-enum Hardening {
-    Cis,
-    None,
-}
+// Defines `Config` from the schema in manifest.toml.
+arcus_sdk::settings!();
 
 impl Config {
     pub(crate) fn is_hardened(&self) -> bool {
@@ -181,39 +106,4 @@ impl Config {
             sizes: &self.volumes,
         }
     }
-}
-
-/// What manages the limits of containers.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum CgroupDriver {
-    #[default]
-    Systemd,
-    Cgroupfs,
-}
-
-impl CgroupDriver {
-    /// Its name in the kubelet's configuration.
-    pub fn word(self) -> &'static str {
-        match self {
-            CgroupDriver::Systemd => "systemd",
-            CgroupDriver::Cgroupfs => "cgroupfs",
-        }
-    }
-}
-
-fn default_services() -> String {
-    "10.96.0.0/16".into()
-}
-fn default_domain() -> String {
-    "cluster.local".into()
-}
-fn default_programs() -> String {
-    "/opt/cni/bin".into()
-}
-fn default_drill_image() -> String {
-    "busybox".into()
-}
-fn default_shared_directory() -> String {
-    "/srv/shared".into()
 }

@@ -31,7 +31,7 @@ pub fn of(cluster: &Cluster<Config>, endpoint: Endpoint<'_>, node: &Node) -> Map
         set("tls-san+", json!(names));
         set("cluster-cidr", json!(config.pods));
         set("service-cidr", json!(config.services));
-        set("cni", json!(config.cni));
+        set("cni", json!(config.cni.word()));
         // Platforms need ports 80 and 443.
         set("ingress-controller", json!("none"));
         if !node.has_role(layout::WORKER) {

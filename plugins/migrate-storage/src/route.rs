@@ -2,14 +2,8 @@
 
 use arcus_sdk::prelude::*;
 
-/// Settings of the plugin in the cluster file.
-#[derive(Debug, Default, serde::Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Config {
-    /// Nodes that are down and must not block the migration.
-    #[serde(default)]
-    pub exclude: Vec<String>,
-}
+// Defines `Config` from the schema in manifest.toml.
+arcus_sdk::settings!();
 
 /// Directory for the plugin's files on the nodes.
 pub const MEMORY: &str = "/var/lib/arcus-migration";

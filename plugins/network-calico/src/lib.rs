@@ -11,20 +11,8 @@ use arcus_network::range::Share;
 use arcus_sdk::prelude::*;
 use on_kubernetes::CALICO;
 
-/// Settings of the plugin in the cluster file.
-#[derive(Debug, serde::Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Config {
-    /// IPv4 range of all pods, in CIDR notation.
-    #[serde(default = "default_pods")]
-    pub pods: String,
-    /// Only on Kubernetes.
-    pub version: Option<String>,
-}
-
-fn default_pods() -> String {
-    "10.244.0.0/16".into()
-}
+// Defines `Config` from the schema in manifest.toml.
+arcus_sdk::settings!();
 
 /// Each node gets blocks of 64 addresses.
 const SHARE: Share = Share {

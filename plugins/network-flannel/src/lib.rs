@@ -13,32 +13,8 @@ use arcus_network::range::Share;
 use arcus_sdk::prelude::*;
 use on_kubernetes::FLANNEL;
 
-/// Settings of the plugin in the cluster file.
-#[derive(Debug, serde::Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Config {
-    /// IPv4 range of all pods, in CIDR notation.
-    #[serde(default = "default_pods")]
-    pub pods: String,
-    /// Only on Kubernetes.
-    pub version: Option<String>,
-    /// Only on Kubernetes.
-    pub backend: Option<Backend>,
-}
-
-fn default_pods() -> String {
-    "10.244.0.0/16".into()
-}
-
-/// How packets reach other nodes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Backend {
-    /// Through tunnels.
-    Vxlan,
-    /// By direct routes.
-    HostGw,
-}
+// Defines `Config` from the schema in manifest.toml.
+arcus_sdk::settings!();
 
 /// The installer gives each node 256 addresses. flannel needs room for four subnets, and never uses the first.
 const SHARE: Share = Share {

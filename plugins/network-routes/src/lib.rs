@@ -16,39 +16,9 @@ mod verify;
 
 use arcus_network::range::Share;
 use arcus_sdk::prelude::*;
-use std::collections::BTreeMap;
 
-/// The plugin's section of the cluster file.
-#[derive(Debug, serde::Deserialize)]
-#[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub struct Config {
-    /// IPv4 range of all pods, in CIDR notation.
-    #[serde(default = "default_pods")]
-    pub pods: String,
-    /// Number of a node's /24, by node name. Default: the last bits of the node's address.
-    #[serde(default)]
-    pub blocks: BTreeMap<String, u32>,
-    /// Number of the virtual network.
-    #[serde(default = "default_vni")]
-    pub vni: u32,
-    /// UDP port.
-    #[serde(default = "default_port")]
-    pub port: u16,
-    /// Largest packet of a pod, in bytes.
-    #[serde(default = "default_mtu")]
-    pub mtu: u32,
-    /// All nodes are in one network segment, so packets need no tunnel.
-    #[serde(default)]
-    pub direct: bool,
-    /// Pods reach other networks with the address of their node.
-    #[serde(default = "default_masquerade")]
-    pub masquerade: bool,
-    /// kube-router enforces network policies.
-    #[serde(default)]
-    pub policies: bool,
-    /// Its image.
-    pub policies_image: Option<String>,
-}
+// Defines `Config` from the schema in manifest.toml.
+arcus_sdk::settings! { port: u16 }
 
 /// Each node gets 256 addresses.
 const SHARE: Share = Share {
@@ -58,22 +28,6 @@ const SHARE: Share = Share {
     longest: 23,
     lost: 0,
 };
-
-fn default_pods() -> String {
-    "10.244.0.0/16".into()
-}
-fn default_vni() -> u32 {
-    76
-}
-fn default_port() -> u16 {
-    4789
-}
-fn default_mtu() -> u32 {
-    1450
-}
-fn default_masquerade() -> bool {
-    true
-}
 
 /// The plugin. It has no state and reads everything with probes.
 pub struct Routes;

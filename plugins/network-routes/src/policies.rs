@@ -12,12 +12,7 @@ use arcus_sdk::quoted;
 const OBJECTS: &str = "/etc/arcus-vxlan/policies.yaml";
 /// Removes the rules of kube-router. A node has it for as long as it can have those.
 const OPEN: &str = "/etc/arcus-vxlan/open-pods";
-const OPEN_PROGRAM: &str = "#!/bin/sh\n\
-    # Written by Arcus. Removes the rules of kube-router.\n\
-    set -eu\n\
-    rules=$(iptables-save -t filter)\n\
-    echo \"$rules\" | grep -v -e KUBE-ROUTER- -e KUBE-POD-FW- -e KUBE-NWPLCY- | iptables-restore -w\n";
-const IMAGE: &str = "docker.io/cloudnativelabs/kube-router:v2.11.1";
+const OPEN_PROGRAM: &str = include_str!("open-pods.sh");
 const LABEL: &str = "arcus/policies";
 const ADDRESSES: &str = "kube-router.io/pod-cidrs";
 /// Time in seconds until it runs on a node, which downloads its image first.
@@ -27,7 +22,7 @@ const READY_S: u32 = 600;
 pub fn image(config: &Config) -> Option<&str> {
     config
         .policies
-        .then(|| config.policies_image.as_deref().unwrap_or(IMAGE))
+        .then_some(config.policies_image.as_str())
 }
 
 /// The addresses that pods of a node can get. The first two of its block are the node's own, and must stay open.

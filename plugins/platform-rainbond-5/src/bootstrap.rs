@@ -3,7 +3,7 @@
 //! A second `grctl init` would destroy a running cluster. So the decision never depends on the order of the cluster file alone, and a
 //! manager that does not answer never counts as empty.
 
-use crate::config::{Config, Source};
+use crate::config::{Config, Install};
 use crate::console::Database;
 use crate::grctl::{self, Listed};
 use crate::{etcd, member, paths};
@@ -322,7 +322,7 @@ fn leftover(cluster: &Cluster<Config>, answers: &ManagerAnswers) -> Option<&'sta
         return Some(paths::NODE_ID);
     }
     // An unpacked offline bundle writes there before `init`.
-    (cluster.config.install == Source::Online && has_entries(init)).then_some(paths::INIT)
+    (cluster.config.install == Install::Online && has_entries(init)).then_some(paths::INIT)
 }
 
 /// Data of a cluster that may still be needed.

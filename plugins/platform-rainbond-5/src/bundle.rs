@@ -161,7 +161,7 @@ pub fn is_there(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Nodes that join later need the files as well.
 pub fn verify(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>, checks: &mut Checks) {
-    if cluster.config.install != crate::config::Source::Offline {
+    if cluster.config.install != crate::config::Install::Offline {
         return;
     }
     let answers = cluster.ask_each(

@@ -1,6 +1,6 @@
 //! How to query the database of the console and of the data centres.
 
-use crate::config::{Config, ExternalDatabase};
+use crate::config::{Config, Database as ExternalDatabase};
 use arcus_sdk::Ask;
 use arcus_sdk::prelude::*;
 

@@ -3,7 +3,7 @@
 
 use crate::addresses::Addresses;
 use crate::bootstrap::{BootstrapNode, Stage};
-use crate::config::{Config, Source};
+use crate::config::{Config, Install};
 use crate::paths;
 use crate::region::{self, Region};
 use arcus_sdk::prelude::*;
@@ -15,7 +15,7 @@ const PLACEHOLDER: &str = "pass.grapps.cn";
 
 /// Whether the cluster may have a domain of the vendor.
 fn may_have_vendor_domain(config: &Config) -> bool {
-    config.domain.is_none() && config.install == Source::Online
+    config.domain.is_none() && config.install == Install::Online
 }
 
 /// A name below the vendor's domain of this data centre. `None`: the domain is another one, or unknown.

@@ -2,7 +2,7 @@
 
 use crate::addresses::Addresses;
 use crate::bootstrap::{BootstrapNode, Stage};
-use crate::config::{Config, Source};
+use crate::config::{Config, Install};
 use crate::{bundle, database, init, installer, join, member, paths, tool};
 use arcus_sdk::prelude::*;
 
@@ -183,7 +183,7 @@ fn prepare(
         )
         .after([&installer]),
     );
-    if config.install == Source::Offline {
+    if config.install == Install::Offline {
         ready.push(bundle::plan(cluster, bootstrap, folder, plan));
     }
     if let Some(addresses) = Addresses::of(cluster)

@@ -1,7 +1,7 @@
 //! Goals of the steps. They check the result on the nodes, because `grctl` returns 0 when it fails.
 
 use crate::addresses::Addresses;
-use crate::config::{Config, Source};
+use crate::config::{Config, Install};
 use crate::grctl::{self, Status};
 use crate::version::Version;
 use crate::{
@@ -111,7 +111,7 @@ fn version(cluster: ClusterRef, case: &Case<'_>) -> GoalResult {
             let new = crate::member::joining(cluster, case.node()?);
             // An online installation always installs the newest `grctl` of 5.1.
             let patch = Version::patch(&output.text())
-                .filter(|_| cluster.config.install == Source::Offline);
+                .filter(|_| cluster.config.install == Install::Offline);
             match crate::member::cannot_add(cluster, &new, patch) {
                 Some(problem) => will_fail(problem),
                 None => met(),

@@ -1,6 +1,6 @@
 //! Errors that the cluster file alone shows: in the plugin's section, and in the offers of other plugins.
 
-use crate::config::{ArgvSecret, Config, Source};
+use crate::config::{AcceptArgvSecret, Config, Install};
 use crate::member;
 use arcus_sdk::prelude::*;
 use std::net::IpAddr;
@@ -67,7 +67,7 @@ pub fn in_file(cluster: &Cluster<Config>) -> Vec<Problem> {
     }
     found.extend(in_database(config));
     if let Some(bundle) = &config.bundle
-        && config.install != Source::Offline
+        && config.install != Install::Offline
     {
         let message = format!(
             "the bundle {} is for an offline installation, but this one is online",
@@ -108,7 +108,7 @@ fn in_database(config: &Config) -> Vec<Problem> {
                 .help("use version \"5.1\", or delete the database"),
         );
     }
-    if config.accept_argv_secret != Some(ArgvSecret::Exdb) {
+    if config.accept_argv_secret != Some(AcceptArgvSecret::Exdb) {
         let message = "the installer gets the database password as an argument: all users of the first manager can read it while the installer runs, and it stays in global.sh and in the arguments of services";
         found.push(
             problem("rainbond.argv-secret", message)

@@ -2,22 +2,8 @@
 
 use arcus_sdk::prelude::*;
 
-/// Settings of the plugin in the cluster file.
-#[derive(Debug, serde::Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Config {
-    /// Source of the mount, as in /proc/mounts.
-    pub source: String,
-    /// Type of the file system, as in fstab.
-    #[serde(rename = "type")]
-    pub kind: String,
-    #[serde(default = "defaults")]
-    options: Vec<String>,
-}
-
-fn defaults() -> Vec<String> {
-    vec!["defaults".into()]
-}
+// Defines `Config` from the schema in manifest.toml.
+arcus_sdk::settings!();
 
 impl Config {
     /// Mount options, as in fstab.
@@ -56,10 +42,10 @@ pub fn read(cluster: &Cluster<Config>) -> Result<(), Vec<Problem>> {
                 .help("write it like 10.0.0.9:/srv/shared"),
         );
     }
-    if OWN.contains(&config.kind.as_str()) {
+    if OWN.contains(&config.r#type.as_str()) {
         let message = format!(
             "{} is a local file system, so nodes would not see each other's files",
-            config.kind
+            config.r#type
         );
         problems.push(
             problem("existing.not-shared", message)

@@ -23,12 +23,12 @@ pub fn difference(config: &Config, path: &str, mounts: &[Mounted]) -> Option<Dif
             format!("{} is in /etc/fstab, but is not mounted", found.source),
         );
     }
-    if !same_source(&found.source, &config.source) || !same_type(&found.fstype, &config.kind) {
+    if !same_source(&found.source, &config.source) || !same_type(&found.fstype, &config.r#type) {
         return wrong(
             true,
             format!(
                 "{} ({}) is mounted instead of {} ({})",
-                found.source, found.fstype, config.source, config.kind
+                found.source, found.fstype, config.source, config.r#type
             ),
         );
     }

@@ -18,9 +18,10 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
         checks.on(node, "mounted").evaluate(mounts, |mounts| {
             match (difference(config, path, mounts), directory) {
                 (Some(difference), _) => failed(difference.message),
-                (None, Known(Some(_))) => {
-                    passed(format!("{} from {} at {path}", config.kind, config.source))
-                }
+                (None, Known(Some(_))) => passed(format!(
+                    "{} from {} at {path}",
+                    config.r#type, config.source
+                )),
                 // Without its server, the mount is still listed, but every access fails or waits.
                 (None, Unknown(problem)) => {
                     failed(format!("mounted, but cannot be read: {}", problem.message))

@@ -1,37 +1,12 @@
 //! Settings of the plugin in the cluster file.
 
-/// Settings of the plugin in the cluster file.
-#[derive(Debug, serde::Deserialize)]
-#[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub struct Config {
-    /// Address or name of the server.
-    pub server: String,
-    /// Absolute path that it exports.
-    pub export: String,
-    /// Selects the default mount options.
-    #[serde(default)]
-    pub preset: Preset,
-    version: Option<Version>,
-    /// More mount options.
-    #[serde(default)]
-    pub options: Vec<String>,
-}
-
-/// The kind of server.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Preset {
-    /// The NAS of a cloud provider.
-    Nas,
-    /// Any other server.
-    #[default]
-    Nfs,
-}
+// Defines `Config` from the schema in manifest.toml.
+arcus_sdk::settings! { version: Version }
 
 /// In YAML, `4.1` is a number and `"4.1"` is a string.
-#[derive(Debug, serde::Deserialize)]
+#[derive(Debug, Clone, serde::Deserialize)]
 #[serde(untagged)]
-enum Version {
+pub enum Version {
     Number(f64),
     Word(String),
 }

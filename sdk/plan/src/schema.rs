@@ -62,7 +62,7 @@ pub const KEYWORDS: [(&str, &str); 39] = [
     ),
     (
         "default",
-        "Not checked, and not filled in: the plugin does that.",
+        "The value of a missing setting. The plugin fills it in; in Rust, `arcus_sdk::settings!()` does that.",
     ),
     ("examples", "Not checked."),
     ("$comment", "Not checked."),

@@ -12,29 +12,8 @@ mod verify;
 
 use arcus_sdk::prelude::*;
 
-/// The plugin's section of the cluster file.
-#[derive(Debug, serde::Deserialize)]
-#[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub struct Config {
-    /// Storage node with the master. Default: the first one.
-    pub master: Option<String>,
-    /// Directory for chunks on every storage node.
-    #[serde(default = "default_disk")]
-    pub disk: String,
-    /// Number of copies of every file.
-    #[serde(default = "default_copies")]
-    pub copies: u32,
-    /// Allows the directory on the system disk.
-    #[serde(default)]
-    pub accept_disk_on_root: bool,
-}
-
-fn default_disk() -> String {
-    "/data/moosefs".into()
-}
-fn default_copies() -> u32 {
-    2
-}
+// Defines `Config` from the schema in manifest.toml.
+arcus_sdk::settings!();
 
 /// The plugin. It has no state and reads everything with probes.
 pub struct Moose;

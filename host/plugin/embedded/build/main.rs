@@ -30,7 +30,7 @@ const PLUGIN_SOURCES: [&str; 8] = [
 ];
 
 /// What a plugin's crate needs of this repository, besides `wit/*.wit`.
-const SDK_SOURCES: [&str; 14] = [
+const SDK_SOURCES: [&str; 16] = [
     "Cargo.lock",
     "Cargo.toml",
     "LICENSE",
@@ -44,6 +44,8 @@ const SDK_SOURCES: [&str; 14] = [
     "sdk/network/src",
     "sdk/plan/Cargo.toml",
     "sdk/plan/src",
+    "sdk/settings/Cargo.toml",
+    "sdk/settings/src",
     // A test module of `sdk/plan`. `cargo fmt --all` fails without it.
     "tests/odd_lines.rs",
 ];
