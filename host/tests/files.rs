@@ -260,6 +260,7 @@ fn the_schema_describes_the_file() {
         (0, &"cluster.yaml of Arcus".into())
     );
     assert!(schema["properties"]["nodes"].is_object());
+    assert!(schema["$defs"]["storage-glusterfs"]["properties"]["brick"].is_object());
 }
 
 #[test]

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use crate::document::Document;
 use crate::{pointer, tidy, wording};
 
-/// The JSON schema of `cluster.yaml`, for editors: `arcus schema`.
+/// The JSON schema of `cluster.yaml`, without the settings of plugins.
 pub fn schema() -> Value {
     let mut schema = schemars::schema_for!(Document);
     // `uint16` is no standard format. Its limits are in `minimum` and `maximum`.

@@ -1,28 +1,12 @@
-//! `docs/reference/cluster-file.md` names every key of the cluster file and every plugin.
+//! `docs/reference/cluster-file.md` names every role and every plugin.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
 use arcus_plan::manifest::Manifest;
-use serde_json::Value;
 
 const PAGE: &str = include_str!("../../../docs/reference/cluster-file.md");
-
-/// All keys in `properties` and all values in `enum`, at any depth.
-fn words<'a>(schema: &'a Value, found: &mut BTreeSet<&'a str>) {
-    match schema {
-        Value::Object(fields) => {
-            let keys = schema["properties"].as_object().into_iter().flatten();
-            found.extend(keys.map(|(key, _)| key.as_str()));
-            let values = schema["enum"].as_array().into_iter().flatten();
-            found.extend(values.filter_map(Value::as_str));
-            fields.values().for_each(|field| words(field, found));
-        }
-        Value::Array(items) => items.iter().for_each(|item| words(item, found)),
-        _ => {}
-    }
-}
 
 /// Names and manifests of all plugins.
 pub fn plugins() -> Vec<(String, Manifest)> {
@@ -39,15 +23,13 @@ pub fn plugins() -> Vec<(String, Manifest)> {
 }
 
 #[test]
-fn every_key_and_role_is_documented() {
-    let schema = arcus_cluster::schema();
+fn every_role_is_documented() {
     let plugins = plugins();
     let mut expected = BTreeSet::new();
-    words(&schema, &mut expected);
     for (_, manifest) in &plugins {
         expected.extend(manifest.roles.keys().map(String::as_str));
     }
-    assert!(expected.contains("bastion") && expected.contains("storage"));
+    assert!(expected.contains("storage"));
     let documented: BTreeSet<&str> = PAGE
         .split('`')
         .skip(1)

@@ -11,3 +11,4 @@ mod good_files;
 mod never_panics;
 mod reading;
 mod release_1;
+mod settings;

@@ -45,7 +45,7 @@ pub fn run(context: &Context, command: Command) -> Result<(), Fault> {
         Command::Plan(args) => block_on(plan::run(context, &args)),
         Command::Apply(args) => block_on(apply::run(context, &args)),
         Command::Verify(args) => block_on(verify::run(context, &args)),
-        Command::Status => block_on(status::run(context)),
+        Command::Status(args) => block_on(status::run(context, &args)),
         Command::Kubeconfig(args) => block_on(kubeconfig::run(context, &args)),
         Command::Drill(args) => block_on(drill::run(context, &args)),
         Command::Repair(flags) => block_on(repair::run(context, &flags)),
@@ -56,6 +56,7 @@ pub fn run(context: &Context, command: Command) -> Result<(), Fault> {
         Command::Node(Node::Fence { node, flags }) => block_on(node::fence(context, &node, &flags)),
         Command::Node(Node::Reboot {
             nodes,
+            update,
             dry_run,
             yes,
             accept,
@@ -63,6 +64,7 @@ pub fn run(context: &Context, command: Command) -> Result<(), Fault> {
             context,
             &reboot::Options {
                 nodes,
+                update,
                 dry_run,
                 yes,
                 accept,
@@ -78,7 +80,7 @@ pub fn run(context: &Context, command: Command) -> Result<(), Fault> {
         Command::Report(args) => block_on(report::run(context, &args)),
         Command::SupportBundle { out } => block_on(support_bundle::run(context, out)),
         Command::Plugin(command) => plugin::run(context, command),
-        Command::Schema => schema::run(),
+        Command::Schema => schema::run(context),
         Command::Man { folder } => man::run(&folder),
         Command::Help { topic } => help::run(context, &topic),
         Command::Completion { shell } => completion::run(shell),

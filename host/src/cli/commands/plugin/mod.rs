@@ -5,6 +5,7 @@ mod approve;
 mod build;
 mod inspect;
 mod list;
+mod manifests;
 mod new;
 mod pack;
 mod publish;
@@ -16,6 +17,7 @@ mod test;
 mod update;
 
 pub use approve::ask as ask_for_approvals;
+pub use manifests::manifests;
 
 use arcus_cluster::Cluster;
 use arcus_embedded::embedded;
