@@ -21,6 +21,7 @@ pub fn ask() -> Ask<Option<ServiceFact>> {
 
 /// The program and its unit.
 pub fn files() -> [FileSpec; 2] {
+    let open = arcus_sdk::Unit::only_at_stop(format!("{PROGRAM} open"));
     let unit = format!(
         "# Written by Arcus.\n\
          [Unit]\n\
@@ -31,7 +32,7 @@ pub fn files() -> [FileSpec; 2] {
          [Service]\n\
          ExecStartPre={PROGRAM} close\n\
          ExecStart={PROGRAM} keep\n\
-         ExecStopPost={PROGRAM} open\n\
+         ExecStopPost={open}\n\
          Restart=always\n\
          RestartSec=1\n\
          \n\
