@@ -6,6 +6,7 @@
 mod simulation;
 
 mod client;
+mod compat;
 mod config;
 mod controller;
 mod credentials;

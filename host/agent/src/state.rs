@@ -28,8 +28,6 @@ pub const READERS: &str = "readers";
 pub const ALL_PODS: &str = "all";
 /// In the attributes of a volume: it is a disk. In the metadata of its attachment: its size in bytes.
 pub const DISK: &str = "disk";
-/// Before the name of a folder in [`State::deleted`] that is a host path of Rainbond. It is also its place.
-pub const OF_RAINBOND: &str = "rainbond/";
 /// Version of all data here. Fields can be added without raising it.
 pub const FORMAT: u32 = 1;
 

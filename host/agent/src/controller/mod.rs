@@ -4,6 +4,7 @@ mod access;
 mod addresses;
 mod attachments;
 mod cache;
+mod classes;
 mod detector;
 mod disks;
 mod election;
@@ -11,12 +12,12 @@ mod events;
 mod failover;
 mod failures;
 mod gauges;
+mod host_paths;
 mod links;
 mod local;
 mod nodes;
 mod phases;
 mod pods;
-mod rainbond;
 #[cfg(test)]
 mod released;
 mod removed;
@@ -93,7 +94,7 @@ impl Controller {
             self.lead("attachments", TICK, attachments::reconcile),
             self.lead("readers", 8 * TICK, attachments::reconcile_readers),
             self.lead("volumes", 2 * TICK, volumes::reconcile),
-            self.lead("host paths", 2 * TICK, rainbond::protect),
+            self.lead("host paths", 2 * TICK, host_paths::protect),
             self.lead("addresses", 2 * TICK, addresses::reconcile),
         );
     }

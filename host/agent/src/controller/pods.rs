@@ -167,7 +167,7 @@ pub fn address(pod: &Pod) -> Option<IpAddr> {
     address.parse().ok().filter(|_| !has_host_network(pod))
 }
 
-/// Whether it is like a pod of a DaemonSet, as Rainbond's gateway is: it has the ports of its node, and tolerates every
+/// Whether it is like a pod of a DaemonSet: it has the ports of its node, and tolerates every
 /// taint for ever. A replacement would find the ports of other nodes taken.
 fn serves_its_node(pod: &Pod) -> bool {
     let is_empty = |text: &Option<String>| text.as_deref().is_none_or(str::is_empty);

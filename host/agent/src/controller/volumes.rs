@@ -11,7 +11,8 @@ use kube::runtime::reflector::ObjectRef;
 use kube::{Api, Resource as _, ResourceExt as _};
 use serde_json::json;
 
-use super::{Controller, attachments, disks, failures, pods, rainbond};
+use super::classes::Rules;
+use super::{Controller, attachments, disks, failures, host_paths, pods};
 use crate::client::{answer, done};
 use crate::state::{DRIVER, Report, STATE, State};
 
@@ -41,10 +42,8 @@ async fn create(own: &Controller, claim: &PersistentVolumeClaim) -> Result<()> {
     let asked = claim
         .annotations()
         .get("volume.kubernetes.io/storage-provisioner");
-    let is_asked = |class: &StorageClass| match rainbond::is_served(class) {
-        true => asked == Some(&class.provisioner),
-        false => asked.is_some_and(|name| name == DRIVER),
-    };
+    let is_asked =
+        |class: &StorageClass| asked.is_some_and(|it| it == Rules::of(class).provisioner);
     let Some(class) = class.filter(|it| is_asked(it)) else {
         return Ok(());
     };
@@ -56,7 +55,7 @@ async fn create(own: &Controller, claim: &PersistentVolumeClaim) -> Result<()> {
         own.events.complain(claim, "SettingsIgnored", &message);
     }
     let mut volume = volume_for(claim, &class);
-    let is_disk = own.config.disks && disks::fits(claim) && !rainbond::is_served(&class);
+    let is_disk = own.config.disks && disks::fits(claim) && !Rules::of(&class).is_taken_over;
     if is_disk && let Err(why) = disks::convert(&mut volume, claim) {
         own.events.complain(claim, "ProvisioningFailed", why);
         return Ok(());
@@ -86,7 +85,7 @@ fn refusal(claim: &PersistentVolumeClaim) -> Option<&'static str> {
     }
 }
 
-/// Names the settings of a class that have no effect. Those of Rainbond's class are for its own provisioner.
+/// Names the settings of a class that have no effect.
 fn ignored(class: &StorageClass) -> Option<String> {
     let options = class
         .mount_options
@@ -101,7 +100,7 @@ fn ignored(class: &StorageClass) -> Option<String> {
         .next()
         .map(|_| "`parameters`");
     let keys = Vec::from_iter(options.into_iter().chain(parameters)).join(" and ");
-    (!keys.is_empty() && !rainbond::is_served(class)).then(|| {
+    (!keys.is_empty() && !Rules::of(class).is_taken_over).then(|| {
         format!("{keys} of the class {} have no effect on this volume; create the class again without them", class.name_any())
     })
 }
@@ -112,7 +111,7 @@ fn volume_for(claim: &PersistentVolumeClaim, class: &StorageClass) -> serde_json
     let name: String = claim.name_any().chars().take(NAME_LIMIT).collect();
     let folder = format!("{}_{name}_{uid}", claim.namespace().unwrap_or_default());
     let mut modes = spec.access_modes.unwrap_or_default();
-    if rainbond::is_shared(claim, class) {
+    if Rules::of(class).shares(claim) {
         modes.push("ReadWriteMany".into());
     }
     json!({
@@ -142,7 +141,7 @@ fn is_released(volume: &PersistentVolume) -> bool {
 fn folder(own: &Controller, volume: &PersistentVolume) -> Option<String> {
     match pods::is_ours(volume) {
         true => Some(volume.spec.as_ref()?.csi.as_ref()?.volume_handle.clone()),
-        false => rainbond::folder(own, volume),
+        false => host_paths::folder(own, volume),
     }
 }
 

@@ -1,5 +1,8 @@
 //! The part that needs root, on each node: fences, the mount of the shared directory, and volumes for the kubelet.
+//!
+//! Each module imports only those before it: `system`, `network`, `mount`, `volumes`, `linux`.
 
+mod linux;
 pub mod mount;
 pub mod network;
 pub mod system;
@@ -28,12 +31,13 @@ use crate::repeat;
 #[cfg(test)]
 use crate::simulation::spawn_blocking;
 use crate::state::{self, Phase, REPORT, Report, STATE, State};
-use mount::{Chore, Mount};
+use linux::Linux;
+use mount::Mount;
 use network::fence::Fences;
 use network::unreachable::Unreachable;
 use system::PORT;
-use system::machine::{Linux, Machine};
-use volumes::{csi, disks, failures, usage};
+use system::machine::{Chore, Machine};
+use volumes::{csi, disks, failures, recovery, usage};
 
 /// Files `*.prom` of other programs, such as those of the storage. The agent serves them with its own metrics.
 const METRICS: &str = "/run/arcus-metrics";
@@ -64,7 +68,7 @@ pub async fn run(config: &'static Config) -> Result<()> {
     std::thread::spawn(|| fences.guard());
     std::thread::spawn(|| mount.keep());
     mount.watch();
-    std::thread::spawn(|| mount.recover());
+    std::thread::spawn(|| recovery::keep(mount));
     std::thread::spawn(|| unreachable.keep());
     std::thread::spawn(|| disks::repair::watch(mount));
     std::thread::spawn(usage::keep);

@@ -11,10 +11,7 @@ use rustix::io::Errno;
 use crate::config::Config;
 use crate::node::network::fence::Fences;
 use crate::node::system::directory::{Directory, Presence};
-use crate::node::system::kernel;
-use crate::node::system::machine::Machine;
-use crate::node::volumes::disks::Places;
-use crate::node::volumes::recovery::Recovery;
+use crate::node::system::machine::{Chore, Machine, Places, Space};
 
 pub const TICK: Duration = Duration::from_millis(500);
 /// Pause after a mount has failed. systemd refuses a unit that starts more often.
@@ -44,20 +41,6 @@ struct Seen {
     fenced: BTreeSet<String>,
     /// By [`Chore`]: the folders that need it, and those of them that are done.
     chores: [(BTreeSet<String>, BTreeSet<String>); 2],
-}
-
-/// In bytes.
-#[derive(Clone, Copy, Default)]
-pub struct Space {
-    pub size: u64,
-    pub free: u64,
-}
-
-/// What the controller asks one node to do with the folder of a volume.
-#[derive(Clone, Copy)]
-pub enum Chore {
-    Create,
-    Archive,
 }
 
 impl Mount {
@@ -310,30 +293,13 @@ impl Mount {
         self.places().map(drop)
     }
 
-    /// Gives pods the new mount after the client of the old one has died, for ever. Anybody may have mounted it.
-    /// Pods have no mounts of the place for disks: their disks fail with its client, and `disks::repair` mounts them again.
-    pub fn recover(&self) {
-        let (mut recovery, mut last) = (Recovery::default(), String::new());
-        loop {
-            std::thread::sleep(2 * TICK);
-            let Ok(path) = self.usable() else { continue };
-            let Some(current) = kernel::mount_at(path).filter(|it| it.is_fuse) else {
-                continue;
-            };
-            let fenced = {
-                let mut seen = self.seen();
-                if self.fences.own().is_none() {
-                    seen.fenced.remove(&current.device);
-                }
-                seen.fenced.clone()
-            };
-            let result = recovery.run(&current, &fenced);
-            let error = result.err().map(|error| format!("{error:#}"));
-            if let Some(error) = error.filter(|error| *error != last) {
-                eprintln!("{error}");
-                last = error;
-            }
+    /// The devices of mounts that a fence has ended. Linux can give the number of one to the `current` mount.
+    pub fn fenced_devices(&self, current: &str) -> BTreeSet<String> {
+        let mut seen = self.seen();
+        if self.fences.own().is_none() {
+            seen.fenced.remove(current);
         }
+        seen.fenced.clone()
     }
 
     fn seen(&self) -> MutexGuard<'_, Seen> {

@@ -14,11 +14,9 @@ use super::scenario::{Millis, SERVERS};
 use super::storage::{BRICK_PORTS, DISK_DIRECTORY, DISKS, SHARED};
 use super::world::{World, address, world};
 use crate::config::Config;
-use crate::node::mount::Chore;
 use crate::node::network::unreachable::EXPIRY;
 use crate::node::system::directory::Presence;
-use crate::node::system::machine::Machine;
-use crate::node::volumes::disks::Places;
+use crate::node::system::machine::{Chore, Machine, Places, Space};
 use crate::state::Report;
 
 /// Addresses, each with the volume whose port a rule covers.
@@ -218,7 +216,7 @@ impl Machine for Model {
         Ok(())
     }
 
-    fn ask(&self, path: &Path) -> Result<crate::node::mount::Space, Errno> {
+    fn ask(&self, path: &Path) -> Result<Space, Errno> {
         (!self.is_abandoned(path) && world(|world| world.has_quorum(volume(path), self.0)))
             .then(Default::default)
             .ok_or(Errno::NOTCONN)

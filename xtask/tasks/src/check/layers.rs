@@ -8,6 +8,14 @@ use anyhow::Result;
 /// Folders, each with its modules from the bottom to the top. The modules in one string are one layer.
 const CRATES: &[(&str, &[&str])] = &[
     (
+        "plugins/storage-glusterfs/src/",
+        &["config", "facts", "steps", "checks"],
+    ),
+    (
+        "plugins/addons/src/",
+        &["config", "facts", "steps", "checks"],
+    ),
+    (
         "plugins/kubernetes-kubeadm/src/",
         &["config", "facts", "steps", "checks"],
     ),
@@ -23,6 +31,18 @@ const CRATES: &[(&str, &[&str])] = &[
             "recovery",
             "goals",
         ],
+    ),
+    (
+        "plugins/gateway-keepalived/src/",
+        &["config", "facts", "steps", "checks"],
+    ),
+    (
+        "host/agent/src/node/",
+        &["system", "network", "mount", "volumes", "linux"],
+    ),
+    (
+        "host/agent/src/node/volumes/",
+        &["failures folders usage", "recovery", "disks", "csi"],
     ),
     (
         "host/engine/src/",

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use rustix::fs::{Mode, OFlags};
@@ -11,9 +12,9 @@ use rustix::mount::{UnmountFlags, unmount};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::directory::Presence;
+use super::machine::Space;
 use super::{FOLDER, kernel, pause};
 use crate::config::Config;
-use crate::node::mount::{Space, TICK};
 use crate::state;
 
 /// Exit status of `systemctl`.
@@ -123,7 +124,7 @@ pub fn end(path: &Path) -> Result<()> {
         if kernel::fuse_clients(path).is_empty() {
             return Ok(());
         }
-        std::thread::sleep(TICK);
+        std::thread::sleep(Duration::from_millis(500));
     }
     bail!("the client of {} does not end", path.display())
 }

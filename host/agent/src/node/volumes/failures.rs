@@ -7,8 +7,35 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
-use super::disks::{Damaged, InProgress};
 use crate::state::Failure;
+
+/// Other work on the disk must end first. That is no failure of the volume.
+#[derive(Debug)]
+pub struct InProgress;
+
+impl std::fmt::Display for InProgress {
+    fn fmt(&self, to: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        to.write_str("the disk is being created, repaired or unmounted")
+    }
+}
+
+impl std::error::Error for InProgress {}
+
+/// The disk needs a repair that can lose files. The text is what was found.
+#[derive(Debug)]
+pub struct Damaged(pub String);
+
+impl std::fmt::Display for Damaged {
+    fn fmt(&self, to: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            to,
+            "the disk is damaged ({}); stop its pod and run `arcus restore --claim`, or run `arcus repair`, which can lose files",
+            self.0
+        )
+    }
+}
+
+impl std::error::Error for Damaged {}
 
 /// Most failures end with one of the next tries, for example after a boot. Damage is reported at once.
 const GRACE: Duration = Duration::from_secs(20);

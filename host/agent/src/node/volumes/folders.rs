@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use jiff::Timestamp;
 use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
 
-use crate::state::OF_RAINBOND;
+use crate::compat::HOST_PATHS;
 
 /// Only root can enter these two. Pods get their own folder as a mount.
 pub const CLAIMS: &str = "claims";
@@ -87,8 +87,8 @@ pub fn deleted_today(root: &Path) -> Result<PathBuf> {
 
 /// Moves the folder of a deleted volume to a folder with today's date.
 pub fn archive(shared: &Path, name: &str) -> Result<()> {
-    let (parent, name) = match name.strip_prefix(OF_RAINBOND) {
-        Some(name) => (OF_RAINBOND, name),
+    let (parent, name) = match name.strip_prefix(HOST_PATHS) {
+        Some(name) => (HOST_PATHS, name),
         None => (CLAIMS, name),
     };
     let path = path(&shared.join(parent), name)?;
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_path_of_rainbond_is_kept_too_but_never_mounted() {
+    fn a_host_path_is_kept_too_but_never_mounted() {
         let shared = tempfile::tempdir().unwrap();
         let (shared, name) = (shared.path(), "rainbond/pvc-1_shop_files");
         fs::create_dir_all(shared.join(name).join("order")).unwrap();

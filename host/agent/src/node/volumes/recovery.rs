@@ -13,7 +13,8 @@ use rustix::io::Errno;
 use rustix::mount::{MountFlags, UnmountFlags, mount, mount_bind, mount_remount, unmount};
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::{disks, folders};
+use super::{GUARD, folders};
+use crate::node::mount::{Mount, TICK};
 use crate::node::system::KUBELET;
 use crate::node::system::kernel::{self, Mounted};
 use crate::state::DRIVER;
@@ -24,7 +25,26 @@ pub static CHANGING: Mutex<()> = Mutex::new(());
 /// Parts of the control groups of containers: the kubelet's, and containerd's if the kubelet creates none.
 const CONTAINERS: [&str; 3] = ["/kubepods", "cri-containerd", "/k8s.io/"];
 
-pub struct Recovery {
+/// Gives pods the new mount after the client of the old one has died, for ever. Anybody may have mounted it.
+/// Pods have no mounts of the place for disks: their disks fail with its client, and `disks::repair` mounts them again.
+pub fn keep(mount: &Mount) {
+    let (mut recovery, mut last) = (Recovery::default(), String::new());
+    loop {
+        std::thread::sleep(2 * TICK);
+        let Ok(path) = mount.usable() else { continue };
+        let Some(current) = kernel::mount_at(path).filter(|it| it.is_fuse) else {
+            continue;
+        };
+        let result = recovery.run(&current, &mount.fenced_devices(&current.device));
+        let error = result.err().map(|error| format!("{error:#}"));
+        if let Some(error) = error.filter(|error| *error != last) {
+            eprintln!("{error}");
+            last = error;
+        }
+    }
+}
+
+struct Recovery {
     kubelet: PathBuf,
     is_container: fn(i32) -> bool,
     /// Device and origin of the mounts of the shared directory, while something may still hold them.
@@ -43,14 +63,14 @@ impl Default for Recovery {
 
 impl Recovery {
     /// One round. `current` is the mount of the shared directory. The devices in `fenced` stay dead.
-    pub fn run(&mut self, current: &Mounted, fenced: &BTreeSet<String>) -> Result<()> {
+    fn run(&mut self, current: &Mounted, fenced: &BTreeSet<String>) -> Result<()> {
         self.known.insert(key(current));
         let Ok(pods) = self.kubelet.join("pods").canonicalize() else {
             return Ok(());
         };
         let mut old = kernel::mounts("self");
         old.retain(|it| it.is_fuse && it.device != current.device && it.target.starts_with(&pods));
-        old.retain(|it| it.origin != disks::GUARD);
+        old.retain(|it| it.origin != GUARD);
         // The client may have died while the agent did not run.
         let volumes = old.iter().filter(|it| volume(&it.target).is_some());
         self.known.extend(volumes.map(key));

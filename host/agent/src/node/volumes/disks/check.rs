@@ -1,13 +1,12 @@
 //! Checks a disk with e2fsck, and tells damage from a storage that fails. Only safe repairs run here.
 
-use std::fmt;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-use super::{header, image};
+use super::{Damaged, header, image};
 
 /// What e2fsck prints if it cannot reach the disk, or may not use it. Its status is then the same as for damage.
 const NO_ACCESS: [&str; 11] = [
@@ -23,22 +22,6 @@ const NO_ACCESS: [&str; 11] = [
     "MMP: device currently active",
     "fsck being run",
 ];
-
-/// The disk needs a repair that can lose files. The text is what was found.
-#[derive(Debug)]
-pub struct Damaged(pub String);
-
-impl fmt::Display for Damaged {
-    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            to,
-            "the disk is damaged ({}); stop its pod and run `arcus restore --claim`, or run `arcus repair`, which can lose files",
-            self.0
-        )
-    }
-}
-
-impl std::error::Error for Damaged {}
 
 /// Runs a full check. Returns its status and output, unless it has failed to read or write.
 pub fn run(mut e2fsck: Command, answers: &str, disk: &Path) -> Result<(i32, String)> {

@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt as _;
 use anyhow::{Context, Result, ensure};
 use ring::digest::{SHA256, digest};
 
-use super::check::Damaged;
+use super::Damaged;
 
 pub const BLOCK: u64 = 4096;
 /// Bytes of a block group.

@@ -13,10 +13,10 @@ use rustix::thread::{CapabilitySet, capabilities};
 
 use super::device::Device;
 use super::header::{BLOCK, Header};
-use super::places::{self, Places};
-use super::{check, run};
+use super::{check, places, run};
 use crate::config::Config;
 use crate::node::system::directory::Presence;
+use crate::node::system::machine::Places;
 use crate::node::system::{kernel, mounting};
 use crate::node::volumes::{folders, usage};
 

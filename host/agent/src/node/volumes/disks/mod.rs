@@ -27,30 +27,15 @@ use anyhow::{Context, Result, ensure};
 use rustix::io::Errno;
 use rustix::mount::{MountFlags, UnmountFlags, mount_remount, unmount};
 
-use super::folders;
+use super::failures::{Damaged, InProgress};
+use super::{GUARD, folders};
 use crate::node::mount::Mount;
 use crate::node::system::kernel;
-pub use check::Damaged;
+use crate::node::system::machine::Places;
 use device::Device;
-pub use places::Places;
-
-/// Type and source of the dead mount.
-pub const GUARD: &str = "fuse arcus-disk";
 
 /// The volumes that a thread works on.
 static BUSY: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-
-/// Other work on the disk must end first. That is no failure of the volume.
-#[derive(Debug)]
-pub struct InProgress;
-
-impl std::fmt::Display for InProgress {
-    fn fmt(&self, to: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        to.write_str("the disk is being created, repaired or unmounted")
-    }
-}
-
-impl std::error::Error for InProgress {}
 
 struct Busy(String);
 

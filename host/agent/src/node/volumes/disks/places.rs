@@ -8,6 +8,7 @@ use anyhow::{Context, Result, ensure};
 
 use super::image::{WORK, work};
 use crate::config::Config;
+use crate::node::system::machine::Places;
 use crate::node::volumes::folders;
 
 /// Endings of unfinished work: a new disk, and the folder that it replaces.
@@ -18,13 +19,6 @@ pub const COPY: &str = ".repair";
 pub const REPAIRED: &str = ".repaired";
 /// No copy takes this share of the storage, in percent: a full storage stops all disks.
 const RESERVE: u64 = 2;
-
-/// The mounted directories that can have a volume.
-#[derive(Clone, Copy)]
-pub struct Places<'a> {
-    pub shared: &'a Path,
-    pub disks: Option<&'a Path>,
-}
 
 pub fn shared(config: &Config) -> Result<&Path> {
     config
@@ -170,7 +164,7 @@ impl<'a> Places<'a> {
     pub fn archive(self, volume: &str) -> Result<()> {
         self.all()
             .try_for_each(|root| folders::archive(root, volume))?;
-        // A host path of Rainbond has no notes.
+        // A host path has no notes.
         if folders::check_name(volume).is_ok() {
             for ending in ["", ".trimmed"] {
                 let _ = fs::remove_file(self.shared.join(WORK).join(format!("{volume}{ending}")));

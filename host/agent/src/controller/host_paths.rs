@@ -1,43 +1,20 @@
-//! Rainbond's storage class. The agent serves it in place of local-path-provisioner if the class asks for that.
-//!
-//! New claims get ordinary volumes of the agent. The volumes of that provisioner stay host paths, in their own folder.
+//! Looks after the host paths that another provisioner has created before the agent took over its storage class.
 
 use anyhow::Result;
-use k8s_openapi::api::core::v1::{
-    ConfigMap, HostPathVolumeSource, PersistentVolume, PersistentVolumeClaim,
-};
-use k8s_openapi::api::storage::v1::StorageClass;
+use k8s_openapi::api::core::v1::{ConfigMap, HostPathVolumeSource, PersistentVolume};
 use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
 use kube::runtime::reflector::ObjectRef;
 use kube::{Api, ResourceExt as _};
 use serde_json::json;
 
 use super::Controller;
+use super::classes::Rules;
 use crate::client::{answer, done};
-use crate::state::{self, OF_RAINBOND, STATE};
+use crate::compat::{HOST_PATH_LINK, HOST_PATHS};
+use crate::state::{self, STATE};
 
-/// Annotation of the class. `plugins/platform-rainbond/src/storage.rs` has the same names.
-const SERVED_BY: &str = "arcus/served-by";
-const LINK: &str = "/var/lib/arcus-volumes/";
-/// Annotation of the class: the one claim that only one node may mount, as `NAMESPACE/NAME`.
-const EXCLUSIVE: &str = "arcus/exclusive";
 /// Key in the ConfigMap: the new form of the volume that is being replaced.
 const REPLACEMENT: &str = "replacement";
-
-pub fn is_served(class: &StorageClass) -> bool {
-    let served_by = class.annotations().get(SERVED_BY);
-    served_by.is_some_and(|it| it == "agent")
-}
-
-/// Whether several nodes may mount the volume although its claim says ReadWriteOnce. Rainbond says so for every claim,
-/// also for those that copies of a component share.
-pub fn is_shared(claim: &PersistentVolumeClaim, class: &StorageClass) -> bool {
-    let modes = claim.spec.as_ref().and_then(|it| it.access_modes.as_ref());
-    let (namespace, name) = (claim.namespace().unwrap_or_default(), claim.name_any());
-    is_served(class)
-        && modes.is_some_and(|it| it == &["ReadWriteOnce"])
-        && class.annotations().get(EXCLUSIVE) != Some(&format!("{namespace}/{name}"))
-}
 
 fn host_path(volume: &PersistentVolume) -> Option<&HostPathVolumeSource> {
     volume.spec.as_ref()?.host_path.as_ref()
@@ -45,12 +22,12 @@ fn host_path(volume: &PersistentVolume) -> Option<&HostPathVolumeSource> {
 
 /// The folder of a volume that local-path-provisioner has created, and that the agent now looks after.
 pub fn folder(own: &Controller, volume: &PersistentVolume) -> Option<String> {
-    let name = host_path(volume)?.path.strip_prefix(LINK)?;
+    let name = host_path(volume)?.path.strip_prefix(HOST_PATH_LINK)?;
     let class = volume.spec.as_ref()?.storage_class_name.as_deref()?;
     let class = own.cache.classes.get(&ObjectRef::new(class))?;
     let creator = volume.annotations().get("pv.kubernetes.io/provisioned-by");
-    (is_served(&class) && creator == Some(&class.provisioner))
-        .then(|| format!("{OF_RAINBOND}{name}"))
+    (Rules::of(&class).is_taken_over && creator == Some(&class.provisioner))
+        .then(|| format!("{HOST_PATHS}{name}"))
 }
 
 /// Whether the kubelet would start a pod on a new, empty folder if this one were missing.
@@ -144,7 +121,7 @@ async fn end(volumes: &Api<PersistentVolume>, old: &PersistentVolume) -> Result<
 mod tests {
     use std::time::Duration;
 
-    use serde_json::{Value, from_value};
+    use serde_json::Value;
     use tokio::time::{sleep, timeout};
 
     use super::*;
@@ -154,25 +131,8 @@ mod tests {
     const PROVISIONER: &str = "arcus/shared-directory";
 
     fn class(served_by: Option<&str>) -> Value {
-        let annotations =
-            served_by.map(|it| json!({ SERVED_BY: it, EXCLUSIVE: "platform/database" }));
+        let annotations = served_by.map(|it| json!({ "arcus/served-by": it }));
         json!({ "metadata": { "name": "local-path", "annotations": annotations }, "provisioner": PROVISIONER })
-    }
-
-    #[test]
-    fn only_the_claim_of_the_database_is_exclusive() {
-        let is_shared = |served_by, name: &str, mode: &str| {
-            let metadata = json!({ "namespace": "platform", "name": name });
-            let claim = json!({ "metadata": metadata, "spec": { "accessModes": [mode] } });
-            is_shared(
-                &from_value(claim).unwrap(),
-                &from_value(class(served_by)).unwrap(),
-            )
-        };
-        assert!(is_shared(Some("agent"), "images", "ReadWriteOnce"));
-        assert!(!is_shared(Some("agent"), "database", "ReadWriteOnce"));
-        assert!(!is_shared(Some("agent"), "own", "ReadWriteOncePod"));
-        assert!(!is_shared(None, "images", "ReadWriteOnce"));
     }
 
     /// Runs a controller that ends after `first`, and then another one. Returns the volume of release 3 afterwards.
@@ -186,7 +146,7 @@ mod tests {
             "spec": {
                 "storageClassName": "local-path",
                 "claimRef": { "name": "files", "uid": "of-the-claim" },
-                "hostPath": { "path": format!("{LINK}pvc-1_a_files"), "type": "DirectoryOrCreate" },
+                "hostPath": { "path": format!("{HOST_PATH_LINK}pvc-1_a_files"), "type": "DirectoryOrCreate" },
             },
             "status": { "phase": "Bound" },
         });
@@ -217,7 +177,7 @@ mod tests {
         for millis in 0..130 {
             in_empty_cluster(async {
                 let volume = protected(Some("agent"), Duration::from_millis(millis)).await;
-                let path = json!({ "path": format!("{LINK}pvc-1_a_files"), "type": "Directory" });
+                let path = json!({ "path": format!("{HOST_PATH_LINK}pvc-1_a_files"), "type": "Directory" });
                 assert_eq!(volume["spec"]["hostPath"], path, "{millis}");
                 assert_eq!(volume["spec"]["claimRef"]["uid"], "of-the-claim");
                 assert!(volume["metadata"]["deletionTimestamp"].is_null());
