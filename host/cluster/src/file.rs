@@ -27,7 +27,7 @@ const MAX_BYTES: u64 = 1 << 20;
 /// A cluster file whose YAML was read, with the positions of all values.
 #[derive(Debug)]
 pub struct File {
-    text: PositionedText,
+    pub(crate) text: PositionedText,
     value: Value,
     /// In its clean form, except for the settings of plugins.
     pub(crate) clean: Value,

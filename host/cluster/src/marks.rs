@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use arcus_plan::marks::{self, Mark};
 
 use crate::valid_parts::ip;
-use crate::{Cluster, Configured, Diagnostic, File};
+use crate::{Cluster, Configured, Diagnostic, File, helm_values};
 
 impl File {
     /// Checks the marked settings of these plugins. Adds their virtual addresses and warnings to `cluster`.
@@ -20,6 +20,13 @@ impl File {
         let mut found = Vec::new();
         for plugin in plugins {
             for (mark, setting) in marks::find(plugin.manifest, &plugin.config) {
+                if mark == Mark::HelmValues {
+                    let all = helm_values::differences(&self.text, plugin.pointer, &setting);
+                    found.extend(all.into_iter().map(|it| match cluster.edition {
+                        Some(_) => it,
+                        None => it.warning(),
+                    }));
+                }
                 let text = setting.value.as_str().unwrap_or_default();
                 if mark == Mark::Address
                     && let Some(vip) = text.split('/').next().and_then(ip)

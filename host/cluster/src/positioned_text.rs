@@ -138,6 +138,12 @@ impl PositionedText {
             .min()
     }
 
+    /// The key of a value as written in the file, with its quotes.
+    pub fn written_key(&self, pointer: &str) -> Option<&str> {
+        let key = self.places.get(&self.typed(pointer))?.key.clone()?;
+        Some(&self.source.text()[key])
+    }
+
     /// A scalar without quotes, as written in the file.
     pub fn written(&self, pointer: &str) -> Option<&str> {
         self.places

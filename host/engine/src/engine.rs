@@ -1,6 +1,7 @@
 //! The public interface of the crate. Every method passes its work to a layer.
 
 use std::sync::Mutex;
+use std::time::Duration;
 
 use arcus_cluster::{Cluster, Diagnostic, File};
 use arcus_node::Hidden;
@@ -12,6 +13,7 @@ use crate::cluster::site::{Setup, Site};
 use crate::cluster::support;
 use crate::commands::apply::{Apply, ApplyOptions, keep_file};
 use crate::commands::drill::{DrillOptions, Drills, PowerHook};
+use crate::commands::health::health;
 use crate::commands::kubeconfig::kubeconfig;
 use crate::commands::preflight::{preflight, preflight_before_apply};
 use crate::commands::reboot::Reboot;
@@ -24,6 +26,7 @@ use crate::local::applied;
 use crate::model::applied::Applied;
 use crate::model::drill::DrillReport;
 use crate::model::error::{ErrorDetail, Fault};
+use crate::model::health::Health;
 use crate::model::mode::PlanMode;
 use crate::model::preview::PlanPreview;
 use crate::model::verified::Verified;
@@ -31,6 +34,7 @@ use crate::plan::Planner;
 use crate::plan::cached::CachedPlan;
 use crate::plan::missing_secrets::missing_secrets;
 use crate::plan::prefetch::PrefetchList;
+use crate::run::consent::Confirm;
 
 /// An opened cluster.
 pub struct Engine {
@@ -61,6 +65,7 @@ impl Engine {
             site: &self.site,
             prefetch_list: &self.prefetch_list,
             is_running: false,
+            only_selected: false,
         }
     }
 
@@ -126,6 +131,14 @@ impl Engine {
         self.plan_for(PlanMode::Plan).await
     }
 
+    /// Like [`Engine::plan`], for a plan that is only shown. It does not ask the plugins outside `--only`.
+    ///
+    /// # Errors
+    /// Same as [`Engine::plan`].
+    pub async fn plan_to_show(&self) -> Result<PlanPreview, Fault> {
+        self.planner().plan_to_show().await
+    }
+
     /// Like [`Engine::plan`], for any plan mode.
     ///
     /// # Errors
@@ -168,10 +181,23 @@ impl Engine {
         approved: &PlanPreview,
         options: &ApplyOptions,
     ) -> Result<Applied, Fault> {
+        self.apply_asking(approved, options, None).await
+    }
+
+    /// As [`Engine::apply`]. `confirm` gets the `confirm-steps` whose effect becomes known during the run.
+    ///
+    /// # Errors
+    /// Also those of `confirm`.
+    pub async fn apply_asking(
+        &self,
+        approved: &PlanPreview,
+        options: &ApplyOptions,
+        confirm: Option<Confirm<'_>>,
+    ) -> Result<Applied, Fault> {
         let cached = self.cached_plan.lock().expect("no panic while held").take();
         let (site, planner) = (&self.site, self.planner());
         Apply { site, planner }
-            .apply(approved, options, cached)
+            .apply(approved, options, confirm, cached)
             .await
     }
 
@@ -222,9 +248,14 @@ impl Engine {
     ///
     /// # Errors
     /// If a check fails before or after a node, or a node does not return.
-    pub async fn reboot(&self, nodes: &[String], accepted: Vec<String>) -> Result<(), Fault> {
+    pub async fn reboot(
+        &self,
+        nodes: &[String],
+        update: bool,
+        accepted: Vec<String>,
+    ) -> Result<(), Fault> {
         let (site, planner) = (&self.site, self.planner());
-        Reboot { site, planner }.run(nodes, accepted).await
+        Reboot { site, planner }.run(nodes, update, accepted).await
     }
 
     /// Runs all checks of all plugins. Repeats pending checks for the time that they ask for.
@@ -241,6 +272,18 @@ impl Engine {
     /// Same as [`Engine::verify`].
     pub async fn verify_with(&self, options: VerifyOptions) -> Result<Verified, Fault> {
         verify(&self.site, options).await
+    }
+
+    /// Runs the quick checks. With a time limit, this engine can probe nothing after that time.
+    ///
+    /// # Errors
+    /// If a node has newer or damaged state. Everything else is a result.
+    pub async fn health(&self, limit: Option<Duration>) -> Result<Health, Fault> {
+        self.site.fleet.hurry();
+        if let Some(limit) = limit {
+            self.site.fleet.end_within(limit);
+        }
+        health(&self.site).await
     }
 
     /// Probes every node, and plans, to find what is left to do.

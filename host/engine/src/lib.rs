@@ -35,7 +35,7 @@ mod testing;
 
 pub use arcus_contract as contract;
 pub use cluster::admission::{Admission, refused};
-pub use cluster::downloads::{Internet, MayDownload, Published};
+pub use cluster::downloads::{Credentials, Internet, MayDownload, Published};
 pub use cluster::endpoints::{endpoint, ssh_targets};
 pub use cluster::lock::Holder;
 pub use cluster::nodes::interface_with;
@@ -55,6 +55,7 @@ pub use model::applied::{Applied, NodeEnd};
 pub use model::drill::{DrillReport, DrillResult, Timeline, WatchResult};
 pub use model::error::{ErrorDetail, Fault, Kind};
 pub use model::event::{Event, Events, StepEnd};
+pub use model::health::{Health, HealthLine, HealthResult};
 pub use model::mode::{Direction, PlanMode};
 pub use model::operator::Operator;
 pub use model::preview::{Diff, PlanPreview, PlannedLater, PlannedStep};

@@ -1,5 +1,6 @@
 //! A run: changes nodes while it holds the lock, and records this in a journal.
 
+pub mod consent;
 mod executor;
 pub mod failure;
 mod fetch;

@@ -15,7 +15,7 @@ use crate::{Fault, Place, Registry, Version, digest, is_digest};
 
 const ACCEPT: &str = "application/vnd.oci.image.index.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, \
     application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.v2+json";
-const MAX_MANIFEST: u64 = 4 << 20;
+pub(crate) const MAX_MANIFEST: u64 = 4 << 20;
 
 /// The name of an image, completed as container runtimes do.
 #[derive(Debug, Clone, PartialEq, Eq)]

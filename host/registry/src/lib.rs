@@ -18,6 +18,7 @@
 
 mod artefact;
 mod bundle;
+mod chart;
 mod client;
 mod fault;
 mod file;
@@ -30,6 +31,7 @@ mod registry;
 
 pub use artefact::{Artefact, Described};
 pub use bundle::{Bundled, is_bundle, read, write};
+pub use chart::get_chart;
 pub use client::Network;
 pub use fault::Fault;
 pub use file::get_file;

@@ -16,7 +16,9 @@ pub fn confirm_plan(
     accept: &[String],
 ) -> Result<Vec<String>, Fault> {
     let risks = preview.risks();
-    for accepted in accept.iter().filter(|accepted| !risks.contains(accepted)) {
+    // A deferred step can still get the risk.
+    let is_needless = |it: &&String| !risks.contains(it) && preview.later.is_empty();
+    for accepted in accept.iter().filter(is_needless) {
         console.note(safe!(
             "--accept {}: the plan has no such risk",
             Untrusted::word(accepted)

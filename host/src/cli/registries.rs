@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use arcus_engine::{Fault, Internet, Kind};
+use arcus_engine::{Credentials, Fault, Internet, Kind};
 use arcus_registry::{Login, Logins, Network, Place, Registry};
 use serde::Deserialize;
 
@@ -77,7 +77,7 @@ fn network(environment: &Environment) -> Network {
     }
 }
 
-/// Downloads public files with the same network settings, and without logins.
+/// Downloads files and charts with the same network settings. It uses only logins from the cluster file.
 pub struct Publishers(Network);
 
 impl Publishers {
@@ -94,8 +94,17 @@ impl std::fmt::Debug for Publishers {
 }
 
 impl Internet for Publishers {
-    fn get(&self, url: &str, most: u64) -> Result<Vec<u8>, String> {
-        arcus_registry::get_file(&self.0, url, most)
+    fn get(&self, url: &str, login: Option<&Credentials>, most: u64) -> Result<Vec<u8>, String> {
+        let login = login.map(|it| Login {
+            user: it.user.clone(),
+            password: String::from_utf8_lossy(it.password.reveal())
+                .into_owned()
+                .into(),
+        });
+        match url.starts_with("oci://") {
+            true => arcus_registry::get_chart(&self.0, url, login.as_ref(), most),
+            false => arcus_registry::get_file(&self.0, url, login.as_ref(), most),
+        }
     }
 }
 

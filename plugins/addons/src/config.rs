@@ -2,32 +2,15 @@
 
 use arcus_kubernetes::{addon, helm};
 use arcus_sdk::prelude::*;
-use serde_json::{Map, Value};
-use std::collections::{BTreeMap, BTreeSet};
+use arcus_sdk::secret_name;
+use serde_json::Value;
+use std::collections::BTreeSet;
 
-/// Settings of the plugin in the cluster file. `manifest.toml` describes them.
-pub type Config = Vec<Entry>;
+pub const FOLDER: &str = "/var/lib/arcus-addons";
+pub const PROGRAM: &str = "/var/lib/arcus-addons/addon";
+pub const HELM: &str = "/var/lib/arcus-addons/helm";
 
-/// One chart or manifest.
-#[derive(Debug, serde::Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Entry {
-    pub name: String,
-    #[serde(default = "default_namespace")]
-    pub namespace: String,
-    chart: Option<String>,
-    repository: Option<String>,
-    version: Option<String>,
-    manifest: Option<String>,
-    #[serde(default)]
-    pub values: Map<String, Value>,
-    #[serde(default)]
-    pub secrets: BTreeMap<String, Map<String, Value>>,
-}
-
-fn default_namespace() -> String {
-    "default".into()
-}
+arcus_sdk::settings!();
 
 /// All texts in a value.
 fn texts(value: &Value) -> Vec<&str> {
@@ -39,16 +22,8 @@ fn texts(value: &Value) -> Vec<&str> {
     }
 }
 
-/// The name in `<secret:NAME>`.
-fn secret_in(text: &str) -> Option<&str> {
-    let name = text.strip_prefix("<secret:")?.strip_suffix('>')?;
-    let is_plain = |it: u8| it.is_ascii_lowercase() || it.is_ascii_digit() || it == b'-';
-    (name.starts_with(char::is_alphabetic) && name.len() <= 63 && name.bytes().all(is_plain))
-        .then_some(name)
-}
-
 impl Entry {
-    /// `host/engine/src/cluster/addons.rs` provides it under this name.
+    /// The marks in `manifest.toml` give it this name.
     pub fn artifact(&self) -> String {
         match (&self.chart, &self.version) {
             (Some(chart), Some(version)) => {
@@ -56,6 +31,24 @@ impl Entry {
             }
             _ => format!("addon-{}", self.name),
         }
+    }
+
+    pub fn values_artifacts(&self) -> impl Iterator<Item = String> {
+        (0..self.values_files.len()).map(|place| format!("values-{}-{place}", self.name))
+    }
+
+    /// Its folder on the node.
+    pub fn folder(&self) -> String {
+        format!("{FOLDER}/releases/{}", self.name)
+    }
+
+    pub fn path(&self, file: &str) -> String {
+        format!("{}/{file}", self.folder())
+    }
+
+    /// `NAMESPACE/NAME`.
+    pub fn release(&self) -> String {
+        format!("{}/{}", self.namespace, self.name)
     }
 
     /// Arcus downloads it, and the same name is always the same file.
@@ -72,72 +65,103 @@ impl Entry {
     }
 
     fn texts(&self) -> impl Iterator<Item = &str> {
-        let secrets = self.secrets.values().flat_map(Map::values);
-        self.values.values().chain(secrets).flat_map(texts)
+        let secrets = self.secrets.values().flat_map(|it| it.values());
+        self.values
+            .values()
+            .flat_map(texts)
+            .chain(secrets.map(String::as_str))
     }
 
     /// The operator's secrets that it uses.
     pub fn given_secrets(&self) -> BTreeSet<&str> {
-        self.texts().filter_map(secret_in).collect()
+        self.texts().filter_map(secret_name).collect()
     }
 
-    /// The key with a mistake, the mistake, and what to do.
-    fn mistake(&self) -> Option<(&str, String, &str)> {
+    /// A mistake in where it comes from: the key, the mistake, and what to do.
+    fn wrong_source(&self) -> Option<(&str, &str, &str)> {
         let is_name = |it: &String| {
             it.len() <= 63
                 && it
                     .bytes()
                     .all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b))
         };
-        let (key, what, help) = match (&self.chart, &self.manifest, &self.repository, &self.version)
-        {
-            (None, None, ..) => (
-                "name",
-                "has neither `chart` nor `manifest`",
-                "add one of them",
-            ),
-            (Some(_), Some(_), ..) => (
-                "manifest",
-                "has both `chart` and `manifest`",
-                "write two add-ons",
-            ),
-            (None, _, Some(_), _) => (
-                "repository",
-                "is a manifest, which has no repository",
-                "download the file, and remove this line",
-            ),
-            (_, _, Some(_), None) => (
-                "repository",
-                "has a repository, but no `version`",
-                "add the version; `helm search repo --versions` lists them",
-            ),
-            (_, _, None, Some(_)) => (
-                "version",
-                "has a version, but no `repository`",
-                "add the repository, or remove this line",
-            ),
-            (Some(chart), _, Some(_), _) if !is_name(chart) => (
-                "chart",
-                "has a repository, so `chart` must be a name",
-                "write the name of the chart alone, without `/`",
-            ),
-            (None, ..) if !self.values.is_empty() => (
-                "values",
+        Some(
+            match (&self.chart, &self.manifest, &self.repository, &self.version) {
+                (None, None, ..) => (
+                    "name",
+                    "has neither `chart` nor `manifest`",
+                    "add one of them",
+                ),
+                (Some(_), Some(_), ..) => (
+                    "manifest",
+                    "has both `chart` and `manifest`",
+                    "write two add-ons",
+                ),
+                (None, _, Some(_), _) => (
+                    "repository",
+                    "is a manifest, which has no repository",
+                    "download the file, and remove this line",
+                ),
+                (Some(chart), ..) if chart.contains("://") => (
+                    "chart",
+                    "has a URL as its `chart`",
+                    "write the last part as `chart`, the rest as `repository`, and add `version`",
+                ),
+                (_, _, Some(_), None) => (
+                    "repository",
+                    "has a repository, but no `version`",
+                    "add the version; `helm search repo --versions` lists them",
+                ),
+                (_, _, None, Some(_)) => (
+                    "version",
+                    "has a version, but no `repository`",
+                    "add the repository, or remove this line",
+                ),
+                (Some(chart), _, Some(_), _) if !is_name(chart) => (
+                    "chart",
+                    "has a repository, so `chart` must be a name",
+                    "write the name of the chart alone, without `/`",
+                ),
+                _ => return None,
+            },
+        )
+    }
+
+    /// The same for values and secrets.
+    fn wrong_value(&self) -> Option<(&str, &str, &str)> {
+        let is_partial = |it: &str| it.contains("<secret:") && secret_name(it).is_none();
+        let no_values = |key| {
+            (
+                key,
                 "is a manifest, which has no values",
                 "change the file, or use `secrets`",
-            ),
-            _ if self
-                .texts()
-                .any(|it| it.contains("<secret:") && secret_in(it).is_none()) =>
-            {
-                (
-                    "name",
-                    "has `<secret:` in a longer text, or with a wrong name",
-                    "write `<secret:NAME>` as the whole value; NAME has lower-case letters, digits and dashes",
-                )
-            }
-            _ => return None,
+            )
         };
+        Some(match (&self.manifest, &self.login) {
+            (Some(_), _) if !self.values.is_empty() => no_values("values"),
+            (Some(_), _) if !self.values_files.is_empty() => no_values("values-files"),
+            (_, Some(_)) if !self.is_published() => (
+                "login",
+                "has a login, but no `repository`",
+                "remove the login",
+            ),
+            // The error shows its line, so it does not point at the password.
+            (_, Some(login)) if secret_name(&login.password).is_none() => (
+                "name",
+                "has its password in the cluster file",
+                "write `password: <secret:NAME>`, and add `--secret NAME=prompt`",
+            ),
+            _ if self.texts().any(is_partial) => (
+                "name",
+                "has `<secret:` in a longer text, or with a wrong name",
+                "write `<secret:NAME>` as the whole value; NAME has lower-case letters, digits and dashes",
+            ),
+            _ => return None,
+        })
+    }
+
+    fn mistake(&self) -> Option<(&str, String, &str)> {
+        let (key, what, help) = self.wrong_source().or_else(|| self.wrong_value())?;
         Some((key, format!("the add-on {} {what}", self.name), help))
     }
 }
@@ -202,13 +226,11 @@ pub fn downloads(cluster: &Cluster<Config>) -> DownloadSet {
             "--set-json",
             &values,
         ];
-        all.image_lists.push(
-            words
-                .iter()
-                .chain(&options)
-                .map(ToString::to_string)
-                .collect(),
-        );
+        let files = entry
+            .values_artifacts()
+            .flat_map(|it| ["--values".into(), format!("artifact:{it}")]);
+        let words = words.iter().chain(&options).map(ToString::to_string);
+        all.image_lists.push(words.chain(files).collect());
     }
     all
 }

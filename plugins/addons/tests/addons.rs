@@ -4,6 +4,7 @@ use arcus_addons::Addons;
 use arcus_kubernetes::fake::{FEW, finds, machines, running};
 use arcus_sdk::contract::actions::Disruption;
 use arcus_sdk::fake::{Fixture, Lab, Trouble, World};
+use serde_json::{Value, json};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::process::Command;
 
@@ -13,23 +14,25 @@ const TWO: &str = r#"[
 ]"#;
 const SECRET: &str = "/var/lib/arcus-addons/secrets/word";
 
-/// The memory has the mark of each release, and `pods`.
+/// Stores a revision as Helm does.
+fn record(world: &mut World, name: &str, number: u32, status: &str, mark: &str) {
+    let labels = json!({ "owner": "helm", "name": name, "version": number.to_string(), "status": status, "arcus": mark });
+    let metadata =
+        json!({ "namespace": "default", "name": format!("{name}.v{number}"), "labels": labels });
+    world.put_object("v1/secrets", json!({ "metadata": metadata }));
+}
+
+/// In the memory, `state` and `preview` have more lines for these queries. A run of Helm clears `state`, and writes its last
+/// arguments to `run`. The dry run of a manifest with the text `broken` fails.
 fn world() -> World {
     let mut world = machines(&FEW);
     world.simulate(|world, run| {
-        if run.argv.iter().any(|it| it == "owner=helm") {
-            let all = world
-                .memory
-                .iter()
-                .filter(|it| it.0.starts_with("default/"));
-            return Some(run.prints(String::from_iter(
-                all.map(|(name, mark)| format!("{name} 1 deployed {mark}\n")),
-            )));
-        }
         if run.matches(["/var/lib/arcus-addons/helm"]).is_some() {
             return Some(run.prints("v4.2.0"));
         }
-        let [task, name, _, file, _] = run.matches(["/var/lib/arcus-addons/addon"])? else {
+        let [task, name, _, file, _, _, rest @ ..] =
+            run.matches(["/var/lib/arcus-addons/addon"])?
+        else {
             return None;
         };
         let read = |file: &str| {
@@ -45,27 +48,51 @@ fn world() -> World {
             .text(&run.node, SECRET)
             .filter(|_| values.contains("<secret:"));
         let mut digest = DefaultHasher::new();
-        (chart, values, secret).hash(&mut digest);
+        (&chart, values, secret, read("values-0.yaml")).hash(&mut digest);
+        let digest = digest.finish();
         if task == "install" {
-            world
-                .memory
-                .insert(format!("default/{name}"), format!("{}-1", digest.finish()));
+            let number = rest[1].parse::<u32>().unwrap() + 1;
+            record(
+                world,
+                name,
+                number,
+                "deployed",
+                &format!("{digest}-{number}"),
+            );
+            world.memory.insert("run".into(), rest.join(" "));
+            world.memory.remove("state");
         }
-        let pods = world.memory.get("pods").cloned().unwrap_or_default();
-        Some(run.prints(format!("{}\n{pods}", digest.finish())))
+        let more = |key: &str| world.memory.get(key).cloned().unwrap_or_default();
+        let (state, new) = (more("state"), self::chart("new", "1.2.3"));
+        Some(match rest {
+            [] => run.prints(format!("{digest}\n{state}")),
+            _ if chart == "broken" => run.fails(1, "Error: no YAML"),
+            _ => run.prints(format!("{digest}\n{state}{new}{}", more("preview"))),
+        })
     });
     world
 }
 
-/// With the permissions that Arcus adds for [`TWO`].
-fn with(config: &str, world: World) -> Fixture {
-    let added = r#"["helm", "chart-pg-1.2.3", "addon-app"]
-secrets.word.origin = "operator""#;
-    running(
-        &include_str!("../manifest.toml").replace(r#"["helm"]"#, added),
-        config,
-        world,
+fn chart(side: &str, version: &str) -> String {
+    format!(
+        "{}\n",
+        json!({ side: { "name": "pg", "version": version } })
     )
+}
+
+/// A line of the script about the object `a`.
+fn object(side: &str, (api, kind): (&str, &str), mut fields: Value) -> String {
+    (fields["api"], fields["kind"], fields["name"]) = (api.into(), kind.into(), "a".into());
+    format!("{}\n", json!({ side: fields }))
+}
+
+fn changes(lab: &Lab<Addons>) -> String {
+    let warnings = lab.plan().unwrap().warnings.into_iter();
+    warnings.map(|it| it.message + "\n").collect()
+}
+
+fn with(config: &str, world: World) -> Fixture {
+    running(include_str!("../manifest.toml"), config, world)
 }
 
 fn bare() -> Fixture {
@@ -117,18 +144,184 @@ fn a_secret_is_given_once_and_a_replaced_control_plane_copies_it() {
 #[test]
 fn releases_of_others_need_consent_and_removed_ones_stay() {
     let mut world = installed();
-    world.memory.insert("default/app".into(), String::new());
-    world.memory.insert("default/old".into(), "1-1".into());
-    world.memory.insert("default/theirs".into(), String::new());
+    record(&mut world, "app", 1, "deployed", "");
+    record(&mut world, "old", 1, "deployed", "1-1");
+    record(&mut world, "theirs", 1, "deployed", "");
     let lab = Lab::<Addons>::new(with(TWO, world));
     assert_eq!(lab.step("install:app").disrupts, [Disruption::Adopt]);
-    let warnings = lab.plan().unwrap().warnings;
+    let said = changes(&lab);
     assert!(
-        warnings.len() == 1 && warnings[0].message.contains("default/old"),
-        "{warnings:?}"
+        said.contains("default/old") && !said.contains("theirs"),
+        "{said}"
     );
 }
 
+#[test]
+fn deleting_what_holds_data_needs_consent() {
+    for (kind, policy, says) in [
+        (
+            ("v1", "Namespace"),
+            "",
+            "app: deletes, with all data in it: Namespace a",
+        ),
+        (
+            ("db.example/v1", "Cluster"),
+            "",
+            "app: deletes, with all data in it: Cluster a",
+        ),
+        (
+            ("networking.k8s.io/v1", "Ingress"),
+            "",
+            "app: deletes Ingress a",
+        ),
+        (("v1", "Namespace"), "keep", ""),
+    ] {
+        let mut world = installed();
+        let lines = object("released", kind, json!({}))
+            + &object("live", kind, json!({ "policy": policy }));
+        world.memory.insert("preview".into(), lines);
+        let mut lab = Lab::<Addons>::new(with(TWO, world).artifact("addon-app", b"shorter"));
+        assert_eq!(lab.round().unwrap().performed, ["chart-app:k1"]);
+        assert_eq!(changes(&lab).lines().next().unwrap_or_default(), says);
+        assert_eq!(
+            lab.step("install:app").disrupts == [Disruption::Data],
+            says.contains("data")
+        );
+    }
+}
+
+#[test]
+fn the_plan_names_both_versions_and_a_downgrade_needs_consent() {
+    for (version, verb) in [
+        ("1.10.0", "downgrade"),
+        ("1.2.4-rc.1", "downgrade"),
+        ("1.2.3-rc.1", "upgrade"),
+        ("v1.2", "upgrade"),
+    ] {
+        let mut world = installed();
+        world
+            .memory
+            .insert("state".into(), chart("installed", version));
+        let mut lab = Lab::<Addons>::new(with(TWO, world).secret("word", "other"));
+        for _before_and_after_the_upload in 0..2 {
+            assert!(changes(&lab).contains(&format!("db: {verb} from pg {version} to pg ")));
+            assert_eq!(
+                lab.step("install:db").disrupts == [Disruption::Data],
+                verb == "downgrade"
+            );
+            lab.round().unwrap();
+        }
+    }
+}
+
+#[test]
+fn each_unfinished_release_recovers_and_those_of_others_need_consent() {
+    for (statuses, mark, run, is_of_others) in [
+        (
+            &["failed"][..],
+            "x-1",
+            "install 1 /Service./default/a",
+            false,
+        ),
+        (
+            &["pending-install"],
+            "x-1",
+            "install 1 /Service./default/a",
+            false,
+        ),
+        (
+            &["failed", "failed"],
+            "x-2",
+            "install 2 /Service./default/a",
+            false,
+        ),
+        (
+            &["superseded", "uninstalling"],
+            "x-2",
+            "install 2 /Service./default/a",
+            true,
+        ),
+        (&["deployed", "failed"], "x-2", "upgrade 2", false),
+        (
+            &["superseded", "pending-upgrade"],
+            "x-2",
+            "upgrade 2",
+            false,
+        ),
+        (&["deployed", "pending-upgrade"], "x-1", "upgrade 2", true),
+        (&["deployed", "pending-rollback"], "x-1", "upgrade 2", true),
+    ] {
+        let mut world = installed();
+        for (number, status) in (1..).zip(statuses) {
+            record(&mut world, "app", number, status, mark);
+        }
+        let lines = ["released", "live"].map(|side| {
+            object(side, ("v1", "Service"), json!({ "owner": "default/app" }))
+                + &object(
+                    side,
+                    ("v1", "ConfigMap"),
+                    json!({ "owner": "default/other" }),
+                )
+        });
+        world.memory.insert("preview".into(), lines.concat());
+        let mut lab = Lab::<Addons>::new(with(TWO, world));
+        assert_eq!(
+            lab.step("install:app").disrupts == [Disruption::Adopt],
+            is_of_others,
+            "{statuses:?}"
+        );
+        lab.apply();
+        assert_eq!(lab.world().memory["run"], run, "{statuses:?}");
+    }
+}
+
+#[test]
+fn helm_does_not_run_if_its_dry_run_fails() {
+    let mut lab = Lab::<Addons>::new(with(TWO, installed()).artifact("addon-app", b"broken"));
+    let (step, why) = lab.failure();
+    assert!(
+        step == "compare:app" && why.contains("no YAML"),
+        "{step}: {why}"
+    );
+}
+
+#[test]
+fn a_file_of_values_reaches_the_node_unchanged() {
+    let config = TWO.replace(r#""values""#, r#""values-files": ["a.yaml"], "values""#);
+    let mut lab =
+        Lab::<Addons>::new(with(&config, installed()).artifact("values-db-0", b"guests: no"));
+    assert_eq!(lab.apply().performed(), ["file-0-db:k1", "install:db"]);
+    let copy = lab
+        .world()
+        .text("k1", "/var/lib/arcus-addons/releases/db/values-0.yaml");
+    assert_eq!(copy.unwrap(), "guests: no");
+}
+
+#[test]
+fn a_workload_that_was_scaled_to_0_by_hand_starts_again() {
+    let scale = |world: &mut World, other: (&str, &str)| {
+        let kind = ("apps/v1", "Deployment");
+        let live = json!({ "namespace": "default", "pods": 0 });
+        let lines = object("released", kind, json!({ "pods": 2 })) + &object("live", kind, live);
+        world.memory.insert(
+            "state".into(),
+            lines + &object("released", other, json!({})),
+        );
+    };
+    let mut lab = Lab::<Addons>::new(with(TWO, installed()));
+    finds(
+        &lab,
+        ("addon", None),
+        "Deployment a is scaled to 0 instead of 2",
+        |world| scale(world, ("v1", "Service")),
+    );
+    scale(&mut lab.world(), ("keda.sh/v1alpha1", "ScaledObject"));
+    assert!(lab.apply().performed().is_empty() && lab.bad_checks().is_empty());
+    scale(&mut lab.world(), ("v1", "Service"));
+    assert_eq!(lab.apply().performed(), ["install:db"]);
+}
+
+/// The node still has the script of release 4.
 #[test]
 fn verify_finds_pods_that_are_not_ready() {
     let lab = Lab::<Addons>::new(with(TWO, installed()));
@@ -138,7 +331,7 @@ fn verify_finds_pods_that_are_not_ready() {
         "db: Deployment web has 0 of 2 pods ready; app",
         |world| {
             let pods = "Deployment web 2 <none> <none> <none>\nDaemonSet logs <none> <none> 3 3\n";
-            world.memory.insert("pods".into(), pods.into());
+            world.memory.insert("state".into(), pods.into());
         },
     );
 }
@@ -147,6 +340,18 @@ fn verify_finds_pods_that_are_not_ready() {
 fn each_mistake_has_its_place() {
     for (entry, place) in [
         (r#""name": "b""#, "name"),
+        (
+            r#""name": "b", "chart": "oci://r/c", "version": "1.0.0""#,
+            "chart",
+        ),
+        (
+            r#""name": "b", "manifest": "m", "values-files": ["v"]"#,
+            "values-files",
+        ),
+        (
+            r#""name": "b", "chart": "c", "login": {"user": "u", "password": "<secret:p>"}"#,
+            "login",
+        ),
         (r#""name": "a", "manifest": "m""#, "name"),
         (r#""name": "b", "chart": "c", "manifest": "m""#, "manifest"),
         (
@@ -194,10 +399,7 @@ fn released(name: &str) -> String {
 /// With one other byte in these files, the first apply of a newer Arcus would upgrade the add-on.
 #[test]
 fn the_files_of_release_4_are_written_unchanged() {
-    let added = r#"["helm", "addon-shop", "addon-notes"]
-secrets.word.origin = "operator""#;
-    let manifest = include_str!("../manifest.toml").replace(r#"["helm"]"#, added);
-    let fixture = running(&manifest, &released("section.json"), world());
+    let fixture = with(&released("section.json"), world());
     let mut lab = Lab::<Addons>::new(fixture.secret("word", "xxxxxxxx"));
     lab.apply();
     let today = |path: &str| lab.world().text("k1", &format!("/var/lib/{path}"));

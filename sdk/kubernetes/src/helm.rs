@@ -2,7 +2,9 @@
 //! the goal `helm-version` with [`is_supported`].
 
 use crate::api;
+use arcus_sdk::objects::List;
 use arcus_sdk::prelude::*;
+use std::collections::BTreeMap;
 
 /// Name of the artifact.
 pub const ARTIFACT: &str = "helm";
@@ -52,6 +54,32 @@ pub fn is_supported<C>(_: &Cluster<C>, case: &Case<'_>) -> GoalResult {
         Some(major) if major >= OLDEST => met(),
         _ => unmet(format!("Helm has the version `{version}`; {GIVE}")),
     }
+}
+
+object! {
+    /// A revision of a release. Helm stores each in a Secret.
+    pub struct Revision in "v1/secrets" {
+        pub namespace: String = "metadata.namespace",
+        pub name: String = "metadata.labels.name",
+        pub status: String = "metadata.labels.status",
+        pub labels: BTreeMap<String, String> = "metadata.labels",
+    }
+}
+
+impl Revision {
+    pub fn number(&self) -> u32 {
+        self.label("version").parse().unwrap_or(0)
+    }
+
+    /// Empty: it has no such label.
+    pub fn label(&self, key: &str) -> &str {
+        self.labels.get(key).map_or("", String::as_str)
+    }
+}
+
+/// The revisions of all releases. The manifest needs `kubernetes-secrets`.
+pub fn revisions() -> List<Revision> {
+    probe::list::<Revision>().labels("owner=helm")
 }
 
 /// The last revision of a release: its number, and the rest of its line. Each line begins with a number.

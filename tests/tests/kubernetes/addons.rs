@@ -1,5 +1,8 @@
 //! Charts and manifests of the operator, with the real Helm, on a node that gets everything from a bundle.
 
+mod public;
+mod surprises;
+
 use std::fs;
 use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt as _;
@@ -14,9 +17,10 @@ use arcus_tests::{Checkout, Running, Scenes, bare, offline, stage};
 const LIMIT: Duration = Duration::from_secs(900);
 const FILE: &str = "\
 cluster: { name: addons, id: 6b2e9d47-0f18-4c3a-8e65-d1a7f3c0b924 }
-nodes: [{ name: k1, address: 10.99.0.11, roles: [control-plane, worker] }]
+nodes: [{ name: k1, address: 10.99.0.11, roles: [control-plane, worker, gateway] }]
 kubernetes: { use: kubeadm, kubeadm: { version: 1.34.3, mirrors: { _default: ['http://10.99.0.1:5000'] } } }
 network: { use: routes }
+ingress: { use: traefik, traefik: { image: 'traefik:v3.7.1' } }
 preflight: { relax: [cpu, memory, disk-size, os, time-sync, cgroups] }
 addons:
   - name: shop
@@ -29,11 +33,14 @@ addons:
   - { name: notes, manifest: notes.yaml }
 ";
 const PASSWORD: &str = r#"a "b" \n $(c) & {{ d }}: 密码"#;
+const CHART: &str = "{ apiVersion: v2, name: shop, version: VERSION, kubeVersion: '>= 1.30', \
+    dependencies: [{ name: old, version: 1.0.0, condition: old.enabled }] }";
 const TEMPLATE: &str = "\
 apiVersion: apps/v1
 kind: Deployment
 metadata: { name: shop }
 spec:
+  replicas: 1
   selector: { matchLabels: { app: shop } }
   template:
     metadata: { labels: { app: shop } }
@@ -64,12 +71,17 @@ const NOTES: &str = "\u{feff}\
 apiVersion: example.com/v1\r\nkind: Note\r\nmetadata: { name: one, namespace: shop }\r\ntext: '{{ no template }}'\r\n";
 const MORE: &str = "---\napiVersion: v1\nkind: ConfigMap\nmetadata: { name: more }\n";
 
+/// A node for the cluster, and one that makes its bundle.
+fn world() -> Result<World> {
+    let node =
+        |(name, last)| NodeSpec::new(name, Ipv4Addr::new(10, 99, 0, last)).like(System::Kubernetes);
+    bare(&[("k1", 11), ("online", 9)].map(node), |options| options)
+}
+
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long addons"]
 fn addons_are_installed_from_a_bundle_upgraded_and_repaired() -> Result<()> {
-    let node =
-        |(name, last)| NodeSpec::new(name, Ipv4Addr::new(10, 99, 0, last)).like(System::Kubernetes);
-    let world = bare(&[("k1", 11), ("online", 9)].map(node), |options| options)?;
+    let world = world()?;
     let site = Site {
         checkout: Checkout::from_text(&world, FILE)?,
         users: Users::on(&world, "k1")?,
@@ -84,6 +96,7 @@ fn addons_are_installed_from_a_bundle_upgraded_and_repaired() -> Result<()> {
         site.repairs()
     });
     scenes.play("a release of others needs consent", || site.adopts());
+    surprises::scenes(&site, &mut scenes);
     scenes.play("a removed add-on stays", || site.keeps());
     scenes.end();
     drop(site);
@@ -97,40 +110,50 @@ struct Site<'w> {
 }
 
 impl Site<'_> {
-    /// Publishes two versions of the chart, with the index that Helm writes.
-    fn publish(&self) -> Result<()> {
-        let (chart, repository) = (
-            self.world.dir().join("shop"),
+    /// Runs the local Helm in the folder `charts` of the lab.
+    fn helm(&self, words: &[&str]) -> Result<()> {
+        let (mut helm, folder) = (
+            Command::new(self.world.helm()?),
             self.world.dir().join("charts"),
         );
-        let helm = |words: &[&str]| {
-            let mut helm = Command::new(self.world.helm()?);
-            Running::start("helm".into(), helm.args(words).current_dir(&repository))?
-                .end(LIMIT)?
-                .code(0)
-        };
-        for folder in [
-            chart.join("templates"),
-            chart.join("crds"),
-            repository.clone(),
-        ] {
-            fs::create_dir_all(folder)?;
+        fs::create_dir_all(&folder)?;
+        Running::start("helm".into(), helm.args(words).current_dir(folder))?
+            .end(LIMIT)?
+            .code(0)
+            .map(drop)
+    }
+
+    /// Packs these files as a chart, into the folder `charts` of the lab.
+    fn pack(&self, name: &str, version: &str, files: &[(&str, &str)]) -> Result<()> {
+        for (path, text) in files {
+            let path = self.world.dir().join(name).join(path);
+            fs::create_dir_all(path.with_file_name(""))?;
+            fs::write(path, text.replace("VERSION", version))?;
         }
-        fs::write(chart.join("templates/shop.yaml"), TEMPLATE)?;
-        for version in ["1.0.0", "1.1.0"] {
-            fs::write(
-                chart.join("Chart.yaml"),
-                format!(
-                    "{{ apiVersion: v2, name: shop, version: {version}, kubeVersion: '>= 1.30' }}"
-                ),
-            )?;
-            fs::write(
-                chart.join("crds/notes.yaml"),
-                DEFINITION.replace("VERSION", version),
-            )?;
-            helm(&["package", "../shop"])?;
+        self.helm(&["package", &format!("../{name}")])
+    }
+
+    /// Publishes the chart, with the index that Helm writes. Its disabled subchart has an older CRD.
+    fn publish(&self) -> Result<()> {
+        let (repository, older) = (
+            self.world.dir().join("charts"),
+            DEFINITION.replace("VERSION", "older"),
+        );
+        let files = [
+            ("Chart.yaml", CHART),
+            ("values.yaml", "old: { enabled: false }"),
+            ("templates/shop.yaml", TEMPLATE),
+            ("crds/notes.yaml", DEFINITION),
+            (
+                "charts/old/Chart.yaml",
+                "{ apiVersion: v2, name: old, version: 1.0.0 }",
+            ),
+            ("charts/old/crds/notes.yaml", &older),
+        ];
+        for version in ["0.9.0", "1.0.0", "1.1.0"] {
+            self.pack("shop", version, &files)?;
         }
-        helm(&["repo", "index", "."])?;
+        self.helm(&["repo", "index", "."])?;
         for name in ["index.yaml", "shop-1.0.0.tgz", "shop-1.1.0.tgz"] {
             self.world.publish(
                 &format!("https://charts.example/{name}"),
@@ -212,6 +235,10 @@ impl Site<'_> {
             KUBECTL.replace("kubectl", "helm")
         );
         for (damage, says) in [
+            (
+                format!("{KUBECTL} -n shop scale deployment shop --replicas 0"),
+                "scaled to 0 instead of 1",
+            ),
             (
                 format!("{KUBECTL} -n shop delete deployment shop"),
                 "\"shop\" not found",

@@ -24,11 +24,18 @@ pub const MISSING: &str = "artifact.missing";
 
 /// Reaches public servers from the local machine.
 pub trait Internet: Debug + Send + Sync {
-    /// The content at this URL, of at most `most` bytes. Blocks.
+    /// The content at this URL, of at most `most` bytes. At `oci://`, it is a Helm chart. Blocks.
     ///
     /// # Errors
     /// Why there is none, with the URL.
-    fn get(&self, url: &str, most: u64) -> Result<Vec<u8>, String>;
+    fn get(&self, url: &str, login: Option<&Credentials>, most: u64) -> Result<Vec<u8>, String>;
+}
+
+/// The operator's login for a publisher.
+#[derive(Debug, Clone)]
+pub struct Credentials {
+    pub user: String,
+    pub password: arcus_node::Hidden,
 }
 
 /// An artifact for a bundle.
@@ -91,7 +98,7 @@ pub async fn provide(
         return Err(fault.clone());
     }
     let bundle = site.store.artifacts.bundle.as_deref();
-    let release = release(instance, name, arch, bundle);
+    let release = release(site, instance, name, arch, bundle);
     match content(site, &release, instance.outside.is_none()).await {
         Ok(content) => {
             site.store.artifacts.add(name, content);
@@ -105,11 +112,24 @@ pub async fn provide(
 }
 
 /// The version is that of the cluster file, else that of the bundle, else the default.
-fn release(instance: &PluginInstance, name: &str, arch: &str, bundle: Option<&Bundle>) -> Release {
+fn release(
+    site: &Site,
+    instance: &PluginInstance,
+    name: &str,
+    arch: &str,
+    bundle: Option<&Bundle>,
+) -> Release {
     let publisher = &instance.plugin.manifest().publishers[name];
     let mut parts = bundle.into_iter().flat_map(Bundle::parts);
     let bundled = parts.find_map(|it| it.name.strip_prefix(name)?.strip_prefix('@'));
-    Release::of(name, publisher, &instance.input.config, bundled, arch)
+    let mut release = Release::of(name, publisher, &instance.input.config, bundled, arch);
+    release.login = publisher.login.as_ref().and_then(|login| {
+        Some(Credentials {
+            user: login.user.clone(),
+            password: site.store.bound(instance.plugin.name(), &login.secret)?,
+        })
+    });
+    release
 }
 
 async fn content(site: &Site, release: &Release, is_built_in: bool) -> Result<Vec<u8>, Fault> {
@@ -179,7 +199,7 @@ pub fn for_bundle(
         let content = site.store.artifacts.content(name);
         return Ok(content.map(|content| Published { part, content }));
     };
-    let release = release(instance, name, std::env::consts::ARCH, earlier);
+    let release = release(site, instance, name, std::env::consts::ARCH, earlier);
     let content = match downloaded::read(&site.folder, &release.stored_name())? {
         Some(content) => content,
         None => {

@@ -13,6 +13,7 @@ use crate::model::preview::PlanPreview;
 use crate::plan::Planner;
 use crate::plan::cached::CachedPlan;
 use crate::run::Run;
+use crate::run::consent::{Confirm, Consent};
 
 /// What the operator accepts in addition to confirming the plan.
 #[derive(Debug, Clone, Default)]
@@ -35,6 +36,7 @@ impl Apply<'_> {
         &self,
         approved: &PlanPreview,
         options: &ApplyOptions,
+        confirm: Option<Confirm<'_>>,
         cached: Option<CachedPlan>,
     ) -> Result<Applied, Fault> {
         if let Some(fault) = approved.refusal() {
@@ -76,10 +78,12 @@ impl Apply<'_> {
             }
             Err(fault) => self.site.emit(Event::Note(fault.to_string())),
         }
-        let result = match run
-            .rounds(self.planner, approved, &options.accept, cached)
-            .await
-        {
+        let consent = Consent {
+            accepted: &options.accept,
+            confirm,
+            confirmed: Vec::new(),
+        };
+        let result = match run.rounds(self.planner, approved, consent, cached).await {
             Err(fault) if fault.kind == Kind::Step && approved.mode == PlanMode::Plan => {
                 Err(self.repair_membership(fault, options, &run).await)
             }
@@ -153,7 +157,10 @@ impl Apply<'_> {
             .filter(|step| step.action != "wait")
             .map(|step| format!("{} on {}", step.title, step.node))
             .collect();
-        match run.rounds(self.planner, &preview, &[], None).await {
+        match run
+            .rounds(self.planner, &preview, Consent::default(), None)
+            .await
+        {
             Ok(_) => {
                 let message = format!(
                     "the interrupted membership change was repaired: {}",

@@ -1,10 +1,13 @@
 //! `arcus node reboot`: restarts nodes one at a time. All checks must pass before each of them.
 
+mod update;
+
 use std::time::{Duration, Instant};
 
 use arcus_contract::facts::{Fact, Probe};
 use arcus_node::{Batch, Change, Hidden, Look, Outcome, Quiet, Seen, Task};
 
+use self::update::Stage;
 use crate::cluster::site::Site;
 use crate::commands::verify::{VerifyOptions, verify};
 use crate::model::applied::NodeEnd;
@@ -13,6 +16,7 @@ use crate::model::event::Event;
 use crate::model::mode::PlanMode;
 use crate::plan::Planner;
 use crate::run::Run;
+use crate::run::consent::Consent;
 
 /// Time until a machine answers again. Servers can test their hardware for many minutes.
 const BOOT: Duration = Duration::from_secs(1200);
@@ -41,10 +45,15 @@ impl Reboot<'_> {
             })
     }
 
-    /// Holds the lock from the first node to the last.
-    pub async fn run(&self, nodes: &[String], accepted: Vec<String>) -> Result<(), Fault> {
+    /// Holds the lock from the first node to the last. `update`: each node first installs the updates of its system.
+    pub async fn run(
+        &self,
+        nodes: &[String],
+        update: bool,
+        accepted: Vec<String>,
+    ) -> Result<(), Fault> {
         let run = Run::begin(self.site, "node reboot", accepted).await?;
-        let result = self.in_turn(&run, nodes).await;
+        let result = self.in_turn(&run, nodes, update).await;
         run.end(match &result {
             Ok(()) => "done",
             Err(fault) if fault.kind == Kind::Interrupted => "interrupted",
@@ -54,15 +63,24 @@ impl Reboot<'_> {
         result
     }
 
-    async fn in_turn(&self, run: &Run<'_>, nodes: &[String]) -> Result<(), Fault> {
-        self.check_health(Duration::ZERO, nodes).await?;
+    async fn in_turn(&self, run: &Run<'_>, nodes: &[String], update: bool) -> Result<(), Fault> {
+        self.check_health(Duration::ZERO, nodes, update).await?;
         for (place, node) in nodes.iter().enumerate() {
-            self.perform(run, PlanMode::BeforeReboot(node.clone()))
-                .await?;
+            // The job of an interrupted command can still run.
+            self.end_of_update(node).await?;
+            let prepare = || self.perform(run, PlanMode::BeforeReboot(node.clone()));
+            if update {
+                self.update(run, node, Stage::Download).await?;
+                prepare().await?;
+                self.update(run, node, Stage::Install).await?;
+            }
+            // Also after an update: another node may have failed meanwhile.
+            prepare().await?;
             self.restart(run, node).await?;
             self.perform(run, PlanMode::AfterReboot(node.clone()))
                 .await?;
-            self.check_health(RECOVERY, &nodes[place + 1..]).await?;
+            self.check_health(RECOVERY, &nodes[place + 1..], update)
+                .await?;
         }
         Ok(())
     }
@@ -78,7 +96,9 @@ impl Reboot<'_> {
             return Err(Fault::new(Kind::Pending, "reboot.risk", message)
                 .help("`arcus node reboot --dry-run` shows the step"));
         }
-        let applied = run.rounds(self.planner, &preview, &[], None).await?;
+        let applied = run
+            .rounds(self.planner, &preview, Consent::default(), None)
+            .await?;
         match applied.nodes.iter().find(|(_, end)| **end != NodeEnd::Done) {
             Some((node, _)) => Err(unfinished(
                 Kind::Unreachable,
@@ -90,7 +110,12 @@ impl Reboot<'_> {
     }
 
     /// Repeats the checks for this time. `left`: the nodes that have not rebooted yet.
-    async fn check_health(&self, within: Duration, left: &[String]) -> Result<(), Fault> {
+    async fn check_health(
+        &self,
+        within: Duration,
+        left: &[String],
+        update: bool,
+    ) -> Result<(), Fault> {
         let end = Instant::now() + within;
         loop {
             self.site.fleet.retry().await;
@@ -110,7 +135,8 @@ impl Reboot<'_> {
                 let help = match left {
                     [] => "`arcus verify` shows what to do".to_owned(),
                     left => format!(
-                        "when `arcus verify` passes, run `arcus node reboot {}`",
+                        "when `arcus verify` passes, run `arcus node reboot {}{}`",
+                        if update { "--update " } else { "" },
                         left.join(" ")
                     ),
                 };
@@ -150,18 +176,9 @@ impl Reboot<'_> {
             stdin: Hidden::from(""),
             ignore_exit_status: false,
         };
-        let batch = Batch {
-            fence: Some(run.held.fence()),
-            tasks: vec![Task {
-                id: "reboot".into(),
-                change,
-                timeout: Duration::from_secs(60),
-            }],
-            ..Batch::default()
-        };
         self.site.emit(Event::Note(format!("{node} reboots")));
-        if let Ok(report) = fleet.run(node, &batch, &mut Quiet).await
-            && !matches!(report.outcomes[..], [Outcome::Done(_)])
+        if let Some(outcome) = self.change(run, node, change).await
+            && !matches!(outcome, Outcome::Done(_))
         {
             return Err(unfinished(
                 Kind::Step,
@@ -182,6 +199,21 @@ impl Reboot<'_> {
             fleet.retry().await;
         }
         Ok(())
+    }
+
+    /// `None`: the node did not answer.
+    async fn change(&self, run: &Run<'_>, node: &str, change: Change) -> Option<Outcome> {
+        let batch = Batch {
+            fence: Some(run.held.fence()),
+            tasks: vec![Task {
+                id: "reboot".into(),
+                change,
+                timeout: Duration::from_secs(60),
+            }],
+            ..Batch::default()
+        };
+        let report = self.site.fleet.run(node, &batch, &mut Quiet).await;
+        report.ok()?.outcomes.pop()
     }
 
     async fn boot_id(&self, node: &str) -> Option<String> {

@@ -17,6 +17,7 @@ use crate::plan::Planner;
 use crate::plan::cached::CachedPlan;
 use crate::plan::evaluated::EvaluatedPlan;
 use crate::run::Run;
+use crate::run::consent::Consent;
 use crate::run::executor::{Changes, Executor, RoundEnd};
 use crate::run::packages::check_available;
 use crate::run::record::Recorder;
@@ -25,12 +26,12 @@ use crate::run::unfinished::settle_open_steps;
 
 impl Run<'_> {
     /// Runs the approved steps and plans again, until nothing is left or something prevents progress. The first round uses
-    /// `cached`, if it is still valid. `accepted`: the risks that the operator has accepted.
+    /// `cached`, if it is still valid.
     pub async fn rounds(
         &self,
         planner: Planner<'_>,
         approved: &PlanPreview,
-        accepted: &[String],
+        mut consent: Consent<'_>,
         cached: Option<CachedPlan>,
     ) -> Result<Applied, Fault> {
         let (site, held, planner) = (self.site, &self.held, planner.running());
@@ -51,7 +52,8 @@ impl Run<'_> {
             if number == 1 && matches!(approved.mode, PlanMode::Plan | PlanMode::Rebuild) {
                 settle_open_steps(site, &evaluated, &self.journal).await?;
             }
-            check_approved_scope(planner, approved, accepted, &evaluated)?;
+            consent.ask(planner, approved, &evaluated).await?;
+            check_approved_scope(planner, approved, &consent, &evaluated)?;
             check_convergence(&evaluated, &repeats)?;
             let missing = site.fleet.missing().await;
             hold_back_incomplete_groups(&mut evaluated.sequence, |node| {
@@ -169,7 +171,7 @@ impl Run<'_> {
 fn check_approved_scope(
     planner: Planner<'_>,
     approved: &PlanPreview,
-    accepted: &[String],
+    consent: &Consent<'_>,
     evaluated: &EvaluatedPlan,
 ) -> Result<(), Fault> {
     let mut troubles = Vec::new();
@@ -185,7 +187,11 @@ fn check_approved_scope(
     {
         let mut reasons = Vec::new();
         let mut help = "`arcus plan` shows the current plan";
-        if let Err(outside) = covers(&approved.envelope, accepted, &item.plugin, &item.step) {
+        let mut step = item.step.clone();
+        if consent.covers_risks(item) {
+            step.disrupts.clear();
+        }
+        if let Err(outside) = covers(&approved.envelope, consent.accepted, &item.plugin, &step) {
             if !item.step.disrupts.is_empty() {
                 help = "run `arcus apply` again: it shows the risk, and how to accept it";
             }

@@ -158,9 +158,23 @@ pub async fn apply_plan(
         accept,
         despite_unreachable: flags.despite_unreachable,
     };
+    let view = context.err();
+    let confirm = |part: &PlanPreview| {
+        session.pause();
+        console.say(output::plan::known_now(part, view));
+        let mut accept = part.risks();
+        accept.retain(|risk| flags.accept.contains(risk));
+        prompts::confirm_plan(console, part, approved, &accept)?;
+        session.resume();
+        Ok(())
+    };
     session.expect(preview);
     let applied = session
-        .with_progress(session.engine.apply(preview, &options))
+        .with_progress(
+            session
+                .engine
+                .apply_asking(preview, &options, Some(&confirm)),
+        )
         .await?;
     record_results(context, session, &applied, preview);
     console.report("applied", &applied);

@@ -73,10 +73,13 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
         fs::write(&path, &published.content).map_err(unwritable)?;
         artifacts.insert((*name).clone(), path);
     }
-    // Manifests of pod networks. Other artifacts are no text.
+    // Manifests name their images. In the input of a command, such as a file of values, `image` can mean anything.
+    let words = needs.image_lists.iter().flatten();
+    let inputs = Vec::from_iter(words.filter_map(|it| it.strip_prefix(ARTIFACT)));
     for name in artifacts
-        .values()
-        .flat_map(|it| images_of(it).unwrap_or_default())
+        .iter()
+        .filter(|(name, _)| !inputs.contains(&name.as_str()))
+        .flat_map(|(_, it)| images_of(it).unwrap_or_default())
     {
         Image::parse(&name).map_err(to_fault)?;
         images.insert(name);
@@ -301,6 +304,12 @@ fn download_images(
                     "check the name {name}, HTTPS_PROXY and `docker login`, or set `mirrors`; the next run keeps what was downloaded"
                 ));
             }
+            for name in images.iter().skip(number) {
+                context.console.say(safe!(
+                    "the bundle also needs the image {}",
+                    Untrusted::line(name)
+                ));
+            }
             return Err(Fault::many(Kind::Step, failures));
         }
     }
@@ -317,7 +326,8 @@ fn images_of(path: &Path) -> io::Result<Vec<String>> {
     Ok(images_in(&text))
 }
 
-/// The values of all keys `image`, in YAML of any style and in JSON.
+/// The values of all keys `image`, in YAML of any style and in JSON. Also those of options like `--solver-image=`, which
+/// name the pods that an operator starts later.
 fn images_in(text: &str) -> Vec<String> {
     let lines = text
         .lines()
@@ -328,8 +338,20 @@ fn images_in(text: &str) -> Vec<String> {
             .trim()
             .trim_start_matches("- ")
             .replace(['"', '\''], "");
-        Some(field.trim().strip_prefix("image:")?.trim().to_owned())
-            .filter(|it| !it.is_empty() && !it.contains(' '))
+        let option = field
+            .strip_prefix("--")
+            .and_then(|it| Some(it.split_once("-image=")?.1));
+        let option =
+            option.filter(|it| it.contains('/') && it.contains(':') && Image::parse(it).is_ok());
+        Some(
+            field
+                .trim()
+                .strip_prefix("image:")
+                .or(option)?
+                .trim()
+                .to_owned(),
+        )
+        .filter(|it| !it.is_empty() && !it.contains(' '))
     };
     // Rainbond joins two images with `@`.
     let split = |value: String| match value.contains("@sha256:") {
@@ -345,6 +367,8 @@ mod tests {
     fn images_are_found_in_each_style() {
         let text = "- image: 'a:1' # x\r\n  # image: no\n  base-image: no\n  image:\n- { name: b, image: b }\n{\"image\":\"c.io/c\"}";
         assert_eq!(super::images_in(text), ["a:1", "b", "c.io/c"]);
+        let options = "- --solver-image=a.io/b:1\n- --pull-image=true\n- --base-image=a.io/c";
+        assert_eq!(super::images_in(options), ["a.io/b:1"]);
         let joined = "image: a:1@b:2\nimage: c@sha256:0";
         assert_eq!(super::images_in(joined), ["a:1", "b:2", "c@sha256:0"]);
     }

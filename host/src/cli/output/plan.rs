@@ -33,6 +33,18 @@ pub fn plan(preview: &PlanPreview, diff: bool, view: View) -> Safe {
         .unwrap_or_else(|| with_detail(preview, Detail::Shortest, view))
 }
 
+/// Shows the steps about which a run asks again.
+pub fn known_now(part: &PlanPreview, view: View) -> Safe {
+    let mut text = Safe::new();
+    text.line(&view.paint.bold("These steps are known now:"));
+    for step in &part.steps {
+        text.push(&paragraph(&safe!("  ~"), &step.title, 4, view));
+    }
+    text.push(&warnings(&part.warnings, view));
+    text.push(&risks(part, view.paint));
+    text
+}
+
 fn with_detail(preview: &PlanPreview, detail: Detail, view: View) -> Safe {
     let paint = view.paint;
     let mut text = Safe::new();
@@ -47,6 +59,9 @@ fn with_detail(preview: &PlanPreview, detail: Detail, view: View) -> Safe {
         }
         text.push(&plugins);
         text.push(&later_and_blocked(preview, view));
+    }
+    if !preview.is_empty() && !preview.has_drift() {
+        text.line(&"no drift: these are routine steps, such as snapshots");
     }
     text.push(&leaving(preview, paint));
     text.push(&left_out(preview, paint));
@@ -256,12 +271,20 @@ pub fn relaxed(names: &[String], view: View) -> Safe {
 /// `-v` shows all, with help for the first three of a kind.
 fn warnings(all: &[ErrorDetail], view: View) -> Safe {
     let mut distinct: Vec<&ErrorDetail> = Vec::new();
+    let mut text = Safe::new();
     for warning in all {
-        if !distinct.contains(&warning) {
+        // It describes a step, so it is never left out.
+        if warning.code.ends_with(".changes") {
+            text.push(&paragraph(
+                &view.paint.bold("changes:"),
+                &warning.message,
+                9,
+                view,
+            ));
+        } else if !distinct.contains(&warning) {
             distinct.push(warning);
         }
     }
-    let mut text = Safe::new();
     if view.details {
         let mut similar = SimilarProblems::default();
         for warning in distinct {

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use arcus_plan::file_match::digest;
 use arcus_plan::manifest::Publisher;
 
-use super::{Internet, MISSING, chart_index};
+use super::{Credentials, Internet, MISSING, chart_index};
 use crate::model::error::{Fault, Kind};
 
 /// Largest download, in bytes. It is held in memory.
@@ -23,6 +23,8 @@ pub struct Release {
     arch: Option<String>,
     /// The cluster file names this version, or cannot name one.
     pub is_chosen: bool,
+    /// None: it needs none, or the operator has not given the password.
+    pub login: Option<Credentials>,
 }
 
 /// `1.2.3`, without the `v` that it can have.
@@ -57,6 +59,7 @@ impl Release {
         let fill = |text: &String| text.replace("<version>", version).replace("<arch>", &arch);
         Self {
             name: name.to_owned(),
+            login: None,
             publisher: Publisher {
                 version: version.to_owned(),
                 url: fill(&publisher.url),
@@ -115,15 +118,36 @@ impl Release {
     fn failed(&self, why: &str) -> Fault {
         let first = match &self.publisher.setting {
             Some(key) => format!("check `{key}`, this machine's network and HTTPS_PROXY; or "),
+            None if self.publisher.chart.is_some() => {
+                "check the version, the login, this machine's network and HTTPS_PROXY; or "
+                    .to_owned()
+            }
             None => "check this machine's network and HTTPS_PROXY; or ".to_owned(),
         };
         self.fault(MISSING, format!("cannot download {self}: {why}"), &first)
     }
 
+    /// An index can name a file on another host, which must not get the login.
+    fn get(&self, internet: &dyn Internet, url: &str) -> Result<Vec<u8>, String> {
+        let is_own = url
+            .split('/')
+            .take(3)
+            .eq(self.publisher.url.split('/').take(3));
+        internet.get(url, self.login.as_ref().filter(|_| is_own), MAX_SIZE)
+    }
+
     /// Returns the URL and the artifact.
     pub fn download(&self, internet: &dyn Internet) -> Result<(String, Vec<u8>), Fault> {
+        if let (Some(login), None) = (&self.publisher.login, &self.login) {
+            let message = format!(
+                "the download of {self} needs the password of {}",
+                login.user
+            );
+            let first = format!("add `--secret {}=prompt`; or ", login.secret);
+            return Err(self.fault(MISSING, message, &first));
+        }
         let (url, expected) = self.locate(internet).map_err(|why| self.failed(&why))?;
-        let content = internet.get(&url, MAX_SIZE);
+        let content = self.get(internet, &url);
         let content = content.map_err(|why| self.failed(&why))?;
         let found = digest(&content);
         if let Some(expected) = expected.filter(|it| !it.eq_ignore_ascii_case(&found)) {
@@ -152,10 +176,12 @@ impl Release {
     fn locate(&self, internet: &dyn Internet) -> Result<(String, Option<String>), String> {
         let Publisher { url, version, .. } = &self.publisher;
         let text = |url: &str| {
-            let bytes = internet.get(url, MAX_SIZE)?;
+            let bytes = self.get(internet, url)?;
             Ok::<_, String>(String::from_utf8_lossy(&bytes).into_owned())
         };
-        if let Some(chart) = &self.publisher.chart {
+        if let Some(chart) = &self.publisher.chart
+            && !url.starts_with("oci://")
+        {
             return chart_index::find(url, &text(url)?, chart, version);
         }
         let Some(checksum) = &self.publisher.checksum else {

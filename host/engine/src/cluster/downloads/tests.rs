@@ -12,7 +12,8 @@ use super::*;
 struct Files(Vec<(&'static str, Vec<u8>)>);
 
 impl Internet for Files {
-    fn get(&self, url: &str, _: u64) -> Result<Vec<u8>, String> {
+    fn get(&self, url: &str, login: Option<&Credentials>, _: u64) -> Result<Vec<u8>, String> {
+        assert_eq!(login.is_some(), url.contains("//private.example/"), "{url}");
         let found = self.0.iter().find(|(own, _)| *own == url);
         let content = found.map(|(_, content)| content.clone());
         content.ok_or_else(|| format!("{url} answers with status 404"))
@@ -173,4 +174,33 @@ fn a_damaged_download_is_not_used_and_must_return_unchanged() {
     write(b"one").unwrap();
     assert_eq!(read().unwrap(), b"one");
     std::fs::remove_dir_all(&path).unwrap();
+}
+
+#[test]
+fn only_the_host_of_the_repository_gets_the_login() {
+    const INDEX: &str = "https://private.example/index.yaml";
+    const OCI: &str = "oci://private.example/x:1.2.3";
+    for (repository, url) in [
+        (INDEX, "https://private.example/x.tgz"),
+        (INDEX, "https://private.example.org/x.tgz"),
+        (OCI, OCI),
+    ] {
+        let index = format!("entries: {{ x: [{{ version: 1.2.3, urls: ['{url}'] }}] }}");
+        let files = Files(vec![(INDEX, index.into()), (url, "chart".into())]);
+        let publisher = Publisher {
+            chart: Some("x".into()),
+            login: Some(arcus_plan::manifest::Login {
+                user: "me".into(),
+                secret: "word".into(),
+            }),
+            ..publisher(repository)
+        };
+        let mut release = Release::of("x", &publisher, "{}", None, "x86_64");
+        assert!(error(release.download(&files).unwrap_err()).contains("--secret word=prompt"));
+        release.login = Some(Credentials {
+            user: "me".into(),
+            password: arcus_node::Hidden::new("hush"),
+        });
+        assert_eq!(release.download(&files).unwrap().0, url);
+    }
 }

@@ -241,7 +241,7 @@ impl SecretStore {
     }
 
     /// The operator's value of a secret. A value for this plugin takes precedence.
-    fn bound(&self, plugin: &str, name: &str) -> Option<Hidden> {
+    pub fn bound(&self, plugin: &str, name: &str) -> Option<Hidden> {
         let (plugin, name) = owner(plugin, name);
         self.secrets
             .get(&format!("{plugin}/{name}"))

@@ -1,0 +1,98 @@
+//! Objects and charts, as `addon.sh` describes them.
+
+use serde::Deserialize;
+use std::fmt;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Object {
+    /// Its `apiVersion`.
+    pub api: String,
+    pub kind: String,
+    pub name: String,
+    /// Empty: it has none, or gets that of the release.
+    pub namespace: String,
+    /// The annotation `helm.sh/resource-policy`.
+    pub policy: String,
+    /// Its release, as `NAMESPACE/NAME`.
+    pub owner: String,
+    /// Equal for objects with equal content.
+    pub content: u32,
+    /// The remaining fields are those of a workload.
+    pub images: String,
+    pub pods: Option<u32>,
+    pub ready: u32,
+    /// The programs that have scaled it.
+    pub scalers: String,
+}
+
+impl Object {
+    /// Empty for the core of Kubernetes.
+    pub fn group(&self) -> &str {
+        self.api.split_once('/').map_or("", |(group, _)| group)
+    }
+
+    /// Whether deleting it can destroy data. Any custom resource may stand for a database.
+    pub fn may_hold_data(&self) -> bool {
+        match (self.group(), self.kind.as_str()) {
+            ("", "Namespace" | "PersistentVolumeClaim" | "PersistentVolume" | "Secret") => true,
+            ("apps", "StatefulSet") | ("apiextensions.k8s.io" | "snapshot.storage.k8s.io", _) => {
+                true
+            }
+            (group, _) => group.contains('.') && !group.ends_with(".k8s.io"),
+        }
+    }
+
+    pub fn is_autoscaled(&self) -> bool {
+        ["kube-controller-manager", "keda"]
+            .iter()
+            .any(|it| self.scalers.contains(it))
+    }
+
+    /// The same object in another list. `default`: the namespace of the release.
+    pub fn find_in<'a>(&self, all: &'a [Self], default: &str) -> Option<&'a Self> {
+        let is_default = |it: &Self| it.namespace.is_empty() || it.namespace == default;
+        all.iter().find(|it| {
+            (&it.name, &it.kind, it.group()) == (&self.name, &self.kind, self.group())
+                && (it.namespace == self.namespace || is_default(it) && is_default(self))
+        })
+    }
+}
+
+impl fmt::Display for Object {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{} {}", self.kind, self.name)
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct Chart {
+    pub name: String,
+    pub version: String,
+}
+
+impl Chart {
+    pub fn is_newer_than(&self, other: &Self) -> bool {
+        self.name == other.name && self.order() > other.order()
+    }
+
+    /// The order of semantic versions: a release follows its pre-releases, and in those, numbers come before words.
+    fn order(&self) -> ([u64; 3], bool, Vec<Result<u64, &str>>) {
+        let version = self.version.trim_start_matches('v');
+        let version = version.split('+').next().unwrap_or_default();
+        let (numbers, pre) = version.split_once('-').unwrap_or((version, ""));
+        let mut numbers = numbers.split('.').flat_map(str::parse);
+        let words = pre.split('.').map(|it| it.parse().or(Err(it)));
+        (
+            std::array::from_fn(|_| numbers.next().unwrap_or(0)),
+            pre.is_empty(),
+            words.collect(),
+        )
+    }
+}
+
+impl fmt::Display for Chart {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{} {}", self.name, self.version)
+    }
+}

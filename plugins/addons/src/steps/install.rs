@@ -1,0 +1,223 @@
+//! Runs Helm for each add-on. An existing release changes only after the plan has shown a dry run.
+
+use super::change::Change;
+use super::files::{self, Copied};
+use crate::config::{Config, Entry, PROGRAM};
+use crate::facts::history::{History, Mode};
+use crate::facts::{self, state::State};
+use arcus_kubernetes::helm::{self, Revision};
+use arcus_kubernetes::{addon::Addon, layout};
+use arcus_sdk::contract::facts::Probe;
+use arcus_sdk::prelude::*;
+
+/// Time limit of an installation in seconds. Helm waits ten minutes for its pods, and as long for each hook.
+const INSTALL_S: u32 = 2400;
+const SAME: Observed<FileMatch> = Known(FileMatch::Same);
+
+probes! {
+    struct Facts(addon: Addon<'_>, entry: &Entry, copied: &Copied) {
+        script: Observed<FileMatch> = probe::file_is(files::script()),
+        files: Vec<Observed<FileMatch>> = Vec::from_iter(copied.files.iter().cloned().map(probe::file_is)),
+        state: Observed<Output> = facts::ask_state(addon, entry),
+    }
+}
+
+/// How far the plan for an add-on gets.
+enum Next {
+    /// Helm can run. `last` is the revision that it must find.
+    Run { mode: Mode, last: u32 },
+    /// Kubernetes does not answer yet, or the node lacks a file.
+    Later,
+    /// This dry run fails. An earlier add-on may bring what it needs.
+    Retry(Ask<Output>),
+}
+
+/// `revisions`: `None` if Kubernetes does not answer. `copied` has an item for each add-on.
+pub fn plan(
+    cluster: &Cluster<Config>,
+    addon: Addon<'_>,
+    revisions: Option<&[Revision]>,
+    copied: &[Copied],
+    mut before: Vec<Planned>,
+    plan: &mut Plan,
+) {
+    let all = cluster.config.iter().zip(copied);
+    let asks = all
+        .clone()
+        .map(|(entry, copied)| Facts::ask(addon, entry, copied));
+    let facts = cluster.ask_node(addon.leader, Vec::from_iter(asks));
+    for ((entry, copied), facts) in all.zip(facts) {
+        let (next, change) = match revisions.map(|it| History::of(entry, it)) {
+            None => (Next::Later, Change::none(entry)),
+            Some(None) => (
+                Next::Run {
+                    mode: Mode::Install,
+                    last: 0,
+                },
+                Change::none(entry),
+            ),
+            Some(Some(history)) => decide(cluster, addon, entry, &history, &facts),
+        };
+        for line in &change.lines {
+            plan.warn(problem("addons.changes", format!("{}: {line}", entry.name)));
+        }
+        let compared = compare(addon, entry, &next, plan)
+            .after(before.iter().chain(&copied.steps))
+            .needs(milestone::KUBERNETES_JOINED, layout::all(cluster));
+        let mut step = install(addon, entry, &next, &change, copied, plan)
+            .after(before.iter().chain(&copied.steps).chain([&compared]))
+            .needs(milestone::KUBERNETES_JOINED, layout::all(cluster));
+        // Helm waits for claims and addresses, which the agent gives.
+        if cluster.offers.agent.is_some() {
+            step = step.needs(milestone::AGENT_RUNNING, layout::all(cluster));
+        }
+        before.push(step);
+    }
+}
+
+fn decide(
+    cluster: &Cluster<Config>,
+    addon: Addon<'_>,
+    entry: &Entry,
+    history: &History<'_>,
+    facts: &Facts,
+) -> (Next, Change) {
+    let run = Next::Run {
+        mode: history.mode(),
+        last: history.last.number(),
+    };
+    let has_files = facts.files.iter().all(|it| *it == SAME);
+    if has_files
+        && facts
+            .state
+            .is_known_and(|it| history.is_current(entry, it).is_ok())
+    {
+        return (run, Change::none(entry));
+    }
+    let state = facts
+        .state
+        .known()
+        .and_then(|it| State::read(entry, it).ok());
+    let mut announced = Change::announced(entry, history, &state.unwrap_or_default());
+    if !has_files || facts.script != SAME {
+        announced.lines.push("after the upload, `arcus apply` lists the objects that change, and asks before Helm runs".into());
+        return (Next::Later, announced);
+    }
+    // One at a time: a dry run of a large chart needs much memory on the control plane.
+    let ask = facts::ask_preview(addon, entry, history);
+    let preview = match cluster.ask_one(addon.leader, ask.clone()) {
+        Known(output) => State::read_preview(entry, &output),
+        Unknown(why) => Err(why.message),
+    };
+    match preview {
+        Ok(preview) => (run, Change::of(entry, history, &preview)),
+        Err(why) => {
+            announced.lines.push(why);
+            (Next::Retry(ask), announced)
+        }
+    }
+}
+
+fn compare(addon: Addon<'_>, entry: &Entry, next: &Next, plan: &mut Plan) -> Planned {
+    let (leader, name) = (addon.leader, &entry.name);
+    let step = match next {
+        Next::Retry(ask) => plan.wait(
+            "compare",
+            leader,
+            [ask.on(leader)],
+            "the dry run of Helm works",
+            10,
+        ),
+        Next::Run { .. } | Next::Later => plan.wait(
+            "compare",
+            leader,
+            [helm::revisions().on(leader)],
+            "Kubernetes lists the releases",
+            120,
+        ),
+    };
+    step.of(name)
+        .title(format!("compare the add-on {name} with its release"))
+}
+
+fn install(
+    addon: Addon<'_>,
+    entry: &Entry,
+    next: &Next,
+    change: &Change,
+    copied: &Copied,
+    plan: &mut Plan,
+) -> Planned {
+    let leader = addon.leader;
+    let step = if let Next::Run { mode, last } = next {
+        let mut requests = vec![
+            helm::revisions().on(leader),
+            probe::job(format!("install:{}", entry.name)).on(leader),
+            facts::ask_state(addon, entry).on(leader),
+        ];
+        requests.extend(
+            copied
+                .files
+                .iter()
+                .map(|it| probe::file_is(it.clone()).on(leader)),
+        );
+        let mut argv = vec![PROGRAM.to_owned(), "install".into()];
+        argv.extend(facts::arguments(addon, entry));
+        argv.extend([mode.as_str().into(), last.to_string()]);
+        argv.extend(change.leftovers.clone());
+        plan.job("install", leader, argv)
+            .until(requests, "Helm has installed it, and its objects exist", 30)
+            .timeout_s(INSTALL_S)
+    } else {
+        plan.deferred(
+            "install",
+            leader,
+            "the add-on is compared with its release",
+            &["job"],
+        )
+    };
+    let step = step.of(&entry.name).title(&change.title);
+    change
+        .risks
+        .iter()
+        .fold(step, |step, risk| step.disrupts(*risk))
+}
+
+fn entry<'a>(cluster: &'a Cluster<Config>, case: &Case<'_>) -> Result<&'a Entry, String> {
+    let found = cluster.config.iter().find(|it| it.name == case.subject());
+    found.ok_or_else(|| "no such add-on".into())
+}
+
+/// Evaluates `compare`.
+pub fn is_compared(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    if case
+        .raw(0)
+        .is_some_and(|(request, _)| matches!(request.probe, Probe::Query(_)))
+    {
+        State::read_preview(entry(cluster, case)?, case.query("preview")?)?;
+    } else {
+        case.list::<Revision>(0)?;
+    }
+    met()
+}
+
+/// Evaluates `install`.
+pub fn is_installed(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let (entry, revisions) = (entry(cluster, case)?, case.list::<Revision>(0)?);
+    let history = History::of(entry, &revisions);
+    if history
+        .as_ref()
+        .is_none_or(|it| it.last.status != "deployed")
+        && let Ok(Some(job)) = case.job()
+        && !job.running
+        && job.status != Some(0)
+    {
+        return unmet(helm::failure(job));
+    }
+    let history = history.ok_or("it is not installed".to_owned())?;
+    if !case.files_match()? {
+        return unmet("its chart, values or secrets have changed");
+    }
+    history.is_current(entry, case.query("state")?)?;
+    met()
+}
