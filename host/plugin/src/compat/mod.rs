@@ -6,12 +6,11 @@
 //!
 //! The plugin runs in the same sandbox as all others, with the same limits and type checks.
 
+mod additive;
 mod convert;
 pub(crate) mod files;
 mod release_1;
 mod release_2;
-mod release_3;
-mod release_4;
 #[cfg(test)]
 mod tests;
 mod value;
@@ -26,6 +25,7 @@ use serde::de::DeserializeOwned;
 use wasmtime::component::types::ComponentFunc;
 use wasmtime::component::{ComponentNamedList, InstancePre, Lift, Linker, Lower};
 
+use self::additive::{release_3, release_4};
 use self::convert::Conversion;
 pub(crate) use self::value::Error;
 use self::value::Value;
