@@ -307,7 +307,8 @@ impl<'a, C> Batch<'a, C> {
         self.add(survey::pairs(nodes))
     }
 
-    fn add<S>(&mut self, survey: Survey<S>) -> Ticket<S> {
+    /// Adds the requests of a survey.
+    pub fn add<S>(&mut self, survey: Survey<S>) -> Ticket<S> {
         let start = self.requests.len();
         let read = survey.add_to(&mut self.requests);
         Ticket { start, read }

@@ -36,6 +36,7 @@ mod expect;
 mod fixture;
 mod lab;
 mod machine;
+mod objects;
 mod perform;
 #[doc(hidden)]
 pub mod properties;

@@ -1,6 +1,7 @@
 //! All probes, with the type of their facts. A probe never changes a node.
 
 use crate::ask::Ask;
+use crate::objects::{Get, List, Object};
 use arcus_contract::facts::{
     BlockDevice, BootLine, Clock, DirectoryFact, FileChange, FileFact, FileMatch, FileProbe,
     FileUser, Hardware, JobFact, Mounted, NetworkInterface, Os, Output, Probe, Query, Reachability,
@@ -114,6 +115,14 @@ pub fn job(step: impl Into<String>) -> Ask<Option<JobFact>> {
 /// Processes with open files below this directory or mount point.
 pub fn open_files(path: impl Into<String>) -> Ask<Vec<FileUser>> {
     Ask::new(Probe::OpenFiles(path.into()))
+}
+/// Objects of Kubernetes in all namespaces; see [`crate::object!`]. The node needs `kubectl` and the kubeconfig.
+pub fn list<T: Object>() -> List<T> {
+    List::new::<T>()
+}
+/// The object of Kubernetes with this name. `None`: it does not exist.
+pub fn get<T: Object>(name: impl AsRef<str>) -> Get<T> {
+    Get::new::<T>().matching(format!("metadata.name={}", name.as_ref()))
 }
 /// Runs a read-only command listed in the manifest, by its id. `args` are the values of its placeholders.
 pub fn query<'a>(id: impl Into<String>, args: impl IntoIterator<Item = &'a str>) -> Ask<Output> {

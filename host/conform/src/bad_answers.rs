@@ -7,6 +7,7 @@ use arcus_contract::facts::{
 use arcus_contract::types::Problem;
 use arcus_plugin::Asker;
 use async_trait::async_trait;
+use serde_json::Value;
 
 /// How the answers are wrong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -97,6 +98,8 @@ pub fn absent(probe: &Probe) -> Option<Fact> {
         Probe::Sysctl(_) => Fact::Sysctl(None),
         Probe::Neighbour(_) => Fact::Neighbour(None),
         Probe::AtBoot(_) => Fact::AtBoot(None),
+        // The node has no `kubectl`.
+        Probe::Objects(_) => return None,
         Probe::VrrpHeard(_) => Fact::VrrpHeard(vec![]),
         Probe::Reach(_) => Fact::Reach(Reachability::Refused),
         Probe::Job(_) => Fact::Job(None),
@@ -123,6 +126,10 @@ fn garbage(probe: &Probe) -> Option<Fact> {
             file: text.clone(),
             value: text,
         })),
+        Probe::Objects(probe) => {
+            let row = |value| Value::Array(vec![value; probe.fields.len()]).to_string();
+            Fact::Objects(vec![row(Value::Null), row(text.into())])
+        }
         Probe::Query(_) => Fact::Query(Output {
             status: i32::MIN,
             stdout: bytes.clone(),

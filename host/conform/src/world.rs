@@ -29,6 +29,15 @@ pub struct Description {
     pub provided: Vec<String>,
     /// Nodes with `kubectl`. If there are any, the cluster has Kubernetes.
     pub kubernetes: Vec<String>,
+    /// Objects in Kubernetes.
+    pub object: Vec<Object>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Object {
+    resource: String,
+    value: serde_json::Value,
 }
 
 #[derive(Debug, Clone, Deserialize)]
@@ -205,6 +214,9 @@ impl Description {
         for machine in &self.node {
             let roles: Vec<&str> = machine.roles.iter().map(String::as_str).collect();
             world.node(&machine.name, &machine.address, &roles);
+        }
+        for Object { resource, value } in self.object.clone() {
+            world.serve(&resource, move |_| vec![value.clone()]);
         }
         let names: Vec<String> = world.machines.keys().cloned().collect();
         let parents = manifest

@@ -15,6 +15,7 @@ pub mod maintenance;
 mod marked_files;
 pub mod migration;
 pub mod nodes;
+mod objects;
 pub mod observer;
 pub mod on_nodes;
 pub mod plugins;

@@ -73,7 +73,7 @@ pub use link::{
 pub use local::Local;
 pub use login::{Identity, Login, NoPrompt, Prompt, Wanted};
 pub use look::{Answer, Content, Look, Named, Seen};
-pub use looks::query::is_late_query;
+pub use looks::query::{MAX_OUTPUT, is_late_query};
 pub use secret::Hidden;
 pub use simulated::Simulated;
 pub use ssh::{ConfigFile, Ssh, SshConfig, SshSettings, SshSettingsError, SshTarget};

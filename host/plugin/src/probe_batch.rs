@@ -31,7 +31,7 @@ impl Wanted {
     pub fn new(plugin: &str, request: Request) -> Self {
         let own = matches!(
             request.probe,
-            Probe::Query(_) | Probe::Job(_) | Probe::FileIs(_)
+            Probe::Query(_) | Probe::Objects(_) | Probe::Job(_) | Probe::FileIs(_)
         );
         Self {
             plugin: own.then(|| plugin.into()),

@@ -80,6 +80,51 @@ pub struct Query {
     pub args: Vec<String>,
 }
 
+/// A list of objects of Kubernetes. The host reads all of its pages. If the API fails, the answer is `kubernetes.silent`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(record)
+)]
+pub struct ObjectsProbe {
+    /// API version and plural name, for example `v1/pods` or `apps/v1/deployments`. The manifest must permit it.
+    #[cfg_attr(feature = "host", component(name = "api-resource"))]
+    pub api_resource: String,
+    /// None: all namespaces, or a resource that has none.
+    #[cfg_attr(feature = "host", component(name = "namespace"))]
+    pub namespace: Option<String>,
+    /// For example `app=web`. Can be empty.
+    #[cfg_attr(feature = "host", component(name = "label-selector"))]
+    pub label_selector: String,
+    /// For example `metadata.name=web`, which selects one object. Can be empty.
+    #[cfg_attr(feature = "host", component(name = "field-selector"))]
+    pub field_selector: String,
+    /// Paths of at most 64 fields, with dots between keys. `[a.b/c]` is a key with dots, `[0]` an element of a list, and
+    /// `[type=Ready]` the first element with this value. A path with `[*]` gives one list with the values of all elements.
+    #[cfg_attr(feature = "host", component(name = "fields"))]
+    pub fields: Vec<String>,
+    /// If the API does not know the resource, the answer is an empty list, and not `kubernetes.no-resource`.
+    #[cfg_attr(feature = "host", component(name = "optional"))]
+    pub optional: bool,
+    /// Asks the API server on the node itself at this port, and not the one in the kubeconfig.
+    #[cfg_attr(feature = "host", component(name = "local-port"))]
+    pub local_port: Option<u16>,
+    /// For libraries that also serve older manifests: if the manifest has this query, and does not permit the resource, the
+    /// query runs instead. The fact is then its output.
+    #[cfg_attr(feature = "host", component(name = "former-query"))]
+    pub former_query: Option<crate::facts::Query>,
+}
+
 /// What can be read from a node.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 #[cfg_attr(
@@ -166,6 +211,9 @@ pub enum Probe {
     /// What the next boot does with a kernel parameter (a key with dots) or a kernel module (a name without).
     #[cfg_attr(feature = "host", component(name = "at-boot"))]
     AtBoot(String),
+    /// Lists objects of Kubernetes, with the node's `kubectl` and the kubeconfig of the offer.
+    #[cfg_attr(feature = "host", component(name = "objects"))]
+    Objects(crate::facts::ObjectsProbe),
 }
 
 impl Probe {
@@ -195,6 +243,7 @@ impl Probe {
             Self::OpenFiles(_) => "open-files",
             Self::Query(_) => "query",
             Self::AtBoot(_) => "at-boot",
+            Self::Objects(_) => "objects",
         }
     }
 }
@@ -976,6 +1025,9 @@ pub enum Fact {
     /// The last line that sets the parameter, or one that keeps the module from loading. None: there is no such line.
     #[cfg_attr(feature = "host", component(name = "at-boot"))]
     AtBoot(Option<crate::facts::BootLine>),
+    /// For each object, a JSON array with the values of the requested fields. An absent field is `null`.
+    #[cfg_attr(feature = "host", component(name = "objects"))]
+    Objects(Vec<String>),
 }
 
 impl Fact {
@@ -1005,6 +1057,7 @@ impl Fact {
             Self::OpenFiles(_) => "open-files",
             Self::Query(_) => "query",
             Self::AtBoot(_) => "at-boot",
+            Self::Objects(_) => "objects",
         }
     }
 }

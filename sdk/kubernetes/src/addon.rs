@@ -36,6 +36,13 @@ fn is_ready(offer: &KubernetesOffer) -> Ask<Output> {
     probe::query("api", [offer.kubeconfig.as_str()])
 }
 
+survey! {
+    struct Candidates(nodes: &[&Node], offer: &KubernetesOffer, path: &str) {
+        files: PerNode<Observed<Option<FileFact>>> = survey::each(nodes.iter().copied(), probe::file(path)),
+        api: PerNode<Observed<Output>> = survey::each(nodes.iter().copied(), is_ready(offer)),
+    }
+}
+
 impl<'a> Addon<'a> {
     /// Chooses the first node by name on which `kubectl` works. Before the installation: the first one.
     pub fn find<C>(cluster: &'a Cluster<C>, without: Option<&Node>) -> Result<Self, Problem> {
@@ -43,6 +50,14 @@ impl<'a> Addon<'a> {
         let mut nodes = layout::by_name(cluster.named(&offer.nodes));
         nodes.retain(|node| without.is_none_or(|other| other.name != node.name));
         let answers = cluster.ask_each(nodes.iter().copied(), is_ready(offer));
+        Self::first_that_works(offer, &nodes, &answers)
+    }
+
+    fn first_that_works(
+        offer: &'a KubernetesOffer,
+        nodes: &[&'a Node],
+        answers: &PerNode<Observed<Output>>,
+    ) -> Result<Self, Problem> {
         let works = |node: &&&Node| answers.of(node).is_known_and(|output| output.is_ok());
         let leader = nodes.iter().find(works).or(nodes.first());
         let leader = leader.ok_or_else(|| {
@@ -58,19 +73,26 @@ impl<'a> Addon<'a> {
     /// For a plan: chooses the node that has the file of the objects, if it answers. So all rounds choose the same one,
     /// also if the API is down for a moment.
     pub fn with_file<C>(cluster: &'a Cluster<C>, path: &str) -> Result<Self, Problem> {
+        Self::with_file_and_api(cluster, path).map(|(with_file, _)| with_file)
+    }
+
+    /// For checks: the results of [`Addon::with_file`] and of [`Addon::find`], in one round trip.
+    pub fn with_file_and_api<C>(
+        cluster: &'a Cluster<C>,
+        path: &str,
+    ) -> Result<(Self, Self), Problem> {
         let offer = offer(cluster, "this plugin")?;
         let nodes = layout::by_name(cluster.named(&offer.nodes));
-        // One round trip: `find` then gets the answers that are already there.
-        let seen = cluster.ask_each(nodes.iter().copied(), (probe::file(path), is_ready(offer)));
-        let found = Self::find(cluster, None)?;
-        let rank = |node: &&Node| match &seen.of(node).0 {
+        let seen = cluster.survey(Candidates::ask(&nodes, offer, path));
+        let found = Self::first_that_works(offer, &nodes, &seen.api)?;
+        let rank = |node: &&Node| match seen.files.of(node) {
             Known(Some(_)) => 0,
             Known(None) if node.name == found.leader.name => 1,
             Known(None) => 2,
             Unknown(_) => 3,
         };
         let leader = nodes.into_iter().min_by_key(rank).unwrap_or(found.leader);
-        Ok(Self { leader, ..found })
+        Ok((Self { leader, offer }, found))
     }
 
     /// The command with these arguments.

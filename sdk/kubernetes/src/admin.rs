@@ -1,6 +1,9 @@
-//! Steps that run `kubectl` as the cluster's administrator, on one control plane.
+//! Steps that run `kubectl` as the cluster's administrator, on one control plane. The manifest must permit to read
+//! `v1/nodes` and `v1/pods`, and have the query `undrained`.
 
-use crate::{api, job, paths, pods};
+use crate::api::{self, Listed};
+use crate::pods::{self, Pod};
+use crate::{compat, job, paths};
 use arcus_sdk::prelude::*;
 
 /// Time in seconds in which pods must have left a node.
@@ -52,10 +55,10 @@ impl Admin<'_> {
         plan.job("drain", self.node, argv)
             .until(
                 [
-                    probe::query("nodes", []).on(self.node),
+                    compat::list::<Listed>("nodes").on(self.node),
                     probe::job(format!("drain:{}", node.name)).on(self.node),
                     probe::query("undrained", [node.name.as_str()]).on(self.node),
-                    probe::query("tolerant-pods", []).on(self.node),
+                    compat::list::<Tolerant>("tolerant-pods").on(self.node),
                 ],
                 format!("the pods of {} run on other nodes", node.name),
                 30,
@@ -74,7 +77,7 @@ impl Admin<'_> {
             self.kubectl(&["uncordon", &node.name]),
         )
         .until(
-            [probe::query("nodes", []).on(self.node)],
+            [compat::list::<Listed>("nodes").on(self.node)],
             format!("{} accepts new pods", node.name),
             30,
         )
@@ -87,7 +90,7 @@ impl Admin<'_> {
     /// application. `unit`: the node's kubelet, which has just started.
     pub fn settle(self, node: &Node, unit: &str, after: &[Planned], plan: &mut Plan) -> Planned {
         let requests = [
-            probe::query("all-pods", []).on(self.node),
+            compat::list::<Pod>("all-pods").on(self.node),
             probe::service(unit).on(node),
         ];
         plan.wait(
@@ -105,7 +108,7 @@ impl Admin<'_> {
         let argv = self.kubectl(&["delete", "node", &node.name]);
         plan.command("delete", self.node, argv)
             .until(
-                [probe::query("nodes", []).on(self.node)],
+                [compat::list::<Listed>("nodes").on(self.node)],
                 format!("the API does not list {}", node.name),
                 30,
             )
@@ -123,6 +126,33 @@ pub fn close(node: &Node, work: &str, after: &[Planned], plan: &mut Plan) -> Pla
         .after(after)
 }
 
+object! {
+    pub(crate) struct Tolerant in "v1/pods" formerly compat::tolerant {
+        pub namespace: String = "metadata.namespace",
+        pub name: String = "metadata.name",
+        pub tolerations: Vec<Toleration> = "spec.tolerations",
+    }
+}
+
+/// An empty field matches every taint.
+#[derive(Debug, Clone, Default, PartialEq, serde::Deserialize)]
+#[serde(default)]
+pub(crate) struct Toleration {
+    key: String,
+    effect: String,
+}
+
+impl Tolerant {
+    fn is_named(&self, name: &str) -> bool {
+        name.split_once('/') == Some((&self.namespace, &self.name))
+    }
+
+    fn ignores_cordon(&self) -> bool {
+        let mut all = self.tolerations.iter();
+        all.any(|it| it.key.is_empty() && ["", "NoSchedule"].contains(&it.effect.as_str()))
+    }
+}
+
 /// Evaluates `drain`. A job that has ended proves nothing: it can be from an earlier time.
 pub fn is_drained<C>(_: &Cluster<C>, case: &Case<'_>) -> GoalResult {
     let node = case.node()?;
@@ -138,11 +168,13 @@ pub fn is_drained<C>(_: &Cluster<C>, case: &Case<'_>) -> GoalResult {
     if !left.is_ok() {
         return unmet(api::reason(left));
     }
-    let (text, tolerant) = (left.text(), case.get::<Output>(3)?.text());
+    let (text, tolerant) = (left.text(), case.list::<Tolerant>(3)?);
     // Such pods return at once, so the node would never be empty. Rainbond has some.
     let has_returned = |pod: &str| {
         job.is_some_and(|job| job.status == Some(0))
-            && tolerant.split_whitespace().any(|name| name == pod)
+            && tolerant
+                .iter()
+                .any(|it| it.is_named(pod) && it.ignores_cordon())
     };
     let pods: Vec<&str> = text
         .lines()
@@ -179,7 +211,7 @@ pub fn has_settled<C>(_: &Cluster<C>, case: &Case<'_>) -> GoalResult {
     if kubelet.is_some_and(|it| it.since_s >= u64::from(pods::START_S)) {
         return met();
     }
-    let mut starting = pods::current(case.get(0)?)?;
+    let mut starting = pods::active(case.list(0)?);
     starting.retain(|pod| !pod.node.is_empty() && pod.may_settle());
     Ok(pods::are_ready(&starting)?)
 }

@@ -1,5 +1,8 @@
-//! Reads the output of `kubectl`.
+//! Objects that many plugins read, and the output of `kubectl`.
 
+use crate::compat;
+pub use crate::compat::nodes;
+use arcus_sdk::objects::{Object, Parse, Values};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
@@ -52,39 +55,41 @@ impl Listed {
     }
 }
 
-#[derive(serde::Deserialize)]
-struct List {
-    items: Vec<Item>,
+object! {
+    /// Any object. Choose its resource with [`arcus_sdk::objects::Objects::resource`].
+    pub struct Name in "" formerly compat::names {
+        /// Empty if the resource has no namespaces.
+        pub namespace: String = "metadata.namespace",
+        pub name: String = "metadata.name",
+    }
+
+    pub struct ConfigMap in "v1/configmaps" {
+        pub data: BTreeMap<String, String> = "data",
+    }
+
+    struct NodeFields in "v1/nodes" {
+        name: String = "metadata.name",
+        created: String = "metadata.creationTimestamp",
+        labels: BTreeMap<String, String> = "metadata.labels",
+        annotations: BTreeMap<String, String> = "metadata.annotations",
+        cordoned: bool = "spec.unschedulable",
+        taints: Vec<Taint> = "spec.taints",
+        addresses: Vec<Address> = "status.addresses",
+        conditions: Vec<Condition> = "status.conditions",
+        version: String = "status.nodeInfo.kubeletVersion",
+        runtime: String = "status.nodeInfo.containerRuntimeVersion",
+        machine_id: String = "status.nodeInfo.machineID",
+    }
 }
 
-#[derive(serde::Deserialize)]
-struct Item {
-    metadata: Metadata,
-    #[serde(default)]
-    spec: Spec,
-    #[serde(default)]
-    status: Status,
+impl std::fmt::Display for Name {
+    fn fmt(&self, to: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let slash = if self.namespace.is_empty() { "" } else { "/" };
+        write!(to, "{}{slash}{}", self.namespace, self.name)
+    }
 }
 
-#[derive(serde::Deserialize)]
-struct Metadata {
-    name: String,
-    #[serde(default, rename = "creationTimestamp")]
-    created: String,
-    #[serde(default)]
-    labels: BTreeMap<String, String>,
-    #[serde(default)]
-    annotations: BTreeMap<String, String>,
-}
-
-#[derive(Default, serde::Deserialize)]
-#[serde(default)]
-struct Spec {
-    unschedulable: bool,
-    taints: Vec<Taint>,
-}
-
-#[derive(serde::Deserialize)]
+#[derive(Debug, Clone, PartialEq, serde::Deserialize)]
 struct Taint {
     key: String,
     #[serde(default)]
@@ -92,67 +97,50 @@ struct Taint {
     effect: String,
 }
 
-#[derive(Default, serde::Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct Status {
-    addresses: Vec<Address>,
-    conditions: Vec<Condition>,
-    node_info: NodeInfo,
-}
-
-#[derive(serde::Deserialize)]
+#[derive(Debug, Clone, PartialEq, serde::Deserialize)]
 struct Address {
     address: String,
 }
 
-#[derive(Default, serde::Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct NodeInfo {
-    kubelet_version: String,
-    container_runtime_version: String,
-    #[serde(rename = "machineID")]
-    machine_id: String,
-}
+impl Object for Listed {
+    const RESOURCE: &str = NodeFields::RESOURCE;
+    const FIELDS: &[&str] = NodeFields::FIELDS;
+    const FORMERLY: Option<Parse<Self>> = Some(nodes);
 
-/// The nodes from the query `nodes`. `Err`: why there is no list.
-pub fn nodes(output: &Output) -> Result<Vec<Listed>, String> {
-    if !output.is_ok() {
-        return Err(format!("the API does not answer: {}", reason(output)));
+    fn decode(values: &mut Values) -> Result<Self, String> {
+        let node = NodeFields::decode(values)?;
+        let not_ready = match node.conditions.iter().find(|it| it.kind == "Ready") {
+            Some(condition) if condition.status == "True" => None,
+            Some(condition) if condition.message.is_empty() => Some("not Ready".to_owned()),
+            Some(condition) => Some(condition.message.clone()),
+            None => Some("its kubelet has not reported yet".to_owned()),
+        };
+        let taint = |taint: Taint| match taint.value.is_empty() {
+            true => format!("{}:{}", taint.key, taint.effect),
+            false => format!("{}={}:{}", taint.key, taint.value, taint.effect),
+        };
+        Ok(Listed {
+            name: node.name,
+            created: node.created,
+            addresses: node.addresses.into_iter().map(|it| it.address).collect(),
+            labels: node.labels,
+            annotations: node.annotations,
+            conditions: node.conditions,
+            taints: node.taints.into_iter().map(taint).collect(),
+            cordoned: node.cordoned,
+            not_ready,
+            version: node.version,
+            runtime: node.runtime,
+            machine_id: node.machine_id,
+        })
     }
-    let list: List = output.json().ok_or("`kubectl` printed no list of nodes")?;
-    Ok(list.items.into_iter().map(listed).collect())
 }
 
-fn listed(item: Item) -> Listed {
-    let ready = item
-        .status
-        .conditions
-        .iter()
-        .find(|condition| condition.kind == "Ready");
-    let not_ready = match ready {
-        Some(condition) if condition.status == "True" => None,
-        Some(condition) if condition.message.is_empty() => Some("not Ready".to_owned()),
-        Some(condition) => Some(condition.message.clone()),
-        None => Some("its kubelet has not reported yet".to_owned()),
-    };
-    let taint = |taint: Taint| match taint.value.is_empty() {
-        true => format!("{}:{}", taint.key, taint.effect),
-        false => format!("{}={}:{}", taint.key, taint.value, taint.effect),
-    };
-    let addresses = item.status.addresses.into_iter();
-    Listed {
-        name: item.metadata.name,
-        created: item.metadata.created,
-        addresses: addresses.map(|entry| entry.address).collect(),
-        labels: item.metadata.labels,
-        annotations: item.metadata.annotations,
-        conditions: item.status.conditions,
-        taints: item.spec.taints.into_iter().map(taint).collect(),
-        cordoned: item.spec.unschedulable,
-        not_ready,
-        version: item.status.node_info.kubelet_version,
-        runtime: item.status.node_info.container_runtime_version,
-        machine_id: item.status.node_info.machine_id,
+/// For checks that fail if the API does: only a node that cannot ask stays unknown. `Err`: why there are no objects.
+pub fn answered<T>(answer: Observed<T>) -> Observed<Result<T, String>> {
+    match answer {
+        Unknown(problem) if problem.code.starts_with("kubernetes.") => Known(Err(problem.message)),
+        other => other.map(Ok),
     }
 }
 
@@ -207,7 +195,7 @@ pub fn reason(output: &Output) -> String {
 
 /// The nodes from a request of a goal. Without a list, the goal is not met.
 pub fn nodes_of(case: &Case<'_>, place: usize) -> GoalResult<Vec<Listed>> {
-    Ok(nodes(case.get::<Output>(place)?)?)
+    case.list(place)
 }
 
 /// The entry of a node.

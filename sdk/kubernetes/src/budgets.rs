@@ -1,12 +1,22 @@
 //! Finds disruption budgets that would stop the drain of a node.
 
+use crate::compat;
 use arcus_sdk::prelude::*;
 
-/// A problem for each budget that lets no pod leave. The manifest needs the query `budgets`.
+object! {
+    pub(crate) struct Budget in "policy/v1/poddisruptionbudgets" formerly compat::budgets {
+        pub namespace: String = "metadata.namespace",
+        pub name: String = "metadata.name",
+        pub allowed: i32 = "status.disruptionsAllowed",
+        pub pods: i32 = "status.expectedPods",
+    }
+}
+
+/// A problem for each budget that lets no pod leave. The manifest must permit to read `policy/v1/poddisruptionbudgets`.
 pub fn blocking<C>(cluster: &Cluster<C>, leader: &Node) -> Vec<Problem> {
-    let text = match crate::api::text(&cluster.ask_one(leader, probe::query("budgets", []))) {
-        Ok(text) => text,
-        Err(why) => {
+    let budgets = match cluster.ask_node(leader, compat::list::<Budget>("budgets")) {
+        Known(budgets) => budgets,
+        Unknown(Problem { message: why, .. }) => {
             let message = format!(
                 "cannot read the disruption budgets, which could keep pods on a node: {why}"
             );
@@ -19,15 +29,14 @@ pub fn blocking<C>(cluster: &Cluster<C>, leader: &Node) -> Vec<Problem> {
             ];
         }
     };
-    let blocks = |line: &str| match line.split(' ').collect::<Vec<_>>()[..] {
-        [name, "0", pods] if pods != "0" => {
-            let message = format!(
-                "the disruption budget {name} lets none of its {pods} pods leave a node, so Arcus would stop there"
-            );
-            let help = "add a replica, or lower the budget for that time; `kubectl get pdb -A` shows all budgets";
-            Some(problem("kubernetes.budget", message).help(help))
-        }
-        _ => None,
+    let refusal = |it: &Budget| {
+        let message = format!(
+            "the disruption budget {}/{} lets none of its {} pods leave a node, so Arcus would stop there",
+            it.namespace, it.name, it.pods
+        );
+        let help = "add a replica, or lower the budget for that time; `kubectl get pdb -A` shows all budgets";
+        problem("kubernetes.budget", message).help(help)
     };
-    text.lines().filter_map(blocks).collect()
+    let blocking = budgets.iter().filter(|it| it.allowed == 0 && it.pods != 0);
+    blocking.map(refusal).collect()
 }

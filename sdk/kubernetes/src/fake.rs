@@ -34,6 +34,7 @@ const KUBELETS: [&str; 3] = [
 /// Bare machines. The first one holds the virtual address.
 pub fn machines(nodes: &[(&str, &str, &[&str])]) -> World {
     let mut world = World::new();
+    serve(&mut world);
     for (name, address, roles) in nodes {
         world.node(name, address, roles);
     }
@@ -121,7 +122,11 @@ pub fn pods(world: &mut World, run: &Invocation) -> Option<Output> {
         },
         (_, Some("# allow-test-pods")) => run.prints(policies.unwrap_or_default()),
         (_, Some("# test-pod-event")) => {
-            let node = script.split_once("name=test-")?.1.split(' ').next()?;
+            let node = script
+                .split_once("name=test-")?
+                .1
+                .split([' ', '\''])
+                .next()?;
             run.prints(sandbox(node).unwrap_or_default())
         }
         (_, Some("# storage-from-pod")) => run.prints(own("open storage").unwrap_or_default()),
@@ -171,40 +176,13 @@ fn state(world: &World, node: &str) -> Value {
 /// Runs `kubectl` with these arguments after those for its kubeconfig. `None`: nothing simulates them here.
 pub fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Output> {
     Some(match words {
-        ["get", "nodes", ..] => run.prints(nodes(world)),
-        ["get", "poddisruptionbudgets", ..] => {
-            run.prints(world.memory.get("budgets").cloned().unwrap_or_default())
-        }
-        ["get", "persistentvolumes", ..] => {
-            let line =
-                |name: &String| format!("{name} {}\n", world.memory[&format!("volume {name}")]);
-            run.prints(names(world, "volume").iter().map(line).collect::<String>())
-        }
         ["get", "--raw", "/readyz"] | ["--server", _, "get", "--raw", "/readyz"] => {
             run.prints("ok")
         }
-        [
-            "--namespace",
-            "kube-system",
-            "get",
-            "configmap",
-            "arcus",
-            ..,
-        ] => run.prints(world.memory.get("record").cloned().unwrap_or_default()),
         ["apply", .., "--filename", path] => {
             let text = world.text(&run.node, path).expect("the objects");
             text.split("---\n").for_each(|object| apply(world, object));
             run.prints("")
-        }
-        ["get", "pods", .., format] if format.contains("tolerations") => run.prints(
-            world
-                .memory
-                .get("tolerant pods")
-                .cloned()
-                .unwrap_or_default(),
-        ),
-        ["get", "pods", "--all-namespaces", "--output", format] if format.contains("Ready") => {
-            run.prints(world.memory.get("all pods").cloned().unwrap_or_default())
         }
         ["drain", name, .., "--dry-run=client"] => {
             let pods = world.memory.get(&format!("pods {name}"));
@@ -221,12 +199,58 @@ pub fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Ou
             world.memory.remove(&format!("node {name}"));
             run.prints("")
         }
-        _ => return None,
+        _ => run.prints(crate::compat::fake::get(world, words)?),
     })
 }
 
-/// The list of nodes. Those whose kubelet runs are Ready.
-fn nodes(world: &World) -> String {
+/// A pod that runs and is ready.
+pub fn pod(namespace: &str, name: &str, node: &str) -> Value {
+    json!({
+        "metadata": { "namespace": namespace, "name": name },
+        "spec": { "nodeName": node },
+        "status": { "phase": "Running", "conditions": [{ "type": "Ready", "status": "True" }] },
+    })
+}
+
+/// The pod with a container that does not start, for a reason such as `ImagePullBackOff`.
+pub fn waiting(mut pod: Value, reason: &str) -> Value {
+    pod["status"] = json!({
+        "phase": "Pending",
+        "conditions": [{ "type": "Ready", "status": "False" }],
+        "containerStatuses": [{ "state": { "waiting": { "reason": reason } } }],
+    });
+    pod
+}
+
+/// Gives the API the objects that are in the world's memory.
+fn serve(world: &mut World) {
+    world.serve("v1/nodes", nodes);
+    world.serve("v1/persistentvolumes", |world| {
+        let volume = |name: &String| {
+            let path = &world.memory[&format!("volume {name}")];
+            json!({ "metadata": { "name": name }, "spec": { "hostPath": { "path": path } } })
+        };
+        names(world, "volume").iter().map(volume).collect()
+    });
+    world.serve("v1/configmaps", |world| {
+        let metadata = json!({ "namespace": "kube-system", "name": "arcus" });
+        let record = |id| json!({ "metadata": metadata, "data": { "objects": id } });
+        Vec::from_iter(world.memory.get("record").map(record))
+    });
+    world.serve("v1/pods", |world| {
+        let tolerant = |name: &str| {
+            let (namespace, name) = name.split_once('/')?;
+            let mut pod = pod(namespace, name, "");
+            pod["spec"]["tolerations"] = json!([{ "operator": "Exists" }]);
+            Some(pod)
+        };
+        let names = world.memory.get("tolerant pods").map_or("", String::as_str);
+        names.split_whitespace().filter_map(tolerant).collect()
+    });
+}
+
+/// The registered nodes. Those whose kubelet runs are Ready.
+pub(crate) fn nodes(world: &World) -> Vec<Value> {
     let item = |name: &String| {
         let state = state(world, name);
         let machine = world.machines.get(name);
@@ -267,8 +291,7 @@ fn nodes(world: &World) -> String {
             },
         })
     };
-    let items: Vec<Value> = names(world, "node").iter().map(item).collect();
-    json!({ "items": items }).to_string()
+    names(world, "node").iter().map(item).collect()
 }
 
 /// `kubectl apply` for one object of the file.

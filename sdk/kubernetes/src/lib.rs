@@ -5,6 +5,7 @@ pub mod admin;
 pub mod api;
 pub mod budgets;
 pub mod checks;
+mod compat;
 #[cfg(not(target_family = "wasm"))]
 pub mod fake;
 pub mod helm;

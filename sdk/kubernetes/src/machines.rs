@@ -2,6 +2,7 @@
 
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
+use std::collections::BTreeMap;
 
 /// Folders of containers and their images.
 const CONTAINERS: [&str; 3] = [
@@ -17,34 +18,45 @@ const RESTORE_S: u32 = 30;
 /// Adds the check `disk` for each node, and `registries` if a platform brings some. The manifest needs their titles,
 /// and the query `registries`; also `pod-volumes` and `dead-mounts`. `remedy`: how containerd gets to know a registry.
 pub fn verify<C>(cluster: &Cluster<C>, nodes: &[&Node], remedy: &str, checks: &mut Checks) {
-    let registries = cluster.requirements.registries.iter();
-    // Without the port.
-    let hosts: Vec<&str> = registries
-        .filter_map(|registry| registry.name.split(':').next())
-        .collect();
-    let named = hosts.iter().map(|host| probe::query("registries", [*host]));
-    let asks = (probe::mounts(), named.collect::<Vec<_>>());
-    let dead = cluster
-        .requirements
-        .shared
-        .iter()
-        .map(|_| probe::query("dead-mounts", []));
-    let seen = cluster.ask_each(nodes.iter().copied(), (asks, dead.collect::<Vec<_>>()));
+    let seen = cluster.ask_each(nodes.iter().copied(), Facts::of(cluster));
     for node in nodes {
-        let ((mounts, files), dead) = seen.of(node);
-        for dead in dead {
+        seen.of(node).check(checks, node, remedy);
+    }
+}
+
+probes! {
+    /// One machine. As a field of [`probes!`], it saves the round trip of [`verify`].
+    pub struct Facts(registries: &[Registry], shares: bool) {
+        mounts: Observed<Vec<Mounted>> = probe::mounts(),
+        /// By the host of a registry, the files of containerd that name it.
+        registries: BTreeMap<String, Observed<Output>> = BTreeMap::from_iter(
+            (registries.iter().filter_map(|it| it.name.split(':').next()))
+                .map(|host| (host.to_owned(), probe::query("registries", [host])))
+        ),
+        dead_mounts: Option<Observed<Output>> = shares.then(|| probe::query("dead-mounts", [])),
+    }
+}
+
+impl Facts {
+    /// The probes that this cluster needs.
+    pub fn of<C>(cluster: &Cluster<C>) -> Asks<Self> {
+        let needed = &cluster.requirements;
+        Self::ask(&needed.registries, needed.shared.is_some())
+    }
+
+    /// Adds the checks of [`verify`] for one node.
+    pub fn check(&self, checks: &mut Checks, node: &Node, remedy: &str) {
+        if let Some(dead) = &self.dead_mounts {
             checks.on(node, "pod-volumes").evaluate(dead, pod_volumes);
         }
-        checks
-            .on(node, "disk")
-            .evaluate(mounts, |mounts| disk(mounts));
-        if hosts.is_empty() {
-            continue;
+        (checks.on(node, "disk")).evaluate(&self.mounts, |it| disk(it));
+        if self.registries.is_empty() {
+            return;
         }
         let check = checks.on(node, "registries");
-        match files.iter().find_map(Observed::problem) {
+        match self.registries.values().find_map(Observed::problem) {
             Some(problem) => check.unanswered(problem),
-            None => check.is(registries_of(&hosts, files, remedy)),
+            None => check.is(registries_of(&self.registries, remedy)),
         }
     }
 }
@@ -61,14 +73,11 @@ fn pod_volumes(dead: &Output) -> Finding {
     }
 }
 
-/// Whether files of containerd name all of these hosts. `files`: those with each host.
-fn registries_of(hosts: &[&str], files: &[Observed<Output>], remedy: &str) -> Finding {
-    let is_missing = |files: &Observed<Output>| files.is_known_and(|files| files.stdout.is_empty());
-    let missing: Vec<&str> = hosts
-        .iter()
-        .zip(files)
-        .filter_map(|(host, files)| is_missing(files).then_some(*host))
-        .collect();
+/// Whether files of containerd name all of these hosts.
+fn registries_of(files: &BTreeMap<String, Observed<Output>>, remedy: &str) -> Finding {
+    let hosts = Vec::from_iter(files.keys().map(String::as_str));
+    let mut missing = hosts.clone();
+    missing.retain(|host| files[*host].is_known_and(|it| it.stdout.is_empty()));
     match missing.is_empty() {
         true => passed(hosts.join(", ")),
         false => failed(format!(

@@ -1,8 +1,10 @@
 //! Labels of nodes, and volumes in the shared directory. One file has all of these objects, and `kubectl apply` gives
 //! them to the API. The API remembers which fields came from this file, so it also removes them.
+//!
+//! The manifest must permit to read `v1/nodes`, `v1/configmaps` and `v1/persistentvolumes`.
 
 use crate::admin::Admin;
-use crate::{api, layout, paths, yaml};
+use crate::{api, compat, layout, paths, yaml};
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -62,18 +64,9 @@ pub fn plan<C>(
     plan: &mut Plan,
 ) {
     let leader = admin.node;
-    let listed =
-        (!volumes.sizes.is_empty()).then(|| cluster.ask_one(leader, probe::query("volumes", [])));
-    let listed = listed
-        .as_ref()
-        .and_then(Observed::known)
-        .map(listed_volumes)
-        .unwrap_or_default();
-    if let Some(problem) = moved_volume(&listed, volumes) {
-        plan.problem(problem);
-    }
     let mut before = joined.to_vec();
-    before.extend(directories(cluster, volumes, &listed, leader, plan));
+    before.extend(directories(cluster, volumes, leader, plan));
+    let record = probe::get::<Record>(RECORD).namespace("kube-system");
     let objects = file(paths::OBJECTS).content(text(cluster, &objects(nodes, volumes)));
     let written = plan
         .file("objects", leader, objects.clone())
@@ -92,9 +85,9 @@ pub fn plan<C>(
             [
                 probe::file_is(objects).on(leader),
                 probe::content(paths::OBJECTS, 1_024).on(leader),
-                probe::query("record", []).on(leader),
-                probe::query("nodes", []).on(leader),
-                probe::query("volumes", []).on(leader),
+                record.formerly(probe::query("record", [])).on(leader),
+                compat::list::<api::Listed>("nodes").on(leader),
+                compat::list::<Volume>("volumes").on(leader),
             ],
             "the API has the labels and volumes",
             10,
@@ -104,20 +97,34 @@ pub fn plan<C>(
         .known(&settled(returning));
 }
 
-/// Reads the query `volumes`: the name of each volume, and its folder if it has one.
-fn listed_volumes(output: &Output) -> BTreeMap<String, String> {
-    let text = output.text();
-    let lines = text.lines().filter_map(|line| line.split_once(' '));
-    lines
-        .map(|(name, path)| (name.into(), path.into()))
-        .collect()
+object! {
+    pub(crate) struct Volume in "v1/persistentvolumes" formerly compat::volumes {
+        pub name: String = "metadata.name",
+        pub folder: String = "spec.hostPath.path",
+    }
+
+    pub(crate) struct Record in "v1/configmaps" formerly compat::record {
+        pub id: String = "data.objects",
+    }
+}
+
+probes! {
+    struct Folders(paths: &[String]) {
+        listed: Observed<Vec<Volume>> = compat::list::<Volume>("volumes"),
+        mounts: Observed<Vec<Mounted>> = probe::mounts(),
+        folders: Vec<Observed<Option<DirectoryFact>>> = Vec::from_iter(paths.iter().map(probe::directory)),
+    }
+}
+
+fn find<'a>(listed: &'a [Volume], name: &str) -> Option<&'a Volume> {
+    listed.iter().find(|volume| volume.name == name)
 }
 
 /// Refuses another shared directory for a volume that exists. Kubernetes cannot change its folder.
-fn moved_volume(listed: &BTreeMap<String, String>, volumes: Volumes<'_>) -> Option<Problem> {
+fn moved_volume(listed: &[Volume], volumes: Volumes<'_>) -> Option<Problem> {
     volumes.sizes.keys().find_map(|name| {
-        let old = listed
-            .get(name)?
+        let old = find(listed, name)?
+            .folder
             .strip_suffix(&format!("/{VOLUMES}/{name}"))?;
         let new = volumes.directory;
         let message =
@@ -144,7 +151,6 @@ pub fn settled(returning: Option<&Node>) -> Observed<()> {
 fn directories<C>(
     cluster: &Cluster<C>,
     volumes: Volumes<'_>,
-    listed: &BTreeMap<String, String>,
     leader: &Node,
     plan: &mut Plan,
 ) -> Vec<Planned> {
@@ -156,25 +162,25 @@ fn directories<C>(
         .directory("volumes", leader, &folder, 0o755)
         .needs(milestone::STORAGE_MOUNTED, [leader]);
     let path = |name: &String| format!("{folder}/{name}");
-    let probes = Vec::from_iter(
-        volumes
-            .sizes
-            .keys()
-            .map(|name| probe::directory(path(name))),
-    );
-    let seen = cluster.ask_each([leader], (probe::mounts(), probes));
-    let (mounts, folders) = seen.of(leader);
+    let paths = Vec::from_iter(volumes.sizes.keys().map(path));
+    let seen = cluster.ask_node(leader, Folders::ask(&paths));
+    let listed = seen.listed.or_problem().unwrap_or_default();
+    if let Some(problem) = moved_volume(&listed, volumes) {
+        plan.problem(problem);
+    }
     let is_local = cluster
         .offers
         .storage
         .iter()
         .any(|(_, it)| it.local.contains(&leader.name));
-    let is_mounted =
-        is_local || mounts.is_known_and(|it| it.at(volumes.directory).is_some_and(|it| it.live));
+    let is_mounted = is_local
+        || seen
+            .mounts
+            .is_known_and(|it| it.at(volumes.directory).is_some_and(|it| it.live));
     let mut steps = Vec::new();
-    for (name, found) in volumes.sizes.keys().zip(folders) {
+    for (name, found) in volumes.sizes.keys().zip(&seen.folders) {
         let path = path(name);
-        if !listed.contains_key(name) || found.is_known_and(Option::is_some) {
+        if find(&listed, name).is_none() || found.is_known_and(Option::is_some) {
             steps.push(
                 plan.directory("volume", leader, path, 0o777)
                     .of(name)
@@ -248,8 +254,7 @@ fn text<C>(cluster: &Cluster<C>, objects: &[Value]) -> String {
 /// Evaluates `apply-objects`. The requests are the file's comparison, its beginning, the record, the nodes and the
 /// volumes.
 pub fn are_applied<C>(cluster: &Cluster<C>, volumes: Volumes<'_>, case: &Case<'_>) -> GoalResult {
-    let record = case.get::<Output>(2)?.text();
-    let record = record.trim();
+    let record = &case.object::<Record>(2)?.unwrap_or_default().id;
     let file = case.get::<Option<FileFact>>(1)?.as_ref();
     let has_record = !record.is_empty() && file.is_some_and(|file| file.text().contains(record));
     if !has_record || *case.get::<FileMatch>(0)? != FileMatch::Same {
@@ -275,11 +280,11 @@ pub fn are_applied<C>(cluster: &Cluster<C>, volumes: Volumes<'_>, case: &Case<'_
             }
         }
     }
-    let listed = listed_volumes(case.get(4)?);
+    let listed = case.list::<Volume>(4)?;
     match volumes
         .sizes
         .keys()
-        .find(|name| !listed.contains_key(*name))
+        .find(|name| find(&listed, name).is_none())
     {
         Some(name) => unmet(format!("there is no volume {name}")),
         None => met(),

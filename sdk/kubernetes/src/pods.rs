@@ -1,6 +1,7 @@
 //! Reads lists of pods, and says which are not ready. Goals and checks use it for everything that starts pods.
 
-use crate::api;
+pub use crate::compat::{all, current, runs_on};
+use arcus_sdk::objects::{Object, Parse, Values};
 use arcus_sdk::prelude::*;
 
 /// Time in seconds that a check waits for pods that are starting.
@@ -8,7 +9,8 @@ pub const START_S: u32 = 120;
 /// Number of pods that a message names.
 const MAX_NAMED: usize = 5;
 
-/// A pod. A query prints a line for each, with tabs between these fields.
+/// A pod, from `probe::list::<Pod>()`.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pod {
     pub namespace: String,
     pub name: String,
@@ -20,7 +22,7 @@ pub struct Pod {
     pub reason: String,
     /// Ports of the node that it uses.
     pub ports: Vec<u16>,
-    /// It has a `deletionTimestamp`. Queries can leave this field out.
+    /// It has a `deletionTimestamp`.
     pub is_deleted: bool,
 }
 
@@ -51,41 +53,49 @@ impl Pod {
     }
 }
 
-/// All pods in the output of a query.
-pub fn all(output: &Output) -> Vec<Pod> {
-    let pod = |line: &str| {
-        let fields: Vec<&str> = line.split('\t').collect();
-        let ([namespace, name, node, phase, ready, reason, ports], rest) =
-            fields.split_first_chunk()?;
-        let ports = ports.split(' ').filter_map(|port| port.parse().ok());
-        Some(Pod {
-            namespace: (*namespace).to_owned(),
-            name: (*name).to_owned(),
-            node: (*node).to_owned(),
-            phase: (*phase).to_owned(),
-            is_ready: *ready == "True",
-            reason: (*reason).to_owned(),
-            ports: ports.collect(),
-            is_deleted: rest.first().is_some_and(|time| !time.is_empty()),
-        })
-    };
-    output.text().lines().filter_map(pod).collect()
+object! {
+    struct PodFields in "v1/pods" {
+        namespace: String = "metadata.namespace",
+        name: String = "metadata.name",
+        deleted: Option<String> = "metadata.deletionTimestamp",
+        node: String = "spec.nodeName",
+        ports: Vec<u16> = "spec.containers[*].ports[*].hostPort",
+        phase: String = "status.phase",
+        ready: String = "status.conditions[type=Ready].status",
+        reasons: Vec<String> = "status.containerStatuses[*].state.waiting.reason",
+    }
 }
 
-/// The pods that should run. `Err`: why there is no list.
-pub fn current(output: &Output) -> Result<Vec<Pod>, String> {
-    if !output.is_ok() {
-        return Err(api::reason(output));
+impl Object for Pod {
+    const RESOURCE: &str = PodFields::RESOURCE;
+    const FIELDS: &[&str] = PodFields::FIELDS;
+    const FORMERLY: Option<Parse<Self>> = Some(current);
+
+    fn decode(values: &mut Values) -> Result<Self, String> {
+        let pod = PodFields::decode(values)?;
+        Ok(Pod {
+            namespace: pod.namespace,
+            name: pod.name,
+            node: pod.node,
+            phase: pod.phase,
+            is_ready: pod.ready == "True",
+            reason: pod.reasons.join(" "),
+            ports: pod.ports,
+            is_deleted: pod.deleted.is_some(),
+        })
     }
-    let mut pods = all(output);
+}
+
+/// The pods that should run.
+pub fn active(mut pods: Vec<Pod>) -> Vec<Pod> {
     pods.retain(|pod| !pod.is_deleted && !pod.has_ended());
-    Ok(pods)
+    pods
 }
 
 /// Whether a program that runs on several nodes is ready on this one. `listed`: its pods.
-pub fn runs_on(node: &Node, program: &str, listed: &Output) -> Result<(), String> {
-    let mut own = current(listed)?;
-    own.retain(|pod| pod.node == node.name);
+pub fn ready_on(node: &Node, program: &str, listed: &[Pod]) -> Result<(), String> {
+    let own = listed.iter().filter(|pod| pod.node == node.name);
+    let own = active(own.cloned().collect());
     match own.is_empty() {
         true => Err(format!("{} has no pod of {program}", node.name)),
         false => are_ready(&own),

@@ -17,16 +17,23 @@ const NEEDED: [&str; 4] = ["cpuset", "cpu", "memory", "pids"];
 /// The first minor version whose kubelet refuses machines with version 1 of cgroups.
 const CGROUP_2: u32 = 35;
 
+probes! {
+    struct Kernel() {
+        controllers: Observed<Option<FileFact>> = probe::content(CONTROLLERS, 1_024),
+        memory: Observed<Option<DirectoryFact>> = probe::directory(MEMORY_1),
+        selinux: Observed<Option<FileFact>> = probe::content(SELINUX, 1),
+    }
+}
+
 /// Adds the checks `cgroups` and `gateways`. `minor`: that of Kubernetes, such as 34 for 1.34.
 pub fn inspect<C>(cluster: &Cluster<C>, nodes: &[&Node], minor: u32, checks: &mut Checks) {
-    let probes = (
-        probe::content(CONTROLLERS, 1_024),
-        probe::directory(MEMORY_1),
-        probe::content(SELINUX, 1),
-    );
-    let seen = cluster.ask_each(nodes.iter().copied(), probes);
+    let seen = cluster.ask_each(nodes.iter().copied(), Kernel::ask());
     for node in nodes {
-        let (controllers, memory, selinux) = seen.of(node);
+        let Kernel {
+            controllers,
+            memory,
+            selinux,
+        } = seen.of(node);
         if selinux.is_known_and(|file| file.as_ref().is_some_and(|file| file.content == b"1")) {
             checks.on(node, "selinux-mode").warned("enforcing, which Arcus was not tested with; if pods cannot read their files, run `setenforce 0`");
         }

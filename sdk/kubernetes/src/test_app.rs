@@ -1,6 +1,7 @@
 //! Drills whose names begin with `app-`: a machine fails, and a test application must keep answering at the virtual
 //! address. It must not lose what it has stored. Each drill brings the application and removes it.
 
+use crate::compat;
 use arcus_sdk::prelude::*;
 
 /// The application's objects, with words in capitals for what differs.
@@ -25,7 +26,7 @@ pub const API: (u32, u32) = (500, 15_000);
 
 /// What the drills need from a Kubernetes plugin.
 ///
-/// Its manifest must permit the queries `host-ports` and `ready`, and the commands that [`TestApp::steps`] needs. Its
+/// Its manifest must permit `v1/pods`, the query `ready`, and the commands that [`TestApp::steps`] needs. Its
 /// goals must have `test-app`, with [`answers`].
 pub struct TestApp<'a> {
     /// All nodes of Kubernetes.
@@ -38,6 +39,20 @@ pub struct TestApp<'a> {
     pub file: &'a str,
     /// A container image with BusyBox.
     pub image: &'a str,
+}
+
+object! {
+    pub(crate) struct HostPorts in "v1/pods" formerly compat::host_ports {
+        pub ports: Vec<u16> = "spec.containers[*].ports[*].hostPort",
+    }
+}
+
+survey! {
+    struct Facts(gateways: &[&Node], planes: &[&Node]) {
+        interfaces: PerNode<Observed<Vec<NetworkInterface>>> = survey::each(gateways.iter().copied(), probe::interfaces()),
+        sockets: PerNode<Observed<Vec<Socket>>> = survey::each(gateways.iter().copied(), probe::sockets()),
+        pods: PerNode<Observed<Vec<HostPorts>>> = survey::each(planes.iter().copied(), compat::list::<HostPorts>("host-ports")),
+    }
 }
 
 /// Where the application answers now.
@@ -104,29 +119,18 @@ impl<'a> TestApp<'a> {
         if gateways.len() < 2 || !gateways.iter().all(|node| is_one_of(&self.nodes, node)) {
             return None;
         }
-        let mut batch = cluster.batch();
-        let own = (probe::interfaces(), probe::sockets());
-        let own = batch.each(gateways.iter().copied(), own);
-        let used = batch.each(
-            self.control_planes.iter().copied(),
-            probe::query("host-ports", []),
-        );
-        let mut got = batch.send();
-        let (own, used) = (got.take(own), got.take(used));
-
+        let seen = cluster.survey(Facts::ask(&gateways, &self.control_planes));
         let has_address = |node: &&Node| {
-            let interfaces = &own.of(node).0;
+            let interfaces = seen.interfaces.of(node);
             interfaces.is_known_and(|all| all.with_address(&gateway.address).is_some())
         };
         let holder = gateways.iter().copied().find(has_address)?;
         // Ports of pods are in no list of sockets.
-        let (_, used) = used.known().find(|(_, output)| output.is_ok())?;
-        let used = used.text();
+        let (_, pods) = seen.pods.known().next()?;
         let is_free = |port: &u16| {
-            let is_closed =
-                |node: &&Node| own.of(node).1.is_known_and(|all| all.tcp(*port).is_none());
-            gateways.iter().all(is_closed)
-                && !used.split_whitespace().any(|used| used == port.to_string())
+            let mut sockets = seen.sockets.iter();
+            sockets.all(|(_, it)| it.is_known_and(|all| all.tcp(*port).is_none()))
+                && !pods.iter().any(|pod| pod.ports.contains(port))
         };
         let mut mounted = gateways.iter().chain(&self.control_planes);
         let shared = cluster.requirements.shared.as_ref();

@@ -26,6 +26,24 @@ pub struct Test<'a> {
     pub has_names: bool,
 }
 
+survey! {
+    struct Attempt(leader: &Node, pods: &[(&Node, &str)], has_names: bool) {
+        reached: PerNode<Observed<Output>> = inside(pods, has_names, "1"),
+        logs: Vec<Observed<Output>> = survey::one(leader, Vec::from_iter(pods.iter().map(|(_, pod)| probe::query("test-pod-log", [*pod])))),
+    }
+}
+
+/// Connects to the API from inside each pod.
+fn inside(
+    pods: &[(&Node, &str)],
+    has_names: bool,
+    attempt: &str,
+) -> Survey<PerNode<Observed<Output>>> {
+    let names = if has_names { "yes" } else { "no" };
+    let each = |pod| probe::query("in-test-pod", [pod, names, attempt]);
+    survey::pairs(pods.iter().map(|(node, pod)| (*node, each(*pod))))
+}
+
 impl Test<'_> {
     /// Adds the check `test-pod` for each node that answers and is Ready.
     pub fn verify<C>(
@@ -34,37 +52,44 @@ impl Test<'_> {
         answers: impl Fn(&Node) -> bool,
         checks: &mut Checks,
     ) {
-        let Self {
-            leader,
-            listed,
-            image,
-            ..
-        } = self;
-        let takes_pods = |own: &&api::Listed| {
-            own.not_ready.is_none() && !own.taints.iter().any(|taint| taint.ends_with(":NoExecute"))
-        };
-        let mut nodes = layout::all(cluster);
-        nodes.retain(|node| {
-            answers(node) && api::find(listed, &node.name).is_some_and(|own| takes_pods(&own))
-        });
-        if nodes.is_empty() {
-            return;
+        let nodes = self.nodes(cluster, answers);
+        if !nodes.is_empty() {
+            let started = cluster.ask_one(self.leader, self.start());
+            self.finish(cluster, &nodes, &started, checks);
         }
-        let (count, image) = (
-            listed.iter().filter(takes_pods).count().to_string(),
-            format!("/{image}"),
-        );
-        let text =
-            match cluster.ask_one(leader, probe::query("test-pods", [count.as_str(), &image])) {
-                Unknown(problem) if problem.code == "query.skipped" => return,
-                Unknown(problem) => return checks.of_cluster("test-pod").unanswered(&problem),
-                Known(output) if !output.is_ok() => {
-                    return checks
-                        .of_cluster("test-pod")
-                        .pending(CONNECT_S, api::reason(&output));
-                }
-                Known(output) => output.text(),
-            };
+    }
+
+    /// The nodes that are tested.
+    pub fn nodes<C>(self, cluster: &Cluster<C>, answers: impl Fn(&Node) -> bool) -> Vec<&Node> {
+        let mut nodes = layout::all(cluster);
+        nodes.retain(|it| answers(it) && api::find(self.listed, &it.name).is_some_and(takes_pods));
+        nodes
+    }
+
+    /// Starts the pods, if it is sent to the leader. That takes seconds, in which the nodes can answer other probes.
+    pub fn start(self) -> Ask<Output> {
+        let count = self.listed.iter().filter(|it| takes_pods(it)).count();
+        let image = format!("/{}", self.image);
+        probe::query("test-pods", [count.to_string().as_str(), &image])
+    }
+
+    /// Adds the checks from the answer to [`Test::start`], and ends the pods.
+    pub fn finish<C>(
+        self,
+        cluster: &Cluster<C>,
+        nodes: &[&Node],
+        started: &Observed<Output>,
+        checks: &mut Checks,
+    ) {
+        let leader = self.leader;
+        let text = match started {
+            Unknown(problem) if problem.code == "query.skipped" => return,
+            Unknown(problem) => return checks.of_cluster("test-pod").unanswered(problem),
+            Known(output) if !output.is_ok() => {
+                return (checks.of_cluster("test-pod")).pending(CONNECT_S, api::reason(output));
+            }
+            Known(output) => output.text(),
+        };
         let all: Vec<Vec<&str>> = text
             .lines()
             .map(|line| line.splitn(3, ' ').collect())
@@ -96,30 +121,15 @@ impl Test<'_> {
 
     /// Adds the check `test-pod` for these nodes with their pods.
     fn verify_running<C>(self, cluster: &Cluster<C>, pods: &[(&Node, &str)], checks: &mut Checks) {
-        let inside = |attempt: &str| {
-            let names = if self.has_names { "yes" } else { "no" };
-            let each = |pod| probe::query("in-test-pod", [pod, names, attempt]);
-            Vec::from_iter(pods.iter().map(|(node, pod)| (*node, each(*pod))))
-        };
-        let logs = pods
-            .iter()
-            .map(|(_, pod)| probe::query("test-pod-log", [*pod]));
-        let mut batch = cluster.batch();
-        let tickets = (
-            batch.each_of(inside("1")),
-            batch.one(self.leader, Vec::from_iter(logs)),
-        );
-        let mut got = batch.send();
-        let (mut reached, logs) = (got.take(tickets.0), got.take(tickets.1));
+        let Attempt { mut reached, logs } =
+            cluster.survey(Attempt::ask(self.leader, pods, self.has_names));
         let mut policies = String::new();
         if reached.known().any(|(_, output)| !output.is_ok()) {
             let allowed = cluster.ask_one(self.leader, probe::query("allow-test-pods", []));
             policies = allowed.known().map(OutputText::text).unwrap_or_default();
         }
         if !policies.is_empty() {
-            let mut batch = cluster.batch();
-            let ticket = batch.each_of(inside("2"));
-            reached = batch.send().take(ticket);
+            reached = cluster.survey(inside(pods, self.has_names, "2"));
         }
         for ((node, _), log) in pods.iter().zip(logs) {
             let both: Observed<Vec<Output>> = [reached.of(node).clone(), log].into_iter().collect();
@@ -127,6 +137,10 @@ impl Test<'_> {
             check.evaluate(&both, |both| finding(&both[0], &both[1], &policies));
         }
     }
+}
+
+fn takes_pods(node: &api::Listed) -> bool {
+    node.not_ready.is_none() && !node.taints.iter().any(|it| it.ends_with(":NoExecute"))
 }
 
 /// `policies` has a line for each network policy that can apply to the test pod or to the name servers.
@@ -171,8 +185,7 @@ fn verify_closed<C>(cluster: &Cluster<C>, pods: &[(&Node, &str)], checks: &mut C
     if cluster.preparation.storage_clients.is_none() || hosts.is_empty() {
         return;
     }
-    let mut batch = cluster.batch();
-    let seen = batch.each_of(pods.iter().map(|(node, pod)| {
+    let seen = survey::pairs(pods.iter().map(|(node, pod)| {
         let query = |(port, hosts): (&u16, &Vec<&str>)| {
             probe::query(
                 "storage-from-pod",
@@ -181,7 +194,7 @@ fn verify_closed<C>(cluster: &Cluster<C>, pods: &[(&Node, &str)], checks: &mut C
         };
         (*node, Vec::from_iter(hosts.iter().map(query)))
     }));
-    let seen = batch.send().take(seen);
+    let seen = cluster.survey(seen);
     for (node, _) in pods {
         let all: Observed<Vec<Output>> = seen.of(node).iter().cloned().collect();
         checks.on(node, "storage-closed").evaluate(&all, |all| {

@@ -1,8 +1,13 @@
 //! Removes the boot files that release 1 wrote for Calico and flannel. Today's files have other names.
 
+pub(crate) mod batches;
+pub(crate) mod queries;
+
 use arcus_sdk::prelude::*;
 
 type Probes = (Ask<Option<FileFact>>, Ask<Option<FileFact>>);
+/// The answers to [`ask_boot_files`].
+pub type BootFiles = <Probes as arcus_sdk::Probes>::Answers;
 
 fn paths(network: &str) -> [String; 2] {
     [
@@ -21,7 +26,7 @@ pub fn ask_boot_files(network: &str) -> Probes {
 pub fn remove_boot_files(
     network: &str,
     node: &Node,
-    seen: &<Probes as arcus_sdk::Probes>::Answers,
+    seen: &BootFiles,
     after: &[Planned],
     plan: &mut Plan,
 ) {

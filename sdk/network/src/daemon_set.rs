@@ -2,12 +2,11 @@
 
 mod connections;
 mod health;
-mod listing;
+pub(crate) mod listing;
 mod reset;
 
 use arcus_kubernetes::api;
 use arcus_sdk::{FileSpec, prelude::*};
-use listing::pods;
 use serde_json::{Value, json};
 
 /// Seconds in which the pods of a new network may start.
@@ -16,7 +15,7 @@ const SETTLE: u32 = 120;
 const KUBELET: u16 = 10250;
 
 /// A network with an official manifest, and the names there. The plugin's own manifest permits the commands and queries
-/// here.
+/// here, and to read `v1/pods`, `v1/nodes` and `networking.k8s.io/v1/networkpolicies`.
 pub struct DaemonSet {
     /// Name of the network, of the artifact and of the folder on the nodes.
     pub network: &'static str,
@@ -101,6 +100,34 @@ fn control_planes<'a, C>(cluster: &'a Cluster<C>, kubernetes: &KubernetesOffer) 
     nodes
 }
 
+probes! {
+    struct Plane(kubernetes: &KubernetesOffer, manifest: &str, artifact: &FileSpec, settings: &str) {
+        api: Observed<Output> = probe::query("api", [kubernetes.kubeconfig.as_str()]),
+        manifest: Observed<Option<FileFact>> = probe::file(manifest),
+        version: Observed<Output> = probe::query("version", []),
+        artifact: Observed<FileMatch> = probe::file_is(artifact.clone()),
+        settings: Observed<Option<FileFact>> = probe::content(settings, 8_192),
+    }
+
+    struct Machine() {
+        interfaces: Observed<Vec<NetworkInterface>> = probe::interfaces(),
+        sockets: Observed<Vec<Socket>> = probe::sockets(),
+    }
+
+    /// What a control plane knows about the nodes of the network.
+    struct Members(kubernetes: &KubernetesOffer, folder: &str) {
+        pods: Observed<Vec<listing::Pod>> = listing::pods(kubernetes),
+        manifest: Observed<Option<FileFact>> = probe::file(format!("{folder}/manifest.yaml")),
+    }
+}
+
+survey! {
+    struct Facts(planes: &[&Node], probes: Asks<Plane>, state: Survey<health::State>) {
+        seen: PerNode<Plane> = survey::each(planes.iter().copied(), probes),
+        state: health::State = state,
+    }
+}
+
 impl DaemonSet {
     /// The folder on control planes that `kubectl` reads.
     fn folder(&self) -> String {
@@ -149,38 +176,37 @@ impl DaemonSet {
         let path = format!("{folder}/manifest.yaml");
         let artifact = file(&path).artifact(self.artifact());
         let settings = format!("{folder}/kustomization.yaml");
-        let probes = (
-            probe::query("api", [kubernetes.kubeconfig.as_str()]),
-            (probe::file(&path), probe::query("version", [])),
-            probe::file_is(artifact.clone()),
-            probe::content(&settings, 8_192),
-        );
-        let seen = cluster.ask_each(planes.iter().copied(), probes);
+        let Some(&first) = planes.first() else {
+            return;
+        };
+        let probes = Plane::ask(kubernetes, &path, &artifact, &settings);
+        let state = self.ask_state(cluster, kubernetes, first);
+        let Facts { seen, mut state } = cluster.survey(Facts::ask(&planes, probes, state));
 
         let installed: Vec<String> = seen
             .iter()
-            .filter_map(|(_, (.., file))| Some(file.known()?.as_ref()?.text()))
+            .filter_map(|(_, plane)| Some(plane.settings.known()?.as_ref()?.text()))
             .collect();
         for fixed in wanted.fixed {
             if let Some(problem) = self.changed(fixed, &installed, &settings) {
                 plan.problem(problem);
             }
         }
-        let has_manifest = |node: &&Node| seen.of(node).1.0.is_known_and(Option::is_some);
-        let answers = |node: &&Node| seen.of(node).0.is_known_and(OutputText::is_ok);
+        let has_manifest = |node: &&Node| seen.of(node).manifest.is_known_and(Option::is_some);
+        let answers = |node: &&Node| seen.of(node).api.is_known_and(OutputText::is_ok);
         // The same one as before, if it answers.
         let leader = planes.iter().copied().filter(answers);
         let leader = leader.min_by_key(|node| !has_manifest(node));
-        let Some(leader) = leader.or(planes.first().copied()) else {
-            return;
-        };
-        let state = self.look(cluster, kubernetes, leader);
+        let leader = leader.unwrap_or(first);
+        if leader.name != first.name {
+            state = cluster.survey(self.ask_state(cluster, kubernetes, leader));
+        }
         let copies = planes.iter().copied().filter(has_manifest);
-        let copies = copies.map(|node| (node, seen.of(node).1.1.known().map(OutputText::text)));
+        let copies = copies.map(|node| (node, seen.of(node).version.known().map(OutputText::text)));
         // The operator gives the artifact only to install or update the network.
         let is_provided = seen
             .iter()
-            .any(|(_, (_, _, same, _))| same.known().is_some());
+            .any(|(_, plane)| plane.artifact.known().is_some());
         let source = match is_provided {
             true => Ok(None),
             false => self.source(
@@ -325,9 +351,13 @@ impl DaemonSet {
         bridge: &str,
         plan: &mut Plan,
     ) {
-        let seen = cluster.ask_each(cluster.pod_nodes(), (probe::interfaces(), probe::sockets()));
+        let seen = cluster.ask_each(cluster.pod_nodes(), Machine::ask());
         for node in cluster.pod_nodes() {
-            let (Known(interfaces), Known(sockets)) = seen.of(node) else {
+            let Machine {
+                interfaces: Known(interfaces),
+                sockets: Known(sockets),
+            } = seen.of(node)
+            else {
                 continue;
             };
             let addresses = interfaces
@@ -341,16 +371,11 @@ impl DaemonSet {
                 continue;
             };
             // The kubelet of a member can be stopped.
-            let probes = (
-                probe::query("all-pods", [kubernetes.kubeconfig.as_str()]),
-                probe::file(format!("{}/manifest.yaml", self.folder())),
-            );
+            let probes = Members::ask(kubernetes, &self.folder());
             let known = cluster.ask_each(control_planes(cluster, kubernetes), probes);
-            let may_belong = known.iter().any(|(_, (listed, manifest))| {
-                match listed.known().filter(|listed| listed.is_ok()) {
-                    Some(listed) => pods(listed).iter().any(|pod| pod.node == node.name),
-                    None => manifest.is_known_and(Option::is_some),
-                }
+            let may_belong = known.iter().any(|(_, plane)| match &plane.pods {
+                Known(pods) => pods.iter().any(|pod| pod.node == node.name),
+                Unknown(_) => plane.manifest.is_known_and(Option::is_some),
             });
             if !may_belong {
                 let message = format!(

@@ -3,6 +3,7 @@
 use arcus_sdk::contract::checks::Check;
 use arcus_sdk::fake::{Fixture, Invocation, World};
 use arcus_sdk::prelude::*;
+use serde_json::{Value, json};
 
 /// Simulates `modinfo`: a node has the kernel module if its `memory` contains the module's name.
 pub fn kernel(world: &mut World, name: &'static str) {
@@ -66,6 +67,13 @@ pub fn kubernetes(names: Names) -> World {
         })
     });
     world.simulate(move |world, run| on_node(world, run, names));
+    world.serve("v1/nodes", nodes);
+    world.serve("v1/pods", move |world| pods(world, names));
+    world.serve("networking.k8s.io/v1/networkpolicies", |world| {
+        let namespaces = world.memory.get("policies").map_or("", String::as_str);
+        let policy = |it| json!({ "metadata": { "namespace": it, "name": "deny" } });
+        namespaces.split_whitespace().map(policy).collect()
+    });
     // A node starts its pod as soon as it learns of the daemon set.
     world.on_tick(move |world| {
         for (node, ..) in NODES {
@@ -121,11 +129,6 @@ fn kubectl(world: &mut World, run: &Invocation, names: Names, words: &[&str]) ->
         let read = |name: &str| world.text(&run.node, &format!("{folder}/{name}"));
         Some(read("manifest.yaml")? + &read("kustomization.yaml")?)
     };
-    let Names {
-        namespace,
-        daemon_set,
-        ..
-    } = names;
     match words {
         ["apply", .., folder] => {
             let objects = files(folder).expect("the files");
@@ -142,44 +145,47 @@ fn kubectl(world: &mut World, run: &Invocation, names: Names, words: &[&str]) ->
             run.prints("")
         }
         [_, "get", "--raw", "/readyz"] => run.prints("ok"),
-        [_, "get", "networkpolicies", ..] => run.prints(""),
-        [_, "get", "networkpolicies.networking.k8s.io", ..] => {
-            run.prints(world.memory.get("policies").cloned().unwrap_or_default())
-        }
-        [_, "get", "nodes", ..] => run.prints(String::from_iter(NODES.map(|(node, ..)| {
-            match world.at(node).memory.contains_key("unloaded") {
-                true => format!("{node} NetworkReady=false reason:NetworkPluginNotReady\n"),
-                false => format!("{node} kubelet is posting ready status\n"),
-            }
-        }))),
-        [_, "get", "pods", ..] if !world.memory.contains_key("objects") => run.prints(""),
-        [_, "get", "pods", ..] => {
-            let mut lines = String::new();
-            for (place, (node, address, role)) in NODES.iter().enumerate() {
-                let machine = world.at(node);
-                let has = |key: &str| machine.memory.contains_key(key);
-                let is_ready =
-                    machine.reachable && has("started") && !has("crashes") && !has("was ready");
-                let ready = if is_ready { "True" } else { "False" };
-                // The last change of its readiness, and the start of its container.
-                let times = if has("was ready") {
-                    "10:09 10:01"
-                } else {
-                    "10:00 10:01"
-                };
-                lines += &format!(
-                    "{namespace}  pod-{node}  {node}  {daemon_set}  {ready}  true  {address}  {times}\n"
-                );
-                if *role == "worker" {
-                    lines += &format!(
-                        "shop  web-{node}  {node}  web-7c5  {ready}  <none>  10.244.{place}.5  {times}\n"
-                    );
-                }
-            }
-            run.prints(lines)
-        }
+        [_, "get", kind, ..] => run.prints(crate::compat::queries::printed(world, kind)),
         other => panic!("no simulation of kubectl {other:?}"),
     }
+}
+
+fn nodes(world: &World) -> Vec<Value> {
+    Vec::from(NODES.map(|(node, ..)| {
+        let message = match world.at(node).memory.contains_key("unloaded") {
+            true => "NetworkReady=false reason:NetworkPluginNotReady",
+            false => "kubelet is posting ready status",
+        };
+        let ready = json!({ "type": "Ready", "status": "True", "message": message });
+        json!({ "metadata": { "name": node }, "status": { "conditions": [ready] } })
+    }))
+}
+
+fn pods(world: &World, names: Names) -> Vec<Value> {
+    let mut pods = Vec::new();
+    let nodes = (NODES.iter()).filter(|_| world.memory.contains_key("objects"));
+    for (place, (node, address, role)) in nodes.enumerate() {
+        let machine = world.at(node);
+        let has = |key: &str| machine.memory.contains_key(key);
+        let is_ready = machine.reachable && has("started") && !has("crashes") && !has("was ready");
+        let ready = json!({
+            "type": "Ready",
+            "status": if is_ready { "True" } else { "False" },
+            "lastTransitionTime": if has("was ready") { "10:09" } else { "10:00" },
+        });
+        let pod = |namespace: &str, name: &str, owner: &str, ip: &str| {
+            json!({
+                "metadata": { "namespace": namespace, "name": format!("{name}-{node}"), "ownerReferences": [{ "name": owner }] },
+                "spec": { "nodeName": node, "hostNetwork": ip == *address },
+                "status": { "podIP": ip, "conditions": [ready], "containerStatuses": [{ "state": { "running": { "startedAt": "10:01" } } }] },
+            })
+        };
+        pods.push(pod(names.namespace, "pod", names.daemon_set, address));
+        if *role == "worker" {
+            pods.push(pod("shop", "web", "web-7c5", &format!("10.244.{place}.5")));
+        }
+    }
+    pods
 }
 
 /// Gives a node an interface of the network, with an address in its part of the pod range.

@@ -10,6 +10,8 @@ pub mod other_networks;
 pub mod pods;
 pub mod range;
 
+use arcus_kubernetes::api::Name;
+use arcus_sdk::objects::List;
 use arcus_sdk::prelude::*;
 
 /// Largest number of other nodes that each node tests.
@@ -23,19 +25,24 @@ pub fn peers<T: Copy>(members: &[T], place: usize) -> Vec<T> {
         .collect()
 }
 
-/// For a network that enforces no policies: adds the check `policies`, if Kubernetes has any. The manifest needs the queries
-/// `api` and `policies`. `remedy`: what enforces them.
+/// For a network that enforces no policies: adds the check `policies`, if Kubernetes has any. The manifest needs the query
+/// `api`, and must permit `networking.k8s.io/v1/networkpolicies`. `remedy`: what enforces them.
 pub fn warn_of_policies<C>(cluster: &Cluster<C>, remedy: &str, checks: &mut Checks) {
     let Ok(addon) = arcus_kubernetes::addon::Addon::find(cluster, None) else {
         return;
     };
-    let listed =
-        arcus_kubernetes::api::text(&cluster.ask_one(addon.leader, addon.query("policies")));
-    let listed = listed.unwrap_or_default();
-    if !listed.is_empty() {
-        let names = Vec::from_iter(listed.lines()).join(", ");
+    if let Known(listed) = cluster.ask_node(addon.leader, policies(addon.offer))
+        && !listed.is_empty()
+    {
+        let names = Vec::from_iter(listed.iter().map(Name::to_string)).join(", ");
         (checks.of_cluster("policies")).warned(format!("nothing enforces {names}; {remedy}"));
     }
+}
+
+/// All network policies. A network with further kinds of them has the query `policies` instead of the permission. It
+/// prints the namespace of each one, or `<none>`.
+fn policies(kubernetes: &KubernetesOffer) -> List<Name> {
+    compat::queries::list("policies", kubernetes).resource("networking.k8s.io/v1/networkpolicies")
 }
 
 /// Enables IPv4 forwarding, which every pod network needs on every node.

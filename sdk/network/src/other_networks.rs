@@ -1,8 +1,9 @@
 //! Finds pod networks other than the one in the cluster file, by their units and CNI files, before anything changes.
 
 use crate::cni_file;
+pub use crate::compat::batches::{Search, find, search};
 use arcus_sdk::prelude::*;
-use arcus_sdk::{Batch, Got, Ticket};
+use std::collections::BTreeMap;
 
 /// A pod network, and the unit and files that prove it.
 struct Trace {
@@ -36,55 +37,37 @@ const TRACES: [Trace; 4] = [
     },
 ];
 
-/// Probes for other networks, as part of a plugin's probe batch.
-pub type Search = Ticket<PerNode<Answers>>;
-
-/// The units and CNI files of all networks on a node.
-type Answers = (
-    Vec<Observed<Option<ServiceFact>>>,
-    Vec<Vec<Observed<Option<FileFact>>>>,
-);
-
-survey! {
-    /// What the nodes have of all known networks.
-    pub struct Traces(cluster: &Cluster<impl Sized>, members: &[&Node]) {
-        answers: PerNode<Answers> = survey::each(members.iter().copied(), asks(cluster)),
+probes! {
+    /// What a node has of one network.
+    pub struct Found(unit: &str, paths: &[String]) {
+        unit: Observed<Option<ServiceFact>> = probe::service(unit),
+        files: BTreeMap<String, Observed<Option<FileFact>>> = BTreeMap::from_iter(paths.iter().map(|it| (it.clone(), probe::file(it)))),
     }
 }
 
-/// Adds the probes of [`Traces`] to a batch.
-pub fn search<C>(cluster: &Cluster<C>, members: &[&Node], batch: &mut Batch<'_, C>) -> Search {
-    batch.each(members.iter().copied(), asks(cluster))
+/// The probes for each of [`TRACES`].
+pub(crate) fn traces<C>(cluster: &Cluster<C>) -> Vec<Asks<Found>> {
+    Vec::from_iter(TRACES.map(|trace| {
+        let paths = trace.cni.iter().map(|name| cni_file(cluster, name));
+        Found::ask(trace.unit, &Vec::from_iter(paths))
+    }))
 }
 
-fn asks<C>(cluster: &Cluster<C>) -> Asks<Answers> {
-    let units = TRACES.map(|trace| probe::service(trace.unit)).to_vec();
-    let file = |name: &&str| probe::file(cni_file(cluster, name));
-    let files: Vec<Vec<_>> = TRACES
-        .iter()
-        .map(|trace| trace.cni.iter().map(file).collect())
-        .collect();
-    (units, files).convert(|answers| answers)
-}
-
-/// As [`conflicts`], from the answers to [`search`].
-pub fn find<C>(
+/// One problem for each other network. Nodes that do not answer are ignored.
+pub fn ask<C>(
     cluster: &Cluster<C>,
     members: &[&Node],
-    network: &str,
-    search: Search,
-    got: &mut Got,
-) -> Vec<Problem> {
-    let answers = got.take(search);
-    conflicts(cluster, members, network, &Traces { answers })
+    network: &'static str,
+) -> Survey<Vec<Problem>> {
+    let nodes = Vec::from_iter(members.iter().copied().cloned());
+    survey::each(&nodes, traces(cluster))
+        .convert(move |found| problems(&Vec::from_iter(&nodes), network, &found))
 }
 
-/// One problem for each other network. Nodes that did not answer are ignored.
-pub fn conflicts<C>(
-    cluster: &Cluster<C>,
+pub(crate) fn problems(
     members: &[&Node],
     network: &str,
-    Traces { answers }: &Traces,
+    answers: &PerNode<Vec<Found>>,
 ) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (place, trace) in TRACES.iter().enumerate() {
@@ -94,11 +77,9 @@ pub fn conflicts<C>(
         let mut node = None;
         let mut reasons = Vec::new();
         for member in members {
-            let (units, files) = answers.of(member);
-            let runs =
-                units[place].is_known_and(|unit| unit.as_ref().is_some_and(|unit| unit.active));
-            let mut each = trace.cni.iter().zip(&files[place]);
-            let file = each.find(|(_, file)| file.is_known_and(Option::is_some));
+            let Found { unit, files } = &answers.of(member)[place];
+            let runs = unit.is_known_and(|unit| unit.as_ref().is_some_and(|unit| unit.active));
+            let file = (files.iter()).find(|(_, file)| file.is_known_and(Option::is_some));
             if !runs && file.is_none() {
                 continue;
             }
@@ -110,7 +91,7 @@ pub fn conflicts<C>(
             if runs {
                 reasons.push(format!("{} runs", trace.unit));
             }
-            reasons.extend(file.map(|(name, _)| format!("{} exists", cni_file(cluster, name))));
+            reasons.extend(file.map(|(path, _)| format!("{path} exists")));
         }
         if let Some(node) = node {
             let other = trace.network;
@@ -132,7 +113,7 @@ pub fn conflicts<C>(
     problems
 }
 
-/// Adds the check `alone` with the result of [`conflicts`].
+/// Adds the check `alone` with the result of [`ask`].
 pub fn check(checks: &mut Checks, others: &[Problem]) {
     let found: Vec<&str> = others.iter().map(|other| other.message.as_str()).collect();
     checks.of_cluster("alone").is(match found.is_empty() {

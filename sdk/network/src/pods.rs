@@ -1,9 +1,9 @@
 //! Tests whether pods on different nodes reach each other: every node sends packets to the newest pods of the others.
 
+pub use crate::compat::batches::ask;
 use crate::peers;
 use arcus_sdk::net::IpNet;
 use arcus_sdk::prelude::*;
-use arcus_sdk::{Batch, Ticket};
 use std::net::IpAddr;
 
 /// Number of pods per node that are tried. Addresses of removed pods can remain in the list.
@@ -54,13 +54,12 @@ fn tried<'h>(hosts: &'h [Host<'_>], place: usize) -> Vec<(usize, &'h str)> {
     pods
 }
 
-/// Adds the packets to a batch. `ping` sends one from an address to another.
-pub fn ask<C>(
+/// The packets for [`evaluate`]. `ping` sends one from an address to another.
+pub fn pings(
     hosts: &[Host<'_>],
     ping: impl Fn(&str, &str) -> Ask<Output>,
-    batch: &mut Batch<'_, C>,
-) -> Ticket<PerNode<Vec<Observed<Output>>>> {
-    batch.each_of(hosts.iter().enumerate().map(|(place, host)| {
+) -> Survey<PerNode<Vec<Observed<Output>>>> {
+    survey::pairs(hosts.iter().enumerate().map(|(place, host)| {
         let pods = tried(hosts, place).into_iter();
         let pings: Vec<_> = pods
             .map(|(_, address)| ping(&host.source, address))

@@ -14,7 +14,7 @@ use arcus_contract::types::{Node, Problem};
 use crate::manifest::{Concern, Manifest, Permissions};
 use crate::{file_match, pattern};
 
-pub use checks::checks;
+pub use checks::{checks, quick_checks};
 pub use drill::{drill, drill_steps};
 
 /// Files whose content no plugin can read, whatever its permissions are. Their metadata is readable.
@@ -162,7 +162,7 @@ pub fn permit(manifest: &Manifest, request: &Request) -> Result<(), Problem> {
         )))
     };
     let denied = |permission: String| refuse(format!("missing permission {permission}"));
-    match &request.probe {
+    match &crate::objects::effective(manifest, request).probe {
         Probe::File(file) if file.content > 0 && is_private(&file.path) => {
             refuse(format!("no plugin may read {}", file.path))
         }
@@ -192,6 +192,9 @@ pub fn permit(manifest: &Manifest, request: &Request) -> Result<(), Problem> {
                 ))
             }),
         },
+        Probe::Objects(probe) => {
+            crate::objects::permit(&manifest.permissions, probe).or_else(refuse)
+        }
         // Allowed by the guards above.
         Probe::File(_) | Probe::FileChange(_) | Probe::Directory(_) | Probe::OpenFiles(_) => Ok(()),
         // Every plugin may send these. Add a new probe here, or above with its permission.

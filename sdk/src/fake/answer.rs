@@ -32,6 +32,7 @@ pub(super) fn plain_answer(
     contents: &dyn Contents,
     request: &Request,
 ) -> Answer {
+    let request = &*arcus_plan::objects::effective(manifest, request);
     let node = request.node.as_str();
     match world.borrow().machines.get(node) {
         None => return Err(request.problem("node.unknown", format!("there is no node {node}"))),
@@ -45,6 +46,9 @@ pub(super) fn plain_answer(
     }
     if let Some(fact) = world.borrow().answers(node, &request.probe) {
         return Ok(fact);
+    }
+    if let Probe::Objects(probe) = &request.probe {
+        return super::objects::answer(&mut world.borrow_mut(), manifest, request, probe);
     }
     if let Probe::Query(query) = &request.probe {
         let known = manifest
@@ -149,7 +153,7 @@ pub(super) fn from_state(
         Probe::OpenFiles(path) => {
             Fact::OpenFiles(machine.open_files.get(path).cloned().unwrap_or_default())
         }
-        Probe::Query(_) => unreachable!("queries are run, not looked up"),
+        Probe::Query(_) | Probe::Objects(_) => unreachable!("these run a program"),
     }
 }
 

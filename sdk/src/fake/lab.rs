@@ -74,7 +74,11 @@ impl<P> Lab<P> {
         resolved.take_if(|(old, _)| *old != requirements);
         let (_, manifest) = resolved.get_or_insert_with(|| {
             let lock_nodes = &self.fixture.given.lock_nodes;
-            let manifest = placeholders::resolve(&self.fixture.manifest, &requirements, lock_nodes);
+            let mut manifest =
+                placeholders::resolve(&self.fixture.manifest, &requirements, lock_nodes);
+            let offer = self.fixture.given.offers.kubernetes.as_ref();
+            let kubeconfig = offer.map_or("/etc/kubernetes/admin.conf", |it| &it.kubeconfig);
+            manifest.permissions.kubeconfig = Some(kubeconfig.into());
             (requirements, Rc::new(manifest))
         });
         manifest.clone()
@@ -133,8 +137,16 @@ impl<P> Lab<P> {
 
     /// Calls a function of the plugin with the world as its host. Also returns the errors of unanswered probes.
     fn call<T>(&self, call: impl FnOnce(Input) -> T) -> (T, Vec<Problem>) {
+        self.call_with(self.manifest(), call)
+    }
+
+    fn call_with<T>(
+        &self,
+        manifest: Rc<Manifest>,
+        call: impl FnOnce(Input) -> T,
+    ) -> (T, Vec<Problem>) {
         let unanswered = Rc::new(RefCell::new(Vec::new()));
-        let (world, manifest, contents) = (self.world.clone(), self.manifest(), self.contents());
+        let (world, contents) = (self.world.clone(), self.contents());
         let seen = unanswered.clone();
         // One call sees one snapshot: repeated probes get the same answer.
         let mut snapshot: BTreeMap<String, Answer> = BTreeMap::new();
@@ -391,6 +403,7 @@ impl<P: Subject> Lab<P> {
             .filter_map(|(verdict, _)| match verdict {
                 Verdict::Met => None,
                 Verdict::Unmet(what) => Some(what),
+                Verdict::Remaining(work) => Some(work.missing),
                 Verdict::Failed(problem) => Some(problem.message),
             })
             .collect()
@@ -398,6 +411,19 @@ impl<P: Subject> Lab<P> {
 }
 
 impl<P: Plugin> Lab<P> {
+    /// The plugin's quick checks. They run once, without temporary queries.
+    ///
+    /// # Errors
+    /// `Refused` by the plugin, `Denied` if the manifest names no line for a check.
+    pub fn health(&self) -> Result<Vec<Check>, Trouble> {
+        let mut manifest = Manifest::clone(&self.manifest());
+        manifest.permissions.query.retain(|query| !query.temporary);
+        let (checks, _) = self.call_with(manifest.into(), guest::health::<P>);
+        let checks = checks.map_err(Trouble::Refused)?;
+        vet::quick_checks(&self.fixture.manifest, &checks).map_err(denied)?;
+        Ok(checks)
+    }
+
     /// The unfinished work that the plugin reports.
     ///
     /// # Errors

@@ -36,6 +36,7 @@ pub struct World {
     mounting: Vec<MountHook>,
     ticking: Vec<TickHook>,
     answering: Vec<ProbeHook>,
+    pub(super) sources: Vec<super::objects::Source>,
 }
 
 /// A package that machines can install.

@@ -93,7 +93,7 @@ pub fn page(root: &Path) -> Result<String> {
         code(&concerns)
     );
     out.push_str(
-        "## Permissions equal to root\n\n`arcus plugin inspect` and `arcus plugin approve` count everything as root that is not known to be harmless: queries,\ncommands, packages, services, kernel settings and modules, write access anywhere, and read access except to these paths.\n\n| Path | Content |\n|---|---|\n",
+        "## Permissions equal to root\n\n`arcus plugin inspect` and `arcus plugin approve` count everything as root that is not known to be harmless: queries,\ncommands, packages, services, kernel settings and modules, objects of Kubernetes, write access anywhere, and read access except to these paths.\n\n| Path | Content |\n|---|---|\n",
     );
     for (folder, why) in pairs(powers.constant("HARMLESS_TO_READ")?)? {
         let _ = writeln!(out, "| `{folder}` | {why} |");

@@ -1,86 +1,41 @@
-//! Answers queries of `kubectl` with less work, for all plugins. Each start of `kubectl` takes a tenth of a second, and
-//! `kubectl diff` reads the API's schema again for each object.
+//! A shortcut for `kubectl diff`, which reads the API's schema again for each object.
 //!
-//! A faster command runs first. If its result leaves any doubt, the query runs as it is written. So errors always come
-//! from `kubectl` itself.
-
-mod get;
-mod jsonpath;
-
-use std::collections::{BTreeMap, BTreeSet};
+//! A faster dry run comes first. If its result leaves any doubt, the query runs as it is written.
 
 use arcus_contract::facts::{Fact, Output};
-use arcus_node::{Answer, Look, Seen};
-use serde_json::Value;
+use arcus_node::{Answer, Look, MAX_OUTPUT, Seen};
 
 use crate::cluster::nodes::{Fleet, PATIENCE_S};
 use crate::cluster::prerequisites::{self, GatedProbe, Prerequisites};
-use get::Get;
-
-/// With fewer queries on a node, the proxy saves nothing.
-const WORTH: usize = 3;
-const MAX_BYTES: u32 = 8 << 20;
-
-/// Where a query gets its answer. The number is that of a command that is sent.
-enum Source {
-    Itself(usize),
-    Api(usize, Get),
-    DryRun(usize),
-}
 
 /// Like [`prerequisites::look`].
-pub async fn look(fleet: &Fleet, prerequisites: Option<&Prerequisites>, asks: Vec<GatedProbe>) -> Vec<Answer> {
-    let gets = Vec::from_iter(asks.iter().map(|((_, look), _)| Get::of(argv(look))));
-    let mut groups = BTreeMap::<_, Vec<usize>>::new();
-    for (place, get) in gets.iter().enumerate() {
-        if let Some(get) = get {
-            let key = (&asks[place].0.0, get.login.clone());
-            groups.entry(key).or_default().push(place);
+pub async fn look(
+    fleet: &Fleet,
+    known: Option<&Prerequisites>,
+    mut asks: Vec<GatedProbe>,
+) -> Vec<Answer> {
+    let mut diffs = Vec::new();
+    for (place, ask) in asks.iter_mut().enumerate() {
+        if let Some(words) = dry_run(argv(&ask.look)) {
+            diffs.push((place, ask.clone()));
+            ask.look = command(words);
         }
     }
-    let (mut sent, mut paths, mut readers) = (Vec::new(), Vec::new(), BTreeMap::new());
-    for ((node, login), places) in groups.into_iter().filter(|it| it.1.len() >= WORTH) {
-        let own = places.iter().flat_map(|it| &gets[*it]).flat_map(Get::paths);
-        let own = BTreeSet::from_iter(own.map(String::from));
-        readers.extend(places.into_iter().map(|place| (place, sent.len())));
-        let script = ["sh", "-c", include_str!("kubectl/read.sh"), "read"].map(String::from);
-        let words = script.into_iter().chain(login).chain(own.iter().cloned());
-        sent.push(((node.clone(), command(words.collect())), None));
-        paths.push(own);
-    }
-    let mut sources = Vec::with_capacity(asks.len());
-    for (place, (ask, get)) in asks.iter().zip(gets).enumerate() {
-        if let Some((reader, get)) = readers.get(&place).zip(get) {
-            sources.push(Source::Api(*reader, get));
-        } else if let Some(words) = dry_run(argv(&ask.0.1)) {
-            sources.push(Source::DryRun(sent.len()));
-            sent.push(((ask.0.0.clone(), command(words)), ask.1.clone()));
+    let mut answers = prerequisites::look(fleet, known, asks).await;
+    let (mut places, mut open) = (Vec::new(), Vec::new());
+    for (place, diff) in diffs {
+        if stdout(&answers[place]).is_some_and(changes_nothing) {
+            answers[place] = printed("");
         } else {
-            sources.push(Source::Itself(sent.len()));
-            sent.push(ask.clone());
+            places.push(place);
+            open.push(diff);
         }
     }
-
-    let seen = prerequisites::look(fleet, prerequisites, sent).await;
-    let read = Vec::from_iter(paths.iter().zip(&seen).map(|it| bodies(it.0, it.1)));
-    let mut seen = Vec::from_iter(seen.into_iter().map(Some));
-    let mut answers = Vec::with_capacity(asks.len());
-    for (source, ((_, look), _)) in sources.into_iter().zip(&asks) {
-        answers.push(match source {
-            Source::Itself(place) => seen[place].take(),
-            Source::Api(place, get) => get.print(&read[place]).and_then(|it| printed(look, it)),
-            Source::DryRun(place) => (seen[place].as_ref().and_then(stdout))
-                .filter(|it| changes_nothing(it))
-                .and_then(|_| printed(look, String::new())),
-        });
+    let late = prerequisites::look(fleet, known, open).await;
+    for (place, answer) in places.into_iter().zip(late) {
+        answers[place] = answer;
     }
-    let open = asks.into_iter().zip(&answers).filter(|it| it.1.is_none());
-    let open = Vec::from_iter(open.map(|it| it.0));
-    let mut late = prerequisites::look(fleet, prerequisites, open).await.into_iter();
-    let answers = answers.into_iter();
     answers
-        .filter_map(|it| it.or_else(|| late.next()))
-        .collect()
 }
 
 /// The words of a command without input, if its program is `kubectl`. Otherwise none.
@@ -96,13 +51,13 @@ fn argv(look: &Look) -> &[String] {
     }
 }
 
-/// These commands limit their own time. With this limit, they get no second attempt.
+/// The dry run limits its own time. With this limit, it gets no second attempt.
 fn command(argv: Vec<String>) -> Look {
     Look::Command {
         argv,
         stdin: String::new(),
         timeout_s: PATIENCE_S,
-        limit: MAX_BYTES,
+        limit: MAX_OUTPUT,
     }
 }
 
@@ -139,27 +94,38 @@ fn stdout(answer: &Answer) -> Option<&[u8]> {
     }
 }
 
-/// What the API has answered for each path. Empty unless it has answered all of them.
-fn bodies(paths: &BTreeSet<String>, answer: &Answer) -> BTreeMap<String, Value> {
-    let values = serde_json::Deserializer::from_slice(stdout(answer).unwrap_or_default());
-    match values.into_iter().collect::<Result<Vec<Value>, _>>() {
-        Ok(all) if all.len() == paths.len() => paths.iter().cloned().zip(all).collect(),
-        _ => BTreeMap::new(),
-    }
-}
-
-/// The answer of a query that prints this text. None if that passes its limit.
-fn printed(look: &Look, text: String) -> Option<Answer> {
-    let fits = matches!(look, Look::Command { limit, .. } if text.len() <= *limit as usize);
-    fits.then(|| {
-        Ok(Seen::Fact(Fact::Query(Output {
-            status: 0,
-            stdout: text.into_bytes(),
-            stderr: vec![],
-            truncated: false,
-        })))
-    })
+fn printed(text: &str) -> Answer {
+    Ok(Seen::Fact(Fact::Query(Output {
+        status: 0,
+        stdout: text.into(),
+        stderr: vec![],
+        truncated: false,
+    })))
 }
 
 #[cfg(test)]
-mod tests;
+mod tests {
+    use super::*;
+    use crate::testing::{TestEngine, answering};
+
+    #[tokio::test]
+    async fn diff_runs_unless_the_dry_run_changes_nothing() {
+        for (line, dry, expected) in [
+            ("diff --filename a", "pod/a unchanged (dry run)", ""),
+            ("diff --filename a", "a unchanged\nb configured", "itself"),
+            ("diff --filename a", "", "itself"),
+            ("diff --server-side --filename a", "a unchanged", "itself"),
+            ("get nodes --output name", "a unchanged", "itself"),
+        ] {
+            let transport = answering(move |_, look| {
+                printed(if argv(look).is_empty() { dry } else { "itself" })
+            });
+            let engine = TestEngine::new(transport).await;
+            let line = format!("kubectl --kubeconfig /etc/admin {line}");
+            let query = command(line.split(' ').map(String::from).collect());
+            let asks = vec![GatedProbe::plain("m1".into(), query)];
+            let answers = look(&engine.site().fleet, None, asks).await;
+            assert_eq!(stdout(&answers[0]), Some(expected.as_bytes()), "{line}");
+        }
+    }
+}

@@ -1,17 +1,19 @@
 //! Converts probes of plugins and of the host into requests to nodes, and the results into facts of the contract.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use arcus_contract::actions::{Action, Step};
-use arcus_contract::facts::{Answer, Fact, FileMatch, FileProbe, Probe, Request};
+use arcus_contract::facts::{Answer, Fact, FileMatch, FileProbe, ObjectsProbe, Probe, Request};
 use arcus_contract::files::{Content, Piece};
 use arcus_contract::types::Problem;
 use arcus_node::{Look, Seen};
 use arcus_plan::file_match;
 use arcus_plan::file_match::Missing;
 use arcus_plan::manifest::{Manifest, Query, Secret};
+use arcus_plan::objects;
 use arcus_plan::pattern::holes;
 use arcus_plan::status::CONTENT_LIMIT;
 use arcus_plugin::{Fetch, Wanted};
@@ -19,9 +21,10 @@ use async_trait::async_trait;
 
 use crate::cluster::kubectl;
 use crate::cluster::nodes::Fleet;
+use crate::cluster::objects::Reader;
+use crate::cluster::prerequisites::{self, GatedProbe, Prerequisites};
 use crate::cluster::secrets::redact::Redactor;
 use crate::cluster::secrets::store::{Known, NodeFiles, SecretStore};
-use crate::cluster::prerequisites::Prerequisites;
 use crate::cluster::vrrp::VrrpCache;
 
 /// The largest file that is copied from one node to another, in bytes.
@@ -103,15 +106,62 @@ impl Observer {
         command(first, query.args.get(..holes(&first.argv))?).ok()
     }
 
-    /// Sends the probes. `needed` has the query that each of the first ones needs.
+    /// Sends the probes together with the first requests of the reader, and then its further ones.
     async fn send(
         &self,
-        asks: Vec<(String, Look)>,
-        needed: Vec<Option<Look>>,
+        mut asks: Vec<GatedProbe>,
+        reader: &mut Reader,
     ) -> Vec<arcus_node::Answer> {
-        let needed = needed.into_iter().chain(std::iter::repeat(None));
-        let asks = asks.into_iter().zip(needed).collect();
-        kubectl::look(&self.fleet, self.prerequisites.get(), asks).await
+        let known = self.prerequisites.get();
+        let has_failed =
+            |node: &str, look: &Look| known.is_some_and(|it| it.has_failed(node, look));
+        let count = asks.len();
+        asks.extend(reader.requests(has_failed));
+        let mut answers = kubectl::look(&self.fleet, known, asks).await;
+        reader.receive(answers.split_off(count.min(answers.len())));
+        loop {
+            let asks = reader.requests(has_failed);
+            if asks.is_empty() {
+                return answers;
+            }
+            reader.receive(prerequisites::look(&self.fleet, known, asks).await);
+        }
+    }
+
+    /// The probe that runs for this one; see [`objects::effective`].
+    fn effective(&self, mut wanted: Wanted) -> Wanted {
+        if let Some(manifest) = self.manifest(&wanted)
+            && let Cow::Owned(request) = objects::effective(manifest, &wanted.request)
+        {
+            wanted.request = request;
+        }
+        wanted
+    }
+
+    /// The `kubectl` that answers a probe of Kubernetes.
+    fn kubectl(&self, wanted: &Wanted, probe: &ObjectsProbe) -> Result<Vec<String>, Problem> {
+        let request = &wanted.request;
+        let missing =
+            || request.problem("kubernetes.missing", "the cluster file has no Kubernetes");
+        let permissions = &self.manifest(wanted).ok_or_else(missing)?.permissions;
+        objects::permit(permissions, probe).map_err(|why| request.problem("node.denied", why))?;
+        objects::kubectl(permissions).ok_or_else(missing)
+    }
+
+    /// Sorts the probes by what answers them. The map has the answers of refused ones, by their index.
+    fn sort(&self, wanted: &[&Wanted]) -> (Vec<GatedProbe>, Reader, BTreeMap<usize, Answer>) {
+        let (mut asks, mut reader, mut refused) = (Vec::new(), Reader::default(), BTreeMap::new());
+        for (index, want) in wanted.iter().enumerate() {
+            let (node, needs) = (want.request.node.clone(), self.needed(want));
+            let added = match &want.request.probe {
+                Probe::Objects(probe) => {
+                    (self.kubectl(want, probe)).map(|it| reader.add(index, &node, it, probe))
+                }
+                _ => (self.look(want)).map(|look| asks.push(GatedProbe { node, look, needs })),
+            };
+            refused.extend(added.err().map(|problem| (index, Err(problem))));
+        }
+        (asks, reader, refused)
     }
 
     fn conflict(&self, request: &Request) -> Option<Answer> {
@@ -272,7 +322,7 @@ impl Observer {
     fn stored_secrets(&self, wanted: &[&Wanted]) -> Vec<(String, String)> {
         let may_contain_secrets = |probe: &Probe| match probe {
             Probe::File(file) => file.content > 0,
-            Probe::Query(_) | Probe::Job(_) => true,
+            Probe::Query(_) | Probe::Objects(_) | Probe::Job(_) => true,
             _ => false,
         };
         let mut secrets_read = self.secrets_read.lock().expect("no panic while held");
@@ -329,42 +379,23 @@ impl Observer {
         let files = std::mem::take(&mut *self.files.lock().expect("no panic while held"));
         let stored = self.stored_secrets(wanted);
 
-        let looks: Vec<Result<Look, Problem>> = wanted.iter().map(|want| self.look(want)).collect();
-        let mut asks =
-            Vec::with_capacity(wanted.len() + secrets.len() + files.len() + stored.len());
-        let mut needed = Vec::with_capacity(wanted.len());
-        for (want, look) in wanted.iter().zip(&looks) {
-            if let Ok(look) = look {
-                needed.push(self.needed(want));
-                asks.push((want.request.node.clone(), look.clone()));
-            }
+        let (mut asks, mut reader, mut ready) = self.sort(wanted);
+        let count = asks.len();
+        for (key, node) in secrets.clone() {
+            asks.push(GatedProbe::plain(node, Look::Secret(key)));
         }
-        asks.extend(
-            secrets
-                .iter()
-                .map(|(key, node)| (node.clone(), Look::Secret(key.clone()))),
-        );
-        asks.extend(files.iter().map(|(node, path)| {
-            (
-                node.clone(),
-                Look::Content {
-                    path: path.clone(),
-                    limit: NODE_FILE_LIMIT,
-                },
-            )
-        }));
-        asks.extend(
-            stored
-                .into_iter()
-                .map(|(node, key)| (node, Look::Secret(key))),
-        );
+        for (node, path) in files.clone() {
+            let limit = NODE_FILE_LIMIT;
+            asks.push(GatedProbe::plain(node, Look::Content { path, limit }));
+        }
+        for (node, key) in stored {
+            asks.push(GatedProbe::plain(node, Look::Secret(key)));
+        }
 
-        let (seen, ()) = tokio::join!(self.send(asks, needed), self.read_artifacts());
+        let (seen, ()) = tokio::join!(self.send(asks, &mut reader), self.read_artifacts());
+        ready.extend(reader.answers());
         let mut seen = seen.into_iter();
-        let answers: Vec<Result<arcus_node::Answer, Problem>> = looks
-            .into_iter()
-            .map(|look| look.map(|_| seen.next().unwrap_or_else(|| Err(lost()))))
-            .collect();
+        let mut answers = Vec::from_iter(seen.by_ref().take(count)).into_iter();
         for (key, node) in &secrets {
             let value = match seen.next() {
                 Some(Ok(Seen::Secret(value))) => Ok(value),
@@ -387,11 +418,11 @@ impl Observer {
             }
         }
         // Converted only now: file comparison and redaction need the secrets.
-        wanted
-            .iter()
-            .zip(answers)
-            .map(|(want, answer)| answer.and_then(|seen| self.answer(want, seen)))
-            .collect()
+        let answer = |(index, want): (usize, &&Wanted)| match ready.remove(&index) {
+            Some(answer) => answer,
+            None => self.answer(want, answers.next().ok_or_else(lost)?),
+        };
+        wanted.iter().enumerate().map(answer).collect()
     }
 }
 
@@ -402,6 +433,7 @@ impl Fetch for Observer {
     }
 
     async fn fetch(&self, wanted: Vec<Wanted>) -> Vec<Answer> {
+        let wanted = Vec::from_iter(wanted.into_iter().map(|it| self.effective(it)));
         let known: Vec<Option<Answer>> = wanted
             .iter()
             .map(|want| {

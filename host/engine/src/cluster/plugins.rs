@@ -229,10 +229,10 @@ impl PluginSet {
     pub fn manifests(&self) -> BTreeMap<String, Arc<Manifest>> {
         let all = self.instances.iter().chain(&self.preflight);
         all.map(|instance| {
-            (
-                instance.plugin.name().to_owned(),
-                instance.plugin.manifest().clone(),
-            )
+            let mut manifest = Manifest::clone(instance.plugin.manifest());
+            let offer = instance.input.offers.kubernetes.as_ref();
+            manifest.permissions.kubeconfig = offer.map(|it| it.kubeconfig.clone());
+            (instance.plugin.name().to_owned(), Arc::new(manifest))
         })
         .collect()
     }

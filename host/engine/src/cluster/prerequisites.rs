@@ -13,17 +13,47 @@ use crate::cluster::nodes::Fleet;
 pub struct Prerequisites(Mutex<Vec<(String, Look, Answer)>>);
 
 /// A probe with its node, and the query that it needs.
-pub type GatedProbe = ((String, Look), Option<Look>);
+#[derive(Clone)]
+pub struct GatedProbe {
+    pub node: String,
+    pub look: Look,
+    pub needs: Option<Look>,
+}
+
+impl GatedProbe {
+    /// A probe that needs nothing.
+    pub fn plain(node: String, look: Look) -> Self {
+        let needs = None;
+        Self { node, look, needs }
+    }
+
+    fn ungated(self) -> (String, Look) {
+        (self.node, self.look)
+    }
+}
 
 /// Like [`Fleet::look`]. A query that ends with an error runs once more, if the query that it needs passes.
-pub async fn look(fleet: &Fleet, prerequisites: Option<&Prerequisites>, asks: Vec<GatedProbe>) -> Vec<Answer> {
-    let needing = asks.iter().enumerate().filter(|(_, ask)| ask.1.is_some());
+pub async fn look(
+    fleet: &Fleet,
+    prerequisites: Option<&Prerequisites>,
+    asks: Vec<GatedProbe>,
+) -> Vec<Answer> {
+    let needing = asks
+        .iter()
+        .enumerate()
+        .filter(|(_, ask)| ask.needs.is_some());
     let needing: Vec<_> = needing.map(|(index, ask)| (index, ask.clone())).collect();
     let mut answers = match prerequisites {
         Some(prerequisites) => prerequisites.look(fleet, asks).await,
-        None => fleet.look(asks.into_iter().map(|it| it.0).collect()).await,
+        None => {
+            fleet
+                .look(asks.into_iter().map(GatedProbe::ungated).collect())
+                .await
+        }
     };
-    let failed = needing.into_iter().filter(|it| is_error(&answers[it.0]));
+    let failed = needing
+        .into_iter()
+        .filter(|(index, _)| is_error(&answers[*index]));
     let (places, failed): (Vec<usize>, Vec<GatedProbe>) = failed.unzip();
     if !failed.is_empty() {
         let empty = Prerequisites::default();
@@ -70,19 +100,24 @@ impl Prerequisites {
     /// with the needed queries, so that their waits overlap.
     async fn look(&self, fleet: &Fleet, asks: Vec<GatedProbe>) -> Vec<Answer> {
         let mut first: Vec<(String, Look)> = Vec::new();
-        for ((node, _), needed) in &asks {
-            let open = needed.clone().filter(|it| self.known(node, it).is_none());
+        for GatedProbe { node, needs, .. } in &asks {
+            let open = needs.clone().filter(|it| self.known(node, it).is_none());
             let open = open.map(|look| (node.clone(), look));
             first.extend(open.filter(|ask| !first.contains(ask)));
         }
         let mut answers: Vec<Option<Answer>> = vec![None; asks.len()];
         if !first.is_empty() {
             let is_independent = |index: &usize| {
-                let (ask, needed) = &asks[*index];
-                needed.is_none() && !first.contains(ask) && self.answer(&asks[*index]).is_none()
+                let ask = &asks[*index];
+                let is_first =
+                    |(node, look): &(String, Look)| *node == ask.node && *look == ask.look;
+                ask.needs.is_none() && !first.iter().any(is_first) && self.answer(ask).is_none()
             };
             let others: Vec<usize> = (0..asks.len()).filter(is_independent).collect();
-            let sent = others.iter().map(|it| asks[*it].0.clone()).collect();
+            let sent = others
+                .iter()
+                .map(|it| asks[*it].clone().ungated())
+                .collect();
             let mut seen = look_first(fleet, &first, sent).await;
             for (index, answer) in others.into_iter().zip(seen.split_off(first.len())) {
                 answers[index] = Some(answer);
@@ -94,7 +129,7 @@ impl Prerequisites {
         let mut rest = Vec::new();
         for (ask, answer) in asks.into_iter().zip(&mut answers) {
             *answer = answer.take().or_else(|| self.answer(&ask));
-            rest.extend(answer.is_none().then_some(ask.0));
+            rest.extend(answer.is_none().then_some(ask.ungated()));
         }
         let mut seen = fleet.look(rest).await.into_iter();
         let answers = answers.into_iter();
@@ -104,11 +139,16 @@ impl Prerequisites {
     }
 
     /// The answer to a probe that need not be sent: it has run, or the query that it needs has failed.
-    fn answer(&self, ((node, look), needed): &GatedProbe) -> Option<Answer> {
-        match needed {
+    fn answer(&self, GatedProbe { node, look, needs }: &GatedProbe) -> Option<Answer> {
+        match needs {
             Some(needed) if needed != look => self.known(node, needed).filter(has_failed),
             _ => self.known(node, look),
         }
+    }
+
+    /// Whether this needed query has run on the node, and failed.
+    pub fn has_failed(&self, node: &str, look: &Look) -> bool {
+        self.known(node, look).is_some_and(|it| has_failed(&it))
     }
 
     fn known(&self, node: &str, look: &Look) -> Option<Answer> {
@@ -324,7 +364,9 @@ mod tests {
         let asks = [("list", Some("up")), ("other", None), ("up", None)];
         let asks = asks.map(|(name, needed)| (("m1".into(), look(name)), needed.map(look)));
         let prerequisites = Prerequisites::default();
-        let answers = prerequisites.look(&engine.site().fleet, asks.to_vec()).await;
+        let answers = prerequisites
+            .look(&engine.site().fleet, asks.to_vec())
+            .await;
         assert_eq!(
             *batches.lock().unwrap(),
             [vec![look("up"), look("other")], vec![look("list")]]

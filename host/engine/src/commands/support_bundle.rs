@@ -23,7 +23,7 @@ use crate::plan::Planner;
 const RUNS: usize = 5;
 /// Limits for one file of a node.
 const TIMEOUT_S: u32 = 120;
-const BYTES: u32 = 8 << 20;
+const BYTES: u32 = arcus_node::MAX_OUTPUT;
 const MACHINE: &str = include_str!("support_bundle/machine.sh");
 const SERVICES: &str = include_str!("support_bundle/services.sh");
 const FILES: &str = include_str!("support_bundle/files.sh");

@@ -340,7 +340,7 @@ impl<'a> Sorted<'a> {
             Probe::Reach((host, port)) => self.reach.push((at, name(host, b".-:_")?, *port)),
             Probe::Job(id) => self.jobs.push((at, id.clone())),
             Probe::OpenFiles(text) => self.holders.push((at, path(text)?)),
-            Probe::FileIs(_) | Probe::Query(_) => {
+            Probe::FileIs(_) | Probe::Query(_) | Probe::Objects(_) => {
                 return Err(Problem::new(
                     "look.unresolved",
                     "this probe must be resolved before it is sent to a node",

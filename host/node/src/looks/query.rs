@@ -8,6 +8,9 @@ use super::{Parts, ProbeScript, fact, missing_tool, problem};
 use crate::library::Piece;
 use crate::quote;
 
+/// Largest output of a command, in bytes.
+pub const MAX_OUTPUT: u32 = 8 << 20;
+
 #[derive(Clone, Copy, PartialEq)]
 pub struct Command<'a> {
     pub argv: &'a [String],
@@ -36,7 +39,7 @@ pub fn render(all: &mut ProbeScript, commands: &[(Vec<usize>, Command<'_>)]) {
             limit,
         } = command;
         let id = all.ids(3);
-        let limit = limit.min(8 << 20);
+        let limit = limit.min(MAX_OUTPUT);
         let program = argv[0].clone();
         all.private = true;
         // A second for each MiB of output.

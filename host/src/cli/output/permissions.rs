@@ -54,6 +54,9 @@ pub fn plugin(inspection: &Inspection, origin: &str, paint: Paint) -> Safe {
         ("kernel modules", &permissions.kernel_modules),
         ("write below", &permissions.write),
         ("read below", &permissions.read),
+        ("read objects", &permissions.kubernetes),
+        ("list Secrets in", &permissions.kubernetes_secrets),
+        ("kubectl", &Vec::from_iter(permissions.kubectl.clone())),
         ("secret files", &permissions.secret),
         ("artifacts", &permissions.artifacts),
     ] {
@@ -242,9 +245,14 @@ pub fn powers(permissions: &Permissions) -> Vec<Safe> {
         kernel_modules,
         command,
         query,
+        kubernetes,
+        kubectl,
+        // Only names and labels.
+        kubernetes_secrets: _,
         // These limit the others, or only take effect through them.
         roles: _,
         nodes: _,
+        kubeconfig: _,
         actions: _,
         secret: _,
         artifacts: _,
@@ -274,6 +282,8 @@ pub fn powers(permissions: &Permissions) -> Vec<Safe> {
             packages,
             "packages contain scripts that run as root",
         ),
+        ("read all", kubernetes, "objects can have passwords"),
+        ("run", &Vec::from_iter(kubectl.clone()), "as root"),
         ("control", services, "services run as root"),
         ("set", sysctls, "it changes the kernel"),
         ("load", kernel_modules, "modules run in the kernel"),

@@ -3,6 +3,7 @@
 use super::listing::Pod;
 use super::{DaemonSet, SETTLE};
 use crate::peers;
+use arcus_kubernetes::api::Name;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
@@ -15,8 +16,8 @@ const SMALL: u32 = 84;
 
 pub struct Seen<'a> {
     pub pods: &'a [Pod],
-    /// The namespace of each network policy, or `<none>` for a policy of the whole cluster.
-    pub policies: Observed<Output>,
+    /// A policy without a namespace is for the whole cluster.
+    pub policies: Observed<Vec<Name>>,
     pub interfaces: PerNode<Observed<Vec<NetworkInterface>>>,
 }
 
@@ -26,6 +27,21 @@ struct Target {
     addresses: Vec<String>,
     /// Largest packet of its pods, in bytes.
     mtu: u32,
+}
+
+impl Target {
+    fn pings(&self, size: u32) -> Vec<Ask<Output>> {
+        let size = (size - HEADERS).to_string();
+        let addresses = self.addresses.iter();
+        Vec::from_iter(addresses.map(|it| probe::query("reach", [size.as_str(), it])))
+    }
+}
+
+probes! {
+    struct Pings(target: &Target, largest: u32) {
+        small: Vec<Observed<Output>> = target.pings(SMALL),
+        large: Vec<Observed<Output>> = target.pings(largest),
+    }
 }
 
 impl DaemonSet {
@@ -43,20 +59,16 @@ impl DaemonSet {
         let is_open = |pod: &&Pod| {
             !protected
                 .iter()
-                .any(|it| *it == "<none>" || *it == pod.namespace)
+                .any(|it| it.is_empty() || *it == pod.namespace)
         };
         let mut pods = Vec::from_iter(
             seen.pods
                 .iter()
-                .filter(|pod| pod.node == node.name && pod.is_ready)
+                .filter(|pod| pod.node == node.name && pod.is_ready())
                 .filter(is_open),
         );
         pods.sort_by_key(|pod| pod.namespace != "kube-system");
-        let mut addresses = Vec::from_iter(
-            pods.iter()
-                .filter_map(|pod| pod.address.clone())
-                .take(TRIED),
-        );
+        let mut addresses = Vec::from_iter(pods.iter().filter_map(|pod| pod.address()).take(TRIED));
         if addresses.is_empty() {
             let cidrs = own()
                 .flat_map(|it| &it.addresses)
@@ -88,9 +100,10 @@ impl DaemonSet {
     ) {
         let members = cluster.pod_nodes();
         // Without the list, any pod can be protected.
-        let policies = seen.policies.known().filter(|it| it.is_ok());
-        let policies = policies.map_or_else(|| "<none>".to_owned(), OutputText::text);
-        let protected = Vec::from_iter(policies.split_whitespace());
+        let protected = match &seen.policies {
+            Known(all) => Vec::from_iter(all.iter().map(|it| it.namespace.as_str())),
+            Unknown(_) => vec![""],
+        };
         let target = |node: &&Node| (node.name.clone(), self.target(node, seen, &protected));
         let targets: BTreeMap<String, Target> = members.iter().map(target).collect();
         let others = |place: usize| {
@@ -100,17 +113,11 @@ impl DaemonSet {
         };
         let largest =
             |one: &Node, other: &Node| targets[&one.name].mtu.min(targets[&other.name].mtu);
-        let pings = |other: &Node, size: u32| {
-            let size = (size - HEADERS).to_string();
-            let addresses = targets[&other.name].addresses.iter();
-            Vec::from_iter(addresses.map(|it| probe::query("reach", [size.as_str(), it])))
-        };
-        let mut batch = cluster.batch();
-        let ticket = batch.each_of(members.iter().enumerate().map(|(place, node)| {
-            let both = |other| (pings(other, SMALL), pings(other, largest(node, other)));
+        let all = survey::pairs(members.iter().enumerate().map(|(place, node)| {
+            let both = |other: &Node| Pings::ask(&targets[&other.name], largest(node, other));
             (*node, Vec::from_iter(others(place).into_iter().map(both)))
         }));
-        let answers = batch.send().take(ticket);
+        let answers = cluster.survey(all);
         if answers.iter().all(|(_, answers)| answers.is_empty()) {
             let why = match protected.is_empty() {
                 true => "only one node has pods, so no connection was tested",
@@ -126,7 +133,7 @@ impl DaemonSet {
             let check = checks.on(node, "pods");
             let mut all = answers
                 .iter()
-                .flat_map(|(small, large)| small.iter().chain(large));
+                .flat_map(|Pings { small, large }| small.iter().chain(large));
             if let Some(problem) = all.find_map(Observed::problem) {
                 check.unanswered(problem);
                 continue;
@@ -135,7 +142,7 @@ impl DaemonSet {
                 pings.iter().any(|it| it.is_known_and(OutputText::is_ok))
             };
             let (mut silent, mut narrow) = (Vec::new(), Vec::new());
-            for (other, (small, large)) in others.iter().zip(answers) {
+            for (other, Pings { small, large }) in others.iter().zip(answers) {
                 match (heard(small), heard(large)) {
                     (_, true) => {}
                     (true, false) => narrow.push(*other),

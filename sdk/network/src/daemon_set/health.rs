@@ -1,8 +1,8 @@
 //! Whether the network works on each node. Where its pod runs but its files are lost, a restart writes them again.
 
-use super::listing::{Pod, pods};
+use super::listing::{self, Kubelet, Pod};
 use super::{DaemonSet, SETTLE, cni_programs, connections, control_planes};
-use crate::{any_answer, cni_file, other_networks};
+use crate::{cni_file, other_networks};
 use arcus_kubernetes::api;
 use arcus_sdk::prelude::*;
 
@@ -15,16 +15,28 @@ const REPORT_S: u32 = 30;
 /// In the message of a node whose container runtime has loaded no CNI file.
 const NO_NETWORK: &str = "NetworkPluginNotReady";
 
-/// What a control plane and the nodes say before a plan.
-pub struct State {
-    pods: Vec<Pod>,
-    nodes: String,
-    files: PerNode<Observed<Output>>,
+survey! {
+    /// What a control plane and the nodes say.
+    pub struct State(kubernetes: &KubernetesOffer, plane: &Node, members: Vec<&Node>, files: Ask<Output>) {
+        pods: Observed<Vec<Pod>> = survey::one(plane, listing::pods(kubernetes)),
+        kubelets: Vec<Kubelet> = survey::one(plane, listing::kubelets(kubernetes)).convert(|it| it.or_problem().unwrap_or_default()),
+        files: PerNode<Observed<Output>> = survey::each(members, files),
+    }
+
+    struct Facts(state: Survey<State>, members: &[&Node], others: Survey<Vec<Problem>>) {
+        state: State = state,
+        interfaces: PerNode<Observed<Vec<NetworkInterface>>> = survey::each(members.iter().copied(), probe::interfaces()),
+        others: Vec<Problem> = others,
+    }
 }
 
 impl State {
+    fn pods(&self) -> &[Pod] {
+        self.pods.known().map_or(&[], Vec::as_slice)
+    }
+
     pub fn runs_anywhere(&self, network: &DaemonSet) -> bool {
-        self.pods.iter().any(|pod| network.owns(pod))
+        self.pods().iter().any(|pod| network.owns(pod))
     }
 }
 
@@ -36,7 +48,7 @@ impl DaemonSet {
     /// Its ready pod on this node. `Err`: why there is none.
     fn pod_on<'p>(&self, node: &str, pods: &'p [Pod]) -> Result<&'p Pod, String> {
         match pods.iter().find(|pod| self.owns(pod) && pod.node == node) {
-            Some(pod) if pod.is_ready => Ok(pod),
+            Some(pod) if pod.is_ready() => Ok(pod),
             Some(_) => Err(format!("its pod of {} is not Ready", self.name)),
             None => Err(format!("it has no pod of {}", self.name)),
         }
@@ -45,7 +57,7 @@ impl DaemonSet {
     /// Its pod on this node, if that has written its files. It is not always ready without them.
     fn started_on<'p>(&self, node: &Node, pods: &'p [Pod]) -> Option<&'p Pod> {
         let mut own = pods.iter().filter(|pod| self.owns(pod));
-        own.find(|pod| pod.node == node.name && pod.has_started)
+        own.find(|pod| pod.node == node.name && pod.has_started())
     }
 
     /// The paths of [`DaemonSet::files`].
@@ -66,13 +78,13 @@ impl DaemonSet {
         probe::query("files", self.paths(cluster).iter().map(String::as_str))
     }
 
-    /// Why no new pod gets an address on this node. `nodes` has a line for each node: its name and its message.
+    /// Why no new pod gets an address on this node.
     fn damage<C>(
         &self,
         cluster: &Cluster<C>,
         node: &str,
         files: &Output,
-        nodes: &str,
+        kubelets: &[Kubelet],
     ) -> Option<String> {
         let text = files.text();
         let sizes = || text.lines().filter_map(|line| line.split_once(':'));
@@ -83,28 +95,23 @@ impl DaemonSet {
                 Some(_) => {}
             }
         }
-        let mut messages = nodes.lines().filter_map(|line| line.split_once(' '));
-        let is_unloaded = messages.any(|(name, said)| name == node && said.contains(NO_NETWORK));
+        let is_unloaded =
+            (kubelets.iter()).any(|it| it.node == node && it.message.contains(NO_NETWORK));
         is_unloaded.then(|| "the container runtime has not loaded the CNI file".to_owned())
     }
 
-    pub(super) fn look<C>(
+    pub(super) fn ask_state<C>(
         &self,
         cluster: &Cluster<C>,
         kubernetes: &KubernetesOffer,
-        leader: &Node,
-    ) -> State {
-        let mut batch = cluster.batch();
-        let [all_pods, nodes] = lists(kubernetes);
-        let listed = batch.one(leader, (all_pods, nodes));
-        let files = batch.each(cluster.pod_nodes(), self.ask_files(cluster));
-        let mut got = batch.send();
-        let (all_pods, nodes) = got.take(listed);
-        State {
-            pods: all_pods.known().map(pods).unwrap_or_default(),
-            nodes: nodes.known().map(OutputText::text).unwrap_or_default(),
-            files: got.take(files),
-        }
+        plane: &Node,
+    ) -> Survey<State> {
+        State::ask(
+            kubernetes,
+            plane,
+            cluster.pod_nodes(),
+            self.ask_files(cluster),
+        )
     }
 
     /// Restarts its pod on damaged nodes, and waits for all nodes. That is a step of its own, because nodes join only
@@ -118,7 +125,10 @@ impl DaemonSet {
         plan: &mut Plan,
     ) {
         let requests = |nodes: Vec<&Node>| {
-            let mut requests = Vec::from(lists(kubernetes).map(|list| list.on(leader)));
+            let mut requests = vec![
+                listing::pods(kubernetes).on(leader),
+                listing::kubelets(kubernetes).on(leader),
+            ];
             // While a node does not answer, the step is blocked, and does not wait for its pod.
             requests.extend(self.ask_files(cluster).on_each(nodes));
             requests
@@ -127,8 +137,8 @@ impl DaemonSet {
         for node in cluster.pod_nodes() {
             let files = state.files.of(node).known();
             let damage =
-                files.and_then(|files| self.damage(cluster, &node.name, files, &state.nodes));
-            let (Some(pod), Some(damage)) = (self.started_on(node, &state.pods), damage) else {
+                files.and_then(|files| self.damage(cluster, &node.name, files, &state.kubelets));
+            let (Some(pod), Some(damage)) = (self.started_on(node, state.pods()), damage) else {
                 continue;
             };
             let kubectl = ["kubectl", "--kubeconfig", &kubernetes.kubeconfig];
@@ -169,12 +179,10 @@ impl DaemonSet {
 
     /// Evaluates `running` and `restart`. The requests are the pods, the nodes, and the files of some nodes.
     pub fn is_running<C>(&self, cluster: &Cluster<C>, case: &Case<'_>) -> GoalResult {
-        let (listed, nodes) = (case.get::<Output>(0)?, case.get::<Output>(1)?);
-        if let Some(failed) = [listed, nodes].into_iter().find(|it| !it.is_ok()) {
-            return unmet(api::reason(failed));
-        }
-        let (pods, nodes) = (pods(listed), nodes.text());
-        for (node, files) in case.all::<Output>()?.into_iter().skip(2) {
+        let (pods, nodes) = (case.list(0)?, case.list(1)?);
+        for place in 2..case.len() {
+            let node = case.raw(place).map_or("", |(request, _)| &request.node);
+            let files = case.get(place)?;
             let why = self.pod_on(node, &pods).err();
             if let Some(why) = why.or_else(|| self.damage(cluster, node, files, &nodes)) {
                 return unmet(format!("{node}: {why}"));
@@ -193,26 +201,29 @@ impl DaemonSet {
         checks: &mut Checks,
     ) {
         let (members, planes) = (cluster.pod_nodes(), control_planes(cluster, kubernetes));
-        let mut batch = cluster.batch();
-        let [listed, nodes] = lists(kubernetes).map(|it| batch.each(planes.iter().copied(), it));
-        let files = batch.each(members.iter().copied(), self.ask_files(cluster));
-        let interfaces = batch.each(members.iter().copied(), probe::interfaces());
-        let search = other_networks::search(cluster, &members, &mut batch);
-        let mut got = batch.send();
-        let (answers, nodes, files) = (got.take(listed), got.take(nodes), got.take(files));
-        other_networks::check(
-            checks,
-            &other_networks::find(cluster, &members, self.network, search, &mut got),
-        );
-        let Some(listed) = any_answer(&answers) else {
+        let Some((mut leader, others)) = planes.split_first() else {
             return;
         };
-        let listed = listed.as_ref().map(|listed| match listed.is_ok() {
-            true => Ok(pods(listed)),
-            false => Err(api::reason(listed)),
-        });
-        let nodes = any_answer(&nodes).and_then(Observed::known);
-        let nodes = nodes.map(OutputText::text).unwrap_or_default();
+        let mut seen = cluster.survey(Facts::ask(
+            self.ask_state(cluster, kubernetes, leader),
+            &members,
+            other_networks::ask(cluster, &members, self.network),
+        ));
+        other_networks::check(checks, &seen.others);
+        // The list of all pods is large, so only one control plane sends it.
+        if seen.state.pods.known().is_none() {
+            let ready = probe::query("api", [kubernetes.kubeconfig.as_str()]);
+            let ready = cluster.ask_each(others.iter().copied(), ready);
+            if let Some(plane) = others
+                .iter()
+                .find(|it| ready.of(it).is_known_and(OutputText::is_ok))
+            {
+                leader = plane;
+                seen.state = cluster.survey(self.ask_state(cluster, kubernetes, plane));
+            }
+        }
+        let (files, nodes) = (seen.state.files, seen.state.kubelets);
+        let listed = api::answered(seen.state.pods);
         for node in &members {
             checks.on(node, "running").evaluate(&listed, |listed| {
                 match listed.as_ref().map(|pods| self.pod_on(&node.name, pods)) {
@@ -230,20 +241,13 @@ impl DaemonSet {
                 });
             }
         }
-        let answering = |node: &&&Node| answers.of(node).is_known_and(OutputText::is_ok);
-        if let (Known(Ok(pods)), Some(leader)) = (&listed, planes.iter().find(answering)) {
-            let policies = probe::query("policies", [kubernetes.kubeconfig.as_str()]);
+        if let Known(Ok(pods)) = &listed {
             let seen = connections::Seen {
                 pods,
-                policies: cluster.ask_one(leader, policies),
-                interfaces: got.take(interfaces),
+                policies: cluster.ask_node(leader, crate::policies(kubernetes)),
+                interfaces: seen.interfaces,
             };
             self.connections(cluster, &seen, traffic, checks);
         }
     }
-}
-
-/// The queries for all pods and all nodes.
-fn lists(kubernetes: &KubernetesOffer) -> [Ask<Output>; 2] {
-    ["all-pods", "nodes"].map(|id| probe::query(id, [kubernetes.kubeconfig.as_str()]))
 }

@@ -1,46 +1,49 @@
-//! Parses the list of all pods.
+//! What a network reads of all pods and nodes.
 
+use crate::compat::queries;
+use arcus_sdk::objects::List;
 use arcus_sdk::prelude::*;
 
-pub struct Pod {
-    pub namespace: String,
-    pub name: String,
-    pub node: String,
-    pub owner: String,
-    pub is_ready: bool,
-    /// Its running container is ready, or has been. So it has done all that it does at its start.
-    pub has_started: bool,
-    /// `None`: it uses the network of its node.
-    pub address: Option<String>,
+object! {
+    pub struct Pod in "v1/pods" formerly queries::pods {
+        pub namespace: String = "metadata.namespace",
+        pub name: String = "metadata.name",
+        pub node: String = "spec.nodeName",
+        pub owner: String = "metadata.ownerReferences[0].name",
+        pub ready: String = "status.conditions[type=Ready].status",
+        pub uses_host: bool = "spec.hostNetwork",
+        pub ip: String = "status.podIP",
+        pub changed: String = "status.conditions[type=Ready].lastTransitionTime",
+        pub started: String = "status.containerStatuses[0].state.running.startedAt",
+    }
+
+    pub struct Kubelet in "v1/nodes" formerly queries::kubelets {
+        pub node: String = "metadata.name",
+        pub message: String = "status.conditions[type=Ready].message",
+    }
 }
 
-/// Parses the answer to `all-pods`: a line for each pod, and `<none>` for missing values.
-pub fn pods(listed: &Output) -> Vec<Pod> {
-    let parse = |line: &str| {
-        let words: Vec<&str> = line.split_whitespace().collect();
-        let [
-            namespace,
-            name,
-            node,
-            owner,
-            ready,
-            uses_host,
-            address,
-            changed,
-            started,
-        ] = words.try_into().ok()?;
-        let has_own = uses_host != "true" && address.parse::<std::net::IpAddr>().is_ok();
-        Some(Pod {
-            namespace: namespace.to_owned(),
-            name: name.to_owned(),
-            node: node.to_owned(),
-            owner: owner.to_owned(),
-            is_ready: ready == "True",
-            // Both times are in UTC, with the year first.
-            has_started: ready == "True"
-                || ![changed, started].contains(&"<none>") && changed > started,
-            address: has_own.then(|| address.to_owned()),
-        })
-    };
-    listed.text().lines().filter_map(parse).collect()
+impl Pod {
+    pub fn is_ready(&self) -> bool {
+        self.ready == "True"
+    }
+
+    /// Its running container is ready, or has been. So it has done all that it does at its start.
+    pub fn has_started(&self) -> bool {
+        // Both times are in UTC, with the year first.
+        self.is_ready() || !self.started.is_empty() && self.changed > self.started
+    }
+
+    /// Its address in the pod network.
+    pub fn address(&self) -> Option<String> {
+        (!self.uses_host && !self.ip.is_empty()).then(|| self.ip.clone())
+    }
+}
+
+pub fn pods(kubernetes: &KubernetesOffer) -> List<Pod> {
+    queries::list("all-pods", kubernetes)
+}
+
+pub fn kubelets(kubernetes: &KubernetesOffer) -> List<Kubelet> {
+    queries::list("nodes", kubernetes)
 }

@@ -109,6 +109,13 @@ impl Redactor {
                 redact_bytes(&mut output.stdout);
                 redact_bytes(&mut output.stderr);
             }
+            Ok(Fact::Objects(rows)) => {
+                for row in rows {
+                    if let Cow::Owned(shown) = self.redact(row.as_bytes(), false) {
+                        *row = String::from_utf8_lossy(&shown).into_owned();
+                    }
+                }
+            }
             Ok(Fact::File(Some(file))) => redact_bytes(&mut file.content),
             Ok(Fact::Job(Some(job))) => redact_bytes(&mut job.tail),
             Ok(_) => {}

@@ -315,11 +315,12 @@ impl Executor<'_> {
     }
 
     /// Probes for the goal of a batch's last step, if its node can answer them right after the change. A job is not
-    /// finished by then, and comparisons with secrets need the usual path.
+    /// finished by then, and comparisons with secrets and pages of Kubernetes need the usual path.
     fn goal_behind(&self, instance: &PluginInstance, step: &Step) -> Option<GoalProbes> {
         let goal = step.goal.as_ref().filter(|_| !is_job(step))?;
         let here = |request: &Request| {
-            request.node == step.node && !matches!(request.probe, Probe::FileIs(_))
+            request.node == step.node
+                && !matches!(request.probe, Probe::FileIs(_) | Probe::Objects(_))
         };
         if goal.requests.is_empty() || !goal.requests.iter().all(here) {
             return None;
