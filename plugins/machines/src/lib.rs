@@ -1,4 +1,4 @@
-//! Prepares every machine: firewall, access to the storage, time, proxy and bundle. In a reset, it undoes the steps of all plugins.
+//! Prepares every machine: firewall, access to the storage, time, proxy, bundle and updates. In a reset, it undoes the steps of all plugins.
 
 mod bundle;
 mod ports;
@@ -6,22 +6,20 @@ mod proxy;
 mod reset;
 mod storage;
 mod time;
+mod updates;
 
 use arcus_sdk::prelude::*;
 
 const FOLDER: &str = "/var/lib/arcus-machines";
 
-/// Settings of the plugin in the cluster file. The host reads the others, and gives them to all plugins.
-#[derive(Debug, Default, serde::Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
-pub struct Config {
-    time_servers: Vec<String>,
-}
+// Defines `Config` from the schema in manifest.toml.
+arcus_sdk::settings!();
 
 probes! {
     /// What a plan reads from each node.
     struct PlanFacts(cluster: &Cluster<Config>) {
         bundle: Option<bundle::Facts> = cluster.preparation.bundle.as_ref().map(bundle::Facts::ask),
+        os: Observed<Os> = probe::os(),
         ports: ports::Facts = ports::Facts::ask(),
         storage_rules: Observed<Option<FileFact>> = storage::ask(),
         time: time::Facts = time::Facts::ask(),
@@ -35,6 +33,7 @@ probes! {
         ports: Option<ports::Opened> = cluster.preparation.firewall.then(|| ports::Opened::ask(cluster, node)),
         storage: Option<storage::Closed> = storage::wanted(cluster).map(|it| storage::Closed::ask(cluster, it, node)),
         time: Option<time::Kept> = cluster.preparation.time_sync.then(|| time::Kept::ask(cluster, node)),
+        updates: updates::Facts = updates::Facts::ask(),
     }
 }
 
@@ -53,6 +52,7 @@ impl Plugin for Machines {
             let mut sources =
                 Vec::from_iter(bundle::plan(cluster, node, facts.bundle.as_ref(), plan));
             sources.push(proxy::plan(cluster, node, plan));
+            updates::plan(node, &facts.os, plan);
             ports::plan(cluster, &facts.ports, &mut folder, plan);
             time::plan(cluster, &facts.time, &mut folder, &sources, plan);
             let rules = &facts.storage_rules;
@@ -83,6 +83,7 @@ impl Plugin for Machines {
             facts.ports.iter().for_each(|it| it.check(node, checks));
             facts.storage.iter().for_each(|it| it.check(node, checks));
             facts.time.iter().for_each(|it| it.check(node, checks));
+            facts.updates.check(node, checks);
         }
         Ok(())
     }

@@ -78,7 +78,7 @@ fn unit() -> FileSpec {
         .set("ExecStartPre", format!("{PROGRAM} load"))
         .set("ExecStart", format!("{PROGRAM} keep"))
         .set("ExecReload", format!("{PROGRAM} load"))
-        .set("ExecStop", format!("{PROGRAM} open"))
+        .set("ExecStop", Unit::only_at_stop(format!("{PROGRAM} open")))
         .restart_after(2)
         .at_boot()
         .file(UNIT)
@@ -138,10 +138,10 @@ pub fn plan(
         plan.file("storage-unit", node, unit()),
         rules,
     ];
+    // The rules stay during a restart. A reload would not apply a changed unit.
     let step = plan
         .service("close-storage", node, UNIT)
-        .newer_than([PROGRAM, RULES])
-        .reload();
+        .newer_than([PROGRAM, RULES]);
     Some(Closing {
         step: step.after(&before),
         serves: written.known().is_some() && !own_ports(cluster, node).is_empty(),

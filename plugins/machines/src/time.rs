@@ -35,29 +35,43 @@ pub fn opening(cluster: &Cluster<Config>) -> Option<Opening> {
         .then(|| firewall::internal(&servers, Protocol::Udp, PORT..=PORT))
 }
 
-/// chrony's configuration file and unit in a family of systems.
-struct Names {
-    path: &'static str,
-    unit: &'static str,
+/// How a system has set up chrony.
+#[derive(Clone, Copy)]
+enum Setup {
+    Debian,
+    /// From 25.04, its time servers use NTS.
+    Ubuntu,
+    RedHat,
 }
-const DEBIAN: Names = Names {
-    path: "/etc/chrony/chrony.conf",
-    unit: "chrony.service",
-};
-const RED_HAT: Names = Names {
-    path: "/etc/chrony.conf",
-    unit: "chronyd.service",
-};
 
-fn by_family<T>(os: &Observed<Os>, debian: T, red_hat: T) -> T {
-    match os.known().and_then(Family::of) {
-        Some(Family::RedHat) => red_hat,
-        Some(Family::Debian) | None => debian,
+impl Setup {
+    const ALL: [Setup; 3] = [Setup::Debian, Setup::Ubuntu, Setup::RedHat];
+
+    fn of(os: &Observed<Os>) -> Self {
+        match os.known() {
+            Some(os) if Family::of(os) == Some(Family::RedHat) => Setup::RedHat,
+            Some(os) if os.id == "ubuntu" && os.version.as_str() >= "25.04" => Setup::Ubuntu,
+            _ => Setup::Debian,
+        }
+    }
+
+    fn path(self) -> &'static str {
+        match self {
+            Setup::RedHat => "/etc/chrony.conf",
+            Setup::Debian | Setup::Ubuntu => "/etc/chrony/chrony.conf",
+        }
+    }
+
+    fn unit(self) -> &'static str {
+        match self {
+            Setup::RedHat => "chronyd.service",
+            Setup::Debian | Setup::Ubuntu => "chrony.service",
+        }
     }
 }
 
 /// Lines that are added to those of the distribution.
-fn settings(cluster: &Cluster<Config>, node: &Node, path: &str) -> arcus_sdk::FileSpec {
+fn settings(cluster: &Cluster<Config>, node: &Node, setup: Setup) -> arcus_sdk::FileSpec {
     let sorted = |nodes: Vec<&Node>| {
         let others = nodes.into_iter().filter(|it| it.name != node.name);
         std::collections::BTreeSet::from_iter(others.map(|it| it.address.clone()))
@@ -75,7 +89,11 @@ fn settings(cluster: &Cluster<Config>, node: &Node, path: &str) -> arcus_sdk::Fi
             let _ = writeln!(text, "allow {client}");
         }
     }
-    file(path).block("arcus").content(text)
+    // Otherwise, chrony uses none of these servers while no NTS server answers. chrony 3 does not start with this line.
+    if let Setup::Ubuntu = setup {
+        text += "authselectmode ignore\n";
+    }
+    file(setup.path()).block("arcus").content(text)
 }
 
 pub fn plan(
@@ -87,7 +105,8 @@ pub fn plan(
 ) {
     let (node, is_ours) = (folder.node, facts.note.is_known_and(Option::is_some));
     let Facts { os, clock, .. } = facts;
-    let Names { path, unit } = by_family(os, DEBIAN, RED_HAT);
+    let setup = Setup::of(os);
+    let path = setup.path();
     if !cluster.preparation.time_sync {
         if is_ours {
             let message = format!(
@@ -131,27 +150,27 @@ pub fn plan(
         .after([&noted])
         .after(sources);
     let written = plan
-        .file("configure-chrony", node, settings(cluster, node, path))
+        .file("configure-chrony", node, settings(cluster, node, setup))
         .known(os)
         .after([&installed]);
-    plan.service("run-chrony", node, unit)
+    plan.service("run-chrony", node, setup.unit())
         .newer_than([path])
         .known(os)
         .after([&written]);
 }
 
 probes! {
-    struct Chrony(cluster: &Cluster<Config>, node: &Node, names: Names) {
-        written: Observed<FileMatch> = probe::file_is(settings(cluster, node, names.path)),
-        unit: Observed<Option<ServiceFact>> = probe::service_with(names.unit, [names.path]),
+    struct Chrony(cluster: &Cluster<Config>, node: &Node, setup: Setup) {
+        written: Observed<FileMatch> = probe::file_is(settings(cluster, node, setup)),
+        unit: Observed<Option<ServiceFact>> = probe::service_with(setup.unit(), [setup.path()]),
     }
 }
 
 probes! {
     pub struct Kept(cluster: &Cluster<Config>, node: &Node) {
         facts: Facts = Facts::ask(),
-        debian: Chrony = Chrony::ask(cluster, node, DEBIAN),
-        red_hat: Chrony = Chrony::ask(cluster, node, RED_HAT),
+        /// For each setup, because the system is not known before this round trip.
+        chrony: [Chrony; 3] = Setup::ALL.map(|it| Chrony::ask(cluster, node, it)),
         tracking: Observed<Output> = probe::query("tracking", []),
     }
 }
@@ -159,7 +178,7 @@ probes! {
 impl Kept {
     pub fn check(&self, node: &Node, checks: &mut Checks) {
         let Facts { clock, note, .. } = &self.facts;
-        let Chrony { written, unit } = by_family(&self.facts.os, &self.debian, &self.red_hat);
+        let Chrony { written, unit } = &self.chrony[Setup::of(&self.facts.os) as usize];
         let runs = matches!(unit, Known(Some(it)) if it.active && it.enabled && !it.stale);
         checks.on(node, "time").evaluate(note, |note| match note {
             None if clock.is_known_and(|it| it.synchronised) => {

@@ -9,7 +9,7 @@ const RULES: &str = "/var/lib/arcus-machines/rules";
 const CHRONY: &str = "/etc/chrony/chrony.conf";
 
 /// `a` has firewalld, and `b` has ufw. Nothing keeps the time. `open` and `notes` in the memory of a machine are the
-/// rules of its firewall, and the output of the query `installed`.
+/// rules of its firewall, and the output of the queries `installed` and `updates`.
 fn world() -> World {
     let mut world = World::new();
     for (name, address) in [("a", "10.0.0.1"), ("b", "10.0.0.2"), ("c", "10.0.0.3")] {
@@ -116,6 +116,39 @@ fn lock_nodes_serve_the_time_to_the_others() {
         client.contains("server 10.0.0.1 iburst\n") && !client.contains("allow"),
         "{client}"
     );
+}
+
+#[test]
+fn chrony_of_ubuntu_does_not_wait_for_nts() {
+    let mut world = world();
+    for (node, version) in [("a", "26.04"), ("b", "20.04")] {
+        let os = &mut world.machine(node).os;
+        (os.id, os.version) = ("ubuntu".into(), version.into());
+    }
+    let mut lab = Lab::<Machines>::new(on(world));
+    lab.apply();
+    let settings = ["a", "b", "c"].map(|node| lab.world().text(node, CHRONY).unwrap());
+    let ignores = settings.map(|it| it.contains("\nauthselectmode ignore\n"));
+    assert_eq!(ignores, [true, false, false]);
+    assert_eq!(findings(&lab), [""; 0]);
+}
+
+/// The checks that do not pass, with their details.
+fn findings(lab: &Lab<Machines>) -> Vec<String> {
+    let checks = lab.verify().unwrap().checks.into_iter();
+    let others = checks.filter(|it| it.outcome.word() != "passed");
+    Vec::from_iter(others.map(|it| format!("{} {}: {}", it.id, it.outcome.word(), it.detail)))
+}
+
+#[test]
+fn verify_warns_of_a_node_that_needs_a_reboot() {
+    let mut lab = Lab::<Machines>::new(bare());
+    lab.apply();
+    let found = "kernel vmlinuz-6.1.0-9\nreplaced glusterd.service\nreplaced srv-shared.mount\n";
+    (lab.world().machine("b").memory).insert("notes".into(), found.into());
+    let warning = "updates warned: the kernel 6.1.0-9 was installed after the boot; \
+        replaced programs or libraries still run in glusterd.service, srv-shared.mount";
+    assert_eq!(findings(&lab), [warning]);
 }
 
 #[test]

@@ -2,8 +2,8 @@
 
 use crate::layout::{Endpoint, Layout};
 use crate::{Config, firewall};
-use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
+use arcus_sdk::{FileSpec, Unit};
 use std::fmt::Write as _;
 
 /// The VXLAN device.
@@ -26,7 +26,7 @@ pub const CNI: &str = "/etc/cni/net.d/10-arcus-vxlan.conflist";
 /// Marks the routes of this plugin in the kernel.
 const PROTOCOL: &str = "76";
 
-/// The unit creates the device. A reload only updates the routes and rules, so traffic continues.
+/// The unit creates the device. A reload or a restart only updates the routes and rules, so traffic continues.
 pub fn unit(cluster: &Cluster<Config>, layout: &Layout<'_>, endpoint: &Endpoint<'_>) -> FileSpec {
     let config = &cluster.config;
     let (vni, port, mtu) = (config.vni, config.port, config.mtu);
@@ -49,7 +49,12 @@ pub fn unit(cluster: &Cluster<Config>, layout: &Layout<'_>, endpoint: &Endpoint<
         firewall::add("ExecStart", rules, layout) + &firewall::keep(cluster, layout),
         firewall::add("ExecReload", rules, layout),
     );
-    let remove_rules = firewall::delete("ExecStop", layout);
+    let remove_rules = firewall::delete(rules, layout);
+    let remove = Unit::only_at_stop(format!("/sbin/ip link delete {DEVICE}"));
+    // A device with other settings is created again. With `-z`, grep reads all lines as one.
+    let settings =
+        format!("vxlan id {vni} .*local {address} .*dstport {port} .*nolearning.* inet {own}/32");
+    let fits = format!("/sbin/ip -d address show {DEVICE} | grep -qz \"{settings}\"");
     let text = format!(
         "# Written by Arcus (network-routes).\n\
          [Unit]\n\
@@ -61,14 +66,14 @@ pub fn unit(cluster: &Cluster<Config>, layout: &Layout<'_>, endpoint: &Endpoint<
          [Service]\n\
          Type=oneshot\n\
          RemainAfterExit=yes\n\
-         ExecStartPre=-/sbin/ip link delete {DEVICE}\n\
-         ExecStart={add}\n\
+         ExecStartPre=-/bin/sh -c '{fits} || /sbin/ip link delete {DEVICE}'\n\
+         ExecStart=-{add}\n\
          {start}\
          {add_rules}\
          ExecReload=-{add}\n\
          {reload}\
          {restore_rules}\
-         ExecStop=-/sbin/ip link delete {DEVICE}\n\
+         ExecStop=-{remove}\n\
          {remove_rules}\
          \n\
          [Install]\n\

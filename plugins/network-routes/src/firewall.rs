@@ -67,13 +67,14 @@ pub fn add(key: &str, rules: &[Rule], layout: &Layout<'_>) -> String {
     rules.iter().map(line).collect()
 }
 
-/// Lines of the unit that delete the rules, also those that only earlier settings needed.
-pub fn delete(key: &str, layout: &Layout<'_>) -> String {
+/// Lines of the unit that delete the rules. A restart deletes only those that the cluster no longer wants.
+pub fn delete(wanted: &[Rule], layout: &Layout<'_>) -> String {
     let line = |rule: Rule| {
-        format!(
-            "{key}=-/bin/sh -c '{} 2>/dev/null'\n",
-            rule.command("-D", layout)
-        )
+        let delete = format!("{} 2>/dev/null", rule.command("-D", layout));
+        match wanted.contains(&rule) {
+            true => format!("ExecStop=-{}\n", arcus_sdk::Unit::only_at_stop(delete)),
+            false => format!("ExecStop=-/bin/sh -c '{delete}'\n"),
+        }
     };
     Rule::ALL.map(line).concat()
 }

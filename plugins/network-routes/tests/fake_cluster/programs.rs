@@ -120,7 +120,7 @@ fn start(world: &mut World, node: &str) -> Result<(), String> {
         .lines()
         .filter_map(|line| line.strip_prefix("ExecStart="))
         .filter(|line| !line.contains("iptables"))
-        .map(str::to_owned)
+        .map(|line| line.trim_start_matches('-').to_owned())
         .collect();
     for command in commands {
         let words: Vec<&str> = command.split(' ').collect();
