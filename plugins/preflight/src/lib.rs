@@ -5,6 +5,7 @@
 mod address;
 mod clocks;
 mod disks;
+mod kernel;
 mod names;
 mod networks;
 mod observations;
@@ -16,9 +17,8 @@ mod system;
 use arcus_sdk::prelude::*;
 use observations::{Facts, Observations};
 
-/// The plugin has no settings. The host handles `preflight.relax`.
-#[derive(Debug, Default, serde::Deserialize)]
-pub struct Config {}
+// Defines `Config` from the schema in manifest.toml.
+arcus_sdk::settings!();
 
 survey! {
     struct Seen(cluster: &Cluster<Config>, connections: &[(&Node, Vec<reach::Connection>)]) {
@@ -53,6 +53,9 @@ impl Preflight for Inspection {
         }
         for observed in &answering {
             system::check(observed, checks);
+            if let (Some(kernel), Known(os)) = (&observed.facts.kernel, &observed.facts.os) {
+                kernel.check(observed.node, &os.kernel, checks);
+            }
             address::check(observed, checks);
             sizes::check(observed, checks);
             disks::check(observed, checks);

@@ -1,6 +1,6 @@
 //! What preflight reads from every node, in one round trip.
 
-use crate::Config;
+use crate::{Config, kernel};
 use arcus_sdk::prelude::*;
 
 /// The port of the kubelet. The software that requires it runs the pods.
@@ -22,6 +22,8 @@ probes! {
         pub is_opened: Option<bool> = cluster.preparation.firewall.then(|| {
             firewall::ask().convert(|it| firewall::running(&it).is_known_and(Option::is_some))
         }),
+        pub kernel: Option<kernel::Facts> =
+            requirements(cluster, node).any(|it| it.ports.contains(&KUBELET)).then(kernel::Facts::ask),
         services: Vec<Observed<Option<ServiceFact>>> = Vec::from_iter(units(cluster, node).map(probe::service)),
         resolved: Option<Observed<Output>> = disks(cluster, node).next().map(|_| probe::query("resolve", paths(cluster, node))),
     }

@@ -1,5 +1,6 @@
 //! The operating system.
 
+use crate::kernel::version;
 use crate::observations::Observations;
 use arcus_sdk::prelude::*;
 
@@ -73,23 +74,5 @@ fn system(observed: &Observations<'_>, os: &Os) -> arcus_sdk::Finding {
         (_, _, None) => failed(format!(
             "{name}: package names are unknown; use a system of Debian's or Red Hat's family"
         )),
-    }
-}
-
-fn version(kernel: &str) -> Option<(u32, u32)> {
-    let mut parts = kernel.split(['.', '-', '+']);
-    Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn kernel_versions() {
-        assert_eq!(version("3.10.0-693.el7.x86_64"), Some((3, 10)));
-        assert_eq!(version("6.1.0-18-amd64"), Some((6, 1)));
-        assert_eq!(version("4.19+"), Some((4, 19)));
-        assert_eq!(version("x"), None);
     }
 }

@@ -176,7 +176,8 @@ fn machines_that_meet_the_requirements_pass() {
         .collect();
     assert!(bad.is_empty(), "{bad:#?}");
     let manifest = arcus_plan::manifest::Manifest::read(env!("CARGO_MANIFEST_DIR")).unwrap();
-    for id in manifest.checks.keys().filter(|id| *id != "answers") {
+    let is_rare = |id: &str| ["answers", "apparmor", "kernel-modules"].contains(&id);
+    for id in manifest.checks.keys().filter(|id| !is_rare(id)) {
         assert!(
             checks.iter().any(|check| check.id == *id),
             "nothing checks {id}"

@@ -350,7 +350,11 @@ fn file_status(
         Ok(FileMatch::Differs) => differs("differs"),
         Err(missing @ Missing::Secret(_)) => differs(missing.to_string()),
         Err(Missing::Artifact(name)) => {
-            let help = format!("name the file on the local machine: `--artifact {name}=PATH`");
+            let mut help = format!("name the file on the local machine: `--artifact {name}=PATH`");
+            // Arcus supplies these itself, but only a build of `cargo xtask dist` has both.
+            if matches!(name.as_str(), "agent-amd64" | "agent-arm64") {
+                help += "; it is in the folder `agents` of the archive that `cargo xtask dist` builds on Debian or Ubuntu";
+            }
             let message = Missing::Artifact(name).to_string();
             refused(step, "artifact.missing", message, &help)
         }

@@ -50,6 +50,9 @@ pub fn dist(root: &Path, only: Option<&str>) -> Result<()> {
             architecture.use_compiler(it)
         })?;
     }
+    // Also as files, for an Arcus that `cargo install` has built without them.
+    let agents = root.join("target/agents");
+    run(Command::new("cp").arg("-r").arg(agents).arg(&texts))?;
     let architectures = ARCHITECTURES
         .iter()
         .filter(|architecture| only.is_none_or(|only| only == architecture.name));

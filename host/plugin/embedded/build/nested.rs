@@ -71,6 +71,9 @@ pub fn agent(
     let variable = |name: &str| outer.get(OsStr::new(name)).expect("set by cargo");
     let target = variable("TARGET").to_string_lossy();
     let Some(name) = crate::agent::artifact(&target) else {
+        println!(
+            "cargo::warning=this arcus has no agent, which volumes and fast failover need; see \"Install\" in README.md"
+        );
         return Ok(None);
     };
     let work = work.join("agent");
@@ -79,7 +82,9 @@ pub fn agent(
         .current_dir(root)
         .args(["build", "--quiet", "--locked"]);
     let program = crate::agent::configure(&mut cargo, &target, &work);
-    run(&mut cargo).map(|()| Some((name.to_owned(), program)))
+    let help = "the agent is linked statically; on Fedora and Rocky, that needs `dnf install glibc-static`";
+    run(&mut cargo).map_err(|error| format!("{error}\n{help}"))?;
+    Ok(Some((name.to_owned(), program)))
 }
 
 /// Checks that this compiler has the standard library for plugins. `toolchain` is its name in rustup.

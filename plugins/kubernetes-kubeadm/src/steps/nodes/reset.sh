@@ -72,7 +72,13 @@ fi
 if command -v iptables-save >/dev/null; then
   for table in nat filter mangle; do
     rules=$(iptables-save -t $table)
-    case $rules in *KUBE-* | *CNI-*) echo "$rules" | grep -v -e KUBE- -e CNI- | iptables-restore ;; esac
+    case $rules in *KUBE-* | *CNI-*) ;; *) continue ;; esac
+    # No other rule is written again: an older iptables drops the conditions that it does not know.
+    echo "$rules" | awk -v own='KUBE-|CNI-' '
+      /^\*/
+      /^:/ && $1 ~ own { print "-F", substr($1, 2); chains = chains "-X " substr($1, 2) "\n" }
+      $0 ~ own && $2 !~ own && sub(/^-A/, "-D")
+      /^COMMIT/ { print chains $0 }' | iptables-restore --noflush
   done
 fi
 for link in cni0 flannel.1; do ip link delete $link 2>/dev/null || :; done
