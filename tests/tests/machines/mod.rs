@@ -5,4 +5,5 @@ mod el7;
 mod firewalls;
 mod offline;
 mod prepared;
+pub mod updates;
 mod vm;

@@ -13,6 +13,7 @@ const OUTAGE: &str = "outage";
 pub struct Options {
     /// Empty: all.
     pub nodes: Vec<String>,
+    pub update: bool,
     pub dry_run: bool,
     pub yes: bool,
     pub accept: Vec<String>,
@@ -65,6 +66,11 @@ async fn reboot(
         console.say(safe!("before {} reboots:", Untrusted::word(node)));
         console.say(output::plan::plan(&preview, false, context.err()));
     }
+    if options.update {
+        console.say(safe!(
+            "each drained node then installs the updates of its system, except those of Kubernetes"
+        ));
+    }
     if options.dry_run {
         return Ok(());
     }
@@ -83,7 +89,7 @@ async fn reboot(
         prompts::yes(console, question, "--yes")?;
     }
     session
-        .with_progress(engine.reboot(&nodes, options.accept.clone()))
+        .with_progress(engine.reboot(&nodes, options.update, options.accept.clone()))
         .await?;
     console.changed();
     console.report("rebooted", &nodes);
