@@ -243,10 +243,7 @@ fn parse(mut answers: Answers, node: &str, roles: &Roles) -> Result<RunningClust
             let list: Value = serde_json::from_str(&text).map_err(|error| error.to_string())?;
             Ok(list["items"].as_array().cloned().unwrap_or_default())
         });
-        let kubeadm = answers.output().ok().and_then(|text| {
-            let file = File::parse("kubeadm-config", &text).ok()?;
-            Some(file.value().clone())
-        });
+        let kubeadm = answers.output().ok().and_then(|it| File::plain_yaml(&it));
         let [rainbond, expires] = [(); 2].map(|()| answers.output().ok());
         match objects {
             Ok(objects) if api.is_none() => {

@@ -138,16 +138,15 @@ fn is_usable(one: &Machine) -> bool {
 
 /// All machines in a file.
 fn listed(name: &str, text: &str) -> Result<Vec<Machine>, Fault> {
-    let value = File::parse(name, text).map(|file| file.value().clone());
-    let found = match value.as_ref() {
-        Ok(Value::Object(keys)) if keys.contains_key("clusters") => kubeconfig(keys)?,
-        Ok(Value::Object(keys)) if keys.contains_key("roleGroups") => rainbond(keys),
-        Ok(Value::Object(keys)) if keys.contains_key("cluster") && keys.contains_key("nodes") => {
+    let found = match &File::plain_yaml(text) {
+        Some(Value::Object(keys)) if keys.contains_key("clusters") => kubeconfig(keys)?,
+        Some(Value::Object(keys)) if keys.contains_key("roleGroups") => rainbond(keys),
+        Some(Value::Object(keys)) if keys.contains_key("cluster") && keys.contains_key("nodes") => {
             let message = format!("{name} is a cluster file of Arcus already");
             return Err(Fault::new(Kind::Input, "adopt.cluster-file", message)
                 .help(format!("arcus plan -f {name}")));
         }
-        Ok(Value::Object(groups)) => Inventory::of_yaml(groups).machines(),
+        Some(Value::Object(groups)) => Inventory::of_yaml(groups).machines(),
         _ => Inventory::of_ini(text).machines(),
     };
     Ok(found)

@@ -138,6 +138,12 @@ impl File {
         Ok(file)
     }
 
+    /// Reads YAML that is no cluster file, with the same limits. `None`: it cannot be read.
+    pub fn plain_yaml(text: &str) -> Option<Value> {
+        let source = (text.len() as u64 <= MAX_BYTES).then(|| Source::new("", text))?;
+        Some(yaml::read(&source).ok()?.value)
+    }
+
     pub fn source(&self) -> &Source {
         self.text.source()
     }

@@ -42,7 +42,7 @@ fn meant<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a
     if word.len() > 64 {
         return None;
     }
-    let wanted = word.to_lowercase().replace('_', "-");
+    let wanted = crate::tidy::name(word);
     known
         .into_iter()
         .filter(|known| known.len() <= 64)

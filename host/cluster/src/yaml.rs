@@ -48,7 +48,7 @@ pub struct Tree {
 
 impl Tree {
     /// Gives the positions of `value` and of all that is in it another pointer.
-    pub fn move_places(&mut self, value: &Value, from: &str, to: &str) {
+    fn move_places(&mut self, value: &Value, from: &str, to: &str) {
         if let Some(place) = self.places.remove(from) {
             self.places.insert(to.to_owned(), place);
         }
