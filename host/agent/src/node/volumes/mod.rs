@@ -6,6 +6,3 @@ pub mod failures;
 mod folders;
 pub mod recovery;
 pub mod usage;
-
-/// Type and source of the dead mount below each disk of a pod.
-const GUARD: &str = "fuse arcus-disk";

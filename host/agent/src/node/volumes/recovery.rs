@@ -13,11 +13,14 @@ use rustix::io::Errno;
 use rustix::mount::{MountFlags, UnmountFlags, mount, mount_bind, mount_remount, unmount};
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::{GUARD, folders};
+use super::folders;
 use crate::node::mount::{Mount, TICK};
 use crate::node::system::KUBELET;
 use crate::node::system::kernel::{self, Mounted};
 use crate::state::DRIVER;
+
+/// Type and source of the dead mount below each disk of a pod. Recovery leaves it alone.
+pub const GUARD: &str = "fuse arcus-disk";
 
 /// Held while a volume is replaced or removed, so that the volume of a deleted pod does not come back.
 pub static CHANGING: Mutex<()> = Mutex::new(());

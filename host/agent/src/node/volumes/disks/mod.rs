@@ -28,7 +28,8 @@ use rustix::io::Errno;
 use rustix::mount::{MountFlags, UnmountFlags, mount_remount, unmount};
 
 use super::failures::{Damaged, InProgress};
-use super::{GUARD, folders};
+use super::folders;
+use super::recovery::GUARD;
 use crate::node::mount::Mount;
 use crate::node::system::kernel;
 use crate::node::system::machine::Places;
