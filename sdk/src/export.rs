@@ -4,7 +4,7 @@
 ///
 /// `arcus_sdk::export!(storage + drills + membership: Gluster);` begins with the concern that the type implements: `storage`,
 /// `gateway`, `kubernetes`, `network`, `ingress`, `backup`, `platform` or `migration`. Then follow the optional interfaces that it implements:
-/// `requirements`, `membership`, `fencing`, `disks`, `firewall`, `maintenance`, `restore`, `downloads`, `pending`, `drills`, `preflight`.
+/// `requirements`, `membership`, `fencing`, `disks`, `firewall`, `maintenance`, `restore`, `downloads`, `pending`, `health`, `drills`, `preflight`.
 /// A plugin that only inspects machines is `export!(preflight: Inspection)`.
 ///
 /// Once per crate. Does nothing natively, so that tests can link several plugins.
@@ -92,6 +92,9 @@ macro_rules! __export_interface {
     };
     (pending, $exports:ident) => {
         $crate::worlds::pending::__export_pending!($exports with_types_in $crate::worlds::pending);
+    };
+    (health, $exports:ident) => {
+        $crate::worlds::health::__export_health!($exports with_types_in $crate::worlds::health);
     };
     (drills, $exports:ident) => {
         $crate::worlds::drills::__export_drills!($exports with_types_in $crate::worlds::drills);

@@ -172,6 +172,13 @@ pub fn verify<P: Plugin>(input: Input) -> Result<Verified, Problems> {
     Ok(checks.finish())
 }
 
+/// `health.health`.
+pub fn health<P: Plugin>(input: Input) -> Result<Vec<Check>, Problems> {
+    let mut checks = Checks::default();
+    P::health(&open(input)?, &mut checks)?;
+    Ok(checks.finish().checks)
+}
+
 /// `drills.drills`. Refuses a drill whose goal no function evaluates.
 pub fn drills<P: Plugin>(input: Input) -> Result<Vec<Drill>, Problems> {
     let drills = P::drills(&open(input)?)?;
@@ -296,6 +303,9 @@ export!(Plugin: downloads::downloads {
 });
 export!(Plugin: pending::pending {
     pending(input: Input) -> Result<Problems, Problems>;
+});
+export!(Plugin: health::health {
+    health(input: Input) -> Result<Vec<Check>, Problems>;
 });
 export!(Plugin: drills::drills {
     drills(input: Input) -> Result<Vec<Drill>, Problems>;

@@ -134,6 +134,13 @@ pub trait Plugin: Sized + 'static {
         Ok(Vec::new())
     }
 
+    /// `+ health`: the quick checks of `arcus status`. Reads only, if possible in one round trip. In the manifest, `health` names the
+    /// line of each check. The line shows the details of its passed [`Checks::of_cluster`]. Witnesses and assets are ignored.
+    fn health(cluster: &Cluster<Self::Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        let _ = (cluster, checks);
+        Ok(())
+    }
+
     /// `+ drills`: the faults that `arcus drill` can inject; see [`crate::DrillBuilder`]. Called right before a drill.
     fn drills(cluster: &Cluster<Self::Config>) -> Result<Vec<Drill>, Vec<Problem>> {
         let _ = cluster;

@@ -9,6 +9,8 @@ use arcus_contract::types::Node;
 const RELEASE_TIMEOUT_S: u32 = 180;
 /// Number of processes that a message names.
 const MAX_NAMED: usize = 5;
+/// How the types of network file systems begin that report a size while their server answers.
+const MEASURED: [&str; 5] = ["nfs", "fuse.", "cifs", "smb", "ceph"];
 
 /// The shared directory, if its nodes mount it. A migration only prepares them.
 pub fn attached<C>(cluster: &Cluster<C>) -> Option<&SharedDirectory> {
@@ -58,6 +60,62 @@ pub fn warn_if_open<C>(cluster: &Cluster<C>, who: &str, checks: &mut Checks) {
         checks.of_cluster("closed").warned(format!(
             "{who} can mount the storage, and read and change all files; write `machines: {{ close-storage: true }}` in the cluster file"
         ));
+    }
+}
+
+/// Quick checks of a storage, in one round trip: `mounted` on each of `nodes`, and `space`. `is_ours` recognises the storage.
+/// No probe opens the directory, because that waits as long as the server is away.
+pub fn health<C>(
+    cluster: &Cluster<C>,
+    nodes: &[&Node],
+    checks: &mut Checks,
+    is_ours: impl Fn(&Mounted) -> bool,
+) {
+    let Some(SharedDirectory { path, .. }) = attached(cluster) else {
+        return;
+    };
+    let seen = cluster.ask_each(nodes.iter().copied(), probe::mounts());
+    let mut space = None;
+    for node in nodes {
+        let finding =
+            |mounts: &Vec<Mounted>| match mounts.iter().rfind(|it| it.live && it.target == *path) {
+                None => failed(format!("nothing is mounted at {path}")),
+                Some(it) if !is_ours(it) => failed(format!(
+                    "{} ({}) is mounted at {path}",
+                    it.source, it.fstype
+                )),
+                Some(it) if it.options.contains(&"ro".into()) => failed("mounted read-only"),
+                Some(it) if it.size_bytes == 0 => {
+                    match MEASURED.iter().any(|kind| it.fstype.starts_with(kind)) {
+                        true => failed(format!("{path} is mounted, but does not answer")),
+                        false => passed(format!("from {}", it.source)),
+                    }
+                }
+                Some(it) => {
+                    space = Some(free_space(it));
+                    passed(format!("from {}", it.source))
+                }
+            };
+        checks.on(node, "mounted").evaluate(seen.of(node), finding);
+    }
+    if let Some(space) = space {
+        checks.of_cluster("space").is(space);
+    }
+}
+
+/// Warns below a tenth of the size.
+fn free_space(mounted: &Mounted) -> Finding {
+    let (free, size) = (mounted.free_bytes, mounted.size_bytes);
+    let detail = format!(
+        "{} of {} GiB free in {}",
+        free >> 30,
+        size >> 30,
+        mounted.target
+    );
+    match free {
+        0 => failed(detail),
+        _ if free < size / 10 => crate::warned(detail),
+        _ => passed(detail),
     }
 }
 

@@ -131,6 +131,16 @@ exported!(
     "arcus:plugin/checks@0.4.0": checks
 );
 exported!(
+    health,
+    "package arcus:sdk-health; world health { export arcus:plugin/health@0.4.0; }",
+    "__export_health",
+    "arcus_sdk::worlds::health",
+    "arcus:plugin/files@0.4.0": files,
+    "arcus:plugin/facts@0.4.0": facts,
+    "arcus:plugin/actions@0.4.0": actions,
+    "arcus:plugin/checks@0.4.0": checks
+);
+exported!(
     preflight,
     "package arcus:sdk-preflight; world preflight { export arcus:plugin/preflight@0.4.0; }",
     "__export_preflight",

@@ -192,11 +192,18 @@ impl Trials {
                     .component
                     .call_drills(answers, &input)
                     .map_err(broken)?;
-                self.component
-                    .call_verify(answers, &input)
-                    .map_err(broken)?
-                    .map(|verified| verified.checks)
-                    .unwrap_or_default()
+                let quick = self.component.call_health(answers, &input);
+                let mut checks = quick.map_err(broken)?.unwrap_or_default();
+                vet::quick_checks(self.component.plugin.manifest(), &checks)
+                    .map_err(|denials| listed(&denials))?;
+                let verified = self.component.call_verify(answers, &input);
+                checks.extend(
+                    verified
+                        .map_err(broken)?
+                        .into_iter()
+                        .flat_map(|it| it.checks),
+                );
+                checks
             }
         };
         let nothing_known = matches!(answers, BadAnswers::Unreachable | BadAnswers::Denied);

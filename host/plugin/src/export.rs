@@ -28,10 +28,11 @@ pub enum Export {
     Restore,
     Downloads,
     OfferDisks,
+    Health,
 }
 
 impl Export {
-    pub(crate) const ALL: [Self; 25] = [
+    pub(crate) const ALL: [Self; 26] = [
         Self::Plan,
         Self::EvaluateGoals,
         Self::Pending,
@@ -57,6 +58,7 @@ impl Export {
         Self::Restore,
         Self::Downloads,
         Self::OfferDisks,
+        Self::Health,
     ];
 
     /// Interface and function, as in the contract.
@@ -87,6 +89,7 @@ impl Export {
             Self::Restore => ("restore", "restore"),
             Self::Downloads => ("downloads", "downloads"),
             Self::OfferDisks => ("disks", "offer"),
+            Self::Health => ("health", "health"),
         }
     }
 }

@@ -125,6 +125,7 @@ impl Plugin {
             preflight: false,
             remedy: None,
             log: None,
+            health: None,
         })
     }
 
@@ -369,6 +370,18 @@ impl Plugin {
         input: &Input,
     ) -> Result<Verified, Failure> {
         self.call_online(Export::Verify, asker, input).await
+    }
+
+    /// The quick checks. None if the plugin has no such function.
+    pub async fn health(
+        &self,
+        asker: impl Asker + 'static,
+        input: &Input,
+    ) -> Result<Vec<Check>, Failure> {
+        if !self.exports(Export::Health) {
+            return Ok(Vec::new());
+        }
+        self.call_online(Export::Health, asker, input).await
     }
 
     /// Faults that `arcus drill` can inject.

@@ -516,7 +516,9 @@ fn typecheck(export: Export, ty: &ComponentFunc, pre: &InstancePre<Guest>) -> wa
         Export::OfferFence => {
             ty.typecheck::<(&Input,), (Result<Option<FenceOffer>, Problems>,)>(types)
         }
-        Export::Inspect => ty.typecheck::<(&Input,), (Result<Vec<Check>, Problems>,)>(types),
+        Export::Inspect | Export::Health => {
+            ty.typecheck::<(&Input,), (Result<Vec<Check>, Problems>,)>(types)
+        }
     }
 }
 

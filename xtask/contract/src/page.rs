@@ -9,7 +9,7 @@ use wit_parser::{
 };
 
 /// Reading order. Interfaces that are not listed follow.
-const ORDER: [&str; 24] = [
+const ORDER: [&str; 25] = [
     "lifecycle",
     "observe",
     "log",
@@ -26,6 +26,7 @@ const ORDER: [&str; 24] = [
     "firewall",
     "maintenance",
     "pending",
+    "health",
     "drills",
     "preflight",
     "inputs",

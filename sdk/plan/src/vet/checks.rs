@@ -20,20 +20,33 @@ pub fn checks(
         .iter()
         .map(|check| &check.id)
         .chain(witnesses.iter().map(|witness| &witness.id));
-    let untitled: BTreeSet<&String> = ids
-        .filter(|id| !manifest.checks.contains_key(*id))
-        .collect();
     // Plugins of release 1 return the titles with their checks.
-    if untitled.is_empty() || manifest.release_1.is_some() {
-        return Ok(());
-    }
+    let is_untitled =
+        |id: &&String| !manifest.checks.contains_key(*id) && manifest.release_1.is_none();
+    deny(manifest, "title", ids.filter(is_untitled).collect())
+}
+
+/// Checks that the manifest names a line of `arcus status` for the results of `health`.
+///
+/// # Errors
+/// A denial for each id without a line.
+pub fn quick_checks(manifest: &Manifest, checks: &[Check]) -> Result<(), Vec<Denial>> {
+    let ids = checks.iter().map(|check| &check.id);
+    let unmarked = ids.filter(|id| manifest.health_line(id).is_none());
+    deny(manifest, "`health`", unmarked.collect())
+}
+
+fn deny(manifest: &Manifest, missing: &str, ids: BTreeSet<&String>) -> Result<(), Vec<Denial>> {
     let denial = |id: &String| Denial {
         plugin: manifest.name.clone(),
         step: String::new(),
         permission: None,
-        reason: format!("`[checks]` in its manifest has no title for the check `{id}`"),
+        reason: format!("`[checks]` in its manifest has no {missing} for the check `{id}`"),
     };
-    Err(untitled.into_iter().map(denial).collect())
+    match ids.is_empty() {
+        true => Ok(()),
+        false => Err(ids.into_iter().map(denial).collect()),
+    }
 }
 
 #[cfg(test)]
@@ -44,6 +57,22 @@ mod tests {
 
     const MANIFEST: &str = "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.2\"\nsummary = \"x\"\n\
         [checks]\nmounted = { en = \"mount of the share\", zh = \"共享目录的挂载\" }\n";
+
+    #[test]
+    fn a_quick_check_needs_a_line_and_a_remedy() {
+        let with = |keys: &str| Manifest::from_toml(&MANIFEST.replace(" }", &format!("{keys} }}")));
+        let checks = [Check {
+            id: "mounted".into(),
+            node: None,
+            outcome: Outcome::Passed,
+            detail: String::new(),
+        }];
+        assert!(quick_checks(&with("").unwrap(), &checks).is_err());
+        assert!(with(", health = 'storage'").is_err());
+        assert!(with(", health = 'My Storage', remedy = 'mount it'").is_err());
+        let marked = with(", health = 'storage', remedy = 'mount it'").unwrap();
+        assert_eq!(quick_checks(&marked, &checks), Ok(()));
+    }
 
     #[test]
     fn every_check_needs_a_title() {
