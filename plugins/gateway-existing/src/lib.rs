@@ -6,13 +6,8 @@ mod verify;
 use arcus_sdk::prelude::*;
 use route::Api;
 
-/// Settings of the plugin in the cluster file. `manifest.toml` describes them.
-#[derive(Debug, serde::Deserialize)]
-#[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub struct Config {
-    address: String,
-    control_plane: Option<String>,
-}
+// Defines `Config` from the schema in manifest.toml.
+arcus_sdk::settings!();
 
 /// The plugin.
 pub struct Existing;
@@ -39,6 +34,11 @@ impl Plugin for Existing {
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         verify::verify(cluster, checks);
+        Ok(())
+    }
+
+    fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        verify::requests(cluster, checks);
         Ok(())
     }
 
@@ -79,4 +79,4 @@ impl Gateway for Existing {
     }
 }
 
-arcus_sdk::export!(gateway + membership: Existing);
+arcus_sdk::export!(gateway + membership + health: Existing);

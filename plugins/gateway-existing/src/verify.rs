@@ -14,29 +14,39 @@ const TIMED_OUT: i32 = 28;
 pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
     if let Some(api) = Api::of(cluster) {
         routes(cluster, &api, checks);
-        let url = format!("https://{}:{}/{}", api.host, api.port, api.path);
-        through(
-            cluster,
-            "api",
-            &url,
-            &api.nodes,
-            |status| status == "200",
-            checks,
-        );
     }
-    let mut machines = cluster.requirements.machines.iter();
-    if let Some(gateways) = machines.find(|it| it.ports.contains(&HTTP)) {
-        let url = format!("http://{}/", cluster.config.address);
+    requests(cluster, checks);
+}
+
+/// What the load balancer forwards.
+struct Frontend<'a> {
+    id: &'static str,
+    url: String,
+    backends: Vec<&'a Node>,
+    is_good: fn(&str) -> bool,
+}
+
+/// The quick checks: requests pass the load balancer.
+pub fn requests(cluster: &Cluster<Config>, checks: &mut Checks) {
+    let api = Api::of(cluster).map(|api| Frontend {
+        id: "api",
+        url: format!("https://{}:{}/{}", api.host, api.port, api.path),
+        backends: api.nodes,
+        is_good: |status| status == "200",
+    });
+    let gateways = (cluster.requirements.machines.iter()).find(|it| it.ports.contains(&HTTP));
+    let applications = gateways.map(|gateways| Frontend {
+        id: "applications",
+        url: format!("http://{}/", cluster.config.address),
+        backends: cluster.role(&gateways.role),
         // These come from a load balancer without a backend.
-        let is_good = |status: &str| !["502", "503", "504"].contains(&status);
-        through(
-            cluster,
-            "applications",
-            &url,
-            &cluster.role(&gateways.role),
-            is_good,
-            checks,
-        );
+        is_good: |status| !["502", "503", "504"].contains(&status),
+    });
+    let frontends = Vec::from_iter(api.into_iter().chain(applications));
+    let ask = |it: &Frontend| survey::each(&cluster.nodes, probe::query("through", [&*it.url]));
+    let seen = cluster.survey(survey::all(frontends.iter().map(ask)));
+    for (frontend, seen) in frontends.into_iter().zip(&seen) {
+        through(cluster, frontend, seen, checks);
     }
 }
 
@@ -79,13 +89,16 @@ fn routes(cluster: &Cluster<Config>, api: &Api<'_>, checks: &mut Checks) {
 /// Every node that is no backend must get an answer. A backend may be unable to, so one answer is enough for them all.
 fn through(
     cluster: &Cluster<Config>,
-    id: &str,
-    url: &str,
-    backends: &[&Node],
-    is_good: fn(&str) -> bool,
+    frontend: Frontend,
+    seen: &PerNode<Observed<Output>>,
     checks: &mut Checks,
 ) {
-    let seen = cluster.ask_each(&cluster.nodes, probe::query("through", [url]));
+    let Frontend {
+        id,
+        url,
+        backends,
+        is_good,
+    } = frontend;
     let finding = |output: &Output| -> Result<Finding, Finding> {
         let (text, error) = (output.text(), output.error_text());
         match text.trim() {

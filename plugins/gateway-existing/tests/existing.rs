@@ -83,6 +83,7 @@ fn backends_need_not_reach_themselves_but_somebody_must_get_an_answer() {
                 .insert("lost".into(), String::new());
         }
         let checks = lab.verify().unwrap().checks;
+        assert_eq!(lab.health().unwrap().last(), checks.last());
         checks
             .into_iter()
             .find(|it| it.id == "api")

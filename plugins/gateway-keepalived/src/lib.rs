@@ -6,7 +6,7 @@ mod facts;
 mod steps;
 
 use arcus_sdk::prelude::*;
-use checks::{drills, verify};
+use checks::{drills, quick, verify};
 pub use config::Config;
 use config::vip_kind::VipKind;
 use config::vrrp::VrrpInstance;
@@ -35,6 +35,11 @@ impl Plugin for Keepalived {
             firewall::internal(&Vec::from_iter(instance.nodes()), Protocol::Vrrp, 0..=0)
         };
         Ok(VrrpInstance::all(cluster)?.iter().map(opening).collect())
+    }
+
+    fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        quick::check(cluster, &VrrpInstance::all(cluster)?, checks);
+        Ok(())
     }
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
@@ -79,4 +84,4 @@ impl Gateway for Keepalived {
     }
 }
 
-arcus_sdk::export!(gateway + membership + drills + firewall: Keepalived);
+arcus_sdk::export!(gateway + membership + drills + firewall + health: Keepalived);

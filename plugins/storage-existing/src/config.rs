@@ -13,7 +13,7 @@ impl Config {
 
     /// Whether the cluster file sets the options.
     pub fn names_options(&self) -> bool {
-        self.options != defaults()
+        self.options != ["defaults"]
     }
 }
 

@@ -50,6 +50,14 @@ impl Plugin for Existing {
         })
     }
 
+    fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        if let Some(directory) = shared::attached(cluster) {
+            let is_ours = |it: &Mounted| mounting::same_source(&it.source, &cluster.config.source);
+            shared::health(cluster, &cluster.named(&directory.nodes), checks, is_ours);
+        }
+        Ok(())
+    }
+
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         config::read(cluster)?;
         verify::verify(cluster, checks);
@@ -68,7 +76,7 @@ fn refusal(config: &Config, path: &str, node: &Node, difference: &Difference) ->
         false => {
             let help = format!(
                 "mount {} ({}) there, or correct `source` and `type`; with `use: nfs` or `use: glusterfs`, Arcus mounts it",
-                config.source, config.kind
+                config.source, config.r#type
             );
             ("existing.not-mounted", help)
         }
@@ -83,11 +91,11 @@ impl Storage for Existing {
         Ok(StorageOffer {
             servers: Vec::new(),
             source: config.source.clone(),
-            fstype: config.kind.clone(),
+            fstype: config.r#type.clone(),
             options: config.options().to_vec(),
             local: Vec::new(),
         })
     }
 }
 
-arcus_sdk::export!(storage: Existing);
+arcus_sdk::export!(storage + health: Existing);

@@ -221,3 +221,30 @@ fn every_edit_is_applied_or_refused() {
     ];
     arcus_sdk::fake::every_edit_is_applied_or_refused::<Existing>(fixture, &edits, &[]);
 }
+
+#[test]
+fn the_health_finds_a_mount_that_is_missing_hangs_or_is_full() {
+    let problems = |change: fn(&mut Mounted)| {
+        let lab = Lab::<Existing>::new(fixture());
+        for node in NODES {
+            change(shared(&mut lab.world(), node));
+        }
+        let mut checks = lab.health().unwrap().into_iter();
+        let first = checks.find(|it| it.outcome != Outcome::Passed);
+        first.map_or(String::new(), |it| {
+            format!("{} {}", it.id, it.outcome.word())
+        })
+    };
+    assert_eq!(problems(|_| ()), "");
+    assert_eq!(problems(|it| it.live = false), "mounted failed");
+    assert_eq!(problems(|it| it.size_bytes = 0), "mounted failed");
+    assert_eq!(problems(|it| it.source.push('2')), "mounted failed");
+    assert_eq!(problems(|it| it.options[0] = "ro".into()), "mounted failed");
+    assert_eq!(problems(|it| it.free_bytes = 1 << 30), "space warned");
+    assert_eq!(problems(|it| it.free_bytes = 0), "space failed");
+    // The host measures no size for this type.
+    assert_eq!(
+        problems(|it| (it.fstype, it.size_bytes) = ("gpfs".into(), 0)),
+        ""
+    );
+}

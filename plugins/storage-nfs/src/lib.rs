@@ -42,13 +42,13 @@ impl Plugin for Nfs {
     }
 
     fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
-let share = share::read(cluster)?;
-if let Some(directory) = shared::attached(cluster) {
-let (clients, _) = plan::members(cluster, &share, directory);
-// The server may have other names. Only `verify` resolves them.
-let is_ours = |it: &Mounted| mounting::server(it, &share).is_some();
-shared::health(cluster, &clients, checks, is_ours);
-}
+        let share = share::read(cluster)?;
+        if let Some(directory) = shared::attached(cluster) {
+            let (clients, _) = plan::members(cluster, &share, directory);
+            // The server may have other names. Only `verify` resolves them.
+            let is_ours = |it: &Mounted| mounting::server(it, &share).is_some();
+            shared::health(cluster, &clients, checks, is_ours);
+        }
         Ok(())
     }
 

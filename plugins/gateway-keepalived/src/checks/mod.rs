@@ -1,4 +1,5 @@
 //! Checks and drills.
 
 pub mod drills;
+pub mod quick;
 pub mod verify;

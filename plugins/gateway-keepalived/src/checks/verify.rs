@@ -179,7 +179,7 @@ fn names(nodes: &[&Node]) -> String {
         .join(" and ")
 }
 
-fn one_holder(address: &str, holders: &[&Node], silent: &[&str]) -> Finding {
+pub fn one_holder(address: &str, holders: &[&Node], silent: &[&str]) -> Finding {
     match holders {
         // More than one holder is wrong, even if some gateways did not answer.
         [_, _, ..] => pending(

@@ -4,7 +4,7 @@ use crate::config::Config;
 use crate::config::vrrp::{InterfaceNames, VrrpInstance};
 use crate::facts::gateways::GatewayStates;
 use crate::facts::vrid::{self, HeardRouters};
-use crate::steps::{further, unlisted};
+use crate::steps::{compat, conf, further, unlisted};
 use arcus_sdk::prelude::*;
 
 probes! {
@@ -30,7 +30,7 @@ pub fn check(
     // Other machines with this id are a conflict only before its first use. Later, they are a warning.
     let is_new = own.is_none()
         || vrid::asked_for(&cluster.config, instance).is_some_and(|it| Some(it) != own);
-    let listens = true;
+    let listens = is_new || own.is_some_and(|it| changes(cluster, instance, gateways, named, it));
     let address = is_new.then(|| instance.address());
     let further = further::new_addresses(cluster, instance, gateways, named, plan);
     let known = (instance.nodes().zip(named)).filter_map(|(node, it)| Some((node, it.known()?)));
@@ -69,6 +69,29 @@ pub fn check(
     let vrid = vrid.map_err(|problem| plan.problem(problem)).ok()?;
     unlisted::plan(cluster, instance, gateways, vrid, &heard, plan);
     Some(vrid)
+}
+
+/// Whether keepalived starts or gets another configuration, on a gateway that answers. Only then does a plan listen.
+fn changes(
+    cluster: &Cluster<Config>,
+    instance: &VrrpInstance,
+    gateways: &GatewayStates,
+    named: &[Observed<InterfaceNames>],
+    vrid: u8,
+) -> bool {
+    instance.members.iter().zip(named).any(|(member, names)| {
+        let state = gateways.at(member.node);
+        let (Known(names), Known(files), Known(unit)) =
+            (names, &state.configuration, &state.service)
+        else {
+            return false;
+        };
+        let place = state.place(&instance.address());
+        let text = conf::text(cluster, instance, member, names, vrid, &place);
+        let text = compat::desired(state, place.path(), text);
+        unit.as_ref().is_none_or(|it| !it.active || it.stale)
+            || files.file(place.path()) != Some(&text)
+    })
 }
 
 /// Refuses a virtual address that another machine has. Warns of what cannot be checked.

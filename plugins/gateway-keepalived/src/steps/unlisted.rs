@@ -1,5 +1,5 @@
 //! Finds other machines that use the cluster's virtual router id, such as a gateway that was removed from the cluster
-//! file. Arcus changes nothing on them: plans warn, and verify fails.
+//! file. Arcus changes nothing on them: plans that change keepalived warn, and verify fails.
 
 use crate::config::Config;
 use crate::config::vrrp::VrrpInstance;
@@ -86,7 +86,7 @@ pub fn finding(
             .map(|(sender, node)| format!("{sender}, heard on {}", node.name))
             .collect();
         return failed(format!(
-            "{vrid} is also used by {}; run `arcus plan` for instructions",
+            "{vrid} is also used by {}",
             descriptions.join("; ")
         ));
     }

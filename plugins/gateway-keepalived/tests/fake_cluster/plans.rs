@@ -414,7 +414,7 @@ fn router_id_never_changes() {
 }
 
 #[test]
-fn every_plan_warns_of_unlisted_routers() {
+fn only_a_plan_that_starts_or_changes_keepalived_warns_of_unlisted_routers() {
     let lab = converged(ha());
     let number = vrid(&text(&lab.steps(), "configure:manage01"));
     let speaks = |node: &str, source: &str, router_id: u8, priority: u8| {
@@ -429,6 +429,7 @@ fn every_plan_warns_of_unlisted_routers() {
                 priority,
             });
     };
+    lab.world().machine("manage03").unit(common::UNIT).active = false;
     // These are ignored: own gateways, other router ids, and a router that stops.
     speaks("manage02", "10.99.0.11", number, 140);
     speaks("manage02", "10.99.0.250", number % 255 + 1, 100);
@@ -467,6 +468,12 @@ fn every_plan_warns_of_unlisted_routers() {
         "{}",
         warned[1].message
     );
+    lab.world().machine("manage03").unit(common::UNIT).active = true;
+    assert!(warnings().is_empty(), "{:#?}", warnings());
+    assert_eq!(lab.round_trips().unwrap(), 1);
+    let edited = text(&lab.steps(), "configure:manage03") + "# edited\n";
+    lab.world().write("manage03", CONF, edited);
+    assert_eq!(warnings().len(), 2);
     // The warnings change nothing.
     assert_eq!(vrid(&text(&lab.steps(), "configure:manage01")), number);
 }

@@ -40,6 +40,27 @@ fn healthy_cluster_passes_all_checks() {
 }
 
 #[test]
+fn the_health_names_the_holder_and_what_is_broken() {
+    let lab = converged(ha());
+    let problems = || {
+        let checks = lab.health().unwrap().into_iter();
+        Vec::from_iter(
+            checks
+                .filter(|it| it.outcome != Outcome::Passed)
+                .map(|it| it.id),
+        )
+    };
+    assert!(problems().is_empty());
+    lab.world().machine("manage03").reachable = false;
+    assert_eq!(problems(), ["keepalived"]);
+    let holder = lab.health().unwrap().pop().unwrap();
+    assert_eq!(holder.detail, "10.99.0.100 is on manage01");
+    lab.world().machine("manage02").unit(UNIT).active = false;
+    holds(&mut lab.world(), "manage02");
+    assert_eq!(problems(), ["keepalived", "keepalived", "one-holder"]);
+}
+
+#[test]
 fn changed_files_and_services_fail() {
     assert_eq!(
         breaks(|world| world.machine("manage02").unit(UNIT).enabled = false),
@@ -93,9 +114,9 @@ fn other_machine_with_the_router_id_fails() {
         .1;
     assert_eq!(check.outcome, Outcome::Failed);
     assert!(
-        check.detail.ends_with(
-            " is also used by 10.99.0.14 (priority 110), heard on manage02; run `arcus plan` for instructions"
-        ),
+        check
+            .detail
+            .ends_with(" is also used by 10.99.0.14 (priority 110), heard on manage02"),
         "{}",
         check.detail
     );

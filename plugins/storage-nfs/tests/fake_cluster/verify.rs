@@ -191,3 +191,15 @@ fn unreachable_nodes_are_unknown() {
         );
     }
 }
+
+#[test]
+fn the_health_fails_only_for_a_client_without_an_answer() {
+    for fixture in [nfs(), nas(), served_by_a_node()] {
+        let lab = converged(fixture);
+        shared(&mut lab.world(), "compute01").size_bytes = 0;
+        let mut checks = lab.health().unwrap();
+        checks.retain(|it| it.outcome != Outcome::Passed);
+        let nodes = Vec::from_iter(checks.iter().map(|it| it.node.as_deref()));
+        assert_eq!(nodes, [Some("compute01")]);
+    }
+}
