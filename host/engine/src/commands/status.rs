@@ -179,7 +179,7 @@ impl StatusReader<'_> {
         // One batch for all, so that a service that does not answer is asked only once.
         let batch = self.site.prober.batch();
         let (observer, probes) = &batch;
-        observer.take_shortcuts();
+        observer.run_prerequisites_first();
         let plans = self.site.cluster.migrating.is_none() && status.holder.is_none();
         if plans {
             // In one round trip, the waits for a service that is down overlap.
@@ -258,6 +258,7 @@ impl StatusReader<'_> {
         match self.planner.plan_in(batch, PlanMode::Plan).await {
             Ok(preview) => {
                 let left = preview.steps.len() + preview.later.len() + preview.blocked.len();
+                let left = left - preview.routine;
                 match (left, preview.refused.first()) {
                     (_, Some(conflict)) => Some(format!(
                         "{}: `arcus plan` shows what to do",

@@ -32,6 +32,11 @@ pub struct PlanPreview {
     pub leaving: Vec<String>,
     /// Plugins outside `--only`, with the number of their steps that are not in sync.
     pub left_out: BTreeMap<String, usize>,
+    /// Those plugins were not asked, so their numbers are 0.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub only_selected: bool,
+    /// Number of `steps` and `later` that are no drift, such as a weekly snapshot.
+    pub routine: usize,
     /// Warnings of the plugins and of the cluster file's rules.
     pub warnings: Vec<ErrorDetail>,
     /// Requirements that the cluster file relaxes. Every plan shows them.
@@ -183,6 +188,11 @@ impl PlanPreview {
     /// Whether nothing is left to change, now or later.
     pub fn is_empty(&self) -> bool {
         self.steps.is_empty() && self.later.is_empty() && self.leaving.is_empty()
+    }
+
+    /// Whether more than routine steps are left.
+    pub fn has_drift(&self) -> bool {
+        self.steps.len() + self.later.len() > self.routine || !self.leaving.is_empty()
     }
 
     /// Risks that the operator must accept explicitly: `data-loss:NAME` (a volume, `NODE:PATH`, or a node), `quorum`,

@@ -54,7 +54,7 @@ impl Planner<'_> {
                 || missing.values().any(|found| why.contains(&found.message));
             is_silent.then(|| why.to_owned())
         };
-        let mut runnable = 0;
+        let (mut runnable, mut routine) = (0, 0);
         for (index, item) in evaluated.sequence.items().iter().enumerate() {
             if !self.site.scope.is_selected(&item.plugin) {
                 *left_out.entry(item.plugin.clone()).or_default() +=
@@ -71,6 +71,7 @@ impl Planner<'_> {
             if item.state == State::Waiting && self.site.scope.within_limit(item) {
                 runnable += 1;
             }
+            let shown = steps.len() + later.len();
             match (&item.state, &item.standing) {
                 (State::LeftOut, _) => satisfied += 1,
                 (_, StepStatus::Deferred(why)) => match waits_for_node(item, why) {
@@ -88,6 +89,9 @@ impl Planner<'_> {
                 }
                 (State::Blocked(why), _) => blocked.push(self.planned_later(item, why)),
                 _ => {}
+            }
+            if steps.len() + later.len() > shown && self.is_routine(&item.plugin, &item.step) {
+                routine += 1;
             }
         }
         let envelope = Envelope::of(
@@ -139,7 +143,9 @@ impl Planner<'_> {
             runnable,
             satisfied,
             leaving,
+            routine,
             left_out,
+            only_selected: self.only_selected,
             warnings,
             relaxed: self
                 .site
