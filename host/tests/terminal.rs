@@ -41,6 +41,17 @@ fn ctrl_c_ends_a_look_at_once_with_130() {
 }
 
 #[test]
+fn the_health_does_not_wait_for_a_silent_node() {
+    let (_listener, folder) = silent();
+    let ran = folder.run(&["status", "--health", "--timeout", "1", "-o", "json"]);
+    let health = &ran.json()["health"];
+    assert_eq!((ran.code, health["result"].as_str()), (4, Some("failed")));
+    let message = health["missing"]["manage01"]["message"].to_string();
+    assert!(message.contains("no SSH login within 0.5 s"), "{ran:?}");
+    assert_eq!(folder.run(&["status", "--timeout", "1"]).code, 3);
+}
+
+#[test]
 fn a_secret_is_not_shown_while_it_is_typed_and_the_terminal_is_left_as_it_was() {
     let (_listener, folder) = silent();
     let mut terminal = folder.on_terminal(&["plan", "--secret", "auth-pass=prompt"], &[]);

@@ -2,6 +2,7 @@
 
 pub mod apply;
 pub mod drill;
+pub mod health;
 pub mod kubeconfig;
 pub mod preflight;
 pub mod reboot;

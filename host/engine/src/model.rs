@@ -4,6 +4,7 @@ pub mod applied;
 pub mod drill;
 pub mod error;
 pub mod event;
+pub mod health;
 pub mod mode;
 pub mod operator;
 pub mod preview;

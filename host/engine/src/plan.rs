@@ -14,6 +14,8 @@ pub mod missing_secrets;
 pub mod prefetch;
 mod refresh;
 mod restarts;
+mod routine;
+mod selected;
 mod settle;
 
 use crate::cluster::prober::ObservedBatch;
@@ -31,6 +33,8 @@ pub struct Planner<'a> {
     pub prefetch_list: &'a PrefetchList,
     /// This run has begun to change the cluster.
     pub is_running: bool,
+    /// Plugins outside `--only` are not asked. Such a plan cannot be applied.
+    pub only_selected: bool,
 }
 
 impl Planner<'_> {

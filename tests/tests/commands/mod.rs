@@ -3,6 +3,7 @@
 mod attacks;
 pub mod drills;
 mod errors;
+pub mod health;
 mod install;
 pub mod interruptions;
 mod power;

@@ -45,10 +45,11 @@ const ALLOWED: [Allowed; 6] = [
 ];
 
 /// Read-only commands with their allowed exit codes.
-const READ_ONLY: [(&[&str], &[i32]); 3] = [
+const READ_ONLY: [(&[&str], &[i32]); 4] = [
     (&["validate"], &[0]),
     (&["plan"], &[0]),
     (&["status"], &[0]),
+    (&["status", "--health", "--timeout", "60"], &[0, 6]),
 ];
 
 /// `verify` also writes, reads and removes a test file on the shared volume.

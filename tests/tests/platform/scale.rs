@@ -315,7 +315,7 @@ impl Cluster<'_> {
             self.nothing_is_lost(&before, from)?;
         }
         let status = self.operator.run(&["status"], LOOK)?.code(0)?;
-        let first = status.stdout.lines().next().unwrap_or_default();
+        let first = first_pending(&status.stdout);
         ensure!(
             first.contains("etcd has 2 members and tolerates no failure"),
             "status opens with {first:?}"
@@ -538,7 +538,7 @@ impl Cluster<'_> {
     fn down(&self) -> Result<()> {
         let opens = |words: &str| {
             let status = self.operator.run(&["status"], LOOK)?.code(0)?;
-            let first = status.stdout.lines().next().unwrap_or_default().to_owned();
+            let first = first_pending(&status.stdout);
             ensure!(first.contains(words), "status opens with {first:?}");
             Ok(())
         };
@@ -700,4 +700,10 @@ impl Cluster<'_> {
         self.operator.nothing_is_left("applied", LOOK)?;
         Ok(())
     }
+}
+
+/// The most urgent work in the output of `arcus status`.
+fn first_pending(status: &str) -> &str {
+    let first = status.lines().find(|line| line.starts_with("pending:"));
+    first.unwrap_or_default()
 }

@@ -1,8 +1,8 @@
 //! Probes many nodes at once, with one connection and one round trip per node.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use arcus_contract::facts::NetworkInterface;
@@ -13,6 +13,7 @@ use arcus_node::{
 use futures::future::join_all;
 use tokio::sync::Mutex as AsyncMutex;
 
+use crate::cluster::deadline::Deadline;
 use crate::model::event::{Event, Events};
 
 /// All nodes of the cluster and their connections.
@@ -22,6 +23,8 @@ pub struct Fleet {
     events: Events,
     /// See [`Fleet::hurry`].
     is_hurried: AtomicBool,
+    /// See [`Fleet::end_within`].
+    deadline: OnceLock<Deadline>,
 }
 
 /// The longest time for the second attempt of a query.
@@ -53,12 +56,18 @@ impl Fleet {
             connections: endpoints.into_iter().map(connection).collect(),
             events,
             is_hurried: AtomicBool::new(false),
+            deadline: OnceLock::new(),
         }
     }
 
     /// From now on, a query that passes its time limit gets no second attempt.
     pub fn hurry(&self) {
         self.is_hurried.store(true, Ordering::Relaxed);
+    }
+
+    /// After this time, all probes fail at once.
+    pub fn end_within(&self, limit: Duration) {
+        self.deadline.get_or_init(|| Deadline::after(limit));
     }
 
     /// Names of all nodes, sorted.
@@ -80,11 +89,14 @@ impl Fleet {
             _ => {}
         }
         let begun = Instant::now();
-        let result = self
-            .transport
-            .connect(&connection.endpoint)
-            .await
-            .map_err(|error| error.to_problem());
+        let login = async {
+            let result = self.transport.connect(&connection.endpoint).await;
+            result.map_err(|error| error.to_problem())
+        };
+        let result = match self.deadline.get() {
+            Some(deadline) => deadline.connect(node, login).await,
+            None => login.await,
+        };
         match &result {
             Ok(_) => (self.events)(Event::Reached {
                 node: node.into(),
@@ -202,7 +214,11 @@ impl Fleet {
                 Ok(link) => link,
                 Err(problem) => return failed(problem),
             };
-            match link.look(looks.clone()).await {
+            let answers = match self.deadline.get() {
+                Some(deadline) => deadline.look(node, &*link, looks.clone()).await,
+                None => link.look(looks.clone()).await,
+            };
+            match answers {
                 Ok(answers) => return answers,
                 Err(lost) if attempt == 0 && link.is_lost() => {
                     tracing::debug!(node, %lost, "connection lost, probing again")

@@ -1,6 +1,7 @@
 //! Verifies the cluster: runs the checks of all plugins and tests shared directories. Unknown is not passed.
 
-mod causes;
+pub mod batches;
+pub mod causes;
 pub mod checks;
 mod deadlines;
 pub mod facts;
@@ -8,18 +9,22 @@ mod witness;
 
 use std::time::{Duration, Instant};
 
-use arcus_contract::checks::Outcome as CheckOutcome;
+use arcus_contract::checks::{Outcome as CheckOutcome, Verified as Found};
+use arcus_plugin::{BatchHandle, Failure};
 use futures::future::join_all;
 
 use crate::cluster::migration;
+use crate::cluster::observer::Observer;
+use crate::cluster::plugins::PluginInstance;
 use crate::cluster::site::Site;
 use crate::cluster::support;
 use crate::commands::preflight::new_nodes;
+use crate::commands::verify::batches::Batches;
 use crate::commands::verify::causes::{add_logs, blame};
 use crate::commands::verify::checks::{deny_untitled, mark_defaults, report};
 use crate::commands::verify::deadlines::{CheckKey, Deadlines};
 use crate::commands::verify::facts::{asset, node_facts};
-use crate::commands::verify::witness::witness;
+use crate::commands::verify::witness::witness_all;
 use crate::local::verification;
 use crate::model::error::{Fault, Kind};
 use crate::model::event::Event;
@@ -41,12 +46,14 @@ pub struct VerifyOptions {
 pub async fn verify(site: &Site, options: VerifyOptions) -> Result<Verified, Fault> {
     site.emit(Event::Phase { name: "verify" });
     let mut deadlines = Deadlines::default();
+    let all_new = tokio::sync::OnceCell::new();
+    let are_all_new = || async { new_nodes(site).await.len() == site.cluster.nodes.len() };
     loop {
         let begun = Instant::now();
         let (mut verified, waits) = verify_once(site, options.read_only).await?;
         verified.is_bare = !verified.passed()
             && verified.assets.is_empty()
-            && new_nodes(site).await.len() == site.cluster.nodes.len();
+            && *all_new.get_or_init(are_all_new).await;
         let may_wait = !options.no_wait && !verified.is_bare && !site.stop.is_cancelled();
         match deadlines.left(waits, begun, Instant::now()) {
             Some(left) if may_wait => {
@@ -81,27 +88,27 @@ async fn verify_once(
     site: &Site,
     read_only: bool,
 ) -> Result<(Verified, Vec<(CheckKey, u32)>), Fault> {
-    let (observer, probes) = site.prober.batch();
+    let batches = Batches::new(&site.prober);
     if !read_only {
-        observer.allow_temporary();
+        batches.each(Observer::allow_temporary);
     }
-    migration::request_progress(&site.cluster, &observer);
+    let (observer, probes) = &batches.shared;
+    migration::request_progress(&site.cluster, observer);
     let own = probes.handle();
     let instances = || {
         let all = site.plugins.instances.iter();
         all.filter(|instance| site.scope.is_selected(instance.plugin.name()))
     };
-    let calls =
-        instances().map(|instance| instance.plugin.verify(probes.handle(), &instance.input));
+    let calls = instances().map(|it| verify_plugin(site, it, batches.handle(it), read_only));
     let (results, nodes) = tokio::join!(join_all(calls), node_facts(site, own));
     let mut checks = Vec::new();
-    let mut witnesses = Vec::new();
+    let mut witnessed = Vec::new();
     let mut assets = Vec::new();
     let mut fault = Fault::many(Kind::Verification, vec![]);
     let mut waits = Vec::new();
     for (instance, result) in instances().zip(results) {
         match result {
-            Ok(found) => {
+            Ok((found, tested)) => {
                 deny_untitled(instance, &found.checks, &found.witnesses, &mut fault);
                 assets.extend(found.assets.into_iter().map(asset));
                 for check in found.checks {
@@ -112,30 +119,15 @@ async fn verify_once(
                     checks.push(report(instance, check, &[]));
                 }
                 checks.extend(support::ended(instance).map(|it| report(instance, it.check(), &[])));
-                witnesses.extend(
-                    found
-                        .witnesses
-                        .into_iter()
-                        .map(|witness| (instance, witness)),
-                );
+                witnessed.extend(tested);
             }
             Err(failure) => site.blame(instance, failure, &mut fault),
         }
     }
-    // Checks write test files. During an unknown migration that must not happen.
-    let _ = arcus_plugin::Fetch::fetch(&*observer, Vec::new()).await;
+    let _ = arcus_plugin::Fetch::fetch(&**observer, Vec::new()).await;
     migration::refuse_unknown(&site.cluster, &observer.node_files())?;
     fault.into_result()?;
-    if read_only {
-        witnesses.clear();
-    }
-    let witnessed = join_all(
-        witnesses
-            .into_iter()
-            .map(|(instance, wanted)| witness(site, instance, wanted)),
-    )
-    .await;
-    checks.extend(witnessed.into_iter().flatten());
+    checks.extend(witnessed);
     let missing = site.missing().await;
     blame(
         &mut checks,
@@ -164,6 +156,21 @@ async fn verify_once(
         },
         waits,
     ))
+}
+
+/// Runs the checks of one plugin. Then tests its shared directories, while slower plugins still work.
+async fn verify_plugin(
+    site: &Site,
+    instance: &PluginInstance,
+    probes: BatchHandle,
+    read_only: bool,
+) -> Result<(Found, Vec<CheckReport>), Failure> {
+    let found = instance.plugin.verify(probes, &instance.input).await?;
+    let tested = match read_only {
+        true => Vec::new(),
+        false => witness_all(site, instance, &found.witnesses).await,
+    };
+    Ok((found, tested))
 }
 
 /// Stores the result for `arcus report`, which needs the checks of all plugins. An error only costs the report its

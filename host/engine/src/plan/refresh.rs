@@ -69,7 +69,7 @@ impl Planner<'_> {
         conflicts: &mut Conflicts,
     ) -> Result<Option<EvaluatedPlan>, Fault> {
         if !self.is_running {
-            observer.take_shortcuts();
+            observer.run_prerequisites_first();
         }
         self.site.emit(Event::Phase { name: "refresh" });
         migration::request_progress(&self.site.cluster, &observer);

@@ -5,10 +5,12 @@ use std::time::Duration;
 use arcus_contract::actions::{Action, Step};
 use arcus_contract::checks::Verdict;
 use arcus_plan::status::StepStatus;
-use futures::future::join_all;
-use tokio::time::{Instant, sleep};
+use arcus_plugin::Wanted;
+use tokio::time::{Instant, sleep, timeout_at};
 
+use crate::cluster::goals::{evaluate_goal, goal_requests};
 use crate::model::error::Fault;
+use crate::plan::Planner;
 
 /// Enough for a virtual address to move away and back, with the default health checks.
 const LIMIT: Duration = Duration::from_secs(10);
@@ -16,16 +18,18 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// If a plan would only wait, asks for these goals again. Those that are met soon are in sync, as after an apply.
 ///
-/// `plans` has the steps of each plugin. `goal` gets the index of a plugin, and one of its steps.
-pub async fn settle<F: Future<Output = Result<Verdict, Fault>>>(
+/// `plans` has the steps of each plugin. `goals` gets steps, each with the index of its plugin.
+pub async fn settle<F: Future<Output = Result<Vec<Verdict>, Fault>>>(
     plans: &mut [(String, Vec<(Step, StepStatus)>)],
-    goal: impl Fn(usize, Step) -> F,
+    is_routine: impl Fn(&str, &Step) -> bool,
+    goals: impl Fn(Vec<(usize, Step)>) -> F,
 ) -> Result<(), Fault> {
     let mut open = Vec::new();
-    for (plugin, (_, steps)) in plans.iter_mut().enumerate() {
+    for (plugin, (name, steps)) in plans.iter_mut().enumerate() {
         for (step, status) in steps {
             match (&step.action, &status) {
                 (_, StepStatus::InSync) => {}
+                _ if is_routine(name, step) => {}
                 (Action::Wait, StepStatus::OutOfSync(_)) => open.push((plugin, &*step, status)),
                 _ => return Ok(()),
             }
@@ -36,21 +40,45 @@ pub async fn settle<F: Future<Output = Result<Verdict, Fault>>>(
         sleep(PAUSE).await;
         let asked = open
             .iter()
-            .map(|(plugin, step, _)| goal(*plugin, (*step).clone()));
-        let verdicts = join_all(asked.collect::<Vec<_>>()).await;
-        for ((_, step, status), verdict) in open.iter_mut().zip(verdicts) {
-            match verdict? {
+            .map(|(plugin, step, _)| (*plugin, (*step).clone()));
+        let verdicts = goals(asked.collect());
+        let Ok(verdicts) = timeout_at(begun + LIMIT, verdicts).await else {
+            break;
+        };
+        for ((_, step, status), verdict) in open.iter_mut().zip(verdicts?) {
+            match verdict {
                 Verdict::Met => {
                     tracing::debug!(step = step.id, was = ?status, "settled");
                     **status = StepStatus::InSync;
                 }
-                Verdict::Unmet(_) => {}
+                Verdict::Unmet(_) | Verdict::Remaining(_) => {}
                 Verdict::Failed(_) => return Ok(()),
             }
         }
         open.retain(|(_, _, status)| **status != StepStatus::InSync);
     }
     Ok(())
+}
+
+impl Planner<'_> {
+    /// Evaluates the goals of these steps anew, in one round trip. Each has the index of its plugin.
+    pub(super) async fn verdicts(&self, steps: Vec<(usize, Step)>) -> Result<Vec<Verdict>, Fault> {
+        let instances = &self.site.plugins.instances;
+        let mut wanted = Vec::new();
+        for (index, step) in &steps {
+            let plugin = instances[*index].plugin.name();
+            wanted.extend(goal_requests(step).map(|it| Wanted::new(plugin, it)));
+        }
+        let (_, probes) = self.site.prober.batch();
+        let mut answers = probes.look(wanted).await.into_iter();
+        let (redactor, mut verdicts) = (self.site.store.redactor(), Vec::new());
+        for (index, step) in &steps {
+            let seen = goal_requests(step).zip(answers.by_ref()).collect();
+            let (verdict, _) = evaluate_goal(&redactor, &instances[*index], step, seen).await?;
+            verdicts.push(verdict);
+        }
+        Ok(verdicts)
+    }
 }
 
 #[cfg(test)]
@@ -72,15 +100,16 @@ mod tests {
             ("b".into(), vec![wait]),
         ];
         let tries = Cell::new(0);
-        let goal = |plugin, step: Step| {
-            assert_eq!((plugin, step.id.as_str()), (1, "ready"));
+        let goal = |steps: Vec<(usize, Step)>| {
+            assert_eq!((steps[0].0, steps[0].1.id.as_str()), (1, "ready"));
             let is_met = tries.replace(tries.get() + 1) >= failures;
-            std::future::ready(Ok(match is_met {
+            std::future::ready(Ok(vec![match is_met {
                 true => Verdict::Met,
                 false => Verdict::Unmet("not ready".into()),
-            }))
+            }]))
         };
-        settle(&mut plans, goal).await.unwrap();
+        let is_routine = |_: &str, step: &Step| matches!(step.action, Action::Unmount(_));
+        settle(&mut plans, is_routine, goal).await.unwrap();
         (plans[1].1.remove(0).1, tries.get())
     }
 
@@ -90,6 +119,8 @@ mod tests {
         assert_eq!(after(0).await, (StepStatus::InSync, 1));
         assert_eq!(after(5).await, (StepStatus::InSync, 6));
         assert_eq!(after(u32::MAX).await, (unmet(), 10));
+        let beside_routine = settled(0, Action::Unmount("/mnt".into()), unmet());
+        assert_eq!(beside_routine.await, (StepStatus::InSync, 1));
     }
 
     #[tokio::test(start_paused = true)]

@@ -13,7 +13,8 @@ pub async fn run(context: &Context, args: &Plan) -> Result<(), Fault> {
     let session = ClusterSession::open_to_read(context).await?;
     let result = match unknown_node(&session, &args.nodes) {
         Some(fault) => Err(fault),
-        None => session.read_only(session.engine.plan()).await,
+        None if args.out.is_some() => session.read_only(session.engine.plan()).await,
+        None => session.read_only(session.engine.plan_to_show()).await,
     };
     session.end(context).await;
     let preview = result?;
@@ -32,7 +33,7 @@ pub async fn run(context: &Context, args: &Plan) -> Result<(), Fault> {
     if !preview.missing.is_empty() {
         console.cause(Kind::Unreachable);
     }
-    if args.detailed_exitcode && !preview.is_empty() {
+    if args.detailed_exitcode && preview.has_drift() {
         console.cause(Kind::Pending);
     }
     if let Some(path) = &args.out {

@@ -60,6 +60,13 @@ pub fn checks(verified: &Verified, relaxed: &[String], view: View) -> Safe {
     text
 }
 
+/// The text of each row of these checks, the worst first.
+pub fn worst_first<'a>(checks: impl Iterator<Item = &'a CheckReport>, view: View) -> Vec<Safe> {
+    let mut rows = rows(checks, view);
+    rows.sort_by_key(|row| std::cmp::Reverse(position(&row.first.result)));
+    rows.iter().map(|row| row.shown(view)).collect()
+}
+
 /// One warning instead of all those that `defaults: YEAR` would end.
 fn defaults_are_off(checks: &[&CheckReport]) -> Option<CheckReport> {
     let titles = BTreeSet::from_iter(checks.iter().map(|check| check.title.as_str()));

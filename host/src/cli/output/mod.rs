@@ -5,6 +5,7 @@ pub mod applied;
 pub mod checks;
 pub mod drill;
 pub mod fault;
+pub mod health;
 pub mod keys;
 pub mod name_ranges;
 pub mod permissions;

@@ -1,14 +1,19 @@
-//! Shows the status: pending work first, then the nodes, then the last run.
+//! Shows the status below the health: pending work first, then the nodes, then the last run.
 
 use arcus_engine::{NodeStatus, Status};
 
+use crate::cli::output::View;
 use crate::cli::output::table::table;
 use crate::cli::paint::Paint;
 use crate::cli::safe::Safe;
 use crate::cli::untrusted::{Untrusted, without_name};
 use crate::safe;
 
-pub fn status(status: &Status, paint: Paint) -> Safe {
+/// A table of more nodes would push the health off the screen, so it needs `-v`.
+const LISTED_NODES: usize = 12;
+
+pub fn status(status: &Status, view: View) -> Safe {
+    let paint = view.paint;
     let mut text = Safe::new();
     if status.open.is_empty() {
         text.line(&safe!(
@@ -43,21 +48,10 @@ pub fn status(status: &Status, paint: Paint) -> Safe {
     if !holders.is_empty() {
         text.line(&safe!("virtual address on {}", Safe::join(&holders, ", ")));
     }
-    text.line(&"");
-    let rows: Vec<Vec<Safe>> = status
-        .nodes
-        .iter()
-        .map(|(name, node)| row(name, node, paint))
-        .collect();
-    text.push(&table(&rows));
-    let mut helps: Vec<&str> = status
-        .nodes
-        .values()
-        .filter_map(|node| node.trouble.as_ref()?.help.as_deref())
-        .collect();
-    helps.dedup();
-    for help in helps.into_iter().take(3) {
-        text.line(&safe!("{} {}", paint.cyan("help:"), Untrusted::line(help)));
+    if view.details || status.nodes.len() <= LISTED_NODES {
+        let rows = (status.nodes.iter()).map(|(name, node)| row(name, node, paint));
+        text.line(&"");
+        text.push(&table(&Vec::from_iter(rows)));
     }
     text.line(&"");
     match &status.last_run {
@@ -156,7 +150,7 @@ mod tests {
 
     #[test]
     fn pending_work_comes_first() {
-        insta::assert_snapshot!(status(&sample(), Paint::new(false)).as_str());
+        insta::assert_snapshot!(status(&sample(), View::PAGE).as_str());
     }
 
     #[test]
@@ -167,7 +161,7 @@ mod tests {
             ..sample()
         };
         assert!(
-            status(&quiet, Paint::new(false))
+            status(&quiet, View::PAGE)
                 .as_str()
                 .starts_with("demo: nothing pending\n")
         );

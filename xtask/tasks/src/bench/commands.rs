@@ -13,7 +13,15 @@ use super::kubernetes::{command, prepare, run};
 use super::report::{median, spread};
 
 const FILE: &str = "examples/kubernetes/cluster.yaml";
-const COMMANDS: [&str; 3] = ["status", "plan", "verify"];
+const COMMANDS: [&[&str]; 5] = [
+    &["status", "--health"],
+    &["status"],
+    &["plan"],
+    &["plan", "--only", "ingress"],
+    &["verify"],
+];
+/// How many of them run during a fault. `verify` would wait for its end.
+const IN_FAULT: usize = 3;
 const PODS: usize = 1000;
 const CLAIMS: usize = 200;
 /// Time in which the cluster notices a fault, and an operator reacts.
@@ -45,31 +53,40 @@ pub fn commands(root: &Path, repeat: u16) -> Result<()> {
     fs::copy(&file, world.dir().join("cluster.yaml"))?;
     run(&arcus, &bench, &world, &["apply", "--yes"])?;
 
-    // `verify` would wait for the end of a fault.
-    let measure = |title: &str, count: usize| -> Result<()> {
+    // A fault is compared with the last healthy cluster, because `kubectl` fails during it.
+    let mut floor = Vec::new();
+    let mut measure = |title: &str, count: usize| -> Result<()> {
         std::thread::sleep(REACTION);
-        let (mut floor, mut times) = (Vec::new(), vec![Vec::new(); count]);
+        let (is_healthy, mut times) = (count == COMMANDS.len(), vec![Vec::new(); count]);
+        if is_healthy {
+            floor.clear();
+        }
         for _ in 0..repeat {
-            for (word, own) in COMMANDS.iter().zip(&mut times) {
-                own.push(time(&mut command(&arcus, &bench, &world, &[word]))?);
+            for (words, own) in COMMANDS.iter().zip(&mut times) {
+                own.push(time(
+                    &mut command(&arcus, &bench, &world, words),
+                    is_healthy,
+                )?);
                 // The cluster removes the test pods of `verify` in this time.
                 std::thread::sleep(PAUSE);
             }
-            if count == COMMANDS.len() {
-                floor.push(time(world.ssh("k1")?.arg(GET_NODES))?);
+            if is_healthy {
+                floor.push(time(world.ssh("k1")?.arg(GET_NODES), true)?);
             }
         }
-        let cell = |own: &Vec<f64>| match median(own.clone()) / median(floor.clone()) {
-            ratio if ratio.is_nan() => format!(" {} |", spread(own.clone())),
-            ratio => format!(" {}: **{ratio:.0}** |", spread(own.clone())),
+        let cell = |own: &Vec<f64>| {
+            let ratio = median(own.clone()) / median(floor.clone());
+            format!(" {}: **{ratio:.1}** |", spread(own.clone()))
         };
-        let ssh = (!floor.is_empty()).then(|| format!(" {} |", spread(floor.clone())));
+        let ssh = is_healthy.then(|| format!(" {} |", spread(floor.clone())));
         let cells = String::from_iter(times.iter().map(cell).chain(ssh));
         println!("| {title} |{cells}");
         Ok(())
     };
-    println!("| | `status` | `plan` | `verify` | SSH |\n|---|--:|--:|--:|--:|");
-    measure("healthy", 3)?;
+    let titles = COMMANDS.map(|words| words.join(" ")).join("` | `");
+    let columns = "--:|".repeat(COMMANDS.len() + 1);
+    println!("| | `{titles}` | SSH |\n|---|{columns}");
+    measure("healthy", COMMANDS.len())?;
     let on_all = |line: &str| {
         world
             .nodes()
@@ -78,26 +95,29 @@ pub fn commands(root: &Path, repeat: u16) -> Result<()> {
     };
     for (title, begin, end) in API_FAULTS {
         on_all(begin)?;
-        measure(title, 2)?;
+        measure(title, IN_FAULT)?;
         on_all(end)?;
         run(&arcus, &bench, &world, &["verify"])?;
     }
     world.node("k3")?.power_off()?;
-    measure("a node is off", 2)?;
+    measure("a node is off", IN_FAULT)?;
     world.node("k3")?.power_on()?;
     run(&arcus, &bench, &world, &["verify"])?;
     fill(world.node("k1")?)?;
-    measure(&format!("{PODS} pending pods, {CLAIMS} claims"), 3)?;
+    measure(
+        &format!("{PODS} pending pods, {CLAIMS} claims"),
+        COMMANDS.len(),
+    )?;
     world.stop()
 }
 
 /// In seconds.
-fn time(command: &mut Command) -> Result<f64> {
+fn time(command: &mut Command, is_healthy: bool) -> Result<f64> {
     let begun = Instant::now();
     let output = command.stdin(Stdio::null()).output()?;
-    // 4: a node was not reached.
+    // 4: a node was not reached. 6: a check has failed.
     ensure!(
-        matches!(output.status.code(), Some(0 | 4)),
+        output.status.success() || !is_healthy && matches!(output.status.code(), Some(4 | 6)),
         "{command:?}: {output:?}"
     );
     Ok(begun.elapsed().as_secs_f64())

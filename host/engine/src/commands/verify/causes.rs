@@ -24,7 +24,7 @@ pub fn blame<'a>(checks: &mut [CheckReport], missing: impl Iterator<Item = &'a N
 }
 
 /// Adds the last log line to each failed check whose manifest names a unit.
-pub(super) async fn add_logs(site: &Site, checks: &mut [CheckReport]) {
+pub async fn add_logs(site: &Site, checks: &mut [CheckReport]) {
     let manifests = site.plugins.manifests();
     let (mut failed, mut looks) = (Vec::new(), Vec::new());
     for check in checks

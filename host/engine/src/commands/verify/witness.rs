@@ -2,14 +2,35 @@
 
 use arcus_contract::checks::Witness;
 use arcus_node::{Change, Expect, Hidden, Look, Seen, Source};
+use arcus_plan::vet;
+use futures::future::join_all;
 
+use crate::cluster::migration;
 use crate::cluster::plugins::PluginInstance;
 use crate::cluster::site::Site;
 use crate::commands::verify::checks::titled;
 use crate::model::verified::CheckReport;
 
+/// Runs the tests at once. Writes nothing if one has no title, or during an unknown migration; the caller reports both.
+pub async fn witness_all(
+    site: &Site,
+    instance: &PluginInstance,
+    all: &[Witness],
+) -> Vec<CheckReport> {
+    if all.is_empty() || vet::checks(instance.plugin.manifest(), &[], all).is_err() {
+        return Vec::new();
+    }
+    let probes = migration::progress_probes(&site.cluster).collect();
+    let progress = site.fleet.look(probes).await;
+    if migration::unknown_in_answers(&site.cluster, progress.into_iter()).is_some() {
+        return Vec::new();
+    }
+    let tests = Vec::from_iter(all.iter().map(|it| witness(site, instance, it)));
+    join_all(tests).await.concat()
+}
+
 /// Tests a shared directory: writes a new file on one node, reads it on the others, and removes it.
-pub async fn witness(site: &Site, instance: &PluginInstance, witness: Witness) -> Vec<CheckReport> {
+async fn witness(site: &Site, instance: &PluginInstance, witness: &Witness) -> Vec<CheckReport> {
     let (writer, directory) = (&witness.writer, &witness.directory);
     let report_for = |node: &str, result: &str, detail: String| {
         titled(instance, &witness.id, Some(node.to_owned()), result, detail)
