@@ -362,7 +362,11 @@ mod tests {
         });
         let engine = TestEngine::new(transport).await;
         let asks = [("list", Some("up")), ("other", None), ("up", None)];
-        let asks = asks.map(|(name, needed)| (("m1".into(), look(name)), needed.map(look)));
+        let asks = asks.map(|(name, needed)| GatedProbe {
+            node: "m1".into(),
+            look: look(name),
+            needs: needed.map(look),
+        });
         let prerequisites = Prerequisites::default();
         let answers = prerequisites
             .look(&engine.site().fleet, asks.to_vec())
