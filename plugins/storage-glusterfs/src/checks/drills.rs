@@ -2,8 +2,8 @@
 //! acknowledged writes on every other node, and wait until all copies are healed.
 
 use crate::config::layout::{Layout, storage};
-use crate::config::{self, Config};
-use crate::facts::volume;
+use crate::config::{Config, options};
+use crate::steps::volumes::healing;
 use arcus_sdk::prelude::*;
 
 /// Milliseconds between two writes.
@@ -72,9 +72,9 @@ pub fn list(cluster: &Cluster<Config>, layouts: &[Layout]) -> Vec<Drill> {
             .after_restore(
                 &layout.id("healed"),
                 speaker,
-                heal_probes(layout, speaker),
+                healing::requests(layout, speaker),
                 "every brick is online, and no file needs healing",
-                config::after_restore(&cluster.config) + BRICKS,
+                options::after_restore(&cluster.config) + BRICKS,
             )
     };
     let drill = |builder| layouts.iter().fold(builder, watch).drill();
@@ -94,47 +94,4 @@ pub fn list(cluster: &Cluster<Config>, layouts: &[Layout]) -> Vec<Drill> {
         lost,
     )));
     drills
-}
-
-/// The probes for [`is_healed`].
-pub fn heal_probes(layout: &Layout, speaker: &Node) -> Vec<Request> {
-    let name = layout.volume.as_str();
-    vec![
-        probe::query("bricks", [name]).on(speaker),
-        probe::query("heal", [name]).on(speaker),
-    ]
-}
-
-/// Evaluates `served`: the directory can be read.
-pub fn is_served(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match case.get::<Option<DirectoryFact>>(0)? {
-        Some(_) => met(),
-        None => unmet("the directory does not exist"),
-    }
-}
-
-/// Evaluates `healed`: every brick is online, and no file needs healing.
-pub fn is_healed(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let layout = Layout::of_case(cluster, case)?;
-    let (bricks, heal) = (case.get::<Output>(0)?, case.get::<Output>(1)?);
-    match volume::online(bricks) {
-        // Another command can hold the pool's lock for a moment.
-        None => return unmet("cannot read the state of the bricks"),
-        Some(online) if online.len() < layout.bricks.len() => {
-            return unmet(format!(
-                "{} of {} bricks are online",
-                online.len(),
-                layout.bricks.len()
-            ));
-        }
-        Some(_) => {}
-    }
-    match volume::entries(heal) {
-        None => unmet("cannot read the list of files to heal"),
-        Some((_, silent)) if !silent.is_empty() => {
-            unmet(format!("no heal information from {}", silent.join(", ")))
-        }
-        Some((0, _)) => met(),
-        Some((count, _)) => unmet(format!("{count} files need healing")),
-    }
 }

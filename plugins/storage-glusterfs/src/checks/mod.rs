@@ -1,6 +1,9 @@
 //! Checks and drills.
 
+pub mod clients;
+pub mod copies;
 pub mod drills;
+pub mod fences;
 pub mod preflight;
 pub mod space;
 pub mod verify;

@@ -1,27 +1,31 @@
 //! Settings of storage nodes that block GlusterFS: firewalld, SELinux, and name servers that do not answer.
 
-use crate::config::Config;
 use crate::config::requirements::PORT;
-use crate::steps::servers::failover;
+use crate::config::{Config, offers};
 use arcus_sdk::prelude::*;
 
 /// glusterd, and both ends of the range from which bricks get their ports.
-const PORTS: [u16; 3] = [PORT, failover::PORTS.0, failover::PORTS.1];
+const PORTS: [u16; 3] = [PORT, offers::PORTS.0, offers::PORTS.1];
+
+probes! {
+    struct Facts(servers: &[&Node]) {
+        firewalld: Observed<Option<ServiceFact>> = probe::service("firewalld.service"),
+        zone: Observed<Output> = probe::query("firewall", []),
+        enforce: Observed<Option<FileFact>> = probe::content("/sys/fs/selinux/enforce", 8),
+        lookups: Observed<Output> = probe::query("lookups", servers.iter().map(|it| it.address.as_str())),
+    }
+}
 
 pub fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) {
     let nodes = cluster.role("storage");
-    let addresses = nodes.iter().map(|node| node.address.as_str());
-    let answers = cluster.ask_each(
-        nodes.iter().copied(),
-        (
-            probe::service("firewalld.service"),
-            probe::query("firewall", []),
-            probe::content("/sys/fs/selinux/enforce", 8),
-            probe::query("lookups", addresses),
-        ),
-    );
+    let answers = cluster.ask_each(nodes.iter().copied(), Facts::ask(&nodes));
     for node in nodes {
-        let (firewalld, zone, enforce, lookups) = answers.of(node);
+        let Facts {
+            firewalld,
+            zone,
+            enforce,
+            lookups,
+        } = answers.of(node);
         if matches!(firewalld, Unknown(problem) if problem.code == "node.unreachable") {
             continue;
         }

@@ -1,7 +1,8 @@
-//! Checks the free space of the disks that hold the bricks.
+//! Checks the mounts and the free space of the disks that hold the bricks.
 
 use crate::config::layout::Layout;
-use crate::steps::refusals::conflicts::covering;
+use crate::config::{Config, disks};
+use crate::facts::mounts::covering;
 use arcus_sdk::{Finding, prelude::*};
 
 /// Percent of the disk in use.
@@ -32,5 +33,27 @@ pub fn finding(layout: &Layout, node: &Node, mounts: &[Mounted]) -> Finding {
         FULL.. => failed(format!("{place}, is full: {usage}")),
         WARNING.. => warned(format!("{place}, is almost full: {usage}")),
         _ => passed(format!("{percent} % of {} used", disk.target)),
+    }
+}
+
+pub fn verify_disks(
+    cluster: &Cluster<Config>,
+    node: &Node,
+    seen: &Observed<Vec<Mounted>>,
+    checks: &mut Checks,
+) {
+    let config = &cluster.config;
+    if disks::device(config, &node.name).is_some() {
+        checks
+            .on(node, "disk")
+            .evaluate(seen, |mounts| match mounts.at(disks::target(config)) {
+                Some(found) if found.live && found.fstab.is_some() => {
+                    passed(format!("{} at {}", found.source, found.target))
+                }
+                Some(found) if found.live => {
+                    failed(format!("{} is not in /etc/fstab", found.target))
+                }
+                _ => failed(format!("nothing is mounted at {}", disks::target(config))),
+            });
     }
 }

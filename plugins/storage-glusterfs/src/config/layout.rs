@@ -1,9 +1,8 @@
 //! The layout of each volume: its bricks, their nodes and their replica sets. It depends on the cluster file only, not
 //! on the order of nodes in it.
 
-use crate::config::{self, Config, shards};
-use crate::steps::servers::failover;
-use crate::steps::volumes::access;
+use crate::config::options::{self, HEAL_OPTION};
+use crate::config::{Config, shards};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
@@ -56,18 +55,10 @@ pub struct Layout {
     pub disks: bool,
 }
 
-/// The options for the agent's disks. They are never reset, because disks outlive the setting.
-const FOR_DISKS: [(&str, &str); 2] = [
-    // Healing compares blocks, and copies only those that differ.
-    ("cluster.data-self-heal-algorithm", "diff"),
-    // Otherwise, a client confirms a direct write before it has sent it.
-    ("performance.strict-o-direct", "on"),
-];
-
 /// All volumes, that of the shared directory first; or every mistake that the cluster file shows.
 pub fn read(cluster: &Cluster<Config>) -> Result<Vec<Layout>, Vec<Problem>> {
-    let mut problems = config::option_mistakes(&cluster.config);
-    problems.extend(access::mistake(cluster));
+    let mut problems = options::mistakes(&cluster.config);
+    problems.extend(options::access_mistake(cluster));
     if shards::are_wanted(cluster) {
         problems.extend(shards::mistakes(&cluster.config));
     }
@@ -226,22 +217,19 @@ impl Layout {
 
     /// All options that the volume should have.
     pub fn options(&self, config: &Config) -> BTreeMap<String, String> {
-        let usual = (
-            config::HEAL_OPTION.to_owned(),
-            config::HEAL_TIMEOUT.to_string(),
-        );
+        let usual = (HEAL_OPTION.to_owned(), options::HEAL_TIMEOUT.to_string());
         let is_sharded = self.purpose == Purpose::Disks;
         let given = config
             .options
             .iter()
             .filter(|(name, _)| !(is_sharded && shards::is_option(name)))
             .map(|(name, value)| (name.clone(), value.word()));
-        let own = config::own_options(config, self.has_majority(), self.fast)
+        let own = options::own_options(config, self.has_majority(), self.fast)
             .into_iter()
             .map(|(name, value, _)| (name.to_owned(), value));
         let tables = [
-            (self.fast, &failover::OPTIONS[..]),
-            (self.disks, &FOR_DISKS),
+            (self.fast, &options::FAST[..]),
+            (self.disks, &options::FOR_DISKS),
             (is_sharded, shards::OPTIONS),
         ];
         let defaults = tables
@@ -290,14 +278,8 @@ impl Layout {
     /// The command that creates the volume. `force` skips gluster's checks for bricks on the system disk and for marks
     /// of an earlier attempt. The plan makes both checks itself.
     pub fn create(&self, force: bool) -> Vec<String> {
-        let mut argv: Vec<String> = ["gluster", "--mode=script", "volume", "create"]
-            .map(str::to_owned)
-            .to_vec();
-        argv.extend([
-            self.volume.clone(),
-            "replica".into(),
-            self.replica.to_string(),
-        ]);
+        let replica = self.replica.to_string();
+        let mut argv = gluster(&["volume", "create", &self.volume, "replica", &replica]);
         if self.arbiter {
             argv.extend(["arbiter".to_owned(), "1".into()]);
         }
@@ -391,4 +373,10 @@ fn wrong_count(count: usize) -> Problem {
         _ => problem("gluster.node-count", format!("{count} storage nodes cannot form replica sets of 3"))
             .help("use 3, 6, 9, … storage nodes, or an even number and one more as `arbiter`"),
     }
+}
+
+/// The arguments of a command of GlusterFS that asks no questions.
+pub fn gluster(words: &[&str]) -> Vec<String> {
+    let words = ["gluster", "--mode=script"].iter().chain(words);
+    words.map(ToString::to_string).collect()
 }

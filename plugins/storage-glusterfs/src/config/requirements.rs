@@ -1,8 +1,7 @@
 //! What GlusterFS needs from storage nodes.
 
-use crate::config::Config;
 use crate::config::layout::storage;
-use crate::steps::servers::disk;
+use crate::config::{Config, disks};
 use arcus_sdk::prelude::*;
 
 /// Port of glusterd.
@@ -32,7 +31,7 @@ pub fn all(cluster: &Cluster<Config>) -> RequirementSet {
         .into_iter()
         .map(|node| node.name.clone())
         // The plan checks a disk that is not mounted yet.
-        .filter(|name| disk::device(config, name).is_none())
+        .filter(|name| disks::device(config, name).is_none())
         .partition(|name| config.arbiter.as_ref() == Some(name));
     let mut disks = vec![system];
     if !full.is_empty() || config.disk.is_none() {

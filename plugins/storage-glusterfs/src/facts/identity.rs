@@ -3,9 +3,9 @@
 
 use crate::config::Config;
 use crate::config::layout::{Layout, storage};
+use crate::facts::mounts;
 use crate::facts::pool::{self, Peer};
 use crate::facts::volume::Listed;
-use crate::steps::volumes::mounting;
 use arcus_sdk::contract::facts::Fact;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
@@ -16,6 +16,10 @@ pub const INFO: &str = "/var/lib/glusterd/glusterd.info";
 /// The probe for a node's UUID; see [`uuid`].
 pub fn ask() -> Ask<Option<FileFact>> {
     probe::content(INFO, 1024)
+}
+
+pub fn ask_uuid() -> Asks<Observed<Option<String>>> {
+    ask().convert(|it| it.map(|info| uuid(&info?)))
 }
 
 /// Reads the answer to [`ask`].
@@ -110,7 +114,7 @@ impl Identity {
         let unknown: Vec<(&Node, &str)> = clients
             .into_iter()
             .filter_map(|(node, mounts)| {
-                let host = mounting::server(layout, mounts.known()?.at(path)?)?;
+                let host = mounts::server(layout, mounts.known()?.at(path)?)?;
                 Some((node, host)).filter(|_| !self.is_known(host))
             })
             .collect();

@@ -8,7 +8,7 @@ use arcus_sdk::FactType;
 use arcus_sdk::prelude::*;
 
 /// The record of the attempt, on the first storage node.
-fn record_path(layout: &Layout) -> String {
+pub fn record_path(layout: &Layout) -> String {
     format!("/var/lib/glusterd/arcus-{}", layout.id("attempt"))
 }
 
@@ -19,11 +19,6 @@ pub struct Mark {
     /// It also has gluster's own directory, as after an attempt that failed.
     has_folder: bool,
 }
-
-/// The probes for marks on a node: the attributes, whose program comes with gluster, and gluster's own directories.
-type Probes = (Ask<Output>, Vec<Ask<Option<DirectoryFact>>>);
-/// The answers to them.
-pub type Seen = (Observed<Output>, Vec<Observed<Option<DirectoryFact>>>);
 
 /// The brick directories of a node and all directories above them, except `/`.
 fn paths<'l>(layout: &'l Layout, node: &'l Node) -> Vec<&'l str> {
@@ -38,21 +33,31 @@ fn paths<'l>(layout: &'l Layout, node: &'l Node) -> Vec<&'l str> {
     paths
 }
 
-/// The probes for marks on a node.
-pub fn ask(layout: &Layout, node: &Node) -> Probes {
-    let paths = paths(layout, node);
-    let folder = |path: &&str| probe::directory(format!("{path}/.glusterfs"));
-    let folders = paths.iter().map(folder).collect();
-    (probe::query("marks", paths), folders)
+probes! {
+    struct Signs(paths: &[&str]) {
+        /// Their program comes with gluster.
+        attributes: Observed<Output> = probe::query("marks", paths.iter().copied()),
+        folders: Vec<Observed<Option<DirectoryFact>>> = Vec::from_iter(paths.iter().map(|it| ask_folder(it))),
+    }
 }
 
-/// The marks on a node, from the answers to [`ask`].
-pub fn find(layout: &Layout, node: &Node, (marks, folders): &Seen) -> Vec<Mark> {
-    let folders: Vec<bool> = folders
-        .iter()
-        .map(|folder| folder.is_known_and(Option::is_some))
-        .collect();
-    marks_of(&paths(layout, node), marks.known(), &folders)
+/// The probe for gluster's own directory in a brick.
+pub fn ask_folder(path: &str) -> Ask<Option<DirectoryFact>> {
+    probe::directory(format!("{path}/.glusterfs"))
+}
+
+/// The marks on a node.
+pub fn ask(layout: &Layout, node: &Node) -> Asks<Vec<Mark>> {
+    let paths = paths(layout, node);
+    let owned = Vec::from_iter(paths.iter().map(ToString::to_string));
+    Signs::ask(&paths).convert(move |signs| {
+        let paths = Vec::from_iter(owned.iter().map(String::as_str));
+        let folders = signs
+            .folders
+            .iter()
+            .map(|it| it.is_known_and(Option::is_some));
+        marks_of(&paths, signs.attributes.known(), &Vec::from_iter(folders))
+    })
 }
 
 /// The paths with a mark. Without the attributes, gluster's own directory is a sign of one.
@@ -82,7 +87,7 @@ pub fn ask_attempt(layout: &Layout) -> Ask<Option<FileFact>> {
 }
 
 /// The content of the record. With other bricks it is another attempt.
-fn record(layout: &Layout) -> String {
+pub fn record(layout: &Layout) -> String {
     format!("{}\n", layout.create(false).join(" "))
 }
 
@@ -111,37 +116,14 @@ pub fn foreign(layout: &Layout, node: &Node, marks: &[Mark], was_tried: bool) ->
     )))
 }
 
-/// Records that Arcus creates the volume. `daemon` is the step that runs glusterd on the first storage node.
-pub fn plan(
-    cluster: &Cluster<Config>,
-    layout: &Layout,
-    daemon: &Planned,
-    known: &Observed<()>,
-    plan: &mut Plan,
-) -> Planned {
-    let nodes = storage(cluster);
-    let first = nodes.first().expect("a layout has storage nodes");
-    let content = file(record_path(layout))
-        .content(record(layout))
-        .mode(0o600);
-    plan.file(&layout.id("attempt"), first, content)
-        .of(&layout.volume)
-        .title(format!(
-            "record that Arcus creates the volume {}",
-            layout.volume
-        ))
-        .known(known)
-        .after([daemon])
-}
-
 /// Requests for the goal of `create`, which checks again: before the first apply, a node may be unable to read marks.
 pub fn requests(cluster: &Cluster<Config>, layout: &Layout) -> Vec<Request> {
     let nodes = storage(cluster);
     let mut requests = ask_attempt(layout).on_each(nodes.first().copied());
     for node in nodes {
-        let (marks, folders) = ask(layout, node);
-        requests.push(marks.on(node));
-        requests.extend(folders.iter().map(|folder| folder.on(node)));
+        let paths = paths(layout, node);
+        requests.extend(paths.iter().map(|it| ask_folder(it).on(node)));
+        requests.push(probe::query("marks", paths).on(node));
     }
     requests
 }
@@ -152,16 +134,12 @@ pub fn in_case(cluster: &Cluster<Config>, layout: &Layout, case: &Case<'_>) -> O
     let attempt: Option<&Option<FileFact>> = answer(case, &ask_attempt(layout).on(nodes.first()?));
     let was_tried = was_tried(layout, attempt.and_then(Option::as_ref));
     nodes.into_iter().find_map(|node| {
-        let (marks, folders) = ask(layout, node);
-        let folders: Vec<bool> = folders
-            .iter()
-            .map(|folder| {
-                let found: Option<&Option<DirectoryFact>> = answer(case, &folder.on(node));
-                found.is_some_and(Option::is_some)
-            })
-            .collect();
-        let attributes = answer(case, &marks.on(node));
-        let marks = marks_of(&paths(layout, node), attributes, &folders);
+        let paths = paths(layout, node);
+        let folders = Vec::from_iter(paths.iter().map(|path| {
+            answer(case, &ask_folder(path).on(node)).is_some_and(Option::<DirectoryFact>::is_some)
+        }));
+        let attributes = answer(case, &probe::query("marks", paths.clone()).on(node));
+        let marks = marks_of(&paths, attributes, &folders);
         foreign(layout, node, &marks, was_tried)
     })
 }

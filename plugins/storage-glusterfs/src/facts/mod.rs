@@ -2,6 +2,8 @@
 
 pub mod identity;
 pub mod marks;
+pub mod mounts;
 pub mod pool;
 pub mod state;
+pub mod status;
 pub mod volume;

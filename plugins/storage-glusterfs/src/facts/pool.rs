@@ -3,7 +3,6 @@
 use crate::config::Config;
 use crate::config::layout::storage;
 use crate::facts::identity::{self, Identity};
-use arcus_sdk::contract::facts::Fact;
 use arcus_sdk::prelude::*;
 
 /// Seconds for members to connect. glusterd looks up the name of each peer several times, and does nothing else
@@ -88,7 +87,7 @@ pub fn error_line(output: &Output) -> String {
 }
 
 /// How many nodes of its pool a node with these peers is connected to, and how many there are, both with itself.
-fn connected(peers: &[Peer]) -> (usize, usize) {
+pub fn connected(peers: &[Peer]) -> (usize, usize) {
     let connected = peers.iter().filter(|peer| peer.is_connected()).count();
     (1 + connected, 1 + peers.len())
 }
@@ -99,54 +98,8 @@ pub fn has_majority(peers: &[Peer]) -> bool {
     seen * 2 > all
 }
 
-/// Goal after a restart: the next daemon restarts only after it is met.
-pub const MAJORITY: &str = "glusterd answers and is connected to most of its pool";
-
-/// Evaluates `glusterd`: the daemon answers. After a restart, it must also be connected to more than half of its pool.
-pub fn answers(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let output = case.get::<Output>(0)?;
-    let Some(peers) = peers(output) else {
-        return unmet(error_line(output));
-    };
-    let (seen, all) = connected(&peers);
-    if case.expect != MAJORITY || has_majority(&peers) {
-        met()
-    } else {
-        unmet(format!(
-            "glusterd is connected to {seen} of {all} nodes of its pool"
-        ))
-    }
-}
-
-/// Evaluates `peer`: the node is a member of the pool and connected to all other members. A connection to the driver
-/// alone is not enough: creating a volume would fail half-way. Members that do not answer are ignored here, because the
-/// volume needs them all anyway.
-pub fn has_joined(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let node = case.node()?;
-    let output = case.get::<Output>(0)?;
-    let Some(own) = peers(output) else {
-        return unmet(error_line(output));
-    };
-    let identity = Identity::of_case(cluster, case);
-    match own.iter().find(|peer| identity.is(peer, node)) {
-        None => return unmet(format!("{} is not in the GlusterFS pool", node.name)),
-        Some(peer) if !peer.is_connected() => {
-            return unmet(format!("{}: {}", node.name, peer.state));
-        }
-        Some(_) => {}
-    }
-    let mut said = vec![];
-    for (request, answer) in (0..case.len()).filter_map(|place| case.raw(place)) {
-        if let (Ok(Fact::Query(output)), Some(of)) = (answer, cluster.node(&request.node)) {
-            said.push((of, output));
-        }
-    }
-    all_see(&identity, node, &said)?;
-    met()
-}
-
 /// Checks that the node and the driver's connected peers are connected to each other. The first view is the driver's.
-fn all_see(identity: &Identity, node: &Node, said: &[(&Node, &Output)]) -> Result<(), String> {
+pub fn all_see(identity: &Identity, node: &Node, said: &[(&Node, &Output)]) -> Result<(), String> {
     let mut views: Vec<(&Node, Vec<Peer>)> = said
         .iter()
         .filter_map(|(of, output)| Some((*of, peers(output)?)))

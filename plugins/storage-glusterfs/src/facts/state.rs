@@ -1,41 +1,81 @@
 //! What the storage nodes and clients report before anything changes.
 
 use crate::config::layout::{Layout, storage};
-use crate::config::{Config, shards};
+use crate::config::offers::UNIT;
+use crate::config::{Config, disks, shards};
 use crate::facts::identity::{self, Identity};
 use crate::facts::marks;
 use crate::facts::pool::{self, Peer};
 use crate::facts::volume::{self, Volume, VolumeInfo};
-use arcus_sdk::{Batch, Got, prelude::*};
+use arcus_sdk::{DISK_DIRECTORY, prelude::*};
 
 /// glusterd's state directory. It shows whether a node is in a pool, even if glusterd does not run.
 pub const FOLDER: &str = "/var/lib/glusterd";
-pub const UNIT: &str = "glusterd.service";
+pub const CERTIFICATE: &str = "/etc/ssl/arcus-gluster.pem";
 
-/// Observations on a storage node.
+probes! {
+    /// What a storage node reports about itself and one volume.
+    pub struct ServerFacts(cluster: &Cluster<Config>, layout: &Layout, node: &Node) {
+        pub os: Observed<Os> = probe::os(),
+        pub mounts: Observed<Vec<Mounted>> = probe::mounts(),
+        pub service: Observed<Option<ServiceFact>> = probe::service(UNIT),
+        /// In the order of [`Layout::on`].
+        pub bricks: Vec<Place> = Vec::from_iter(layout.on(node).map(|it| Place::ask(&it.path))),
+        /// Marks of gluster on bricks, and on directories above them.
+        pub marks: Vec<marks::Mark> = marks::ask(layout, node),
+        /// The record that Arcus tried to create the volume. On the first node only.
+        pub attempt: Observed<Option<FileFact>> = marks::ask_attempt(layout),
+        /// Id of its glusterd, if it has one already.
+        pub uuid: Observed<Option<String>> = identity::ask_uuid(),
+        /// `None` if gluster is not installed or not running.
+        pub peers: Observed<Option<Vec<Peer>>> = if_installed(pool::ask(), pool::peers),
+        info: Observed<Option<VolumeInfo>> = if_installed(volume::ask(layout), |it| Some(volume::volume_info(it))),
+        /// Whether the node's state directory contains this volume, peers, or any volume.
+        pub knows_volume: Observed<bool> = exists(format!("{FOLDER}/vols/{}", layout.volume)),
+        pub knows_peers: Observed<bool> = has_entries(format!("{FOLDER}/peers")),
+        pub has_volumes: Observed<bool> = has_entries(format!("{FOLDER}/vols")),
+        pub has_certificate: Observed<bool> = has_certificate(&cluster.config),
+        pub disk: Option<Device> = disks::device(&cluster.config, &node.name)
+            .map(|it| Device::ask(it, disks::target(&cluster.config), &disks::label(cluster, node))),
+        has_unlisted_disks: bool = has_unlisted_disks(cluster),
+    }
+
+    /// The directory of a brick.
+    pub struct Place(path: &str) {
+        pub directory: Observed<Option<DirectoryFact>> = probe::directory(path),
+        /// gluster's own directory in it.
+        pub inner: Observed<Option<DirectoryFact>> = marks::ask_folder(path),
+    }
+
+    /// A disk that Arcus formats.
+    pub struct Device(device: &str, target: &str, label: &str) {
+        pub signatures: Observed<Output> = probe::query("signatures", [device]),
+        /// Whether its mount point has files.
+        pub has_files: Observed<bool> = has_entries(target.into()),
+        /// The device that has its label.
+        pub labelled: Observed<Output> = probe::query("labelled", [label]),
+    }
+}
+
+survey! {
+    struct Facts(cluster: &Cluster<Config>, layout: &Layout, users: &[&Node]) {
+        servers: PerNode<ServerFacts> = survey::each_of(storage(cluster), |it| ServerFacts::ask(cluster, layout, it)),
+        os: PerNode<Observed<Os>> = survey::each(users.iter().copied(), probe::os()),
+        mounts: PerNode<Observed<Vec<Mounted>>> = survey::each(users.iter().copied(), probe::mounts()),
+    }
+}
+
+/// A storage node with its facts.
 pub struct Server<'a> {
     pub node: &'a Node,
-    pub os: Observed<Os>,
-    pub mounts: Observed<Vec<Mounted>>,
-    pub service: Observed<Option<ServiceFact>>,
-    pub bricks: Vec<Observed<Option<DirectoryFact>>>,
-    /// gluster's own directory `.glusterfs` in each brick.
-    pub inner: Vec<Observed<Option<DirectoryFact>>>,
-    /// Marks of gluster on bricks, and on directories above them.
-    pub marks: Vec<marks::Mark>,
-    /// The record that Arcus tried to create the volume. On the first node only.
-    pub attempt: Observed<Option<FileFact>>,
-    /// Id of its glusterd, if it has one already.
-    pub uuid: Observed<Option<String>>,
-    /// Peers that the node reports. `None` if gluster is not installed or not running.
-    pub peers: Observed<Option<Vec<Peer>>>,
-    /// What the node reports about the volume. `None` as above.
-    info: Observed<Option<VolumeInfo>>,
-    /// Whether the node's state directory contains the volume, or peers.
-    pub knows_volume: Observed<bool>,
-    pub knows_peers: Observed<bool>,
-    /// Whether it contains any volume.
-    pub has_volumes: Observed<bool>,
+    pub facts: ServerFacts,
+}
+
+impl std::ops::Deref for Server<'_> {
+    type Target = ServerFacts;
+    fn deref(&self) -> &ServerFacts {
+        &self.facts
+    }
 }
 
 impl Server<'_> {
@@ -100,20 +140,31 @@ impl<'a> State<'a> {
         cluster: &'a Cluster<Config>,
         layouts: &'a [Layout],
     ) -> Result<Vec<Self>, Problem> {
-        let mut batch = cluster.batch();
-        let asked = Vec::from_iter(layouts.iter().map(|it| ask(cluster, it, &mut batch)));
-        let traces = batch.each(storage(cluster), shards::ask(cluster));
-        let mut got = batch.send();
-        shards::require_listed(&cluster.config, &got.take(traces))?;
-        Ok(asked.into_iter().map(|read| read(&mut got)).collect())
+        let shared = cluster.requirements.shared.as_ref();
+        let users = shared.map_or(Vec::new(), |it| cluster.named(&it.nodes));
+        let asked = layouts.iter().map(|it| Facts::ask(cluster, it, &users));
+        let facts = cluster.survey(survey::all(asked));
+        if facts[0].servers.iter().any(|(_, it)| it.has_unlisted_disks) {
+            return Err(unlisted_disks(&cluster.config));
+        }
+        let new = |(layout, facts)| Self::new(cluster, layout, &users, facts);
+        Ok(layouts.iter().zip(facts).map(new).collect())
     }
 
     fn new(
-        cluster: &Cluster<Config>,
+        cluster: &'a Cluster<Config>,
         layout: &'a Layout,
-        servers: Vec<Server<'a>>,
-        clients: Vec<Client<'a>>,
+        users: &[&'a Node],
+        mut facts: Facts,
     ) -> Self {
+        let servers = Vec::from_iter(storage(cluster).into_iter().filter_map(|node| {
+            let facts = facts.servers.remove(node)?;
+            Some(Server { node, facts })
+        }));
+        let clients = Vec::from_iter(users.iter().filter_map(|node| {
+            let (os, mounts) = (facts.os.remove(node)?, facts.mounts.remove(node)?);
+            Some(Client { node, os, mounts })
+        }));
         let mut identity = identify(cluster, &servers);
         if let Some(shared) = &cluster.requirements.shared {
             let mounts = clients.iter().map(|client| (client.node, &client.mounts));
@@ -161,94 +212,29 @@ impl<'a> State<'a> {
     }
 }
 
-/// Adds everything that the plan needs for a volume to the batch. The result reads the answers.
-fn ask<'a>(
-    cluster: &'a Cluster<Config>,
-    layout: &'a Layout,
-    batch: &mut Batch<'_, Config>,
-) -> impl FnOnce(&mut Got) -> State<'a> + use<'a> {
-    let nodes = storage(cluster);
-    let users = match &cluster.requirements.shared {
-        Some(shared) => cluster.named(&shared.nodes),
-        None => Vec::new(),
-    };
-
-    let clients = batch.each(users.iter().copied(), (probe::os(), probe::mounts()));
-    let facts = batch.each(
-        nodes.iter().copied(),
-        (
-            probe::os(),
-            probe::mounts(),
-            probe::service(UNIT),
-            pool::ask(),
-            volume::ask(layout),
-            probe::directory(format!("{FOLDER}/vols/{}", layout.volume)),
-            (
-                probe::directory(format!("{FOLDER}/peers")),
-                probe::directory(format!("{FOLDER}/vols")),
-                identity::ask(),
-                marks::ask_attempt(layout),
-            ),
-        ),
-    );
-    let marks = batch.each_of(nodes.iter().map(|node| (*node, marks::ask(layout, node))));
-    let mut below = |inner: &str| {
-        batch.each_of(nodes.iter().map(|node| {
-            let paths: Vec<_> = layout
-                .on(node)
-                .map(|brick| probe::directory(format!("{}{inner}", brick.path)))
-                .collect();
-            (*node, paths)
-        }))
-    };
-    let (bricks, inner) = (below(""), below("/.glusterfs"));
-    move |got| {
-        let (clients, facts, bricks, inner, marks) = (
-            got.take(clients),
-            got.take(facts),
-            got.take(bricks),
-            got.take(inner),
-            got.take(marks),
-        );
-        let servers = nodes.into_iter().map(|node| {
-            let (os, mounts, service, peers, info, vols, state) = facts.of(node).clone();
-            let (peers_directory, volumes_directory, own, attempt) = state;
-            let has_entries = |look: Observed<Option<DirectoryFact>>| {
-                look.map(|found| found.is_some_and(|directory| directory.entries > 0))
-            };
-            Server {
-                node,
-                os,
-                mounts,
-                service,
-                bricks: bricks.of(node).clone(),
-                inner: inner.of(node).clone(),
-                marks: marks::find(layout, node, marks.of(node)),
-                attempt,
-                uuid: own.map(|own| own.and_then(|own| identity::uuid(&own))),
-                peers: installed(peers)
-                    .map(|output| output.and_then(|output| pool::peers(&output))),
-                info: installed(info)
-                    .map(|output| output.map(|output| volume::volume_info(&output))),
-                knows_volume: vols.map(|found| found.is_some()),
-                knows_peers: has_entries(peers_directory),
-                has_volumes: has_entries(volumes_directory),
-            }
-        });
-        let clients = users.into_iter().map(|node| {
-            let (os, mounts) = clients.of(node).clone();
-            Client { node, os, mounts }
-        });
-        State::new(cluster, layout, servers.collect(), clients.collect())
-    }
+/// A missing program is a valid answer: `None`.
+fn if_installed<T: 'static>(
+    query: Ask<Output>,
+    parse: fn(&Output) -> Option<T>,
+) -> Asks<Observed<Option<T>>> {
+    query.convert(move |answer| match answer {
+        Unknown(problem) if problem.code == "query.missing" => Known(None),
+        answer => answer.map(|it| parse(&it)),
+    })
 }
 
-/// A missing program is a valid answer: `None`.
-fn installed(look: Observed<Output>) -> Observed<Option<Output>> {
-    match look {
-        Unknown(problem) if problem.code == "query.missing" => Known(None),
-        look => look.map(Some),
-    }
+pub fn exists(path: String) -> Asks<Observed<bool>> {
+    probe::directory(path).convert(|it| it.map(|it| it.is_some()))
+}
+
+pub fn has_entries(path: String) -> Asks<Observed<bool>> {
+    probe::directory(path).convert(|it| it.map(|it| it.is_some_and(|it| it.entries > 0)))
+}
+
+fn has_certificate(config: &Config) -> Asks<Observed<bool>> {
+    let is_whole = |file: Option<FileFact>| file.is_some_and(|it| it.size_bytes > 0);
+    let file = config.tls.then(|| probe::file(CERTIFICATE));
+    file.convert(move |it| it.unwrap_or(Known(None)).map(is_whole))
 }
 
 /// Finds out which storage node each name in the pool belongs to.
@@ -287,4 +273,26 @@ fn existence(layout: &Layout, servers: &[Server]) -> Existence {
         }
     }
     Existence::Missing
+}
+
+/// Whether the node has a volume for disks that the cluster file does not ask for. Without the brick, it is somebody else's.
+pub fn has_unlisted_disks(cluster: &Cluster<Config>) -> Asks<bool> {
+    let config = &cluster.config;
+    let paths = [
+        format!("{FOLDER}/vols/{}", shards::volume(config)),
+        shards::brick(&config.brick),
+    ];
+    let traces = (!shards::are_wanted(cluster)).then(|| paths.map(exists));
+    traces.convert(|it| matches!(it, Some([Known(true), Known(true)])))
+}
+
+/// Refuses a cluster file that has lost the volume. The agent would not find its disks, and no fence would cover them.
+pub fn unlisted_disks(config: &Config) -> Problem {
+    let (name, brick) = (shards::volume(config), shards::brick(&config.brick));
+    let message = format!(
+        "the volume {name} exists and can have disks, so the cluster file needs `shards: true` below `glusterfs` and `disks: true` below `agent`"
+    );
+    problem("gluster.shards-stay", message).at("/shards").help(format!(
+        "write both again; only if nobody needs the files in {DISK_DIRECTORY}: 1. on each node, remove it from /etc/fstab, run `systemctl daemon-reload`, and unmount it; 2. run `gluster volume stop {name}` and `gluster volume delete {name}`; 3. delete its bricks ({brick}); 4. run `arcus apply`"
+    ))
 }

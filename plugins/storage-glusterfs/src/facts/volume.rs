@@ -1,12 +1,9 @@
 //! The volume: parses gluster's output and compares it with the cluster file.
 
-use crate::config::layout::{Brick, Layout, Purpose, storage};
-use crate::config::{Config, shards};
-use crate::facts::identity::{self, Identity};
-use crate::facts::marks;
+use crate::config::Config;
+use crate::config::layout::{Brick, Layout};
+use crate::facts::identity::Identity;
 use crate::facts::pool::error_line;
-use crate::steps::operations::remove_node;
-use crate::steps::volumes::tls;
 use arcus_sdk::prelude::*;
 
 /// A volume in the output of `gluster volume info`.
@@ -88,7 +85,7 @@ pub fn volume_info(output: &Output) -> VolumeInfo {
 }
 
 /// The text of the first XML element with this name.
-fn element<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+pub fn element<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     let (_, rest) = text.split_once(&format!("<{name}>"))?;
     let (value, _) = rest.split_once(&format!("</{name}>"))?;
     Some(value.trim())
@@ -116,7 +113,7 @@ impl Volume {
     }
 
     /// Bricks on machines that are not in the cluster file.
-    fn unlisted(&self, identity: &Identity) -> Vec<String> {
+    pub fn unlisted(&self, identity: &Identity) -> Vec<String> {
         self.bricks
             .iter()
             .filter(|brick| identity.keeper(brick).is_none())
@@ -190,68 +187,6 @@ impl Volume {
     }
 }
 
-/// The problem for a volume that differs from the cluster file.
-pub fn differs(
-    layout: &Layout,
-    identity: &Identity,
-    volume: &Volume,
-    differences: &[String],
-) -> Problem {
-    let message = format!(
-        "the volume {} exists, but differs from the cluster file: {}",
-        layout.volume,
-        differences.join("; ")
-    );
-    // The usual cause: a storage node was removed from the cluster file.
-    let unlisted = volume.unlisted(identity);
-    let help = match unlisted.first() {
-        Some(brick) if identity.is_certain => format!(
-            "add the node of {brick} to the cluster file again; to remove it for good: {}",
-            remove_node::by_hand(&[(&layout.volume, unlisted.clone())], brick.split(':').next().unwrap_or_default())
-        ),
-        Some(brick) => format!(
-            "find out which machine has {brick}, and add it to the cluster file; it can be one that did not answer"
-        ),
-        None if layout.purpose == Purpose::Disks => format!(
-            "give it the same nodes as the first volume, each with a brick like {}; if Arcus has not created it, {}",
-            layout.bricks[0].path, shards::WITHOUT
-        ),
-        None => "Arcus never rebuilds a volume: choose another `volume` and `brick`, or change the cluster file to match the existing volume".to_owned(),
-    };
-    problem("gluster.volume-differs", message)
-        .at("/volume")
-        .help(help)
-}
-
-/// Evaluates `create`: a storage node reports the volume with the bricks of the cluster file.
-pub fn is_created(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let layout = Layout::of_case(cluster, case)?;
-    let identity = Identity::of_case(cluster, case);
-    // One answer is enough if it shows the volume. Otherwise all nodes must answer, because the volume is created only
-    // once.
-    for (_, answer) in (0..case.len()).filter_map(|place| case.raw(place)) {
-        let Ok(arcus_sdk::contract::facts::Fact::Query(output)) = answer else {
-            continue;
-        };
-        if let VolumeInfo::Found(volume) = volume_info(output) {
-            let differences = volume.differences(&identity, &layout);
-            return if differences.is_empty() {
-                met()
-            } else {
-                will_fail(differs(&layout, &identity, &volume, &differences))
-            };
-        }
-    }
-    if let Some(problem) = marks::in_case(cluster, &layout, case) {
-        return will_fail(problem);
-    }
-    // The first requests are those for the volume.
-    for place in 0..storage(cluster).len() {
-        case.get::<Output>(place)?;
-    }
-    unmet(format!("the volume {} does not exist", layout.volume))
-}
-
 /// The volume from the first request of a goal.
 pub fn existing(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult<Volume> {
     match volume_info(case.get::<Output>(0)?) {
@@ -264,120 +199,10 @@ pub fn existing(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult<Volume
     }
 }
 
-pub fn is_started(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let volume = existing(cluster, case)?;
-    match volume.is_started() {
-        true => tls::is_set(cluster, case),
-        false => unmet(format!("the volume is {}", volume.status.to_lowercase())),
-    }
-}
-
-pub fn is_set(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let layout = Layout::of_case(cluster, case)?;
-    let volume = existing(cluster, case)?;
-    match volume.other_options(&cluster.config, &layout).as_slice() {
-        [] => met(),
-        other => unmet(other.join("; ")),
-    }
-}
-
-/// Bricks whose process runs, from `gluster volume status --xml`. `None` if gluster gave no status, for example because
-/// another command holds the pool's lock.
-pub fn online(output: &Output) -> Option<Vec<Listed>> {
-    with_status(output, "1")
-}
-
-/// As [`online`], the bricks whose process does not run although their glusterd does.
-pub fn stopped(output: &Output) -> Option<Vec<Listed>> {
-    with_status(output, "0")
-}
-
-/// The bricks that are online, each with its port. `None`: glusterd has lost the port, so no client finds the brick.
-pub fn ports(output: &Output) -> Vec<(Listed, Option<u16>)> {
-    let online = processes(output, "1").into_iter().flatten();
-    online
-        .filter_map(|(brick, port)| Some((brick, port?.parse().ok().filter(|port| *port > 0))))
-        .collect()
-}
-
-/// The bricks that are online without a port.
-pub fn without_port(output: &Output) -> Vec<Listed> {
-    let lost = ports(output).into_iter().filter(|(_, port)| port.is_none());
-    lost.map(|(brick, _)| brick).collect()
-}
-
-fn with_status(output: &Output, status: &str) -> Option<Vec<Listed>> {
-    let found = processes(output, status)?.into_iter();
-    Some(found.map(|(brick, _)| brick).collect())
-}
-
-/// The bricks with this status, each with its port as gluster prints it.
-fn processes(output: &Output, status: &str) -> Option<Vec<(Listed, Option<String>)>> {
-    let text = output.text();
-    if !text.contains("<opRet>0</opRet>") {
-        return None;
-    }
-    let brick = |node: &str| {
-        // Other processes have a host as path.
-        let path = element(node, "path").filter(|path| path.starts_with('/'))?;
-        let brick = Listed {
-            uuid: element(node, "peerid").unwrap_or_default().into(),
-            host: element(node, "hostname").unwrap_or_default().into(),
-            path: path.into(),
-            arbiter: false,
-        };
-        let port = element(node, "port").map(str::to_owned);
-        (element(node, "status") == Some(status)).then_some((brick, port))
-    };
-    Some(text.split("<node>").skip(1).filter_map(brick).collect())
-}
-
-/// Bricks of the layout that are not among those that run.
-pub fn offline(identity: &Identity, layout: &Layout, online: &[Listed]) -> Vec<String> {
-    let runs = |brick: &&Brick| {
-        online.iter().any(|seen| {
-            seen.path == brick.path && identity.keeper(seen) == Some(brick.node.as_str())
-        })
-    };
-    layout
-        .bricks
-        .iter()
-        .filter(|brick| !runs(brick))
-        .map(|brick| format!("{} {}", brick.node, brick.path))
-        .collect()
-}
-
-/// Number of files in the output of `gluster volume heal ... info`, and the bricks that did not answer.
-pub fn entries(output: &Output) -> Option<(u64, Vec<String>)> {
-    let (mut count, mut silent, mut brick, mut any) = (0, Vec::new(), String::new(), false);
-    for line in output.text().lines().map(str::trim) {
-        if let Some(name) = line.strip_prefix("Brick ") {
-            brick = name.to_owned();
-        } else if let Some(number) = line
-            .strip_prefix("Number of entries")
-            .and_then(|rest| rest.split(':').nth(1))
-        {
-            any = true;
-            match number.trim().parse::<u64>() {
-                Ok(number) => count = u64::saturating_add(count, number),
-                Err(_) => silent.push(brick.clone()),
-            }
-        }
-    }
-    (output.is_ok() && any).then_some((count, silent))
-}
-
-/// Requests for the volume, the UUIDs and the marks on all storage nodes.
-pub fn ask_all(cluster: &Cluster<Config>, layout: &Layout) -> Vec<Request> {
-    let mut requests = ask(layout).on_each(storage(cluster));
-    requests.extend(identity::ask().on_each(storage(cluster)));
-    requests.extend(marks::requests(cluster, layout));
-    requests
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::facts::status::entries;
 
     fn output(status: i32, stdout: &str, stderr: &str) -> Output {
         Output {
@@ -498,6 +323,7 @@ mod tests {
 #[cfg(test)]
 mod fuzz {
     use super::*;
+    use crate::facts::status;
 
     const INFO: &str = "<opRet>0</opRet>\n<volume>\n<statusStr>Started</statusStr>\n<brickCount>3</brickCount>\n<replicaCount>3</replicaCount>\n<arbiterCount>1</arbiterCount>\n<typeStr>Replicate</typeStr>\n<brick uuid=\"a\">s1:/b<name>s1:/b</name><hostUuid>a</hostUuid><isArbiter>0</isArbiter></brick>\n<option>\n<name>network.ping-timeout</name>\n<value>10</value>\n</option>\n</volume>\n";
     const NODE: &str = "<opRet>0</opRet>\n<node>\n<hostname>s1</hostname>\n<path>/b</path>\n<peerid>a</peerid>\n<status>1</status>\n</node>\n";
@@ -531,11 +357,11 @@ mod fuzz {
                     }
                     let _ = (
                         crate::facts::pool::peers(&output),
-                        online(&output),
-                        stopped(&output),
+                        status::online(&output),
+                        status::stopped(&output),
                         error_line(&output),
                     );
-                    if let Some((count, silent)) = entries(&output) {
+                    if let Some((count, silent)) = status::entries(&output) {
                         assert!(count > 0 || silent.len() <= text.lines().count());
                     }
                 }

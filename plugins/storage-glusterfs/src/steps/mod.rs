@@ -1,5 +1,6 @@
 //! The desired state. [`plan`] lists its phases.
 
+pub mod goals;
 pub mod operations;
 pub mod plan;
 pub mod refusals;

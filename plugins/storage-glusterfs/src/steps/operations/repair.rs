@@ -1,19 +1,31 @@
 //! Gives a reinstalled storage node its place back: its UUID, its peers, its bricks and its mounts.
 
 use crate::config::Config;
-use crate::config::layout::{Brick, Layout, storage};
+use crate::config::layout::{Brick, Layout, gluster, storage};
+use crate::config::offers::UNIT;
 use crate::facts::identity::{self, Identity};
 use crate::facts::pool::{self, Peer};
-use crate::facts::state::{FOLDER, Server, State, UNIT};
+use crate::facts::state::{self, FOLDER, Server, State};
+use crate::facts::status;
 use crate::facts::volume::{self, Listed, Volume, VolumeInfo};
-use crate::steps::plan::{self, Repositories};
-use crate::steps::refusals::conflicts::{holds_something, wrong_place};
-use crate::steps::volumes::tls;
+use crate::steps::refusals::conflicts;
+use crate::steps::refusals::places::{holds_something, wrong_place};
+use crate::steps::servers::daemon::{self, Repositories};
+use crate::steps::servers::peers;
+use crate::steps::volumes::{mounting, tls};
 use arcus_sdk::prelude::*;
 
 /// Exists on a node from the first change of its repair to the last, so that an interrupted repair continues.
 const RECORD: &str = "/var/lib/glusterd/arcus-repair";
 const PEERS: &str = "/var/lib/glusterd/peers";
+
+probes! {
+    struct Signs() {
+        knows_peers: Observed<bool> = state::has_entries(PEERS.into()),
+        record: Observed<Option<FileFact>> = probe::file(RECORD),
+        info: Observed<Option<FileFact>> = identity::ask(),
+    }
+}
 
 struct Repair<'a> {
     cluster: &'a Cluster<Config>,
@@ -28,18 +40,10 @@ struct Repair<'a> {
 
 /// Adds no step unless the pool lists a node that has lost its state, or whose repair was interrupted.
 pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> Result<(), Problem> {
-    let seen = cluster.ask_each(
-        storage(cluster),
-        (
-            probe::directory(PEERS),
-            probe::file(RECORD),
-            identity::ask(),
-        ),
-    );
+    let seen = cluster.ask_each(storage(cluster), Signs::ask());
     let is_suspect = |node: &Node| {
-        let (peers, record, _) = seen.of(node);
-        peers.is_known_and(|peers| peers.as_ref().is_none_or(|peers| peers.entries == 0))
-            || record.is_known_and(Option::is_some)
+        let own = seen.of(node);
+        own.knows_peers == Known(false) || own.record.is_known_and(Option::is_some)
     };
     if !storage(cluster).into_iter().any(is_suspect) {
         return Ok(());
@@ -48,7 +52,8 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
     let state = &states[0];
     // The driver must be a node that has kept its state.
     let driver = state.driver_among(|server| !is_suspect(server.node));
-    let Some((driver, Known(Some(info)))) = driver.map(|driver| (driver, &seen.of(driver.node).2))
+    let Some((driver, Known(Some(info)))) =
+        driver.map(|driver| (driver, &seen.of(driver.node).info))
     else {
         return Ok(());
     };
@@ -133,15 +138,14 @@ impl Repair<'_> {
         let (server, name) = (state.server(node), &node.name);
         let differences = volume.differences(&state.identity, layout);
         if !differences.is_empty() {
-            return plan.problem(volume::differs(
+            return plan.problem(conflicts::differs(
                 layout,
                 &state.identity,
                 volume,
                 &differences,
             ));
         }
-        for (brick, (found, inner)) in layout.on(node).zip(server.bricks.iter().zip(&server.inner))
-        {
+        for (brick, place) in layout.on(node).zip(&server.bricks) {
             if has_mark(server, brick) {
                 continue;
             }
@@ -153,7 +157,7 @@ impl Repair<'_> {
             {
                 plan.problem(problem.on(node));
             }
-            if holds_something(found, inner) {
+            if holds_something(place) {
                 let message = format!("{path} on {name} is not empty, and is not a brick");
                 let help = "move its files away, then run `arcus repair`";
                 plan.problem(
@@ -173,7 +177,7 @@ impl Repair<'_> {
     /// Starts glusterd with its old UUID and peers. They then send it the volume.
     fn rejoin(&mut self, driver: &Server, server: &Server, own: &Peer, plan: &mut Plan) -> Planned {
         let node = server.node;
-        let mut before = plan::install(
+        let mut before = daemon::install(
             &self.cluster.config,
             self.state.layout,
             server,
@@ -189,7 +193,7 @@ impl Repair<'_> {
         for (state, _) in &self.volumes {
             let bricks = state.layout.on(node).zip(&state.server(node).bricks);
             for (place, (brick, found)) in bricks.enumerate() {
-                if matches!(found, Known(None)) {
+                if matches!(found.directory, Known(None)) {
                     let verb = state.layout.id(&format!("brick-{}", place + 1));
                     before.push(
                         plan.directory(&verb, node, &brick.path, 0o755)
@@ -319,10 +323,14 @@ impl Repair<'_> {
             .iter()
             .find(|client| client.node.name == node.name)
         {
-            let installed =
-                plan::install_client(&self.cluster.config, client, &mut self.repositories, plan);
+            let installed = mounting::install_client(
+                &self.cluster.config,
+                client,
+                &mut self.repositories,
+                plan,
+            );
             for (state, _) in &self.volumes {
-                last = plan::mount_volume(self.cluster, state, client, &installed, &last, plan);
+                last = mounting::mount_volume(self.cluster, state, client, &installed, &last, plan);
             }
         }
         last
@@ -346,9 +354,7 @@ impl Repair<'_> {
             plan.wait(&layout.id("restore"), node, requests, &online(path), 60)
         } else {
             let word = format!("{}:{path}", brick.host);
-            let argv = [
-                "gluster",
-                "--mode=script",
+            let argv = gluster(&[
                 "volume",
                 "reset-brick",
                 name,
@@ -356,7 +362,7 @@ impl Repair<'_> {
                 &word,
                 "commit",
                 "force",
-            ];
+            ]);
             plan.command(&layout.id("restore"), node, argv)
                 .until(requests, online(path), 60)
                 .title(format!(
@@ -378,7 +384,7 @@ fn online(path: &str) -> String {
 
 /// Evaluates `rejoined` and `restart`: the node is connected to its peers, and has the volumes that the goal asks for.
 pub fn has_rejoined(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    pool::has_joined(cluster, case)?;
+    peers::has_joined(cluster, case)?;
     // The peers and the UUID of each storage node come first.
     for place in 2 * storage(cluster).len()..case.len() {
         match volume::volume_info(case.get(place)?) {
@@ -392,7 +398,7 @@ pub fn has_rejoined(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `restore`: the brick that the goal names runs on the node that was asked.
 pub fn is_online(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let bricks = volume::online(case.get(0)?).unwrap_or_default();
+    let bricks = status::online(case.get(0)?).unwrap_or_default();
     let node = case.raw(0).map(|(request, _)| request.node.as_str());
     let identity = Identity::of_case(cluster, case);
     match bricks

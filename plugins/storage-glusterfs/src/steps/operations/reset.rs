@@ -1,14 +1,39 @@
 //! Deletes the volumes in a reset. Only directories that are their bricks are deleted: `delete.sh` checks that again.
 
+use crate::config::Config;
 use crate::config::layout::{self, Layout, storage};
-use crate::config::{Config, shards};
-use crate::facts::state::{FOLDER, UNIT};
-use crate::steps::refusals::conflicts::wrong_place;
+use crate::config::offers::UNIT;
+use crate::facts::marks;
+use crate::facts::state::{self, FOLDER};
+use crate::steps::refusals::places::wrong_place;
 use crate::steps::servers::failover;
 use arcus_sdk::prelude::*;
 
 const PROGRAM: &str = "/usr/local/sbin/arcus-delete-volume";
 const DELETE_S: u32 = 3600;
+
+probes! {
+    struct Facts(cluster: &Cluster<Config>, layouts: &[Layout], node: &Node) {
+        all: Observed<Option<DirectoryFact>> = probe::directory(format!("{FOLDER}/vols")),
+        volumes: Vec<Stored> = Vec::from_iter(layouts.iter().map(|it| Stored::ask(it, node))),
+        unit: Observed<Option<ServiceFact>> = probe::service(UNIT),
+        mounts: Observed<Vec<Mounted>> = probe::mounts(),
+        has_unlisted_disks: bool = state::has_unlisted_disks(cluster),
+    }
+
+    /// What a node has of one volume.
+    struct Stored(layout: &Layout, node: &Node) {
+        exists: Observed<bool> = state::exists(format!("{FOLDER}/vols/{}", layout.volume)),
+        info: Observed<Option<FileFact>> = probe::content(format!("{FOLDER}/vols/{}/info", layout.volume), 65_536),
+        bricks: Vec<Directory> = Vec::from_iter(layout.on(node).map(|it| Directory::ask(&it.path))),
+    }
+
+    struct Directory(path: &str) {
+        has_files: Observed<bool> = state::has_entries(path.into()),
+        inner: Observed<Option<DirectoryFact>> = marks::ask_folder(path),
+        id: Observed<Output> = probe::query("volume-id", [path]),
+    }
+}
 
 /// Without `delete_data`, bricks and pool stay on the disks, and the next apply finds the volume again.
 pub fn plan(
@@ -21,44 +46,27 @@ pub fn plan(
         unfence(cluster, &layouts, plan);
         return Ok(());
     }
-    let folder = |layout: &Layout| probe::directory(format!("{FOLDER}/vols/{}", layout.volume));
-    let probes = (
-        probe::directory(format!("{FOLDER}/vols")),
-        Vec::from_iter(layouts.iter().map(folder)),
-        probe::service(UNIT),
-        probe::mounts(),
-    );
-    let mut batch = cluster.batch();
-    let seen = batch.each(storage(cluster), probes);
-    let traces = batch.each(storage(cluster), shards::ask(cluster));
-    let mut got = batch.send();
-    shards::require_listed(config, &got.take(traces))?;
-    let seen = got.take(seen);
+    let ask = |node| Facts::ask(cluster, &layouts, node);
+    let seen = cluster.survey(survey::each_of(storage(cluster), ask));
+    if seen.iter().any(|(_, it)| it.has_unlisted_disks) {
+        return Err(state::unlisted_disks(config).into());
+    }
     for node in storage(cluster) {
-        let (all, folders, unit, mounts) = seen.of(node);
-        let all = all
-            .as_ref()
-            .or_problem()?
-            .as_ref()
-            .map_or(0, |it| it.entries);
+        let own = seen.of(node);
+        let all = own.all.clone().or_problem()?.map_or(0, |it| it.entries);
+        let ours = own.volumes.iter().filter(|it| it.exists == Known(true));
+        let has_others = all > ours.count() as u64;
         let mut present = Vec::new();
-        for (layout, folder) in layouts.iter().zip(folders) {
-            present.extend(folder.as_ref().or_problem()?.as_ref().map(|_| layout));
-        }
-        let has_others = all > present.len() as u64;
-        for layout in &present {
-            if let Some(problem) = refusal(cluster, layout, node, has_others, mounts)? {
-                plan.problem(problem);
+        for (layout, stored) in layouts.iter().zip(&own.volumes) {
+            if stored.exists.clone().or_problem()? {
+                present.push(layout);
+                let found = refusal(config, layout, stored, node, has_others, &own.mounts)?;
+                found.into_iter().for_each(|it| plan.problem(it));
             }
         }
         if !present.is_empty() {
-            delete(
-                config,
-                &present,
-                node,
-                unit.is_known_and(Option::is_some),
-                plan,
-            );
+            let has_unit = own.unit.is_known_and(Option::is_some);
+            delete(config, &present, node, has_unit, plan);
         }
     }
     Ok(())
@@ -66,13 +74,14 @@ pub fn plan(
 
 /// Why the node may not delete this volume.
 fn refusal(
-    cluster: &Cluster<Config>,
+    config: &Config,
     layout: &Layout,
+    stored: &Stored,
     node: &Node,
     has_others: bool,
     mounts: &Observed<Vec<Mounted>>,
 ) -> Result<Option<Problem>, Problem> {
-    let (config, volume) = (&cluster.config, &layout.volume);
+    let volume = &layout.volume;
     let paths: Vec<&str> = layout.on(node).map(|brick| brick.path.as_str()).collect();
     let misplaced = |path: &&str| wrong_place(config, path, mounts.known()?);
     let (why, help) = if has_others {
@@ -85,7 +94,7 @@ fn refusal(
             format!("{} has not mounted the disk of its brick", node.name),
             "mount it, then run this command again".into(),
         )
-    } else if let Some(why) = other_directory(cluster, volume, node, &paths)? {
+    } else if let Some(why) = other_directory(stored, node, &paths)? {
         (
             why,
             format!(
@@ -167,44 +176,25 @@ pub fn is_deleted(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Why one of these directories may not be deleted. They come from the cluster file, which can have a mistake.
 fn other_directory(
-    cluster: &Cluster<Config>,
-    volume: &str,
+    stored: &Stored,
     node: &Node,
     paths: &[&str],
 ) -> Result<Option<String>, Problem> {
-    let info = probe::content(format!("{FOLDER}/vols/{volume}/info"), 65_536);
-    let probes = paths.iter().map(|path| {
-        (
-            probe::directory(*path),
-            probe::directory(format!("{path}/.glusterfs")),
-            probe::query("volume-id", [*path]),
-        )
-    });
-    let seen = cluster.ask_each([node], (info, Vec::from_iter(probes)));
-    let (info, seen) = seen.of(node);
-    let info = info
-        .as_ref()
-        .or_problem()?
-        .as_ref()
-        .map(FileText::text)
-        .unwrap_or_default();
+    let info = stored.info.as_ref().or_problem()?;
+    let info = info.as_ref().map(FileText::text).unwrap_or_default();
     let id = info.lines().find_map(|it| it.strip_prefix("volume-id="));
     let mark = format!("=0x{}\n", id.unwrap_or_default().replace('-', ""));
-    for (path, (directory, own, id)) in paths.iter().zip(seen) {
+    for (path, found) in paths.iter().zip(&stored.bricks) {
         let end = format!(":{}", path.replace('/', "-"));
         // Only an interrupted deletion removes the list.
         let is_listed = info.is_empty()
             || info
                 .lines()
                 .any(|it| it.starts_with("brick-") && it.ends_with(&end));
-        let has_files = directory
-            .as_ref()
-            .or_problem()?
-            .as_ref()
-            .is_some_and(|it| it.entries > 0);
+        let has_files = found.has_files.clone().or_problem()?;
         // An earlier reset can have removed the program that reads the mark.
-        let is_brick = own.is_known_and(Option::is_some)
-            && id.known().is_none_or(|it| it.text().contains(&mark));
+        let is_brick = found.inner.is_known_and(Option::is_some)
+            && found.id.known().is_none_or(|it| it.text().contains(&mark));
         if !is_listed || has_files && !is_brick {
             return Ok(Some(format!(
                 "{path} on {} is not one of its bricks",

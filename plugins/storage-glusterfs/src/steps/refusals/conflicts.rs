@@ -3,11 +3,12 @@
 use crate::config::layout::{Layout, Purpose};
 use crate::config::{Config, shards};
 use crate::facts::identity::Identity;
+use crate::facts::mounts::{self, is_ours};
 use crate::facts::pool::Peer;
-use crate::facts::state::{Existence, Server, State};
-use crate::facts::{marks, volume};
-use crate::steps::refusals::role;
-use crate::steps::volumes::mounting;
+use crate::facts::state::{Existence, State};
+use crate::facts::volume::Volume;
+use crate::steps::operations::remove_node;
+use crate::steps::refusals::{places, role, sharding};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeSet;
 
@@ -17,11 +18,11 @@ pub fn report(cluster: &Cluster<Config>, states: &[State], plan: &mut Plan) {
     report_pools(&states[0], plan);
     for state in states {
         if state.existence == Existence::Missing {
-            report_bricks(cluster, state.layout, &state.servers, plan);
+            places::report(cluster, state.layout, &state.servers, plan);
         }
         report_clients(cluster, state, plan);
     }
-    shards::report(cluster, states, plan);
+    sharding::report(cluster, states, plan);
     warn_of_risks(&states[0], plan);
 }
 
@@ -34,7 +35,7 @@ fn report_volume(state: &State, plan: &mut Plan) {
             let differences = volume.differences(identity, layout);
             // All members of a pool give the same answer: report it once.
             if !differences.is_empty() && reported.insert(differences.clone()) {
-                let problem = volume::differs(layout, identity, volume, &differences);
+                let problem = differs(layout, identity, volume, &differences);
                 plan.problem(problem.on(server.node));
             }
         }
@@ -83,71 +84,6 @@ fn report_pools(state: &State, plan: &mut Plan) {
     }
 }
 
-/// Reports directories that cannot become bricks of a new volume.
-fn report_bricks(cluster: &Cluster<Config>, layout: &Layout, servers: &[Server], plan: &mut Plan) {
-    let attempt = servers
-        .first()
-        .and_then(|server| server.attempt.known()?.as_ref());
-    let was_tried = marks::was_tried(layout, attempt);
-    for server in servers {
-        // The bricks for disks follow these; see `shards::report`.
-        if let (Known(mounts), Purpose::Shared) = (&server.mounts, layout.purpose) {
-            for brick in layout.on(server.node) {
-                if let Some(problem) = wrong_place(&cluster.config, &brick.path, mounts) {
-                    plan.problem(problem.on(server.node));
-                }
-            }
-        }
-        let mut is_empty = true;
-        for (brick, (found, inner)) in layout
-            .on(server.node)
-            .zip(server.bricks.iter().zip(&server.inner))
-        {
-            if let Known(Some(directory)) = found
-                && holds_something(found, inner)
-            {
-                is_empty = false;
-                let message = format!(
-                    "{} on {} is not empty: it has {} entries, possibly from an old volume",
-                    brick.path, server.node.name, directory.entries
-                );
-                let help = how_to_empty(layout, attempt);
-                plan.problem(
-                    problem("gluster.brick-not-empty", message)
-                        .on(server.node)
-                        .at("/brick")
-                        .help(help),
-                );
-            }
-        }
-        if let Some(problem) = marks::foreign(layout, server.node, &server.marks, was_tried)
-            && is_empty
-        {
-            plan.problem(problem);
-        }
-    }
-}
-
-/// The next step for a new brick that has files.
-fn how_to_empty(layout: &Layout, attempt: Option<&FileFact>) -> String {
-    let wanted = &layout.volume;
-    let old = attempt
-        .and_then(marks::volume_of)
-        .filter(|old| old != wanted);
-    match (layout.purpose, old) {
-        (Purpose::Disks, _) => {
-            "if `volume` has changed, restore it; otherwise move the directory away".into()
-        }
-        (Purpose::Shared, Some(old)) => format!(
-            "Arcus does not rename the volume {old} to {wanted}: restore `volume: {old}`, or choose another `brick`"
-        ),
-        (Purpose::Shared, None) => {
-            "choose another `brick`, or remove the directory by hand if nobody needs its files"
-                .into()
-        }
-    }
-}
-
 /// Reports nodes that mount something else, or whose role has changed.
 fn report_clients(cluster: &Cluster<Config>, state: &State, plan: &mut Plan) {
     let Some(shared) = shared::attached(cluster) else {
@@ -157,7 +93,7 @@ fn report_clients(cluster: &Cluster<Config>, state: &State, plan: &mut Plan) {
     let volume = state.servers.iter().find_map(|server| server.volume());
     for client in &state.clients {
         let found = client.mounts.known().and_then(|mounts| {
-            mounting::conflict(
+            other_mount(
                 layout,
                 identity,
                 client.node,
@@ -181,23 +117,6 @@ fn report_clients(cluster: &Cluster<Config>, state: &State, plan: &mut Plan) {
     }
 }
 
-/// Whether a brick contains anything except gluster's own empty directory.
-pub fn holds_something(
-    brick: &Observed<Option<DirectoryFact>>,
-    inner: &Observed<Option<DirectoryFact>>,
-) -> bool {
-    let entries = |look: &Observed<Option<DirectoryFact>>| {
-        look.known()
-            .and_then(Option::as_ref)
-            .map(|directory| directory.entries)
-    };
-    match entries(brick) {
-        None | Some(0) => false,
-        Some(1) => entries(inner) != Some(0),
-        Some(_) => true,
-    }
-}
-
 /// Reports a machine that lost its place in the pool. gluster would refuse it as a new peer.
 fn reinstalled(node: &Node) -> Problem {
     let name = &node.name;
@@ -205,46 +124,6 @@ fn reinstalled(node: &Node) -> Problem {
         "{name} is in the GlusterFS pool, but its own glusterd knows no pool; perhaps the machine was reinstalled"
     );
     problem("gluster.reinstalled", message).on(node).help(format!("mount the disk of its brick, then restore its place: `arcus repair --accept data-loss:{name}`"))
-}
-
-/// Reports a brick that is on the system disk, or is itself a mount point.
-pub fn wrong_place(config: &Config, path: &str, mounts: &[Mounted]) -> Option<Problem> {
-    match covering(path, mounts) {
-        Some(mounted) if mounted.target == path => {
-            let message = format!("the brick {path} is a mount point");
-            Some(
-                problem("gluster.brick-is-mount", message)
-                    .at("/brick")
-                    .help(format!("use a directory below it, e.g. {path}/brick")),
-            )
-        }
-        Some(mounted) if mounted.target != "/" => None,
-        _ if config.accept_brick_on_root => None,
-        _ => {
-            let message = format!("the brick {path} would be on the system disk");
-            let help = "mount a separate disk there, or set `accept-brick-on-root: true`";
-            Some(
-                problem("gluster.brick-on-root", message)
-                    .at("/brick")
-                    .help(help),
-            )
-        }
-    }
-}
-
-/// The live mount that contains a path.
-pub fn covering<'m>(path: &str, mounts: &'m [Mounted]) -> Option<&'m Mounted> {
-    let holds = |target: &str| {
-        let target = target.trim_end_matches('/');
-        path == target
-            || path
-                .strip_prefix(target)
-                .is_some_and(|rest| rest.starts_with('/'))
-    };
-    mounts
-        .iter()
-        .filter(|mounted| mounted.live && holds(&mounted.target))
-        .max_by_key(|mounted| mounted.target.len())
 }
 
 fn warn_of_risks(state: &State, plan: &mut Plan) {
@@ -278,4 +157,84 @@ pub fn unlisted(identity: &Identity, peers: &[Peer]) -> Vec<String> {
     strange
         .filter_map(|peer| peer.names.first().cloned())
         .collect()
+}
+
+/// The problem for a volume that differs from the cluster file.
+pub fn differs(
+    layout: &Layout,
+    identity: &Identity,
+    volume: &Volume,
+    differences: &[String],
+) -> Problem {
+    let message = format!(
+        "the volume {} exists, but differs from the cluster file: {}",
+        layout.volume,
+        differences.join("; ")
+    );
+    // The usual cause: a storage node was removed from the cluster file.
+    let unlisted = volume.unlisted(identity);
+    let help = match unlisted.first() {
+        Some(brick) if identity.is_certain => format!(
+            "add the node of {brick} to the cluster file again; to remove it for good: {}",
+            remove_node::by_hand(&[(&layout.volume, unlisted.clone())], brick.split(':').next().unwrap_or_default())
+        ),
+        Some(brick) => format!(
+            "find out which machine has {brick}, and add it to the cluster file; it can be one that did not answer"
+        ),
+        None if layout.purpose == Purpose::Disks => format!(
+            "give it the same nodes as the first volume, each with a brick like {}; if Arcus has not created it, {}",
+            layout.bricks[0].path, shards::WITHOUT
+        ),
+        None => "Arcus never rebuilds a volume: choose another `volume` and `brick`, or change the cluster file to match the existing volume".to_owned(),
+    };
+    problem("gluster.volume-differs", message)
+        .at("/volume")
+        .help(help)
+}
+
+/// Reports another storage at the mount point. A mount of this volume from a server that is no longer in the cluster
+/// file is not a conflict; the volume's own checks report that.
+pub fn other_mount(
+    layout: &Layout,
+    identity: &Identity,
+    node: &Node,
+    path: &str,
+    mounts: &[Mounted],
+    existing: Option<&Volume>,
+) -> Option<Problem> {
+    let volume = &layout.volume;
+    // The server can have left the cluster file, but still have a brick.
+    let is_ours = |mounted: &Mounted| {
+        is_ours(layout, identity, mounted)
+            || mounts::server(layout, mounted).is_some_and(|host| {
+                existing
+                    .is_some_and(|existing| existing.bricks.iter().any(|brick| brick.host == host))
+            })
+    };
+    let (live, noted) = mounts::found(path, mounts);
+    let help = "move the data with `arcus migrate`; if nobody needs it, unmount it, and remove it from the file that mounts it at boot (usually /etc/fstab)";
+    if let Some(live) = live.filter(|live| !is_ours(live)) {
+        let message = format!(
+            "{path} on {} is {} ({}), not the volume {volume} (glusterfs)",
+            node.name, live.source, live.fstype
+        );
+        return Some(
+            problem("gluster.other-mounted", message)
+                .on(node)
+                .help(help),
+        );
+    }
+    let noted = noted.filter(|noted| !is_ours(noted))?;
+    let message = format!(
+        "{} on {} mounts {} ({}) at {path} after a reboot, not the volume {volume} (glusterfs)",
+        noted.boot_file.as_deref().unwrap_or("/etc/fstab"),
+        node.name,
+        noted.source,
+        noted.fstype
+    );
+    Some(
+        problem("gluster.other-in-fstab", message)
+            .on(node)
+            .help(help),
+    )
 }

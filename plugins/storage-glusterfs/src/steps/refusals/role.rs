@@ -5,14 +5,24 @@
 use crate::config::Config;
 use crate::config::layout::Layout;
 use crate::facts::identity::Identity;
+use crate::facts::mounts;
 use crate::facts::state::Client;
-use crate::steps::volumes::mounting;
 use arcus_sdk::prelude::*;
 
 /// Number of clients that are asked for the content of the volume.
 const ENOUGH: usize = 3;
 /// gluster creates one directory at the root of each volume.
 const OWN: u64 = 1;
+
+survey! {
+    struct Usage(shared: &SharedDirectory, users: Vec<&Node>, suspects: &[&Node]) {
+        held: PerNode<Observed<Option<DirectoryFact>>> = survey::each(users, probe::directory(&shared.path)),
+        units: PerNode<Vec<Observed<Option<ServiceFact>>>> = survey::each_of(suspects.iter().copied(), |node| {
+            let own = shared.users.iter().filter(|(role, _)| node.has_role(role));
+            Vec::from_iter(own.map(|(_, unit)| probe::service(unit)))
+        }),
+    }
+}
 
 /// Problems for storage nodes that become clients. `keepers`: nodes with a brick.
 pub fn changed(
@@ -26,13 +36,13 @@ pub fn changed(
     let path = &shared.path;
     let keeps = |node: &Node| keepers.iter().any(|keeper| keeper.name == node.name);
     let has_nothing = |mounts: &Observed<Vec<Mounted>>| {
-        mounts.is_known_and(|mounts| matches!(mounting::found(path, mounts), (None, None)))
+        mounts.is_known_and(|mounts| matches!(mounts::found(path, mounts), (None, None)))
     };
     let has_it = |mounts: &Observed<Vec<Mounted>>| {
         mounts.is_known_and(|mounts| {
-            mounting::found(path, mounts)
+            mounts::found(path, mounts)
                 .0
-                .is_some_and(|live| mounting::is_ours(layout, identity, live))
+                .is_some_and(|live| mounts::is_ours(layout, identity, live))
         })
     };
     let suspects: Vec<&Node> = clients
@@ -45,27 +55,13 @@ pub fn changed(
     }
     // Two harmless cases: an interrupted first apply (the volume is empty), and a lost mount (the platform is installed
     // on the node).
-    let mut batch = cluster.batch();
+
     let users = clients
         .iter()
         .filter(|client| has_it(&client.mounts))
         .map(|client| client.node)
         .take(ENOUGH);
-    let held = batch.each(users, probe::directory(path.as_str()));
-    let units = batch.each_of(suspects.iter().map(|node| {
-        let of_roles = shared
-            .users
-            .iter()
-            .filter(|(role, _)| node.roles.contains(role));
-        (
-            *node,
-            of_roles
-                .map(|(_, unit)| probe::service(unit.as_str()))
-                .collect::<Vec<_>>(),
-        )
-    }));
-    let mut got = batch.send();
-    let (held, units) = (got.take(held), got.take(units));
+    let Usage { held, units } = cluster.survey(Usage::ask(shared, users.collect(), &suspects));
     let in_use = held
         .known()
         .any(|(_, held)| held.as_ref().is_some_and(|held| held.entries > OWN));

@@ -1,51 +1,10 @@
 //! Formats and mounts an empty disk for the bricks. Its file system gets a label that only this node of this cluster has.
 
-use crate::config::Config;
-use crate::facts::state::{State, UNIT};
+use crate::config::offers::UNIT;
+use crate::config::{Config, disks};
+use crate::facts::state::State;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
-
-/// The setting `disk`.
-#[derive(Debug, serde::Deserialize)]
-#[serde(untagged)]
-pub enum Disks {
-    Same(String),
-    ByNode(BTreeMap<String, String>),
-}
-
-/// The device that Arcus mounts on this node.
-pub fn device<'a>(config: &'a Config, node: &str) -> Option<&'a str> {
-    match config.disk.as_ref()? {
-        Disks::Same(device) => Some(device),
-        Disks::ByNode(devices) => devices.get(node).map(String::as_str),
-    }
-}
-
-/// The mount point: the directory above the brick.
-fn target(config: &Config) -> &str {
-    let brick = config.brick.trim_end_matches('/');
-    brick.rsplit_once('/').map_or(brick, |(parent, _)| parent)
-}
-
-/// XFS allows 12 characters.
-fn label(cluster: &Cluster<Config>, node: &Node) -> String {
-    let id = cluster.stable_uuid(&format!("disk/{}", node.name));
-    format!("arc-{}", &id[..8])
-}
-
-/// Mistakes in the setting.
-pub fn mistakes(cluster: &Cluster<Config>) -> Vec<Problem> {
-    let Some(Disks::ByNode(devices)) = &cluster.config.disk else {
-        return Vec::new();
-    };
-    let is_wrong = |name: &&String| !cluster.node(name).is_some_and(|it| it.has_role("storage"));
-    let wrong = |name: &String| {
-        problem("gluster.disk-node", format!("{name} is no storage node"))
-            .at(format!("/disk/{name}"))
-            .help("write the name of a node with the role `storage`")
-    };
-    devices.keys().filter(is_wrong).map(wrong).collect()
-}
 
 /// Adds the steps, and returns the last one of each node. From here on, `state` has the mounts.
 pub fn plan(
@@ -54,35 +13,29 @@ pub fn plan(
     plan: &mut Plan,
 ) -> BTreeMap<String, Planned> {
     let (config, mut mounted) = (&cluster.config, BTreeMap::new());
-    let signatures = |node: &Node| Some(probe::query("signatures", [device(config, &node.name)?]));
-    let mut batch = cluster.batch();
-    let seen = batch.each_of(state.servers.iter().filter_map(|it| {
-        Some((
-            it.node,
-            (
-                signatures(it.node)?,
-                probe::directory(target(config)),
-                probe::query("labelled", [label(cluster, it.node).as_str()]),
-            ),
+    let signatures = |node: &Node| {
+        Some(probe::query(
+            "signatures",
+            [disks::device(config, &node.name)?],
         ))
-    }));
-    let seen = batch.send().take(seen);
+    };
+
     for server in &mut state.servers {
-        let (node, target) = (server.node, target(config));
-        let (Some(device), Some((found, folder, labelled))) =
-            (device(config, &node.name), seen.get(&node.name))
+        let (node, target) = (server.node, disks::target(config));
+        let (Some(device), Some(seen)) = (disks::device(config, &node.name), &server.facts.disk)
         else {
             continue;
         };
-        let label = label(cluster, node);
-        let has_files = folder.is_known_and(|it| it.as_ref().is_some_and(|it| it.entries > 0));
+        let label = disks::label(cluster, node);
+        let (found, labelled) = (&seen.signatures, &seen.labelled);
+        let has_files = seen.has_files == Known(true);
         let is_new = found.is_known_and(|it| !it.text().contains(&label));
         // The names of disks can change at any boot.
         let renamed = labelled.known().filter(|it| is_new && it.is_ok());
         let renamed = renamed.map(|it| it.text().trim().to_owned());
         let hides =
             || (is_new && has_files).then(|| format!("it would hide the files in {target}"));
-        if let (Known(found), Known(mounts)) = (found, &mut server.mounts) {
+        if let (Known(found), Known(mounts)) = (found, &mut server.facts.mounts) {
             if let Some(now) = &renamed {
                 let message = format!(
                     "the disk of the brick on {} is {now} now, so Arcus leaves {device} alone",
@@ -178,29 +131,9 @@ pub fn is_formatted(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let text = case.get::<Output>(0)?.text();
     match cluster
         .node(name)
-        .is_some_and(|node| text.contains(&label(cluster, node)))
+        .is_some_and(|node| text.contains(&disks::label(cluster, node)))
     {
         true => met(),
         false => unmet("the disk is empty"),
-    }
-}
-
-pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
-    let config = &cluster.config;
-    let mut nodes = cluster.role("storage");
-    nodes.retain(|node| device(config, &node.name).is_some());
-    let seen = cluster.ask_each(nodes.iter().copied(), probe::mounts());
-    for node in nodes {
-        checks
-            .on(node, "disk")
-            .evaluate(seen.of(node), |mounts| match mounts.at(target(config)) {
-                Some(found) if found.live && found.fstab.is_some() => {
-                    passed(format!("{} at {}", found.source, found.target))
-                }
-                Some(found) if found.live => {
-                    failed(format!("{} is not in /etc/fstab", found.target))
-                }
-                _ => failed(format!("nothing is mounted at {}", target(config))),
-            });
     }
 }

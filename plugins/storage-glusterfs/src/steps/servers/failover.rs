@@ -1,48 +1,15 @@
-//! What the volume does for a fast failover: short timeouts, a fence, and bricks that recover without a person.
+//! What the volume does for a fast failover: a fence, and bricks that recover without a person.
 
 use crate::config::Config;
-use crate::config::layout::{Brick, Layout, storage};
-use crate::facts::state::{State, UNIT};
-use crate::facts::volume::Volume;
-use arcus_sdk::prelude::*;
+use crate::config::layout::storage;
+use crate::config::offers::UNIT;
+use crate::facts::state::State;
+use arcus_sdk::{Unit, prelude::*};
 
-/// The ports that glusterd gives to bricks, unless `glusterd.vol` has others.
-pub const PORTS: (u16, u16) = (49152, 60999);
-
-/// Timeouts are in seconds. TCP repeats a packet after about 3.3 s and 6.6 s, so 5 is the least that survives a pause of 3.
-/// An idle connection ends when the timeout passes without an answer, so its probes must begin early. Servers wait
-/// longer, because they then release the client's locks.
-pub const OPTIONS: [(&str, &str); 7] = [
-    // This refuses nobody. If its file lacks the option, a brick keeps the value that it has started with. So one that
-    // starts during a fence would refuse the node for ever.
-    ("auth.reject", "0.0.0.0"),
-    ("client.keepalive-interval", "1"),
-    ("client.keepalive-time", "1"),
-    ("client.tcp-user-timeout", "5"),
-    ("server.keepalive-interval", "1"),
-    ("server.keepalive-time", "2"),
-    ("server.tcp-user-timeout", "8"),
-];
-
-const WATCHDOG: &str = "arcus-bricks.service";
-const PROGRAM: &str = "/usr/local/sbin/arcus-bricks";
+pub const WATCHDOG: &str = "arcus-bricks.service";
+pub const PROGRAM: &str = "/usr/local/sbin/arcus-bricks";
 /// The agent runs it, so that the bricks themselves refuse a fenced node.
 pub const FENCE: &str = "/usr/local/sbin/arcus-storage-fence";
-/// With 0, a client records that a brick lacks a write before it acknowledges that write.
-pub const DELAY: &str = "cluster.post-op-delay-secs";
-
-/// A client needs two bricks of a set, so two that refuse it leave it none. Without a quorum, one brick is enough.
-pub fn fence(layout: &Layout) -> Option<FenceOffer> {
-    let group = |set: &[Brick]| FenceGroup {
-        nodes: set.iter().map(|brick| brick.node.clone()).collect(),
-        needed: 2,
-    };
-    layout.has_majority().then(|| FenceOffer {
-        ports: vec![PORTS],
-        groups: layout.sets().map(group).collect(),
-        units: vec![UNIT.into()],
-    })
-}
 
 /// Installs the program for fences on each storage node, and runs the watchdog once the volumes are started.
 pub fn plan(cluster: &Cluster<Config>, states: &[State], started: &[Planned], plan: &mut Plan) {
@@ -54,22 +21,17 @@ pub fn plan(cluster: &Cluster<Config>, states: &[State], started: &[Planned], pl
             arguments.push(layout.volume.as_str());
             arguments.extend(layout.on(node).map(|brick| brick.path.as_str()));
         }
-        let unit = format!(
-            "# Written by Arcus.\n\
-             [Unit]\n\
-             Description=Watch the bricks of GlusterFS\n\
-             After={UNIT}\n\
-             \n\
-             [Service]\n\
-             ExecStart={PROGRAM} {}\n\
-             ExecStartPre=/bin/mkdir -p /run/arcus-metrics\n\
-             ExecStopPost=/bin/rm -f /run/arcus-metrics/glusterfs.prom\n\
-             Restart=always\n\
-             \n\
-             [Install]\n\
-             WantedBy=multi-user.target\n",
-            arguments.join(" ")
-        );
+        let unit = Unit::new("Watch the bricks of GlusterFS")
+            .set("After", UNIT)
+            .section("Service")
+            .set("ExecStart", format!("{PROGRAM} {}", arguments.join(" ")))
+            .set("ExecStartPre", "/bin/mkdir -p /run/arcus-metrics")
+            .set(
+                "ExecStopPost",
+                "/bin/rm -f /run/arcus-metrics/glusterfs.prom",
+            )
+            .set("Restart", "always")
+            .at_boot();
         let fence = include_str!("fence.sh").replace("<volume>", &volumes);
         let fence = plan.file(
             "fence-program",
@@ -88,34 +50,10 @@ pub fn plan(cluster: &Cluster<Config>, states: &[State], started: &[Planned], pl
         }
         let program = file(PROGRAM).content(include_str!("watchdog.sh"));
         let program = plan.file("watchdog-program", node, program.mode(0o755));
-        let unit = file(&path).content(unit);
-        let unit = plan.file("watchdog-unit", node, unit);
+        let unit = plan.file("watchdog-unit", node, unit.file(WATCHDOG));
         plan.service("watchdog", node, WATCHDOG)
             .newer_than([PROGRAM, &path])
             .after([&program, &unit])
             .after(started);
-    }
-}
-
-/// Warns if a fence can lose an acknowledged write. An operator who has set the option knows the risk.
-pub fn verify_last_write(layout: &Layout, volumes: &[Volume], checks: &mut Checks) {
-    if layout.fast && layout.has_majority() && volumes.iter().any(|it| it.option(DELAY).is_none()) {
-        checks.of_cluster("last-write").warned(format!(
-            "a fenced node can lose its last synced write; add `options: {{ {DELAY}: 0 }}` to `glusterfs` in the cluster file"
-        ));
-    }
-}
-
-pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
-    arcus_sdk::files::verify(cluster, checks, storage(cluster), |_| vec![PROGRAM, FENCE]);
-    let services = cluster.ask_each(storage(cluster), probe::service_with(WATCHDOG, [PROGRAM]));
-    for node in storage(cluster) {
-        (checks.on(node, "watchdog")).evaluate(services.of(node), |found| match found {
-            Some(service) if service.stale => failed("runs an old program; run `arcus apply`"),
-            Some(service) if service.active && service.enabled => passed("running and enabled"),
-            _ => failed(format!(
-                "{WATCHDOG} is not running and enabled; run `arcus apply`"
-            )),
-        });
     }
 }

@@ -1,5 +1,7 @@
 //! Steps on each storage node, up to the pool.
 
 pub mod clones;
+pub mod daemon;
 pub mod disk;
 pub mod failover;
+pub mod peers;

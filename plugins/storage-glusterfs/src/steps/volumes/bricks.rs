@@ -1,15 +1,14 @@
 //! Starts bricks that do not serve although their node runs, and reports those whose disk is missing.
 
 use crate::config::Config;
-use crate::config::layout::{Brick, Layout};
+use crate::config::layout::{Brick, Layout, gluster};
 use crate::facts::identity::{self, Identity};
-use crate::facts::pool;
 use crate::facts::state::{Existence, Server, State};
-use crate::facts::volume::{self, Listed};
+use crate::facts::volume::Listed;
+use crate::facts::{pool, status};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
-const COMMAND: [&str; 3] = ["gluster", "--mode=script", "volume"];
 /// Seconds in which a new process of a brick tells glusterd its port.
 const START_S: u32 = 10;
 
@@ -65,7 +64,7 @@ pub fn plan(state: &State, driver: &Node, started: &Planned, plan: &mut Plan) ->
         for (subject, brick) in with_subjects(layout, node) {
             // `start` only ends the process. The brick keeps its files.
             let word = brick.word();
-            let argv = [&COMMAND[..], &["reset-brick", volume, &word, "start"]].concat();
+            let argv = gluster(&["volume", "reset-brick", volume, &word, "start"]);
             // It is not stopped after another copy of its files has failed to start.
             let copies = layout.set_of(brick).iter();
             last = plan
@@ -84,7 +83,7 @@ pub fn plan(state: &State, driver: &Node, started: &Planned, plan: &mut Plan) ->
             .command(
                 &layout.id("brick"),
                 node,
-                [COMMAND, ["start", volume, "force"]].concat(),
+                gluster(&["volume", "start", volume, "force"]),
             )
             .until(
                 status(node),
@@ -107,12 +106,12 @@ pub fn plan(state: &State, driver: &Node, started: &Planned, plan: &mut Plan) ->
 fn find_lost<'a>(layout: &'a Layout, servers: &[Server<'a>]) -> Vec<LostBrick<'a>> {
     let mut lost = Vec::new();
     for server in servers.iter().filter(|server| server.os.known().is_some()) {
-        for (brick, directory) in layout.on(server.node).zip(&server.bricks) {
+        for (brick, place) in layout.on(server.node).zip(&server.bricks) {
             if !server.marks.iter().any(|mark| mark.path == brick.path) {
                 lost.push(LostBrick {
                     node: server.node,
                     brick,
-                    has_directory: !matches!(directory, Known(None)),
+                    has_directory: !matches!(place.directory, Known(None)),
                 });
             }
         }
@@ -143,7 +142,7 @@ fn with_subjects<'a>(
 
 /// The bricks that run on the node, each with its age in seconds. A process with several bricks names only its first.
 fn running(case: &Case<'_>) -> Vec<(String, u32)> {
-    let text = case.get::<Output>(3).map(OutputText::text);
+    let text = case.query("processes").map(OutputText::text);
     let brick = |line: &str| {
         let mut words = line.split_whitespace();
         let age = words.next()?.parse().ok()?;
@@ -155,8 +154,8 @@ fn running(case: &Case<'_>) -> Vec<(String, u32)> {
 
 /// The bricks that glusterd lists as stopped, or without a port.
 fn unserved(status: &Output) -> Vec<Listed> {
-    let stopped = volume::stopped(status).unwrap_or_default();
-    [stopped, volume::without_port(status)].concat()
+    let stopped = status::stopped(status).unwrap_or_default();
+    [stopped, status::without_port(status)].concat()
 }
 
 /// Evaluates `brick-start`.
@@ -177,7 +176,7 @@ pub fn has_port_or_is_stopped(cluster: &Cluster<Config>, case: &Case<'_>) -> Goa
     let bricks = node.flat_map(|node| with_subjects(&layout, node));
     for (_, brick) in bricks.filter(|(subject, _)| subject == case.subject()) {
         let runs = running(case).iter().any(|(path, _)| *path == brick.path);
-        let select = if runs { unserved } else { volume::without_port };
+        let select = if runs { unserved } else { status::without_port };
         if to_start(cluster, case, &brick.node, select)?.contains(&brick.path) {
             return unmet("it runs without a port, so no client finds it");
         }
@@ -203,12 +202,12 @@ fn to_start(
     select: fn(&Output) -> Vec<Listed>,
 ) -> GoalResult<Vec<String>> {
     // Without a status, the volume is not started, or another command holds the pool's lock for a moment.
-    let mut bricks = case.get::<Output>(0).map(select).unwrap_or_default();
+    let mut bricks = case.query("bricks").map(select).unwrap_or_default();
     if bricks.is_empty() {
         return Ok(Vec::new());
     }
     // gluster stops the bricks of a node that loses the majority, and starts them when the other nodes are back.
-    let peers = pool::peers(case.get::<Output>(1)?).unwrap_or_default();
+    let peers = pool::peers(case.query("peers")?).unwrap_or_default();
     if Layout::of(cluster)?.has_majority() && !pool::has_majority(&peers) {
         return Ok(Vec::new());
     }

@@ -1,96 +1,12 @@
-//! Compares the mounts of a node with the volume: the same volume under another server name, or something else.
+//! Mounts the volumes on their clients.
 
 use crate::config::Config;
 use crate::config::layout::Layout;
-use crate::facts::identity::Identity;
-use crate::facts::volume::Volume;
+use crate::facts::state::{Client, State};
+use crate::facts::{mounts, volume};
+use crate::steps::servers::daemon::Repositories;
 use crate::steps::volumes::tls;
 use arcus_sdk::prelude::*;
-
-/// The host of a mount, if it is a GlusterFS volume of this name.
-pub fn server<'m>(layout: &Layout, mounted: &'m Mounted) -> Option<&'m str> {
-    let (host, volume) = mounted.source.split_once(':')?;
-    let is_volume = volume.strip_prefix('/').unwrap_or(volume) == layout.volume;
-    let is_gluster = matches!(mounted.fstype.as_str(), "fuse.glusterfs" | "glusterfs");
-    (is_volume && is_gluster).then_some(host)
-}
-
-/// Whether a mount is this volume. A mount made by hand can use any name of a server.
-pub fn is_ours(layout: &Layout, identity: &Identity, mounted: &Mounted) -> bool {
-    server(layout, mounted).is_some_and(|host| identity.is_known(host))
-}
-
-/// The live mount at a path, and its entry in fstab.
-pub fn found<'m>(path: &str, mounts: &'m [Mounted]) -> (Option<&'m Mounted>, Option<&'m Mounted>) {
-    let here = || mounts.iter().filter(|mounted| mounted.target == path);
-    (
-        here().rfind(|mounted| mounted.live),
-        here().find(|mounted| mounted.fstab.is_some()),
-    )
-}
-
-/// The source that a node mounts. An existing mount of the volume keeps its source, because Arcus does not remount a
-/// directory in use.
-pub fn source(
-    identity: &Identity,
-    layout: &Layout,
-    path: &str,
-    mounts: &Observed<Vec<Mounted>>,
-) -> String {
-    let (wanted, _) = layout.mounted();
-    let Known(mounts) = mounts else { return wanted };
-    let (live, noted) = found(path, mounts);
-    live.or(noted)
-        .filter(|mounted| is_ours(layout, identity, mounted))
-        .map_or(wanted, |mounted| mounted.source.clone())
-}
-
-/// Reports another storage at the mount point. A mount of this volume from a server that is no longer in the cluster
-/// file is not a conflict; the volume's own checks report that.
-pub fn conflict(
-    layout: &Layout,
-    identity: &Identity,
-    node: &Node,
-    path: &str,
-    mounts: &[Mounted],
-    existing: Option<&Volume>,
-) -> Option<Problem> {
-    let volume = &layout.volume;
-    // The server can have left the cluster file, but still have a brick.
-    let is_ours = |mounted: &Mounted| {
-        is_ours(layout, identity, mounted)
-            || server(layout, mounted).is_some_and(|host| {
-                existing
-                    .is_some_and(|existing| existing.bricks.iter().any(|brick| brick.host == host))
-            })
-    };
-    let (live, noted) = found(path, mounts);
-    let help = "move the data with `arcus migrate`; if nobody needs it, unmount it, and remove it from the file that mounts it at boot (usually /etc/fstab)";
-    if let Some(live) = live.filter(|live| !is_ours(live)) {
-        let message = format!(
-            "{path} on {} is {} ({}), not the volume {volume} (glusterfs)",
-            node.name, live.source, live.fstype
-        );
-        return Some(
-            problem("gluster.other-mounted", message)
-                .on(node)
-                .help(help),
-        );
-    }
-    let noted = noted.filter(|noted| !is_ours(noted))?;
-    let message = format!(
-        "{} on {} mounts {} ({}) at {path} after a reboot, not the volume {volume} (glusterfs)",
-        noted.boot_file.as_deref().unwrap_or("/etc/fstab"),
-        node.name,
-        noted.source,
-        noted.fstype
-    );
-    Some(
-        problem("gluster.other-in-fstab", message)
-            .on(node)
-            .help(help),
-    )
-}
 
 /// Evaluates `mount`: a volume of this name is mounted. The plan has refused those of other pools.
 pub fn is_mounted(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
@@ -100,15 +16,86 @@ pub fn is_mounted(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     if case.len() > 1 {
         tls::is_set(cluster, case)?;
     }
-    match case
-        .get::<Vec<Mounted>>(case.len().saturating_sub(1))?
-        .at(path)
-    {
-        Some(found) if found.live && server(&layout, found).is_some() => met(),
+    match case.fact(probe::mounts())?.at(path) {
+        Some(found) if found.live && mounts::server(&layout, found).is_some() => met(),
         Some(found) if found.live => unmet(format!(
             "{} ({}) is mounted instead",
             found.source, found.fstype
         )),
         _ => unmet("nothing is mounted"),
     }
+}
+
+/// Evaluates `served`: the directory can be read.
+pub fn is_served(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match case.get::<Option<DirectoryFact>>(0)? {
+        Some(_) => met(),
+        None => unmet("the directory does not exist"),
+    }
+}
+
+/// Installs the client on each node of the shared directory, and mounts the volumes. Returns these mounts.
+pub fn plan(
+    cluster: &Cluster<Config>,
+    states: &[State],
+    started: &[Planned],
+    keys: &tls::Keys,
+    repositories: &mut Repositories,
+    plan: &mut Plan,
+) -> Vec<Planned> {
+    let mut mounted = Vec::new();
+    for client in &states[0].clients {
+        let installed = install_client(&cluster.config, client, repositories, plan);
+        for (state, started) in states.iter().zip(started) {
+            let step = mount_volume(cluster, state, client, &installed, started, plan);
+            mounted.push(step.after(keys.get(&client.node.name)));
+        }
+    }
+    mounted
+}
+
+pub fn install_client(
+    config: &Config,
+    client: &Client,
+    repositories: &mut Repositories,
+    plan: &mut Plan,
+) -> Planned {
+    let (node, os) = (client.node, &client.os);
+    let repository = repositories.on(node, os, config, plan);
+    plan.software("client", node, Software::GlusterClient, os)
+        .after(&repository)
+        .provides(milestone::STORAGE_CLIENT)
+}
+
+/// Mounts the volume, unless a migration does that. Returns the last step.
+pub fn mount_volume(
+    cluster: &Cluster<Config>,
+    state: &State,
+    client: &Client,
+    installed: &Planned,
+    ready: &Planned,
+    plan: &mut Plan,
+) -> Planned {
+    let (config, layout, node) = (&cluster.config, state.layout, client.node);
+    let Some(shared) = shared::attached(cluster) else {
+        return installed.clone();
+    };
+    let path = layout.target(shared);
+    let (source, options) = mounts::wanted(&state.identity, layout, path, &client.mounts);
+    let mut requests = vec![probe::mounts().on(node)];
+    if tls::changes(config, state) {
+        requests.insert(0, volume::ask(layout).on(state.driver().node));
+    }
+    plan.mount(
+        &layout.id("mount"),
+        node,
+        mount(source, path, "glusterfs").options(&options),
+    )
+    .until(
+        requests,
+        format!("{path} is a mount of the volume {}", layout.volume),
+        20,
+    )
+    .after([installed, ready])
+    .provides(milestone::STORAGE_MOUNTED)
 }

@@ -2,13 +2,14 @@
 
 use crate::config::Config;
 use crate::config::layout::Layout;
-use crate::facts::state::State;
+use crate::facts::state::{CERTIFICATE, State};
 use crate::facts::volume::{self, Volume};
+use crate::steps::volumes;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
 const KEY: &str = "/etc/ssl/arcus-gluster.key";
-const CERTIFICATE: &str = "/etc/ssl/arcus-gluster.pem";
+
 #[rustfmt::skip]
 const CREATE: [&str; 14] = [
     "openssl", "req", "-x509", "-newkey", "rsa:3072", "-nodes", "-days", "36500", "-subj", "/CN=arcus",
@@ -39,11 +40,8 @@ pub fn keys(cluster: &Cluster<Config>, state: &State, plan: &mut Plan) -> Keys {
         return BTreeMap::new();
     }
     let servers = Vec::from_iter(state.servers.iter().map(|it| it.node));
-    let seen = cluster.ask_each(servers.iter().copied(), probe::file(CERTIFICATE));
-    let has_it = |node: &&Node| {
-        seen.of(node)
-            .is_known_and(|it| it.as_ref().is_some_and(|it| it.size_bytes > 0))
-    };
+
+    let has_it = |node: &&Node| state.server(node).has_certificate == Known(true);
     let holder = servers.iter().copied().find(has_it);
     let source = holder.unwrap_or(servers[0]);
     let mut created = plan
@@ -56,7 +54,7 @@ pub fn keys(cluster: &Cluster<Config>, state: &State, plan: &mut Plan) -> Keys {
         .title("create the key for TLS");
     // A node that does not answer may have the key of the others.
     for node in servers.iter().filter(|_| holder.is_none()) {
-        created = created.known(seen.of(node));
+        created = created.known(&state.server(node).has_certificate);
     }
     let mut last = BTreeMap::from([(source.name.clone(), created.clone())]);
     for node in servers
@@ -95,22 +93,15 @@ pub fn plan(
     if !config.tls && !changes {
         return last;
     }
-    let gluster = ["gluster", "--mode=script", "volume"];
+
     let word = if config.tls { "on" } else { "off" };
     let (mut ended, is_switched) = (Vec::new(), changes || state.driver().volume().is_none());
     if changes {
-        last = plan
-            .command(
-                &layout.id("tls-stop"),
-                driver,
-                gluster.into_iter().chain(["stop", name]),
-            )
-            .until([info.clone()], "the volume is stopped", 30)
-            .of(name)
+        let expect = "the volume is stopped";
+        last = volumes::change(state, "tls-stop", &["stop", name], expect, plan)
             .title(format!("stop the volume {name}, to switch TLS {word}"))
             .disrupts(Disruption::Outage)
-            .after(keys.values().chain([&last]))
-            .timeout_s(120);
+            .after(keys.values().chain([&last]));
         // No client may miss this, because the next plan could not tell.
         for client in &state.clients {
             last = last.known(&client.mounts);
@@ -139,14 +130,9 @@ pub fn plan(
             }));
         }
     }
-    let set =
-        ["set", name]
-            .into_iter()
-            .chain(FILES)
-            .chain(["client.ssl", word, "server.ssl", word]);
-    plan.command(&layout.id("tls"), driver, gluster.into_iter().chain(set))
-        .until([info], format!("TLS is {word}"), 15)
-        .of(name)
+    let switches = ["client.ssl", word, "server.ssl", word];
+    let words = [&["set", name][..], &FILES, &switches].concat();
+    volumes::change(state, "tls", &words, &format!("TLS is {word}"), plan)
         .title(format!("switch TLS {word}"))
         .after(
             ended
@@ -154,8 +140,6 @@ pub fn plan(
                 .chain(keys.values().filter(|_| is_switched))
                 .chain([&last]),
         )
-        .known(&state.existence.known())
-        .timeout_s(120)
 }
 
 /// Evaluates `tls-key`.
@@ -184,7 +168,7 @@ pub fn is_stopped(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 pub fn is_unmounted(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let path = Layout::of_case(cluster, case)?.target(shared::directory(cluster)?);
     match case
-        .get::<Vec<Mounted>>(1)?
+        .fact(probe::mounts())?
         .at(path)
         .is_some_and(|it| it.live)
     {

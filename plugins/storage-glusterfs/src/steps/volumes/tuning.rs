@@ -1,15 +1,13 @@
-//! Resets volume options that were removed from the cluster file. A mark on the volume tells which ones Arcus set.
+//! Sets volume options, and resets those that were removed from the cluster file. A mark on the volume tells which ones Arcus set.
 
 use crate::config::layout::Layout;
-use crate::config::{Config, HEAL_OPTION, shards};
+use crate::config::options::{self, HEAL_OPTION, MARK};
+use crate::config::{Config, shards};
 use crate::facts::state::State;
 use crate::facts::volume::{self, Volume};
-use crate::steps::servers::failover;
-use crate::steps::volumes::access;
+use crate::steps::volumes;
 use arcus_sdk::prelude::*;
 
-/// Prefix of the marks. GlusterFS stores options below `user.` and ignores them.
-pub const MARK: &str = "user.arcus.";
 /// Options that GlusterFS gives a new replicated volume. A reset would not restore, or not remove them.
 const OF_NEW_VOLUME: [(&str, &str); 4] = [
     ("nfs.disable", "on"),
@@ -22,7 +20,7 @@ const OF_NEW_VOLUME: [(&str, &str); 4] = [
 /// difference, so a volume of an earlier release needs no change.
 pub fn marks(config: &Config, layout: &Layout) -> Vec<String> {
     let is_optional = |name: &String| {
-        config.options.contains_key(name) || failover::OPTIONS.iter().any(|(fast, _)| fast == name)
+        config.options.contains_key(name) || options::FAST.iter().any(|(fast, _)| fast == name)
     };
     let names = layout.options(config).into_keys().filter(is_optional);
     names
@@ -34,7 +32,7 @@ pub fn marks(config: &Config, layout: &Layout) -> Vec<String> {
 /// Options that Arcus set, and that the cluster file no longer has. Sharding always stays.
 pub fn removed<'v>(cluster: &Cluster<Config>, layout: &Layout, volume: &'v Volume) -> Vec<&'v str> {
     let mut wanted = layout.options(&cluster.config);
-    wanted.extend(access::allowed(cluster).map(|it| (access::OPTION.into(), it)));
+    wanted.extend(options::allowed(cluster).map(|it| (options::ALLOW.into(), it)));
     let marks = volume.options.iter().filter(|(_, value)| value == "on");
     marks
         .filter_map(|(name, _)| name.strip_prefix(MARK))
@@ -45,6 +43,17 @@ pub fn removed<'v>(cluster: &Cluster<Config>, layout: &Layout, volume: &'v Volum
 fn of_new_volume(name: &str) -> Option<&'static str> {
     let found = OF_NEW_VOLUME.iter().find(|(known, _)| *known == name);
     found.map(|(_, value)| *value)
+}
+
+pub fn set(config: &Config, state: &State, plan: &mut Plan) -> Planned {
+    let (wanted, marks) = (state.layout.options(config), marks(config, state.layout));
+    let mut words = vec!["set", &state.layout.volume];
+    let pairs = wanted.iter().flat_map(|(name, value)| [name, value]);
+    words.extend(pairs.chain(&marks).map(String::as_str));
+    let shown = Vec::from_iter(wanted.iter().map(|(name, value)| format!("{name} {value}")));
+    let expect = "the volume has the options of the cluster file";
+    volumes::change(state, "options", &words, expect, plan)
+        .title(format!("set volume options: {}", shown.join(", ")))
 }
 
 /// Resets the removed options, one after another because each command locks the volume. Returns the last step.
@@ -58,42 +67,23 @@ pub fn plan(
     let Some(found) = driver.volume() else {
         return last;
     };
-    let (node, volume) = (driver.node, layout.volume.as_str());
-    let gluster = |words: &[&str]| -> Vec<String> {
-        let words = ["gluster", "--mode=script", "volume"].iter().chain(words);
-        words.map(ToString::to_string).collect()
-    };
+    let volume = layout.volume.as_str();
     for name in removed(cluster, layout, found) {
-        let argv = match of_new_volume(name) {
-            Some(value) => gluster(&["set", volume, name, value]),
-            None => gluster(&["reset", volume, name]),
+        let words = match of_new_volume(name) {
+            Some(value) => vec!["set", volume, name, value],
+            None => vec!["reset", volume, name],
         };
-        let reset = plan
-            .command(&layout.id("reset"), node, argv)
-            .until(
-                [volume::ask(layout).on(node)],
-                format!("{name} has its default"),
-                15,
-            )
+        let expect = format!("{name} has its default");
+        let reset = volumes::change(state, "reset", &words, &expect, plan)
             .of(name)
             .title(format!("reset the volume option {name}"))
-            .after([&last])
-            .timeout_s(120);
-        last = plan
-            .command(
-                &layout.id("unmark"),
-                node,
-                gluster(&["set", volume, &format!("{MARK}{name}"), "off"]),
-            )
-            .until(
-                [volume::ask(layout).on(node)],
-                format!("{name} has no mark of Arcus"),
-                15,
-            )
+            .after([&last]);
+        let words = ["set", volume, &format!("{MARK}{name}"), "off"];
+        let expect = format!("{name} has no mark of Arcus");
+        last = volumes::change(state, "unmark", &words, &expect, plan)
             .of(name)
             .title(format!("stop managing the volume option {name}"))
-            .after([&reset])
-            .timeout_s(120);
+            .after([&reset]);
     }
     last
 }
@@ -113,5 +103,14 @@ pub fn is_unmarked(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     match volume::existing(cluster, case)?.option(&mark) {
         Some("on") => unmet(format!("{mark} is on")),
         _ => met(),
+    }
+}
+
+pub fn is_set(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let layout = Layout::of_case(cluster, case)?;
+    let volume = volume::existing(cluster, case)?;
+    match volume.other_options(&cluster.config, &layout).as_slice() {
+        [] => met(),
+        other => unmet(other.join("; ")),
     }
 }

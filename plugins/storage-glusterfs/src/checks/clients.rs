@@ -1,0 +1,77 @@
+//! Checks the mounts of the volumes.
+
+use crate::config::Config;
+use crate::config::layout::Layout;
+use crate::facts::identity::Identity;
+use crate::facts::mounts::{self, is_ours};
+use arcus_sdk::prelude::*;
+
+probes! {
+    pub struct Attached(path: &str) {
+        mounts: Observed<Vec<Mounted>> = probe::mounts(),
+        directory: Observed<Option<DirectoryFact>> = probe::directory(path),
+    }
+}
+
+/// The nodes that mount the volume, and its mount point.
+pub fn of<'a>(cluster: &'a Cluster<Config>, layout: &Layout) -> (Vec<&'a Node>, &'a str) {
+    let found = shared::attached(cluster).map(|it| (cluster.named(&it.nodes), layout.target(it)));
+    found.unwrap_or_default()
+}
+
+pub fn ask(cluster: &Cluster<Config>, layouts: &[Layout]) -> Survey<Vec<PerNode<Attached>>> {
+    let all = layouts.iter().map(|it| of(cluster, it));
+    survey::all(all.map(|(nodes, path)| survey::each(nodes, Attached::ask(path))))
+}
+
+pub fn verify(
+    cluster: &Cluster<Config>,
+    identity: &mut Identity,
+    layout: &Layout,
+    seen: &PerNode<Attached>,
+    checks: &mut Checks,
+) {
+    let (nodes, path) = of(cluster, layout);
+    let all = nodes.iter().map(|node| (*node, &seen.of(node).mounts));
+    identity.resolve(cluster, layout, path, all);
+    for node in &nodes {
+        let own = seen.of(node);
+        let (source, options) = mounts::wanted(identity, layout, path, &own.mounts);
+        let is_volume = |it: &Mounted| is_ours(layout, identity, it);
+        verify_mounted(layout, node, path, own, is_volume, checks);
+        let check = checks.on(node, layout.id("fstab"));
+        check.evaluate(&own.mounts, |it| {
+            shared::at_boot(path, it, &source, &options)
+        });
+    }
+    if !nodes.is_empty() {
+        checks.witness(layout.id("shared"), nodes, path);
+    }
+}
+
+/// Checks that the node has mounted the volume, and can read it.
+pub fn verify_mounted(
+    layout: &Layout,
+    node: &Node,
+    path: &str,
+    own: &Attached,
+    is_volume: impl Fn(&Mounted) -> bool,
+    checks: &mut Checks,
+) {
+    (checks.on(node, layout.id("mounted"))).evaluate(&own.mounts, |mounts| {
+        let Some(found) = mounts.at(path).filter(|it| it.live) else {
+            return failed(format!("nothing is mounted at {path}"));
+        };
+        let (source, (wanted, _)) = (&found.source, layout.mounted());
+        match &own.directory {
+            _ if !is_volume(found) => failed(format!(
+                "{source} ({}) is mounted instead of {wanted}",
+                found.fstype
+            )),
+            Known(Some(_)) => passed(format!("fuse.glusterfs from {source} at {path}")),
+            // After a lost connection, the mount is still listed, but every access fails.
+            Unknown(problem) => failed(format!("mounted, but cannot be read: {}", problem.message)),
+            Known(None) => failed("mounted, but cannot be read"),
+        }
+    });
+}

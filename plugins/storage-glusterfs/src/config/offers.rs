@@ -1,0 +1,38 @@
+//! What other plugins learn about the storage: its mounts, ports and fence.
+
+use crate::config::layout::{Brick, Layout};
+use crate::config::requirements;
+use arcus_sdk::prelude::*;
+
+/// The ports that glusterd gives to bricks, unless `glusterd.vol` has others.
+pub const PORTS: (u16, u16) = (49152, 60999);
+
+/// A client needs two bricks of a set, so two that refuse it leave it none. Without a quorum, one brick is enough.
+pub fn fence(layout: &Layout) -> Option<FenceOffer> {
+    let group = |set: &[Brick]| FenceGroup {
+        nodes: set.iter().map(|brick| brick.node.clone()).collect(),
+        needed: 2,
+    };
+    layout.has_majority().then(|| FenceOffer {
+        ports: vec![PORTS],
+        groups: layout.sets().map(group).collect(),
+        units: vec![UNIT.into()],
+    })
+}
+
+pub const UNIT: &str = "glusterd.service";
+
+pub fn mount(layout: &Layout) -> StorageOffer {
+    let (source, options) = layout.mounted();
+    StorageOffer {
+        servers: layout
+            .servers()
+            .into_iter()
+            .map(|address| (address.to_owned(), requirements::PORT))
+            .collect(),
+        source,
+        fstype: "glusterfs".into(),
+        options,
+        local: Vec::new(),
+    }
+}

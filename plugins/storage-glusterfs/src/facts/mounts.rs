@@ -1,0 +1,56 @@
+//! Finds the mounts of volumes and bricks on a node.
+
+use crate::config::layout::Layout;
+use crate::facts::identity::Identity;
+use arcus_sdk::prelude::*;
+
+/// The host of a mount, if it is a GlusterFS volume of this name.
+pub fn server<'m>(layout: &Layout, mounted: &'m Mounted) -> Option<&'m str> {
+    let (host, volume) = mounted.source.split_once(':')?;
+    let is_volume = volume.strip_prefix('/').unwrap_or(volume) == layout.volume;
+    let is_gluster = matches!(mounted.fstype.as_str(), "fuse.glusterfs" | "glusterfs");
+    (is_volume && is_gluster).then_some(host)
+}
+
+/// Whether a mount is this volume. A mount made by hand can use any name of a server.
+pub fn is_ours(layout: &Layout, identity: &Identity, mounted: &Mounted) -> bool {
+    server(layout, mounted).is_some_and(|host| identity.is_known(host))
+}
+
+/// The live mount at a path, and its entry in fstab.
+pub fn found<'m>(path: &str, mounts: &'m [Mounted]) -> (Option<&'m Mounted>, Option<&'m Mounted>) {
+    let here = || mounts.iter().filter(|mounted| mounted.target == path);
+    (
+        here().rfind(|mounted| mounted.live),
+        here().find(|mounted| mounted.fstab.is_some()),
+    )
+}
+
+/// The source and the options for fstab. An existing mount of the volume keeps its source, because Arcus does not remount
+/// a directory in use.
+pub fn wanted(
+    identity: &Identity,
+    layout: &Layout,
+    path: &str,
+    mounts: &Observed<Vec<Mounted>>,
+) -> (String, Vec<String>) {
+    let (source, options) = layout.mounted();
+    let (live, noted) = found(path, mounts.known().map_or(&[], |it| it));
+    let kept = live.or(noted).filter(|it| is_ours(layout, identity, it));
+    (kept.map_or(source, |it| it.source.clone()), options)
+}
+
+/// The live mount that contains a path.
+pub fn covering<'m>(path: &str, mounts: &'m [Mounted]) -> Option<&'m Mounted> {
+    let holds = |target: &str| {
+        let target = target.trim_end_matches('/');
+        path == target
+            || path
+                .strip_prefix(target)
+                .is_some_and(|rest| rest.starts_with('/'))
+    };
+    mounts
+        .iter()
+        .filter(|mounted| mounted.live && holds(&mounted.target))
+        .max_by_key(|mounted| mounted.target.len())
+}

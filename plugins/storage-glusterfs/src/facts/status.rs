@@ -1,0 +1,92 @@
+//! The processes of the bricks, and the files that need healing.
+
+use crate::config::layout::{Brick, Layout};
+use crate::facts::identity::Identity;
+use crate::facts::volume::{self, Listed};
+use arcus_sdk::prelude::*;
+
+/// Bricks whose process runs, from `gluster volume status --xml`. `None` if gluster gave no status, for example because
+/// another command holds the pool's lock.
+pub fn online(output: &Output) -> Option<Vec<Listed>> {
+    with_status(output, "1")
+}
+
+/// As [`online`], the bricks whose process does not run although their glusterd does.
+pub fn stopped(output: &Output) -> Option<Vec<Listed>> {
+    with_status(output, "0")
+}
+
+/// The bricks that are online, each with its port. `None`: glusterd has lost the port, so no client finds the brick.
+pub fn ports(output: &Output) -> Vec<(Listed, Option<u16>)> {
+    let online = processes(output, "1").into_iter().flatten();
+    online
+        .filter_map(|(brick, port)| Some((brick, port?.parse().ok().filter(|port| *port > 0))))
+        .collect()
+}
+
+/// The bricks that are online without a port.
+pub fn without_port(output: &Output) -> Vec<Listed> {
+    let lost = ports(output).into_iter().filter(|(_, port)| port.is_none());
+    lost.map(|(brick, _)| brick).collect()
+}
+
+fn with_status(output: &Output, status: &str) -> Option<Vec<Listed>> {
+    let found = processes(output, status)?.into_iter();
+    Some(found.map(|(brick, _)| brick).collect())
+}
+
+/// The bricks with this status, each with its port as gluster prints it.
+fn processes(output: &Output, status: &str) -> Option<Vec<(Listed, Option<String>)>> {
+    let text = output.text();
+    if !text.contains("<opRet>0</opRet>") {
+        return None;
+    }
+    let brick = |node: &str| {
+        // Other processes have a host as path.
+        let path = volume::element(node, "path").filter(|path| path.starts_with('/'))?;
+        let brick = Listed {
+            uuid: volume::element(node, "peerid").unwrap_or_default().into(),
+            host: volume::element(node, "hostname").unwrap_or_default().into(),
+            path: path.into(),
+            arbiter: false,
+        };
+        let port = volume::element(node, "port").map(str::to_owned);
+        (volume::element(node, "status") == Some(status)).then_some((brick, port))
+    };
+    Some(text.split("<node>").skip(1).filter_map(brick).collect())
+}
+
+/// Bricks of the layout that are not among those that run.
+pub fn offline(identity: &Identity, layout: &Layout, online: &[Listed]) -> Vec<String> {
+    let runs = |brick: &&Brick| {
+        online.iter().any(|seen| {
+            seen.path == brick.path && identity.keeper(seen) == Some(brick.node.as_str())
+        })
+    };
+    layout
+        .bricks
+        .iter()
+        .filter(|brick| !runs(brick))
+        .map(|brick| format!("{} {}", brick.node, brick.path))
+        .collect()
+}
+
+/// Number of files in the output of `gluster volume heal ... info`, and the bricks that did not answer.
+pub fn entries(output: &Output) -> Option<(u64, Vec<String>)> {
+    let (mut count, mut silent, mut brick, mut any) = (0, Vec::new(), String::new(), false);
+    for line in output.text().lines().map(str::trim) {
+        if let Some(name) = line.strip_prefix("Brick ") {
+            brick = name.to_owned();
+        } else if let Some(number) = line
+            .strip_prefix("Number of entries")
+            .and_then(|rest| rest.split(':').nth(1))
+        {
+            any = true;
+            match number.trim().parse::<u64>() {
+                Ok(number) => count = u64::saturating_add(count, number),
+                Err(_) => silent.push(brick.clone()),
+            }
+        }
+    }
+    (output.is_ok() && any).then_some((count, silent))
+}

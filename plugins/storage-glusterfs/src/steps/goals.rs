@@ -1,0 +1,47 @@
+//! The function that evaluates each goal.
+
+use crate::config::Config;
+use crate::steps::operations::{repair, reset};
+use crate::steps::servers::{clones, daemon, disk, peers};
+use crate::steps::volumes::{access, bricks, create, healing, mounting, tls, tuning};
+use arcus_sdk::prelude::*;
+
+/// Gives each goal to the steps of both volumes; see `Layout::id`.
+macro_rules! goals_of_volumes {
+    ($($verb:literal => $goal:expr,)+) => {
+        Goals::new()$(.on($verb, $goal).on(concat!("disks-", $verb), $goal))+
+    };
+}
+
+pub fn all() -> Goals<Config> {
+    let goals = goals_of_volumes! {
+        "create" => create::is_created,
+        "options" => tuning::is_set,
+        "allow" => access::is_set,
+        "tls-stop" => tls::is_stopped,
+        "tls-unmount" => tls::is_unmounted,
+        "tls" => tls::is_set,
+        "reset" => tuning::is_reset,
+        "unmark" => tuning::is_unmarked,
+        "restore" => repair::is_online,
+        "start" => create::is_started,
+        "brick-start" => bricks::none_is_starting,
+        "stop-brick" => bricks::has_port_or_is_stopped,
+        "brick" => bricks::are_online,
+        "mount" => mounting::is_mounted,
+        "released" => shared::is_released,
+        "served" => mounting::is_served,
+        "healed" => healing::is_healed,
+    };
+    goals
+        .on("glusterd", daemon::answers)
+        .on("format", disk::is_formatted)
+        .on("stop-bricks", reset::are_unused)
+        .on("delete", reset::is_deleted)
+        .on("unfence", reset::has_no_fences)
+        .on("new-id", clones::is_unique)
+        .on("peer", peers::has_joined)
+        .on("tls-key", tls::has_certificate)
+        .on("rejoined", repair::has_rejoined)
+        .on("restart", repair::has_rejoined)
+}
