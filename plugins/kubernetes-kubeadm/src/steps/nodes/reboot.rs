@@ -14,7 +14,8 @@ pub fn before(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result
     }
     let state = State::look(cluster, Endpoint::of(cluster)?);
     let blocking = budgets::blocking(cluster, state.leader);
-    if !blocking.is_empty() {
+    // The drain of this node may have used up a budget.
+    if !blocking.is_empty() && !state.is_closed(node) && !state.stays_closed(node) {
         return Err(blocking);
     }
     let closed = (!state.stays_closed(node)).then(|| admin::close(node, "reboot", &[], plan));
