@@ -4,7 +4,8 @@ use crate::prelude::*;
 use crate::{FileSpec, Unit};
 
 probes! {
-    struct Installed(timer: &Hourly, node: &Node, programs: &[FileSpec]) {
+    /// The timer on one node. As a field of [`probes!`], it saves the round trip of [`Hourly::verify`].
+    pub struct Installed(timer: &Hourly, node: &Node, programs: &[FileSpec]) {
         unit: Observed<Option<ServiceFact>> = probe::service(timer.unit()),
         files: Observed<Vec<FileMatch>> =
             Vec::from_iter(timer.files(node).iter().chain(programs).cloned().map(probe::file_is))
@@ -94,18 +95,22 @@ impl Hourly<'_> {
         let ask = |node| Installed::ask(self, node, programs);
         let seen = cluster.survey(survey::each_of(self.nodes.iter().copied(), ask));
         for node in &self.nodes {
-            let Installed { unit, files } = seen.of(node);
-            let runs =
-                unit.is_known_and(|it| it.as_ref().is_some_and(|it| it.active && it.enabled));
-            checks.on(node, id).evaluate(files, |files| {
-                if !runs {
-                    failed(format!("{} does not run, or is not enabled", self.unit()))
-                } else if files.iter().any(|found| *found != FileMatch::Same) {
-                    failed(format!("files of {} are changed or missing", self.unit()))
-                } else {
-                    passed(format!("{} runs", self.unit()))
-                }
-            });
+            self.check(checks, node, id, seen.of(node));
         }
+    }
+
+    /// Adds the check of [`Hourly::verify`] for one node.
+    pub fn check(&self, checks: &mut Checks, node: &Node, id: &str, seen: &Installed) {
+        let Installed { unit, files } = seen;
+        let runs = unit.is_known_and(|it| it.as_ref().is_some_and(|it| it.active && it.enabled));
+        checks.on(node, id).evaluate(files, |files| {
+            if !runs {
+                failed(format!("{} does not run, or is not enabled", self.unit()))
+            } else if files.iter().any(|found| *found != FileMatch::Same) {
+                failed(format!("files of {} are changed or missing", self.unit()))
+            } else {
+                passed(format!("{} runs", self.unit()))
+            }
+        });
     }
 }

@@ -3,12 +3,13 @@
 use crate::config::{Config, layout};
 use crate::facts::cis::{self, CisCheck};
 use crate::facts::node_report::NodeReport;
+use arcus_kubernetes::pods;
 use arcus_sdk::prelude::*;
 
 /// Adds a check `cis-NUMBER` for each check of the benchmark. Without the setting, it adds only `hardening`.
-pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
+pub fn verify(cluster: &Cluster<Config>, seen: &PerNode<Observed<Output>>, checks: &mut Checks) {
     let (config, nodes) = (&cluster.config, layout::all(cluster));
-    let seen = cluster.ask_each(nodes.iter().copied(), probe::query("hardening", []));
+
     if !config.is_hardened() {
         let fails = |check: &&CisCheck| {
             let fails = |it: &Output| check.result(&NodeReport::of(it)).is_err();
@@ -29,10 +30,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
                 let seen = NodeReport::of(output);
                 let program = check.argument().map(|it| it.0);
                 if let Some(name) = program.filter(|name| !seen.all("runs").any(|it| it == *name)) {
-                    return pending(
-                        arcus_kubernetes::pods::START_S,
-                        format!("{name} does not run"),
-                    );
+                    return pending(pods::START_S, format!("{name} does not run"));
                 }
                 match check.result(&seen) {
                     Ok(value) => passed(value),

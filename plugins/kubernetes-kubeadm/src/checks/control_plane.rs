@@ -1,17 +1,98 @@
 //! Checks of the control planes: the API, etcd, their programs, certificates and snapshots.
 
+use crate::config::Config;
+use crate::config::layout::{self, PORT};
 use crate::config::paths::KEY;
 use crate::config::version::Version;
-use crate::config::{Config, layout};
+use crate::facts::answers::ControlPlane;
 use crate::facts::node_report::{NodeReport, PARTS};
+use crate::facts::snapshot_age::{self, DAY_S};
 use crate::facts::state::State;
-use crate::facts::{etcd, snapshot_age};
+use crate::facts::{etcd, expiry};
 use crate::steps::components::{component_repair, failover};
 use crate::steps::keys::{certificates, serving};
 use crate::steps::recovery::repair;
+use arcus_kubernetes::checks::succeeded;
+use arcus_kubernetes::pods;
 use arcus_sdk::prelude::*;
+use arcus_sdk::{Finding, timer};
 
-pub fn version(installed: Version, config: &Config) -> arcus_sdk::Finding {
+probes! {
+    pub struct Facts(cluster: &Cluster<Config>, node: &Node) {
+        api: Observed<Output> = probe::query("api", [layout::own_api(node).as_str()]),
+        etcd: Observed<Output> = probe::query("etcd-health", []),
+        renewal: Observed<Option<ServiceFact>> = probe::service("arcus-certificates.service"),
+        timer: timer::Installed = timer::Installed::ask(
+            &certificates::timer(cluster),
+            node,
+            &Vec::from_iter([certificates::program()].into_iter().chain(serving::program(cluster))),
+        ),
+    }
+}
+
+/// `starts`: seconds that the API and etcd still have to start.
+pub fn check_health(node: &Node, facts: &Facts, starts: Option<u32>, checks: &mut Checks) {
+    checks.on(node, "api").evaluate(&facts.api, |it| {
+        succeeded(it, format!("ready on port {PORT}")).pending_for(starts)
+    });
+    (checks.on(node, "etcd")).evaluate(&facts.etcd, |it| etcd_health(it).pending_for(starts));
+    if facts.etcd.is_known_and(etcd::is_healthy) {
+        checks.asset(node, "etcd", AssetKind::Member);
+    }
+}
+
+pub fn etcd_health(answer: &Output) -> Finding {
+    match etcd::is_healthy(answer) {
+        true => passed("healthy"),
+        false => failed(format!("not healthy: {}", etcd::reason(answer))),
+    }
+}
+
+/// Checks the certificates, their renewal, and the key that encrypts Secrets.
+pub fn check_keys(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    node: &Node,
+    facts: &Facts,
+    checks: &mut Checks,
+) {
+    let plane = state.plane(node);
+    (checks.on(node, "certificates")).evaluate(&plane.certificates, validity);
+    certificates::timer(cluster).check(checks, node, "renewal", &facts.timer);
+    (checks.on(node, "renewal-run")).evaluate(&facts.renewal, |it| match it {
+        Some(service) if service.failed => failed("it has failed, so nothing is renewed"),
+        _ => passed("no failure"),
+    });
+    if state.exists() && state.encrypts() {
+        let of_leader = &state.plane(state.leader).key;
+        (checks.on(node, "encryption")).evaluate(&plane.key, |key| match (key, of_leader) {
+            (None, _) => failed(format!("{KEY} is missing, so the API cannot start again")),
+            (Some(key), Known(Some(other))) if other.sha256 != key.sha256 => {
+                failed(format!("{KEY} differs from that on {}", state.leader.name))
+            }
+            (Some(_), _) => passed("Secrets are encrypted in etcd"),
+        });
+    }
+}
+
+pub fn validity(certificates: &Output) -> Finding {
+    let days = expiry::days_left(certificates);
+    arcus_kubernetes::checks::certificates(days, "`arcus apply` renews them")
+}
+
+/// The snapshot and the certificates, for `arcus report`.
+pub fn add_assets(plane: &ControlPlane, node: &Node, checks: &mut Checks) {
+    let (now, saved) = (plane.snapshot.known().map(snapshot_age::times)).unwrap_or_default();
+    if let Some(saved) = saved {
+        checks.asset(node, "etcd", AssetKind::Snapshot(saved));
+    }
+    if let (Some(now), Some(days)) = (now, plane.certificates.known().and_then(expiry::days_left)) {
+        let expires = now + u64::from(days) * DAY_S;
+        checks.asset(node, "Kubernetes", AssetKind::Certificate(expires));
+    }
+}
+
+pub fn version(installed: Version, config: &Config) -> Finding {
     if !config.accepts(installed) {
         failed(format!(
             "{installed}, not {}; `arcus apply` upgrades it",
@@ -28,17 +109,32 @@ pub fn version(installed: Version, config: &Config) -> arcus_sdk::Finding {
 
 /// Checks the programs of a control plane. They end and start again whenever they lose the API or an election.
 pub fn check_programs(state: &State<'_>, node: &Node, checks: &mut Checks) {
-    let report = state.report(node);
-    checks.on(node, "parts").evaluate(state.parts(node), |output| match (report.second_manifest(), component_repair::faults(&NodeReport::of(output), &PARTS)) {
-        (_, Some(faults)) if faults.contains("unknown flag") || faults.contains("is missing") => failed(faults),
-        (_, Some(faults)) => pending(arcus_kubernetes::pods::START_S, faults),
-        (Some(path), None) => failed(format!("{path} is a second manifest, which the kubelet can run instead of the right one")),
+    let (plane, report) = (state.plane(node), state.report(node));
+    let parts = NodeReport::seen(&plane.parts);
+    let faults = component_repair::faults(&parts, &PARTS);
+    let finding = match (report.second_manifest(), faults) {
+        (_, Some(it)) if it.contains("unknown flag") || it.contains("is missing") => failed(it),
+        (_, Some(faults)) => pending(pods::START_S, faults),
+        (Some(path), None) => failed(format!(
+            "{path} is a second manifest, which the kubelet can run instead of the right one"
+        )),
         (None, None) => passed("all run"),
-    });
-    if let Some(used) = NodeReport::seen(state.parts(node)).etcd_use() {
-        checks.on(node, "etcd-space").is(match used < repair::NEARLY_FULL {
+    };
+    checks.on(node, "parts").evaluate(&plane.parts, |_| finding);
+    if let Some(used) = parts.etcd_use() {
+        let advice = "at which it refuses all changes; `arcus repair` frees space";
+        (checks.on(node, "etcd-space")).is(match used < repair::NEARLY_FULL {
             true => passed(format!("{used:.0} % of its limit")),
-            false => warned(format!("{used:.0} % of its limit, at which it refuses all changes; `arcus repair` frees space")),
+            false => warned(format!("{used:.0} % of its limit, {advice}")),
+        });
+    }
+    if let Some(election) = &plane.election {
+        let slow = "the controller manager or the scheduler elects slowly; run `arcus apply`";
+        (checks.on(node, "election")).evaluate(&election.arguments, |it| {
+            match failover::has_arguments(it) {
+                true => passed("a new leader after 8 s"),
+                false => failed(slow),
+            }
         });
     }
 }
@@ -68,7 +164,9 @@ pub fn check_members(cluster: &Cluster<Config>, state: &State<'_>, checks: &mut 
 }
 
 /// The newest snapshot of all control planes.
-pub fn check_snapshot(ages: Vec<&Observed<Output>>, checks: &mut Checks) {
+pub fn check_snapshot(cluster: &Cluster<Config>, state: &State<'_>, checks: &mut Checks) {
+    let planes = layout::control_planes(cluster).into_iter();
+    let ages = Vec::from_iter(planes.map(|it| &state.plane(it).snapshot));
     let check = checks.of_cluster("snapshot");
     let newest = ages
         .iter()
@@ -76,7 +174,7 @@ pub fn check_snapshot(ages: Vec<&Observed<Output>>, checks: &mut Checks) {
         .min();
     match (newest, ages.iter().find(|age| age.known().is_none())) {
         (Some(days), _) if days < snapshot_age::OLD_SNAPSHOT_DAYS => {
-            check.passed(format!("{days} days old"))
+            check.passed(format!("{days} days old"));
         }
         (_, Some(Unknown(problem))) => check.unanswered(problem),
         (Some(days), _) => {
@@ -84,71 +182,4 @@ pub fn check_snapshot(ages: Vec<&Observed<Output>>, checks: &mut Checks) {
         }
         (None, _) => check.warned("none; `arcus apply` saves one"),
     }
-}
-
-/// Adds the check `encryption`.
-pub fn check_encryption(cluster: &Cluster<Config>, state: &State<'_>, checks: &mut Checks) {
-    let first = state.key(state.leader).known().and_then(Option::as_ref);
-    for node in layout::control_planes(cluster)
-        .into_iter()
-        .filter(|_| state.exists() && state.encrypts())
-    {
-        checks
-            .on(node, "encryption")
-            .evaluate(state.key(node), |key| match key {
-                None => failed(format!("{KEY} is missing, so the API cannot start again")),
-                Some(key) if first.is_some_and(|first| first.sha256 != key.sha256) => {
-                    failed(format!("{KEY} differs from that on {}", state.leader.name))
-                }
-                Some(_) => passed("Secrets are encrypted in etcd"),
-            });
-    }
-}
-
-/// Adds the checks `renewal` and `renewal-run`.
-pub fn check_renewal(cluster: &Cluster<Config>, checks: &mut Checks) {
-    let nodes = layout::control_planes(cluster);
-    let service = probe::service("arcus-certificates.service");
-    let services = cluster.ask_each(nodes.iter().copied(), service);
-    for node in nodes {
-        (checks.on(node, "renewal-run")).evaluate(services.of(node), |it| match it {
-            Some(service) if service.failed => failed("it has failed, so nothing is renewed"),
-            _ => passed("no failure"),
-        });
-    }
-    let programs = Vec::from_iter(
-        [certificates::program()]
-            .into_iter()
-            .chain(serving::program(cluster)),
-    );
-    certificates::timer(cluster).verify(cluster, "renewal", &programs, checks);
-}
-
-/// Checks the settings that an upgrade or an edit by hand can lose.
-pub fn check_failover(cluster: &Cluster<Config>, state: &State<'_>, checks: &mut Checks) {
-    let planes = layout::control_planes(cluster);
-    let mut batch = cluster.batch();
-    let manifests = batch.each(planes.iter().copied(), probe::query("election", []));
-    let addons = failover::ADDONS.map(|(kind, name)| probe::query("environment", [kind, name]));
-    let addons = batch.one(state.leader, addons.to_vec());
-    let mut got = batch.send();
-    let (manifests, addons) = (got.take(manifests), got.take(addons));
-    for node in planes {
-        (checks.on(node, "election")).evaluate(manifests.of(node), |found| {
-            match failover::has_arguments(found) {
-                true => passed("a new leader after 8 s"),
-                false => failed(
-                    "the controller manager or the scheduler elects slowly; run `arcus apply`",
-                ),
-            }
-        });
-    }
-    let addons: Observed<Vec<&Output>> = addons.iter().map(Observed::as_ref).collect();
-    checks.of_cluster("timeouts").evaluate(&addons, |found| {
-        let mut each = failover::ADDONS.iter().zip(found);
-        match each.try_for_each(|((_, name), found)| failover::timeouts(name, found)) {
-            Ok(()) => passed("short"),
-            Err(why) => failed(format!("{why}; run `arcus apply`")),
-        }
-    });
 }

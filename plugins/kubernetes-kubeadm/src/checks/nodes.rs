@@ -1,53 +1,101 @@
 //! Checks of each node: its services, files, settings and certificates.
 
 use super::preflight;
-use crate::config::Config;
 use crate::config::layout::PORT;
-use crate::config::names::{CONTAINERD_UNIT, END_PODS_UNIT, KUBELET_UNIT};
+use crate::config::names::{self, CONTAINERD_UNIT, END_PODS_UNIT, IMAGES_UNIT, KUBELET_UNIT};
+use crate::config::{Config, paths};
+use crate::facts::answers::NodeFacts;
 use crate::facts::applied;
+use crate::facts::node_report::NodeReport;
 use crate::facts::state::State;
+use crate::facts::system::{self, SystemFacts};
 use crate::steps::components::component_repair;
 use crate::steps::keys::serving;
-use arcus_kubernetes::checks::{check_ready, reached, runs};
-use arcus_kubernetes::{api, test_pod};
+use crate::steps::machine::{containerd, programs};
+use arcus_kubernetes::checks::{API_START_S, check_ready, reached, runs};
+use arcus_kubernetes::{machines, pods};
 use arcus_sdk::prelude::*;
+use arcus_sdk::{Finding, files, kernel, startup_time_left};
 
-type Units = (
-    Observed<Option<ServiceFact>>,
-    Observed<Option<ServiceFact>>,
-    Observed<Reachability>,
-);
+probes! {
+    pub struct Facts(cluster: &Cluster<Config>, state: &State<'_>, node: &Node) {
+        containerd: Observed<Option<ServiceFact>> =
+            probe::service_with(CONTAINERD_UNIT, containerd::files(&state.machine(node).system)),
+        kubelet: Observed<Option<ServiceFact>> = probe::service_with(KUBELET_UNIT, programs::kubelet_files(cluster)),
+        images: Option<Observed<Option<ServiceFact>>> =
+            cluster.config.image_bundle.then(|| probe::service_with(IMAGES_UNIT, [paths::IMAGES])),
+        end_pods: Observed<Option<ServiceFact>> = probe::service(END_PODS_UNIT),
+        swap_target: Observed<Option<ServiceFact>> = probe::service("swap.target"),
+        api: Observed<Reachability> = probe::reach(state.endpoint.address, PORT),
+        missing_files: Option<Observed<Vec<&'static str>>> = needed_files(cluster, state.machine(node)).map(files::missing),
+        kernel: kernel::Facts = kernel::Facts::ask(&kernel_parameters(), &["overlay", "br_netfilter"]),
+        machine: machines::Facts = machines::Facts::of(cluster),
+    }
+}
+
+impl Facts {
+    /// The seconds that the API and etcd on this node still have to start.
+    pub fn api_starts(&self) -> Option<u32> {
+        startup_time_left(&self.kubelet, API_START_S)
+    }
+}
+
+fn kernel_parameters() -> [(&'static str, &'static str); 3] {
+    names::SYSCTLS.map(|(_, key)| (key, "1"))
+}
+
+/// The files of Arcus without which a service does not start again, if there are any.
+fn needed_files(cluster: &Cluster<Config>, node: &NodeFacts) -> Option<Vec<&'static str>> {
+    let mut files = programs::kubelet_files(cluster);
+    files.extend((node.system.own_configuration().is_none()).then_some(paths::CONTAINERD));
+    files.extend(cluster.config.image_bundle.then_some(paths::IMAGES));
+    (!files.is_empty()).then_some(files)
+}
+
+pub fn check_machine(state: &State<'_>, node: &Node, facts: &Facts, checks: &mut Checks) {
+    let (system, report) = (&state.machine(node).system, state.report(node));
+    facts.machine.check(checks, node, "run `arcus apply`");
+    facts.kernel.check(checks, node, &kernel_parameters());
+    (checks.on(node, "swap")).evaluate(&facts.swap_target, |it| swap(system, &report, it.as_ref()));
+    if let Some(missing) = &facts.missing_files {
+        files::check(checks, node, missing);
+    }
+    if let Some(unit) = report.first("bundle") {
+        checks.on(node, "bundle").is(match unit {
+            "active" => passed("the node serves them"),
+            other => failed(format!("arcus-bundle.socket is {other}")),
+        });
+    }
+}
 
 /// `starts`: seconds that control planes still have to start.
-pub fn check_node(
+pub fn check_services(
     state: &State<'_>,
     node: &Node,
-    units: &Units,
+    facts: &Facts,
     starts: Option<u32>,
     checks: &mut Checks,
 ) {
-    let (containerd, kubelet, answer) = units;
-    for (id, unit, service) in [
-        ("containerd", CONTAINERD_UNIT, containerd),
-        ("kubelet", KUBELET_UNIT, kubelet),
-    ] {
-        checks
-            .on(node, id)
-            .evaluate(service, |service| runs(unit, service.as_ref()));
+    let images = facts.images.as_ref().map(|it| ("images", IMAGES_UNIT, it));
+    let always = [
+        ("containerd", CONTAINERD_UNIT, &facts.containerd),
+        ("kubelet", KUBELET_UNIT, &facts.kubelet),
+    ];
+    for (id, unit, service) in always.into_iter().chain(images) {
+        (checks.on(node, id)).evaluate(service, |it| runs(unit, it.as_ref()));
     }
-    let address = state.endpoint.address;
-    checks.on(node, "api-reached").evaluate(answer, |answer| {
-        reached(address, PORT, *answer).pending_for(starts)
+    checks.on(node, "api-reached").evaluate(&facts.api, |it| {
+        reached(state.endpoint.address, PORT, *it).pending_for(starts)
     });
-    if let Some(listed) = state
-        .listed
-        .known()
-        .and_then(|nodes| api::find(nodes, &node.name))
-    {
+    if let Some(listed) = state.entry(node) {
         let version = AssetKind::Software(listed.version.clone());
         checks.asset(node, "Kubernetes", version);
     }
-    check_ready(&state.listed, node, kubelet, checks);
+    check_ready(&state.listed, node, &facts.kubelet, checks);
+    (checks.on(node, "end-pods")).evaluate(&facts.end_pods, |it| end_pods(it.as_ref()));
+    if let Some(answer) = &state.machine(node).serving {
+        (checks.on(node, "serving-certificate")).evaluate(answer, serving_certificate);
+    }
 }
 
 /// Checks what no service and no condition of the node shows.
@@ -94,50 +142,37 @@ pub fn check_report(
     }
 }
 
-pub fn check_test_pods(cluster: &Cluster<Config>, state: &State<'_>, checks: &mut Checks) {
-    let (Known(listed), Known(installed)) = (&state.listed, &state.installed) else {
-        return;
-    };
-    let (repository, pause) = (
-        &cluster.config.image_repository(),
-        installed.version.pause(),
-    );
-    let image = state.machine(state.leader).system.pause_image();
-    let test = test_pod::Test {
-        leader: state.leader,
-        listed,
-        image: &image.unwrap_or_else(|| format!("{repository}/pause:{pause}")),
-        has_names: component_repair::has_addon(state, "coredns"),
-    };
-    test.verify(cluster, |node| state.answers(node), checks);
-}
-
-/// Adds the check `end-pods`.
-pub fn check_end_pods(cluster: &Cluster<Config>, nodes: &[&Node], checks: &mut Checks) {
-    let seen = cluster.ask_each(nodes.iter().copied(), probe::service(END_PODS_UNIT));
-    for node in nodes {
-        (checks.on(node, "end-pods")).evaluate(seen.of(node), |unit| match unit {
-            Some(unit) if unit.active && unit.enabled => {
-                passed("before the storage and the network")
-            }
-            // At a boot, it waits for the shared directory.
-            Some(unit) if unit.enabled => pending(120, format!("{END_PODS_UNIT} does not run")),
-            _ => warned(format!(
-                "{END_PODS_UNIT} is not enabled, so a reboot kills pods; run `arcus apply`"
-            )),
-        });
+/// The check `swap`: the kubelet does not start with it. `target`: the unit that turns it on at boot.
+fn swap(facts: &SystemFacts, report: &NodeReport, target: Option<&ServiceFact>) -> Finding {
+    if !facts.may_swap(report) {
+        passed("none that the kubelet refuses")
+    } else if facts.swaps.is_known_and(system::swaps) {
+        failed("in use, so the kubelet will not start again")
+    } else if target.is_some_and(|unit| unit.masked) {
+        passed("off, also after a reboot")
+    } else {
+        failed(format!(
+            "the next boot turns on swap, and the kubelet will not start: {}",
+            report.first("swap").unwrap_or_default()
+        ))
     }
 }
 
-/// Adds the check `serving-certificate`.
-pub fn check_serving_certificates(cluster: &Cluster<Config>, checks: &mut Checks) {
-    for (node, answer) in serving::connections(cluster) {
-        (checks.on(node, "serving-certificate")).evaluate(&answer, |answer| {
-            match serving::has_certificate(answer) {
-                Ok(()) => passed("from the authority of the cluster"),
-                Err(why) if serving::UNTRUSTED.contains(&answer.status) => failed(why),
-                Err(why) => pending(arcus_kubernetes::pods::START_S, why),
-            }
-        });
+fn end_pods(unit: Option<&ServiceFact>) -> Finding {
+    match unit {
+        Some(unit) if unit.active && unit.enabled => passed("before the storage and the network"),
+        // At a boot, it waits for the shared directory.
+        Some(unit) if unit.enabled => pending(120, format!("{END_PODS_UNIT} does not run")),
+        _ => warned(format!(
+            "{END_PODS_UNIT} is not enabled, so a reboot kills pods; run `arcus apply`"
+        )),
+    }
+}
+
+fn serving_certificate(answer: &Output) -> Finding {
+    match serving::has_certificate(answer) {
+        Ok(()) => passed("from the authority of the cluster"),
+        Err(why) if serving::UNTRUSTED.contains(&answer.status) => failed(why),
+        Err(why) => pending(pods::START_S, why),
     }
 }

@@ -1,36 +1,37 @@
 //! Preflight checks of the packages of Kubernetes and containerd.
 
-use crate::config::names::{CONTAINERD_IO, CONTAINERD_UNIT};
 use crate::config::version::Version;
 use crate::config::{Config, containerd_config, package_source};
 use crate::facts::releases;
+use crate::facts::system::SystemFacts;
 use arcus_kubernetes::{api, registry};
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
+
+probes! {
+    /// What the preflight reads from each node.
+    pub struct Facts(cluster: &Cluster<Config>) {
+        pub system: SystemFacts = SystemFacts::ask(),
+        pub report: Observed<Output> = probe::query("node-report", []),
+        offered_containerd: Observed<Output> = probe::query("offered", ["containerd", "any"]),
+        offered_kubeadm: Observed<Output> = probe::query("offered", ["kubeadm", cluster.config.version.as_str()]),
+    }
+}
 
 /// Adds the preflight check `packages`: the node's repositories have the version, or the public one has it.
 pub fn check_kubernetes(
     cluster: &Cluster<Config>,
     version: Version,
     nodes: &[&Node],
+    seen: &PerNode<Facts>,
     checks: &mut Checks,
 ) {
     let config = &cluster.config;
-    let offered = probe::query("offered", ["kubeadm", config.version.as_str()]);
-    let seen = cluster.ask_each(nodes.iter().copied(), (probe::os(), offered));
-    let lacking = nodes
-        .iter()
-        .filter(|node| !seen.of(node).1.is_known_and(OutputText::is_ok));
-    let mut batch = cluster.batch();
-    let found = batch.each_of(lacking.map(|it| {
-        (
-            *it,
-            releases::ask_published(cluster, version, &seen.of(it).0),
-        )
-    }));
-    let found = batch.send().take(found);
+    let lacks_it = |it: &&Node| !seen.of(it).offered_kubeadm.is_known_and(OutputText::is_ok);
+    let ask = |it| releases::ask_published(cluster, version, &seen.of(it).system.os);
+    let found = cluster.survey(survey::each_of(nodes.iter().copied().filter(lacks_it), ask));
     for node in nodes {
-        let (os, own) = seen.of(node);
+        let (os, own) = (&seen.of(node).system.os, &seen.of(node).offered_kubeadm);
         let url = package_source::url(config, version.minor, package_source::is_red_hat(os));
         checks
             .on(node, "packages")
@@ -60,43 +61,31 @@ fn public(config: &Config, url: &str, minor: u32, found: &Output, own: &Output) 
 }
 
 /// Adds the preflight check `containerd-version`, on nodes where the version is known.
-pub fn check_containerd(
-    cluster: &Cluster<Config>,
-    version: Version,
-    nodes: &[&Node],
-    checks: &mut Checks,
-) {
-    let probes = (
-        probe::os(),
-        probe::package(CONTAINERD_IO),
-        probe::package("containerd"),
-        probe::service(CONTAINERD_UNIT),
-        probe::query("offered", ["containerd", "any"]),
-    );
-    let seen = cluster.ask_each(nodes.iter().copied(), probes);
+pub fn check_containerd(version: Version, node: &Node, facts: &Facts, checks: &mut Checks) {
     let least = (1, if version.minor < 26 { 3 } else { 6 });
     let numbers = |text: &str| {
         let mut parts = text.rsplit(':').next()?.split('.').map(str::parse::<u32>);
         Some((parts.next()?.ok()?, parts.next()?.ok()?))
     };
-    for node in nodes {
-        let (os, dockers, own, unit, offered) = seen.of(node);
-        let installed = [dockers, own]
-            .into_iter()
-            .find_map(|it| it.known()?.clone());
-        let takes_it =
-            os.is_known_and(containerd_config::is_in_system) && unit.is_known_and(Option::is_none);
-        let offered = offered.known().filter(|it| takes_it && it.is_ok());
-        let text = installed.or(offered.map(OutputText::text));
-        let Some(found) = text.and_then(|it| it.lines().filter_map(numbers).max()) else {
-            continue;
-        };
-        let name = format!("containerd {}.{}", found.0, found.1);
-        checks
-            .on(node, "containerd-version")
-            .is(match found >= least {
-                true => passed(name),
-                false => failed(format!("{name}, but this Kubernetes needs 1.{}", least.1)),
-            });
-    }
+    let (system, offered) = (&facts.system, &facts.offered_containerd);
+    let installed = [&system.docker_package, &system.containerd_package]
+        .into_iter()
+        .find_map(|it| it.known()?.clone());
+    let takes_it = system.os.is_known_and(containerd_config::is_in_system)
+        && system.containerd_unit.is_known_and(Option::is_none);
+    let offered = offered.known().filter(|it| takes_it && it.is_ok());
+    let text = installed.or(offered.map(OutputText::text));
+    let Some(found) = text.and_then(|it| it.lines().filter_map(numbers).max()) else {
+        return;
+    };
+    let name = format!("containerd {}.{}", found.0, found.1);
+    checks
+        .on(node, "containerd-version")
+        .is(match found >= least {
+            true if version.minor >= 36 && found < (2, 2) => warned(format!(
+                "{name}; for this Kubernetes, its makers recommend 2.2 or later"
+            )),
+            true => passed(name),
+            false => failed(format!("{name}, but this Kubernetes needs 1.{}", least.1)),
+        });
 }

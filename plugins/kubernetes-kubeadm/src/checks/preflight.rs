@@ -1,6 +1,6 @@
 //! Checks what Kubernetes needs from a machine: resource limits of the kernel, no swap, and a registry.
 
-use super::packages;
+use super::packages::{self, Facts};
 use crate::config::version::Version;
 use crate::config::{Config, layout};
 use crate::facts::node_report::NodeReport;
@@ -14,18 +14,11 @@ pub fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec
     let (config, nodes) = (&cluster.config, layout::all(cluster));
     let version = Version::supported(&config.version)?;
     preflight::inspect(cluster, &nodes, version.minor, checks);
-    let swaps = cluster.ask_each(nodes.iter().copied(), probe::query("swaps", []));
+    let seen = cluster.ask_each(nodes.iter().copied(), Facts::ask(cluster));
     for node in &nodes {
-        checks
-            .on(node, "swap")
-            .evaluate(swaps.of(node), |output| swap(config, output));
-    }
-    let seen = cluster.ask_each(
-        nodes.iter().copied(),
-        (probe::os(), probe::query("signs", [])),
-    );
-    for node in &nodes {
-        let (os, report) = seen.of(node);
+        let Facts { system, report, .. } = seen.of(node);
+        (checks.on(node, "swap")).evaluate(&system.swaps, |it| swap(config, it));
+        packages::check_containerd(version, node, seen.of(node), checks);
         if !config.kubelet.contains_key("resolvConf") {
             checks.on(node, "resolver").evaluate(report, resolver);
         }
@@ -36,10 +29,12 @@ pub fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec
         }
         // Earlier and later versions only warn.
         if [32, 33].contains(&version.minor) && !kubeadm_config::ignores_system(config) {
-            checks.on(node, "kernel-version").evaluate(os, kernel);
+            checks
+                .on(node, "kernel-version")
+                .evaluate(&system.os, kernel);
         }
     }
-    packages::check_containerd(cluster, version, &nodes, checks);
+
     if cluster.preparation.bundle.is_some() {
         return Ok(());
     }
@@ -59,7 +54,7 @@ pub fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec
         registry::inspect_others(cluster, &nodes, &others, &mirrors, access, checks);
     }
     if !config.artifacts {
-        packages::check_kubernetes(cluster, version, &nodes, checks);
+        packages::check_kubernetes(cluster, version, &nodes, &seen, checks);
     }
     Ok(())
 }

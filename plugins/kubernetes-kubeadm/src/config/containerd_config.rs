@@ -4,7 +4,7 @@ use crate::config::version::Version;
 use crate::config::{CgroupDriver, Config, paths};
 use arcus_kubernetes::registry::{LOGIN, authority};
 use arcus_sdk::prelude::*;
-use arcus_sdk::{base64_secret, quoted};
+use arcus_sdk::{Unit, base64_secret, quoted};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use std::collections::BTreeMap;
 
@@ -19,12 +19,13 @@ const OF_PACKAGES: [&str; 5] = ["version", "bin_dir", "conf_dir", "path", "disab
 pub fn drop_in(cluster: &Cluster<Config>) -> String {
     let proxy = cluster.preparation.proxy.as_ref().map(|proxy| {
         let (url, direct) = (&proxy.url, proxy.direct.join(","));
-        format!("Environment=HTTP_PROXY={url} HTTPS_PROXY={url} NO_PROXY={direct}\n")
+        format!("HTTP_PROXY={url} HTTPS_PROXY={url} NO_PROXY={direct}")
     });
-    format!(
-        "{HEADER}\n[Service]\nLimitNOFILE=1048576\n{}",
-        proxy.unwrap_or_default()
-    )
+    Unit::drop_in()
+        .section("Service")
+        .set("LimitNOFILE", 1_048_576)
+        .set_each("Environment", proxy)
+        .to_string()
 }
 
 /// Whether Arcus takes the package of this system. Earlier openEuler and Kylin have only containerd 1.2.

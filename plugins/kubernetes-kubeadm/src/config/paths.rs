@@ -86,3 +86,6 @@ pub const BOOTSTRAP: &str = "/etc/kubernetes/bootstrap-kubelet.conf";
 pub const DOWNLOAD: &str = "/var/lib/arcus-kubernetes/download.yaml";
 
 pub const KUBELET_FILE: &str = "/etc/systemd/system/kubelet.service";
+
+/// The objects of metrics-server, for `kubectl apply`.
+pub const METRICS: &str = "/var/lib/arcus-kubernetes/metrics.yaml";

@@ -45,7 +45,7 @@ pub fn differ(config: &Config, state: &State<'_>, node: &Node) -> bool {
     state.has_joined(node) && had(state, node).is_known_and(|had| *had != wanted(config, node))
 }
 
-/// Whether [`plan`] restarts the kubelet of this node with other fields.
+/// Whether an apply restarts the kubelet of this node with other fields.
 pub fn changes_kubelet(config: &Config, state: &State<'_>, node: &Node) -> bool {
     had(state, node).is_known_and(|had| had["kubelet"] != wanted(config, node)["kubelet"])
 }

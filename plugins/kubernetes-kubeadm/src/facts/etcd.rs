@@ -85,8 +85,8 @@ pub fn reason(output: &Output) -> String {
 }
 
 /// The members from a request of a goal. Without a list, the goal is not met.
-pub fn members_of(case: &Case<'_>, place: usize) -> GoalResult<Vec<Member>> {
-    Ok(members(case.get::<Output>(place)?)?)
+pub fn members_of(case: &Case<'_>) -> GoalResult<Vec<Member>> {
+    Ok(members(case.query("etcd-members")?)?)
 }
 
 /// The member at this address.

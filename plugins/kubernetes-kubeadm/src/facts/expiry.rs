@@ -1,78 +1,103 @@
-//! Reads when the certificates of a control plane expire.
+//! Reads when certificates expire. `kubeadm certs check-expiration` is too slow for each plan and `arcus status`.
 
 use arcus_sdk::prelude::*;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 const DAY_S: i64 = 86_400;
 
-/// Days until the first certificate expires; 0 if one has expired. `None`: the output has no certificates.
+/// The certificate of a control plane that expires first.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Expiry {
+    /// Negative if it has expired.
+    pub seconds_left: i64,
+    /// Its path below /etc/kubernetes.
+    pub file: String,
+}
+
+impl Expiry {
+    /// Reads the query `certificates`. `None`: there are none, or one is damaged.
+    pub fn of(output: &Output) -> Option<Self> {
+        let text = output.text();
+        let mut lines = text.lines();
+        let now: i64 = lines.next()?.parse().ok()?;
+        let read = |line: &str| {
+            let (file, certificate) = line.split_once(' ')?;
+            let seconds_left = seconds(&end(certificate)?)?.saturating_sub(now);
+            Some(Self {
+                seconds_left,
+                file: file.into(),
+            })
+        };
+        // `None` is less than every value.
+        lines.map(read).min()?
+    }
+
+    /// 0 if it has expired.
+    pub fn days_left(&self) -> u32 {
+        u32::try_from(self.seconds_left / DAY_S).unwrap_or(0)
+    }
+}
+
 pub fn days_left(output: &Output) -> Option<u32> {
-    let least = seconds_left(output).into_iter().min()?;
-    Some(u32::try_from(least / DAY_S).unwrap_or(0))
+    Expiry::of(output).map(|it| it.days_left())
 }
 
-/// The time that is left for each certificate that kubeadm renews. Somebody else renews those that are managed externally.
-pub fn seconds_left(output: &Output) -> Vec<i64> {
-    if let Some(all) = output.json::<serde_json::Value>() {
-        let all = all["certificates"].as_array().into_iter().flatten();
-        let own = all.filter(|it| it["missing"] != true && it["externallyManaged"] != true);
-        return own.filter_map(|it| it["residualTime"].as_i64()).collect();
+/// When a certificate in Base64 expires, as `YYYYMMDDhhmmss`. A kubeconfig has a whole PEM file in Base64.
+pub fn end(certificate: &str) -> Option<String> {
+    let der = BASE64_STANDARD.decode(certificate.trim_matches('"')).ok()?;
+    if let Some(body) = str::from_utf8(&der)
+        .ok()
+        .and_then(|it| it.split("-----").nth(2))
+    {
+        return end(&String::from_iter(body.split_whitespace()));
     }
-    let text = output.text();
-    // The second table has the authorities, which are valid for ten years.
-    let own = text
-        .lines()
-        .skip(1)
-        .take_while(|line| !line.trim().is_empty());
-    own.filter_map(|line| {
-        let (_, rest) = line.split_once(" UTC ")?;
-        let words: Vec<&str> = rest.split_whitespace().collect();
-        (words.last() != Some(&"yes")).then(|| seconds(words.first().copied().unwrap_or_default()))
-    })
-    .collect()
+    // The validity is a sequence of two times. Before 2050, their years have two digits (RFC 5280, 4.1.2.5).
+    let is_validity = |it: &[u8]| matches!(it, [0x30, 30 | 32, 0x17, 13]);
+    let digits = match der.get(der.windows(4).position(is_validity)? + 17..)? {
+        [0x17, 13, time @ ..] => [b"20", time.get(..12)?].concat(),
+        [0x18, 15, time @ ..] => time.get(..14)?.to_vec(),
+        _ => return None,
+    };
+    String::from_utf8(digits).ok().filter(|it| it.is_ascii())
 }
 
-/// Parses the column `RESIDUAL TIME`: `364d`, `2y`, `23h` or `<invalid>`.
-fn seconds(left: &str) -> i64 {
-    let number = |unit: char| left.strip_suffix(unit)?.parse::<u32>().ok().map(i64::from);
-    match (number('y'), number('d')) {
-        (Some(years), _) => years * 365 * DAY_S,
-        (_, Some(days)) => days * DAY_S,
-        _ => i64::from(left != "<invalid>"),
-    }
+/// Converts the result of [`end`] to seconds since 1970.
+fn seconds(time: &str) -> Option<i64> {
+    let part = |start: usize| time[start..start + 2].parse::<i64>().ok();
+    // Years begin in March here, so that the leap day is their last day.
+    let months = (part(0)? * 100 + part(2)?) * 12 + part(4)? - 3;
+    let (years, month) = (months / 12, months % 12);
+    let leap_days = years / 4 - years / 100 + years / 400;
+    let days = years * 365 + leap_days + (month * 153 + 2) / 5 + part(6)? - 719_469;
+    Some(days * DAY_S + part(8)? * 3_600 + part(10)? * 60 + part(12)?)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// Recorded from kubeadm 1.34.
-    const TABLE: &str = "CERTIFICATE                         EXPIRES                  RESIDUAL TIME   CERTIFICATE AUTHORITY   EXTERNALLY MANAGED\n\
-        !MISSING! admin.conf                                                                                 \n\
-        apiserver                           Dec 22, 2027 23:39 UTC   364d            ca                      no      \n\
-        etcd-peer                           Dec 22, 2027 23:39 UTC   29d             etcd-ca                 no      \n\
-        \n\
-        CERTIFICATE AUTHORITY   EXPIRES                  RESIDUAL TIME   EXTERNALLY MANAGED\n\
-        ca                      Dec 19, 2036 23:39 UTC   9d              no      \n";
-
-    fn left(text: &str) -> Option<u32> {
-        days_left(&Output {
-            status: 0,
-            stdout: text.into(),
-            stderr: vec![],
-            truncated: false,
-        })
-    }
-
     #[test]
     fn the_first_certificate_to_expire_counts() {
-        assert_eq!(left(TABLE), Some(29));
-        assert_eq!(left(&TABLE.replace("29d", "2y")), Some(364));
-        assert_eq!(left(&TABLE.replace("29d", "23h")), Some(0));
-        assert_eq!(left(&TABLE.replace("29d", "<invalid>")), Some(0));
-        assert_eq!(left(""), None);
-        let json = r#"{"certificates": [{"residualTime": 0, "missing": true}, {"residualTime": 9, "externallyManaged": true},
-            {"residualTime": 2505700}], "certificateAuthorities": [{"residualTime": 9}]}"#;
-        assert_eq!(left(json), Some(29));
-        assert_eq!(left(&json.replace("2505700", "-90000")), Some(0));
+        let early = BASE64_STANDARD.encode("0\x1e\x17\r270101000000Z\x17\r280229010203Z");
+        let pem = format!("-----BEGIN CERTIFICATE-----\n{early}\n-----END CERTIFICATE-----\n");
+        let early = BASE64_STANDARD.encode(pem);
+        let late = BASE64_STANDARD.encode("0\x20\x17\r270101000000Z\x18\x0f21261231000000Z");
+        let first = |text: String| {
+            let output = Output {
+                status: 0,
+                stdout: text.into(),
+                stderr: vec![],
+                truncated: false,
+            };
+            Expiry::of(&output).map(|it| format!("{} {}", it.file, it.seconds_left))
+        };
+        // The numbers are from `date +%s`.
+        assert_eq!(first(format!("0\na {late}")).unwrap(), "a 4954348800");
+        assert_eq!(
+            first(format!("1835398923\na {late}\nb {early}")).unwrap(),
+            "b 0"
+        );
+        assert_eq!(first(format!("0\na {late}\nb AAAA")), None);
+        assert_eq!(first("0\n".into()), None);
     }
 }

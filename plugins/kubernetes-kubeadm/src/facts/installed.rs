@@ -2,7 +2,9 @@
 
 use crate::config::paths;
 use crate::config::version::Version;
-use arcus_kubernetes::{api, yaml};
+use crate::facts::api_objects;
+use arcus_kubernetes::api::{self, ConfigMap};
+use arcus_kubernetes::yaml;
 use arcus_sdk::prelude::*;
 
 /// Settings that the cluster has.
@@ -20,12 +22,26 @@ pub struct Installed {
 }
 
 impl Installed {
-    /// Reads the query `configuration`.
-    pub fn read(output: &Output) -> Result<Self, String> {
-        if !output.is_ok() {
-            return Err(api::reason(output));
-        }
-        let text = output.text();
+    pub fn ask() -> arcus_sdk::objects::Get<ConfigMap> {
+        api_objects::config_map("kubeadm-config")
+    }
+
+    /// The answer to [`Installed::ask`] in a goal.
+    pub fn of(case: &Case<'_>) -> GoalResult<Self> {
+        Ok(Self::read(case.objects()?.pop())?)
+    }
+
+    /// The answer to [`Installed::ask`] from this node.
+    pub fn seen(map: &Observed<Option<ConfigMap>>, node: &Node) -> Observed<Self> {
+        let missing = |why| problem("kubernetes.silent", why).on(node).retryable();
+        let map = map.clone().or_problem();
+        (map.and_then(|it| Self::read(it).map_err(missing))).map_or_else(Unknown, Known)
+    }
+
+    fn read(map: Option<ConfigMap>) -> Result<Self, String> {
+        let text = map
+            .and_then(|mut it| it.data.remove("ClusterConfiguration"))
+            .unwrap_or_default();
         let value = |key: &str| value(&text, key).to_owned();
         let version = value("kubernetesVersion");
         Ok(Installed {
@@ -191,13 +207,8 @@ mod tests {
         networking:\n  dnsDomain: cluster.local\n  serviceSubnet: 10.96.0.0/12\n";
 
     fn installed(text: &str) -> Installed {
-        let output = Output {
-            status: 0,
-            stdout: text.into(),
-            stderr: vec![],
-            truncated: false,
-        };
-        Installed::read(&output).unwrap()
+        let data = [("ClusterConfiguration".into(), text.into())].into();
+        Installed::read(Some(ConfigMap { data })).unwrap()
     }
 
     #[test]

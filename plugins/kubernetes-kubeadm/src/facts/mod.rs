@@ -1,5 +1,7 @@
 //! What the nodes and the API report. Nothing here adds a step or a check.
 
+pub mod answers;
+pub mod api_objects;
 pub mod applied;
 pub mod cis;
 pub mod etcd;

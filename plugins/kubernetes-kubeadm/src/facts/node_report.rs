@@ -1,7 +1,7 @@
-//! Reads the queries `signs` and `parts`: each line has a word, and what the node found for it.
+//! Reads the queries `node-report` and `parts`: each line has a word, and what the node found for it.
 
+use crate::facts::expiry;
 use arcus_sdk::prelude::*;
-use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 /// The programs of a control plane.
 pub const PARTS: [&str; 4] = [
@@ -56,13 +56,7 @@ impl NodeReport {
 
     /// The day on which the kubelet's client certificate expires, and whether that has passed.
     pub fn expiry(&self) -> Option<(String, bool)> {
-        let der = BASE64_STANDARD.decode(self.first("certificate")?).ok()?;
-        // The validity is a sequence of two times, each as `YYMMDDhhmmssZ` (RFC 5280, 4.1.2.5).
-        let validity = der
-            .windows(32)
-            .find(|bytes| bytes.starts_with(&[0x30, 30, 0x17, 13]))?;
-        let digits = validity[19..31].iter().map(|byte| char::from(byte & 0x7f));
-        let end = format!("20{}", digits.collect::<String>());
+        let end = expiry::end(self.first("certificate")?)?;
         let day = format!("{}-{}-{}", &end[..4], &end[4..6], &end[6..8]);
         Some((day, *end < *self.first("now")?))
     }

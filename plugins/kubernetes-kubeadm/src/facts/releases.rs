@@ -24,7 +24,7 @@ pub fn version(cluster: &Cluster<Config>, state: &State<'_>) -> Result<Version, 
         {
             Ok(least)
         }
-        _ => newest(cluster, state.leader, least),
+        _ => newest(cluster, state, least),
     }
 }
 
@@ -36,7 +36,7 @@ fn present(cluster: &Cluster<Config>, state: &State<'_>, minor: u32) -> Option<V
     }
     let of_node = |node: &Node| {
         let facts = &state.machine(node).system;
-        let kubelet = facts.kubelet_package().filter(|_| facts.has_joined());
+        let kubelet = facts.kubelet_version().filter(|_| facts.has_joined());
         let saved = state.report(node).first("saved").and_then(Version::parse);
         saved.or(kubelet).filter(fits)
     };
@@ -44,10 +44,14 @@ fn present(cluster: &Cluster<Config>, state: &State<'_>, minor: u32) -> Option<V
 }
 
 /// The node's own repositories win, as in the installation.
-fn newest(cluster: &Cluster<Config>, node: &Node, least: Version) -> Result<Version, Problem> {
+fn newest(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    least: Version,
+) -> Result<Version, Problem> {
     let own = probe::query("offered", ["kubeadm", cluster.config.version.as_str()]);
-    let seen = cluster.ask_each([node], (probe::os(), own));
-    let (os, own) = seen.of(node);
+    let (node, os) = (state.leader, &state.machine(state.leader).system.os);
+    let own = cluster.ask_one(node, own);
     if let Some(found) = versions(own.as_ref().or_problem()?, least.minor).max() {
         return Ok(found);
     }

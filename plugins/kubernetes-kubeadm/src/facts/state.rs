@@ -3,40 +3,19 @@
 use crate::config::layout::{self, Endpoint};
 use crate::config::version::Version;
 use crate::config::{Config, paths};
+use crate::facts::answers::{Answers, ControlPlane, NodeFacts};
+use crate::facts::api_objects::Addon;
 use crate::facts::etcd::{self, Member};
 use crate::facts::installed::{self, Installed};
 use crate::facts::node_report::NodeReport;
-use crate::facts::system::SystemFacts;
 use arcus_kubernetes::admin::Admin;
 use arcus_kubernetes::api::{self, Listed};
 use arcus_sdk::prelude::*;
-use std::collections::BTreeMap;
-
-/// What a control plane knows about the cluster.
-#[derive(Clone)]
-struct View {
-    /// Nodes as the API lists them.
-    listed: Observed<Vec<Listed>>,
-    /// Members of etcd.
-    etcd: Observed<Vec<Member>>,
-    /// Id of the cluster that etcd belongs to.
-    etcd_cluster: Option<String>,
-    /// Output of `kubeadm certs check-expiration`.
-    certificates: Observed<Output>,
-    /// Output of the query `snapshot-age`.
-    snapshot: Observed<Output>,
-    /// Version of the API on this control plane.
-    version: Observed<Version>,
-    installed: Observed<Installed>,
-    /// Output of the queries `parts` and `addons`.
-    parts: (Observed<Output>, Observed<Output>),
-    key: Observed<Option<FileFact>>,
-}
 
 /// The state of all nodes.
 pub struct State<'a> {
     pub endpoint: Endpoint<'a>,
-    machines: BTreeMap<String, Machine>,
+    machines: PerNode<NodeFacts>,
     /// Control planes that have the administrator's kubeconfig, so they belong to the cluster.
     members: Vec<&'a Node>,
     /// All control planes answered, and none has Kubernetes.
@@ -47,35 +26,13 @@ pub struct State<'a> {
     init: Observed<Option<JobFact>>,
     /// The control plane that runs commands for the whole cluster.
     pub leader: &'a Node,
-    views: BTreeMap<String, View>,
-    /// Nodes as the API lists them.
+    planes: PerNode<ControlPlane>,
+    /// Nodes as the API lists them, sorted by name.
     pub listed: Observed<Vec<Listed>>,
     /// Members of etcd.
     pub etcd: Observed<Vec<Member>>,
     /// Settings of the cluster.
     pub installed: Observed<Installed>,
-}
-
-/// One machine.
-pub struct Machine {
-    pub system: SystemFacts,
-    /// Id of the cluster that it belongs to. `None`: Arcus has installed nothing.
-    pub mark: Observed<Option<FileFact>>,
-    /// The kubelet's kubeconfig.
-    kubelet: Observed<Option<FileFact>>,
-    join: Observed<Option<JobFact>>,
-    /// Why Arcus keeps new pods away.
-    pub closed: Observed<Option<FileFact>>,
-    /// Certificate of the authority that it trusts.
-    authority: Observed<Option<FileFact>>,
-    /// Exists if Arcus has changed the address of the API in the kubelet's kubeconfig.
-    old_kubelet: Observed<Option<FileFact>>,
-    /// Lines with a server in its kubeconfig files, after the path.
-    pub servers: Observed<Output>,
-    /// Output of the query `signs`.
-    pub report: Observed<Output>,
-    /// The note of its settings.
-    pub settings: Observed<Option<FileFact>>,
 }
 
 /// Whether a node belongs to the cluster.
@@ -97,118 +54,51 @@ pub enum Standing {
 impl<'a> State<'a> {
     /// Reads all nodes in one round trip.
     pub fn look(cluster: &'a Cluster<Config>, endpoint: Endpoint<'a>) -> Self {
-        let (planes, all) = (layout::control_planes(cluster), layout::all(cluster));
-        let mut batch = cluster.batch();
-        let own = batch.each_of(all.iter().map(|node| {
-            let probes = (
-                SystemFacts::ask(),
-                probe::content(paths::MARK, 100),
-                probe::file(paths::KUBELET),
-                probe::job(format!("join:{}", node.name)),
-                probe::content(paths::CLOSED, 100),
-                probe::file(paths::CA),
-                (
-                    probe::file(paths::OLD_KUBELET),
-                    probe::query("servers", []),
-                    probe::query("signs", []),
-                    probe::content(paths::SETTINGS, 65_536),
-                ),
-            );
-            (*node, probes)
-        }));
-        let views = batch.each_of(planes.iter().map(|node| {
-            let probes = (
-                probe::file(paths::ADMIN),
-                probe::query("nodes", []),
-                probe::query("etcd-members", []),
-                probe::query("certificates", []),
-                probe::query("version", [layout::own_api(node).as_str()]),
-                probe::query("configuration", []),
-                probe::query("snapshot-age", []),
-                (
-                    probe::query("parts", []),
-                    probe::query("addons", []),
-                    probe::file(paths::KEY),
-                ),
-            );
-            (*node, probes)
-        }));
-        let init = batch.one(
-            endpoint.first,
-            probe::job(format!("init:{}", endpoint.first.name)),
-        );
-        let mut got = batch.send();
-        let (own, views, init) = (got.take(own), got.take(views), got.take(init));
-
-        let machines = own
-            .iter()
-            .map(
-                |(name, (facts, mark, kubelet, join, closed, authority, address))| {
-                    let machine = Machine {
-                        system: SystemFacts::of(facts),
-                        mark: mark.clone(),
-                        kubelet: kubelet.clone(),
-                        join: join.clone(),
-                        closed: closed.clone(),
-                        authority: authority.clone(),
-                        old_kubelet: address.0.clone(),
-                        servers: address.1.clone(),
-                        report: address.2.clone(),
-                        settings: address.3.clone(),
-                    };
-                    (name.to_owned(), machine)
-                },
-            )
-            .collect();
-        let is_member = |node: &&Node| views.of(node).0.is_known_and(Option::is_some);
-        let is_bare = |node: &&Node| views.of(node).0.is_known_and(Option::is_none);
-        let has_no_cluster = planes.iter().all(is_bare);
-        let members: Vec<&Node> = planes.iter().copied().filter(is_member).collect();
-        let views: BTreeMap<String, View> = planes
-            .into_iter()
-            .map(|node| {
-                let (_, nodes, etcd, certificates, version, installed, snapshot, parts) =
-                    views.of(node).clone();
-                let view = View {
-                    etcd_cluster: etcd.known().and_then(etcd::cluster_id),
-                    listed: api::parsed(nodes, api::nodes, node),
-                    etcd: api::parsed(etcd, etcd::members, node),
-                    certificates,
-                    snapshot,
-                    parts: (parts.0, parts.1),
-                    key: parts.2,
-                    version: api::parsed(version, installed::version_of, node),
-                    installed: api::parsed(installed, Installed::read, node),
-                };
-                (node.name.clone(), view)
-            })
-            .collect();
+        let Answers {
+            machines,
+            planes,
+            init,
+        } = cluster.survey(Answers::ask(cluster, endpoint.first));
+        let mut members = layout::control_planes(cluster);
+        let has_no_cluster =
+            (planes.iter()).all(|(_, it)| it.kubeconfig.is_known_and(Option::is_none));
+        members.retain(|it| planes.of(it).kubeconfig.is_known_and(Option::is_some));
         // The oldest stays the same while others join. It needs etcd to change members.
-        let listed = members
-            .iter()
-            .find_map(|node| views[&node.name].listed.known());
-        let age = |node: &&&Node| {
-            let answers = views[&node.name].etcd.known().is_some();
-            let own = listed.and_then(|nodes| api::find(nodes, &node.name));
-            let created = own.map(|own| own.created.clone());
-            (!answers, created.is_none(), created)
+        let listed = members.iter().find_map(|it| planes.of(it).listed.known());
+        let age = |node: &&Node| {
+            let lacks_etcd = planes.of(node).etcd_members().is_none();
+            let entry = listed.and_then(|nodes| api::find(nodes, &node.name));
+            (lacks_etcd, entry.is_none(), entry.map(|it| &it.created))
         };
-        let leader = members.iter().min_by_key(age).copied();
-        let leader = leader.unwrap_or(endpoint.first);
-        let view = views[&leader.name].clone();
+        let leader = (members.iter().copied().min_by_key(age)).unwrap_or(endpoint.first);
+        let seen = planes.of(leader);
         State {
+            listed: by_name(&seen.listed),
+            etcd: api::parsed(seen.etcd.clone(), etcd::members, leader),
+            installed: Installed::seen(&seen.installed, leader),
+            wants_key: cluster.config.wants_key(),
             endpoint,
             machines,
             members,
             has_no_cluster,
-            wants_key: cluster.config.wants_key(),
             init,
             leader,
-            views,
-            listed: view.listed,
-            etcd: view.etcd,
-            installed: view.installed,
+            planes,
         }
+    }
+
+    pub fn machine(&self, node: &Node) -> &NodeFacts {
+        self.machines.of(node)
+    }
+
+    pub fn plane(&self, node: &Node) -> &ControlPlane {
+        self.planes.of(node)
+    }
+
+    /// The node in the API. `None`: it is not listed, or the API does not answer.
+    pub fn entry(&self, node: &Node) -> Option<&Listed> {
+        let nodes = self.listed.known()?;
+        nodes.get(nodes.binary_search_by(|it| it.name.cmp(&node.name)).ok()?)
     }
 
     /// `kubectl` on the leader.
@@ -248,17 +138,17 @@ impl<'a> State<'a> {
     pub fn split(&self) -> Option<Problem> {
         let settled = |node: &&&Node| self.standing(node) != Standing::Joining;
         let mut known = self.members.iter().filter(settled).filter_map(|node| {
-            let view = &self.views[&node.name];
-            let members = view.etcd.known()?;
+            let members = self.plane(node).etcd_members()?;
             // Others can have installed etcd with another address than that of the node.
-            etcd::find(members, &node.address)?;
-            Some((node, view.etcd_cluster.as_ref()?, members))
+            etcd::find(&members, &node.address)?;
+            let id = etcd::cluster_id(self.plane(node).etcd.known()?)?;
+            Some((node, id, members))
         });
         let lists = |members: &[Member], node: &Node| etcd::find(members, &node.address).is_some();
         let (first, id, members) = known.next()?;
         // The first control plane starts an empty cluster with the old id if its data is lost.
         let (other, ..) = known.find(|(other, other_id, others)| {
-            *other_id != id || lists(members, other) != lists(others, first)
+            *other_id != id || lists(&members, other) != lists(others, first)
         })?;
         let message = format!(
             "{} and {} have different data in etcd",
@@ -283,24 +173,9 @@ impl<'a> State<'a> {
                 .is_known_and(|job| has_finished(job.as_ref(), first, listed))
     }
 
-    /// Output of `kubeadm certs check-expiration` on this control plane.
-    pub fn certificates(&self, node: &Node) -> &Observed<Output> {
-        &self.views[&node.name].certificates
-    }
-
-    /// The time of this control plane, and that of its snapshot of etcd.
-    pub fn snapshot(&self, node: &Node) -> &Observed<Output> {
-        &self.views[&node.name].snapshot
-    }
-
     /// What can be wrong on this node.
     pub fn report(&self, node: &Node) -> NodeReport {
         NodeReport::seen(&self.machine(node).report)
-    }
-
-    /// Output of the query `parts` on this control plane.
-    pub fn parts(&self, node: &Node) -> &Observed<Output> {
-        &self.views[&node.name].parts.0
     }
 
     /// Whether the cluster has the key of Arcus for its Secrets, or will be created with it.
@@ -311,14 +186,13 @@ impl<'a> State<'a> {
         }
     }
 
-    /// The key that encrypts Secrets, on this control plane.
-    pub fn key(&self, node: &Node) -> &Observed<Option<FileFact>> {
-        &self.views[&node.name].key
+    /// `name`: `coredns` or `kube-proxy`.
+    pub fn addon(&self, name: &str) -> &Addon {
+        &self.plane(self.leader).addons[name]
     }
 
-    /// Output of the query `addons`.
-    pub fn addons(&self) -> &Observed<Output> {
-        &self.views[&self.leader.name].parts.1
+    pub fn has_addon(&self, name: &str) -> bool {
+        self.addon(name).workload.is_known_and(Option::is_some)
     }
 
     /// Whether the last attempt to join has failed, so the node has never worked.
@@ -334,10 +208,7 @@ impl<'a> State<'a> {
 
     /// Whether the node works, but somebody has deleted it from the API.
     pub fn is_deleted(&self, node: &Node) -> bool {
-        self.has_joined(node)
-            && self
-                .listed
-                .is_known_and(|nodes| api::find(nodes, &node.name).is_none())
+        self.has_joined(node) && self.listed.known().is_some() && self.entry(node).is_none()
     }
 
     /// Whether a reset of this node would destroy something that works. A restore or repair moves the data aside.
@@ -350,7 +221,7 @@ impl<'a> State<'a> {
 
     /// Version of the API on this node. `None`: it has none, or does not answer.
     pub fn version(&self, node: &Node) -> Option<Version> {
-        self.views.get(&node.name)?.version.known().copied()
+        installed::version_of(self.planes.get(&node.name)?.version.known()?).ok()
     }
 
     /// Whether the node has programs, and the cluster does not say which version it needs.
@@ -365,10 +236,7 @@ impl<'a> State<'a> {
 
     /// Whether others keep new pods away from this node. That stays so.
     pub fn stays_closed(&self, node: &Node) -> bool {
-        let is_cordoned = |nodes: &Vec<Listed>| {
-            api::find(nodes, &node.name).is_some_and(|listed| listed.cordoned)
-        };
-        self.listed.is_known_and(is_cordoned) && !self.is_closed(node)
+        self.entry(node).is_some_and(|it| it.cordoned) && !self.is_closed(node)
     }
 
     /// Whether Arcus has changed the address of the API in the kubelet's kubeconfig.
@@ -379,19 +247,20 @@ impl<'a> State<'a> {
     /// The same state, with the first of these control planes that knows the cluster as leader.
     pub fn led_by(mut self, mut nodes: impl Iterator<Item = &'a Node>) -> Option<Self> {
         self.leader = nodes.find(|node| self.knows_nodes(node))?;
-        let View { listed, etcd, .. } = self.views[&self.leader.name].clone();
-        (self.listed, self.etcd) = (listed, etcd);
+        let seen = self.planes.of(self.leader);
+        self.listed = by_name(&seen.listed);
+        self.etcd = api::parsed(seen.etcd.clone(), etcd::members, self.leader);
         Some(self)
     }
 
     /// Whether the API answers this control plane.
     pub fn knows_nodes(&self, node: &Node) -> bool {
-        self.views[&node.name].listed.known().is_some()
+        self.plane(node).listed.known().is_some()
     }
 
     /// Whether etcd on this control plane answers.
     pub fn runs_etcd(&self, node: &Node) -> bool {
-        self.views[&node.name].etcd.known().is_some()
+        self.plane(node).etcd_members().is_some()
     }
 
     /// Unknown for a node that must leave first: `kubeadm reset` deletes its files and certificates.
@@ -407,16 +276,12 @@ impl<'a> State<'a> {
         self.machine(node).kubelet.known().is_some()
     }
 
-    pub fn machine(&self, node: &Node) -> &Machine {
-        &self.machines[&node.name]
-    }
-
     /// Whether the node belongs to the cluster.
     pub fn standing(&self, node: &Node) -> Standing {
         let machine = self.machine(node);
-        let is_listed = |nodes: &Vec<Listed>| api::find(nodes, &node.name).is_some();
+        let is_listed = self.entry(node).is_some();
         let (Known(kubelet), Known(join)) = (&machine.kubelet, &machine.join) else {
-            return match self.listed.is_known_and(is_listed) {
+            return match is_listed {
                 true => Standing::Joined,
                 false => Standing::Unknown,
             };
@@ -427,13 +292,13 @@ impl<'a> State<'a> {
         let member = |members: &Vec<Member>| etcd::find(members, &node.address).cloned();
         if kubelet.is_none() {
             let is_plane = layout::is_control_plane(node);
-            let replaced = self.listed.is_known_and(is_listed)
+            let replaced = is_listed
                 || is_plane && self.etcd.is_known_and(|members| member(members).is_some());
             return Standing::Bare { replaced };
         }
         // Without an answer, a machine with Kubernetes stays as it is.
         let is_missing = match (&self.listed, &self.etcd) {
-            (Known(nodes), Known(members)) => {
+            (Known(_), Known(members)) => {
                 let votes = member(members).is_some_and(|member| member.votes());
                 // A kubelet with a valid certificate registers its node again.
                 let can_register = !self.failed_to_join(node)
@@ -443,7 +308,7 @@ impl<'a> State<'a> {
                         .report(node)
                         .expiry()
                         .is_some_and(|(_, has_expired)| !has_expired);
-                !is_listed(nodes) && !can_register || layout::is_control_plane(node) && !votes
+                !is_listed && !can_register || layout::is_control_plane(node) && !votes
             }
             _ => self.has_no_cluster,
         };
@@ -522,4 +387,11 @@ pub fn has_finished(job: Option<&JobFact>, founder: &Node, listed: Option<&[List
         Some(job) => !job.running && job.status == Some(0),
         None => listed.is_none_or(|nodes| api::find(nodes, &founder.name).is_some()),
     }
+}
+
+fn by_name(nodes: &Observed<Vec<Listed>>) -> Observed<Vec<Listed>> {
+    nodes.clone().map(|mut nodes| {
+        nodes.sort_by(|one, other| one.name.cmp(&other.name));
+        nodes
+    })
 }

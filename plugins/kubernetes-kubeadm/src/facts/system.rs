@@ -10,69 +10,37 @@ use arcus_sdk::prelude::*;
 /// Configuration files are read up to this size in bytes.
 const CONFIG_LIMIT: u32 = 65_536;
 
-/// Whether a kernel module is loaded, and whether its parameters exist.
-type Module = (Observed<bool>, Observed<Option<String>>);
+probes! {
+    pub struct KernelModule(name: &str, key: &str) {
+        is_loaded: Observed<bool> = probe::kernel_module(name),
+        parameter: Observed<Option<String>> = probe::sysctl(key),
+    }
 
-/// What [`plan`] reads from each node.
-#[derive(Clone)]
-pub struct SystemFacts {
-    pub os: Observed<Os>,
-    /// Versions of the packages [`CONTAINERD_IO`], `containerd` and `kubelet`.
-    pub packages: [Observed<Option<String>>; 3],
-    pub swaps: Observed<Output>,
-    pub bridges: Module,
-    pub conntrack: Module,
-    /// The kubelet's configuration. It exists once the node has joined.
-    kubelet: Observed<Option<FileFact>>,
-    containerd: (Observed<Option<FileFact>>, Observed<Option<ServiceFact>>),
-    /// The unit of a kubelet that is no package.
-    own_unit: Observed<Option<FileFact>>,
+    pub struct SystemFacts() {
+        pub os: Observed<Os> = probe::os(),
+        pub swaps: Observed<Output> = probe::query("swaps", []),
+        pub bridges: KernelModule = KernelModule::ask("br_netfilter", names::FILTERS_BRIDGES),
+        pub conntrack: KernelModule = KernelModule::ask("nf_conntrack", names::UNANSWERED),
+        pub docker_package: Observed<Option<String>> = probe::package(CONTAINERD_IO),
+        pub containerd_package: Observed<Option<String>> = probe::package("containerd"),
+        pub containerd_unit: Observed<Option<ServiceFact>> = probe::service(CONTAINERD_UNIT),
+        containerd_config: Observed<Option<FileFact>> = probe::content(paths::CONTAINERD, CONFIG_LIMIT),
+        pub kubelet_package: Observed<Option<String>> = probe::package("kubelet"),
+        /// It exists once the node has joined.
+        kubelet_config: Observed<Option<FileFact>> = probe::content(paths::KUBELET_CONFIG, CONFIG_LIMIT),
+        /// The unit of a kubelet that is no package.
+        kubelet_unit: Observed<Option<FileFact>> = probe::content(KUBELET_FILE, CONFIG_LIMIT),
+    }
+}
+
+impl KernelModule {
+    /// Then nothing can load it.
+    pub fn is_built_in(&self) -> bool {
+        self.is_loaded == Known(false) && self.parameter.is_known_and(Option::is_some)
+    }
 }
 
 impl SystemFacts {
-    pub fn ask() -> Probes {
-        (
-            probe::os(),
-            (
-                probe::package(CONTAINERD_IO),
-                probe::package("containerd"),
-                probe::package("kubelet"),
-            ),
-            probe::query("swaps", []),
-            (
-                (
-                    probe::kernel_module("br_netfilter"),
-                    probe::sysctl(names::FILTERS_BRIDGES),
-                ),
-                (
-                    probe::kernel_module("nf_conntrack"),
-                    probe::sysctl(names::UNANSWERED),
-                ),
-            ),
-            probe::content(paths::KUBELET_CONFIG, CONFIG_LIMIT),
-            (
-                probe::content(paths::CONTAINERD, CONFIG_LIMIT),
-                probe::service(CONTAINERD_UNIT),
-            ),
-            probe::content(KUBELET_FILE, CONFIG_LIMIT),
-        )
-    }
-
-    pub fn of(answers: &Answers) -> Self {
-        let (os, packages, swaps, (bridges, conntrack), kubelet, containerd, own_unit) =
-            answers.clone();
-        SystemFacts {
-            os,
-            packages: packages.into(),
-            swaps,
-            bridges,
-            conntrack,
-            kubelet,
-            containerd,
-            own_unit,
-        }
-    }
-
     pub fn family(&self) -> Option<Family> {
         self.os.known().and_then(Family::of)
     }
@@ -81,22 +49,6 @@ impl SystemFacts {
     pub fn may_swap(&self, report: &NodeReport) -> bool {
         (!self.swaps.is_known_and(|output| !swaps(output)) || report.first("swap").is_some())
             && self.kubelet_setting("failSwapOn").as_deref() != Some("false")
-    }
-
-    /// The check `swap`: the kubelet does not start with it. `target`: the unit that turns it on at boot.
-    pub fn swap(&self, report: &NodeReport, target: Option<&ServiceFact>) -> arcus_sdk::Finding {
-        if !self.may_swap(report) {
-            passed("none that the kubelet refuses")
-        } else if self.swaps.is_known_and(swaps) {
-            failed("in use, so the kubelet will not start again")
-        } else if target.is_some_and(|unit| unit.masked) {
-            passed("off, also after a reboot")
-        } else {
-            failed(format!(
-                "the next boot turns on swap, and the kubelet will not start: {}",
-                report.first("swap").unwrap_or_default()
-            ))
-        }
     }
 
     /// A field of the kubelet's configuration.
@@ -109,7 +61,7 @@ impl SystemFacts {
 
     /// The kubelet's configuration. Empty: there is none.
     pub fn kubelet_text(&self) -> String {
-        self.kubelet
+        self.kubelet_config
             .known()
             .and_then(Option::as_ref)
             .map(FileText::text)
@@ -117,12 +69,12 @@ impl SystemFacts {
     }
 
     /// Version of the package `kubelet`.
-    pub fn kubelet_package(&self) -> Option<Version> {
-        Version::parse(self.packages[2].known()?.as_ref()?)
+    pub fn kubelet_version(&self) -> Option<Version> {
+        Version::parse(self.kubelet_package.known()?.as_ref()?)
     }
 
     pub fn containerd_text(&self) -> Option<String> {
-        Some(self.containerd.0.known()?.as_ref()?.text())
+        Some(self.containerd_config.known()?.as_ref()?.text())
     }
 
     /// The image with which containerd begins each pod, if its settings name one.
@@ -134,32 +86,23 @@ impl SystemFacts {
         line.split(['"', '\'']).nth(1).map(str::to_owned)
     }
 
-    /// Parameters of the kernel that pods need, and the modules that must be loaded for them.
-    pub fn kernel() -> ([(&'static str, &'static str); 3], [&'static str; 2]) {
-        (
-            names::SYSCTLS.map(|(_, key)| (key, "1")),
-            ["overlay", "br_netfilter"],
-        )
-    }
-
     /// Whether the kubelet is a file of the operator. It would keep running instead of a package.
     pub fn has_files(&self) -> bool {
         let is_ours = |unit: &FileFact| unit.text().starts_with("# Written by Arcus.");
-        self.own_unit
+        self.kubelet_unit
             .is_known_and(|unit| unit.as_ref().is_some_and(is_ours))
     }
 
     /// Whether others have installed the kubelet, and not as a package.
     pub fn lacks_package(&self) -> bool {
-        self.packages[2].is_known_and(Option::is_none)
+        self.kubelet_package.is_known_and(Option::is_none)
     }
 
     /// Whether others have installed containerd, and not as a package.
     pub fn has_own_containerd(&self) -> bool {
-        self.containerd.1.is_known_and(Option::is_some)
-            && self.packages[..2]
-                .iter()
-                .all(|package| package.is_known_and(Option::is_none))
+        self.containerd_unit.is_known_and(Option::is_some)
+            && self.docker_package.is_known_and(Option::is_none)
+            && self.containerd_package.is_known_and(Option::is_none)
     }
 
     /// The configuration of containerd, if others have written it and pods run with it. Arcus does not change it.
@@ -170,33 +113,8 @@ impl SystemFacts {
 
     /// Whether the node has joined a cluster, as far as it answered.
     pub fn has_joined(&self) -> bool {
-        self.kubelet.is_known_and(Option::is_some)
+        self.kubelet_config.is_known_and(Option::is_some)
     }
-}
-
-/// The probes for [`SystemFacts::of`].
-pub type Probes = (
-    Ask<Os>,
-    (
-        Ask<Option<String>>,
-        Ask<Option<String>>,
-        Ask<Option<String>>,
-    ),
-    Ask<Output>,
-    (
-        (Ask<bool>, Ask<Option<String>>),
-        (Ask<bool>, Ask<Option<String>>),
-    ),
-    Ask<Option<FileFact>>,
-    (Ask<Option<FileFact>>, Ask<Option<ServiceFact>>),
-    Ask<Option<FileFact>>,
-);
-
-type Answers = <Probes as arcus_sdk::Probes>::Answers;
-
-/// The kernel has the module built in, so nothing can load it.
-pub fn is_built_in((loaded, parameter): &Module) -> bool {
-    *loaded == Known(false) && parameter.is_known_and(Option::is_some)
 }
 
 /// `/proc/swaps` has a line for each swap area below its header.

@@ -17,7 +17,7 @@ pub fn all() -> Goals<Config> {
     Goals::new()
         // shared/
         .on("expel", membership::is_expelled)
-        .on("member", membership::is_member)
+        .on("member", |_, case| membership::serves(case))
         .on("disarm", membership::has_quorum)
         .on("others-before-upgrade", membership::has_quorum)
         .on("others-before-restart", membership::has_quorum)

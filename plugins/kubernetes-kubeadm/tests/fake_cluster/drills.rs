@@ -152,9 +152,10 @@ fn the_test_application_gets_a_free_port_and_the_operators_image() {
     let config = r#"{"version": "1.34.3", "drill-image": "registry.example.com/busybox:1.36"}"#;
     let mut lab = Lab::<Kubeadm>::new(with(config, world(&NODES)));
     lab.apply();
-    lab.world()
-        .memory
-        .insert("host ports".into(), "443 8090".into());
+    let mut pod = arcus_kubernetes::fake::pod("shop", "web", "w1");
+    pod["spec"]["containers"] =
+        serde_json::json!([{ "ports": [{ "hostPort": 443 }, { "hostPort": 8090 }] }]);
+    lab.world().put_object("v1/pods", pod);
     let drill = find(&lab, "app-gateway-isolate");
     // Without a shared directory, it only answers.
     let check = AvailabilityCheck::Connect(("10.99.0.100".into(), 8091));

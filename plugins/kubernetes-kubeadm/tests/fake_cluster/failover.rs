@@ -59,3 +59,11 @@ fn a_running_cluster_changes_one_control_plane_at_a_time() {
 fn the_change_of_a_running_cluster_can_be_resumed_after_each_step() {
     arcus_sdk::fake::properties::every_prefix_can_be_resumed::<Kubeadm>(running);
 }
+
+#[test]
+fn an_interrupted_change_runs_again_although_the_manifests_have_the_arguments() {
+    let mut lab = Lab::<Kubeadm>::new(running());
+    lab.apply();
+    (lab.world().machine("k2").jobs).insert("election:k2".into(), crate::common::interrupted());
+    assert!(lab.apply().performed().contains(&"election:k2"));
+}

@@ -1,7 +1,7 @@
 //! What `verify` finds has a way out, and what would stop an apply is found before the first change.
 
-use crate::common::{CONFIG, DATA, FEW, MANIFEST, faults, installed, members, offer, with, world};
-use crate::programs::scripts::ADDONS;
+use crate::common::{CONFIG, DATA, FEW, faults, installed, members, offer, with, world};
+
 use arcus_kubernetes::fake::finds;
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::actions::Disruption;
@@ -31,10 +31,7 @@ fn apply_restores_what_verify_finds() {
         ("system-pods", None),
         "coredns was deleted",
         |world| {
-            world.memory.insert(
-                "addons".into(),
-                ADDONS.replace("deployment.apps/coredns\n", ""),
-            );
+            world.memory.insert("deleted coredns".into(), String::new());
         },
     );
     finds(
@@ -80,20 +77,17 @@ fn a_broken_manifest_is_written_again_only_if_it_loses_no_other_argument() {
 fn a_query_that_fails_gives_no_consent_and_hides_no_obstacle() {
     let mut lab = installed();
     let before = lab.world().clone();
-    set(&mut lab.world(), "k3", "fails", "# signs");
+    set(&mut lab.world(), "k3", "fails", "# node-report");
     lab.world().memory.remove("node k3");
     assert_eq!(lab.step("clean:k3").disrupts, [Disruption::Data]);
 
     *lab.world() = before;
     lab.fixture().config = r#"{"version": "1.35.0", "package-version": "1.35.0-1.1"}"#.into();
     offer(&mut lab.world(), "1.35.0");
-    for (word, code) in [
-        ("diff", "kubernetes.manual-edit"),
-        ("poddisruptionbudgets", "kubernetes.budget"),
-    ] {
-        set(&mut lab.world(), "k1", "fails", word);
-        assert_eq!(lab.refusal()[0].code, code);
-    }
+    set(&mut lab.world(), "k1", "fails", "diff");
+    assert_eq!(lab.refusal()[0].code, "kubernetes.manual-edit");
+    (lab.world()).refuse_resource("policy/v1/poddisruptionbudgets", "out of memory");
+    assert_eq!(lab.refusal()[0].code, "kubernetes.budget");
 }
 
 #[test]
@@ -256,10 +250,13 @@ fn an_upgrade_is_refused_before_it_would_stop_or_lose_something() {
     lab.fixture().config = r#"{"version": "1.35.0", "package-version": "1.35.0-1.1"}"#.into();
     let mut world = lab.world();
     offer(&mut world, "1.35.0");
-    world.memory.insert(
-        "budgets".into(),
-        "shop/db 0 1\nshop/web 1 2\nshop/idle 0 0\n".into(),
-    );
+    for (name, allowed, pods) in [("db", 0, 1), ("web", 1, 2), ("idle", 0, 0)] {
+        let budget = serde_json::json!({
+            "metadata": { "namespace": "shop", "name": name },
+            "status": { "disruptionsAllowed": allowed, "expectedPods": pods },
+        });
+        world.put_object("policy/v1/poddisruptionbudgets", budget);
+    }
     set(&mut world, "k1", "difference", EDITED_BY_HAND);
     set(
         &mut world,
@@ -317,9 +314,10 @@ fn a_used_machine_keeps_its_data() {
     );
 }
 
-/// What the real filter of the query `signs` prints for this output of `iptables -S`.
+/// What the real filter of the query `node-report` prints for this output of `iptables -S`.
 fn flushed(rules: &str) -> String {
-    let (_, rest) = MANIFEST.split_once("-t nat -S | awk '").unwrap();
+    let query = include_str!("../../queries/node-report.sh");
+    let (_, rest) = query.split_once("-t nat -S | awk '").unwrap();
     let output = std::process::Command::new("sh")
         .args(["-c", r#"printf %s "$1" | awk "$0""#])
         .args([rest.split_once('\'').unwrap().0, rules])
@@ -365,8 +363,7 @@ fn reason(logs: &[(&str, &str)]) -> String {
           shift 2
         done
     "#;
-    let (_, rest) = crate::common::MANIFEST.split_once("# parts\n").unwrap();
-    let (query, _) = rest.split_once("'''").unwrap();
+    let query = include_str!("../../queries/parts.sh");
     let script = format!("{NODE}{query}")
         .replace("/var/log/containers", ".")
         .replace("/etc/kubernetes/manifests", ".");

@@ -146,3 +146,26 @@ fn no_file_has_two_steps() {
         }
     }
 }
+
+#[test]
+fn a_plan_has_two_round_trips_at_most_and_grows_in_line_with_the_workers() {
+    assert!(applied(bare()).round_trips().unwrap() <= 2);
+    let size = |count: usize| {
+        let workers = Vec::from_iter(
+            (0..count).map(|it| (format!("x{it}"), format!("10.99.0.{}", 110 + it))),
+        );
+        let mut nodes = FEW.to_vec();
+        nodes.extend(
+            workers
+                .iter()
+                .map(|(name, address)| (&**name, &**address, &["worker"][..])),
+        );
+        let plan = Lab::<Kubeadm>::new(with(HARDENED, world(&nodes))).plan();
+        plan.unwrap()
+            .steps
+            .iter()
+            .map(|it| 1 + it.after.len())
+            .sum::<usize>()
+    };
+    assert_eq!(size(2) + size(10), 2 * size(6));
+}

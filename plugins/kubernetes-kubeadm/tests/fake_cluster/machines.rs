@@ -83,10 +83,8 @@ fn a_rebooted_node_gets_pods_again_and_waits_for_them() {
     );
     let now = lab.world().now;
     lab.world().machine("w1").unit("kubelet.service").started = now;
-    lab.world().memory.insert(
-        "all pods".into(),
-        "shop\tdb-0\tw1\tPending\tFalse\t\t\t\n".into(),
-    );
+    let pod = arcus_kubernetes::fake::pod("shop", "db-0", "w1");
+    (lab.world()).put_object("v1/pods", arcus_kubernetes::fake::waiting(pod, ""));
     lab.after_reboot("w1");
     assert_eq!(
         lab.converge().unwrap().performed(),
@@ -96,6 +94,24 @@ fn a_rebooted_node_gets_pods_again_and_waits_for_them() {
         lab.world().now >= now + 120,
         "a pod that never starts delays the next node for two minutes"
     );
+}
+
+#[test]
+fn iptables_does_not_depend_on_the_kubelets_package() {
+    let lab = installed();
+    assert!(lab.world().at("w1").packages.contains_key("iptables"));
+}
+
+#[test]
+fn a_budget_that_the_drain_has_used_up_stops_only_the_next_node() {
+    let mut lab = installed();
+    lab.before_reboot("w1");
+    lab.converge().unwrap();
+    let budget = serde_json::json!({"metadata": {"namespace": "shop", "name": "db"}, "status": {"expectedPods": 3}});
+    (lab.world()).put_object("policy/v1/poddisruptionbudgets", budget);
+    lab.converge().unwrap();
+    lab.before_reboot("k1");
+    assert_eq!(lab.refusal()[0].code, "kubernetes.budget");
 }
 
 #[test]

@@ -35,7 +35,8 @@ fn the_line_brings_certificates_and_the_server_and_takes_both_away() {
 fn the_server_of_others_stays_and_an_autoscaler_without_one_is_named() {
     let mut lab = installed();
     finds(&lab, ("metrics", None), "a/web gets no metrics", |world| {
-        world.memory.insert("autoscalers".into(), "a/web\n".into());
+        let scaler = serde_json::json!({ "metadata": { "namespace": "a", "name": "web" } });
+        world.put_object("autoscaling/v1/horizontalpodautoscalers", scaler);
     });
     lab.world().memory.insert("metrics".into(), "|True|".into());
     assert!(lab.checks().iter().all(|it| it.1.id != "metrics"));

@@ -19,7 +19,11 @@ fn run(prepare: &str, role: &str) -> String {
             include_str!("reset-node.sh"),
             "node",
         ])
-        .args([prepare, include_str!("../../src/steps/nodes/reset.sh"), role])
+        .args([
+            prepare,
+            include_str!("../../src/steps/nodes/reset.sh"),
+            role,
+        ])
         .output()
         .unwrap();
     let error = String::from_utf8_lossy(&output.stderr);

@@ -2,8 +2,9 @@
 //! there is no other node yet. If that one fails, applications would find no service for more than five minutes.
 
 use crate::config::{Config, layout};
+use crate::facts::api_objects::{self, Workload};
 use crate::facts::state::{Standing, State};
-use arcus_kubernetes::api;
+use arcus_kubernetes::pods::{self, Pod};
 use arcus_sdk::prelude::*;
 
 /// Time in seconds until the new name servers have their nodes.
@@ -35,12 +36,16 @@ pub fn plan(
         Some(nodes) => (nodes, &[][..]),
         None => (planes, joined),
     };
+    let requests = [
+        api_objects::dns::<Workload>().on(state.leader),
+        api_objects::dns::<Pod>().on(state.leader),
+    ];
     // The scheduler also avoids nodes with pods that are ending. So new ones could all get the one node without any.
     let settled = plan
         .wait(
             "name-servers",
             state.leader,
-            [probe::query("name-servers", []).on(state.leader)],
+            requests.clone(),
             "no name servers are being replaced",
             SPREAD_S,
         )
@@ -49,11 +54,7 @@ pub fn plan(
         .after(after);
     let spread = plan
         .command("spread-name-servers", state.leader, argv)
-        .until(
-            [probe::query("name-servers", []).on(state.leader)],
-            "the name servers are on several nodes",
-            SPREAD_S,
-        )
+        .until(requests, "the name servers are on several nodes", SPREAD_S)
         .title("spread the name servers over the control planes")
         // The wait is skipped if it is in sync.
         .needs(milestone::KUBERNETES_JOINED, nodes)
@@ -83,23 +84,15 @@ fn early_nodes<'a>(cluster: &'a Cluster<Config>, state: &State<'_>) -> Option<Ve
     }
 }
 
-/// The wanted number of name servers, from the query `name-servers`.
-pub fn replicas(text: &str) -> u32 {
-    let replicas = text.lines().find_map(|line| line.strip_suffix('/'));
-    replicas.and_then(|count| count.parse().ok()).unwrap_or(0)
-}
-
-/// The query prints `2/` for the deployment, and `/k1` for each of its pods. Before that stands the time at which a pod
-/// ends, or why it has failed. An old pod is among them until its successor is ready.
-fn are_replaced(text: &str) -> bool {
-    text.lines().filter(|line| line.starts_with('/')).count() > replicas(text) as usize
+/// The wanted number of name servers.
+pub fn replicas(deployments: &[Workload]) -> usize {
+    deployments.first().map_or(0, |it| it.replicas)
 }
 
 /// Evaluates `name-servers`.
 pub fn have_settled(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let answer = case.get::<Output>(0)?;
-    let text = answer.text();
-    match answer.is_ok() && !are_replaced(&text) && !text.contains("Z/") {
+    let (wanted, pods) = (replicas(&case.objects()?), case.objects::<Pod>()?);
+    match pods.iter().all(|it| !it.is_deleted) && pods::active(pods).len() <= wanted {
         true => met(),
         false => are_spread(cluster, case),
     }
@@ -107,37 +100,20 @@ pub fn have_settled(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `spread-name-servers`.
 pub fn are_spread(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let answer = case.get::<Output>(0)?;
-    if !answer.is_ok() {
-        return unmet(api::reason(answer));
-    }
-    let text = answer.text();
-    if replicas(&text) < 2 {
+    let (wanted, pods) = (replicas(&case.objects()?), pods::active(case.objects()?));
+    if wanted < 2 {
         // None or one is the operator's decision.
         return met();
     }
-    if are_replaced(&text) {
+    // An old pod runs until its successor is ready.
+    if pods.len() > wanted {
         return unmet("the name servers are being replaced");
     }
-    let pods = text.lines().filter_map(|line| line.strip_prefix('/'));
-    let mut nodes: Vec<&str> = pods.filter(|node| !node.is_empty()).collect();
+    let mut nodes = Vec::from_iter(pods.iter().map(|it| &it.node).filter(|it| !it.is_empty()));
     nodes.dedup();
     match nodes.as_slice() {
         [] => unmet("the name servers wait for a node"),
         [node] => unmet(format!("all name servers run on {node}")),
         _ => met(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::are_replaced;
-
-    #[test]
-    fn only_old_pods_that_still_run_count_as_being_replaced() {
-        assert!(are_replaced("2/\n/k1\n/k3\n/\n"));
-        assert!(!are_replaced(
-            "2/\n2026-05-01T10:00:00Z/k1\nEvicted/k1\n/k2\n/k3\n"
-        ));
     }
 }

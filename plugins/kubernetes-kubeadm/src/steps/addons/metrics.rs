@@ -1,49 +1,22 @@
 //! Runs metrics-server, for `kubectl top` and autoscalers. It needs the certificates of `serving.rs`.
 
 use crate::config::{Config, downloads, layout, paths};
+use crate::facts::api_objects::MetricsApi;
 use crate::facts::state::State;
-use arcus_kubernetes::api;
 use arcus_sdk::prelude::*;
 use arcus_sdk::quoted;
 
-const OBJECTS: &str = "/var/lib/arcus-kubernetes/metrics.yaml";
 /// Time in seconds until it answers. Nodes download its image first.
 const READY_S: u32 = 600;
-
-/// The API for metrics.
-pub struct Service {
-    is_own: bool,
-    /// Why it does not answer.
-    trouble: Option<String>,
-}
-
-/// Reads the query `metrics`. `None`: the cluster has no such API.
-pub fn service(answer: &Output) -> Result<Option<Service>, String> {
-    if !answer.is_ok() {
-        return Err(api::reason(answer));
-    }
-    Ok(match Vec::from_iter(answer.text().splitn(3, '|'))[..] {
-        [label, available, message] => Some(Service {
-            is_own: label == "metrics",
-            trouble: (available != "True")
-                .then(|| format!("metrics-server does not answer: {message}")),
-        }),
-        _ => None,
-    })
-}
-
-pub fn ask() -> Ask<Output> {
-    probe::query("metrics", [])
-}
 
 /// Adds the steps after those that change the nodes.
 pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, after: &[Planned], plan: &mut Plan) {
     let Some(image) = downloads::metrics_image(&cluster.config) else {
-        return remove(cluster, plan);
+        return remove(cluster, state, plan);
     };
     let leader = state.leader;
-    let found = cluster.ask_one(leader, ask());
-    if found.is_known_and(|it| matches!(service(it), Ok(Some(Service { is_own: false, .. })))) {
+    let found = state.plane(leader).metrics_api.as_ref();
+    if matches!(found, Some(Known(Some(api))) if !api.is_of_arcus()) {
         let help = "remove this line, or uninstall the other metrics-server first";
         let message = "others already serve the API metrics.k8s.io";
         return plan.problem(
@@ -54,11 +27,13 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, after: &[Planned], pla
     }
     let nodes = layout::all(cluster);
     let text = include_str!("metrics.yaml").replace("<replicas>", &nodes.len().min(2).to_string());
-    let objects = file(OBJECTS).content(text.replace("<image>", &quoted(&image)));
+    let objects = file(paths::METRICS).content(text.replace("<image>", &quoted(&image)));
     let written = plan
         .file("metrics-objects", leader, objects.clone())
         .after(after);
-    let argv = state.admin().kubectl(&["apply", "--filename", OBJECTS]);
+    let argv = state
+        .admin()
+        .kubectl(&["apply", "--filename", paths::METRICS]);
     let requests = [
         probe::file_is(objects).on(leader),
         probe::query("metrics-difference", []).on(leader),
@@ -73,7 +48,7 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, after: &[Planned], pla
     plan.wait(
         "metrics",
         leader,
-        [ask().on(leader)],
+        [MetricsApi::ask().on(leader)],
         "metrics-server answers",
         READY_S,
     )
@@ -81,45 +56,41 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, after: &[Planned], pla
 }
 
 /// Without certificates it would fail, and then no namespace could be deleted.
-fn remove(cluster: &Cluster<Config>, plan: &mut Plan) {
-    let nodes = layout::control_planes(cluster);
-    let files = cluster.ask_each(nodes.iter().copied(), probe::file(OBJECTS));
-    for node in nodes
-        .into_iter()
-        .filter(|it| files.of(it).is_known_and(Option::is_some))
-    {
-        let argv = [
-            "kubectl",
-            "--kubeconfig",
-            paths::ADMIN,
+fn remove(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
+    let has_file = |it: &&Node| state.plane(it).metrics_file.is_known_and(Option::is_some);
+    for node in layout::control_planes(cluster).into_iter().filter(has_file) {
+        let argv = (state.admin()).kubectl(&[
             "delete",
             "--ignore-not-found",
             "--filename",
-            OBJECTS,
-        ];
+            paths::METRICS,
+        ]);
         let deleted = plan
             .command("delete-metrics", node, argv)
-            .until([ask().on(node)], "metrics-server is gone", 30)
+            .until([MetricsApi::ask().on(node)], "metrics-server is gone", 30)
             .title("remove metrics-server");
-        plan.absent("forget-metrics", node, OBJECTS)
+        plan.absent("forget-metrics", node, paths::METRICS)
             .after([&deleted]);
     }
 }
 
 /// Evaluates `delete-metrics`.
 pub fn is_deleted(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match service(case.get(0)?)? {
-        Some(Service { is_own: true, .. }) => unmet("it still serves its API"),
+    match case.object::<MetricsApi>(0)? {
+        Some(api) if api.is_of_arcus() => unmet("it still serves its API"),
         _ => met(),
     }
 }
 
-pub fn answers(answer: &Output) -> Result<(), String> {
-    let service = service(answer)?.ok_or("metrics-server is not installed")?;
-    service.trouble.map_or(Ok(()), Err)
+pub fn answers(api: Option<&MetricsApi>) -> Result<(), String> {
+    match api {
+        None => Err("metrics-server is not installed".into()),
+        Some(api) if api.available == "True" => Ok(()),
+        Some(api) => Err(format!("metrics-server does not answer: {}", api.message)),
+    }
 }
 
 /// Evaluates `metrics`.
 pub fn is_ready(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    Ok(answers(case.get(0)?)?)
+    Ok(answers(case.object(0)?.as_ref())?)
 }

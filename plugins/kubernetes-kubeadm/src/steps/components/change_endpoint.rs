@@ -147,7 +147,7 @@ fn certificate(
 fn settings(endpoint: Endpoint<'_>, leader: &Node, reached: &Planned, plan: &mut Plan) -> Planned {
     plan.job("announce", leader, [paths::CHANGE_ENDPOINT, "settings"])
         .until(
-            [probe::query("configuration", []).on(leader)],
+            [Installed::ask().on(leader)],
             format!("the cluster has the address {}", endpoint.address),
             30,
         )
@@ -205,7 +205,7 @@ pub fn is_valid(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 /// Evaluates `announce`.
 pub fn is_announced(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let endpoint = Endpoint::of(cluster)?;
-    let installed = Installed::read(case.get::<Output>(0)?)?;
+    let installed = Installed::of(case)?;
     match is_current(cluster, endpoint, &installed.endpoint) {
         true => met(),
         false => unmet(format!(

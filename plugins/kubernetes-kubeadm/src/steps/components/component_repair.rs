@@ -3,34 +3,25 @@
 use crate::config::names::KUBELET_UNIT;
 use crate::config::version::Version;
 use crate::config::{Config, layout};
+use crate::facts::api_objects::{self, Workload};
 use crate::facts::node_report::{NodeReport, PARTS};
 use crate::facts::state::State;
 use crate::steps::components::settings_input;
 use crate::steps::shared::{Prepared, kubeadm_config, obstacles, reconfigure};
-use arcus_kubernetes::{api, yaml};
+use arcus_kubernetes::yaml;
 use arcus_sdk::prelude::*;
 
 const GROUP: &str = "parts";
 
-/// Whether `coredns` or `kube-proxy` is installed.
-pub fn has_addon(state: &State<'_>, name: &str) -> bool {
-    state
-        .addons()
-        .is_known_and(|found| found.text().contains(&format!(".apps/{name}\n")))
-}
-
 /// Add-ons that were deleted. If their ConfigMap is gone too, somebody has replaced them on purpose.
-pub fn deleted_addons(config: &Config, addons: &Output) -> Vec<&'static str> {
-    let text = addons.text();
+pub fn deleted_addons(config: &Config, state: &State<'_>) -> Vec<&'static str> {
     let is_deleted = |name: &&str| {
-        text.contains(&format!("configmap/{name}\n"))
-            && !text.contains(&format!(".apps/{name}\n"))
+        let addon = state.addon(name);
+        addon.config_map.is_known_and(Option::is_some)
+            && addon.workload.is_known_and(Option::is_none)
             && !config.skip_phases.contains(&format!("addon/{name}"))
     };
-    ["coredns", "kube-proxy"]
-        .into_iter()
-        .filter(is_deleted)
-        .collect()
+    api_objects::ADDONS.into_iter().filter(is_deleted).collect()
 }
 
 /// Programs whose manifest is missing, or has a flag that they do not know.
@@ -45,9 +36,10 @@ fn broken(parts: &NodeReport) -> Vec<&'static str> {
 
 /// The version of the node's kubelet, if its minor version is newer than the cluster's. Kubernetes forbids that.
 pub fn newer_kubelet(state: &State<'_>, node: &Node) -> Option<Version> {
-    let running = api::find(state.listed.known()?, &node.name)
+    let running = state
+        .entry(node)
         .and_then(|listed| Version::parse(&listed.version));
-    let newest = running.max(state.machine(node).system.kubelet_package())?;
+    let newest = running.max(state.machine(node).system.kubelet_version())?;
     (newest.minor > state.installed.known()?.version.minor).then_some(newest)
 }
 
@@ -69,7 +61,7 @@ pub fn plan(
                 ["pkill", "--ns", "1", "--nslist", "net", "^kube-proxy"],
             );
             let restart = restart.until(
-                [probe::query("signs", []).on(node)],
+                [probe::query("node-report", []).on(node)],
                 "the kernel has the rules for Services",
                 330,
             );
@@ -84,7 +76,7 @@ pub fn plan(
                 node,
                 ["systemctl", "restart", KUBELET_UNIT],
             );
-            let requests = [probe::query("nodes", []).on(state.leader)];
+            let requests = [api_objects::node(node).on(state.leader)];
             let restart = restart.until(
                 requests,
                 format!("{} is Ready with {}", node.name, config.version),
@@ -113,14 +105,9 @@ fn manifests_and_addons(
         .installed
         .known()
         .filter(|_| layout::is_control_plane(node))?;
-    let addons = state
-        .addons()
-        .known()
-        .filter(|_| node.name == state.leader.name);
-    let addons = addons
-        .map(|found| deleted_addons(&cluster.config, found))
-        .unwrap_or_default();
-    let programs = broken(&NodeReport::seen(state.parts(node)));
+    let mut addons = deleted_addons(&cluster.config, state);
+    addons.retain(|_| node.name == state.leader.name);
+    let programs = broken(&NodeReport::seen(&state.plane(node).parts));
     if programs.is_empty() && addons.is_empty() {
         return None;
     }
@@ -148,7 +135,7 @@ fn manifests_and_addons(
     let each = |step: Planned| step.after(&prepared[&node.name]);
     let (job, written) = reconfigure::job("parts", node, &input, prepared, each, plan);
     let mut requests = vec![probe::query("parts", []).on(node)];
-    requests.extend((!addons.is_empty()).then(|| probe::query("addons", []).on(node)));
+    requests.extend(addons.iter().map(|it| api_objects::workload(it).on(node)));
     let title = format!("restore {}", [programs, addons].concat().join(", "));
     Some(
         job.until(requests, "all of them run", 180)
@@ -173,13 +160,13 @@ pub fn faults(parts: &NodeReport, names: &[&str]) -> Option<String> {
 }
 
 /// Evaluates `parts`.
-pub fn are_restored(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    if case.len() > 1
-        && let Some(name) = deleted_addons(&cluster.config, case.get(1)?).first()
-    {
-        return unmet(format!("{name} was deleted"));
+pub fn are_restored(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    for addon in 1..case.len() {
+        if case.object::<Workload>(addon)?.is_none() {
+            return unmet("an add-on was deleted");
+        }
     }
-    faults(&NodeReport::of(case.get(0)?), &PARTS[..3]).map_or(met(), unmet)
+    faults(&NodeReport::of(case.query("parts")?), &PARTS[..3]).map_or(met(), unmet)
 }
 
 /// Evaluates `service-rules`.
@@ -191,13 +178,10 @@ pub fn have_rules(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `older-kubelet`.
 pub fn is_older(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match api::find(&api::nodes_of(case, 0)?, case.subject()) {
-        Some(listed)
-            if listed.not_ready.is_none()
-                && Version::parse(&listed.version).is_some_and(|it| cluster.config.accepts(it)) =>
-        {
-            met()
-        }
-        _ => unmet("it has another version, or is not Ready"),
+    let listed = api_objects::node_in(case)?;
+    let is_wanted = Version::parse(&listed.version).is_some_and(|it| cluster.config.accepts(it));
+    match is_wanted && listed.not_ready.is_none() {
+        true => met(),
+        false => unmet("it has another version, or is not Ready"),
     }
 }

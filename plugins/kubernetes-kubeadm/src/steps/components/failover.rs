@@ -2,16 +2,15 @@
 //! notices lost nodes, so the grace period and the tolerations of Kubernetes stay as they are.
 
 use crate::config::{Config, arguments, layout, paths};
+use crate::facts::answers::{self, Election};
+use crate::facts::api_objects::{self, Variable, Workload};
 use crate::facts::installed::Installed;
 use crate::facts::state::{Standing, State};
 use crate::steps::shared::{kubeadm_config, reconfigure};
-use arcus_kubernetes::{api, job};
+use arcus_kubernetes::job;
 use arcus_sdk::prelude::*;
 
 const PROGRAM: &str = include_str!("failover.sh");
-
-/// Kind and name of the pods that applications need from the start.
-pub const ADDONS: [(&str, &str); 2] = [("daemonset", "kube-proxy"), ("deployment", "coredns")];
 
 /// Adds the steps for kube-proxy and the name servers, and returns them. They need not wait for new nodes, whose pods
 /// would be replaced one at a time. `settled`: unknown while other steps rewrite the same objects.
@@ -23,7 +22,8 @@ pub fn addons(
 ) -> Vec<Planned> {
     let leader = state.leader;
     let mut done = Vec::new();
-    for (kind, name) in ADDONS {
+    for name in ["kube-proxy", "coredns"] {
+        let kind = api_objects::kind(name);
         let start = ["--namespace", "kube-system", "set", "env", kind, name];
         let argv = state
             .admin()
@@ -31,7 +31,7 @@ pub fn addons(
         let step = plan
             .command("timeouts", leader, argv)
             .until(
-                [probe::query("environment", [kind, name]).on(leader)],
+                [api_objects::workload(name).on(leader)],
                 format!("{name} has short timeouts"),
                 30,
             )
@@ -59,52 +59,27 @@ pub fn plan(
     let Known(installed) = &state.installed else {
         return done;
     };
-    let program = |node: &Node, plan: &mut Plan| {
-        let text =
-            reconfigure::with_replace(PROGRAM).replace("<arguments>", &arguments().join(" "));
-        let program = file(paths::FAILOVER).content(text).mode(0o700);
-        plan.file_once("failover-program", node, program, after)
-    };
+
     let planes = layout::control_planes(cluster);
-    let manifests = cluster.ask_each(planes.iter().copied(), probe::query("election", []));
+
     let is_stored = installed.has_arguments(&arguments::COMPONENTS, &arguments::ELECTION);
     let needs_change = |node: &&Node| match state.standing(node) {
-        Standing::Joined => !manifests.of(node).is_known_and(has_arguments),
+        Standing::Joined => !state.plane(node).election.iter().all(is_finished),
         _ => !is_stored,
     };
     let mut before = after.to_vec();
 
     if !is_stored {
-        let text = kubeadm_config::stored(
-            installed,
-            leader,
-            &installed.with_arguments(&arguments::COMPONENTS, &arguments::ELECTION),
-        );
-        let settings = file(paths::FAILOVER_SETTINGS).content(text);
-        let settings = plan
-            .file("failover-settings", leader, settings)
-            .known(settled)
-            .after(after);
-        let program = program(leader, plan);
-        let stored = plan
-            .command("store-election", leader, [paths::FAILOVER, "settings"])
-            .until(
-                [probe::query("configuration", []).on(leader)],
-                "the settings of the cluster have a fast election",
-                30,
-            )
-            .title("store the fast election in the settings of the cluster")
-            .after([&settings, &program]);
-        before.push(stored);
+        before.push(store(leader, installed, settled, after, plan));
     }
     for node in planes.into_iter().filter(needs_change) {
-        let written = program(node, plan);
+        let written = program(node, after, plan);
         let changed = plan
             .job("election", node, [paths::FAILOVER, "components"])
             .until(
                 [
                     probe::query("election", []).on(node),
-                    probe::job(format!("election:{}", node.name)).on(node),
+                    answers::job("election", node).on(node),
                 ],
                 "both run with a fast election",
                 30,
@@ -118,8 +93,49 @@ pub fn plan(
     done
 }
 
+/// Stores the arguments in the cluster, for upgrades and new control planes.
+fn store(
+    leader: &Node,
+    installed: &Installed,
+    settled: &Observed<()>,
+    after: &[Planned],
+    plan: &mut Plan,
+) -> Planned {
+    let text = kubeadm_config::stored(
+        installed,
+        leader,
+        &installed.with_arguments(&arguments::COMPONENTS, &arguments::ELECTION),
+    );
+    let settings = file(paths::FAILOVER_SETTINGS).content(text);
+    let settings = plan
+        .file("failover-settings", leader, settings)
+        .known(settled)
+        .after(after);
+    let program = program(leader, after, plan);
+    plan.command("store-election", leader, [paths::FAILOVER, "settings"])
+        .until(
+            [Installed::ask().on(leader)],
+            "the settings of the cluster have a fast election",
+            30,
+        )
+        .title("store the fast election in the settings of the cluster")
+        .after([&settings, &program])
+}
+
+fn program(node: &Node, after: &[Planned], plan: &mut Plan) -> Planned {
+    let text = reconfigure::with_replace(PROGRAM).replace("<arguments>", &arguments().join(" "));
+    let program = file(paths::FAILOVER).content(text).mode(0o700);
+    plan.file_once("failover-program", node, program, after)
+}
+
 fn arguments() -> [String; 3] {
     arguments::ELECTION.map(|(name, value)| format!("--{name}={value}"))
+}
+
+/// After an interrupted change, the manifests can have the arguments although a program does not start with them.
+fn is_finished(election: &Election) -> bool {
+    let has_ended = |job: &Option<JobFact>| job.iter().all(|it| it.status.is_some());
+    election.arguments.is_known_and(has_arguments) && election.change.is_known_and(has_ended)
 }
 
 /// Reads the query `election`: both manifests have all arguments.
@@ -131,23 +147,23 @@ pub fn has_arguments(found: &Output) -> bool {
 
 /// Evaluates `timeouts`. A cluster without this part needs none.
 pub fn has_timeouts(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    Ok(timeouts(case.subject(), case.get(0)?)?)
+    Ok(timeouts(case.subject(), case.object(0)?.as_ref())?)
 }
 
-pub fn timeouts(name: &str, environment: &Output) -> Result<(), String> {
-    let text = environment.text();
-    let has = |wanted: &&str| text.split(' ').any(|found| found == *wanted);
-    match environment.is_ok() {
-        true if text.is_empty() || arguments::CONNECTION.iter().all(has) => Ok(()),
-        true => Err(format!("{name} waits 45 s on a dead connection")),
-        false => Err(api::reason(environment)),
+pub fn timeouts(name: &str, addon: Option<&Workload>) -> Result<(), String> {
+    let has = |wanted: &&str| {
+        let is_wanted = |it: &Variable| *wanted == format!("{}={}", it.name, it.value);
+        addon.is_none_or(|it| it.environment.iter().any(is_wanted))
+    };
+    match arguments::CONNECTION.iter().all(has) {
+        true => Ok(()),
+        false => Err(format!("{name} waits 45 s on a dead connection")),
     }
 }
 
 /// Evaluates `store-election`.
 pub fn is_stored(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match Installed::read(case.get(0)?)?.has_arguments(&arguments::COMPONENTS, &arguments::ELECTION)
-    {
+    match Installed::of(case)?.has_arguments(&arguments::COMPONENTS, &arguments::ELECTION) {
         true => met(),
         false => unmet("they have the default election"),
     }
@@ -155,9 +171,10 @@ pub fn is_stored(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `election`. The job ends when both are healthy.
 pub fn elects_fast(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match case.get::<Option<JobFact>>(1)? {
+    match case.job()? {
         Some(running) if running.running => unmet(job::progress("the restart", running)),
-        _ if has_arguments(case.get(0)?) => met(),
+        Some(ended) if ended.status.is_none() => unmet("the restart was interrupted"),
+        _ if has_arguments(case.query("election")?) => met(),
         Some(ended) if ended.status != Some(0) => unmet(job::failure("failover components", ended)),
         _ => unmet("they have the default election"),
     }

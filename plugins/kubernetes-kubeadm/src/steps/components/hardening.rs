@@ -27,8 +27,11 @@ pub fn plan(
     after: &[Planned],
     plan: &mut Plan,
 ) {
-    let nodes = layout::all(cluster).into_iter();
-    for node in nodes.filter(|_| cluster.config.is_hardened()) {
+    if !cluster.config.is_hardened() {
+        return;
+    }
+    let after = &[plan.join("before-protect", state.leader, after)];
+    for node in layout::all(cluster) {
         let role = match layout::is_control_plane(node) {
             true => layout::CONTROL_PLANE,
             false => layout::WORKER,

@@ -5,7 +5,7 @@ use crate::config::{Config, ENCRYPTION, arguments, layout, paths};
 use crate::facts::applied;
 use crate::facts::node_report::PARTS;
 use crate::facts::state::State;
-use crate::steps::components::{component_repair, settings_input};
+use crate::steps::components::settings_input;
 use crate::steps::keys::serving;
 use crate::steps::shared::{self, Prepared, membership, obstacles, reconfigure};
 use arcus_sdk::prelude::*;
@@ -173,12 +173,12 @@ pub fn are_prepared(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 }
 
 fn serves_with(case: &Case<'_>, is_wanted: impl Fn(&Value) -> bool) -> GoalResult {
-    if !is_wanted(&applied::note(case.get::<Option<FileFact>>(0)?.as_ref())) {
+    if !is_wanted(&applied::note(case.file(paths::SETTINGS)?.as_ref())) {
         return unmet("it has other settings");
     }
-    match case.len() {
-        1 => met(),
-        _ => membership::serves(case, 1),
+    match layout::is_control_plane(case.node()?) {
+        true => membership::serves(case),
+        false => met(),
     }
 }
 
@@ -217,8 +217,7 @@ fn refusal(
         json!(settings_input::texts(&old["skip-phases"])),
         settings_input::texts(&new["skip-phases"]),
     );
-    let is_installed =
-        |phase: &&str| component_repair::has_addon(state, phase.trim_start_matches("addon/"));
+    let is_installed = |phase: &&str| state.has_addon(phase.trim_start_matches("addon/"));
     if settings_input::texts(&had)
         .iter()
         .any(|phase| !skips.contains(phase))

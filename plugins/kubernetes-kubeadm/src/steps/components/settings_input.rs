@@ -1,6 +1,7 @@
 //! Builds the files with which `reconfigure settings` gives a node new settings.
 
 use crate::config::{Config, arguments, layout};
+use crate::facts::api_objects;
 use crate::facts::installed::Installed;
 use crate::facts::state::State;
 use crate::steps::shared::kubeadm_config;
@@ -18,27 +19,12 @@ pub fn input(
     new: &Value,
 ) -> Result<Vec<(&'static str, String)>, Problem> {
     let changes = |key: &str| old[key] != new[key];
-    let changed = |key: &str, text: &str| {
-        let unreadable = || {
-            problem(
-                "kubernetes.unreadable",
-                format!("cannot read the settings `{key}` that {} has", node.name),
-            )
-            .help("correct their YAML")
-        };
-        let mut value = yaml::read(text)
-            .filter(Value::is_object)
-            .ok_or_else(unreadable)?;
-        merge(&mut value, &old[key], &new[key]);
-        Ok::<_, Problem>(yaml::document(&value))
-    };
+    let changed = |key: &str, text: &str| edited(node, key, text, old, new);
     let patch = |key: &str, text: &str| json!({ "data": { key: text } }).to_string();
     let mut input = vec![("note", new.to_string())];
     if changes("kubelet") {
-        input.push((
-            "kubelet",
-            changed("kubelet", &state.machine(node).system.kubelet_text())?,
-        ));
+        let text = state.machine(node).system.kubelet_text();
+        input.push(("kubelet", changed("kubelet", &text)?));
     }
     if !layout::is_control_plane(node) {
         return Ok(input);
@@ -69,13 +55,8 @@ pub fn input(
             _ => "kubelet-config".into(),
         };
         if let Some(text) = stored(cluster, state, &name, "kubelet")? {
-            input.extend([
-                (
-                    "stored-kubelet",
-                    patch("kubelet", &changed("kubelet", &text)?),
-                ),
-                ("kubelet-map", name),
-            ]);
+            let stored = patch("kubelet", &changed("kubelet", &text)?);
+            input.extend([("stored-kubelet", stored), ("kubelet-map", name)]);
         }
     }
     if changes("kube-proxy")
@@ -88,6 +69,16 @@ pub fn input(
         input.push(("old-kube-proxy", patch("config.conf", &text)));
     }
     Ok(input)
+}
+
+/// The configuration of the kubelet or of kube-proxy, with the change of this key from the note `old` to `new`.
+fn edited(node: &Node, key: &str, text: &str, old: &Value, new: &Value) -> Result<String, Problem> {
+    let Some(mut value) = yaml::read(text).filter(Value::is_object) else {
+        let message = format!("cannot read the settings `{key}` that {} has", node.name);
+        return Err(problem("kubernetes.unreadable", message).help("correct their YAML"));
+    };
+    merge(&mut value, &old[key], &new[key]);
+    Ok(yaml::document(&value))
 }
 
 /// The note of a node that has only these keys of the new settings.
@@ -115,13 +106,8 @@ pub fn stored(
     name: &str,
     key: &str,
 ) -> Result<Option<String>, Problem> {
-    let answer = cluster.ask_one(state.leader, probe::query("config-map", [name]));
-    let data = |output: &Output| match output.is_ok() {
-        true => Ok(output.json::<Value>().unwrap_or_default()),
-        false => Err(arcus_kubernetes::api::reason(output)),
-    };
-    let data = arcus_kubernetes::api::parsed(answer, data, state.leader).or_problem()?;
-    Ok(data[key].as_str().map(str::to_owned))
+    let map = cluster.ask_node(state.leader, api_objects::config_map(name));
+    Ok(map.or_problem()?.and_then(|mut it| it.data.remove(key)))
 }
 
 /// The settings that kubeadm stores, with the new names and arguments.

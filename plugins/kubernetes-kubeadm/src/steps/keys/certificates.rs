@@ -1,7 +1,7 @@
 //! Renews the certificates of control planes before they expire. They are valid for one year.
 
 use crate::config::{Config, layout, paths};
-use crate::facts::expiry;
+use crate::facts::expiry::{self, Expiry};
 use crate::facts::state::State;
 use crate::steps::shared::{Prepared, membership};
 use arcus_kubernetes::checks::RENEW_DAYS;
@@ -22,21 +22,18 @@ pub fn program() -> FileSpec {
 pub fn timer(cluster: &Cluster<Config>) -> Hourly<'_> {
     let nodes = layout::control_planes(cluster);
     let addresses = Vec::from_iter(nodes.iter().map(|node| node.address.as_str()));
-    // With `-`, its failure does not stop the next command.
-    let approve = match cluster.config.has_serving_certificates() {
-        true => format!("-/bin/sh {}\nExecStart=", paths::APPROVE),
-        false => String::new(),
-    };
-    Hourly {
+    // SELinux and `noexec` let systemd start no program in /var/lib.
+    let renew = format!("/bin/sh {} when-due {}", paths::RENEW, addresses.join(" "));
+    let hourly = |command| Hourly {
         name: "arcus-certificates",
         description: "Renew the certificates of Kubernetes before they expire",
-        // SELinux and `noexec` let systemd start no program in /var/lib.
-        command: format!(
-            "{approve}/bin/sh {} when-due {}",
-            paths::RENEW,
-            addresses.join(" ")
-        ),
+        command,
         nodes,
+    };
+    match cluster.config.has_serving_certificates() {
+        // With `-`, its failure does not stop the next command.
+        true => hourly(format!("-/bin/sh {}", paths::APPROVE)).then(&renew),
+        false => hourly(renew),
     }
 }
 
@@ -66,7 +63,11 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
     let is_one_at_a_time = expired(state).is_none();
     let mut before = Vec::new();
     for node in layout::control_planes(cluster) {
-        let days = state.certificates(node).known().and_then(expiry::days_left);
+        let days = state
+            .plane(node)
+            .certificates
+            .known()
+            .and_then(expiry::days_left);
         if days.is_none_or(|days| days >= RENEW_DAYS) {
             continue;
         }
@@ -99,10 +100,10 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
 
 /// Refuses a cluster that has stopped with expired certificates. Most steps of an apply would fail without its API.
 pub fn expired(state: &State<'_>) -> Option<Problem> {
-    let has_expired = |output: &Output| expiry::seconds_left(output).iter().any(|left| *left <= 0);
+    let has_expired = |output: &Output| Expiry::of(output).is_some_and(|it| it.seconds_left <= 0);
     let members = state.members().iter();
     let names: Vec<&str> = members
-        .filter(|node| state.certificates(node).is_known_and(has_expired))
+        .filter(|node| state.plane(node).certificates.is_known_and(has_expired))
         .map(|node| node.name.as_str())
         .collect();
     if names.is_empty() || state.members().iter().any(|node| state.knows_nodes(node)) {
@@ -120,6 +121,6 @@ pub fn are_valid(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     match expiry::days_left(case.get::<Output>(0)?) {
         Some(days) if days >= RENEW_DAYS => met(),
         Some(days) => unmet(format!("a certificate expires in {days} days")),
-        None => unmet("`kubeadm certs check-expiration` lists no certificates"),
+        None => unmet("cannot read the certificates in /etc/kubernetes"),
     }
 }

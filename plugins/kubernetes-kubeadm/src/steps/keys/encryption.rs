@@ -49,7 +49,7 @@ pub fn plan(state: &State<'_>, prepared: &mut Prepared, plan: &mut Plan) {
         );
     }
     let joined = state.members().iter().filter(|node| state.has_joined(node));
-    for node in joined.filter(|node| state.key(node).is_known_and(Option::is_none)) {
+    for node in joined.filter(|node| state.plane(node).key.is_known_and(Option::is_none)) {
         copy(state, node, &[], plan);
     }
 }
@@ -66,7 +66,7 @@ pub fn folders(node: &Node, after: &[Planned], plan: &mut Plan) -> Planned {
 /// Copies the key from another control plane.
 pub fn copy(state: &State<'_>, node: &Node, after: &[Planned], plan: &mut Plan) -> Planned {
     let mut all = std::iter::once(&state.leader).chain(state.members());
-    let source = all.find(|it| state.key(it).is_known_and(Option::is_some));
+    let source = all.find(|it| state.plane(it).key.is_known_and(Option::is_some));
     let key = file(KEY)
         .from_node(source.unwrap_or(&state.leader), KEY)
         .mode(0o600);

@@ -1,8 +1,8 @@
 //! Gives kubelets serving certificates from the cluster's authority. Kubernetes approves no request for one by itself.
 
 use crate::config::{Config, arguments, layout, paths};
-use crate::facts::applied;
 use crate::facts::state::State;
+use crate::facts::{answers, applied};
 use crate::steps::shared::Prepared;
 use arcus_kubernetes::api;
 use arcus_sdk::FileSpec;
@@ -35,7 +35,7 @@ pub fn prepare(cluster: &Cluster<Config>, prepared: &mut Prepared, plan: &mut Pl
 /// Refuses nodes that would ask for other names than those of the cluster file. They would get no certificate.
 pub fn problems(cluster: &Cluster<Config>, state: &State<'_>) -> Vec<Problem> {
     let of = |node: &&Node| {
-        let listed = api::find(state.listed.known()?, &node.name)?;
+        let listed = state.entry(node)?;
         let is_other = |it: &&String| ![&node.name, &node.address].contains(it);
         let other = listed.addresses.iter().find(is_other)?;
         let message = format!(
@@ -59,22 +59,6 @@ pub fn problems(cluster: &Cluster<Config>, state: &State<'_>) -> Vec<Problem> {
     nodes.filter_map(of).collect()
 }
 
-fn connect(node: &Node) -> Ask<Output> {
-    probe::query(
-        "endpoint",
-        [&*format!("https://{}:10250/healthz", node.address)],
-    )
-}
-
-pub fn connections(cluster: &Cluster<Config>) -> Vec<(&Node, Observed<Output>)> {
-    let mut nodes = layout::all(cluster);
-    nodes.retain(|_| cluster.config.has_serving_certificates());
-    let mut batch = cluster.batch();
-    let seen = batch.each_of(nodes.iter().map(|node| (*node, connect(node))));
-    let seen = batch.send().take(seen);
-    Vec::from_iter(nodes.into_iter().map(|node| (node, seen.of(node).clone())))
-}
-
 /// Approves the request of a kubelet that starts in the step `started`. Returns a step after both.
 pub fn after(
     cluster: &Cluster<Config>,
@@ -96,7 +80,7 @@ pub fn after(
 fn approve(state: &State<'_>, node: &Node, prepared: &Prepared, plan: &mut Plan) -> Planned {
     plan.job("approve", state.leader, [paths::APPROVE, &node.name])
         .until(
-            [connect(node).on(node)],
+            [answers::connect_to_kubelet(node).on(node)],
             "the kubelet has a certificate of the cluster",
             10,
         )
@@ -113,15 +97,14 @@ pub fn plan(
     prepared: &Prepared,
     plan: &mut Plan,
 ) -> Vec<Planned> {
-    let mut waiting = connections(cluster);
-    waiting.retain(|(node, answer)| {
-        state.has_joined(node)
+    let waits = |node: &&Node| {
+        let answer = state.machine(node).serving.as_ref();
+        answer.is_some_and(|it| it.is_known_and(|it| UNTRUSTED.contains(&it.status)))
+            && state.has_joined(node)
             && !applied::changes_kubelet(&cluster.config, state, node)
-            && state.is_initialised()
-            && answer.is_known_and(|it| UNTRUSTED.contains(&it.status))
-    });
-    let approve = |(node, _): &(&Node, _)| approve(state, node, prepared, plan);
-    waiting.iter().map(approve).collect()
+    };
+    let waiting = layout::all(cluster).into_iter().filter(waits);
+    Vec::from_iter(waiting.map(|node| approve(state, node, prepared, plan)))
 }
 
 pub fn has_certificate(answer: &Output) -> Result<(), String> {

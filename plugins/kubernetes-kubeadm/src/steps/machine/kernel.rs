@@ -14,7 +14,7 @@ pub fn plan(
     plan: &mut Plan,
 ) -> Vec<Planned> {
     let mut done = vec![plan.kernel_module("load-overlay", node, "overlay")];
-    if !system::is_built_in(&facts.bridges) {
+    if !facts.bridges.is_built_in() {
         done.push(plan.kernel_module("load-bridge-filter", node, "br_netfilter"));
     }
     for (verb, key) in names::SYSCTLS {

@@ -11,7 +11,6 @@ pub mod timeouts;
 use crate::config::version::Version;
 use crate::config::{Config, paths};
 use crate::facts::state::State;
-use crate::facts::system;
 use crate::steps::machine::programs::Programs;
 use crate::steps::shared::obstacles;
 use arcus_kubernetes::mark;
@@ -30,11 +29,7 @@ pub fn plan(
     let config = &cluster.config;
     let mut done = kernel::plan(config, node, facts, &report, plan);
     if cluster.fast_failover {
-        done.extend(timeouts::plan(
-            node,
-            system::is_built_in(&facts.conntrack),
-            plan,
-        ));
+        done.extend(timeouts::plan(node, facts.conntrack.is_built_in(), plan));
     }
 
     let folder = plan.directory("folder", node, paths::FOLDER, 0o700);
@@ -43,7 +38,7 @@ pub fn plan(
     done.extend(source);
     let runtime = containerd::plan(cluster, version, state, node, &installed, plan);
     if config.artifacts {
-        if facts.packages[2].is_known_and(Option::is_some) {
+        if facts.kubelet_package.is_known_and(Option::is_some) {
             plan.problem(programs::has_packages(node));
         }
         done.extend(programs::beside_artifacts(config, version, node, plan));

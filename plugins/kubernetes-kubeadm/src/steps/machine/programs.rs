@@ -1,6 +1,6 @@
 //! Installs kubeadm, the kubelet and kubectl, as packages or from files of the operator, and the packages that they need.
 
-use crate::config::names::{CONTAINERD_IO, PROGRAMS};
+use crate::config::names::{CONTAINERD_IO, KUBELET_UNIT, PROGRAMS};
 use crate::config::paths::{self, KUBELET_FILE};
 use crate::config::version::Version;
 use crate::config::{Config, containerd_config};
@@ -9,6 +9,7 @@ use crate::facts::system::SystemFacts;
 use crate::steps::machine::repository::Sources;
 use crate::steps::machine::timeouts;
 use crate::steps::shared;
+use arcus_sdk::Unit;
 use arcus_sdk::prelude::*;
 
 const KUBELET_PROGRAM: &str = "/usr/local/bin/kubelet";
@@ -42,13 +43,13 @@ pub fn plan(
         os: &facts.os,
         folder,
     };
-    let mut installed = dependencies(config, version, node, facts, &sources, plan);
+    let mut installed = dependencies(version, node, facts, &sources, plan);
     let downloads = cluster.preparation.bundle.is_none() && !config.image_bundle;
     if downloads && report.first("no-authorities").is_some() && !facts.has_joined() {
         installed.push(plan.package("authorities", node, "ca-certificates"));
     }
     let has_version = facts
-        .kubelet_package()
+        .kubelet_version()
         .is_some_and(|own| present || own == version);
     let source = (!config.artifacts && !has_version && cluster.preparation.bundle.is_none())
         .then(|| sources.kubernetes(version, &installed, plan));
@@ -65,10 +66,6 @@ pub fn plan(
                 program(config, node, name, (!present).then_some(version), plan).after(&source)
             }),
     );
-    // By name, because the kubelet's package may stop requiring it: https://github.com/kubernetes/release/issues/4156.
-    if !config.artifacts && !facts.has_joined() && config.cni_programs == "/opt/cni/bin" {
-        installed.push((plan.package("cni-programs", node, "kubernetes-cni")).after(&source));
-    }
     if !config.artifacts && facts.family() != Some(Family::RedHat) {
         hold(node, plan).known(&facts.os).after(&installed);
     }
@@ -112,7 +109,6 @@ fn artifact(node: &Node, name: &str, plan: &mut Plan) -> Planned {
 }
 
 fn dependencies(
-    config: &Config,
     version: Version,
     node: &Node,
     facts: &SystemFacts,
@@ -120,8 +116,8 @@ fn dependencies(
     plan: &mut Plan,
 ) -> Vec<Planned> {
     let is_debian = facts.family() != Some(Family::RedHat);
-    let has_dockers = facts.packages[0].is_known_and(Option::is_some);
-    let is_in_system = facts.packages[1].is_known_and(Option::is_some)
+    let has_dockers = facts.docker_package.is_known_and(Option::is_some);
+    let is_in_system = facts.containerd_package.is_known_and(Option::is_some)
         || facts.os.is_known_and(containerd_config::is_in_system);
     let (mut names, mut installed) = (Vec::new(), Vec::new());
     if !facts.has_own_containerd() {
@@ -184,7 +180,7 @@ pub fn beside_artifacts(
     plan: &mut Plan,
 ) -> Vec<Planned> {
     let mode = if config.is_hardened() { 0o600 } else { 0o644 };
-    let unit = file(KUBELET_FILE).content(kubelet_unit()).mode(mode);
+    let unit = kubelet_unit().file(KUBELET_UNIT).mode(mode);
     let mut copied = vec![plan.file("kubelet-unit", node, unit)];
     if version.needs_crictl_and_conntrack() {
         copied.push(artifact(node, "crictl", plan));
@@ -193,26 +189,23 @@ pub fn beside_artifacts(
 }
 
 /// The same variables and files as in the unit of upstream's packages, because kubeadm writes them.
-fn kubelet_unit() -> String {
-    format!(
-        "# Written by Arcus.\n\
-         [Unit]\n\
-         Description=Kubernetes on this node\n\
-         Wants=network-online.target\n\
-         After=network-online.target\n\
-         StartLimitIntervalSec=0\n\
-         \n\
-         [Service]\n\
-         EnvironmentFile=-/var/lib/kubelet/kubeadm-flags.env\n\
-         EnvironmentFile=-/etc/default/kubelet\n\
-         ExecStart={KUBELET_PROGRAM} --config=/var/lib/kubelet/config.yaml --kubeconfig={} --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf $KUBELET_KUBEADM_ARGS $KUBELET_EXTRA_ARGS\n\
-         Restart=always\n\
-         RestartSec=10\n\
-         \n\
-         [Install]\n\
-         WantedBy=multi-user.target\n",
-        paths::KUBELET
-    )
+fn kubelet_unit() -> Unit {
+    let files = format!(
+        "--config={} --kubeconfig={} --bootstrap-kubeconfig={}",
+        paths::KUBELET_CONFIG,
+        paths::KUBELET,
+        paths::BOOTSTRAP
+    );
+    let command = format!("{KUBELET_PROGRAM} {files} $KUBELET_KUBEADM_ARGS $KUBELET_EXTRA_ARGS");
+    Unit::new("Kubernetes on this node")
+        .after_network()
+        .set("StartLimitIntervalSec", 0)
+        .section("Service")
+        .set("EnvironmentFile", "-/var/lib/kubelet/kubeadm-flags.env")
+        .set("EnvironmentFile", "-/etc/default/kubelet")
+        .set("ExecStart", command)
+        .restart_after(10)
+        .at_boot()
 }
 
 /// Files that the kubelet reads when it starts.

@@ -32,7 +32,7 @@ impl Sources<'_> {
     /// With an expired key, `apt-get update` fails for the operator too. If no key is valid, the repository is removed.
     pub fn renew_key(&self, version: Version, report: &NodeReport, plan: &mut Plan) {
         if has_expired_key(report) {
-            let report = [probe::query("signs", []).on(self.node)];
+            let report = [probe::query("node-report", []).on(self.node)];
             let program = self.program(plan);
             plan.job("renew-key", self.node, argv(&self.of_kubernetes(version)))
                 .ignore_exit_status()

@@ -2,9 +2,11 @@
 
 use crate::config::Config;
 use crate::config::names::END_PODS_UNIT;
+use arcus_sdk::Unit;
 use arcus_sdk::prelude::*;
 
 const PROGRAM: &str = "/var/lib/arcus-kubernetes/end-pods";
+const NEEDED_BY_PODS: &str = "network-online.target remote-fs.target dbus.service containerd.service arcus-agent.service arcus-volumes.service";
 /// Settings for the units of all containers.
 const CONTAINERS: &str = "/etc/systemd/system/cri-containerd-.scope.d";
 
@@ -14,28 +16,19 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, before: &[Planned], plan: &m
     let paths = shared.map(|it| it.path.as_str()).into_iter().chain(disks);
     let mounts = String::from_iter(paths.map(|it| format!(" {}", mount_unit(it))));
     // systemd stops units in the opposite order. Nothing starts after this one, so it delays no boot.
-    let unit = format!(
-        "# Written by Arcus.\n\
-         [Unit]\n\
-         Description=End the pods in order before a shutdown\n\
-         Wants=network-online.target\n\
-         After=network-online.target remote-fs.target dbus.service containerd.service arcus-agent.service arcus-volumes.service{}\n\
-         \n\
-         [Service]\n\
-         Type=oneshot\n\
-         RemainAfterExit=yes\n\
-         ExecStop=-/bin/sh {PROGRAM} {}\n\
-         TimeoutStopSec=150\n\
-         \n\
-         [Install]\n\
-         WantedBy=multi-user.target\n",
-        mounts, node.name
-    );
+    let unit = Unit::new("End the pods in order before a shutdown")
+        .set("Wants", "network-online.target")
+        .set("After", format!("{NEEDED_BY_PODS}{mounts}"))
+        .oneshot()
+        .set("ExecStop", format!("-/bin/sh {PROGRAM} {}", node.name))
+        .set("TimeoutStopSec", 150)
+        .at_boot()
+        .file(END_PODS_UNIT);
     let program = file(PROGRAM).content(include_str!("end-pods.sh"));
-    let unit = file(format!("/etc/systemd/system/{END_PODS_UNIT}")).content(unit);
+
     // Otherwise, systemd signals the containers at once, while they still get requests.
-    let order = format!("# Written by Arcus.\n[Unit]\nBefore={END_PODS_UNIT}\n");
-    let order = file(format!("{CONTAINERS}/30-arcus-end-pods.conf")).content(order);
+    let order = Unit::drop_in().section("Unit").set("Before", END_PODS_UNIT);
+    let order = file(format!("{CONTAINERS}/30-arcus-end-pods.conf")).content(order.to_string());
     let folder = (plan.directory("end-pods-folder", node, CONTAINERS, 0o755)).after(before);
     let written = [
         plan.file("end-pods-order", node, order).after([&folder]),

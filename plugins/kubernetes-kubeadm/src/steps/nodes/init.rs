@@ -4,8 +4,10 @@ use crate::config::layout::{self, Endpoint};
 use crate::config::version::Version;
 use crate::config::{Config, names, paths};
 use crate::facts::state::{self, State};
+use crate::facts::{answers, api_objects};
 use crate::steps::shared::kubeadm_config;
-use arcus_kubernetes::{api, job};
+use arcus_kubernetes::api::Listed;
+use arcus_kubernetes::job;
 use arcus_sdk::prelude::*;
 
 /// Time limit of `kubeadm init` in seconds. It downloads the container images.
@@ -47,8 +49,8 @@ pub fn plan(
     let planes = layout::control_planes(cluster);
     let mut requests = vec![
         probe::file(paths::ADMIN).on(founder),
-        probe::job(format!("init:{}", founder.name)).on(founder),
-        probe::query("nodes", []).on(founder),
+        answers::job("init", founder).on(founder),
+        api_objects::node(founder).on(founder),
     ];
     let others = planes.into_iter().filter(|node| node.name != founder.name);
     requests.extend(probe::file(paths::ADMIN).on_each(others));
@@ -129,19 +131,16 @@ pub fn has_address(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
 }
 
-/// Evaluates `init`. The requests are the kubeconfig, the job and the list of nodes on the first control plane, then the
+/// Evaluates `init`. The requests are the kubeconfig, the job and the entry in the API of the first control plane, then the
 /// kubeconfigs of the others.
 pub fn is_initialised(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let founder = case.node()?;
-    let has_config = case.get::<Option<FileFact>>(0)?.is_some();
-    let job = case.get::<Option<JobFact>>(1)?.as_ref();
+    let has_config = case.file(paths::ADMIN)?.is_some();
+    let job = case.job()?.as_ref();
     if let Some(running) = job.filter(|job| job.running) {
         return unmet(job::progress("kubeadm", running));
     }
-    let listed = case
-        .get::<Output>(2)
-        .ok()
-        .and_then(|said| api::nodes(said).ok());
+    let listed = case.objects::<Listed>().ok();
     if has_config && state::has_finished(job, founder, listed.as_deref()) {
         return met();
     }

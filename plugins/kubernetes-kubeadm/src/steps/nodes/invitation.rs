@@ -2,15 +2,17 @@
 
 use crate::config::version::Version;
 use crate::config::{Config, paths};
+use crate::facts::api_objects;
 use crate::facts::state::State;
 use crate::steps::shared::{kubeadm_config, snapshot};
-use arcus_kubernetes::api;
+use arcus_kubernetes::api::Name;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
 /// Names of Secrets in the cluster while nodes join.
 const TOKEN: &str = "bootstrap-token-arcus0";
 const CERTIFICATES: &str = "kubeadm-certs";
+const SECRETS: [&str; 2] = [TOKEN, CERTIFICATES];
 
 /// Lets new nodes join: creates a token, and uploads the certificates for control planes.
 pub fn invite(
@@ -28,7 +30,7 @@ pub fn invite(
         .file("invitation", leader, settings)
         .title("write the token for new nodes")
         .after(after);
-    let invited = || [probe::query("invited", []).on(leader)];
+    let stored = |name| [api_objects::secret(name).on(leader)];
     let token = [
         "kubeadm",
         "init",
@@ -40,7 +42,7 @@ pub fn invite(
     ];
     let mut gate = vec![
         plan.command("token", leader, token)
-            .until(invited(), "the API accepts the token", 10)
+            .until(stored(TOKEN), "the API accepts the token", 10)
             .title("let new nodes join for two hours")
             .after([&written]),
     ];
@@ -57,7 +59,7 @@ pub fn invite(
         ];
         gate.push(
             plan.command("certificates", leader, certificates)
-                .until(invited(), "the API has the certificates", 10)
+                .until(stored(CERTIFICATES), "the API has the certificates", 10)
                 .title("upload the encrypted certificates for new control planes")
                 .after(&gate),
         );
@@ -77,11 +79,9 @@ pub fn has_certificates(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 }
 
 fn has_secret(case: &Case<'_>, name: &str) -> GoalResult {
-    let answer = case.get::<Output>(0)?;
-    match answer.text().contains(name) {
-        true => met(),
-        false if answer.is_ok() => unmet(format!("there is no Secret {name}")),
-        false => unmet(api::reason(answer)),
+    match case.object::<Name>(0)? {
+        Some(_) => met(),
+        None => unmet(format!("there is no Secret {name}")),
     }
 }
 
@@ -103,19 +103,12 @@ pub fn revoke(
         CERTIFICATES,
         "--ignore-not-found",
     ]);
-    let mut requests = vec![probe::query("invited", []).on(leader)];
-    // Before that, the Secrets may not exist yet.
-    requests.extend(
-        joined
-            .keys()
-            .map(|name| arcus_sdk::contract::facts::Request {
-                node: (*name).to_owned(),
-                probe: Probe::File(arcus_sdk::contract::facts::FileProbe {
-                    path: paths::KUBELET.into(),
-                    content: 0,
-                }),
-            }),
-    );
+    let mut requests = Vec::from(SECRETS.map(|it| api_objects::secret(it).on(leader)));
+    // Before the nodes have joined, the Secrets may not exist yet.
+    requests.extend(joined.keys().map(|name| Request {
+        node: (*name).to_owned(),
+        ..probe::file(paths::KUBELET).on(leader)
+    }));
     let revoked = plan
         .command("revoke", leader, argv)
         .until(requests, "the token is deleted", 10)
@@ -129,15 +122,15 @@ pub fn revoke(
 
 /// Evaluates `revoke`.
 pub fn is_revoked(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    for place in 1..case.len() {
+    for place in SECRETS.len()..case.len() {
         if case.get::<Option<FileFact>>(place)?.is_none() {
             return unmet("not all nodes have joined");
         }
     }
-    let answer = case.get::<Output>(0)?;
-    match answer.text().trim() {
-        "" if answer.is_ok() => met(),
-        "" => unmet(api::reason(answer)),
-        _ => unmet("new nodes can still join"),
+    for place in 0..SECRETS.len() {
+        if case.object::<Name>(place)?.is_some() {
+            return unmet("new nodes can still join");
+        }
     }
+    met()
 }

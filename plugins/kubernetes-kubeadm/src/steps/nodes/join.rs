@@ -2,13 +2,13 @@
 
 use crate::config::version::Version;
 use crate::config::{Config, layout, paths};
-use crate::facts::etcd;
 use crate::facts::state::{Standing, State};
+use crate::facts::{answers, api_objects, etcd};
 use crate::steps::components::change_endpoint::Change;
 use crate::steps::keys::{encryption, serving};
 use crate::steps::nodes::{invitation, rejoin};
 use crate::steps::shared::{Prepared, kubeadm_config, membership};
-use arcus_kubernetes::{api, job, objects};
+use arcus_kubernetes::{job, objects};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
@@ -112,7 +112,7 @@ fn download_images(node: &Node, settings: Vec<Piece>, prepared: &[Planned], plan
         "--config",
         paths::DOWNLOAD,
     ];
-    let job = probe::job(format!("pull:{}", node.name)).on(node);
+    let job = answers::job("pull", node).on(node);
     plan.job("pull", node, argv)
         .ignore_exit_status()
         .until([job], "the download has ended", 10)
@@ -123,7 +123,7 @@ fn download_images(node: &Node, settings: Vec<Piece>, prepared: &[Planned], plan
 
 /// Evaluates `pull`.
 pub fn has_pulled(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match case.get::<Option<JobFact>>(0)? {
+    match case.job()? {
         Some(job) if !job.running => met(),
         _ => unmet("the images are not downloaded yet"),
     }
@@ -171,8 +171,8 @@ fn join(
     };
     let mut requests = vec![
         probe::file(paths::KUBELET).on(node),
-        probe::job(format!("join:{}", node.name)).on(node),
-        probe::query("nodes", []).on(state.leader),
+        answers::job("join", node).on(node),
+        api_objects::node(node).on(state.leader),
     ];
     if layout::is_control_plane(node) {
         requests.push(probe::query("etcd-members", []).on(state.leader));
@@ -194,21 +194,21 @@ fn join(
 /// Evaluates `join`.
 pub fn has_joined(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let node = case.node()?;
-    let job = case.get::<Option<JobFact>>(1)?.as_ref();
+    let job = case.job()?.as_ref();
     if let Some(running) = job.filter(|job| job.running) {
         return unmet(job::progress("kubeadm", running));
     }
     if let Some(failed) = job.filter(|job| job.status != Some(0)) {
         return unmet(job::failure("kubeadm join", failed));
     }
-    if case.get::<Option<FileFact>>(0)?.is_none() {
+    if case.file(paths::KUBELET)?.is_none() {
         return unmet(format!("{} has not joined yet", node.name));
     }
-    if api::find(&api::nodes_of(case, 2)?, &node.name).is_none() {
-        return unmet(format!("the API does not list {}", node.name));
-    }
+    api_objects::node_in(case)?;
     // It can have joined before, and etcd has lost it since.
-    if case.len() > 3 && etcd::find(&etcd::members_of(case, 3)?, &node.address).is_none() {
+    if layout::is_control_plane(node)
+        && etcd::find(&etcd::members_of(case)?, &node.address).is_none()
+    {
         return unmet(format!("etcd has no member on {}", node.name));
     }
     met()

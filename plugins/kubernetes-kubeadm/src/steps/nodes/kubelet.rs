@@ -2,12 +2,12 @@
 
 use crate::config::names::KUBELET_UNIT;
 use crate::config::{Config, layout, paths};
+use crate::facts::api_objects;
 use crate::facts::state::{Standing, State};
 use crate::steps::components::change_endpoint::Change;
 use crate::steps::machine::programs;
 use crate::steps::nodes::join;
 use crate::steps::shared::Prepared;
-use arcus_kubernetes::api;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
@@ -57,7 +57,7 @@ pub fn plan<'a>(
 }
 
 fn register(state: &State<'_>, node: &Node, plan: &mut Plan) -> Planned {
-    let listed = [probe::query("nodes", []).on(state.leader)];
+    let listed = [api_objects::node(node).on(state.leader)];
     plan.command("register", node, ["systemctl", "restart", KUBELET_UNIT])
         .until(listed, format!("the API lists {}", node.name), 120)
         .title("restart the kubelet, which registers its node again")
@@ -94,7 +94,7 @@ fn run(
         .wait(
             "ready",
             node,
-            [probe::query("nodes", []).on(state.leader)],
+            [api_objects::node(node).on(state.leader)],
             &expect,
             READY_S,
         )
@@ -111,10 +111,7 @@ fn run(
 /// Evaluates `ready`. Without a network plugin, nodes are Ready only after the operator has installed a network.
 pub fn is_ready(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let node = case.node()?;
-    let nodes = api::nodes_of(case, 0)?;
-    let Some(listed) = api::find(&nodes, &node.name) else {
-        return unmet(format!("the API does not list {}", node.name));
-    };
+    let listed = api_objects::node_in(case)?;
     match &listed.not_ready {
         Some(why) if cluster.offers.network.is_some() => unmet(format!("{}: {why}", node.name)),
         _ => met(),
@@ -123,6 +120,5 @@ pub fn is_ready(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `register`.
 pub fn is_registered(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    api::find(&api::nodes_of(case, 0)?, case.subject())
-        .map_or(unmet("the API does not list it"), |_| met())
+    api_objects::node_in(case).map(drop)
 }

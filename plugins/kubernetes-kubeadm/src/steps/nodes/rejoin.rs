@@ -1,10 +1,10 @@
 //! Removes what is left of an earlier membership, so that a node can join again.
 
 use crate::config::{Config, layout, paths};
+use crate::facts::api_objects;
 use crate::facts::state::{Standing, State};
 use crate::steps::nodes::{kubelet, reset};
 use crate::steps::shared::membership;
-use arcus_kubernetes::api::{self, Listed};
 use arcus_sdk::prelude::*;
 
 /// Removes what is left of an earlier membership, so that the node can join again.
@@ -52,10 +52,7 @@ pub fn leave(
 
 /// Whether the node works, but must join again to get its new role.
 fn works(state: &State<'_>, node: &Node, standing: &Standing) -> bool {
-    let is_ready = |nodes: &Vec<Listed>| {
-        api::find(nodes, &node.name).is_some_and(|listed| listed.not_ready.is_none())
-    };
-    *standing == Standing::Left && state.listed.is_known_and(is_ready)
+    *standing == Standing::Left && state.entry(node).is_some_and(|it| it.not_ready.is_none())
 }
 
 /// Waits until a node that worked before is Ready again: the pods of the next one need a place.
@@ -70,7 +67,7 @@ pub fn returned(
         return None;
     }
     let expect = format!("{} is Ready again", node.name);
-    let nodes = probe::query("nodes", []).on(state.leader);
+    let nodes = api_objects::node(node).on(state.leader);
     let waited = plan.wait("returned", node, [nodes], &expect, kubelet::READY_S);
     Some(waited.after([member]))
 }
@@ -78,9 +75,9 @@ pub fn returned(
 /// Evaluates `returned`.
 pub fn has_returned(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let node = case.node()?;
-    match api::find(&api::nodes_of(case, 0)?, &node.name) {
-        Some(listed) if listed.not_ready.is_none() => met(),
-        _ => unmet(format!("{} is not Ready", node.name)),
+    match api_objects::node_in(case)?.not_ready {
+        None => met(),
+        Some(_) => unmet(format!("{} is not Ready", node.name)),
     }
 }
 

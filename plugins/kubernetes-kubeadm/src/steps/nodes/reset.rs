@@ -1,29 +1,31 @@
 //! Removes Kubernetes from all machines, or from one that leaves the cluster.
 
 use crate::config::{Config, layout, paths};
+use crate::facts::answers;
 use crate::facts::state::State;
-use arcus_kubernetes::{api, job, mark};
+use arcus_kubernetes::{job, mark};
 use arcus_sdk::prelude::*;
+
+probes! {
+    struct Traces(node: &Node) {
+        note: Observed<Option<FileFact>> = probe::content(paths::MARK, 100),
+        kubelet: Observed<Option<FileFact>> = probe::file(paths::KUBELET),
+        folder: Observed<Option<DirectoryFact>> = probe::directory(paths::FOLDER),
+        jobs: [Observed<Option<JobFact>>; 2] = ["init", "join"].map(|verb| answers::job(verb, node)),
+    }
+}
 
 /// `Err`: others have installed Kubernetes on a machine. It needs the address and the storage, so all of it stays.
 pub fn reset(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
     let nodes = layout::all(cluster);
-    let mut batch = cluster.batch();
-    let seen = batch.each_of(nodes.iter().map(|node| {
-        let jobs = ["init", "join"].map(|verb| probe::job(format!("{verb}:{}", node.name)));
-        (
-            *node,
-            (
-                probe::content(paths::MARK, 100),
-                probe::file(paths::KUBELET),
-                probe::directory(paths::FOLDER),
-                jobs.to_vec(),
-            ),
-        )
-    }));
-    let seen = batch.send().take(seen);
+    let seen = cluster.survey(survey::each_of(nodes.clone(), Traces::ask));
     for node in nodes {
-        let (note, kubelet, folder, jobs) = seen.of(node);
+        let Traces {
+            note,
+            kubelet,
+            folder,
+            jobs,
+        } = seen.of(node);
         let is_installed = kubelet.as_ref().or_problem()?.is_some();
         let is_ours = jobs.iter().any(|job| job.is_known_and(Option::is_some));
         if mark::is_foreign(cluster, note) || is_installed && !is_ours {
@@ -78,7 +80,7 @@ pub fn delete(
     after: &[Planned],
     plan: &mut Plan,
 ) -> Option<Planned> {
-    api::find(state.listed.known()?, &node.name)?;
+    state.entry(node)?;
     Some(state.admin().delete(node, after, plan))
 }
 
@@ -93,7 +95,7 @@ pub fn clean(node: &Node, after: &[Planned], plan: &mut Plan) -> Planned {
         .until(
             [
                 probe::file(paths::KUBELET).on(node),
-                probe::job(format!("clean:{}", node.name)).on(node),
+                answers::job("clean", node).on(node),
             ],
             "the machine has no Kubernetes",
             30,
@@ -108,8 +110,8 @@ pub fn clean(node: &Node, after: &[Planned], plan: &mut Plan) -> Planned {
 
 /// Evaluates `clean`.
 pub fn is_clean(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let job = case.get::<Option<JobFact>>(1)?.as_ref();
-    match (case.get::<Option<FileFact>>(0)?, job) {
+    let job = case.job()?.as_ref();
+    match (case.file(paths::KUBELET)?, job) {
         (_, Some(job)) if job.running => unmet(job::progress("kubeadm", job)),
         (None, _) => met(),
         (Some(_), Some(job)) if job.status != Some(0) => unmet(job::failure("kubeadm reset", job)),

@@ -25,8 +25,8 @@ fn wanted(config: &Config, node: &Node) -> Vec<String> {
 }
 
 /// How a node differs.
-fn difference(config: &Config, node: &Node, nodes: &[Listed]) -> Option<String> {
-    let Some(listed) = api::find(nodes, &node.name) else {
+fn difference(config: &Config, node: &Node, listed: Option<&Listed>) -> Option<String> {
+    let Some(listed) = listed else {
         return Some(format!("the API does not list {}", node.name));
     };
     let wanted = wanted(config, node);
@@ -61,9 +61,8 @@ pub fn plan(
     let (config, nodes) = (&cluster.config, layout::all(cluster));
     let differs = |node: &&Node| {
         state.has_joined(node)
-            && state
-                .listed
-                .is_known_and(|nodes| difference(config, node, nodes).is_some())
+            && state.listed.known().is_some()
+            && difference(config, node, state.entry(node)).is_some()
     };
     if config.taints.is_empty() && !nodes.iter().any(differs) {
         return;
@@ -86,7 +85,7 @@ pub fn plan(
         plan,
     );
     job.until(
-        [probe::query("nodes", []).on(state.leader)],
+        [probe::list::<Listed>().on(state.leader)],
         "all nodes have their taints",
         30,
     )
@@ -98,6 +97,6 @@ pub fn plan(
 pub fn are_set(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let nodes = api::nodes_of(case, 0)?;
     let mut all = layout::all(cluster).into_iter();
-    all.find_map(|node| difference(&cluster.config, node, &nodes))
+    all.find_map(|node| difference(&cluster.config, node, api::find(&nodes, &node.name)))
         .map_or(met(), unmet)
 }

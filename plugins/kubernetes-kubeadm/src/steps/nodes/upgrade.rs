@@ -3,12 +3,14 @@
 use crate::config::names::KUBELET_UNIT;
 use crate::config::version::Version;
 use crate::config::{Config, layout, paths};
+use crate::facts::api_objects;
 use crate::facts::installed::{self, Installed};
 use crate::facts::state::State;
 use crate::steps::machine::programs;
 use crate::steps::nodes::upgrade_scope::{self, Upgrade};
 use crate::steps::shared::{Prepared, kubeadm_config, membership, snapshot};
-use arcus_kubernetes::{admin, api, job};
+use arcus_kubernetes::api::Listed;
+use arcus_kubernetes::{admin, job};
 use arcus_sdk::prelude::*;
 
 /// The group of all steps here: the next node starts when the one before is Ready.
@@ -30,7 +32,7 @@ pub fn plan(
     plan: &mut Plan,
 ) -> Vec<Planned> {
     let mut last = Vec::new();
-    let mut before: Vec<Planned> = prepared.values().flatten().cloned().collect();
+    let mut before = vec![plan.join("before-upgrade", state.leader, prepared.values().flatten())];
     if upgrade.first.is_some() {
         before.push(snapshot::save(state, snapshot::FRESH, &before, plan));
     }
@@ -90,9 +92,9 @@ fn programs(
     let mut requests = vec![probe::job(format!("upgrade:{subject}")).on(node)];
     if layout::is_control_plane(node) {
         requests.push(probe::query("version", [layout::own_api(node).as_str()]).on(node));
-        requests.push(probe::query("configuration", []).on(node));
+        requests.push(Installed::ask().on(node));
     } else {
-        requests.push(probe::query("nodes", []).on(state.leader));
+        requests.push(api_objects::node(node).on(state.leader));
     }
     let ready = others_are_healthy(cluster, "others-before-upgrade", node, &[installed], plan);
     let upgraded = plan
@@ -132,7 +134,7 @@ fn programs(
 
 /// The probes for [`is_restarted`].
 pub fn restart_probes(state: &State<'_>, node: &Node) -> Vec<Request> {
-    let mut requests = vec![probe::query("nodes", []).on(state.leader)];
+    let mut requests = vec![api_objects::node(node).on(state.leader)];
     if layout::is_control_plane(node) {
         requests.push(probe::service(KUBELET_UNIT).on(node));
         requests.extend(membership::member_probes(state.leader, node));
@@ -162,25 +164,26 @@ pub fn others_are_healthy(
     vec![waited.rolling(GROUP).after(before)]
 }
 
-/// Evaluates `upgrade`. The requests are the job; then the API's version and the cluster's settings for a control plane,
-/// or the list of nodes for a worker.
-pub fn is_upgraded(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+/// Evaluates `upgrade`.
+pub fn is_upgraded(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let (name, version) = case.subject().split_once('@').unwrap_or_default();
     let version = Version::supported(version)?;
-    let job = case.get::<Option<JobFact>>(0)?.as_ref();
+    let job = case.job()?.as_ref();
     if let Some(running) = job.filter(|job| job.running) {
         return unmet(job::progress("kubeadm", running));
     }
-    let is_done = match case.len() {
-        3 => {
-            let api = installed::version_of(case.get::<Output>(1)?);
-            let settings = Installed::read(case.get::<Output>(2)?);
+    let is_done = match cluster.node(name).is_some_and(layout::is_control_plane) {
+        true => {
+            let api = installed::version_of(case.query("version")?);
+            let settings = Installed::of(case);
             api.is_ok_and(|api| api >= version)
                 && settings.is_ok_and(|settings| settings.version >= version)
         }
-        _ => {
+        false => {
             job.is_some_and(|job| job.status == Some(0))
-                || api::find(&api::nodes_of(case, 1)?, name)
+                || case
+                    .objects::<Listed>()?
+                    .pop()
                     .and_then(|listed| Version::parse(&listed.version))
                     .is_some_and(|own| own >= version)
         }
@@ -195,10 +198,7 @@ pub fn is_upgraded(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 /// Evaluates `restart-kubelet` and `rebooted`. The next node must wait until a control plane serves again.
 pub fn is_restarted(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let (version, node) = (Version::supported(&cluster.config.version)?, case.node()?);
-    let nodes = api::nodes_of(case, 0)?;
-    let Some(listed) = api::find(&nodes, &node.name) else {
-        return unmet(format!("the API does not list {}", node.name));
-    };
+    let listed = api_objects::node_in(case)?;
     match (&listed.not_ready, Version::parse(&listed.version)) {
         (_, own) if own.is_none_or(|own| own < version) => {
             return unmet(format!("{} runs {}", node.name, listed.version));
@@ -206,11 +206,11 @@ pub fn is_restarted(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         (Some(why), _) => return unmet(format!("{}: {why}", node.name)),
         (None, _) => {}
     }
-    if case.len() == 1 {
+    if !layout::is_control_plane(node) {
         return met();
     }
-    match case.get::<Option<ServiceFact>>(1)? {
-        Some(kubelet) if kubelet.since_s >= SETTLE_S => membership::serves(case, 2),
+    match case.service(KUBELET_UNIT)? {
+        Some(kubelet) if kubelet.since_s >= SETTLE_S => membership::serves(case),
         _ => unmet(format!("the API and etcd on {} may restart", node.name)),
     }
 }

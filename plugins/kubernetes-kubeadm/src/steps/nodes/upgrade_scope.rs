@@ -5,7 +5,6 @@ use crate::config::{self, Config, layout};
 use crate::facts::installed::Installed;
 use crate::facts::state::{Standing, State};
 use crate::steps::shared::obstacles;
-use arcus_kubernetes::api::{self, Listed};
 use arcus_sdk::prelude::*;
 
 /// What is to be upgraded.
@@ -93,12 +92,8 @@ impl<'a> Upgrade<'a> {
 
 /// Whether the node runs an old API or kubelet.
 pub fn needs_programs(version: Version, state: &State<'_>, node: &Node) -> bool {
-    let kubelet = |nodes: &Vec<Listed>| {
-        let listed = api::find(nodes, &node.name);
-        listed
-            .is_some_and(|listed| Version::parse(&listed.version).is_some_and(|own| own < version))
-    };
-    state.listed.is_known_and(kubelet) || state.version(node).is_some_and(|own| own < version)
+    let kubelet = state.entry(node).and_then(|it| Version::parse(&it.version));
+    (kubelet.into_iter().chain(state.version(node))).any(|it| it < version)
 }
 
 /// Settings that are fixed when the cluster is created. `driver`: what limits the resources of containers now.

@@ -31,6 +31,15 @@ pub fn plan(cluster: &Cluster<Config>, prepared: &mut Prepared, plan: &mut Plan)
     }
 }
 
+probes! {
+    /// Only files: after an interruption, requests to the API can run into their time limit.
+    struct Progress() {
+        kubeconfig: Observed<Option<FileFact>> = probe::file(paths::ADMIN),
+        download: Observed<Option<DirectoryFact>> = probe::directory(RESTORING),
+        notes: [Observed<Option<FileFact>>; 2] = [paths::READ, paths::RESTORED].map(probe::file),
+    }
+}
+
 /// Adds the steps of one stage of `arcus restore`.
 pub fn restore(
     cluster: &Cluster<Config>,
@@ -40,22 +49,16 @@ pub fn restore(
     if request.claim.is_some() || request.stage == RestoreStage::Close {
         return Ok(());
     }
-    // Only files: after an interruption, queries to the API can run into their time limit.
+
     let endpoint = Endpoint::of(cluster)?;
     let planes = layout::control_planes(cluster);
-    let probes = (
-        probe::file(paths::ADMIN),
-        probe::directory(RESTORING),
-        probe::file(paths::READ),
-        probe::file(paths::RESTORED),
-    );
-    let seen = cluster.ask_each(planes.iter().copied(), probes);
+    let seen = cluster.ask_each(planes.iter().copied(), Progress::ask());
     let member = planes
         .into_iter()
-        .find(|node| seen.of(node).0.is_known_and(Option::is_some));
+        .find(|node| seen.of(node).kubeconfig.is_known_and(Option::is_some));
     let first = member.unwrap_or(endpoint.first);
-    let (_, download, read, restored) = seen.of(first);
-    if member.is_some() && download.as_ref().or_problem()?.is_none() {
+    let progress = seen.of(first);
+    if member.is_some() && progress.download.as_ref().or_problem()?.is_none() {
         let message = format!(
             "{} has a cluster, and a restore needs empty machines",
             first.name
@@ -64,7 +67,8 @@ pub fn restore(
             "for one volume, add `--claim NAMESPACE/NAME`; to finish a restore, run `arcus apply`; to go back as a whole, run `arcus reset --delete-data` first",
         ));
     }
-    let has_begun = [read, restored]
+    let has_begun = progress
+        .notes
         .iter()
         .any(|it| it.is_known_and(Option::is_some));
     match request.stage {

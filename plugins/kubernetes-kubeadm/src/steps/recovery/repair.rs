@@ -100,7 +100,7 @@ pub fn half_joined<'a>(cluster: &'a Cluster<Config>, state: &State<'_>) -> Vec<&
 
 /// Whether etcd on this control plane ends at its start or has no manifest, while the others work.
 fn is_damaged(state: &State<'_>, node: &Node) -> bool {
-    let parts = NodeReport::seen(state.parts(node));
+    let parts = NodeReport::seen(&state.plane(node).parts);
     let ends = parts
         .first("etcd")
         .is_some_and(|log| log == "missing" || log.contains("panic") || log.contains("fatal"));
@@ -115,7 +115,7 @@ fn replace_member(state: &State<'_>, node: &Node, plan: &mut Plan) {
     let program = restore::program(node, plan).after(&expelled);
     plan.job("move-data", node, [paths::RESTORE, "stop"])
         .until(
-            [probe::query("signs", []).on(node)],
+            [probe::query("node-report", []).on(node)],
             "its data is moved aside",
             10,
         )
@@ -148,7 +148,7 @@ fn program(verb: &str, node: &Node, plan: &mut Plan) -> Planned {
 /// Compacts etcd, defragments one member at a time, and ends the alarm.
 fn free_space(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
     let is_full = |node: &&Node| {
-        NodeReport::seen(state.parts(node))
+        NodeReport::seen(&state.plane(node).parts)
             .etcd_use()
             .is_some_and(|used| used >= NEARLY_FULL)
     };
@@ -240,7 +240,7 @@ fn new_certificates(
         ];
         plan.job("bootstrap", node, [paths::REPAIR, "bootstrap"])
             .until(
-                [probe::query("signs", []).on(node)],
+                [probe::query("node-report", []).on(node)],
                 "its certificate is valid",
                 10,
             )

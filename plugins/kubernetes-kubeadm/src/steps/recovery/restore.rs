@@ -78,6 +78,16 @@ pub fn plan(
             .after(&saved);
         before.push(stopped);
     }
+    start(source, first, &before, plan);
+    let silent = layout::control_planes(cluster).into_iter();
+    for node in silent.filter(|node| !state.answers(node)) {
+        plan.warn(old_member(node));
+    }
+    Ok(())
+}
+
+/// Starts etcd with the data of the snapshot.
+fn start(source: Source, first: &Node, before: &[Planned], plan: &mut Plan) {
     // `arcus apply` needs the API at its address, which must first move here.
     let answers = [
         probe::query("etcd-health", []).on(first),
@@ -93,15 +103,10 @@ pub fn plan(
         .of(format!("etcd@{}", first.name))
         .title("replace the data of etcd by the snapshot")
         .timeout_s(1800)
-        .after(&before);
+        .after(before);
     if source == Source::Operator {
         restored.disrupts(Disruption::Data);
     }
-    let silent = layout::control_planes(cluster).into_iter();
-    for node in silent.filter(|node| !state.answers(node)) {
-        plan.warn(old_member(node));
-    }
-    Ok(())
 }
 
 /// Copies the operator's files to the node.
@@ -144,15 +149,17 @@ fn snapshot() -> arcus_sdk::contract::files::File {
         .into()
 }
 
+probes! {
+    struct Restored() {
+        found: Observed<FileMatch> = probe::file_is(snapshot()),
+        copy: Observed<Option<FileFact>> = probe::file(paths::SNAPSHOT_COPY),
+        note: Observed<Option<FileFact>> = probe::content(paths::RESTORED, 100),
+    }
+}
+
 /// Whether this snapshot was restored on the control plane.
 fn has_snapshot(cluster: &Cluster<Config>, first: &Node) -> bool {
-    let probes = (
-        probe::file_is(snapshot()),
-        probe::file(paths::SNAPSHOT_COPY),
-        probe::content(paths::RESTORED, 100),
-    );
-    let seen = cluster.ask_each([first], probes);
-    let (found, copy, note) = seen.of(first);
+    let Restored { found, copy, note } = cluster.ask_node(first, Restored::ask());
     let (copy, note) = (copy.known(), note.known());
     found.is_known_and(|found| *found == FileMatch::Same)
         && has_digest(copy.and_then(Option::as_ref), note.and_then(Option::as_ref))
@@ -180,15 +187,15 @@ fn requests<const N: usize>(source: Source, first: &Node, others: [Request; N]) 
 
 /// Whether this snapshot was restored. Later, the others have new data that must stay.
 fn is_done(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult<bool> {
-    is_noted(cluster, case, 2)
+    is_noted(cluster, case, paths::RESTORED)
 }
 
-/// Whether the file in the answer at `place` has the digest of this snapshot.
-fn is_noted(cluster: &Cluster<Config>, case: &Case<'_>, place: usize) -> GoalResult<bool> {
-    let copy = case.get::<Option<FileFact>>(1)?.as_ref();
-    let note = case.get::<Option<FileFact>>(place)?.as_ref();
+/// Whether the file at `path` has the digest of this snapshot.
+fn is_noted(cluster: &Cluster<Config>, case: &Case<'_>, path: &str) -> GoalResult<bool> {
+    let copy = case.file(paths::SNAPSHOT_COPY)?.as_ref();
+    let note = case.file(path)?.as_ref();
     Ok(match is_of_operator(cluster) {
-        true => *case.get::<FileMatch>(0)? == FileMatch::Same && has_digest(copy, note),
+        true => case.files_match()? && has_digest(copy, note),
         // A new cluster has no other note.
         false => note.is_some(),
     })
@@ -203,7 +210,7 @@ fn is_of_operator(cluster: &Cluster<Config>) -> bool {
 
 /// Evaluates `read-snapshot`.
 pub fn is_read(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match is_done(cluster, case)? || is_noted(cluster, case, 3)? {
+    match is_done(cluster, case)? || is_noted(cluster, case, paths::READ)? {
         true => met(),
         false => unmet("the snapshot was not read"),
     }
@@ -211,8 +218,8 @@ pub fn is_read(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `stop-etcd`.
 pub fn is_stopped(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let has_data = case.get::<Option<DirectoryFact>>(3)?.is_some();
-    let starts = case.get::<Option<FileFact>>(4)?.is_some();
+    let has_data = case.fact(probe::directory(paths::DATA))?.is_some();
+    let starts = case.file(paths::ETCD)?.is_some();
     match is_done(cluster, case)? || !has_data && !starts {
         true => met(),
         false => unmet("etcd still has its data"),
@@ -224,10 +231,10 @@ pub fn is_restored(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     if !is_done(cluster, case)? {
         return unmet("the snapshot is not restored");
     }
-    if !etcd::is_healthy(case.get::<Output>(3)?) {
+    if !etcd::is_healthy(case.query("etcd-health")?) {
         return unmet("etcd is not healthy");
     }
-    let answer = case.get::<Output>(4)?;
+    let answer = case.query("ready")?;
     match answer.is_ok() {
         true => met(),
         false => unmet(format!("the API does not answer: {}", api::reason(answer))),

@@ -4,7 +4,6 @@ use crate::config::version::Version;
 use crate::config::{Config, layout};
 use crate::facts::snapshot_age;
 use crate::facts::state::{Standing, State};
-use arcus_kubernetes::api;
 use arcus_sdk::prelude::*;
 
 /// Why the cluster cannot be adopted as the cluster file describes it. Empty if there is nothing to adopt.
@@ -50,7 +49,8 @@ pub fn problems(cluster: &Cluster<Config>, version: Version, state: &State<'_>) 
 pub fn warn(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
     let is_missing = |node: &&Node| {
         state
-            .snapshot(node)
+            .plane(node)
+            .snapshot
             .is_known_and(snapshot_age::lacks_snapshot)
     };
     if state.is_adopted(state.leader) && layout::control_planes(cluster).iter().all(is_missing) {
@@ -96,7 +96,7 @@ fn obstacle(cluster: &Cluster<Config>, state: &State<'_>, node: &Node) -> Option
             ),
         );
     }
-    let listed = api::find(nodes, name)?;
+    let listed = state.entry(node)?;
     if !listed.runtime.starts_with("containerd:") {
         return wrong(
             "kubernetes.runtime",

@@ -53,32 +53,26 @@ pub fn expel(
 /// Evaluates `expel`.
 pub fn is_expelled(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let node = case.node()?;
-    match etcd::find(&etcd::members_of(case, 0)?, &node.address) {
+    match etcd::find(&etcd::members_of(case)?, &node.address) {
         Some(_) => unmet(format!("{} is still a member of etcd", node.name)),
         None => met(),
     }
 }
 
-/// Evaluates `member`.
-pub fn is_member(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    serves(case, 0)
-}
-
-/// Whether the control plane is a healthy member of etcd, and its API answers. The answers to [`member_probes`] begin at
-/// `place`.
-pub fn serves(case: &Case<'_>, place: usize) -> GoalResult {
+/// Evaluates `member`, from [`member_probes`]: the control plane is a healthy member of etcd, and its API answers.
+pub fn serves(case: &Case<'_>) -> GoalResult {
     let node = case.node()?;
-    match etcd::find(&etcd::members_of(case, place)?, &node.address) {
+    match etcd::find(&etcd::members_of(case)?, &node.address) {
         None => return unmet(format!("etcd has no member on {}", node.name)),
         Some(member) if !member.votes() => {
             return unmet(format!("etcd on {} does not vote yet", node.name));
         }
         Some(_) => {}
     }
-    if !etcd::is_healthy(case.get::<Output>(place + 1)?) {
+    if !etcd::is_healthy(case.query("etcd-health")?) {
         return unmet(format!("etcd on {} is not healthy", node.name));
     }
-    let answer = case.get::<Output>(place + 2)?;
+    let answer = case.query("api")?;
     match answer.is_ok() {
         true => met(),
         false => unmet(format!(
@@ -90,7 +84,7 @@ pub fn serves(case: &Case<'_>, place: usize) -> GoalResult {
 }
 
 /// The probes for [`serves`].
-pub fn member_probes(leader: &Node, node: &Node) -> Vec<arcus_sdk::contract::facts::Request> {
+pub fn member_probes(leader: &Node, node: &Node) -> Vec<Request> {
     vec![
         probe::query("etcd-members", []).on(leader),
         probe::query("etcd-health", []).on(node),

@@ -1,14 +1,14 @@
 //! What the steps of several subjects need.
 
-use arcus_sdk::prelude::*;
-use std::collections::BTreeMap;
-
 pub mod adopt;
 pub mod kubeadm_config;
 pub mod membership;
 pub mod obstacles;
 pub mod reconfigure;
 pub mod snapshot;
+
+use arcus_sdk::prelude::*;
+use std::collections::BTreeMap;
 
 /// The steps that prepare each machine, by node.
 pub type Prepared = BTreeMap<String, Vec<Planned>>;

@@ -36,7 +36,7 @@ pub fn of_node(state: &State<'_>, node: &Node) -> Option<Problem> {
     let fixed = |message: String, old: &str| {
         Some(problem("kubernetes.fixed", message).help(format!("write {old} again; {again}")))
     };
-    let Some(listed) = api::find(nodes, name) else {
+    let Some(listed) = state.entry(node) else {
         let id = state
             .machine(node)
             .system
@@ -107,7 +107,7 @@ pub fn manual_edits(
     let of = |node: &&Node| {
         let (had, parts) = (
             applied::had(state, node).or_problem().ok()?,
-            NodeReport::seen(state.parts(node)),
+            NodeReport::seen(&state.plane(node).parts),
         );
         let text = match api::text(answers.of(node)) {
             Ok(text) => text,

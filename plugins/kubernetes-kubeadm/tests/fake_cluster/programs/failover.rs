@@ -13,27 +13,19 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
     let text = match words[..] {
         ["grep", "-hso", ..] if world.at(&run.node).memory.contains_key("slow") => String::new(),
         ["grep", "-hso", ..] => ARGUMENTS.repeat(2),
-        [PROGRAM, "components"] => world.machine(&run.node).memory.remove("slow")?,
+        [PROGRAM, "components"] => world
+            .machine(&run.node)
+            .memory
+            .remove("slow")
+            .unwrap_or_default(),
         [PROGRAM, "settings"] => {
             let file = world.text(&run.node, &format!("{PROGRAM}.yaml"))?;
             let settings = file.split_once("---\n")?.1.into();
             world.memory.insert("settings".into(), settings)?
         }
-        // kubeadm stores the settings in its own style.
-        [.., "configmap", "kubeadm-config", _, _] => {
-            let settings = world.memory.get("settings")?;
-            settings.contains("\"leader-elect-").then_some(())?;
-            let settings = settings.replace('"', "").replace("\n    - ", "\n  - ");
-            settings.replace("\n      value", "\n    value")
-        }
         [.., "set", "env", _, name, first, second] => {
-            (world.memory).insert(format!("env {name}"), format!("Kind {first} {second}"));
+            (world.memory).insert(format!("env {name}"), format!("{first} {second}"));
             String::new()
-        }
-        [.., name, _, _, format] if format.contains(".env[") => {
-            world.memory.get("settings")?;
-            let found = world.memory.get(&format!("env {name}"));
-            found.map_or("Kind".into(), Clone::clone)
         }
         _ => return None,
     };

@@ -2,6 +2,7 @@
 
 mod failover;
 pub mod hardening;
+mod objects;
 pub mod scripts;
 
 use arcus_kubernetes::fake::{self, names};
@@ -44,6 +45,7 @@ pub fn simulate(world: &mut World) {
     world.offers(Package::new("iptables", "1.8.9"));
     offer(world, "1.34.3");
     world.simulate(fake::registries);
+    objects::serve(world);
     world.simulate(fake::pods);
     world.simulate(failover::simulate);
     world.simulate(hardening::simulate);
@@ -480,28 +482,9 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
         .filter(|word| !word.starts_with("--request-timeout"))
         .collect();
     match words.as_slice() {
-        [
-            ..,
-            "get",
-            "deployments,pods",
-            "--selector",
-            "k8s-app=kube-dns",
-            _,
-            _,
-        ] => {
-            let nodes = world.memory.get("name servers").cloned();
-            run.prints(nodes.unwrap_or_else(|| "2/\n/k1\n/\n".into()))
-        }
-        [.., "k8s-app in (kube-dns,kube-proxy)", _, _] => run.prints(system_pods(world)),
         [.., "rollout", "restart", "deployment", "coredns"] => {
-            let nodes = names(world, "node")[..2].join("\n/");
-            world
-                .memory
-                .insert("name servers".into(), format!("2/\n/{nodes}"));
+            (world.memory).insert("spread".into(), String::new());
             run.prints("")
-        }
-        ["get", "pods", .., format] if format.contains("hostPort") => {
-            run.prints(world.memory.get("host ports").cloned().unwrap_or_default())
         }
         ["--server", url, "get", "--raw", "/version"] => {
             let own = world
@@ -511,23 +494,6 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
                 .unwrap();
             let version = &world.at(&own.name).memory["api"];
             run.prints(json!({ "gitVersion": version }).to_string())
-        }
-        [
-            "--namespace",
-            "kube-system",
-            "get",
-            "configmap",
-            "kubeadm-config",
-            ..,
-        ] => run.prints(world.memory["settings"].clone()),
-        ["--namespace", "kube-system", "get", "secret", ..] => {
-            let secrets = names(world, "secret");
-            run.prints(
-                secrets
-                    .iter()
-                    .map(|name| format!("secret/{name}\n"))
-                    .collect::<String>(),
-            )
         }
         ["--namespace", "kube-system", "delete", "secret", ..] => {
             world.memory.retain(|key, _| !key.starts_with("secret "));
@@ -547,12 +513,6 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
             assert!(hardening::is_reached(world, &node), "{node}");
             world.write(&node, path, "snapshot");
             run.prints("Snapshot saved\n")
-        }
-        ["get", "apiservice", ..] => {
-            run.prints(world.memory.get("metrics").cloned().unwrap_or_default())
-        }
-        ["get", "horizontalpodautoscalers", ..] => {
-            run.prints(world.memory.get("autoscalers").cloned().unwrap_or_default())
         }
         [verb, .., "/var/lib/arcus-kubernetes/metrics.yaml"] => {
             match *verb {
@@ -581,27 +541,6 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
         words => fake::kubectl(world, run, words)
             .unwrap_or_else(|| panic!("no simulation of kubectl {words:?}")),
     }
-}
-
-/// A name server and kube-proxy on each node. The node's `memory` can say why its name server does not start, and when
-/// that ends.
-fn system_pods(world: &World) -> String {
-    let mut lines = String::new();
-    for node in names(world, "node") {
-        let memory = world.machines.get(node.as_str()).map(|own| &own.memory);
-        let of = |key: &str| memory.and_then(|memory| memory.get(key));
-        let ends = of("name server waits until").map(|time| time.parse::<u64>().unwrap());
-        let state = match of("name server waits") {
-            Some(why) if ends.is_none_or(|ends| world.now < ends) => {
-                format!("Pending\tFalse\t{why}")
-            }
-            _ => "Running\tTrue\t".to_owned(),
-        };
-        lines += &format!("kube-system\tcoredns-{node}\t{node}\t{state}\t\t\n");
-        lines += &format!("kube-system\tkube-proxy-{node}\t{node}\tRunning\tTrue\t\t\t\n");
-    }
-    // One that was replaced.
-    lines + "kube-system\tcoredns-old\tk1\tRunning\tFalse\t\t\t2026-12-22T23:39:00Z\n"
 }
 
 /// Opens the port of the test application on the nodes that it names.

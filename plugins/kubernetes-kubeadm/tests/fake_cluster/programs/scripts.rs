@@ -13,8 +13,6 @@ use std::collections::BTreeMap;
 
 const FOLDER: &str = "/var/lib/arcus-kubernetes";
 const ROLE: &str = "node-role.kubernetes.io/control-plane";
-pub const ADDONS: &str =
-    "daemonset.apps/kube-proxy\nconfigmap/kube-proxy\ndeployment.apps/coredns\nconfigmap/coredns\n";
 
 /// What `kubeadm init` stores for the kubelet and kube-proxy.
 pub fn store_components(world: &mut World, settings: &str) {
@@ -100,9 +98,9 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
         return Some(run.fails(1, "out of memory\n"));
     }
     let text = match (&words[..], stdin.lines().next().unwrap_or_default()) {
-        (["sh"], "# signs") => signs(world, node),
+        (["sh"], "# node-report") => signs(world, node),
         (["sh"], "# offered") => {
-            let version = stdin.split_once("version=")?.1.lines().next()?;
+            let version = stdin.split_once("version='")?.1.split('\'').next()?;
             let has = own("repository").and_then(|it| Some(it.split_once(' ')?.0.to_owned()));
             return Some(
                 match has.filter(|it| format!("{it}.").starts_with(&format!("{version}."))) {
@@ -145,7 +143,13 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
         (["sh"], "# certificates") => match world.at(node).memory.get("days") {
             Some(days) => {
                 let seconds = days.parse().map_or(-1, |days: i64| days * 86_400);
-                format!(r#"{{"certificates": [{{"residualTime": {seconds}}}]}}"#)
+                // The certificate expires at the start of 2028, and the clock varies.
+                let certificate =
+                    BASE64_STANDARD.encode("0\x1e\x17\r270101000000Z\x17\r280101000000Z");
+                format!(
+                    "{}\npki/apiserver.crt {certificate}\n",
+                    1_830_297_600 - seconds
+                )
             }
             None => return Some(run.fails(1, "no certificates")),
         },
@@ -155,19 +159,6 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
         }
         (["dpkg-query", ..], _) => own("held").unwrap_or_default(),
         (["kubeadm", "upgrade", "diff", ..], _) => own("difference").unwrap_or_default(),
-        ([.., "configmap/coredns", _, _, _], _) => {
-            let installed = world.memory.get("settings").map(|_| ADDONS.to_owned());
-            world
-                .memory
-                .get("addons")
-                .cloned()
-                .or(installed)
-                .unwrap_or_default()
-        }
-        ([.., name, _, _, "jsonpath={.data}"], _) => {
-            let text = world.memory.get(&format!("map {name}"))?;
-            json!({ "kubelet": text, "config.conf": text }).to_string()
-        }
         _ => return change(world, run, &words),
     };
     Some(run.prints(text))
@@ -234,7 +225,7 @@ fn reconfigure(
     let node = run.node.as_str();
     if task == "parts" {
         world.machine(node).memory.remove("parts");
-        world.memory.remove("addons");
+        world.memory.remove("deleted coredns");
     }
     for line in files.get("nodes").into_iter().flat_map(|text| text.lines()) {
         let words: Vec<&str> = line.split_whitespace().collect();

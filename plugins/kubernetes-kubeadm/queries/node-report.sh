@@ -1,0 +1,27 @@
+#!/bin/sh
+# node-report
+date -u '+now %Y%m%d%H%M%S%nseconds %s'
+sed 's/^/key /' /etc/apt/keyrings/arcus-kubeadm.asc
+sed 's/^/saved /' /var/lib/arcus-restore/version
+[ ! -e /etc/debian_version ] || [ -e /etc/ssl/certs/ca-certificates.crt ] || echo 'no-authorities found'
+echo "certificate $(sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/{/^-/!p;}' /var/lib/kubelet/pki/kubelet-client-current.pem | tr -d '\n')"
+file=$(sed -n 's/^resolvConf: "*\([^"]*\).*/\1/p' /var/lib/kubelet/config.yaml)
+[ -e /var/lib/kubelet/config.yaml ] || [ ! -e /run/systemd/resolve/resolv.conf ] || file=/run/systemd/resolve/resolv.conf
+grep -HE '^nameserver[[:space:]]+(127\.|::1)' "${file:-/etc/resolv.conf}" | sed 's/^/loopback /'
+grep -E '^[^#[:space:]]+[[:space:]]+[^[:space:]]+[[:space:]]+swap' /etc/fstab | grep -v noauto | sed 's/^/swap /'
+# systemd also turns on what fstab does not have: partitions of the type for swap, and zram.
+systemctl show --property=Wants --property=Requires swap.target | grep -o '[^ =]*[.]swap' | sed 's/^/swap /'
+lsblk --raw --noheadings --output NAME,FSTYPE | sed -n 's|^\(.*\) swap$|swap /dev/\1|p'
+grep -lE '^ +component: (etcd|kube-apiserver|kube-controller-manager|kube-scheduler)$' /etc/kubernetes/manifests/* | sed 's/^/manifest /'
+grep -l '^# Written by Arcus' /etc/containerd/certs.d/*/hosts.toml | sed 's/^/mirror /'
+[ ! -d /var/lib/arcus-bundle/images ] || echo "bundle $(systemctl is-active arcus-bundle.socket)"
+! grep -qiE '^(export )?https?_proxy=..' /etc/environment || echo 'proxy set'
+# shellcheck disable=SC2012 # Only two known names matter.
+ls /var/lib/etcd | sed 's/^/etcd-file /'
+! pgrep --ns 1 --nslist net '^kube-proxy' >/dev/null || echo 'kube-proxy runs'
+# When a Service changes, kube-proxy fills its chain again, but does not add the jumps to its chains.
+[ ! -e /etc/kubernetes/kubelet.conf ] || iptables -w 2 -t nat -S | awk '
+  $1 == "-N" && $2 ~ /^KUBE-SVC-/ { empty[$2]; empty["PREROUTING"]; empty["OUTPUT"]; empty["POSTROUTING"] }
+  $1 == "-A" && ($2 ~ /^KUBE-/ || $NF ~ /^KUBE-(SERVICES|POSTROUTING)$/) { delete empty[$2] }
+  END { for (chain in empty) { print "flushed", chain; exit } }'
+exit 0
