@@ -33,6 +33,11 @@ impl Plugin for Kubeadm {
         checks::verify(cluster, checks)
     }
 
+    fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        checks::health::check(cluster, checks);
+        Ok(())
+    }
+
     fn requirements(cluster: &Cluster<Config>) -> Result<RequirementSet, Vec<Problem>> {
         requirements::all(cluster)
     }
@@ -132,4 +137,4 @@ impl Kubernetes for Kubeadm {
     }
 }
 
-arcus_sdk::export!(kubernetes + requirements + membership + firewall + maintenance + restore + downloads + pending + drills + preflight: Kubeadm);
+arcus_sdk::export!(kubernetes + requirements + membership + firewall + maintenance + restore + downloads + pending + health + drills + preflight: Kubeadm);

@@ -4,6 +4,7 @@ pub mod addons;
 pub mod benchmark;
 pub mod control_plane;
 pub mod drills;
+pub mod health;
 pub mod nodes;
 pub mod packages;
 pub mod pending;

@@ -9,6 +9,7 @@ mod failover;
 mod faults;
 mod files;
 mod hardening;
+mod health;
 mod machines;
 mod metrics;
 mod plans;
