@@ -4,50 +4,23 @@
 //! `grctl` returns 0 when it fails, and a second `grctl init` damages a cluster. So each step has a goal that checks the result on the
 //! nodes, and [`bootstrap`] decides where, and whether, `init` may run.
 
-mod addresses;
-mod apiserver;
-mod bootstrap;
-mod bundle;
-mod certificate;
+mod checks;
 mod config;
-mod console;
-mod database;
-mod domain;
-mod drills;
-mod endpoints;
-mod etcd;
-mod etcd_cluster;
-mod first;
-mod goals;
-mod grctl;
-mod init;
-mod installed;
-mod installer;
-mod join;
-mod majority;
-mod member;
-mod mistakes;
-mod names;
-mod network;
+mod facts;
+mod steps;
+
+use crate::checks::{drills, pending, verify};
+use crate::config::{member, mistakes, paths, requirements, role};
+use crate::facts::{bootstrap, installed};
+use crate::steps::failover::{apiserver, certificate, domain, endpoints, names, region};
+use crate::steps::first::{self, database, network};
+use crate::steps::goals;
+use crate::steps::nodes::{join, remove_node, repair};
+use arcus_sdk::prelude::*;
+
 #[cfg(test)]
 #[path = "../../../tests/odd_lines.rs"]
 mod odd_lines;
-mod paths;
-mod pending;
-mod preflight;
-mod ready;
-mod region;
-mod reinstalled;
-mod remove_node;
-mod repair;
-mod requirements;
-mod role;
-mod tool;
-mod unlisted;
-mod verify;
-mod version;
-
-use arcus_sdk::prelude::*;
 
 pub use config::Config;
 

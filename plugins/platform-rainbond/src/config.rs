@@ -1,5 +1,12 @@
 //! Settings of the plugin in the cluster file.
 
+pub mod compat;
+pub mod hub;
+pub mod layout;
+pub mod paths;
+pub mod requirements;
+pub mod values;
+
 // Defines `Config` from the schema in manifest.toml.
 arcus_sdk::settings! { database.port: u16 }
 

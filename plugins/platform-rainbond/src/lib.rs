@@ -1,32 +1,21 @@
 //! Installs Rainbond 6 on Kubernetes with its Helm chart, and prepares the nodes for it.
 
-mod backup;
-mod capacity;
-mod chart;
-mod compat;
-mod components;
+mod checks;
 mod config;
-mod console;
-mod definitions;
-mod drills;
-mod existing;
-mod hub;
-mod layout;
-mod names;
-mod paths;
-mod placement;
-mod ports;
-mod release;
-mod requirements;
-mod standby;
-mod storage;
-mod values;
-mod verify;
+mod facts;
+mod steps;
 
+use crate::checks::{drills, verify};
+use crate::config::layout::{self, Kubernetes};
+use crate::config::{compat, hub, paths, requirements};
+use crate::facts::components;
+use crate::steps::release::{self, Observations};
+use crate::steps::{
+    backup, chart, console, definitions, existing, names, placement, ports, standby, storage,
+};
 use arcus_sdk::prelude::*;
+
 pub use config::Config;
-use layout::Kubernetes;
-use release::Observations;
 
 /// The plugin.
 pub struct Rainbond;

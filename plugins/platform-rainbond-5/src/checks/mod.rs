@@ -1,0 +1,6 @@
+//! Checks and drills.
+
+pub mod drills;
+pub mod pending;
+pub mod preflight;
+pub mod verify;

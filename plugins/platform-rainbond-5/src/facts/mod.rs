@@ -1,0 +1,8 @@
+//! What the plugin reads from the nodes.
+
+pub mod bootstrap;
+pub mod etcd;
+pub mod etcd_cluster;
+pub mod grctl;
+pub mod installed;
+pub mod majority;

@@ -1,0 +1,307 @@
+//! The database of the console and of the data centres: Rainbond's own on the first node, or an external one.
+//!
+//! `grctl` takes the password of an external database as an argument and writes it to files, so the cluster file must accept this. A small
+//! program on the node adds the argument. So the password is in no plan, journal or log of Arcus.
+
+use crate::config::console::Database;
+use crate::config::{Config, member, paths};
+use crate::facts::bootstrap::{BootstrapNode, Stage};
+use arcus_sdk::Finding;
+use arcus_sdk::prelude::*;
+
+/// Files with a database password that the installer makes readable for all users.
+const EXPOSED: [&str; 5] = [
+    "/opt/rainbond/rainbond-ansible/scripts/installer/global.sh",
+    "/opt/rainbond/rainbond-ansible/roles/rainvar/defaults/main.yml",
+    "/opt/rainbond/.init/updatedb.sh",
+    "/opt/rainbond/.init/.db_info",
+    "/opt/rainbond/.init/db",
+];
+
+/// Warns in every plan of where the password of an external database appears.
+pub fn warn(cluster: &Cluster<Config>, bootstrap: &Node, plan: &mut Plan) {
+    if cluster.config.database.is_none() {
+        return;
+    }
+    let message = format!(
+        "the database password is an argument of the installer and of services on {}, where all users can read it; it stays in {} and other files",
+        bootstrap.name, EXPOSED[0]
+    );
+    plan.warn(
+        problem("rainbond.argv-secret", message).on(bootstrap).help(
+            "accepted by `accept-argv-secret: exdb`; use a database user for this cluster only",
+        ),
+    );
+}
+
+/// Prepares the database client and checks the external database. Returns the step that `init` must wait for.
+pub fn prepare(
+    cluster: &Cluster<Config>,
+    bootstrap: &BootstrapNode<'_>,
+    folder: &Planned,
+    plan: &mut Plan,
+) -> Option<Planned> {
+    let Database::External(external) = Database::of(cluster) else {
+        return None;
+    };
+    let node = bootstrap.node;
+    let os = cluster.ask_one(node, probe::os());
+    let client = plan.software("database-client", node, Software::MariadbClient, &os);
+    let settings = text![
+        format!(
+            "# Written by Arcus: settings for Rainbond's database.\n[client]\nhost={}\nport={}\nuser={}\npassword=\"",
+            external.host, external.port, external.user
+        ),
+        secret("exdb"),
+        "\"\n"
+    ];
+    let settings = plan
+        .file(
+            "database-settings",
+            node,
+            file(paths::DATABASE).content(settings).mode(0o600),
+        )
+        .after([folder]);
+    if bootstrap.stage != Stage::Bare {
+        return None;
+    }
+    // Not a rule of the schema, because installed clusters have such users.
+    if !external.user.starts_with(char::is_alphabetic) {
+        let message = format!(
+            "the database user {} begins with a digit, and the installer could read it as a number",
+            external.user
+        );
+        plan.problem(
+            problem("rainbond.database-user", message)
+                .at("/database/user")
+                .help("create a user whose name begins with a letter"),
+        );
+    }
+    let reach = member::managers(cluster)
+        .into_iter()
+        .map(|manager| probe::reach(external.host.as_str(), external.port).on(manager));
+    let login = [probe::query("database-login", []).on(node)];
+    let expect = format!(
+        "the database at {}:{} accepts the user {} and connections from every manager",
+        external.host, external.port, external.user
+    );
+    let answers = plan
+        .wait(
+            "database",
+            node,
+            login.into_iter().chain(reach),
+            &expect,
+            20,
+        )
+        .after([&client, &settings]);
+    let program = file(paths::WITH_DATABASE).content(PROGRAM).mode(0o700);
+    Some(
+        plan.file("database-program", node, program)
+            .title("write the program that passes the database password to the installer")
+            .after([&answers, folder]),
+    )
+}
+
+/// Adds the password to the installer's arguments, and redacts it from the output.
+const PROGRAM: &str = r#"#!/bin/sh
+# Written by Arcus: runs the installer with the database password as an argument.
+password=$(sed -n 's/^password="\(.*\)"$/\1/p' /opt/arcus/database.cnf)
+/opt/arcus/grctl "$@" --exdb-passwd "$password" 2>&1 | sed -u "s|$password|(redacted)|g"
+"#;
+
+/// Evaluates `database`: the first request logs in, the others connect from each manager.
+pub fn answers(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let output = case.get::<Output>(0)?;
+    for place in 1..case.len() {
+        let node = case
+            .raw(place)
+            .map(|(request, _)| request.node.as_str())
+            .unwrap_or_default();
+        match case.get::<Reachability>(place)? {
+            Reachability::Open => {}
+            Reachability::Refused => {
+                return unmet(format!("the database refuses connections from {node}"));
+            }
+            Reachability::Silent => return unmet(format!("the database does not answer {node}")),
+        }
+    }
+    match unsupported(&login(output)?) {
+        Some(why) => will_fail(
+            problem("rainbond.database-version", why)
+                .at("/database/host")
+                .help("use MySQL 5.6 or 5.7, as Rainbond's documents require"),
+        ),
+        None => met(),
+    }
+}
+
+/// The version of the database server. `Err`: the login failed.
+fn login(output: &Output) -> Result<String, String> {
+    if output.status != 0 {
+        let why = output.error_text();
+        return Err(why
+            .lines()
+            .map(str::trim)
+            .find(|line| !line.is_empty())
+            .unwrap_or("the database client printed nothing")
+            .to_owned());
+    }
+    output
+        .text()
+        .lines()
+        .nth(1)
+        .map(|line| line.trim().to_owned())
+        .filter(|version| !version.is_empty())
+        .ok_or_else(|| "the database reports no version".into())
+}
+
+/// Why the installer cannot use this version. Its `GRANT` statements are invalid in MySQL 8.
+fn unsupported(version: &str) -> Option<String> {
+    let major: u32 = version
+        .split('.')
+        .next()
+        .and_then(|major| major.parse().ok())?;
+    (major >= 8 && !version.contains("MariaDB")).then(|| {
+        format!(
+            "the database is MySQL {version}, but the installer's statements are invalid in MySQL 8"
+        )
+    })
+}
+
+const PROTECT_PASSWORDS: &str = "restrict files with passwords to root";
+
+/// Restricts the files with passwords right after the installation.
+pub fn protect_passwords(
+    cluster: &Cluster<Config>,
+    bootstrap: &BootstrapNode<'_>,
+    init: &Planned,
+    plan: &mut Plan,
+) {
+    let node = bootstrap.node;
+    if bootstrap.stage != Stage::Done {
+        plan.deferred(
+            "protect-passwords",
+            node,
+            "Rainbond is installed",
+            &["command"],
+        )
+        .title(PROTECT_PASSWORDS)
+        .after([init]);
+        return;
+    }
+    let answers = cluster.ask_each([node], files());
+    let existing: Vec<&str> = EXPOSED
+        .iter()
+        .zip(answers.of(node))
+        .filter(|(_, observed)| !observed.is_known_and(Option::is_none))
+        .map(|(path, _)| *path)
+        .collect();
+    if existing.is_empty() {
+        return;
+    }
+    plan.command(
+        "protect-passwords",
+        node,
+        ["chmod", "0600"].into_iter().chain(existing),
+    )
+    .until(
+        EXPOSED.map(|path| probe::file(path).on(node)),
+        "only root can read the files with passwords",
+        5,
+    )
+    .title(PROTECT_PASSWORDS)
+    .after([init]);
+}
+
+fn files() -> Vec<Ask<Option<FileFact>>> {
+    EXPOSED.iter().map(|path| probe::file(*path)).collect()
+}
+
+fn open(path: &str, fact: &Option<FileFact>) -> Option<String> {
+    let fact = fact.as_ref().filter(|fact| fact.mode & 0o077 != 0)?;
+    Some(format!("{path} has the mode {:04o}", fact.mode))
+}
+
+/// Evaluates `protect-passwords`.
+pub fn passwords_are_protected(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    for (place, path) in EXPOSED.iter().enumerate() {
+        if let Some(open) = open(path, case.get::<Option<FileFact>>(place)?) {
+            return unmet(open);
+        }
+    }
+    met()
+}
+
+pub fn verify(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>, checks: &mut Checks) {
+    let node = bootstrap.node;
+    let managers = member::managers(cluster);
+    let mut batch = cluster.batch();
+    let exposed = batch.one(node, files());
+    let external = match Database::of(cluster) {
+        Database::Own => None,
+        Database::External(external) => {
+            let login = batch.one(node, probe::query("database-login", []));
+            Some((
+                external,
+                login,
+                batch.each(
+                    managers.iter().copied(),
+                    probe::reach(external.host.as_str(), external.port),
+                ),
+            ))
+        }
+    };
+    let mut got = batch.send();
+    let exposed = got.take(exposed);
+    let check = checks.on(node, "passwords");
+    match exposed.iter().find_map(Observed::problem) {
+        Some(problem) => check.unanswered(problem),
+        None => {
+            let open: Vec<String> = EXPOSED
+                .iter()
+                .zip(&exposed)
+                .filter_map(|(path, observed)| open(path, observed.known()?))
+                .collect();
+            check.is(if open.is_empty() {
+                passed("mode 0600")
+            } else {
+                failed(open.join("; "))
+            });
+        }
+    }
+    let Some((external, login, reached)) = external else {
+        return;
+    };
+    let reached = got.take(reached);
+    let place = format!("{}:{}", external.host, external.port);
+    checks
+        .on(node, "database")
+        .evaluate(&got.take(login), |output| -> Finding {
+            match self::login(output) {
+                Ok(version) => passed(format!("{version} at {place}, as {}", external.user)),
+                Err(why) => failed(format!("{place}, as {}: {why}", external.user)),
+            }
+        });
+    for manager in managers {
+        checks
+            .on(manager, "database-reached")
+            .evaluate(reached.of(manager), |reach| match reach {
+                Reachability::Open => passed(format!("connected to {place}")),
+                Reachability::Refused => failed(format!("{place} refuses connections")),
+                Reachability::Silent => failed(format!("no answer from {place}")),
+            });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn mysql_8_is_refused() {
+        for version in ["5.7.40-log", "5.6.51", "10.11.6-MariaDB-0+deb12u1"] {
+            assert_eq!(unsupported(version), None, "{version}");
+        }
+        assert!(unsupported("8.0.36").is_some());
+    }
+}

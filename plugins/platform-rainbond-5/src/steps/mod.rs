@@ -1,0 +1,6 @@
+//! The steps of `apply`, in phases.
+
+pub mod failover;
+pub mod first;
+pub mod goals;
+pub mod nodes;

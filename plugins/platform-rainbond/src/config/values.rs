@@ -1,0 +1,126 @@
+//! Settings of Rainbond's Helm chart.
+
+use crate::config::{Config, Database, Registry, hub, layout, paths};
+use crate::steps::{names, storage};
+use arcus_kubernetes::yaml;
+use arcus_sdk::FileSpec;
+use arcus_sdk::prelude::*;
+use serde_json::{Value, json};
+
+/// Variables that end the console's reports to the vendor. The second has no switch, so its address leads nowhere.
+pub const NO_REPORTS: [(&str, &str); 2] = [
+    ("RAINBOND_TELEMETRY_DISABLED", "true"),
+    ("FIRST_DEPLOY_REPORT_URL", "http://127.0.0.1:1/"),
+];
+
+/// The file with these settings. `fallback`: the password that Rainbond's own registry already has.
+/// `keeps_variables`: the console has variables of others, which a list in this file would replace.
+pub fn file(cluster: &Cluster<Config>, fallback: Option<&str>, keeps_variables: bool) -> FileSpec {
+    // The operator reads `RBD_HUB_PASSWORD` only once. This also changes the password of a registry that runs.
+    let hub = json!({
+        "enable": true,
+        "domain": names::REGISTRY,
+        "namespace": "",
+        "username": hub::USER,
+        "password": hub::password(cluster),
+    });
+    let reports = cluster.config.vendor_reports == Some(true);
+    let mut values = of(cluster, &own(cluster, hub), reports);
+    if !keeps_variables {
+        let variables = NO_REPORTS.iter().filter(|_| !reports);
+        let variables = variables.map(|(name, value)| json!({ "name": name, "value": value }));
+        values["Component"]["rbd_app_ui"]["env"] = variables.collect();
+    }
+    file_of(&values, fallback)
+}
+
+/// The nodes of the gateway, as Rainbond's settings have them.
+pub fn gateways(cluster: &Cluster<Config>) -> Value {
+    let address = layout::address(cluster);
+    // The operator places gateways by their names only. It lets all nodes find the registry at the first `internalIP`.
+    let gateway =
+        |node: &Node| json!({ "name": node.name, "internalIP": address, "externalIP": address });
+    layout::gateways(cluster).into_iter().map(gateway).collect()
+}
+
+/// The nodes that build applications, likewise.
+pub fn builders(cluster: &Cluster<Config>) -> Value {
+    let builder = |node: &Node| json!({ "name": node.name });
+    layout::builders(cluster).into_iter().map(builder).collect()
+}
+
+/// The values below `Cluster`. `hub`: `imageHub` for Rainbond's own registry.
+pub fn own(cluster: &Cluster<Config>, hub: Value) -> Value {
+    let config = &cluster.config;
+    let mut own = json!({
+        "gatewayIngressIPs": layout::address(cluster),
+        "nodesForGateway": gateways(cluster),
+        "nodesForChaos": builders(cluster),
+        "rainbondImageRepository": config.images,
+        "replicas": replicas(cluster),
+    });
+    // Helm keeps the values of its last run. So what is not used must be off.
+    let off = || json!({ "enable": false });
+    for (key, name) in [("regionDatabase", "region"), ("uiDatabase", "console")] {
+        let used = config.database.as_ref();
+        own[key] = used.map_or_else(off, |used| database(used, name));
+    }
+    own["imageHub"] = config.registry.as_ref().map_or(hub, registry);
+    own
+}
+
+/// These values below `Cluster`, and those of the operator. `reports`: it may send reports.
+pub fn of(cluster: &Cluster<Config>, own: &Value, reports: bool) -> Value {
+    let config = &cluster.config;
+    // The operator updates all components only when it starts. So it must restart after each change.
+    let id = cluster.stable_uuid(&yaml::document(own));
+    let class = config.storage_class.as_deref().unwrap_or(storage::CLASS);
+    let mut environment = vec![
+        json!({ "name": "ARCUS_SETTINGS", "value": id }),
+        json!({ "name": "DEPLOY_VERSION", "value": "helm" }),
+        json!({ "name": "STORAGE_CLASS_NAME", "value": class }),
+    ];
+    if config.registry.is_none() {
+        // A new password also restarts it.
+        environment.push(json!({ "name": "RBD_HUB_PASSWORD", "value": hub::password(cluster) }));
+    }
+    if !reports {
+        environment.push(json!({ "name": "DISABLE_LOG", "value": "true" }));
+    }
+    json!({ "Cluster": own, "operator": { "env": environment } })
+}
+
+pub fn file_of(values: &Value, fallback: Option<&str>) -> FileSpec {
+    let content = hub::with_fallback(yaml::pieces(values), fallback);
+    arcus_sdk::file(paths::VALUES).content(content).mode(0o600)
+}
+
+/// Copies of the components that can have several. The registry's copies need the same volume on two nodes.
+/// This number does not apply to gateways: the operator starts one for each gateway node.
+pub fn replicas(cluster: &Cluster<Config>) -> usize {
+    match cluster.config.storage_class {
+        None => layout::gateways(cluster).len().min(2),
+        Some(_) => 1,
+    }
+}
+
+fn registry(registry: &Registry) -> Value {
+    json!({
+        "enable": true,
+        "domain": registry.host,
+        "namespace": registry.namespace,
+        "username": registry.user,
+        "password": yaml::secret("registry-password"),
+    })
+}
+
+fn database(database: &Database, name: &str) -> Value {
+    json!({
+        "enable": true,
+        "host": database.host,
+        "port": database.port,
+        "name": name,
+        "username": database.user,
+        "password": yaml::secret("database-password"),
+    })
+}

@@ -1,0 +1,3 @@
+//! What the plugin reads from the nodes.
+
+pub mod components;

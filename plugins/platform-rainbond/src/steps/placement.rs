@@ -1,0 +1,301 @@
+//! Where Rainbond's pods run, so that it survives the loss of a node. The chart has no values for this.
+//!
+//! The operator copies `affinity` from a component to its workload. It overwrites every other change of a workload,
+//! except of the database. So only the database and the operator itself can get a priority.
+
+use crate::config::layout::{self, Kubernetes};
+use crate::config::{Config, paths, values};
+use crate::facts::components::{self, CONSOLE, DATABASE, GATEWAY, Object};
+use crate::steps::console::{self, State};
+use crate::steps::release::{self, NAMESPACE, Observations};
+use crate::steps::{standby, storage};
+use arcus_kubernetes::pods::{self, Pod};
+use arcus_kubernetes::yaml;
+use arcus_sdk::Finding;
+use arcus_sdk::prelude::*;
+use serde_json::{Value, json};
+
+/// Components with several copies, beside those on every gateway or build node.
+const COPIED: [&str; 4] = ["rbd-api", CONSOLE, "rbd-hub", "rbd-worker"];
+const OPERATOR: &str = "rainbond-operator";
+const PRIORITY: &str = "arcus-platform";
+/// The database does not restart for its priority. Its next pod gets it, and only a new pod needs it.
+const DATABASE_PATCH: &str = r#"{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null},"template":{"spec":{"priorityClassName":"arcus-platform"}}}}"#;
+/// Time in seconds for an answer of the API. These steps restart pods, which makes the nodes busy.
+const ANSWERS_S: u32 = 120;
+const HOSTNAME: &str = "kubernetes.io/hostname";
+
+/// Adds the steps after Helm's run, and returns the last ones. `helm`: the requests of its goal.
+pub fn plan(
+    cluster: &Cluster<Config>,
+    kubernetes: Kubernetes<'_>,
+    observed: &Observations,
+    (installed, helm): (&Planned, Vec<Request>),
+    plan: &mut Plan,
+) -> Vec<Planned> {
+    let leader = kubernetes.leader;
+    let listed = || kubernetes.query("components").on(leader);
+    // Two consoles that start at the same time would both create or upgrade the tables.
+    let expect = "Rainbond's console runs";
+    let started = plan.wait("started", leader, [listed()], expect, components::READY_S);
+    let started = storage::after_agent(cluster, started.after([installed]));
+    let has_console = !observed.components.is_known_and(components::lacks_console);
+    let objects = file(paths::PLACEMENT).content(copies(cluster, has_console).0);
+    let written = plan.file("placement", leader, objects).after([installed]);
+    let placed = plan
+        .command("place", leader, kubernetes.apply(paths::PLACEMENT))
+        .until(
+            helm.into_iter().chain([listed()]),
+            "Rainbond has the rules",
+            ANSWERS_S,
+        )
+        .title("put the copies of Rainbond's components on different nodes")
+        .after([&started, &written]);
+    let mut last = vec![placed.clone()];
+    if cluster.config.database.is_none() {
+        let patch = [
+            "patch",
+            "statefulset",
+            DATABASE,
+            "--type",
+            "merge",
+            "--patch",
+            DATABASE_PATCH,
+        ];
+        let patched = plan
+            .command("prioritise", leader, kubernetes.command(&patch))
+            .until([listed()], "the database has its priority", ANSWERS_S)
+            .title("give Rainbond's database priority over applications");
+        last.push(patched.after([&placed]));
+        if cluster.fast_failover {
+            last.push(standby::plan(
+                kubernetes,
+                &observed.components,
+                &started,
+                plan,
+            ));
+        }
+    }
+    if has_console {
+        last.extend(spread_gateways(
+            cluster, kubernetes, observed, &started, plan,
+        ));
+    }
+    last
+}
+
+/// The rule restarts all gateways. So a Rainbond that has users gets it only if its operator asks for it.
+fn spread_gateways(
+    cluster: &Cluster<Config>,
+    kubernetes: Kubernetes<'_>,
+    observed: &Observations,
+    started: &Planned,
+    plan: &mut Plan,
+) -> Option<Planned> {
+    let leader = kubernetes.leader;
+    let has_rule = observed.components.is_known_and(|output| {
+        components::component(output, GATEWAY).is_some_and(|it| !it.placement.is_empty())
+    });
+    let has_user = State::known(&observed.console).map(|state| state.has_user);
+    if !has_rule && has_user == Some(true) {
+        return None;
+    }
+    let objects = file(paths::GATEWAYS).content(gateways(cluster).0);
+    let written = plan.file("gateways", leader, objects).after([started]);
+    let title = "keep Rainbond's gateways on different nodes";
+    if !has_rule && has_user.is_none() {
+        let answers = console::wait(kubernetes, started, plan);
+        let later = plan.deferred("spread", leader, "the console runs", &["command"]);
+        return Some(later.title(title).after([&written, &answers]));
+    }
+    let listed = kubernetes.query("components").on(leader);
+    let spread = plan
+        .command("spread", leader, kubernetes.apply(paths::GATEWAYS))
+        .until([listed], "Rainbond has the rule", ANSWERS_S)
+        .title(title)
+        .after([&written]);
+    Some(match has_user {
+        Some(false) => spread,
+        _ => spread.disrupts(Disruption::Outage),
+    })
+}
+
+/// Deletes a gateway that cannot start beside another one, if a node without a gateway answers.
+pub fn move_gateway(
+    kubernetes: Kubernetes<'_>,
+    observed: &Observations,
+    answering: &[&Node],
+    plan: &mut Plan,
+) -> Option<Planned> {
+    let all = pods::current(observed.pods.known()?).ok()?;
+    let doubled = doubled(&all)?;
+    let is_free = |node: &&Node| of(&all, GATEWAY).all(|pod| pod.node != node.name);
+    let free = answering.iter().copied().find(is_free)?;
+    let leader = kubernetes.leader;
+    let listed = kubernetes.pods_of(NAMESPACE).on(leader);
+    let delete = ["delete", "pod", &doubled.name, "--ignore-not-found"];
+    let moved = plan
+        .command("move-gateway", leader, kubernetes.command(&delete))
+        .until([listed], "no node has two gateways", ANSWERS_S)
+        .title(format!(
+            "move the second gateway of {} to {}",
+            doubled.node, free.name
+        ));
+    Some(moved)
+}
+
+/// The pods of a component.
+pub fn of<'a>(all: &'a [Pod], component: &'a str) -> impl Iterator<Item = &'a Pod> {
+    all.iter().filter(move |pod| {
+        pod.namespace == NAMESPACE && pod.name.starts_with(component) && !pod.has_ended()
+    })
+}
+
+/// A gateway that waits for the ports of another one on its node.
+pub fn doubled(all: &[Pod]) -> Option<&Pod> {
+    let shares = |pod: &Pod| of(all, GATEWAY).any(|it| it.node == pod.node && it.name != pod.name);
+    of(all, GATEWAY).find(|pod| !pod.is_ready && !pod.node.is_empty() && shares(pod))
+}
+
+/// Parts of objects, as a file with its id. Each object gets the id as an annotation.
+fn document(cluster: &Cluster<Config>, mut objects: Vec<Value>) -> (String, String) {
+    let id = cluster.stable_uuid(&yaml::documents(&objects));
+    for object in &mut objects {
+        object["metadata"]["annotations"] = json!({ "arcus-placement": id });
+    }
+    (yaml::documents(&objects), id)
+}
+
+fn component(name: &str, spec: Value) -> Value {
+    let metadata = json!({ "name": name, "namespace": NAMESPACE });
+    json!({ "apiVersion": "rainbond.io/v1alpha1", "kind": "RbdComponent", "metadata": metadata, "spec": spec })
+}
+
+fn apart(name: &str) -> Value {
+    json!({ "topologyKey": HOSTNAME, "labelSelector": { "matchLabels": { "name": name } } })
+}
+
+fn copies(cluster: &Cluster<Config>, has_console: bool) -> (String, String) {
+    let copies = values::replicas(cluster);
+    let mut objects = vec![json!({
+        "apiVersion": "scheduling.k8s.io/v1",
+        "kind": "PriorityClass",
+        "metadata": { "name": PRIORITY },
+        "value": 1_000_000,
+        "description": "Rainbond's own pods, before those of applications",
+    })];
+    for name in COPIED
+        .into_iter()
+        .filter(|name| has_console || *name != CONSOLE)
+    {
+        let mut spec = json!({});
+        if name == CONSOLE {
+            spec["replicas"] = json!(copies);
+        }
+        if copies > 1 {
+            // An update starts a new copy before it ends an old one, so a strict rule needs a further node.
+            spec["affinity"]["podAntiAffinity"] = match layout::workers(cluster).len() > copies {
+                true => json!({ "requiredDuringSchedulingIgnoredDuringExecution": [apart(name)] }),
+                false => json!({ "preferredDuringSchedulingIgnoredDuringExecution": [
+                    { "weight": 100, "podAffinityTerm": apart(name) },
+                ] }),
+            };
+        }
+        objects.push(component(name, spec));
+    }
+    // This restarts the operator. Its first restart also restarts the console, which must not happen in a failover.
+    objects.push(json!({
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": { "name": OPERATOR, "namespace": NAMESPACE },
+        "spec": { "template": { "spec": { "priorityClassName": PRIORITY } } },
+    }));
+    document(cluster, objects)
+}
+
+/// This `affinity` replaces the operator's own, so it also names the nodes.
+fn gateways(cluster: &Cluster<Config>) -> (String, String) {
+    let names: Vec<&String> = layout::gateways(cluster)
+        .iter()
+        .map(|node| &node.name)
+        .collect();
+    let nodes =
+        json!({ "matchExpressions": [{ "key": HOSTNAME, "operator": "In", "values": names }] });
+    let affinity = json!({
+        "nodeAffinity": { "requiredDuringSchedulingIgnoredDuringExecution": { "nodeSelectorTerms": [nodes] } },
+        "podAntiAffinity": { "requiredDuringSchedulingIgnoredDuringExecution": [apart(GATEWAY)] },
+    });
+    document(
+        cluster,
+        vec![component(GATEWAY, json!({ "affinity": affinity }))],
+    )
+}
+
+/// Evaluates `place`. The requests are those of Helm's goal, then the components. Each run of Helm resets the console to one copy.
+pub fn is_placed(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let last = case.len() - 1;
+    release::has_run(case, last)?;
+    let listed = case.get::<Output>(last)?;
+    let (_, id) = copies(cluster, !components::lacks_console(listed));
+    let all = components::objects(listed);
+    let is_ours = |it: &&Object| match it.is_component {
+        true => COPIED.contains(&it.name.as_str()),
+        false => it.name == OPERATOR,
+    };
+    let is_placed = |it: &Object| {
+        it.placement == id && (it.name != CONSOLE || it.wanted == values::replicas(cluster))
+    };
+    let mut ours = all.iter().filter(is_ours).peekable();
+    match ours.peek().is_some() && ours.all(is_placed) {
+        true => met(),
+        false => unmet("Rainbond has no rules for its copies, or older ones"),
+    }
+}
+
+/// Evaluates `spread`.
+pub fn is_spread(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match components::component(case.get::<Output>(0)?, GATEWAY) {
+        Some(gateway) if gateway.placement == gateways(cluster).1 => met(),
+        _ => unmet("Rainbond has no rule for its gateways, or an older one"),
+    }
+}
+
+/// Evaluates `prioritise`.
+pub fn has_priority(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let all = components::objects(case.get::<Output>(0)?);
+    match all
+        .iter()
+        .any(|it| it.name == DATABASE && it.priority == PRIORITY)
+    {
+        true => met(),
+        false => unmet("the database has no priority"),
+    }
+}
+
+/// Evaluates `move-gateway`.
+pub fn has_moved(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match doubled(&pods::current(case.get::<Output>(0)?)?) {
+        Some(pod) => unmet(format!("{} has two gateways", pod.node)),
+        None => met(),
+    }
+}
+
+/// Whether one node has all copies of a component, from the query `pods`.
+pub fn finding(output: &Output) -> Finding {
+    let all = pods::all(output);
+    let together = COPIED.iter().find_map(|name| {
+        let copies: Vec<&Pod> = of(&all, name).filter(|pod| pod.is_ready).collect();
+        let [first, others @ ..] = copies.as_slice() else {
+            return None;
+        };
+        let is_together = !others.is_empty() && others.iter().all(|pod| pod.node == first.node);
+        is_together.then_some((name, *first))
+    });
+    match together {
+        Some((name, pod)) => warned(format!(
+            "all copies of {name} run on {}; move one with `kubectl -n {NAMESPACE} delete pod {}`",
+            pod.node, pod.name
+        )),
+        None => passed("no node has all copies of a component"),
+    }
+}
