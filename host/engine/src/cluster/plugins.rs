@@ -115,10 +115,11 @@ impl PluginSet {
         let manifests: Vec<&Manifest> = used.iter().map(|own| &**own.manifest()).collect();
         keep_derived_password(&manifests, &mut configs);
 
-        let sections = cluster.uses().zip(manifests).zip(configs);
-        let written = Vec::from_iter(sections.map(|((section, manifest), config)| Configured {
+        let pointers = Vec::from_iter(cluster.uses().map(|it| it.pointer.clone()));
+        let sections = pointers.iter().zip(manifests).zip(configs);
+        let written = Vec::from_iter(sections.map(|((pointer, manifest), config)| Configured {
             manifest,
-            pointer: &section.pointer,
+            pointer,
             config,
         }));
         file.check_marks(cluster, &written).map_err(Fault::file)?;
