@@ -40,21 +40,24 @@ pub fn mistake(cluster: &Cluster<Config>) -> Option<Problem> {
     None
 }
 
+pub type Facts = PerNode<Observed<Vec<NetworkInterface>>>;
+
+/// The interfaces of the gateways, if there are further addresses.
+pub fn ask(cluster: &Cluster<Config>) -> Survey<Facts> {
+    let names = gateway(cluster).map_or(&[][..], |it| &it.nodes);
+    survey::each(cluster.named(names), probe::interfaces())
+}
+
+fn gateway(cluster: &Cluster<Config>) -> Option<&GatewayOffer> {
+    (cluster.offers.gateway.as_ref()).filter(|_| !net::service_addresses(cluster).is_empty())
+}
+
 /// Adds the check `addresses`: they are where the virtual address is.
-pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
-    let further = net::service_addresses(cluster);
-    let Some(gateway) = cluster
-        .offers
-        .gateway
-        .as_ref()
-        .filter(|_| !further.is_empty())
-    else {
+pub fn verify(cluster: &Cluster<Config>, seen: &Facts, checks: &mut Checks) {
+    let Some(gateway) = gateway(cluster) else {
         return;
     };
-    let seen = cluster.ask_each(cluster.named(&gateway.nodes), probe::interfaces());
-    let mut known = seen
-        .iter()
-        .filter_map(|(node, it)| Some((node, it.known()?)));
+    let (further, mut known) = (net::service_addresses(cluster), seen.known());
     let finding = match known.find(|(_, it)| it.with_address(&gateway.address).is_some()) {
         None => unknown(format!("no gateway that answers has {}", gateway.address)),
         Some((node, own)) => match further

@@ -4,7 +4,7 @@ use arcus_kubernetes::yaml;
 use serde_json::{Value, json};
 
 const COMMON: &str = include_str!("drill.yaml");
-const NAMESPACE: &str = "arcus-drill";
+pub const NAMESPACE: &str = "arcus-drill";
 /// A page that each application has, and the path of the Ingress.
 pub const PAGE: &str = "/arcus-drill";
 pub const NUMBERS: &str = "/cgi-bin/numbers";

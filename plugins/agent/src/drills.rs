@@ -1,10 +1,10 @@
 //! Drills `app-failover-*`: a node fails while ordinary applications get requests at the virtual address.
 
 use crate::config::Config;
-use crate::drill_app::{Applications, MANY, NUMBERS, PAGE, SINGLE, STATEFUL};
+use crate::drill_app::{Applications, MANY, NAMESPACE, NUMBERS, PAGE, SINGLE, STATEFUL};
 use crate::outage_limits::{INGRESS, ONE_REPLICA, SERVICE, STATEFUL_SET, WRITES};
 use crate::settings;
-use crate::state::{self, State};
+use crate::state::State;
 use arcus_kubernetes::addon::Addon;
 use arcus_kubernetes::{api, layout};
 use arcus_sdk::get;
@@ -21,35 +21,56 @@ const ISOLATION: u32 = 90;
 const STARTS: u32 = 180;
 const REJOINS: u32 = 240;
 
+object! {
+    struct Service in "v1/services" {
+        node_ports: Vec<u16> = "spec.ports[*].nodePort",
+    }
+
+    struct IngressClass in "networking.k8s.io/v1/ingressclasses" {
+        default: String = "metadata.annotations[ingressclass.kubernetes.io/is-default-class]",
+    }
+
+    struct Pod in "v1/pods" {
+        application: String = "metadata.labels.app",
+        victim: String = "metadata.labels.fails",
+        node: String = "spec.nodeName",
+        ready: String = "status.conditions[type=Ready].status",
+    }
+}
+
+survey! {
+    struct Facts(cluster: &Cluster<Config>, leader: &Node) {
+        interfaces: PerNode<Observed<Vec<NetworkInterface>>> = survey::each(layout::all(cluster), probe::interfaces()),
+        nodes: Observed<Vec<api::Listed>> = survey::one(leader, probe::list::<api::Listed>()),
+        services: Observed<Vec<Service>> = survey::one(leader, probe::list::<Service>()),
+        classes: Observed<Vec<IngressClass>> = survey::one(leader, probe::list::<IngressClass>()),
+    }
+}
+
 pub fn drills(cluster: &Cluster<Config>) -> Result<Vec<Drill>, Vec<Problem>> {
     let gateway = cluster.offers.gateway.as_ref();
     let Some(gateway) = gateway.filter(|it| cluster.fast_failover && it.nodes.len() > 1) else {
         return Ok(Vec::new());
     };
     let addon = Addon::find(cluster, None)?;
-    let mut batch = cluster.batch();
-    let interfaces = batch.each(layout::all(cluster), probe::interfaces());
-    let asked = ["nodes", "node-ports", "classes"].map(|id| addon.query(id));
-    let asked = batch.one(addon.leader, asked.to_vec());
-    let mut got = batch.send();
-    let (interfaces, asked) = (got.take(interfaces), got.take(asked));
-    let [Known(nodes), Known(used), Known(classes)] = asked.as_slice() else {
+    let seen = cluster.survey(Facts::ask(cluster, addon.leader));
+    let (Known(nodes), Known(services), Known(classes)) =
+        (&seen.nodes, &seen.services, &seen.classes)
+    else {
         return Ok(Vec::new());
     };
     let has_address = |node: &Node| {
-        (interfaces.of(node)).is_known_and(|all| all.with_address(&gateway.address).is_some())
+        (seen.interfaces.of(node)).is_known_and(|all| all.with_address(&gateway.address).is_some())
     };
     let Some(victim) = victim(cluster, nodes, has_address) else {
         return Ok(Vec::new());
     };
-    let (used, classes) = (used.text(), classes.text());
-    let mut free = PORTS.filter(|port| !used.split(' ').any(|it| it.parse() == Ok(*port)));
-    let is_default = |line: &str| line.starts_with("IngressClass ") && line.ends_with(" true");
+    let mut free = PORTS.filter(|port| !services.iter().any(|it| it.node_ports.contains(port)));
     let applications = Applications {
         image: &cluster.config.drill_image,
         victim: &victim.name,
         ports: std::array::from_fn(|_| free.next().unwrap_or(PORTS.end)),
-        has_ingress: classes.lines().any(is_default),
+        has_ingress: classes.iter().any(|it| it.default == "true"),
         has_state: cluster.config.volumes && settings::fence(cluster).is_some(),
     };
     let addon = Addon::find(cluster, Some(victim))?;
@@ -70,12 +91,11 @@ pub fn drills(cluster: &Cluster<Config>) -> Result<Vec<Drill>, Vec<Problem>> {
 /// The node to take away: the holder of the address if it runs applications, else another one that does.
 fn victim<'a>(
     cluster: &'a Cluster<Config>,
-    listed: &Output,
+    listed: &[api::Listed],
     has_address: impl Fn(&Node) -> bool,
 ) -> Option<&'a Node> {
-    let listed = api::nodes(listed).ok()?;
     let mut workers = layout::all(cluster);
-    workers.retain(|node| api::find(&listed, &node.name).is_some_and(|it| it.taints.is_empty()));
+    workers.retain(|node| api::find(listed, &node.name).is_some_and(|it| it.taints.is_empty()));
     let can_fail = |node: &&Node| {
         let mut storage = cluster.offers.storage.iter();
         (!layout::is_control_plane(node) || layout::control_planes(cluster).len() > 2)
@@ -130,8 +150,8 @@ fn complete(
             WRITES,
         );
     }
-    let pods = [addon.query("drill-pods").on(runner)];
-    let state = state::ask(addon).into_iter().map(|ask| ask.on(runner));
+    let pods = [probe::list::<Pod>().namespace(NAMESPACE).on(runner)];
+    let state = State::requests(runner);
     drill
         .before_fault(steps(addon, applications))
         .during_fault(
@@ -164,7 +184,7 @@ fn steps(addon: Addon<'_>, applications: &Applications<'_>) -> Plan {
     let end = [
         "delete",
         "namespace",
-        "arcus-drill",
+        NAMESPACE,
         "--ignore-not-found",
         "--timeout=180s",
     ];
@@ -176,7 +196,7 @@ fn steps(addon: Addon<'_>, applications: &Applications<'_>) -> Plan {
             SINGLE
         })
         .until(
-            [addon.query("drill-pods").on(runner)],
+            [probe::list::<Pod>().namespace(NAMESPACE).on(runner)],
             "each test application is ready, with a pod on the node that will fail",
             STARTS,
         )
@@ -184,40 +204,22 @@ fn steps(addon: Addon<'_>, applications: &Applications<'_>) -> Plan {
     steps
 }
 
-/// A line of the query `drill-pods`.
-struct Pod<'a> {
-    application: &'a str,
-    on_victim: bool,
-    is_ready: bool,
-}
-
-fn pods(text: &str) -> Vec<Pod<'_>> {
-    let pod = |line| match str::split(line, '|').collect::<Vec<_>>()[..] {
-        [application, victim, node, ready] => Some(Pod {
-            application,
-            on_victim: victim == node,
-            is_ready: ready == "True",
-        }),
-        _ => None,
-    };
-    text.lines().filter_map(pod).collect()
+fn ready_pods(case: &Case<'_>, application: &str) -> GoalResult<Vec<Pod>> {
+    let mut pods = case.objects::<Pod>()?;
+    pods.retain(|it| it.application == application && it.ready == "True");
+    Ok(pods)
 }
 
 /// Evaluates `placed`, whose subject is the last application. Without a pod on the victim, the drill would prove nothing.
 pub fn are_placed(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let text = case.get::<Output>(0)?.text();
-    let pods = pods(&text);
     for (application, count) in [(MANY, 3), (SINGLE, 1), (case.subject(), 1)] {
-        let ready = || {
-            pods.iter()
-                .filter(|it| it.application == application && it.is_ready)
-        };
-        if ready().count() < count {
+        let ready = ready_pods(case, application)?;
+        if ready.len() < count {
             return unmet(format!(
                 "`{application}` is not ready; see `kubectl -n arcus-drill describe pods`"
             ));
         }
-        if !ready().any(|pod| pod.on_victim) {
+        if !ready.iter().any(|it| it.node == it.victim) {
             return unmet(format!("`{application}` has no pod on that node"));
         }
     }
@@ -226,12 +228,10 @@ pub fn are_placed(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `moved`.
 pub fn have_moved(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let text = case.get::<Output>(0)?.text();
     let has_state = cluster.config.volumes && settings::fence(cluster).is_some();
     for application in [SINGLE].into_iter().chain(has_state.then_some(STATEFUL)) {
-        let has_moved =
-            |it: &Pod<'_>| it.application == application && it.is_ready && !it.on_victim;
-        if !pods(&text).iter().any(has_moved) {
+        let ready = ready_pods(case, application)?;
+        if ready.iter().all(|it| it.node == it.victim) {
             return unmet(format!("`{application}` is not ready on another node"));
         }
     }

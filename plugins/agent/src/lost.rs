@@ -1,7 +1,7 @@
 //! Lost nodes: shows them in `arcus status`, and lets the operator declare that one is off.
 
 use crate::config::Config;
-use crate::state::{self, Lost, State};
+use crate::state::{Lost, State};
 use crate::units::PROGRAM;
 use arcus_kubernetes::addon::Addon;
 use arcus_kubernetes::{api, layout};
@@ -23,8 +23,7 @@ pub fn pending(cluster: &Cluster<Config>) -> Result<Vec<Problem>, Vec<Problem>> 
 }
 
 pub fn look(cluster: &Cluster<Config>, addon: Addon<'_>) -> Observed<State> {
-    let answers = cluster.ask_each([addon.leader], state::ask(addon));
-    State::of(answers.of(addon.leader), addon.leader)
+    cluster.ask_node(addon.leader, State::ask())
 }
 
 /// Lifts the fences that would keep these machines from mounting. They have no agent, so they are not the fenced ones.
@@ -48,9 +47,7 @@ pub fn forget_replaced(
         .iter()
         .filter(|(_, lost)| lost.is_fenced() && is_replaced(lost))
     {
-        let requests = state::ask(addon)
-            .into_iter()
-            .map(|ask| ask.on(addon.leader));
+        let requests = State::requests(addon.leader);
         plan.command(
             "replaced",
             addon.leader,
@@ -117,15 +114,11 @@ pub fn fence_node(
         );
         return Err(problem("agent.still-runs", message).help(help).into());
     }
-    let mut requests = state::ask(addon);
-    requests.push(addon.query("nodes"));
+    let mut requests = State::requests(leader);
+    requests.push(probe::list::<api::Listed>().on(leader));
     let argv = addon.kubectl(&["taint", "--overwrite", "node", name, TAINT]);
     plan.command("declare-off", leader, argv)
-        .until(
-            requests.iter().map(|ask| ask.on(leader)),
-            format!("{name} is fenced"),
-            FENCED_S,
-        )
+        .until(requests, format!("{name} is fenced"), FENCED_S)
         .about(node)
         .title(format!(
             "declare that {name} is off, and release its volumes"
@@ -136,7 +129,7 @@ pub fn fence_node(
 
 /// Evaluates `declare-off`.
 pub fn is_declared_off(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let (node, nodes) = (case.node()?, api::nodes_of(case, 2)?);
+    let (node, nodes) = (case.node()?, case.objects()?);
     let listed = api::find(&nodes, &node.name);
     if !listed.is_some_and(|listed| listed.taints.iter().any(|taint| taint == TAINT)) {
         return unmet("Kubernetes does not know that it is off");

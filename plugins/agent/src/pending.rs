@@ -1,65 +1,75 @@
 //! The check `pending`: Services without an address and claims without a volume, with the reasons from their events.
 
 use crate::config::Config;
-use arcus_kubernetes::addon::Addon;
 use arcus_kubernetes::{api, checks};
 use arcus_sdk::prelude::*;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Reasons of the events that say why waiting does not help.
 const REFUSALS: [&str; 3] = ["NoAddress", "ProvisioningFailed", "FailedBinding"];
 const NO_BALANCER: &str = "nothing gives it an address; write `load-balancer: true` below `agent:`";
 
-/// `listed`: the answer to the query `pending`.
-pub fn verify(
-    cluster: &Cluster<Config>,
-    addon: Addon<'_>,
-    listed: &Observed<Output>,
-    all: &mut Checks,
-) {
-    all.of_cluster("pending").evaluate(listed, |listed| {
-        if !listed.is_ok() {
-            return warned(format!("not checked: {}", api::reason(listed)));
-        }
-        let (text, mut troubles) = (listed.text(), Vec::new());
-        for (kind, state) in [
-            ("Service", "LoadBalancer"),
-            ("PersistentVolumeClaim", "Pending"),
-        ] {
-            let waiting = Vec::from_iter(text.lines().filter_map(|line| {
-                let rest = line.strip_prefix(state)?.strip_prefix(' ')?;
-                rest.split_once(' ')
-            }));
-            if waiting.is_empty() {
-                continue;
-            }
-            let selector = format!("involvedObject.kind={kind}");
-            let ask = probe::query("events", [addon.offer.kubeconfig.as_str(), &selector]);
-            let events = match cluster.ask_one(addon.leader, ask) {
-                Known(events) if events.is_ok() => events.text().to_string(),
-                Known(events) => return warned(format!("not checked: {}", api::reason(&events))),
-                Unknown(problem) => return unknown(problem.message),
-            };
-            let otherwise =
-                (kind == "Service" && !cluster.config.load_balancer).then_some(NO_BALANCER);
-            for (uid, name) in waiting {
-                let why = last_refusal(&events, uid).or(otherwise);
-                troubles.extend(why.map(|why| format!("{kind} {name}: {why}")));
-            }
-        }
-        checks::of_applications(troubles, "none is refused")
+object! {
+    /// A Service or a claim.
+    struct Candidate in "v1/services" {
+        uid: String = "metadata.uid",
+        namespace: String = "metadata.namespace",
+        name: String = "metadata.name",
+        service_type: String = "spec.type",
+        addresses: Vec<serde_json::Value> = "status.loadBalancer.ingress",
+        phase: String = "status.phase",
+    }
+
+    struct Event in "v1/events" {
+        of: String = "involvedObject.uid",
+        reason: String = "reason",
+        time: String = "lastTimestamp",
+        message: String = "message",
+    }
+}
+
+probes! {
+    pub struct Facts() {
+        services: Observed<Vec<Candidate>> = probe::list::<Candidate>(),
+        claims: Observed<Vec<Candidate>> = probe::list::<Candidate>().resource("v1/persistentvolumeclaims"),
+    }
+}
+
+pub fn verify(cluster: &Cluster<Config>, leader: &Node, facts: Facts, all: &mut Checks) {
+    let found = api::answered(troubles(cluster, leader, facts).map_or_else(Unknown, Known));
+    (all.of_cluster("pending")).evaluate(&found, |found| match found {
+        Ok(troubles) => checks::of_applications(troubles.clone(), "none is refused"),
+        Err(why) => warned(format!("not checked: {why}")),
     });
 }
 
-/// The message of the newest refusal of this object, from the query `events`.
-fn last_refusal<'a>(events: &'a str, uid: &str) -> Option<&'a str> {
-    let refusals =
-        events
-            .lines()
-            .filter_map(|line| match Vec::from_iter(line.splitn(4, '|'))[..] {
-                [of, reason, time, message] if of == uid && REFUSALS.contains(&reason) => {
-                    Some((time, message))
-                }
-                _ => None,
-            });
-    refusals.max().map(|(_, message)| message)
+/// Reads events only if something waits, because a cluster can have many.
+fn troubles(
+    cluster: &Cluster<Config>,
+    leader: &Node,
+    facts: Facts,
+) -> Result<Vec<String>, Problem> {
+    let all = [facts.services.or_problem()?, facts.claims.or_problem()?];
+    let waiting = Vec::from_iter(all.iter().flatten().filter_map(
+        |it| match it.service_type.as_str() {
+            "LoadBalancer" => it.addresses.is_empty().then_some(("Service", it)),
+            _ => (it.phase == "Pending").then_some(("PersistentVolumeClaim", it)),
+        },
+    ));
+    let kinds = BTreeSet::from_iter(waiting.iter().map(|(kind, _)| kind));
+    let ask = |kind| probe::list::<Event>().matching(format!("involvedObject.kind={kind}"));
+    let mut events = Vec::new();
+    for answer in cluster.ask_node(leader, Vec::from_iter(kinds.iter().map(ask))) {
+        events.extend(answer.or_problem()?);
+    }
+    events.retain(|it| REFUSALS.contains(&it.reason.as_str()));
+    events.sort_by(|a, b| a.time.cmp(&b.time));
+    let mut newest = BTreeMap::new();
+    newest.extend(events.iter().map(|it| (&it.of, it.message.as_str())));
+    let trouble = |&(kind, it): &(&str, &Candidate)| {
+        let otherwise = (kind == "Service" && !cluster.config.load_balancer).then_some(NO_BALANCER);
+        let why = newest.get(&it.uid).copied().or(otherwise)?;
+        Some(format!("{kind} {}/{}: {why}", it.namespace, it.name))
+    };
+    Ok(waiting.iter().filter_map(trouble).collect())
 }

@@ -1,7 +1,7 @@
 //! Installs the agent on its nodes, and removes it from one.
 
 use crate::config::Config;
-use crate::state::{self, State};
+use crate::state::State;
 use crate::units::{self, AGENT, CONTROLLER, FOLDER, PROGRAM, VOLUMES};
 use crate::{lost, objects, settings, verify};
 use arcus_kubernetes::addon::Addon;
@@ -12,50 +12,53 @@ pub const OBJECTS: &str = "/etc/arcus-agent/objects.yaml";
 /// Time in seconds until a new agent reports, and a controller leads.
 const WORKS_S: u32 = 120;
 
+object! {
+    struct Class in "storage.k8s.io/v1/storageclasses" {
+        name: String = "metadata.name",
+        default: String = "metadata.annotations[storageclass.kubernetes.io/is-default-class]",
+    }
+}
+
+survey! {
+    /// `has_place`: the storage offers a place for disks.
+    struct Facts(cluster: &Cluster<Config>, leader: &Node, has_place: bool) {
+        systems: PerNode<Observed<Os>> = survey::each(settings::nodes(cluster), probe::os()),
+        agents: PerNode<Observed<Option<ServiceFact>>> = survey::each(settings::nodes(cluster), probe::service(AGENT)),
+        volumes: Observed<Option<ServiceFact>> = survey::one(leader, probe::service(VOLUMES)),
+        classes: Observed<Vec<Class>> = survey::one(leader, probe::list::<Class>()),
+        tools: PerNode<Observed<Output>> =
+            survey::each(layout::all(cluster).into_iter().filter(|_| cluster.config.disks), probe::query("disk-tools", [])),
+        settings: PerNode<Observed<Option<FileFact>>> =
+            survey::each(layout::all(cluster).into_iter().filter(|_| has_place), probe::content(units::SETTINGS, 65536)),
+        mounts: PerNode<Observed<Vec<Mounted>>> =
+            survey::each((!has_place && shared::attached(cluster).is_some()).then_some(leader), probe::mounts()),
+    }
+}
+
 pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
     let addon = Addon::with_file(cluster, OBJECTS)?;
     let (leader, nodes) = (addon.leader, settings::nodes(cluster));
-    let mut batch = cluster.batch();
-    let systems = batch.each(nodes.iter().copied(), probe::os());
-    let agents = batch.each(nodes.iter().copied(), probe::service(AGENT));
-    let volumes = batch.one(leader, probe::service(VOLUMES));
-    let classes = batch.one(leader, addon.query("classes"));
-    let with_disks = layout::all(cluster)
-        .into_iter()
-        .filter(|_| cluster.config.disks);
-    let tools = batch.each(with_disks, probe::query("disk-tools", []));
-    let place = settings::disk_directory(cluster);
-    let with_place = layout::all(cluster).into_iter().filter(|_| place.is_some());
-    let written = batch.each(with_place, probe::content(units::SETTINGS, 65536));
-    let lacks_place = place.is_none() && arcus_sdk::shared::attached(cluster).is_some();
-    let mounts = batch.each(lacks_place.then_some(leader), probe::mounts());
-    let mut got = batch.send();
-    if let Some(problem) = hidden_place(&got.take(mounts)) {
-        return Err(vec![problem]);
-    }
-    let lacking = lacks_tools(&got.take(tools));
-    if !lacking.is_empty() {
-        return Err(lacking);
-    }
-    let (systems, agents, classes) = (got.take(systems), got.take(agents), got.take(classes));
-    if let Some(problem) = other_default_class(cluster, &classes) {
-        return Err(vec![problem]);
-    }
-    if let Some(problem) = volumes_switched_off(cluster, &classes, &got.take(volumes)) {
-        return Err(vec![problem]);
+    let has_place = settings::disk_directory(cluster).is_some();
+    let facts = cluster.survey(Facts::ask(cluster, leader, has_place));
+    let mut refusals = Vec::from_iter(hidden_place(&facts.mounts));
+    refusals.extend(lacks_tools(&facts.tools));
+    refusals.extend(other_default_class(cluster, &facts));
+    refusals.extend(volumes_switched_off(cluster, &facts));
+    if !refusals.is_empty() {
+        return Err(refusals);
     }
     if let Some(why) = verify::missing_fence(cluster) {
         plan.warn(problem("agent.no-fence", why).help(verify::WITHOUT_FENCE));
     }
 
     let text = settings::text(cluster, &addon.offer.api);
-    let written = got.take(written);
+    let (systems, agents) = (&facts.systems, &facts.agents);
     let installed: Vec<Planned> = (nodes.iter())
         .map(|node| {
             let has_agent = agents.of(node).is_known_and(Option::is_some);
             let step = install(cluster, node, systems.of(node), has_agent, &text, plan);
             // An agent that learns of the place before it exists would take the storage for broken.
-            match is_place_new(&written, node) {
+            match is_place_new(&facts.settings, node) {
                 true => step.needs(milestone::STORAGE_MOUNTED, [*node]),
                 false => step,
             }
@@ -69,28 +72,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
         );
         problem("agent.outside", message).help("give it the role `control-plane`")
     })?;
-    let objects = (OBJECTS, objects::text(cluster));
-    let applied = addon
-        .apply(cluster, objects, &objects::PRUNE, own, plan)
-        .title("create the accounts and classes of the agent");
-    let kubeconfig = addon.offer.kubeconfig.as_str();
-    let issued = plan
-        .command(
-            "issue",
-            leader,
-            [PROGRAM, "credentials", "write", kubeconfig],
-        )
-        .until(
-            [
-                addon.query("credentials").on(leader),
-                addon.query("difference").on(leader),
-            ],
-            "each account of the agent has its token in a file",
-            30,
-        )
-        .title("save the tokens of the agent")
-        .timeout_s(120)
-        .after([&applied]);
+    let issued = create_accounts(cluster, addon, own, plan);
     let mut bare = nodes.clone();
     bare.retain(|node| agents.of(node).is_known_and(Option::is_none));
     if !bare.is_empty() && !bare.contains(&leader) {
@@ -99,7 +81,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     for (node, installed) in nodes.iter().zip(&installed) {
         let is_new = !(agents.of(node)).is_known_and(|it| it.as_ref().is_some_and(|it| it.enabled));
         let started = run(cluster, leader, node, is_new, [installed, &issued], plan);
-        let requests = state::ask(addon).into_iter().map(|ask| ask.on(leader));
+        let requests = State::requests(leader);
         let works = plan
             .wait("works", node, requests, "the agent reports", WORKS_S)
             .provides(milestone::AGENT_RUNNING)
@@ -110,6 +92,36 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
         }
     }
     Ok(())
+}
+
+/// Applies the objects, and saves the tokens on the leader. Returns the last step.
+fn create_accounts(
+    cluster: &Cluster<Config>,
+    addon: Addon<'_>,
+    after: &Planned,
+    plan: &mut Plan,
+) -> Planned {
+    let objects = (OBJECTS, objects::text(cluster));
+    let applied = addon
+        .apply(cluster, objects, &objects::PRUNE, after, plan)
+        .title("create the accounts and classes of the agent");
+    let kubeconfig = addon.offer.kubeconfig.as_str();
+    plan.command(
+        "issue",
+        addon.leader,
+        [PROGRAM, "credentials", "write", kubeconfig],
+    )
+    .until(
+        [
+            addon.query("credentials").on(addon.leader),
+            addon.query("difference").on(addon.leader),
+        ],
+        "each account of the agent has its token in a file",
+        30,
+    )
+    .title("save the tokens of the agent")
+    .timeout_s(120)
+    .after([&applied])
 }
 
 /// With `--only agent`, the refusal of the storage is only a warning.
@@ -125,8 +137,7 @@ fn hidden_place(mounts: &PerNode<Observed<Vec<Mounted>>>) -> Option<Problem> {
 
 /// Whether the node has settings without the place for disks. `written` has only the nodes that get that place.
 fn is_place_new(written: &PerNode<Observed<Option<FileFact>>>, node: &Node) -> bool {
-    let own = written.iter().find(|(name, _)| *name == node.name);
-    let file = own.and_then(|(_, file)| file.known()?.as_ref());
+    let file = written.get(&node.name).and_then(|it| it.known()?.as_ref());
     file.is_some_and(|it| !it.text().contains("\"disk-directory\""))
 }
 
@@ -147,35 +158,31 @@ fn lacks_tools(answers: &PerNode<Observed<Output>>) -> Vec<Problem> {
 }
 
 /// Kubernetes would use the newer of two default classes.
-fn other_default_class(cluster: &Cluster<Config>, classes: &Observed<Output>) -> Option<Problem> {
-    let text = classes
-        .known()
-        .filter(|_| cluster.config.volumes && cluster.config.default_class)?
-        .text();
-    let lines = text.lines();
-    let mut defaults =
-        lines.filter_map(|it| it.strip_prefix("StorageClass ")?.strip_suffix(" true"));
-    let other = defaults.find(|name| *name != objects::CLASS)?;
+fn other_default_class(cluster: &Cluster<Config>, facts: &Facts) -> Option<Problem> {
+    let is_wanted = cluster.config.volumes && cluster.config.default_class;
+    let is_other = |it: &&Class| is_wanted && it.default == "true" && it.name != objects::CLASS;
+    let other = &facts.classes.known()?.iter().find(is_other)?.name;
     let message = format!("Kubernetes already has the default storage class `{other}`");
     Some(problem("agent.default-class", message).at("/volumes").help(format!(
         "to keep that one, write `default-class: false` below `agent`; or run `kubectl annotate storageclass {other} storageclass.kubernetes.io/is-default-class-`"
     )))
 }
 
-/// Without the driver, pods with volumes could neither start nor end. `unit` shows that the class is the agent's.
-fn volumes_switched_off(
-    cluster: &Cluster<Config>,
-    classes: &Observed<Output>,
-    unit: &Observed<Option<ServiceFact>>,
-) -> Option<Problem> {
+/// Without the driver, pods with volumes could neither start nor end. The unit shows that the class is the agent's.
+fn volumes_switched_off(cluster: &Cluster<Config>, facts: &Facts) -> Option<Problem> {
     let class = objects::CLASS;
-    let is_own = |line: &str| line.split(' ').take(2).eq(["StorageClass", class]);
-    let has_class = classes.is_known_and(|it| it.text().lines().any(is_own));
-    (!cluster.config.volumes && has_class && unit.is_known_and(Option::is_some)).then(|| {
-let message = format!("`volumes` cannot change from true to false while the storage class `{class}` exists: pods would lose their volumes");
-let help = format!("set `volumes: true`; or delete the claims of this class, wait until their volumes are gone, and run `kubectl delete storageclass {class}`");
-problem("agent.volumes-in-use", message).at("/volumes").help(help)
-})
+    facts.classes.known()?.iter().find(|it| it.name == class)?;
+    if cluster.config.volumes || !facts.volumes.is_known_and(Option::is_some) {
+        return None;
+    }
+    let message = format!(
+        "`volumes` cannot change from true to false while the storage class `{class}` exists: pods would lose their volumes"
+    );
+    let help = format!(
+        "set `volumes: true`; or delete the claims of this class, wait until their volumes are gone, and run `kubectl delete storageclass {class}`"
+    );
+    let refusal = problem("agent.volumes-in-use", message);
+    Some(refusal.at("/volumes").help(help))
 }
 
 /// Copies the program and the settings. Returns the last step.
@@ -213,17 +220,6 @@ fn install(
         .after(&done)
 }
 
-/// The units of a node.
-pub fn units_of(cluster: &Cluster<Config>, node: &Node) -> Vec<&'static str> {
-    let has_volumes = cluster.config.volumes && layout::runs_pods(node);
-    let units = [
-        Some(AGENT),
-        layout::is_control_plane(node).then_some(CONTROLLER),
-        has_volumes.then_some(VOLUMES),
-    ];
-    units.into_iter().flatten().collect()
-}
-
 /// The part of a unit's name that its steps have as their verb.
 fn verb(unit: &str) -> &str {
     unit.trim_start_matches("arcus-")
@@ -241,7 +237,7 @@ fn run(
 ) -> Vec<Planned> {
     let storage = settings::fence(cluster).map_or(&[][..], |fence| &fence.units);
     let mut started = Vec::new();
-    for unit in units_of(cluster, node) {
+    for unit in units::of(cluster, node) {
         let (text, token) = match unit {
             AGENT => (
                 units::agent(node, storage),
@@ -254,8 +250,7 @@ fn run(
             _ => (units::volumes(), None),
         };
         let verb = verb(unit);
-        let written = file(units::path(unit)).content(text);
-        let mut before = vec![plan.file(&format!("{verb}-unit"), node, written)];
+        let mut before = vec![plan.file(&format!("{verb}-unit"), node, text.file(unit))];
         if let Some((path, account)) = token {
             let token = file(path).from_node(leader, format!("{FOLDER}/issued/{account}.json"));
             let copied = plan.file(&format!("{verb}-token"), node, token.mode(0o600));
@@ -276,8 +271,8 @@ fn run(
 
 /// Evaluates `issue`. The tokens of new accounts do not exist until the objects do.
 pub fn is_issued(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    arcus_kubernetes::addon::is_same(case.get(1)?)?;
-    match case.get::<Output>(0)? {
+    arcus_kubernetes::addon::is_same(case.query("difference")?)?;
+    match case.query("credentials")? {
         checked if checked.is_ok() => met(),
         checked => unmet(api::reason(checked)),
     }
@@ -292,7 +287,7 @@ pub fn works(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     if layout::is_control_plane(node) && state.leader().is_none() {
         return unmet(verify::NO_LEADER);
     }
-    match verify::needs_driver(cluster, node) && !state.has_driver(node) {
+    match verify::needs_driver(cluster, node) && !state.report(node).registered {
         true => unmet(verify::NO_DRIVER),
         false => met(),
     }
@@ -300,13 +295,11 @@ pub fn works(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Stops the agent of a node that leaves, before its storage is unmounted. The next apply deletes its account.
 pub fn remove_node(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) {
-    if !settings::nodes(cluster)
-        .iter()
-        .any(|own| own.name == node.name)
-    {
+    if !settings::nodes(cluster).contains(&node) {
         return;
     }
-    let stopped = stop(cluster, node, plan);
+    let services = cluster.ask_node(node, units::ask(cluster, node));
+    let stopped = stop(node, &services, plan);
     for (verb, path) in [
         ("forget-token", units::NODE_TOKEN),
         ("forget-controller", units::CONTROLLER_TOKEN),
@@ -316,14 +309,9 @@ pub fn remove_node(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) {
 }
 
 /// Stops and disables the units of a node.
-pub fn stop(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Vec<Planned> {
-    let units = units_of(cluster, node);
-    let found = cluster.ask_each(
-        [node],
-        Vec::from_iter(units.iter().map(|it| probe::service(*it))),
-    );
+pub fn stop(node: &Node, services: &units::Services, plan: &mut Plan) -> Vec<Planned> {
     let mut stopped = Vec::new();
-    for (unit, found) in units.into_iter().zip(found.of(node)) {
+    for (&unit, found) in services {
         if !found.is_known_and(Option::is_none) {
             let step = plan.service(&format!("stop-{}", verb(unit)), node, unit);
             stopped.push(step.stopped().disabled());

@@ -7,9 +7,16 @@ use arcus_sdk::prelude::*;
 
 const STATE: &str = "/var/lib/arcus-agent";
 
+probes! {
+    struct Facts(cluster: &Cluster<Config>, node: &Node) {
+        folder: Observed<Option<DirectoryFact>> = probe::directory(FOLDER),
+        services: units::Services = units::ask(cluster, node),
+    }
+}
+
 pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) {
     let nodes = settings::nodes(cluster);
-    let seen = cluster.ask_each(nodes.iter().copied(), probe::directory(FOLDER));
+    let seen = cluster.survey(survey::each_of(nodes.clone(), |it| Facts::ask(cluster, it)));
     let tables = [
         settings::fence(cluster).map(|_| ("unfence", "fences", "arcus_fence", "remove the fences")),
         cluster.fast_failover.then_some((
@@ -20,10 +27,10 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) {
         )),
     ];
     for node in nodes {
-        if !seen.of(node).is_known_and(Option::is_some) {
+        if !seen.of(node).folder.is_known_and(Option::is_some) {
             continue;
         }
-        let stopped = plan::stop(cluster, node, plan);
+        let stopped = plan::stop(node, &seen.of(node).services, plan);
         // While Kubernetes ends, the agent can still take other nodes for lost.
         let mut before = stopped.clone();
         for (verb, query, table, title) in tables.iter().flatten() {
@@ -56,11 +63,9 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) {
 
 /// Evaluates `unfence` and `unreject`. A node without `nft` has no tables.
 pub fn has_no_table(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let runs = case
-        .get::<Option<ServiceFact>>(1)?
-        .as_ref()
-        .is_some_and(|it| it.active);
-    match runs || case.get::<Output>(0).is_ok_and(OutputText::is_ok) {
+    let runs = matches!(case.service(units::AGENT)?, Some(it) if it.active);
+    let table = case.query("fences").or_else(|_| case.query("rejections"));
+    match runs || table.is_ok_and(OutputText::is_ok) {
         true => unmet("the node can have this table"),
         false => met(),
     }

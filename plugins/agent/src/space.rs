@@ -4,8 +4,6 @@ use crate::config::Config;
 use crate::settings;
 use crate::state::State;
 use crate::volumes::{self, Volume};
-use arcus_kubernetes::addon::Addon;
-use arcus_kubernetes::api;
 use arcus_sdk::prelude::*;
 use arcus_sdk::{DISK_DIRECTORY, Finding};
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,9 +52,9 @@ impl Space {
         space
     }
 
-    /// Adds the place for disks. `names`: the volumes in the shared directory. `known`: the answer to the query `volumes`.
-    fn add(&mut self, place: Self, names: &BTreeSet<&str>, known: Option<&str>) {
-        let known = known.map(|text| BTreeSet::from_iter(text.split([' ', '|', '\n'])));
+    /// Adds the place for disks. `names`: the volumes in the shared directory. `known`: all volumes of Kubernetes.
+    fn add(&mut self, place: Self, names: &BTreeSet<&str>, known: Option<&Vec<Volume>>) {
+        let known = known.map(|all| BTreeSet::from_iter(all.iter().map(|it| it.folder.as_str())));
         for (name, bytes) in place.disks {
             let path = format!("{DISK_DIRECTORY}/claims/{name}");
             if self.disks.contains_key(&name) {
@@ -84,13 +82,13 @@ impl Space {
     }
 
     /// The claims that are larger than their disks.
-    fn small_disks(&self, volumes: &[Volume<'_>]) -> Vec<String> {
-        let small = |it: &Volume<'_>| {
-            let (has, wanted) = (*self.disks.get(it.folder)?, it.bytes?);
+    fn small_disks(&self, volumes: &[Volume]) -> Vec<String> {
+        let small = |it: &Volume| {
+            let (has, wanted) = (*self.disks.get(&it.folder)?, it.bytes()?);
             (has >> 20 < wanted >> 20).then(|| {
                 format!(
                     "the disk of {} has {} instead of {}",
-                    it.claim,
+                    it.claim(),
                     size(has),
                     size(wanted)
                 )
@@ -109,13 +107,13 @@ impl Space {
         format!("{more}{}", size(bytes))
     }
 
-    fn finding(&self, volumes: &[Volume<'_>]) -> Finding {
-        let used = |it: &Volume<'_>| self.claims.get(it.folder).copied().unwrap_or_default();
+    fn finding(&self, volumes: &[Volume]) -> Finding {
+        let used = |it: &Volume| self.claims.get(&it.folder).copied().unwrap_or_default();
         let mut largest = Vec::from_iter(volumes.iter().filter(|it| used(it) > 0));
         largest.sort_by_key(|it| std::cmp::Reverse(used(it)));
         let largest = largest.iter().take(NAMED);
         let largest = Vec::from_iter(
-            largest.map(|it| format!("{} {}", it.claim, self.amount("claims", used(it)))),
+            largest.map(|it| format!("{} {}", it.claim(), self.amount("claims", used(it)))),
         );
         let mut text = format!("{} of {} are free", size(self.free), size(self.size));
         if !largest.is_empty() {
@@ -123,7 +121,7 @@ impl Space {
         }
         let promised: u64 = volumes
             .iter()
-            .filter_map(|it| Some(it.bytes?.saturating_sub(used(it))))
+            .filter_map(|it| Some(it.bytes()?.saturating_sub(used(it))))
             .sum();
         match () {
             () if self.size == 0 => unknown("the shared directory does not answer"),
@@ -144,14 +142,17 @@ fn size(bytes: u64) -> String {
     }
 }
 
-/// What one directory has: its count, and its `deleted-claims`.
-type Directory = (Observed<Output>, Observed<Option<DirectoryFact>>);
+probes! {
+    struct Directory(path: &str) {
+        counted: Observed<Output> = probe::query("space", [path]),
+        kept: Observed<Option<DirectoryFact>> = probe::directory(format!("{path}/deleted-claims")),
+    }
 
-fn ask(path: &str) -> (Ask<Output>, Ask<Option<DirectoryFact>>) {
-    (
-        probe::query("space", [path]),
-        probe::directory(format!("{path}/deleted-claims")),
-    )
+    struct Facts(shared: &str, place: Option<&str>) {
+        folders: Observed<Output> = probe::query("folders", []),
+        shared: Directory = Directory::ask(shared),
+        place: Option<Directory> = place.map(Directory::ask),
+    }
 }
 
 /// The count of the place for disks. Its bare mount point must not look like a place that has lost all disks.
@@ -173,9 +174,9 @@ fn of_place(counted: &Observed<Output>, node: &Node) -> Observed<Space> {
     }
 }
 
-fn missing(volumes: &[Volume<'_>], exists: impl Fn(&str) -> bool) -> Finding {
-    let missing = volumes.iter().filter(|it| !exists(it.folder));
-    match Vec::from_iter(missing.map(|it| format!("claims/{} of {}", it.folder, it.claim))) {
+fn missing(volumes: &[Volume], exists: impl Fn(&str) -> bool) -> Finding {
+    let missing = volumes.iter().filter(|it| !exists(&it.folder));
+    match Vec::from_iter(missing.map(|it| format!("claims/{} of {}", it.folder, it.claim()))) {
         missing if missing.is_empty() => passed(format!("{} of {0}", volumes.len())),
         missing => pending(10, format!("missing: {}", missing.join(", "))),
     }
@@ -183,7 +184,7 @@ fn missing(volumes: &[Volume<'_>], exists: impl Fn(&str) -> bool) -> Finding {
 
 fn deleted<'a>(directories: impl Iterator<Item = (&'a str, &'a Directory)>) -> Finding {
     let mut found = Vec::new();
-    for (path, (counted, kept)) in directories {
+    for (path, Directory { counted, kept }) in directories {
         match kept {
             Unknown(problem) => return unknown(problem.message.clone()),
             Known(Some(kept)) if kept.entries > 0 => found.push(format!(
@@ -211,41 +212,36 @@ fn leftovers(space: &Space) -> Finding {
 }
 
 /// Adds the checks of volumes. `shared`: the path of that directory.
+/// It reads the folders after `listed`, so that a volume that is created in between does not seem to lack its folder.
 pub fn verify(
     cluster: &Cluster<Config>,
-    addon: Addon<'_>,
+    leader: &Node,
     shared: &str,
+    listed: &Observed<Vec<Volume>>,
     state: &Observed<State>,
     checks: &mut Checks,
 ) {
-    // In this order, so that a volume that is created in between is not missed.
-    let text = api::text(&cluster.ask_one(addon.leader, addon.query("volumes")));
     // After a migration, only the next apply mounts the place of the new storage.
     let disks = arcus_sdk::shared::attached(cluster).and(settings::disk_directory(cluster));
-    let paths = [shared].into_iter().chain(disks);
-    let probes = (
-        probe::query("folders", []),
-        Vec::from_iter(paths.clone().map(ask)),
-    );
-    let seen = cluster.ask_each([addon.leader], probes);
-    let (folders, directories) = seen.of(addon.leader);
-    let volumes = volumes::list(text.as_deref().unwrap_or_default());
+    let seen = cluster.ask_node(leader, Facts::ask(shared, disks));
+    let mut volumes = listed.known().cloned().unwrap_or_default();
+    volumes.retain(Volume::is_in_use);
+    let folders = &seen.folders;
     let names = folders.known().map(|it| it.text()).unwrap_or_default();
     let names = BTreeSet::from_iter(names.lines());
-    let place = directories.get(1).map(|it| of_place(&it.0, addon.leader));
+    let place = seen.place.as_ref().map(|it| of_place(&it.counted, leader));
     checks
         .of_cluster("folders")
-        .evaluate(folders, |_| match (&text, &place) {
-            (Err(why), _) => unknown(why),
-            (_, Some(Unknown(problem))) => unknown(problem.message.clone()),
+        .evaluate(folders, |_| match (listed, &place) {
+            (Unknown(problem), _) | (_, Some(Unknown(problem))) => unknown(problem.message.clone()),
             (_, Some(Known(place))) => missing(&volumes, |it| {
                 names.contains(it) || place.disks.contains_key(it)
             }),
             (_, None) => missing(&volumes, |it| names.contains(it)),
         });
-    let mut space = directories[0].0.as_ref().map(Space::of);
+    let mut space = seen.shared.counted.as_ref().map(Space::of);
     match (&mut space, place) {
-        (Known(space), Some(Known(place))) => space.add(place, &names, text.as_deref().ok()),
+        (Known(space), Some(Known(place))) => space.add(place, &names, listed.known()),
         (_, Some(Unknown(problem))) => space = Unknown(problem),
         _ => {}
     }
@@ -255,15 +251,16 @@ pub fn verify(
         .unwrap_or_default();
     (checks.of_cluster("volumes")).evaluate(state, |it| volumes::finding(it, &volumes, &small));
     (checks.of_cluster("space")).evaluate(&space, |it| it.finding(&volumes));
-    (checks.of_cluster("deleted-claims")).is(deleted(paths.zip(directories)));
+    let directories = [Some((shared, &seen.shared)), disks.zip(seen.place.as_ref())];
+    (checks.of_cluster("deleted-claims")).is(deleted(directories.into_iter().flatten()));
     checks.of_cluster("leftovers").evaluate(&space, leftovers);
     if let Some(first) = volumes
         .iter()
-        .find(|it| it.could_be_disk && !cluster.config.disks)
+        .find(|it| it.could_be_disk() && !cluster.config.disks)
     {
         checks.of_cluster("disks").warned(format!(
             "claims such as {} are folders, which can fill the storage; for new claims, write `disks: true` below `agent`",
-            first.claim
+            first.claim()
         ));
     }
 }

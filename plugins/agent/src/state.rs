@@ -1,18 +1,39 @@
 //! Reads what the agent has stored in Kubernetes. `host/agent/src/state.rs` describes it.
 
 use crate::objects;
-use arcus_kubernetes::addon::Addon;
-use arcus_kubernetes::api;
+use arcus_sdk::objects::{List, Object};
 use arcus_sdk::prelude::*;
 use serde::Deserialize;
-use serde_json::Value;
 use std::collections::BTreeMap;
+
+const NAMESPACE: &str = "arcus-system";
+
+object! {
+    struct Decisions in "v1/configmaps" {
+        lost: Option<String> = "data.lost",
+    }
+
+    struct Lease in "coordination.k8s.io/v1/leases" {
+        name: String = "metadata.name",
+        holder: String = "spec.holderIdentity",
+        renewed: String = "spec.renewTime",
+        report: String = "metadata.annotations[arcus/report]",
+    }
+}
+
+probes! {
+    struct Stored() {
+        decisions: Observed<Vec<Decisions>> = own::<Decisions>(),
+        leases: Observed<Vec<Lease>> = own::<Lease>(),
+        recently: Observed<Output> = probe::query("recently", []),
+    }
+}
 
 pub struct State {
     /// By the name of the node.
     pub lost: BTreeMap<String, Lost>,
-    /// The Leases that were renewed in the last seconds, by name: holder and report.
-    current: BTreeMap<String, (String, Value)>,
+    /// The Leases that were renewed in the last seconds, by name.
+    current: BTreeMap<String, Lease>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -29,7 +50,20 @@ pub struct Lost {
     pub without_storage: bool,
 }
 
+/// What a node says about itself.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Report {
+    /// Its kubelet has accepted the driver for volumes.
+    pub registered: bool,
+    /// It cannot mount the storage, or has lost its connection.
+    pub disconnected: bool,
+    failed: BTreeMap<String, Failure>,
+}
+
 /// A volume that a node cannot mount.
+#[derive(Default, Deserialize)]
+#[serde(default)]
 pub struct Failure {
     pub node: String,
     pub folder: String,
@@ -38,87 +72,78 @@ pub struct Failure {
     pub damaged: bool,
 }
 
-/// The probes for [`State::read`].
-pub fn ask(addon: Addon<'_>) -> Vec<Ask<Output>> {
-    vec![addon.query("state"), probe::query("recently", [])]
+fn own<T: Object>() -> List<T> {
+    probe::list().namespace(NAMESPACE).labels("arcus=agent")
+}
+
+impl Lease {
+    /// Each node writes its own, so a damaged one must not hide the others.
+    fn report(&self) -> Report {
+        serde_json::from_str(&self.report).unwrap_or_default()
+    }
 }
 
 impl State {
-    pub fn read(state: &Output, recently: &Output) -> Result<Self, String> {
-        let list = state.json::<Value>().filter(|_| state.is_ok());
-        let list = list.ok_or_else(|| api::reason(state))?;
-        let recently = recently.text();
-        let (mut lost, mut current) = (BTreeMap::new(), BTreeMap::new());
-        for item in list["items"].as_array().into_iter().flatten() {
-            let text = |pointer| item.pointer(pointer).and_then(Value::as_str);
-            if let Some(text) = text("/data/lost") {
-                let damaged =
-                    |error| format!("the ConfigMap arcus-system/state is damaged: {error}");
-                lost = serde_json::from_str(text).map_err(damaged)?;
-            }
-            // Both times have the same format.
-            if text("/spec/renewTime").is_some_and(|time| time >= recently.trim()) {
-                let [name, holder] = ["/metadata/name", "/spec/holderIdentity"]
-                    .map(|pointer| text(pointer).unwrap_or_default().to_owned());
-                let report = text("/metadata/annotations/arcus~1report").unwrap_or_default();
-                current.insert(
-                    name,
-                    (holder, serde_json::from_str(report).unwrap_or_default()),
-                );
-            }
-        }
-        Ok(Self { lost, current })
+    pub fn ask() -> Asks<Observed<Self>> {
+        let read = |it: Stored| {
+            let (decisions, leases) = (it.decisions.or_problem()?, it.leases.or_problem()?);
+            Self::read(&decisions, leases, &it.recently.or_problem()?)
+                .map_err(|why| problem("kubernetes.silent", why).retryable())
+        };
+        Stored::ask().convert(move |it| read(it).map_or_else(Unknown, Known))
     }
 
-    /// From the answers to [`ask`].
-    pub fn of(answers: &[Observed<Output>], leader: &Node) -> Observed<Self> {
-        let answers = answers.iter().map(Observed::as_ref);
-        match answers.collect::<Observed<Vec<&Output>>>() {
-            Known(both) => Self::read(both[0], both[1]).map_or_else(
-                |why| Unknown(problem("kubernetes.silent", why).on(leader).retryable()),
-                Known,
-            ),
-            Unknown(problem) => Unknown(problem),
-        }
+    /// The requests for [`State::of_goal`].
+    pub fn requests(leader: &Node) -> Vec<Request> {
+        vec![
+            own::<Decisions>().on(leader),
+            own::<Lease>().on(leader),
+            probe::query("recently", []).on(leader),
+        ]
     }
 
-    /// From the first two requests of a goal.
     pub fn of_goal(case: &Case<'_>) -> GoalResult<Self> {
-        Ok(Self::read(case.get(0)?, case.get(1)?)?)
+        let (decisions, leases) = (case.objects()?, case.objects()?);
+        Ok(Self::read(&decisions, leases, case.query("recently")?)?)
+    }
+
+    fn read(
+        decisions: &[Decisions],
+        leases: Vec<Lease>,
+        recently: &Output,
+    ) -> Result<Self, String> {
+        let lost = decisions.iter().find_map(|it| it.lost.as_deref());
+        let lost = serde_json::from_str(lost.unwrap_or("{}"))
+            .map_err(|error| format!("the ConfigMap {NAMESPACE}/state is damaged: {error}"))?;
+        // Both times have the same format.
+        let recently = recently.text().trim().to_owned();
+        let current = leases.into_iter().filter(|it| it.renewed > recently);
+        let current = current.map(|it| (it.name.clone(), it)).collect();
+        Ok(Self { lost, current })
     }
 
     /// The node whose controller leads.
     pub fn leader(&self) -> Option<&str> {
-        Some(&self.current.get(objects::CONTROLLER)?.0)
+        Some(&self.current.get(objects::CONTROLLER)?.holder)
     }
 
-    /// Whether the node reports that its kubelet has accepted the driver for volumes.
-    pub fn has_driver(&self, node: &Node) -> bool {
+    /// Empty if the node has not reported in the last seconds.
+    pub fn report(&self, node: &Node) -> Report {
         let own = self.current.get(&objects::account(node));
-        own.is_some_and(|(_, report)| report["registered"] == true)
+        own.map(Lease::report).unwrap_or_default()
     }
 
     /// Sorted by folder.
     pub fn failures(&self) -> Vec<Failure> {
         let mut all = Vec::new();
-        for (node, report) in self.current.values() {
-            for (folder, it) in report["failed"].as_object().into_iter().flatten() {
-                all.push(Failure {
-                    node: node.clone(),
-                    folder: folder.clone(),
-                    cause: it["cause"].as_str().unwrap_or_default().into(),
-                    damaged: it["damaged"] == true,
-                });
+        for lease in self.current.values() {
+            for (folder, it) in lease.report().failed {
+                let node = lease.holder.clone();
+                all.push(Failure { node, folder, ..it });
             }
         }
         all.sort_by(|a, b| a.folder.cmp(&b.folder));
         all
-    }
-
-    /// Whether the node reports that it cannot mount the storage, or has lost its connection.
-    pub fn is_disconnected(&self, node: &Node) -> bool {
-        let own = self.current.get(&objects::account(node));
-        own.is_some_and(|(_, report)| report["disconnected"] == true)
     }
 
     pub fn reports(&self, node: &Node) -> bool {

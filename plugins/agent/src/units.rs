@@ -1,6 +1,9 @@
 //! Files and systemd units of the agent. They are units, not pods: they must work while a kubelet does not.
 
-use arcus_sdk::prelude::*;
+use crate::config::Config;
+use arcus_kubernetes::layout;
+use arcus_sdk::{Unit, prelude::*};
+use std::collections::BTreeMap;
 
 pub const AGENT: &str = "arcus-agent.service";
 pub const CONTROLLER: &str = "arcus-controller.service";
@@ -22,68 +25,67 @@ pub fn files(unit: &str) -> Vec<&'static str> {
     }
 }
 
-pub fn path(unit: &str) -> String {
-    format!("/etc/systemd/system/{unit}")
+/// The units of a node.
+pub fn of(cluster: &Cluster<Config>, node: &Node) -> Vec<&'static str> {
+    let has_volumes = cluster.config.volumes && layout::runs_pods(node);
+    let units = [
+        Some(AGENT),
+        layout::is_control_plane(node).then_some(CONTROLLER),
+        has_volumes.then_some(VOLUMES),
+    ];
+    units.into_iter().flatten().collect()
+}
+
+/// The state of each unit of a node, by its name.
+pub type Services = BTreeMap<&'static str, Observed<Option<ServiceFact>>>;
+
+pub fn ask(cluster: &Cluster<Config>, node: &Node) -> impl Probes<Answers = Services> + use<> {
+    let ask = |unit| (unit, probe::service_with(unit, files(unit)));
+    BTreeMap::from_iter(of(cluster, node).into_iter().map(ask))
 }
 
 /// It restarts for ever, and is among the last that the kernel kills or starves.
-const KEEPS_RUNNING: &str =
-    "Restart=always\nRestartSec=1\nNice=-5\nOOMScoreAdjust=-900\nCPUWeight=1000\n";
-const INSTALL: &str = "\n[Install]\nWantedBy=multi-user.target\n";
-
-/// `storage`: units that must not start before the fences are back.
-pub fn agent(node: &Node, storage: &[String]) -> String {
-    format!(
-        "# Written by Arcus.\n\
-         [Unit]\n\
-         Description=Agent of Arcus: volumes, fences and the shared directory\n\
-         After=local-fs.target nftables.service\n\
-         Before={}\n\
-         StartLimitIntervalSec=0\n\
-         \n\
-         [Service]\n\
-         Type=notify\n\
-         ExecStart={PROGRAM} node {}\n\
-         StandardInput=file:{NODE_TOKEN}\n\
-         StateDirectory=arcus-agent\n\
-         UMask=0077\n\
-         {KEEPS_RUNNING}{INSTALL}",
-        storage.join(" "),
-        node.name
-    )
+fn keeps_running(unit: Unit) -> Unit {
+    unit.restart_after(1)
+        .set("Nice", -5)
+        .set("OOMScoreAdjust", -900)
+        .set("CPUWeight", 1000)
+        .at_boot()
 }
 
-pub fn controller(node: &Node) -> String {
-    format!(
-        "# Written by Arcus.\n\
-         [Unit]\n\
-         Description=Controller of Arcus: volumes, addresses of Services and failover\n\
-         StartLimitIntervalSec=0\n\
-         \n\
-         [Service]\n\
-         ExecStart={PROGRAM} controller {}\n\
-         StandardInput=file:{CONTROLLER_TOKEN}\n\
-         DynamicUser=yes\n\
-         CapabilityBoundingSet=\n\
-         NoNewPrivileges=yes\n\
-         {KEEPS_RUNNING}{INSTALL}",
-        node.name
-    )
+/// `storage`: units that must not start before the fences are back.
+pub fn agent(node: &Node, storage: &[String]) -> Unit {
+    let unit = Unit::new("Agent of Arcus: volumes, fences and the shared directory")
+        .set("After", "local-fs.target nftables.service")
+        .set("Before", storage.join(" "))
+        .set("StartLimitIntervalSec", 0)
+        .section("Service")
+        .set("Type", "notify")
+        .set("ExecStart", format!("{PROGRAM} node {}", node.name))
+        .set("StandardInput", format!("file:{NODE_TOKEN}"))
+        .set("StateDirectory", "arcus-agent")
+        .set("UMask", "0077");
+    keeps_running(unit)
+}
+
+pub fn controller(node: &Node) -> Unit {
+    let unit = Unit::new("Controller of Arcus: volumes, addresses of Services and failover")
+        .set("StartLimitIntervalSec", 0)
+        .section("Service")
+        .set("ExecStart", format!("{PROGRAM} controller {}", node.name))
+        .set("StandardInput", format!("file:{CONTROLLER_TOKEN}"))
+        .set("DynamicUser", "yes")
+        .set("CapabilityBoundingSet", "")
+        .set("NoNewPrivileges", "yes");
+    keeps_running(unit)
 }
 
 /// Never change this text without need: a restart of the unit can restart pods.
-pub fn volumes() -> String {
-    format!(
-        "# Written by Arcus.\n\
-         [Unit]\n\
-         Description=Pods with volumes may run on this node\n\
-         \n\
-         [Service]\n\
-         Type=oneshot\n\
-         RemainAfterExit=yes\n\
-         ExecStart={PROGRAM} resume\n\
-         ExecStop={PROGRAM} pause\n\
-         StateDirectory=arcus-agent\n\
-         {INSTALL}"
-    )
+pub fn volumes() -> Unit {
+    Unit::new("Pods with volumes may run on this node")
+        .oneshot()
+        .set("ExecStart", format!("{PROGRAM} resume"))
+        .set("ExecStop", format!("{PROGRAM} pause"))
+        .set("StateDirectory", "arcus-agent")
+        .at_boot()
 }

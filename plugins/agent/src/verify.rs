@@ -1,12 +1,13 @@
 //! Checks the agent: its services, its reports, and lost nodes.
 
 use crate::config::Config;
-use crate::state::{self, State};
+use crate::state::State;
+use crate::volumes::Volume;
 use crate::{addresses, pending, plan, settings, space, units};
 use arcus_kubernetes::addon::{self, Addon};
 use arcus_kubernetes::layout;
 use arcus_sdk::prelude::*;
-use arcus_sdk::{Finding, startup_time_left};
+use arcus_sdk::{Finding, files, startup_time_left};
 use std::collections::BTreeSet;
 
 pub const NO_REPORT: &str =
@@ -20,53 +21,48 @@ pub const WITHOUT_FENCE: &str = "after a loss, switch the machine off and run `a
 /// Time in seconds in which an agent that has started reports, and in which a node that is back rejoins.
 const START_S: u32 = 120;
 
-pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
-    let writer = Addon::with_file(cluster, plan::OBJECTS)?.leader;
-    let addon = Addon::find(cluster, None)?;
-    let (leader, nodes) = (addon.leader, settings::nodes(cluster));
-    let mut batch = cluster.batch();
-    let services = batch.each_of(nodes.iter().map(|node| {
-        let units = plan::units_of(cluster, node).into_iter();
-        let services = units.map(|unit| probe::service_with(unit, units::files(unit)));
-        (*node, Vec::from_iter(services))
-    }));
-    let state = batch.one(leader, state::ask(addon));
-    let difference = batch.one(writer, addon.query("difference"));
-    let waiting = batch.one(leader, addon.query("pending"));
-    let mut got = batch.send();
-    let (services, state, difference) = (got.take(services), got.take(state), got.take(difference));
-    let state = State::of(&state, leader);
+probes! {
+    struct Installed(cluster: &Cluster<Config>, node: &Node) {
+        services: units::Services = units::ask(cluster, node),
+        missing: Observed<Vec<&'static str>> =
+            files::missing(Vec::from_iter(BTreeSet::from_iter(units::of(cluster, node).into_iter().flat_map(units::files)))),
+    }
+}
 
-    arcus_sdk::files::verify(cluster, checks, nodes.iter().copied(), |node| {
-        let files = plan::units_of(cluster, node)
-            .into_iter()
-            .flat_map(units::files);
-        Vec::from_iter(BTreeSet::from_iter(files))
-    });
-    let starting = services.iter().flat_map(|(_, own)| own);
-    let starting = starting
+survey! {
+    /// `writer` has the file of the objects.
+    struct Facts(cluster: &Cluster<Config>, leader: &Node, writer: Addon<'_>) {
+        nodes: PerNode<Installed> = survey::each_of(settings::nodes(cluster), |it| Installed::ask(cluster, it)),
+        state: Observed<State> = survey::one(leader, State::ask()),
+        difference: Observed<Output> = survey::one(writer.leader, writer.query("difference")),
+        pending: pending::Facts = survey::one(leader, pending::Facts::ask()),
+        volumes: Option<Observed<Vec<Volume>>> = survey::one(leader, shared(cluster).map(|_| probe::list::<Volume>())),
+        gateways: addresses::Facts = addresses::ask(cluster),
+    }
+}
+
+pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+    let (writer, Addon { leader, .. }) = Addon::with_file_and_api(cluster, plan::OBJECTS)?;
+    let facts = cluster.survey(Facts::ask(cluster, leader, writer));
+    let (state, difference) = (facts.state, facts.difference);
+    let starting = (facts.nodes.iter().flat_map(|(_, it)| it.services.values()))
         .filter_map(|it| startup_time_left(it, START_S.into()))
         .max();
-    for node in nodes {
-        let own = plan::units_of(cluster, node)
-            .into_iter()
-            .zip(services.of(node));
-        let (agent, controller): (Vec<_>, Vec<_>) = own.partition(|it| it.0 != units::CONTROLLER);
-        let reports = state.known().map(|state| state.reports(node));
-        checks
-            .on(node, "agent")
-            .is(match (trouble(&agent), reports) {
-                (Some(finding), _) => finding,
-                (None, Some(true)) => passed("running, and reports"),
-                (None, Some(false)) => failed(NO_REPORT).pending_for(starting),
-                (None, None) => unknown("running, but the API does not show its report"),
-            });
-        if !controller.is_empty() {
-            let finding = trouble(&controller).unwrap_or_else(|| passed("running and enabled"));
+    for node in settings::nodes(cluster) {
+        let Installed { services, missing } = facts.nodes.of(node);
+        files::check(checks, node, missing);
+        let mut own = services.iter().filter(|it| *it.0 != units::CONTROLLER);
+        (checks.on(node, "agent")).is(own.find_map(trouble).unwrap_or_else(|| match &state {
+            Known(state) if state.reports(node) => passed("running, and reports"),
+            Known(_) => failed(NO_REPORT).pending_for(starting),
+            Unknown(_) => unknown("running, but the API does not show its report"),
+        }));
+        if let Some(controller) = services.get_key_value(units::CONTROLLER) {
+            let finding = trouble(controller).unwrap_or_else(|| passed("running and enabled"));
             checks.on(node, "controller").is(finding);
         }
         if needs_driver(cluster, node) {
-            (checks.on(node, "driver")).evaluate(&state, |state| match state.has_driver(node) {
+            (checks.on(node, "driver")).evaluate(&state, |it| match it.report(node).registered {
                 true => passed("the kubelet knows it"),
                 false => pending(START_S, NO_DRIVER),
             });
@@ -81,41 +77,40 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         Ok(()) => passed("as Arcus wrote them"),
         Err(why) => failed(why),
     });
-    pending::verify(cluster, addon, &got.take(waiting), checks);
+    pending::verify(cluster, leader, facts.pending, checks);
     if cluster.fast_failover {
         checks.of_cluster("fence").is(match missing_fence(cluster) {
             Some(why) => warned(format!("{why}; {WITHOUT_FENCE}")),
             None => passed("the storage can shut a node out"),
         });
     }
-    if let Some(shared) = shared(cluster) {
-        space::verify(cluster, addon, shared, &state, checks);
+    if let Some((shared, volumes)) = shared(cluster).zip(facts.volumes) {
+        space::verify(cluster, leader, shared, &volumes, &state, checks);
     }
-    addresses::verify(cluster, checks);
+    addresses::verify(cluster, &facts.gateways, checks);
     Ok(())
 }
 
-/// What is wrong with the first of these units that does not run as it should.
-fn trouble(units: &[(&str, &Observed<Option<ServiceFact>>)]) -> Option<Finding> {
-    units.iter().find_map(|(unit, found)| {
-        let why = match found {
-            Unknown(problem) => return Some(unknown(problem.message.clone())),
-            Known(None) => "is not installed",
-            // A migration has stopped it.
-            Known(Some(service)) if service.blocked => return None,
-            Known(Some(service)) if !service.active => "does not run",
-            Known(Some(service)) if !service.enabled => "does not start at boot",
-            Known(Some(service)) if service.stale => "runs with old files",
-            Known(Some(_)) => return None,
-        };
-        Some(failed(format!("{unit} {why}")))
-    })
+/// What is wrong with a unit.
+fn trouble((unit, found): (&&str, &Observed<Option<ServiceFact>>)) -> Option<Finding> {
+    let why = match found {
+        Unknown(problem) => return Some(unknown(problem.message.clone())),
+        Known(None) => "is not installed",
+        // A migration has stopped it.
+        Known(Some(service)) if service.blocked => return None,
+        Known(Some(service)) if !service.active => "does not run",
+        Known(Some(service)) if !service.enabled => "does not start at boot",
+        Known(Some(service)) if service.stale => "runs with old files",
+        Known(Some(_)) => return None,
+    };
+    Some(failed(format!("{unit} {why}")))
 }
 
 fn lost(cluster: &Cluster<Config>, state: &State) -> Finding {
     let (over, lost): (Vec<_>, Vec<_>) = state.lost.iter().partition(|(_, lost)| lost.is_over());
     let is_back = |name: &String| {
-        let is_cut = |node: &Node| state.lost[name].without_storage && state.is_disconnected(node);
+        let is_cut =
+            |node: &Node| state.lost[name].without_storage && state.report(node).disconnected;
         (cluster.node(name)).is_some_and(|node| state.reports(node) && !is_cut(node))
     };
     let over = String::from_iter(

@@ -1,11 +1,10 @@
 //! The volumes of the agent: names those that a node cannot mount, and offers the repair of damaged disks.
 
 use crate::config::Config;
-use crate::state::{self, State};
+use crate::state::State;
 use crate::units::PROGRAM;
-use crate::{lost, settings};
+use crate::{lost, objects, settings};
 use arcus_kubernetes::addon::Addon;
-use arcus_kubernetes::api;
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 
@@ -16,55 +15,59 @@ const REPAIR_S: u32 = 24 * 3600;
 /// Characters of a claim's name in the id of a step, which has at most 200.
 const SUBJECT: usize = 180;
 
-/// A volume that has a claim, and has had its folder.
-pub struct Volume<'a> {
-    pub claim: &'a str,
-    pub folder: &'a str,
-    /// It has the agent's class, and only one node mounts it.
-    pub could_be_disk: bool,
-    /// The size of a disk.
-    pub bytes: Option<u64>,
+object! {
+    pub struct Volume in "v1/persistentvolumes" {
+        phase: String = "status.phase",
+        namespace: String = "spec.claimRef.namespace",
+        name: String = "spec.claimRef.name",
+        pub folder: String = "spec.csi.volumeHandle",
+        folder_created: String = "metadata.annotations[arcus/folder-created]",
+        class: String = "spec.storageClassName",
+        modes: Vec<String> = "spec.accessModes",
+        disk_bytes: String = "metadata.annotations[arcus/disk-bytes]",
+    }
 }
 
-/// Reads the query `volumes`.
-pub fn list(text: &str) -> Vec<Volume<'_>> {
-    let lines = text.lines().filter_map(|it| it.strip_prefix("Bound true "));
-    let all = lines.filter_map(|line| {
-        let mut parts = line.split('|');
-        let (claim, folder) = parts.next()?.split_once(' ')?;
-        let could_be_disk = matches!(
-            parts.next(),
-            Some("arcus ReadWriteOnce" | "arcus ReadWriteOncePod")
-        );
-        let bytes = parts.next().and_then(|it| it.parse().ok());
-        Some(Volume {
-            claim,
-            folder,
-            could_be_disk,
-            bytes,
-        })
-    });
-    all.collect()
+impl Volume {
+    pub fn claim(&self) -> String {
+        format!("{}/{}", self.namespace, self.name)
+    }
+
+    /// It has a claim, and the agent has created its folder.
+    pub fn is_in_use(&self) -> bool {
+        self.phase == "Bound" && self.folder_created == "true"
+    }
+
+    /// It has the agent's class, and only one node mounts it.
+    pub fn could_be_disk(&self) -> bool {
+        self.class == objects::CLASS
+            && (self.modes == ["ReadWriteOnce"] || self.modes == ["ReadWriteOncePod"])
+    }
+
+    /// The size of a disk.
+    pub fn bytes(&self) -> Option<u64> {
+        self.disk_bytes.parse().ok()
+    }
+}
+
+/// For the names of claims. Empty if the API does not answer.
+pub fn look(cluster: &Cluster<Config>, leader: &Node) -> Vec<Volume> {
+    let listed = cluster.ask_node(leader, probe::list::<Volume>());
+    listed.or_problem().unwrap_or_default()
 }
 
 /// `NAMESPACE/NAME`, or the name of the folder if it has no claim.
-fn claim_of<'a>(volumes: &[Volume<'a>], folder: &'a str) -> &'a str {
-    volumes
-        .iter()
-        .find(|it| it.folder == folder)
-        .map_or(folder, |it| it.claim)
+fn claim_of(volumes: &[Volume], folder: &str) -> String {
+    let own = (volumes.iter()).find(|it| it.folder == folder && it.is_in_use());
+    own.map_or_else(|| folder.into(), Volume::claim)
 }
 
 /// The check `volumes`. `small`: the claims that are larger than their disks.
-pub fn finding(state: &State, volumes: &[Volume<'_>], small: &[String]) -> Finding {
+pub fn finding(state: &State, volumes: &[Volume], small: &[String]) -> Finding {
     let failures = state.failures();
     let all = (failures.iter()).map(|it| {
-        format!(
-            "{} on {}: {}",
-            claim_of(volumes, &it.folder),
-            it.node,
-            it.cause
-        )
+        let claim = claim_of(volumes, &it.folder);
+        format!("{claim} on {}: {}", it.node, it.cause)
     });
     match Vec::from_iter(all).join(". ") {
         text if failures.iter().any(|it| it.damaged) => failed(text),
@@ -92,8 +95,7 @@ pub fn repair(cluster: &Cluster<Config>, plan: &mut Plan) {
     if damaged.is_empty() {
         return;
     }
-    let listed = api::text(&cluster.ask_one(addon.leader, addon.query("volumes")));
-    let volumes = list(listed.as_deref().unwrap_or_default());
+    let volumes = look(cluster, addon.leader);
     let is_new = |node: &&Node| !state.reports(node) && !state.lost.contains_key(&node.name);
     let joining = settings::nodes(cluster).into_iter().find(is_new);
     for failure in &damaged {
@@ -116,16 +118,15 @@ pub fn repair(cluster: &Cluster<Config>, plan: &mut Plan) {
         }
         // As a path, because the name can be too long for `<ident>`.
         let path = format!("{}/claims/{folder}", shared.path);
-        let requests = state::ask(addon)
-            .into_iter()
-            .chain([addon.query("volumes")]);
+        let mut requests = State::requests(addon.leader);
+        requests.push(probe::list::<Volume>().on(addon.leader));
         plan.job("repair-disk", node, [PROGRAM, "repair", &path])
             .until(
-                requests.map(|ask| ask.on(addon.leader)),
+                requests,
                 format!("the disk of {claim} is sound"),
                 3 * MOUNTED_S,
             )
-            .of(subject(claim))
+            .of(subject(&claim))
             .title(format!(
                 "repair a copy of the disk of {claim}, and keep the damaged one in deleted-claims"
             ))
@@ -142,13 +143,8 @@ fn subject(claim: &str) -> String {
 
 /// Evaluates `repair-disk`.
 pub fn is_repaired(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let (state, listed) = (State::of_goal(case)?, case.get::<Output>(2)?);
-    if !listed.is_ok() {
-        return unmet(api::reason(listed));
-    }
-    let text = listed.text();
-    let volumes = list(&text);
-    let is_own = |folder: &str| subject(claim_of(&volumes, folder)) == case.subject();
+    let (state, volumes) = (State::of_goal(case)?, case.objects::<Volume>()?);
+    let is_own = |folder: &str| subject(&claim_of(&volumes, folder)) == case.subject();
     match state.failures().into_iter().find(|it| is_own(&it.folder)) {
         Some(failure) => unmet(failure.cause),
         None => met(),

@@ -2,7 +2,7 @@
 
 use crate::status::{Kind, Status};
 use crate::{Config, marks, restore};
-use arcus_sdk::prelude::*;
+use arcus_sdk::{objects::List, prelude::*};
 
 /// The driver of the agent, whose volumes are in `claims` of the shared directory.
 const DRIVER: &str = "volumes.arcus";
@@ -14,6 +14,34 @@ const WORD: usize = 128;
 /// The goal, before the name of the claim.
 const UNUSED: &str = "no pod uses ";
 
+object! {
+    struct Pod in "v1/pods" {
+        name: String = "metadata.name",
+        claims: Vec<String> = "spec.volumes[*].persistentVolumeClaim.claimName",
+    }
+
+    struct Volume in "v1/persistentvolumes" {
+        namespace: String = "spec.claimRef.namespace",
+        claim: String = "spec.claimRef.name",
+        phase: String = "status.phase",
+        driver: String = "spec.csi.driver",
+        handle: String = "spec.csi.volumeHandle",
+        host_path: String = "spec.hostPath.path",
+        disk_bytes: String = "metadata.annotations[arcus/disk-bytes]",
+    }
+}
+
+probes! {
+    struct Facts(namespace: &str) {
+        pods: Observed<Vec<Pod>> = active_pods(namespace),
+        volumes: Observed<Vec<Volume>> = probe::list::<Volume>(),
+    }
+}
+
+fn active_pods(namespace: &str) -> List<Pod> {
+    (probe::list().namespace(namespace)).matching("status.phase!=Succeeded,status.phase!=Failed")
+}
+
 pub fn plan(
     cluster: &Cluster<Config>,
     request: &RestoreRequest,
@@ -24,21 +52,15 @@ pub fn plan(
 ) -> Result<(), Problem> {
     let backup = restore::last(status, Kind::Volumes, request)?;
     let claim = format!("{namespace}/{name}");
-    let (api, users) = ask(cluster, "users", &[namespace])?;
-    if let Some(problem) = in_use(&users, namespace, name) {
+    let (leader, seen) = look(cluster, namespace)?;
+    if let Some(problem) = in_use(&seen.pods.or_problem()?, namespace, name) {
         return Err(problem);
     }
-    let (_, volumes) = ask(cluster, "volumes", &[])?;
-    let shared = cluster
-        .requirements
-        .shared
-        .as_ref()
-        .map_or("", |it| &it.path);
-    let Volume {
-        parent,
-        folder,
-        disk_bytes,
-    } = volume(&volumes, &claim, shared).ok_or_else(|| {
+    let volumes = seen.volumes.or_problem()?;
+    let shared = (cluster.requirements.shared.as_ref()).map_or("", |it| &it.path);
+    let mut own = (volumes.iter()).filter(|it| it.namespace == *namespace && it.claim == *name);
+    let found = own.find_map(|it| Some((it, it.place(shared)?)));
+    let (volume, (parent, folder)) = found.ok_or_else(|| {
         problem(
             "backup.no-claim",
             format!("there is no claim {claim} with a volume in the shared storage"),
@@ -49,7 +71,10 @@ pub fn plan(
     let own = format!("{parent}/{folder}");
     behind.retain(|(path, _)| without_id(path) == without_id(&own));
     restore::warn_of_older(&behind, plan);
-    let size = disk_bytes.map_or("folder".into(), |it| it.to_string());
+    let size = match volume.disk_bytes.parse::<u64>() {
+        Ok(bytes) if volume.driver == DRIVER => bytes.to_string(),
+        _ => "folder".into(),
+    };
     let mut words = vec!["fetch", backup.id, &request.id, &size, parent];
     words.extend(parts(folder));
     // Without an answer, the download checks the space itself.
@@ -61,7 +86,8 @@ pub fn plan(
         .title(format!("download {claim} as on {} UTC", backup.time));
     // A pod that starts meanwhile would write to the folder that is replaced.
     let unused = |verb, after: &Planned, plan: &mut Plan| {
-        plan.wait(verb, node, [api.clone()], &format!("{UNUSED}{claim}"), 30)
+        let pods = [active_pods(namespace).on(leader)];
+        plan.wait(verb, node, pods, &format!("{UNUSED}{claim}"), 30)
             .after([after])
     };
     let checked = unused("unused", &fetched, plan);
@@ -100,15 +126,9 @@ fn check_download(inspected: &str, claim: &str, plan: &mut Plan) -> Result<(), P
     Ok(())
 }
 
-/// `users`: the output of that query.
-fn in_use(users: &str, namespace: &str, name: &str) -> Option<Problem> {
-    let line = users
-        .lines()
-        .find(|line| line.split(' ').skip(1).any(|it| it == name))?;
-    let message = format!(
-        "the pod {} uses {namespace}/{name}",
-        line.split(' ').next()?
-    );
+fn in_use(pods: &[Pod], namespace: &str, name: &str) -> Option<Problem> {
+    let pod = (pods.iter()).find(|pod| pod.claims.iter().any(|it| it == name))?;
+    let message = format!("the pod {} uses {namespace}/{name}", pod.name);
     Some(problem("backup.claim-in-use", message).help(format!(
         "stop its application first, for example: kubectl --namespace {namespace} scale deployment NAME --replicas=0"
     )))
@@ -116,84 +136,42 @@ fn in_use(users: &str, namespace: &str, name: &str) -> Option<Problem> {
 
 /// Evaluates `unused` and `still-unused`.
 pub fn is_unused(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let (users, (namespace, name)) = (
-        case.get::<Output>(0)?,
-        case.expect
-            .trim_start_matches(UNUSED)
-            .split_once('/')
-            .unwrap_or_default(),
-    );
-    match in_use(&users.text(), namespace, name) {
-        Some(problem) => will_fail(problem),
-        None if users.is_ok() => met(),
-        None => unmet("the API of Kubernetes does not answer"),
-    }
+    let claim = case.expect.trim_start_matches(UNUSED);
+    let (namespace, name) = claim.split_once('/').unwrap_or_default();
+    in_use(&case.objects()?, namespace, name).map_or(met(), will_fail)
 }
 
-/// The request to the first control plane whose API works, and its answer.
-fn ask(
-    cluster: &Cluster<Config>,
-    query: &str,
-    arguments: &[&str],
-) -> Result<(Request, String), Problem> {
-    let offer = cluster.offers.kubernetes.iter();
-    let mut answers = offer.flat_map(|offer| {
-        let all = [offer.kubeconfig.as_str()]
-            .into_iter()
-            .chain(arguments.iter().copied());
-        let probe = probe::query(query, all);
-        cluster
-            .named(&offer.nodes)
-            .into_iter()
-            .map(move |node| (probe.on(node), cluster.ask_one(node, probe.clone())))
-    });
-    let found = answers
-        .find_map(|(request, it)| Some((request, it.known().filter(|it| it.is_ok())?.text())));
+/// The first control plane whose API works, and its answers.
+fn look<'a>(cluster: &'a Cluster<Config>, namespace: &str) -> Result<(&'a Node, Facts), Problem> {
+    let found = (cluster.offers.kubernetes.iter())
+        .flat_map(|it| cluster.named(&it.nodes))
+        .map(|node| (node, cluster.ask_node(node, Facts::ask(namespace))))
+        .find(|(_, it)| it.pods.known().is_some() && it.volumes.known().is_some());
     found.ok_or_else(|| {
         problem("backup.no-api", "the API of Kubernetes does not answer")
             .help("`arcus verify` shows why")
     })
 }
 
-/// A claim's volume, which is `parent/folder` below the shared directory or the place for disks.
-struct Volume<'a> {
-    parent: &'a str,
-    folder: &'a str,
-    /// `None`: it is no disk.
-    disk_bytes: Option<u64>,
-}
-
-/// `volumes`: the output of that query.
-fn volume<'a>(volumes: &'a str, claim: &str, shared: &str) -> Option<Volume<'a>> {
-    let of_host = |path: &'a str| match path.strip_prefix(RAINBOND) {
-        Some(name) => Some(("rainbond", name)),
-        None => path
-            .strip_prefix(shared)?
-            .strip_prefix('/')?
-            .split_once('/'),
-    };
-    let ((parent, folder), disk_bytes) =
-        volumes
-            .lines()
-            .find_map(|line| match line.split('|').collect::<Vec<_>>()[..] {
-                [own, "Bound", DRIVER, handle, _, bytes] if own == claim => {
-                    Some((("claims", handle), bytes.parse().ok()))
-                }
-                [own, "Bound", "", _, path, _] if own == claim => Some((of_host(path)?, None)),
-                _ => None,
-            })?;
-    // Anybody who may create a volume chooses these.
-    let is_plain = |it: &str| {
-        it.starts_with(|c: char| c.is_ascii_alphanumeric())
-            && it
-                .bytes()
-                .all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b))
-    };
-    (is_plain(parent) && is_plain(folder)).then_some(Volume {
-        parent,
-        folder,
-        disk_bytes,
-    })
+impl Volume {
+    /// Its `parent/folder` below the shared directory or the place for disks, if it is bound to its claim.
+    fn place(&self, shared: &str) -> Option<(&str, &str)> {
+        let path = &self.host_path;
+        let (parent, folder) = match (&*self.phase, &*self.driver, path.strip_prefix(RAINBOND)) {
+            ("Bound", DRIVER, _) => ("claims", self.handle.as_str()),
+            ("Bound", "", Some(name)) => ("rainbond", name),
+            ("Bound", "", None) => path.strip_prefix(&format!("{shared}/"))?.split_once('/')?,
+            _ => return None,
+        };
+        // Anybody who may create a volume chooses these.
+        let is_plain = |it: &str| {
+            it.starts_with(|c: char| c.is_ascii_alphanumeric())
+                && it
+                    .bytes()
+                    .all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b))
+        };
+        (is_plain(parent) && is_plain(folder)).then_some((parent, folder))
+    }
 }
 
 /// What stays of a volume's path when its claim is created again.
@@ -224,12 +202,23 @@ mod tests {
 
     #[test]
     fn only_plain_folders_of_the_shared_directory_are_restored() {
-        let volumes = "a/db|Released|volumes.arcus|a_db_1||\na/db|Bound|volumes.arcus|a_db_2||\na/up|Bound|||/srv/shared/volumes/up|\n\
-            a/out|Bound|||/srv/shared/../etc|\na/local|Bound|||/data/x|\na/bad|Bound|volumes.arcus|../x||\n";
-        let of = |claim| volume(volumes, claim, "/srv/shared").map(|it| (it.parent, it.folder));
-        assert_eq!(of("a/db"), Some(("claims", "a_db_2")));
-        assert_eq!(of("a/up"), Some(("volumes", "up")));
-        assert_eq!(["a/out", "a/local", "a/bad", "b/db"].map(of), [None; 4]);
+        for (phase, driver, path, place) in [
+            ("Bound", DRIVER, "a_db_2", Some(("claims", "a_db_2"))),
+            ("Bound", "", "/shared/volumes/up", Some(("volumes", "up"))),
+            ("Released", DRIVER, "a_db_1", None),
+            ("Bound", DRIVER, "../x", None),
+            ("Bound", "", "/shared/../etc", None),
+            ("Bound", "", "/data/x", None),
+        ] {
+            let volume = Volume {
+                phase: phase.into(),
+                driver: driver.into(),
+                handle: path.into(),
+                host_path: path.into(),
+                ..Volume::default()
+            };
+            assert_eq!(volume.place("/shared"), place);
+        }
     }
 
     #[test]

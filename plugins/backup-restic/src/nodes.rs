@@ -14,6 +14,20 @@ pub const NOTES: &str = "/var/lib/arcus-backup/notes";
 /// With the password, a node can read all keys of the cluster. So only this many workers get it.
 const MAX_WORKERS: usize = 2;
 
+probes! {
+    /// One of the files of [`Savers::wanted`].
+    pub struct Written(wanted: File) {
+        exists: Observed<Option<FileFact>> = probe::file(&wanted.path),
+        matches: Observed<FileMatch> = probe::file_is(wanted),
+    }
+
+    /// What a node still has if it has saved backups.
+    pub struct Leftovers(savers: &Savers<'_>) {
+        unit: Observed<Option<ServiceFact>> = probe::service(savers.timer().unit()),
+        wanted: Observed<Option<DirectoryFact>> = probe::directory(WANTED),
+    }
+}
+
 pub struct Savers<'a> {
     cluster: &'a Cluster<Config>,
     planes: Vec<&'a Node>,
@@ -137,8 +151,21 @@ impl<'a> Savers<'a> {
         all
     }
 
+    /// The facts for [`Savers::install`].
+    pub fn written(&self, nodes: Vec<&Node>) -> Survey<PerNode<Vec<Written>>> {
+        survey::each_of(nodes, |node| {
+            let wanted = self.wanted(node).into_iter();
+            Vec::from_iter(wanted.map(|it| Written::ask(it.into())))
+        })
+    }
+
     /// Adds the steps for restic, the program and its settings. A node keeps a password that the operator does not give again.
-    pub fn install(&self, node: &Node, plan: &mut Plan) -> Result<Vec<Planned>, Problem> {
+    pub fn install(
+        &self,
+        node: &Node,
+        seen: &[Written],
+        plan: &mut Plan,
+    ) -> Result<Vec<Planned>, Problem> {
         let folder = plan.directory("folder", node, FOLDER, 0o700);
         let folder = plan
             .directory("settings-folder", node, WANTED, 0o700)
@@ -147,16 +174,9 @@ impl<'a> Savers<'a> {
             plan.package("install", node, "restic"),
             plan.file("program", node, program()),
         ];
-        let wanted = Vec::from_iter(self.wanted(node).into_iter().map(File::from));
-        let probes = Vec::from_iter(
-            wanted
-                .iter()
-                .map(|it| (probe::file_is(it.clone()), probe::file(&it.path))),
-        );
-        let seen = self.cluster.ask_each([node], probes);
         let names = ["settings", "backup-password", "repository-password"];
-        for ((name, wanted), found) in names.into_iter().zip(wanted).zip(seen.of(node)) {
-            match found {
+        for ((name, wanted), found) in names.into_iter().zip(self.wanted(node)).zip(seen) {
+            match (&found.matches, &found.exists) {
                 (Unknown(why), Known(there)) if why.code == "file.content-unknown" => {
                     let missing = problem(
                         "backup.no-password",
@@ -176,12 +196,12 @@ impl<'a> Savers<'a> {
     }
 
     /// Removes the timer and the passwords from those of these nodes that have them. The repository stays.
-    pub fn remove(&self, nodes: &[&Node], plan: &mut Plan) {
+    pub fn remove(&self, seen: &PerNode<Leftovers>, plan: &mut Plan) {
         let timer = self.timer();
-        let probes = (probe::service(timer.unit()), probe::directory(WANTED));
-        let seen = self.cluster.ask_each(nodes.iter().copied(), probes);
-        for node in nodes {
-            let (unit, wanted) = seen.of(node);
+        for node in &self.cluster.nodes {
+            let Some(Leftovers { unit, wanted }) = seen.get(&node.name) else {
+                continue;
+            };
             let stopped = unit
                 .is_known_and(Option::is_some)
                 .then(|| timer.remove(node, plan));

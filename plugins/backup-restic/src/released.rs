@@ -13,10 +13,7 @@ fn folder(release: u8) -> String {
 
 /// Runs the real query `status` in the stored folder.
 fn status(release: u8) -> Status {
-    let manifest = include_str!("../manifest.toml");
-    let (_, script) = manifest.split_once("\n# status\n").unwrap();
-    let (script, _) = script.split_once("\"\"\"").unwrap();
-    let script = script.replace("/var/lib/", "\"$0\"/");
+    let script = include_str!("../queries/status.sh").replace("/var/lib/", "\"$0\"/");
     // A time after all recordings, whatever the clock of this machine says.
     let script = script.replace("$(date +%s)", "4000000000");
     let ran = Command::new("sh")

@@ -13,7 +13,9 @@ pub fn plan(
     plan: &mut Plan,
 ) -> Result<(), Problem> {
     let savers = Savers::of(cluster);
-    let mut seen = Status::ask(cluster, &savers.all());
+    let mut answers = cluster.ask_each(savers.all(), Status::ask());
+    let nodes = savers.all().into_iter();
+    let mut seen = Vec::from_iter(nodes.filter_map(|it| Some((it, answers.remove(it)?))));
     if request.claim.is_some() {
         let is_usable = |(node, status): &(&Node, Observed<Status>)| {
             savers.saves(node, Kind::Volumes) && status.known().is_some()
@@ -33,8 +35,10 @@ pub fn plan(
     let chosen = seen.iter().find_map(|(_, it)| it.restoring());
     match (request.stage, &request.claim) {
         (RestoreStage::Open, _) => {
+            let nodes = seen.iter().map(|(node, _)| *node);
+            let written = cluster.survey(savers.written(nodes.collect()));
             for (node, _) in &seen {
-                let installed = savers.install(node, plan)?;
+                let installed = savers.install(node, written.of(node), plan)?;
                 let opened = run(
                     &["open", &request.id],
                     node,
@@ -90,7 +94,7 @@ pub fn warn_of_dump(arguments: &str, plan: &mut Plan) {
     let message =
         format!("you must load the dump of the pod {pod}: its files were saved while it ran");
     plan.warn(problem("backup.load-dump", message).help(format!(
-        "`arcus-backup dump {arguments}` prints it on a control plane; docs/tasks/backup.md shows how to load it"
+        "`arcus-backup dump {arguments}` prints it on a control plane; docs/tasks/backup-databases.md shows how to load it"
     )));
 }
 

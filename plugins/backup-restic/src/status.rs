@@ -75,15 +75,8 @@ impl Status {
         Self(output.text())
     }
 
-    pub fn ask<'a>(
-        cluster: &Cluster<Config>,
-        nodes: &[&'a Node],
-    ) -> Vec<(&'a Node, Observed<Self>)> {
-        let seen = cluster.ask_each(nodes.iter().copied(), probe::query("status", []));
-        nodes
-            .iter()
-            .map(|node| (*node, seen.of(node).as_ref().map(Self::of)))
-            .collect()
+    pub fn ask() -> Asks<Observed<Self>> {
+        probe::query("status", []).convert(|it| it.as_ref().map(Self::of))
     }
 
     fn lines<'a>(&'a self, word: &'a str) -> impl Iterator<Item = &'a str> {

@@ -3,16 +3,22 @@
 use crate::nodes::{self, Savers};
 use crate::status::{self, Backup, Kind, Last, Status};
 use crate::{Config, marks};
-use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
+use arcus_sdk::{Finding, timer::Installed};
+
+survey! {
+    struct Facts(savers: &Savers<'_>) {
+        status: PerNode<Observed<Status>> = survey::each(savers.all(), Status::ask()),
+        timers: PerNode<Installed> = survey::each_of(savers.all(), |it| Installed::ask(&savers.timer(), it, &[nodes::program()])),
+    }
+}
 
 pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
     let savers = Savers::of(cluster);
-    let seen = Status::ask(cluster, &savers.all());
-    savers
-        .timer()
-        .verify(cluster, "timer", &[nodes::program()], checks);
-    for (node, status) in &seen {
+    let seen = cluster.survey(Facts::ask(&savers));
+    for node in savers.all() {
+        (savers.timer()).check(checks, node, "timer", seen.timers.of(node));
+        let status = seen.status.of(node);
         checks.on(node, "run").evaluate(status, |status| match status.error() {
             _ if status.is_restoring() => failed("a restore is not finished; run `arcus restore` again"),
             _ if !status.is_connected() => failed("the repository has not opened with the current settings and password; run `arcus apply`"),
@@ -36,8 +42,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
         }
     }
     for kind in Kind::ALL {
-        let own = seen.iter().filter(|(node, _)| savers.saves(node, kind));
-        let own = Vec::from_iter(own.map(|(_, it)| it));
+        let own = Vec::from_iter(savers.of_kind(kind).iter().map(|it| seen.status.of(it)));
         if !own.is_empty() {
             verify_kind(&cluster.config, kind, &own, checks);
         }
@@ -54,10 +59,7 @@ fn verify_kind(config: &Config, kind: Kind, own: &[&Observed<Status>], checks: &
         .find_map(|it| it.backups(kind).pop().filter(|it| it.is_future));
     let last = status::last(known.iter().copied(), kind);
     // Nodes read the list of backups once an hour, so the one that does not answer can have saved a newer one.
-    let silent = own.iter().find_map(|it| match it {
-        Unknown(problem) => Some(problem),
-        Known(_) => None,
-    });
+    let silent = own.iter().find_map(|it| it.problem());
     let is_old = last
         .as_ref()
         .is_none_or(|it| it.behind.is_none() && it.is_late(config));

@@ -1,8 +1,9 @@
 //! Checks the API with its certificate, the administrator's permissions, the version, and the nodes.
 
 use crate::{Config, ROLE};
+use arcus_kubernetes::api::{self, Listed};
 use arcus_kubernetes::checks::{certificates, succeeded};
-use arcus_kubernetes::{api, machines};
+use arcus_kubernetes::machines;
 use arcus_sdk::{Finding, prelude::*};
 
 /// Roles of the machines that run pods.
@@ -12,52 +13,71 @@ const REGISTRIES: &str = "write them to `registries.yaml` of RKE2 or K3s and res
     /etc/containerd/certs.d";
 const DAY_S: u64 = 86_400;
 
+probes! {
+    struct Plane(cluster: &Cluster<Config>) {
+        api: Observed<Output> = crate::api(cluster),
+        access: Observed<Output> = probe::query("access", [cluster.config.kubeconfig.as_str()]),
+        version: Observed<Output> = probe::query("version", [cluster.config.kubeconfig.as_str()]),
+        view: View = View::ask(&cluster.config),
+    }
+
+    /// The cluster, as one control plane sees it.
+    struct View(config: &Config) {
+        listed: Observed<Vec<Listed>> = probe::list::<Listed>(),
+        connection: Observed<Output> = probe::query("certificate", [format!("{}/", config.api).as_str()]),
+        now: Observed<Output> = probe::query("now", []),
+    }
+}
+
+survey! {
+    struct Facts(cluster: &Cluster<Config>) {
+        machines: PerNode<machines::Facts> = survey::each(cluster.any_role(&RUN_PODS), machines::Facts::of(cluster)),
+        planes: PerNode<Plane> = survey::each(cluster.role(ROLE), Plane::ask(cluster)),
+    }
+}
+
 pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
-    machines::verify(cluster, &cluster.any_role(&RUN_PODS), REGISTRIES, checks);
-    let nodes = cluster.role(ROLE);
-    let query = |id| probe::query(id, [cluster.config.kubeconfig.as_str()]);
-    let url = format!("{}/", cluster.config.api);
-    let asks = (
-        crate::api(cluster),
-        query("access"),
-        query("version"),
-        query("nodes"),
-        probe::query("certificate", [url.as_str()]),
-        probe::query("now", []),
-    );
-    let seen = cluster.ask_each(nodes.iter().copied(), asks);
-    for node in &nodes {
-        let (answer, access, ..) = seen.of(node);
-        checks.on(node, "api").evaluate(answer, |answer| {
-            succeeded(answer, format!("{} is ready", cluster.config.api))
-        });
+    let (config, seen) = (&cluster.config, cluster.survey(Facts::ask(cluster)));
+    for node in cluster.any_role(&RUN_PODS) {
+        seen.machines.of(node).check(checks, node, REGISTRIES);
+    }
+    for node in cluster.role(ROLE) {
+        let Plane { api, access, .. } = seen.planes.of(node);
+        (checks.on(node, "api"))
+            .evaluate(api, |it| succeeded(it, format!("{} is ready", config.api)));
         // `kubectl` prints `no` and ends with status 1 if the user may not.
-        checks
-            .on(node, "access")
-            .evaluate(access, |access| match access.text().trim() {
-                "yes" => passed("all permissions"),
-                "no" => failed("the kubeconfig's user may not change everything"),
-                _ => failed(api::reason(access)),
-            });
+        (checks.on(node, "access")).evaluate(access, |access| match access.text().trim() {
+            "yes" => passed("all permissions"),
+            "no" => failed("the kubeconfig's user may not change everything"),
+            _ => failed(api::reason(access)),
+        });
     }
-    // The rest is the same everywhere. Take it from a node that answers.
-    let answers = |node: &&&Node| seen.of(node).3.is_known_and(OutputText::is_ok);
-    let Some(node) = nodes.iter().find(answers).or(nodes.first()) else {
-        return;
-    };
-    let (_, _, version, listed, connection, now) = seen.of(node);
-    let check = checks.of_cluster("certificate");
-    match connection {
-        Known(connection) => check.is(certificate(connection, now)),
-        Unknown(problem) if problem.code == "query.missing" => {
-            check.warned(format!("unknown until curl is installed on {}", node.name));
+    // The rest is the same everywhere.
+    if let Some((node, plane)) = seen.planes.iter().min_by_key(|(_, it)| it.view.gaps()) {
+        plane.view.check(node, checks);
+        (checks.of_cluster("version")).evaluate(&plane.version, |it| same_minor(config, it));
+    }
+}
+
+impl View {
+    /// Sorts a node that reaches the API first, and one that is off last.
+    fn gaps(&self) -> [bool; 2] {
+        [self.listed.known().is_none(), self.now.known().is_none()]
+    }
+
+    fn check(&self, node: &str, checks: &mut Checks) {
+        let check = checks.of_cluster("certificate");
+        match &self.connection {
+            Known(connection) => check.is(certificate(connection, &self.now)),
+            Unknown(problem) if problem.code == "query.missing" => {
+                check.warned(format!("unknown until curl is installed on {node}"));
+            }
+            Unknown(problem) => check.unanswered(problem),
         }
-        Unknown(problem) => check.unanswered(problem),
+        (checks.of_cluster("nodes")).evaluate(&api::answered(self.listed.as_ref()), |it| {
+            it.as_ref().map_or_else(failed, |it| ready(it))
+        });
     }
-    checks
-        .of_cluster("version")
-        .evaluate(version, |version| same_minor(&cluster.config, version));
-    checks.of_cluster("nodes").evaluate(listed, ready);
 }
 
 /// Whether the API's certificate expires soon. `connection`: what `curl` prints about it.
@@ -98,11 +118,7 @@ fn same_minor(config: &Config, output: &Output) -> Finding {
     }
 }
 
-fn ready(output: &Output) -> Finding {
-    let listed = match api::nodes(output) {
-        Ok(listed) => listed,
-        Err(why) => return failed(why),
-    };
+fn ready(listed: &[Listed]) -> Finding {
     let broken: Vec<String> = listed
         .iter()
         .filter_map(|node| {

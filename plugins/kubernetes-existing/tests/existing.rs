@@ -5,6 +5,7 @@ use arcus_kubernetes_existing::Existing;
 use arcus_sdk::contract::checks::{Check, Outcome};
 use arcus_sdk::contract::inputs::Registry;
 use arcus_sdk::fake::{Fixture, Lab, Trouble, World};
+use serde_json::json;
 
 const CONFIG: &str = r#"{
     "version": "1.34.3",
@@ -12,10 +13,6 @@ const CONFIG: &str = r#"{
     "pods": "10.244.0.0/16",
     "services": "10.96.0.0/16"
 }"#;
-const NODES: &str = r#"{"items": [
-    {"metadata": {"name": "k1"}, "status": {"conditions": [{"type": "Ready", "status": "True"}]}},
-    {"metadata": {"name": "k2"}, "status": {"conditions": [{"type": "Ready", "status": "READY", "message": "no network"}]}}
-]}"#;
 
 /// Two machines with kubeconfigs, and one without. `memory` has what `kubectl` prints.
 fn fixture() -> Fixture {
@@ -31,6 +28,13 @@ fn fixture() -> Fixture {
     ] {
         world.memory.insert(key.into(), value.into());
     }
+    world.serve("v1/nodes", |world| {
+        let node = |name: &str, status: &str| {
+            let ready = json!({ "type": "Ready", "status": status, "message": "no network" });
+            json!({ "metadata": { "name": name }, "status": { "conditions": [ready] } })
+        };
+        vec![node("k1", "True"), node("k2", &world.memory["second"])]
+    });
     world.simulate(fake::registries);
     world.simulate(|world, run| {
         let words: Vec<&str> = run.argv.iter().map(String::as_str).collect();
@@ -56,19 +60,11 @@ fn fixture() -> Fixture {
             return Some(run.fails(1, "The connection to the server was refused\n"));
         }
         Some(match rest {
-            [
-                "--server",
-                "https://10.99.0.100:6443/",
-                "get",
-                "--raw",
-                "/readyz",
-            ] => run.prints("ok"),
+            ["--server", "https://10.99.0.100:6443/", .., "/readyz"]
+            | ["get", "--raw", "/readyz"] => run.prints("ok"),
             ["get", "--raw", "/version"] => run.prints(world.memory["version"].clone()),
             ["auth", "can-i", "*", "*", "--all-namespaces"] => {
                 run.prints(world.memory["access"].clone())
-            }
-            ["get", "nodes", "--output", "json"] => {
-                run.prints(NODES.replace("READY", &world.memory["second"]))
             }
             _ => return None,
         })

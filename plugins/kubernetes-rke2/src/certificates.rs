@@ -54,7 +54,7 @@ pub fn renew(state: &State<'_>, node: &Node, after: &Planned, plan: &mut Plan) -
 
 /// Evaluates `renew`.
 pub fn are_renewed(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match is_due(case.get::<Output>(1)?) {
+    match is_due(case.query("certificates")?) {
         true => unmet("a certificate expires soon"),
         false => nodes::is_ready(cluster, case),
     }

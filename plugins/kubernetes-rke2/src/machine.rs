@@ -25,61 +25,23 @@ const NETWORK_MANAGER_UNIT: &str = "NetworkManager.service";
 /// Interfaces of the pod networks that RKE2 can install.
 const UNMANAGED: &str = "# Written by Arcus.\n[keyfile]\nunmanaged-devices=interface-name:flannel*;interface-name:cali*;interface-name:tunl*;interface-name:vxlan.calico;interface-name:vxlan-v6.calico;interface-name:wireguard.cali;interface-name:wg-v6.cali;interface-name:cilium*;interface-name:lxc*\n";
 
-/// What [`plan`] reads from each node.
-#[derive(Clone)]
-pub struct Facts {
-    pub os: Observed<Os>,
-    folders: Vec<Observed<Option<DirectoryFact>>>,
-    network_manager: Observed<Option<ServiceFact>>,
-    /// `kubectl` in the path of programs.
-    kubectl: Observed<Option<FileFact>>,
-    /// Output of `rke2 --version`.
-    release: Observed<Output>,
-    pub programs: programs::Answers,
-    /// Arcus's copy of the registries, and whether the original is the same.
-    pub own_registries: (Observed<Option<FileFact>>, Observed<Output>),
+probes! {
+    /// What [`plan`] reads from each node.
+    pub struct Facts() {
+        pub os: Observed<Os> = probe::os(),
+        folders: Vec<Observed<Option<DirectoryFact>>> = Vec::from(FOLDERS.map(|(_, path)| probe::directory(path))),
+        network_manager: Observed<Option<ServiceFact>> = probe::service(NETWORK_MANAGER_UNIT),
+        kubectl: Observed<Option<FileFact>> = probe::content(paths::KUBECTL_IN_PATH, 1_024),
+        /// Output of `rke2 --version`.
+        release: Observed<Output> = probe::query("release", []),
+        pub programs: programs::Facts = programs::Facts::ask(),
+        registries_copy: Observed<Option<FileFact>> = probe::file(paths::OWN_REGISTRIES),
+        /// Succeeds if the registries are the same as that copy.
+        registries_match: Observed<Output> = probe::query("own-registries", []),
+    }
 }
 
-/// The probes for [`Facts::of`].
-pub type Probes = (
-    Ask<Os>,
-    Vec<Ask<Option<DirectoryFact>>>,
-    Ask<Option<ServiceFact>>,
-    Ask<Option<FileFact>>,
-    Ask<Output>,
-    programs::Probes,
-    (Ask<Option<FileFact>>, Ask<Output>),
-);
-
 impl Facts {
-    pub fn ask() -> Probes {
-        (
-            probe::os(),
-            FOLDERS.map(|(_, path)| probe::directory(path)).into(),
-            probe::service(NETWORK_MANAGER_UNIT),
-            probe::content(paths::KUBECTL_IN_PATH, 1_024),
-            probe::query("release", []),
-            programs::ask(),
-            (
-                probe::file(paths::OWN_REGISTRIES),
-                probe::query("own-registries", []),
-            ),
-        )
-    }
-
-    pub fn of(answers: <Probes as arcus_sdk::Probes>::Answers) -> Self {
-        let (os, folders, network_manager, kubectl, release, programs, own_registries) = answers;
-        Facts {
-            os,
-            folders,
-            network_manager,
-            kubectl,
-            release,
-            programs,
-            own_registries,
-        }
-    }
-
     /// Whether the operator has no `kubectl` of their own there. It could be a link to that of RKE2.
     pub fn may_write_kubectl(&self) -> bool {
         let is_own = |file: &FileFact| file.text() != kubectl();
@@ -267,8 +229,8 @@ fn kubectl() -> String {
 /// Whether the cluster file has no registries any more, and RKE2 may still use those that Arcus wrote.
 pub fn drops_registries(cluster: &Cluster<Config>, state: &State<'_>, node: &Node) -> bool {
     let machine = state.machine(node);
-    let (copy, compared) = &machine.facts.own_registries;
-    let is_own = compared.is_known_and(OutputText::is_ok)
+    let copy = &machine.facts.registries_copy;
+    let is_own = (machine.facts.registries_match).is_known_and(OutputText::is_ok)
         || machine.registries.is_known_and(Option::is_none);
     settings::registries(cluster).is_none() && copy.is_known_and(Option::is_some) && is_own
 }

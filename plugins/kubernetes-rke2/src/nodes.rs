@@ -95,7 +95,7 @@ fn answers(leader: &Node, after: &Planned, plan: &mut Plan) {
     plan.wait(
         "answers",
         leader,
-        [probe::query("nodes", []).on(leader)],
+        [probe::list::<api::Listed>().on(leader)],
         "the API answers",
         ADDRESS_S,
     )
@@ -252,13 +252,13 @@ pub fn is_ready_requests(state: &State<'_>, node: &Node) -> Vec<Request> {
         true => node,
         false => state.leader,
     };
-    vec![probe::query("nodes", []).on(asked)]
+    vec![probe::get::<api::Listed>(&node.name).on(asked)]
 }
 
 /// Evaluates `run`.
 pub fn is_ready(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let node = case.node()?;
-    let nodes = api::nodes_of(case, 0)?;
+    let nodes = case.objects()?;
     let Some(entry) = api::find(&nodes, &node.name) else {
         return unmet(format!("the API does not list {}", node.name));
     };

@@ -7,20 +7,17 @@ const APPARMOR: &str = "/sys/module/apparmor/parameters/enabled";
 /// Systems that call the package `iptables-nft` from version 9 on.
 const ENTERPRISE: [&str; 5] = ["almalinux", "centos", "ol", "rhel", "rocky"];
 
-/// iptables, the parser, and the kernel's switch for AppArmor.
-pub type Probes = (Ask<Output>, Ask<Output>, Ask<Option<FileFact>>);
-pub type Answers = <Probes as arcus_sdk::Probes>::Answers;
-
-pub fn ask() -> Probes {
-    (
-        probe::query("iptables", []),
-        probe::query("apparmor", []),
-        probe::content(APPARMOR, 8),
-    )
+probes! {
+    pub struct Facts() {
+        iptables: Observed<Output> = probe::query("iptables", []),
+        parser: Observed<Output> = probe::query("apparmor", []),
+        /// The kernel's switch.
+        apparmor: Observed<Option<FileFact>> = probe::content(APPARMOR, 8),
+    }
 }
 
 /// The packages of the programs that the node lacks.
-pub fn missing(os: &Os, (iptables, parser, apparmor): &Answers) -> Vec<&'static str> {
+pub fn missing(os: &Os, facts: &Facts) -> Vec<&'static str> {
     let lacks = |answer: &Observed<Output>| {
         answer
             .problem()
@@ -31,7 +28,7 @@ pub fn missing(os: &Os, (iptables, parser, apparmor): &Answers) -> Vec<&'static 
             .is_some_and(|file| file.text().starts_with('Y'))
     };
     let mut packages = Vec::new();
-    if lacks(iptables) {
+    if lacks(&facts.iptables) {
         let major = os
             .version
             .split('.')
@@ -44,15 +41,15 @@ pub fn missing(os: &Os, (iptables, parser, apparmor): &Answers) -> Vec<&'static 
             "iptables"
         });
     }
-    if lacks(parser) && apparmor.is_known_and(is_on) {
+    if lacks(&facts.parser) && facts.apparmor.is_known_and(is_on) {
         packages.push("apparmor");
     }
     packages
 }
 
 /// Describes the programs for `verify`.
-pub fn finding(os: &Os, answers: &Answers) -> Finding {
-    match missing(os, answers).as_slice() {
+pub fn finding(os: &Os, facts: &Facts) -> Finding {
+    match missing(os, facts).as_slice() {
         [] => passed("installed"),
         packages => warned(format!(
             "some pods cannot start; install {} on the node",

@@ -109,8 +109,8 @@ fn majority_without(nodes: &[Listed], node: &Node) -> Option<Problem> {
 
 /// Evaluates `uninstall`.
 pub fn is_uninstalled(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let job = case.get::<Option<JobFact>>(1)?.as_ref();
-    match (case.get::<Option<FileFact>>(0)?, job) {
+    let job = case.job()?.as_ref();
+    match (case.file(first_file(case.node()?))?, job) {
         (_, Some(job)) if job.running => unmet(job::progress("rke2-uninstall.sh", job)),
         (None, _) => met(),
         (Some(_), Some(job)) if job.status != Some(0) => {

@@ -7,36 +7,43 @@ use arcus_kubernetes::admin::Admin;
 use arcus_kubernetes::api::{self, Listed};
 use arcus_kubernetes::layout::{self, Endpoint};
 use arcus_sdk::prelude::*;
-use std::collections::BTreeMap;
 
 /// The state of all nodes.
 pub struct State<'a> {
     pub endpoint: Endpoint<'a>,
-    machines: BTreeMap<String, Machine>,
+    machines: PerNode<Machine>,
     /// Servers that belong to a cluster, also if their first start was interrupted.
     members: Vec<&'a Node>,
     /// Nodes as each server lists them.
-    views: BTreeMap<String, Observed<Vec<Listed>>>,
+    views: PerNode<Observed<Vec<Listed>>>,
     /// The server that runs commands for the whole cluster.
     pub leader: &'a Node,
     /// Nodes as the leader lists them.
     pub listed: Observed<Vec<Listed>>,
 }
 
-/// One machine.
-pub struct Machine {
-    pub facts: machine::Facts,
-    /// Id of the cluster that it belongs to. `None`: Arcus has installed nothing.
-    pub mark: Observed<Option<FileFact>>,
-    /// Exists after the first start of RKE2.
-    started: Observed<Option<FileFact>>,
-    settings: Observed<Option<FileFact>>,
-    pub registries: Observed<Option<FileFact>>,
-    /// Why Arcus keeps new pods away.
-    pub closed: Observed<Option<FileFact>>,
-    /// The service of the other role.
-    pub other_unit: Observed<Option<ServiceFact>>,
-    pub certificates: Observed<Output>,
+probes! {
+    pub struct Machine(node: &Node) {
+        pub facts: machine::Facts = machine::Facts::ask(),
+        /// Id of the cluster that it belongs to. `None`: Arcus has installed nothing.
+        pub mark: Observed<Option<FileFact>> = probe::content(paths::MARK, 100),
+        started: Observed<Option<FileFact>> = probe::file(first_file(node)),
+        settings: Observed<Option<FileFact>> = probe::content(paths::SETTINGS, 16_384),
+        pub registries: Observed<Option<FileFact>> = probe::file(paths::REGISTRIES),
+        /// Why Arcus keeps new pods away.
+        pub closed: Observed<Option<FileFact>> = probe::content(paths::CLOSED, 100),
+        /// The service of the other role.
+        pub other_unit: Observed<Option<ServiceFact>> = probe::service(other_unit(node)),
+        pub certificates: Observed<Output> = probe::query("certificates", []),
+        pub pause_image: Option<Observed<Output>> = layout::is_control_plane(node).then(|| probe::query("pause-image", [])),
+    }
+}
+
+survey! {
+    struct Facts(cluster: &Cluster<Config>) {
+        machines: PerNode<Machine> = survey::each_of(layout::all(cluster), Machine::ask),
+        views: PerNode<Observed<Vec<Listed>>> = survey::each(layout::control_planes(cluster), probe::list::<Listed>()),
+    }
 }
 
 /// The service of RKE2 on this node.
@@ -65,58 +72,15 @@ pub fn first_file(node: &Node) -> &'static str {
 impl<'a> State<'a> {
     /// Reads all nodes in one round trip.
     pub fn look(cluster: &'a Cluster<Config>, endpoint: Endpoint<'a>) -> Self {
-        let (servers, all) = (layout::control_planes(cluster), layout::all(cluster));
-        let mut batch = cluster.batch();
-        let own = batch.each_of(all.iter().map(|node| {
-            let probes = (
-                machine::Facts::ask(),
-                probe::content(paths::MARK, 100),
-                probe::file(first_file(node)),
-                probe::content(paths::SETTINGS, 16_384),
-                probe::file(paths::REGISTRIES),
-                probe::content(paths::CLOSED, 100),
-                probe::service(other_unit(node)),
-                probe::query("certificates", []),
-            );
-            (*node, probes)
-        }));
-        let views = batch.each(servers.iter().copied(), probe::query("nodes", []));
-        let mut got = batch.send();
-        let (own, views) = (got.take(own), got.take(views));
-
-        let machines: BTreeMap<String, Machine> = own
-            .iter()
-            .map(|(name, seen)| {
-                let (facts, mark, started, settings, registries, closed, other_unit, checked) =
-                    seen.clone();
-                let machine = Machine {
-                    facts: machine::Facts::of(facts),
-                    mark,
-                    started,
-                    settings,
-                    registries,
-                    closed,
-                    other_unit,
-                    certificates: checked,
-                };
-                (name.to_owned(), machine)
-            })
-            .collect();
-        let has_started = |node: &&Node| machines[&node.name].started.is_known_and(Option::is_some);
-        let members: Vec<&Node> = servers.iter().copied().filter(has_started).collect();
-        let views: BTreeMap<String, Observed<Vec<Listed>>> = servers
-            .iter()
-            .map(|node| {
-                let listed = api::parsed(views.of(node).clone(), api::nodes, node);
-                (node.name.clone(), listed)
-            })
-            .collect();
+        let Facts { machines, views } = cluster.survey(Facts::ask(cluster));
+        let mut members = layout::control_planes(cluster);
+        members.retain(|node| machines.of(node).started.is_known_and(Option::is_some));
         let leader = oldest(&members, &views).unwrap_or(endpoint.first);
         State {
             endpoint,
             machines,
             members,
-            listed: views[&leader.name].clone(),
+            listed: views.of(leader).clone(),
             views,
             leader,
         }
@@ -126,7 +90,7 @@ impl<'a> State<'a> {
     pub fn without(mut self, node: &Node) -> Option<Self> {
         self.members.retain(|own| own.name != node.name);
         self.leader = oldest(&self.members, &self.views)?;
-        self.listed = self.views[&self.leader.name].clone();
+        self.listed = self.views.of(self.leader).clone();
         self.listed.known().is_some().then_some(self)
     }
 
@@ -139,7 +103,7 @@ impl<'a> State<'a> {
     }
 
     pub fn machine(&self, node: &Node) -> &Machine {
-        &self.machines[&node.name]
+        self.machines.of(node)
     }
 
     /// The node's entry in the API.
@@ -213,12 +177,9 @@ impl<'a> State<'a> {
 }
 
 /// The server that joined first: it stays the same while others join.
-fn oldest<'a>(
-    members: &[&'a Node],
-    views: &BTreeMap<String, Observed<Vec<Listed>>>,
-) -> Option<&'a Node> {
+fn oldest<'a>(members: &[&'a Node], views: &PerNode<Observed<Vec<Listed>>>) -> Option<&'a Node> {
     let age = |node: &&&Node| {
-        let own = views[&node.name].known();
+        let own = views.of(node).known();
         let created = own.and_then(|nodes| Some(api::find(nodes, &node.name)?.created.clone()));
         (created.is_none(), created)
     };

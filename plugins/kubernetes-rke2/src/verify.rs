@@ -9,61 +9,66 @@ use crate::{machine, paths, programs};
 use arcus_kubernetes::api::{self, Listed};
 use arcus_kubernetes::checks::{API_START_S, check_ready, reached, runs, succeeded, unlisted};
 use arcus_kubernetes::layout::{self, Endpoint, PORT};
-use arcus_kubernetes::{machines, test_pod};
+use arcus_kubernetes::{machines, test_pod::Test};
 use arcus_sdk::prelude::*;
-use arcus_sdk::{Finding, startup_time_left};
+use arcus_sdk::{Finding, files, startup_time_left};
+
+probes! {
+    struct Running(cluster: &Cluster<Config>, state: &State<'_>, node: &Node) {
+        service: Observed<Option<ServiceFact>> = probe::service_with(unit(node), machine::read_at_start(cluster, state, node)),
+        reach: Observed<Reachability> = probe::reach(state.endpoint.address, PORT),
+        machine: machines::Facts = machines::Facts::of(cluster),
+        missing: Observed<Vec<&'static str>> = files::missing(vec![paths::SETTINGS]),
+    }
+
+    struct Server(endpoint: Endpoint<'_>) {
+        ready: Observed<Output> = probe::query("ready", []),
+        at_address: Observed<Output> = probe::query("ready-at", [format!("https://{}/", endpoint.authority()).as_str()]),
+        snapshots: Observed<Output> = probe::query("snapshots", []),
+    }
+}
+
+survey! {
+    struct Facts(cluster: &Cluster<Config>, state: &State<'_>, test: Option<Test<'_>>) {
+        test_pods: Option<Observed<Output>> = survey::one(state.leader, test.map(Test::start)),
+        nodes: PerNode<Running> = survey::each_of(layout::all(cluster), |it| Running::ask(cluster, state, it)),
+        servers: PerNode<Server> = survey::each(layout::control_planes(cluster), Server::ask(state.endpoint)),
+        dns: Observed<Vec<api::Name>> = survey::one(
+            state.leader,
+            probe::list::<api::Name>().resource("v1/services").namespace("kube-system").labels("k8s-app=kube-dns"),
+        ),
+    }
+}
 
 /// Runs all checks.
 pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
     let state = State::look(cluster, Endpoint::of(cluster)?);
     let release = Release::supported(&cluster.config.version)?;
     let (servers, all) = (layout::control_planes(cluster), layout::all(cluster));
-    let mut batch = cluster.batch();
-    let services = batch.each_of(all.iter().map(|node| {
-        let files = machine::read_at_start(cluster, &state, node);
-        let probes = (
-            probe::service_with(unit(node), files),
-            probe::reach(state.endpoint.address, PORT),
-        );
-        (*node, probes)
-    }));
-    let url = format!("https://{}/", state.endpoint.authority());
-    let own = batch.each(
-        servers.iter().copied(),
-        (
-            probe::query("ready", []),
-            probe::query("ready-at", [url.as_str()]),
-            probe::query("snapshots", []),
-        ),
-    );
-    let mut got = batch.send();
-    let (services, own) = (got.take(services), got.take(own));
-
-    machines::verify(cluster, &all, "run `arcus apply`", checks);
-    arcus_sdk::files::verify(cluster, checks, all.iter().copied(), |_| {
-        vec![paths::SETTINGS]
-    });
-    let starts = |node: &Node| startup_time_left(&services.of(node).0, API_START_S);
+    let facts = look_and_test_pods(cluster, &state, checks);
+    let starts = |node: &Node| startup_time_left(&facts.nodes.of(node).service, API_START_S);
     let any_starts = servers.iter().filter_map(|node| starts(node)).max();
     for node in &all {
-        let (service, reach) = services.of(node);
-        check_node(&state, node, service, checks);
+        let seen = facts.nodes.of(node);
+        seen.machine.check(checks, node, "run `arcus apply`");
+        files::check(checks, node, &seen.missing);
+        check_node(&state, node, &seen.service, checks);
         let address = state.endpoint.address;
-        checks.on(node, "api-reached").evaluate(reach, |reach| {
+        (checks.on(node, "api-reached")).evaluate(&seen.reach, |reach| {
             reached(address, PORT, *reach).pending_for(any_starts)
         });
     }
     for node in &servers {
-        let (ready, at_address, snapshots) = own.of(node);
-        checks.on(node, "api").evaluate(ready, |answer| {
+        let seen = facts.servers.of(node);
+        checks.on(node, "api").evaluate(&seen.ready, |answer| {
             succeeded(answer, format!("ready on port {PORT}")).pending_for(starts(node))
         });
         checks
             .on(node, "api-address")
-            .evaluate(at_address, |answer| {
+            .evaluate(&seen.at_address, |answer| {
                 succeeded(answer, state.endpoint.address).pending_for(any_starts)
             });
-        if let Some(newest) = snapshots.known().and_then(newest) {
+        if let Some(newest) = seen.snapshots.known().and_then(newest) {
             checks.asset(node, "etcd", AssetKind::Snapshot(newest));
         }
     }
@@ -77,8 +82,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     checks
         .of_cluster("unlisted")
         .evaluate(listed, |nodes| unlisted(cluster, nodes));
-    check_test_pods(cluster, &state, checks);
-    check_snapshot(servers.iter().map(|node| &own.of(node).2).collect(), checks);
+    check_snapshot(&facts.servers, checks);
     Ok(())
 }
 
@@ -113,28 +117,28 @@ fn check_node(
     check_ready(&state.listed, node, service, checks);
 }
 
-fn check_test_pods(cluster: &Cluster<Config>, state: &State<'_>, checks: &mut Checks) {
-    let Known(listed) = &state.listed else {
-        return;
-    };
-    let probes = (
-        probe::query("pause-image", []),
-        probe::query("name-servers", []),
-    );
-    let answers = cluster.ask_each([state.leader], probes);
-    let (line, names) = answers.of(state.leader);
-    let line = api::text(line).unwrap_or_default();
-    let Some(image) = line.split(['"', '\'']).nth(1) else {
-        let why = "the settings of containerd name no image for it";
-        return checks.of_cluster("test-pod").is(unknown(why));
-    };
-    let test = test_pod::Test {
+/// The nodes answer all other probes while the test pods start.
+fn look_and_test_pods(cluster: &Cluster<Config>, state: &State<'_>, checks: &mut Checks) -> Facts {
+    let line = state.machine(state.leader).pause_image.as_ref();
+    let line = line.and_then(|it| api::text(it).ok()).unwrap_or_default();
+    let image = line.split(['"', '\'']).nth(1);
+    if image.is_none() && state.listed.known().is_some() {
+        (checks.of_cluster("test-pod")).unknown("the settings of containerd name no image for it");
+    }
+    let mut test = Test {
         leader: state.leader,
-        listed,
-        image,
-        has_names: api::text(names).is_ok_and(|names| !names.is_empty()),
+        listed: state.listed.known().map_or(&[], Vec::as_slice),
+        image: image.unwrap_or_default(),
+        has_names: false,
     };
-    test.verify(cluster, |node| state.answers(node), checks);
+    let tested = test.nodes(cluster, |node| image.is_some() && state.answers(node));
+    let facts = Facts::ask(cluster, state, (!tested.is_empty()).then_some(test));
+    let facts = cluster.survey(facts);
+    if let Some(started) = &facts.test_pods {
+        test.has_names = facts.dns.is_known_and(|it| !it.is_empty());
+        test.finish(cluster, &tested, started, checks);
+    }
+    facts
 }
 
 fn valid(output: &Output) -> Finding {
@@ -185,7 +189,8 @@ fn newest(output: &Output) -> Option<u64> {
 }
 
 /// RKE2 saves a snapshot on each server every 12 hours.
-fn check_snapshot(found: Vec<&Observed<Output>>, checks: &mut Checks) {
+fn check_snapshot(servers: &PerNode<Server>, checks: &mut Checks) {
+    let found = Vec::from_iter(servers.iter().map(|(_, it)| &it.snapshots));
     let check = checks.of_cluster("snapshot");
     let with = found
         .iter()

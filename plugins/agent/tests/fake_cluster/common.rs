@@ -10,11 +10,14 @@ use serde_json::{Value, json};
 pub const ALL: &str = r#"{"volumes": true, "load-balancer": true}"#;
 pub const APPLIED: &str = "objects /etc/arcus-agent/objects.yaml";
 pub const DRILL: &str = "objects /etc/arcus-agent/drill.yaml";
+pub const CLASSES: &str = "storage.k8s.io/v1/storageclasses";
+pub const VOLUMES: &str = "v1/persistentvolumes";
 const NOW: &str = "2026-12-26T10:00:00";
 
 pub fn world(count: usize) -> World {
     let mut world = machines(&NODES[..count]);
     world.offers(Package::new("nftables", "1.0.6"));
+    serve(&mut world);
     world.simulate(|world, run| Some(run.prints(kubectl(world, run)?)));
     world.simulate(|world, run| {
         let verb = run.matches(["/usr/local/bin/arcus-agent", "credentials"])?;
@@ -38,18 +41,8 @@ fn kubectl(world: &mut World, run: &Invocation) -> Option<String> {
     let kept = |key: &str| world.memory.get(key).cloned().unwrap_or_default();
     Some(match () {
         () if has("date") => NOW.into(),
-        () if has("configmaps,leases") => state(world).to_string(),
-        () if has("storageclasses,ingressclasses") => {
-            match kept(APPLIED).contains("provisioner: volumes.arcus") {
-                true => kept("classes") + "StorageClass arcus true\n",
-                false => kept("classes"),
-            }
-        }
         () if has("replaced") => world.memory.remove("lost").map(|_| String::new())?,
         () if has("repair") => world.machine(&run.node).memory.remove("failed")?,
-        () if has("services,pvc") => kept("pending"),
-        () if has("events") => kept("events"),
-        () if has("pv") => kept("volumes"),
         () if has("sh") && String::from_utf8_lossy(&run.stdin).contains("# space") => {
             let is_place = String::from_utf8_lossy(&run.stdin).contains(arcus_sdk::DISK_DIRECTORY);
             "storage 4096 1000000 500000\n".to_owned()
@@ -62,9 +55,6 @@ fn kubectl(world: &mut World, run: &Invocation) -> Option<String> {
             .cloned()
             .unwrap_or_default(),
         () if has("ls") => kept("folders"),
-        () if has("services") => kept("node-ports"),
-        () if has("nodes") => nodes(world).to_string(),
-        () if has("pods") => kept("drill-pods"),
         () if has("delete") => world.memory.remove(DRILL).unwrap_or_default(),
         () if has("taint") => {
             let node = &run.argv[run.argv.len() - 2];
@@ -77,19 +67,54 @@ fn kubectl(world: &mut World, run: &Invocation) -> Option<String> {
     })
 }
 
-fn nodes(world: &World) -> Value {
+fn serve(world: &mut World) {
+    world.serve("v1/nodes", nodes);
+    world.serve("coordination.k8s.io/v1/leases", leases);
+    world.serve("v1/configmaps", |world| {
+        vec![json!({ "metadata": own("state"), "data": { "lost": world.memory.get("lost") } })]
+    });
+    world.serve(CLASSES, |world| {
+        let applied = world.memory.get(APPLIED);
+        let applied = applied.filter(|it| it.contains("provisioner: volumes.arcus"));
+        Vec::from_iter(applied.map(|_| class("storageclass", "arcus", true)))
+    });
+}
+
+fn own(name: &str) -> Value {
+    json!({ "name": name, "namespace": "arcus-system", "labels": { "arcus": "agent" } })
+}
+
+pub fn class(kind: &str, name: &str, is_default: bool) -> Value {
+    let key = format!("{kind}.kubernetes.io/is-default-class");
+    json!({ "metadata": { "name": name, "annotations": { key: is_default.to_string() } } })
+}
+
+/// The volume of the claim `a/NAME`, in the folder `NAME`.
+pub fn volume(name: &str, mode: &str, disk_mib: Option<u64>) -> Value {
+    let bytes = disk_mib.map(|it| (it << 20).to_string());
+    json!({
+        "metadata": { "name": name, "annotations": { "arcus/folder-created": "true", "arcus/disk-bytes": bytes } },
+        "spec": {
+            "claimRef": { "namespace": "a", "name": name }, "csi": { "volumeHandle": name },
+            "storageClassName": "arcus", "accessModes": [mode],
+        },
+        "status": { "phase": "Bound" },
+    })
+}
+
+fn nodes(world: &World) -> Vec<Value> {
     let off = json!({ "key": "node.kubernetes.io/out-of-service", "value": "nodeshutdown", "effect": "NoSchedule" });
     let node = |node: &Node| {
         let taints = (world.memory.get("off") == Some(&node.name)).then_some(&off);
         json!({ "metadata": { "name": node.name }, "spec": { "taints": Vec::from_iter(taints) } })
     };
-    json!({ "items": Vec::from_iter(world.nodes.iter().map(node)) })
+    world.nodes.iter().map(node).collect()
 }
 
-fn state(world: &World) -> Value {
-    let mut items = vec![json!({ "data": { "lost": world.memory.get("lost") } })];
+fn leases(world: &World) -> Vec<Value> {
+    let mut items = Vec::new();
     for (node, machine) in world.machines.iter().filter(|it| it.1.reachable) {
-        let failed = (machine.memory.get("failed")).map(|it| it.parse::<Value>().unwrap());
+        let failed = (machine.memory.get("failed")).map_or(json!({}), |it| it.parse().unwrap());
         let report = json!({
             "failed": failed,
             "registered": !machine.memory.contains_key("no-driver"),
@@ -100,13 +125,15 @@ fn state(world: &World) -> Value {
             ("arcus-controller.service", "controller".into()),
         ];
         for (_, name) in leases.iter().filter(|(unit, _)| machine.runs(unit)) {
+            let mut metadata = own(name);
+            metadata["annotations"] = json!({ "arcus/report": report.to_string() });
             items.push(json!({
-                "metadata": { "name": name, "annotations": { "arcus/report": report.to_string() } },
+                "metadata": metadata,
                 "spec": { "holderIdentity": node, "renewTime": format!("{NOW}.5Z") },
             }));
         }
     }
-    json!({ "items": items })
+    items
 }
 
 /// With fast failover, and a storage on the control planes that has a fence.

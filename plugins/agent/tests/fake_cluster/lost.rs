@@ -1,6 +1,6 @@
 //! Lost nodes: what the operator sees and decides, and the drills.
 
-use crate::common::{ALL, DRILL, installed, with, world};
+use crate::common::{ALL, DRILL, VOLUMES, class, installed, volume, with, world};
 use arcus_agent_plugin::Agent;
 use arcus_sdk::contract::checks::Outcome;
 use arcus_sdk::fake::Lab;
@@ -51,14 +51,20 @@ fn the_operator_can_declare_only_a_silent_node_off() {
 #[test]
 fn a_drill_needs_pods_on_the_node_that_fails_and_passes_when_they_have_moved() {
     let lab = installed(3);
-    let set = |key: &str, value: &str| _ = lab.world().memory.insert(key.into(), value.into());
     let place = |node: &str| {
-        let many = "many|k1|k1|True\nmany|k1|k2|True\nmany|k1|k3|True\n";
-        let single = format!("single|k1|{node}|True\nstateful|k1|{node}|True\n");
-        set("drill-pods", &(many.to_owned() + &single));
+        let many = ["k1", "k2", "k3"].map(|it| (it, "many", it));
+        let others = ["single", "stateful"].map(|it| (it, it, node));
+        for (name, application, node) in many.into_iter().chain(others) {
+            let mut pod = arcus_kubernetes::fake::pod("arcus-drill", name, node);
+            pod["metadata"]["labels"] = json!({ "app": application, "fails": "k1" });
+            lab.world().put_object("v1/pods", pod);
+        }
     };
-    set("classes", "IngressClass traefik true\n");
-    set("node-ports", "30900 30902");
+    let ingress = class("ingressclass", "traefik", true);
+    (lab.world()).put_object("networking.k8s.io/v1/ingressclasses", ingress);
+    let ports = json!([{ "nodePort": 30900 }, { "port": 80 }, { "nodePort": 30902 }]);
+    let service = json!({ "metadata": { "name": "web" }, "spec": { "ports": ports } });
+    lab.world().put_object("v1/services", service);
     let drill = lab.drills().unwrap().remove(1);
     let monitors = Vec::from_iter(drill.monitors.iter().map(|it| it.id.as_str()));
     assert_eq!(
@@ -122,15 +128,12 @@ fn the_fence_of_a_removed_node_is_no_problem() {
 #[test]
 fn verify_names_a_claim_whose_folder_is_missing() {
     let lab = installed(3);
-    let volumes = "Bound true a/db a_db_1\nBound true a/web a_web_2\nBound  a/new a_new_3\nReleased true a/old a_old_4\n";
-    lab.world().memory.insert("volumes".into(), volumes.into());
-    lab.world()
-        .memory
-        .insert("folders".into(), "a_web_2\n".into());
-    assert_eq!(
-        lab.bad_checks()[0].1.detail,
-        "missing: claims/a_db_1 of a/db"
-    );
+    let mut all = ["new", "old", "db", "web"].map(|it| volume(it, "ReadWriteMany", None));
+    all[0]["metadata"]["annotations"] = json!({});
+    all[1]["status"]["phase"] = json!("Released");
+    lab.world().serve(VOLUMES, move |_| all.to_vec());
+    lab.world().memory.insert("folders".into(), "web\n".into());
+    assert_eq!(lab.bad_checks()[0].1.detail, "missing: claims/db of a/db");
 }
 
 #[test]

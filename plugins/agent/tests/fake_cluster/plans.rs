@@ -1,11 +1,11 @@
 //! Installation, refusals and verification.
 
-use crate::common::{ALL, APPLIED, installed, with, world};
+use crate::common::{ALL, APPLIED, CLASSES, class, installed, with, world};
 use arcus_agent_plugin::Agent;
 use arcus_kubernetes::fake::finds;
 use arcus_sdk::contract::inputs::Offers;
 use arcus_sdk::fake::{Fixture, Lab, Trouble};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// With one gateway there are no drills. Their goals are only met after a fault.
 fn bare() -> Fixture {
@@ -76,8 +76,8 @@ fn what_the_agent_lacks_is_refused() {
 #[test]
 fn another_default_class_is_refused_only_with_volumes() {
     let mut world = world(3);
-    let classes = "StorageClass fast \nStorageClass local-path true\n";
-    world.memory.insert("classes".into(), classes.into());
+    world.put_object(CLASSES, class("storageclass", "fast", false));
+    world.put_object(CLASSES, class("storageclass", "local-path", true));
     let problem = Lab::<Agent>::new(with(ALL, world.clone()))
         .refusal()
         .remove(0);
@@ -122,13 +122,34 @@ fn verify_finds_each_part_that_does_not_work() {
 
 #[test]
 fn verify_gives_the_newest_reason_of_each_service_and_claim_that_waits() {
-    let pending = "LoadBalancer 1 a/web\nLoadBalancer10.0.0.1 2 a/served\nClusterIP 3 a/inner\n\
-        Pending 4 a/disk\nPending 5 a/unused\nBound 6 a/bound\n";
-    let events = "1|NoAddress|T2|port 80 is used\n1|NoAddress|T1|port 22 is used\n2|NoAddress|T1|old\n\
-        4|ProvisioningFailed|T1|no class\n5|WaitForFirstConsumer|T1|waiting\n6|FailedBinding|T1|old\n";
     let lab = installed(3);
-    for (key, text) in [("pending", pending), ("events", events)] {
-        lab.world().memory.insert(key.into(), text.into());
+    let put = |resource: &str, name: &str, mut object: Value| {
+        object["metadata"] = json!({ "namespace": "a", "name": name, "uid": name });
+        lab.world().put_object(resource, object);
+    };
+    for (name, kind, addresses) in [
+        ("web", "LoadBalancer", json!(null)),
+        ("served", "LoadBalancer", json!([{ "ip": "10.0.0.1" }])),
+        ("inner", "ClusterIP", json!(null)),
+    ] {
+        let service = json!({ "spec": { "type": kind }, "status": { "loadBalancer": { "ingress": addresses } } });
+        put("v1/services", name, service);
+    }
+    for (name, phase) in [("disk", "Pending"), ("idle", "Pending"), ("used", "Bound")] {
+        let claim = json!({ "status": { "phase": phase } });
+        put("v1/persistentvolumeclaims", name, claim);
+    }
+    let claim = "PersistentVolumeClaim";
+    for (kind, uid, reason, time, message) in [
+        ("Service", "web", "NoAddress", "T2", "port 80 is used"),
+        ("Service", "web", "NoAddress", "T1", "port 99 is used"),
+        ("Service", "served", "NoAddress", "T1", "old"),
+        (claim, "disk", "ProvisioningFailed", "T1", "no class"),
+        (claim, "idle", "WaitForFirstConsumer", "T1", "waiting"),
+        (claim, "used", "FailedBinding", "T1", "older"),
+    ] {
+        let event = json!({ "involvedObject": { "kind": kind, "uid": uid }, "reason": reason, "lastTimestamp": time, "message": message });
+        put("v1/events", message, event);
     }
     let checks = lab.verify().unwrap().checks;
     let check = checks.iter().find(|it| it.id == "pending").unwrap();

@@ -1,6 +1,6 @@
 //! Disks, the space of volumes, and further addresses.
 
-use crate::common::{installed, with, world};
+use crate::common::{VOLUMES, installed, volume, with, world};
 use arcus_agent_plugin::Agent;
 use arcus_kubernetes::fake::finds;
 use arcus_sdk::contract::inputs::AgentOffer;
@@ -8,14 +8,12 @@ use arcus_sdk::fake::{Lab, Trouble, World};
 use arcus_sdk::prelude::*;
 use serde_json::json;
 
-fn has(world: &mut World, volumes: &str, space: &str) {
-    for (key, text) in [
-        ("volumes", volumes),
-        ("folders", "db\nweb\n"),
-        ("space", space),
-    ] {
-        world.memory.insert(key.into(), text.into());
-    }
+/// The claims `a/db`, with this mode and size, and `a/web`.
+fn has(world: &mut World, mode: &str, disk_mib: Option<u64>, space: &str) {
+    world.put_object(VOLUMES, volume("db", mode, disk_mib));
+    world.put_object(VOLUMES, volume("web", "ReadWriteMany", None));
+    world.memory.insert("folders".into(), "db\nweb\n".into());
+    world.memory.insert("space".into(), space.into());
 }
 
 #[test]
@@ -35,29 +33,17 @@ fn verify_warns_of_folders_without_a_limit_and_of_disks_without_space() {
         &installed(3),
         ("disks", None),
         "such as a/db are folders",
-        |world| {
-            has(
-                world,
-                "Bound true a/web web|arcus ReadWriteMany|\nBound true a/db db|arcus ReadWriteOnce|\n",
-                "",
-            );
-        },
+        |world| has(world, "ReadWriteOnce", None, ""),
     );
     let says = "can still grow by 3072 MiB, but only 1954 MiB of 3907 MiB are free; largest claims: a/db at least 1024 MiB, a/web at least 2 MiB";
     finds(&installed(3), ("space", None), says, |world| {
-        let volumes = "Bound true a/web web||\nBound true a/db db||4294967296\n";
-        has(
-            world,
-            volumes,
-            "claims 2048 web\nclaims 1048576 db\nunfinished claims\n",
-        );
+        let space = "claims 2048 web\nclaims 1048576 db\nunfinished claims\n";
+        has(world, "", Some(4096), space);
     });
 }
 
-const DISK: &str = "Bound true a/db db||268435456\n";
-
 fn fails_on_k2(world: &mut World, damaged: bool) {
-    has(world, DISK, "");
+    has(world, "", Some(256), "");
     let failed = json!({ "db": { "cause": "why; what to do", "damaged": damaged } });
     world
         .machine("k2")
@@ -142,6 +128,7 @@ fn a_file_that_hides_a_mounted_place_is_refused() {
 fn verify_covers_the_place_for_disks() {
     let mut lab = with_new_place();
     lab.apply();
+    lab.world().put_object(VOLUMES, volume("db", "", Some(256)));
     for (folders, place, check, says) in [
         ("", "disk 268435456 db", "folders", "1 of 1"),
         ("", "disk 268435456 db", "leftovers", "none"),
@@ -158,7 +145,7 @@ fn verify_covers_the_place_for_disks() {
         ("", "disk 1 gone", "leftovers", "claims/gone (it has no"),
         ("db", "disk 1 db", "leftovers", "the folder claims/db"),
     ] {
-        for (key, text) in [("volumes", DISK), ("folders", folders), ("place", place)] {
+        for (key, text) in [("folders", folders), ("place", place)] {
             lab.world().memory.insert(key.into(), text.into());
         }
         let checks = lab.verify().unwrap().checks;

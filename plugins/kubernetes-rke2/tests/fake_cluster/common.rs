@@ -28,6 +28,9 @@ pub fn world(nodes: &[(&str, &str, &[&str])]) -> World {
     world.offers(Package::new("curl", "7.88.1"));
     world.offers(Package::new("iptables", "1.8.9"));
     world.offers(Package::new("apparmor", "3.0.8"));
+    let dns =
+        json!({ "namespace": "kube-system", "name": "dns", "labels": { "k8s-app": "kube-dns" } });
+    world.put_object("v1/services", json!({ "metadata": dns }));
     world.on_start(start);
     world.simulate(fake::registries);
     world.simulate(fake::pods);
@@ -78,9 +81,6 @@ pub fn world(nodes: &[(&str, &str, &[&str])]) -> World {
             ["find", path, rest @ ..] => Some(find(world, run, path, rest)),
             ["grep", "-E", ..] => {
                 Some(run.prints("  sandbox = 'index.docker.io/rancher/mirrored-pause:3.6'\n"))
-            }
-            [.., "k8s-app=kube-dns", _, _] => {
-                Some(run.prints("service/rke2-coredns-rke2-coredns\n"))
             }
             ["rke2-uninstall.sh"] => {
                 uninstall(world, &run.node);

@@ -499,9 +499,8 @@ fn a_renamed_node_is_refused() {
 #[test]
 fn a_disruption_budget_refuses_only_an_upgrade() {
     let mut lab = installed();
-    lab.world()
-        .memory
-        .insert("budgets".into(), "shop/web 0 1\n".into());
+    let budget = serde_json::json!({ "metadata": { "namespace": "shop", "name": "web" }, "status": { "expectedPods": 1 } });
+    (lab.world()).put_object("policy/v1/poddisruptionbudgets", budget);
     lab.apply();
     lab.fixture().config = r#"{"version": "1.35.7+rke2r1"}"#.into();
     let problem = refusals(&lab).remove(0);

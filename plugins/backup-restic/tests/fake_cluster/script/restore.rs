@@ -2,6 +2,7 @@
 
 use super::cluster::{NODE, TestCluster};
 use arcus_sdk::prelude::*;
+use serde_json::json;
 
 const FILES: [(&str, &str); 2] = [
     ("claims/shop_db_1/rows", "one"),
@@ -9,7 +10,7 @@ const FILES: [(&str, &str); 2] = [
 ];
 const ALL: &str = "claims/shop_db_1/rows:one claims/shop_web_2/page:hello";
 
-/// Prepares the last stage of `arcus restore --claim shop/db`. A stand-in for kubectl names the claim's folder.
+/// Prepares the last stage of `arcus restore --claim shop/db`.
 /// `starts` in the world's memory is a pod that appears after the download.
 pub fn open_for_claim(cluster: &mut TestCluster, folder: &str) {
     open_for_volume(cluster, folder, None);
@@ -17,24 +18,20 @@ pub fn open_for_claim(cluster: &mut TestCluster, folder: &str) {
 
 /// The same, with the size of a claim that is a disk.
 pub fn open_for_volume(cluster: &mut TestCluster, folder: &str, disk_mib: Option<u64>) {
-    let bytes = disk_mib
-        .map(|it| (it << 20).to_string())
-        .unwrap_or_default();
-    let volumes = match folder.starts_with('/') {
-        true => format!("shop/db|Bound|||{folder}|\n"),
-        false => format!("shop/db|Bound|volumes.arcus|{folder}||{bytes}\n"),
+    let mut spec = match folder.starts_with('/') {
+        true => json!({ "hostPath": { "path": folder } }),
+        false => json!({ "csi": { "driver": "volumes.arcus", "volumeHandle": folder } }),
     };
-    cluster.lab.world().simulate(move |world, kubectl| {
-        let lists_volumes = kubectl.matches(["kubectl"])?.contains(&"pv".into());
-        let is_fetched = world
-            .read(NODE, "/var/lib/arcus-backup/notes/fetched-run1")
-            .is_some();
-        let pods = world.memory.get("starts").filter(|_| is_fetched);
-        Some(kubectl.prints(if lists_volumes {
-            &volumes
-        } else {
-            pods.map_or("", String::as_str)
-        }))
+    spec["claimRef"] = json!({ "namespace": "shop", "name": "db" });
+    let annotations = json!({ "arcus/disk-bytes": disk_mib.map(|it| (it << 20).to_string()) });
+    let volume = json!({ "metadata": { "name": "pv", "annotations": annotations }, "spec": spec, "status": { "phase": "Bound" } });
+    (cluster.lab.world()).put_object("v1/persistentvolumes", volume);
+    (cluster.lab.world()).simulate(|_, run| run.matches(["kubectl"]).map(|_| run.prints("ok")));
+    cluster.lab.world().serve("v1/pods", |world| {
+        let fetched = world.read(NODE, "/var/lib/arcus-backup/notes/fetched-run1");
+        let volumes = json!([{ "emptyDir": {} }, { "persistentVolumeClaim": { "claimName": "db" } }]);
+        let pod = |name| json!({ "metadata": { "namespace": "shop", "name": name }, "spec": { "volumes": volumes } });
+        Vec::from_iter(fetched.and(world.memory.get("starts")).map(pod))
     });
     let request = |stage| RestoreRequest {
         stage,
@@ -248,7 +245,7 @@ fn a_pod_that_starts_during_the_download_keeps_its_files() {
         .lab
         .world()
         .memory
-        .insert("starts".into(), "db-0 db\n".into());
+        .insert("starts".into(), "db-0".into());
     let (_, error) = cluster.lab.failure();
     assert!(error.contains("the pod db-0 uses shop/db"), "{error}");
     assert_eq!(cluster.files("claims/shop_db_1"), "rows:two");
