@@ -4,6 +4,8 @@ pub mod compat;
 pub mod hub;
 pub mod layout;
 pub mod paths;
+pub mod private_ports;
+pub mod provisioner;
 pub mod requirements;
 pub mod values;
 

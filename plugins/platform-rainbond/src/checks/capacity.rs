@@ -3,9 +3,13 @@
 use crate::facts::components::GATEWAY;
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
+use std::collections::BTreeMap;
 
-/// Names of the two resources, with the size of their unit.
-const RESOURCES: [(&str, f64); 2] = [("processors", 1.0), ("GiB of memory", 1_073_741_824.0)];
+/// The two resources: key, name for messages, and size of its unit.
+const RESOURCES: [(&str, &str, f64); 2] = [
+    ("cpu", "processors", 1.0),
+    ("memory", "GiB of memory", 1_073_741_824.0),
+];
 
 /// A quantity of Kubernetes, such as `500m` or `2Gi`.
 fn quantity(text: &str) -> Option<f64> {
@@ -21,62 +25,46 @@ fn quantity(text: &str) -> Option<f64> {
     Some(number.parse::<f64>().ok()? * factor)
 }
 
-fn sum(list: &str) -> f64 {
-    list.split(' ').filter_map(quantity).sum()
+type Amounts = BTreeMap<String, String>;
+
+object! {
+    pub struct Requests in "v1/pods" {
+        name: String = "metadata.name",
+        owner: String = "metadata.ownerReferences[0].kind",
+        node: String = "spec.nodeName",
+        containers: Vec<Amounts> = "spec.containers[*].resources.requests",
+        phase: String = "status.phase",
+    }
+
+    pub struct Size in "v1/nodes" {
+        name: String = "metadata.name",
+        allocatable: Amounts = "status.allocatable",
+    }
 }
 
-/// What a pod requests.
-struct Requests<'a> {
-    node: &'a str,
-    /// It needs another node if this one is lost.
-    moves: bool,
-    amounts: [f64; 2],
+/// Whether the pod needs another node if its own is lost.
+fn moves(pod: &Requests) -> bool {
+    !["DaemonSet", "Node", ""].contains(&pod.owner.as_str()) && !pod.name.starts_with(GATEWAY)
 }
 
-/// From the queries `pods` and `allocatable`. It compares sums, so it misses a pod that fits on no single node.
-pub fn finding(workers: &[&Node], pods: &Output, nodes: &Output) -> Finding {
-    let (pods, nodes) = (pods.text(), nodes.text());
-    let requests = |line| match str::split(line, '\t').collect::<Vec<_>>()[..] {
-        [
-            _,
-            name,
-            node,
-            "Running" | "Pending",
-            _,
-            _,
-            _,
-            _,
-            owner,
-            cpu,
-            memory,
-        ] => Some(Requests {
-            node,
-            moves: !["DaemonSet", "Node", ""].contains(&owner) && !name.starts_with(GATEWAY),
-            amounts: [sum(cpu), sum(memory)],
-        }),
-        _ => None,
-    };
-    let pods: Vec<Requests<'_>> = pods.lines().filter_map(requests).collect();
-    let size = |line| match str::split(line, '|').collect::<Vec<_>>()[..] {
-        [name, cpu, memory] if workers.iter().any(|it| it.name == name) => {
-            Some((name, [sum(cpu), sum(memory)]))
-        }
-        _ => None,
-    };
-    let nodes: Vec<(&str, [f64; 2])> = nodes.lines().filter_map(size).collect();
-    for (place, (resource, unit)) in RESOURCES.into_iter().enumerate() {
-        let total = |counts: &dyn Fn(&Requests<'_>) -> bool| -> f64 {
+/// It compares sums, so it misses a pod that fits on no single node.
+pub fn finding(workers: &[&Node], pods: &[Requests], nodes: &[Size]) -> Finding {
+    let is_worker = |node: &&Size| workers.iter().any(|it| it.name == node.name);
+    let nodes = Vec::from_iter(nodes.iter().filter(is_worker));
+    for (key, resource, unit) in RESOURCES {
+        let amount = |all: &Amounts| all.get(key).and_then(|it| quantity(it)).unwrap_or(0.0);
+        let total = |counts: &dyn Fn(&Requests) -> bool| -> f64 {
             pods.iter()
-                .filter(|pod| counts(pod))
-                .map(|pod| pod.amounts[place])
+                .filter(|pod| counts(pod) && ["Running", "Pending"].contains(&pod.phase.as_str()))
+                .flat_map(|pod| pod.containers.iter().map(amount))
                 .sum()
         };
-        for (lost, _) in &nodes {
-            let others = nodes.iter().filter(|(name, _)| name != lost);
+        for Size { name: lost, .. } in &nodes {
+            let others = nodes.iter().filter(|it| it.name != *lost);
             let free: f64 = others
-                .map(|(name, size)| size[place] - total(&|pod| pod.node == *name))
+                .map(|it| amount(&it.allocatable) - total(&|pod| pod.node == it.name))
                 .sum();
-            let needed = total(&|pod| pod.moves && pod.node == *lost);
+            let needed = total(&|pod| moves(pod) && pod.node == *lost);
             if needed > free + 0.0001 {
                 return warned(format!(
                     "the pods of {lost} request {:.1} {resource}, and the other workers have {:.1} free: after its loss, some would not start; add a worker, or lower the requests of applications",

@@ -2,7 +2,6 @@
 //! send reports. They keep both, and run on untouched, until the cluster file asks for a change.
 
 use crate::config::{Config, HubPassword, hub, layout, values};
-use crate::steps::names;
 use arcus_sdk::prelude::*;
 use arcus_sdk::{FileSpec, Finding};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -13,7 +12,7 @@ const ROTATE: &str = "write `hub-password: generated` below `rainbond:`, then ru
 
 /// The derived password.
 pub fn password(cluster: &Cluster<Config>) -> String {
-    cluster.stable_uuid(names::REGISTRY)
+    cluster.stable_uuid(hub::REGISTRY)
 }
 
 /// `USER:PASSWORD` with the derived password, in Base64.
@@ -49,7 +48,7 @@ pub fn fallback(
     if is_found || (is_chosen && cluster.config.has_hub()) {
         let message = format!(
             "the password of the registry {} follows from `cluster.id`: {RISK}",
-            names::REGISTRY
+            hub::REGISTRY
         );
         plan.warn(problem("rainbond.derived-password", message).help(ROTATE));
     } else {

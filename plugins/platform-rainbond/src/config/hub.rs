@@ -1,18 +1,14 @@
 //! The login of Rainbond's own registry. The chart's default password is the same everywhere, so Arcus sets another.
 
-use crate::config::layout::Kubernetes;
-use crate::config::{Config, HubPassword, compat, paths};
-use crate::steps::names;
-use arcus_kubernetes::{api, yaml};
+use crate::config::{Config, HubPassword, compat};
+use arcus_kubernetes::yaml;
 use arcus_sdk::prelude::*;
-use arcus_sdk::{base64_secret, secret_password};
+use arcus_sdk::secret_password;
 use serde_json::{Value, json};
 
 pub const USER: &str = "admin";
 /// Name of the password in the manifest.
-const SECRET: &str = "hub-password";
-/// Time in seconds until the registry has a new password. The operator restarts, and then the kubelet updates a volume.
-const LOGIN_S: u32 = 600;
+pub const SECRET: &str = "hub-password";
 
 /// The registry, for the plugin of Kubernetes.
 pub fn registry(cluster: &Cluster<Config>) -> Registry {
@@ -21,8 +17,8 @@ pub fn registry(cluster: &Cluster<Config>) -> Registry {
         Some(HubPassword::Generated) | None => secret_password(SECRET),
     };
     Registry {
-        name: names::REGISTRY.into(),
-        urls: vec![format!("https://{}", names::REGISTRY)],
+        name: REGISTRY.into(),
+        urls: vec![format!("https://{}", REGISTRY)],
         login: Some((USER.into(), password)),
         verify_certificate: false,
     }
@@ -48,44 +44,5 @@ pub fn with_fallback(mut pieces: Vec<Piece>, fallback: Option<&str>) -> Vec<Piec
     pieces
 }
 
-/// Waits until the registry accepts the password that the nodes have.
-pub fn wait(
-    cluster: &Cluster<Config>,
-    kubernetes: Kubernetes<'_>,
-    fallback: Option<&str>,
-    folders: &[(&Node, Planned)],
-    ready: &Planned,
-    plan: &mut Plan,
-) {
-    let login = match cluster.config.hub_password {
-        Some(HubPassword::Derived) => Piece::Text(compat::login(cluster)),
-        Some(HubPassword::Generated) | None => base64_secret(format!("{USER}:"), SECRET),
-    };
-    let options = text!["header = \"Authorization: Basic ", login, "\"\n"];
-    let options = file(paths::HUB_LOGIN).content(with_fallback(options, fallback));
-    let leader = kubernetes.leader;
-    let mut before = vec![ready.clone()];
-    // Nodes store the secrets that they use. So the password outlives the leader, whatever installs Kubernetes.
-    for (node, folder) in folders {
-        let written = plan.file("hub-login", node, options.clone().mode(0o600));
-        before.push(
-            written
-                .title("write the login of Rainbond's registry")
-                .after([folder]),
-        );
-    }
-    let request = probe::query("login", []).on(leader);
-    let expect = "Rainbond's registry accepts its password";
-    plan.wait("login", leader, [request], expect, LOGIN_S)
-        .after(&before);
-}
-
-/// Evaluates `login`.
-pub fn is_accepted(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let output = case.get::<Output>(0)?;
-    match output.text().trim() {
-        "200" => met(),
-        "000" | "" => unmet(api::reason(output)),
-        code => unmet(format!("the registry answers with {code}")),
-    }
-}
+/// Name of the registry that Rainbond brings.
+pub const REGISTRY: &str = "goodrain.me";

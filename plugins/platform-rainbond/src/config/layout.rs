@@ -1,12 +1,12 @@
 //! What runs on which node. From the cluster file alone.
 
 use crate::config::Config;
-use crate::steps::release::NAMESPACE;
 use arcus_kubernetes::layout::{CONTROL_PLANE, WORKER, by_name};
 use arcus_sdk::prelude::*;
 
 pub use arcus_kubernetes::layout::runs_pods;
 
+pub const NAMESPACE: &str = "rbd-system";
 pub const GATEWAY: &str = "gateway";
 pub const BUILD: &str = "build";
 
@@ -30,7 +30,7 @@ pub fn builders(cluster: &Cluster<Config>) -> Vec<&Node> {
     by_name(cluster.role(BUILD))
 }
 
-/// The names of these nodes, as the query `settings` prints them.
+/// The names of these nodes, with blanks between them.
 pub fn names(nodes: &[&Node]) -> String {
     let names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
     names.join(" ")
@@ -100,12 +100,7 @@ impl<'a> Kubernetes<'a> {
         [&start, arguments].concat()
     }
 
-    /// The pods of Rainbond's namespace, or of that of its volumes or its drills.
-    pub fn pods_of(self, namespace: &str) -> Ask<Output> {
-        probe::query("pods-of", [self.kubeconfig, namespace])
-    }
-
-    /// A query of the manifest that runs `kubectl` or Helm.
+    /// A query of the manifest that runs `kubectl` .
     pub fn query(self, id: &str) -> Ask<Output> {
         probe::query(id, [self.kubeconfig])
     }

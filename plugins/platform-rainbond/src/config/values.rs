@@ -1,7 +1,6 @@
 //! Settings of Rainbond's Helm chart.
 
-use crate::config::{Config, Database, Registry, hub, layout, paths};
-use crate::steps::{names, storage};
+use crate::config::{Config, Database, Registry, hub, layout, paths, provisioner};
 use arcus_kubernetes::yaml;
 use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
@@ -19,7 +18,7 @@ pub fn file(cluster: &Cluster<Config>, fallback: Option<&str>, keeps_variables: 
     // The operator reads `RBD_HUB_PASSWORD` only once. This also changes the password of a registry that runs.
     let hub = json!({
         "enable": true,
-        "domain": names::REGISTRY,
+        "domain": hub::REGISTRY,
         "namespace": "",
         "username": hub::USER,
         "password": hub::password(cluster),
@@ -74,7 +73,10 @@ pub fn of(cluster: &Cluster<Config>, own: &Value, reports: bool) -> Value {
     let config = &cluster.config;
     // The operator updates all components only when it starts. So it must restart after each change.
     let id = cluster.stable_uuid(&yaml::document(own));
-    let class = config.storage_class.as_deref().unwrap_or(storage::CLASS);
+    let class = config
+        .storage_class
+        .as_deref()
+        .unwrap_or(provisioner::CLASS);
     let mut environment = vec![
         json!({ "name": "ARCUS_SETTINGS", "value": id }),
         json!({ "name": "DEPLOY_VERSION", "value": "helm" }),

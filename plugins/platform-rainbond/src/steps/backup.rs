@@ -67,6 +67,14 @@ fn program(
     file(path).content(text).mode(0o700)
 }
 
+probes! {
+    struct Saved() {
+        dump: Observed<Option<FileFact>> = probe::file(format!("{SAVED}/dump.sql")),
+        pod: Observed<Option<FileFact>> = probe::file(format!("{SAVED}/pod.json")),
+        folder: Observed<Option<FileFact>> = probe::file(format!("{SAVED}/folder")),
+    }
+}
+
 /// Adds the steps of one stage of `arcus restore`. In `data`, they run after the files return, and before etcd does.
 pub fn restore(
     cluster: &Cluster<Config>,
@@ -85,14 +93,10 @@ pub fn restore(
         return Ok(());
     }
     let kubernetes = Kubernetes::of(cluster)?;
-    let leader = kubernetes.leader;
-    let saved = |name: &str| probe::file(format!("{SAVED}/{name}"));
-    let probes = (saved("dump.sql"), saved("pod.json"), saved("folder"));
-    let seen = cluster.ask_each([leader], probes);
-    let (dump, pod, folder) = seen.of(leader);
-    let exists =
-        |it: &Observed<Option<FileFact>>| Ok::<_, Problem>(it.as_ref().or_problem()?.is_some());
-    let (has_dump, was_own, has_folder) = (exists(dump)?, exists(pod)?, exists(folder)?);
+    let saved = cluster.ask_node(kubernetes.leader, Saved::ask());
+    let has_dump = saved.dump.or_problem()?.is_some();
+    let was_own = saved.pod.or_problem()?.is_some();
+    let has_folder = saved.folder.or_problem()?.is_some();
     let database = cluster.config.database.as_ref();
     if has_dump && !was_own && database.is_none() {
         let message =

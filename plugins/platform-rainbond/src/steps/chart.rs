@@ -1,43 +1,13 @@
 //! Rainbond's chart on the control planes. A running cluster keeps its chart until the operator asks for another.
 
 use crate::config::layout::Kubernetes;
-use crate::config::{Config, paths};
-use crate::facts::components::{self, GATEWAY};
-use crate::steps::release;
+use crate::config::{Config, paths, provisioner};
+use crate::facts::charts::{self, Chart};
+use crate::facts::components::{Components, GATEWAY};
+use crate::facts::setup;
+use arcus_kubernetes::helm;
 use arcus_kubernetes::layout::by_name;
-use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
-
-/// Name of the chart in the manifest.
-pub const ARTIFACT: &str = "rainbond-chart";
-
-/// The operator's chart, or the one that Arcus downloads.
-fn artifact() -> FileSpec {
-    file(paths::CHART).artifact(ARTIFACT)
-}
-
-/// For each control plane: its chart, its `Chart.yaml`, and a comparison with the operator's chart, if there is one.
-pub type Probes = (Ask<Option<FileFact>>, Ask<Output>, Vec<Ask<FileMatch>>);
-pub type Charts = PerNode<<Probes as arcus_sdk::Probes>::Answers>;
-
-pub fn ask(cluster: &Cluster<Config>) -> Probes {
-    let compared = release::is_given(cluster, ARTIFACT).then(|| probe::file_is(artifact()));
-    (
-        probe::file(paths::CHART),
-        probe::query("chart", []),
-        compared.into_iter().collect(),
-    )
-}
-
-/// The three numbers of a version. `6` has none.
-fn numbers(version: &str) -> Option<[u32; 3]> {
-    let numbers = version
-        .trim()
-        .trim_matches(['"', '\''])
-        .split('.')
-        .map(|it| it.parse().ok());
-    numbers.collect::<Option<Vec<u32>>>()?.try_into().ok()
-}
 
 /// The steps that bring the chart to the leader.
 #[derive(Default)]
@@ -49,26 +19,21 @@ pub struct Copied {
     pub is_new: bool,
 }
 
-/// Gives all control planes the same chart, so that it outlives the leader. `folders`: see [`release::plan`].
+/// Gives all control planes the same chart, so that it outlives the leader.
 pub fn plan(
     cluster: &Cluster<Config>,
     kubernetes: Kubernetes<'_>,
-    charts: &Charts,
+    charts: &PerNode<Chart>,
     folders: &[(&Node, Planned)],
     plan: &mut Plan,
 ) -> Copied {
-    let digest = |node: &Node| Some(&charts.of(node).0.known()?.as_ref()?.sha256);
+    let is_given = charts::is_given(cluster);
+    let digest = |node: &Node| Some(&charts.of(node).file.known()?.as_ref()?.sha256);
     let nodes = by_name(cluster.named(kubernetes.names));
     let holder = nodes.iter().copied().find(|node| digest(node).is_some());
-    let wanted = cluster.config.version.as_deref().and_then(numbers);
-    let found = holder.and_then(|node| {
-        let text = charts.of(node).1.known()?.text();
-        numbers(
-            text.lines()
-                .find_map(|line| line.strip_prefix("version:"))?,
-        )
-    });
-    let is_other = !release::is_given(cluster, ARTIFACT)
+    let wanted = cluster.config.version.as_deref().and_then(charts::numbers);
+    let found = holder.and_then(|node| charts.of(node).version);
+    let is_other = !is_given
         && wanted
             .zip(found)
             .is_some_and(|(wanted, found)| wanted != found);
@@ -84,29 +49,27 @@ pub fn plan(
         );
         return Copied::default();
     }
-    if holder.is_none() && !release::is_given(cluster, ARTIFACT) && wanted.is_none() {
-        let releases = cluster.ask_each(nodes.iter().copied(), kubernetes.query("releases"));
-        if releases
-            .iter()
-            .any(|(_, it)| it.known().and_then(release::status).is_some())
-        {
+    if holder.is_none() && !is_given && wanted.is_none() {
+        let releases = cluster.ask_each(nodes.iter().copied(), setup::revisions());
+        if releases.known().any(|(_, it)| !it.is_empty()) {
             let message = "Rainbond is installed, but no control plane that answers has its chart";
             let help = "write the installed version below `rainbond:`, such as `version: 6.9.3`, or add `--artifact rainbond-chart=PATH`";
             plan.problem(problem("rainbond.no-chart", message).help(help));
             return Copied::default();
         }
     }
-    let source = holder.filter(|_| !release::is_given(cluster, ARTIFACT) && !is_other);
+    let source = holder.filter(|_| !is_given && !is_other);
     let mut copied = Copied {
         is_new: is_other
-            || holder.is_some_and(|node| charts.of(node).2.contains(&Known(FileMatch::Differs))),
+            || holder
+                .is_some_and(|node| charts.of(node).compared == Some(Known(FileMatch::Differs))),
         ..Copied::default()
     };
     for (node, folder) in folders {
         let chart = match source {
             Some(source) if digest(node) == digest(source) => continue,
             Some(source) => file(paths::CHART).from_node(source, paths::CHART),
-            None => artifact(),
+            None => charts::artifact(),
         };
         let step = plan.file("chart", node, chart.clone()).after([folder]);
         let step = step.title("copy the chart to the node");
@@ -122,11 +85,9 @@ pub fn plan(
 pub fn changes_gateway(
     cluster: &Cluster<Config>,
     leader: &Node,
-    components: &Observed<Output>,
+    components: &Observed<Components>,
 ) -> bool {
-    let running = components
-        .known()
-        .and_then(|listed| components::component(listed, GATEWAY));
+    let running = components.known().and_then(|listed| listed.get(GATEWAY));
     let (Some(running), Known(objects)) = (
         running,
         cluster.ask_one(leader, probe::query("template", [])),
@@ -143,4 +104,26 @@ pub fn changes_gateway(
         .lines()
         .filter_map(|line| line.trim().strip_prefix("image:"));
     !images.any(|image| names(image) == names(&running.image))
+}
+
+/// What a bundle needs: the images that the chart names, and those of Arcus's own provisioner.
+pub fn downloads(config: &Config) -> DownloadSet {
+    if config.existing {
+        return DownloadSet::default();
+    }
+    let list = format!(
+        "artifact:{} template rainbond artifact:{} --set-string Cluster.rainbondImageRepository={}",
+        helm::ARTIFACT,
+        charts::ARTIFACT,
+        config.images
+    );
+    DownloadSet {
+        images: [
+            &provisioner::images(&config.images)[..],
+            std::slice::from_ref(&config.drill_image),
+        ]
+        .concat(),
+        image_lists: vec![list.split(' ').map(str::to_owned).collect()],
+        ..DownloadSet::default()
+    }
 }

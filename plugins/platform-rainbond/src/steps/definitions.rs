@@ -32,13 +32,10 @@ pub fn define(
     .after(after)
 }
 
-/// Evaluates `definitions`. The requests are the chart, its copy, and perhaps a comparison with the operator's chart.
+/// Evaluates `definitions`.
 pub fn is_defined(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let is_copied = case.len() < 3 || *case.get::<FileMatch>(2)? == FileMatch::Same;
-    match (
-        case.get::<Option<FileFact>>(0)?,
-        case.get::<Option<FileFact>>(1)?,
-    ) {
+    let is_copied = case.files_match()?;
+    match (case.file(paths::CHART)?, case.file(paths::DEFINED)?) {
         (Some(chart), Some(defined)) if is_copied && chart.sha256 == defined.sha256 => met(),
         _ => unmet("the chart is new"),
     }

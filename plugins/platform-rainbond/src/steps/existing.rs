@@ -1,9 +1,10 @@
 //! Rainbond that others have installed: Arcus points it to the virtual address, and keeps its other settings. Helm
 //! would need their chart and all their values.
 
-use crate::config::layout::{self, Kubernetes};
+use crate::config::layout::{self, Kubernetes, NAMESPACE};
 use crate::config::{Config, paths, values};
-use crate::steps::release::{NAMESPACE, Observations};
+use crate::facts::Existing;
+use crate::facts::setup::{self, Operator, Settings};
 use arcus_kubernetes::yaml;
 use arcus_sdk::prelude::*;
 use serde_json::json;
@@ -15,7 +16,7 @@ const ADOPTION: &str = "rainbond";
 pub fn plan(
     cluster: &Cluster<Config>,
     kubernetes: Kubernetes<'_>,
-    observed: &Observations,
+    observed: &Existing,
     plan: &mut Plan,
 ) -> Option<Planned> {
     cluster.offers.gateway.as_ref()?;
@@ -29,7 +30,7 @@ pub fn plan(
         )
         .title("write the address and nodes of Rainbond")
         .after([&folder]);
-    let requests = ["settings", "operator"].map(|id| kubernetes.query(id).on(leader));
+    let requests = [setup::settings().on(leader), setup::operator().on(leader)];
     let mut pointed = plan
         .command("point", leader, kubernetes.apply(paths::EXISTING))
         .until(requests, "Rainbond has the address and nodes", 10)
@@ -38,18 +39,11 @@ pub fn plan(
         .after([&written])
         .needs(milestone::KUBERNETES_JOINED, [leader])
         .needs(milestone::KUBERNETES_JOINED, layout::gateways(cluster));
-    if !observed
-        .operator
-        .is_known_and(|found| !id(found).is_empty())
-    {
+    if !matches!(&observed.operator, Known(Some(it)) if !it.changed.is_empty()) {
         pointed = pointed.disrupts(Disruption::Adopt);
     }
-    let gateways = format!("|{}|", layout::names(&layout::gateways(cluster)));
     // Rainbond restarts all gateways at the same time.
-    if !observed
-        .settings
-        .is_known_and(|found| found.text().contains(&gateways))
-    {
+    if !matches!(&observed.settings, Known(Some(it)) if it.has_gateways_of(cluster)) {
         pointed = pointed.disrupts(Disruption::Outage);
     }
     Some(pointed)
@@ -67,7 +61,7 @@ fn objects(cluster: &Cluster<Config>) -> String {
             "nodesForChaos": values::builders(cluster),
         },
     });
-    let annotations = json!({ "arcus": cluster.stable_uuid(&wanted(cluster)) });
+    let annotations = json!({ "arcus": id(cluster) });
     let operator = json!({
         "apiVersion": "apps/v1",
         "kind": "Deployment",
@@ -77,46 +71,28 @@ fn objects(cluster: &Cluster<Config>) -> String {
     yaml::documents(&[settings, operator])
 }
 
-/// These settings, as the query `settings` prints them behind the repository of images.
-fn wanted(cluster: &Cluster<Config>) -> String {
-    let gateways = layout::gateways(cluster);
-    // One address for users, and one for each gateway.
-    let addresses = vec![layout::address(cluster); gateways.len() + 1];
+/// One address for users, and one for each gateway.
+fn addresses(cluster: &Cluster<Config>) -> Vec<&str> {
+    vec![layout::address(cluster); layout::gateways(cluster).len() + 1]
+}
+
+fn id(cluster: &Cluster<Config>) -> String {
+    let gateways = layout::names(&layout::gateways(cluster));
+    let addresses = addresses(cluster).join(" ");
     let builders = layout::names(&layout::builders(cluster));
-    format!(
-        "{}|{}|{builders}",
-        layout::names(&gateways),
-        addresses.join(" ")
-    )
+    cluster.stable_uuid(&format!("{gateways}|{addresses}|{builders}"))
 }
 
-/// The id of the settings that Arcus has changed, from the query `operator`.
-fn id(operator: &Output) -> String {
-    let text = operator.text();
-    text.trim()
-        .rsplit('|')
-        .next()
-        .unwrap_or_default()
-        .to_owned()
-}
-
-/// Evaluates `point`. The requests are the queries `settings` and `operator`.
+/// Evaluates `point`.
 pub fn is_pointed(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let wanted = wanted(cluster);
-    let found = case.get::<Output>(0)?.text();
-    let is_changed = found
-        .trim()
-        .split_once('|')
-        .is_some_and(|(_, found)| found == wanted);
-    match is_changed && id(case.get::<Output>(1)?) == cluster.stable_uuid(&wanted) {
+    let is_changed = case.objects::<Settings>()?.iter().any(|it| {
+        it.has_gateways_of(cluster)
+            && it.addresses() == addresses(cluster)
+            && it.builders.join(" ") == layout::names(&layout::builders(cluster))
+    });
+    let operator = case.objects::<Operator>()?.pop();
+    match is_changed && operator.is_some_and(|it| it.changed == id(cluster)) {
         true => met(),
         false => unmet("Rainbond has another address or other nodes"),
     }
-}
-
-/// Whether Rainbond's operator runs without settings of Arcus. Its line has the name, and the ids of installed and of
-/// changed settings.
-pub fn is_of_others(operator: &Output) -> bool {
-    let text = operator.text();
-    text.trim().split('|').nth(1) == Some("")
 }

@@ -3,49 +3,47 @@
 //! The operator copies `affinity` from a component to its workload. It overwrites every other change of a workload,
 //! except of the database. So only the database and the operator itself can get a priority.
 
-use crate::config::layout::{self, Kubernetes};
+use crate::config::layout::{self, Kubernetes, NAMESPACE};
 use crate::config::{Config, paths, values};
-use crate::facts::components::{self, CONSOLE, DATABASE, GATEWAY, Object};
-use crate::steps::console::{self, State};
-use crate::steps::release::{self, NAMESPACE, Observations};
-use crate::steps::{standby, storage};
-use arcus_kubernetes::pods::{self, Pod};
-use arcus_kubernetes::yaml;
-use arcus_sdk::Finding;
+use crate::facts::components::{CONSOLE, Component, Components, DATABASE, GATEWAY, OPERATOR};
+use crate::facts::console::State;
+use crate::facts::leader::Observations;
+use crate::facts::{Facts, running};
+use crate::steps::ready::{self, ANSWERS_S};
+use crate::steps::release::{self, HelmRun};
+use crate::steps::{admin, standby, storage};
+use arcus_kubernetes::{pods, yaml};
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
 
 /// Components with several copies, beside those on every gateway or build node.
-const COPIED: [&str; 4] = ["rbd-api", CONSOLE, "rbd-hub", "rbd-worker"];
-const OPERATOR: &str = "rainbond-operator";
+pub const COPIED: [&str; 4] = ["rbd-api", CONSOLE, "rbd-hub", "rbd-worker"];
 const PRIORITY: &str = "arcus-platform";
 /// The database does not restart for its priority. Its next pod gets it, and only a new pod needs it.
 const DATABASE_PATCH: &str = r#"{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null},"template":{"spec":{"priorityClassName":"arcus-platform"}}}}"#;
-/// Time in seconds for an answer of the API. These steps restart pods, which makes the nodes busy.
-const ANSWERS_S: u32 = 120;
 const HOSTNAME: &str = "kubernetes.io/hostname";
 
-/// Adds the steps after Helm's run, and returns the last ones. `helm`: the requests of its goal.
+/// Adds the steps after Helm's run, and returns the last ones.
 pub fn plan(
     cluster: &Cluster<Config>,
     kubernetes: Kubernetes<'_>,
     observed: &Observations,
-    (installed, helm): (&Planned, Vec<Request>),
+    helm: &HelmRun,
     plan: &mut Plan,
 ) -> Vec<Planned> {
     let leader = kubernetes.leader;
-    let listed = || kubernetes.query("components").on(leader);
+    let listed = || Components::on(leader);
     // Two consoles that start at the same time would both create or upgrade the tables.
     let expect = "Rainbond's console runs";
-    let started = plan.wait("started", leader, [listed()], expect, components::READY_S);
-    let started = storage::after_agent(cluster, started.after([installed]));
-    let has_console = !observed.components.is_known_and(components::lacks_console);
-    let objects = file(paths::PLACEMENT).content(copies(cluster, has_console).0);
-    let written = plan.file("placement", leader, objects).after([installed]);
+    let started = plan.wait("started", leader, listed(), expect, ready::READY_S);
+    let started = storage::after_agent(cluster, started.after([&helm.step]));
+    let has_console = !observed.components.is_known_and(Components::lacks_console);
+    let objects = file(paths::PLACEMENT).content(copies(cluster, has_console).text);
+    let written = plan.file("placement", leader, objects).after([&helm.step]);
     let placed = plan
         .command("place", leader, kubernetes.apply(paths::PLACEMENT))
         .until(
-            helm.into_iter().chain([listed()]),
+            helm.requests.iter().cloned().chain(listed()),
             "Rainbond has the rules",
             ANSWERS_S,
         )
@@ -64,7 +62,7 @@ pub fn plan(
         ];
         let patched = plan
             .command("prioritise", leader, kubernetes.command(&patch))
-            .until([listed()], "the database has its priority", ANSWERS_S)
+            .until(listed(), "the database has its priority", ANSWERS_S)
             .title("give Rainbond's database priority over applications");
         last.push(patched.after([&placed]));
         if cluster.fast_failover {
@@ -93,25 +91,26 @@ fn spread_gateways(
     plan: &mut Plan,
 ) -> Option<Planned> {
     let leader = kubernetes.leader;
-    let has_rule = observed.components.is_known_and(|output| {
-        components::component(output, GATEWAY).is_some_and(|it| !it.placement.is_empty())
+    let has_rule = observed.components.is_known_and(|listed| {
+        listed
+            .get(GATEWAY)
+            .is_some_and(|it| !it.placement.is_empty())
     });
     let has_user = State::known(&observed.console).map(|state| state.has_user);
     if !has_rule && has_user == Some(true) {
         return None;
     }
-    let objects = file(paths::GATEWAYS).content(gateways(cluster).0);
+    let objects = file(paths::GATEWAYS).content(gateways(cluster).text);
     let written = plan.file("gateways", leader, objects).after([started]);
     let title = "keep Rainbond's gateways on different nodes";
     if !has_rule && has_user.is_none() {
-        let answers = console::wait(kubernetes, started, plan);
+        let answers = admin::wait_for_console(kubernetes, started, plan);
         let later = plan.deferred("spread", leader, "the console runs", &["command"]);
         return Some(later.title(title).after([&written, &answers]));
     }
-    let listed = kubernetes.query("components").on(leader);
     let spread = plan
         .command("spread", leader, kubernetes.apply(paths::GATEWAYS))
-        .until([listed], "Rainbond has the rule", ANSWERS_S)
+        .until(Components::on(leader), "Rainbond has the rule", ANSWERS_S)
         .title(title)
         .after([&written]);
     Some(match has_user {
@@ -122,17 +121,19 @@ fn spread_gateways(
 
 /// Deletes a gateway that cannot start beside another one, if a node without a gateway answers.
 pub fn move_gateway(
+    cluster: &Cluster<Config>,
     kubernetes: Kubernetes<'_>,
-    observed: &Observations,
-    answering: &[&Node],
+    facts: &Facts,
     plan: &mut Plan,
 ) -> Option<Planned> {
-    let all = pods::current(observed.pods.known()?).ok()?;
-    let doubled = doubled(&all)?;
-    let is_free = |node: &&Node| of(&all, GATEWAY).all(|pod| pod.node != node.name);
-    let free = answering.iter().copied().find(is_free)?;
+    let all = pods::active(facts.leader.pods.known()?.clone());
+    let doubled = running::doubled(&all)?;
+    let is_free = |node: &&Node| running::of(&all, GATEWAY).all(|pod| pod.node != node.name);
+    let answers = |node: &&Node| facts.hosts.of(node).known().is_some();
+    let gateways = layout::gateways(cluster).into_iter();
+    let free = gateways.filter(answers).find(is_free)?;
     let leader = kubernetes.leader;
-    let listed = kubernetes.pods_of(NAMESPACE).on(leader);
+    let listed = running::list(NAMESPACE).on(leader);
     let delete = ["delete", "pod", &doubled.name, "--ignore-not-found"];
     let moved = plan
         .command("move-gateway", leader, kubernetes.command(&delete))
@@ -144,26 +145,19 @@ pub fn move_gateway(
     Some(moved)
 }
 
-/// The pods of a component.
-pub fn of<'a>(all: &'a [Pod], component: &'a str) -> impl Iterator<Item = &'a Pod> {
-    all.iter().filter(move |pod| {
-        pod.namespace == NAMESPACE && pod.name.starts_with(component) && !pod.has_ended()
-    })
-}
-
-/// A gateway that waits for the ports of another one on its node.
-pub fn doubled(all: &[Pod]) -> Option<&Pod> {
-    let shares = |pod: &Pod| of(all, GATEWAY).any(|it| it.node == pod.node && it.name != pod.name);
-    of(all, GATEWAY).find(|pod| !pod.is_ready && !pod.node.is_empty() && shares(pod))
-}
-
 /// Parts of objects, as a file with its id. Each object gets the id as an annotation.
-fn document(cluster: &Cluster<Config>, mut objects: Vec<Value>) -> (String, String) {
+struct Rules {
+    text: String,
+    id: String,
+}
+
+fn document(cluster: &Cluster<Config>, mut objects: Vec<Value>) -> Rules {
     let id = cluster.stable_uuid(&yaml::documents(&objects));
     for object in &mut objects {
         object["metadata"]["annotations"] = json!({ "arcus-placement": id });
     }
-    (yaml::documents(&objects), id)
+    let text = yaml::documents(&objects);
+    Rules { text, id }
 }
 
 fn component(name: &str, spec: Value) -> Value {
@@ -175,7 +169,7 @@ fn apart(name: &str) -> Value {
     json!({ "topologyKey": HOSTNAME, "labelSelector": { "matchLabels": { "name": name } } })
 }
 
-fn copies(cluster: &Cluster<Config>, has_console: bool) -> (String, String) {
+fn copies(cluster: &Cluster<Config>, has_console: bool) -> Rules {
     let copies = values::replicas(cluster);
     let mut objects = vec![json!({
         "apiVersion": "scheduling.k8s.io/v1",
@@ -214,7 +208,7 @@ fn copies(cluster: &Cluster<Config>, has_console: bool) -> (String, String) {
 }
 
 /// This `affinity` replaces the operator's own, so it also names the nodes.
-fn gateways(cluster: &Cluster<Config>) -> (String, String) {
+fn gateways(cluster: &Cluster<Config>) -> Rules {
     let names: Vec<&String> = layout::gateways(cluster)
         .iter()
         .map(|node| &node.name)
@@ -231,22 +225,19 @@ fn gateways(cluster: &Cluster<Config>) -> (String, String) {
     )
 }
 
-/// Evaluates `place`. The requests are those of Helm's goal, then the components. Each run of Helm resets the console to one copy.
+/// Evaluates `place`. Each run of Helm resets the console to one copy.
 pub fn is_placed(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let last = case.len() - 1;
-    release::has_run(case, last)?;
-    let listed = case.get::<Output>(last)?;
-    let (_, id) = copies(cluster, !components::lacks_console(listed));
-    let all = components::objects(listed);
-    let is_ours = |it: &&Object| match it.is_component {
-        true => COPIED.contains(&it.name.as_str()),
-        false => it.name == OPERATOR,
-    };
-    let is_placed = |it: &Object| {
+    release::is_installed(cluster, case)?;
+    let listed = Components::of(case)?;
+    let id = copies(cluster, !listed.lacks_console()).id;
+    let mut ours = COPIED.iter().filter_map(|name| listed.get(name));
+    let is_placed = |it: &Component| {
         it.placement == id && (it.name != CONSOLE || it.wanted == values::replicas(cluster))
     };
-    let mut ours = all.iter().filter(is_ours).peekable();
-    match ours.peek().is_some() && ours.all(is_placed) {
+    let has_operator = listed
+        .workload(OPERATOR)
+        .is_some_and(|it| it.placement == id);
+    match has_operator && ours.all(is_placed) {
         true => met(),
         false => unmet("Rainbond has no rules for its copies, or older ones"),
     }
@@ -254,48 +245,24 @@ pub fn is_placed(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `spread`.
 pub fn is_spread(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match components::component(case.get::<Output>(0)?, GATEWAY) {
-        Some(gateway) if gateway.placement == gateways(cluster).1 => met(),
+    match Components::of(case)?.get(GATEWAY) {
+        Some(gateway) if gateway.placement == gateways(cluster).id => met(),
         _ => unmet("Rainbond has no rule for its gateways, or an older one"),
     }
 }
 
 /// Evaluates `prioritise`.
 pub fn has_priority(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let all = components::objects(case.get::<Output>(0)?);
-    match all
-        .iter()
-        .any(|it| it.name == DATABASE && it.priority == PRIORITY)
-    {
-        true => met(),
-        false => unmet("the database has no priority"),
+    match Components::of(case)?.workload(DATABASE) {
+        Some(database) if database.priority == PRIORITY => met(),
+        _ => unmet("the database has no priority"),
     }
 }
 
 /// Evaluates `move-gateway`.
 pub fn has_moved(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match doubled(&pods::current(case.get::<Output>(0)?)?) {
+    match running::doubled(&pods::active(case.objects()?)) {
         Some(pod) => unmet(format!("{} has two gateways", pod.node)),
         None => met(),
-    }
-}
-
-/// Whether one node has all copies of a component, from the query `pods`.
-pub fn finding(output: &Output) -> Finding {
-    let all = pods::all(output);
-    let together = COPIED.iter().find_map(|name| {
-        let copies: Vec<&Pod> = of(&all, name).filter(|pod| pod.is_ready).collect();
-        let [first, others @ ..] = copies.as_slice() else {
-            return None;
-        };
-        let is_together = !others.is_empty() && others.iter().all(|pod| pod.node == first.node);
-        is_together.then_some((name, *first))
-    });
-    match together {
-        Some((name, pod)) => warned(format!(
-            "all copies of {name} run on {}; move one with `kubectl -n {NAMESPACE} delete pod {}`",
-            pod.node, pod.name
-        )),
-        None => passed("no node has all copies of a component"),
     }
 }

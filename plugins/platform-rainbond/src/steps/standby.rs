@@ -1,39 +1,32 @@
 //! Keeps the database's image on all workers. Otherwise, the console would wait for its download after the loss of a node.
 
-use crate::config::layout::Kubernetes;
+use crate::config::layout::{Kubernetes, NAMESPACE};
 use crate::config::{Config, paths};
-use crate::facts::components::{self, DATABASE};
-use crate::steps::release::NAMESPACE;
+use crate::facts::components::{Components, DATABASE};
+use crate::steps::ready::ANSWERS_S;
 use arcus_kubernetes::yaml;
 use arcus_sdk::prelude::*;
 use serde_json::json;
 
 const NAME: &str = "arcus-database-image";
 
-/// The image of a workload, from the query `components`.
-fn image(listed: &Output, name: &str) -> Option<String> {
-    let mut all = components::objects(listed).into_iter();
-    let workload = all.find(|it| !it.is_component && it.name == name)?;
-    Some(workload.image)
-}
-
 /// Adds the steps, and returns the last one. `started`: after this step, the database exists.
 pub fn plan(
     kubernetes: Kubernetes<'_>,
-    listed: &Observed<Output>,
+    listed: &Observed<Components>,
     started: &Planned,
     plan: &mut Plan,
 ) -> Planned {
     let leader = kubernetes.leader;
-    let last = match listed.known().and_then(|listed| image(listed, DATABASE)) {
-        Some(image) => {
-            let objects = file(paths::STANDBY).content(daemon_set(&image));
+    let last = match listed.known().and_then(|it| it.workload(DATABASE)) {
+        Some(database) => {
+            let objects = file(paths::STANDBY).content(daemon_set(&database.image));
             let written = plan
                 .file("standby-objects", leader, objects)
                 .after([started]);
-            let listed = kubernetes.query("components").on(leader);
+            let listed = Components::on(leader);
             plan.command("standby", leader, kubernetes.apply(paths::STANDBY))
-                .until([listed], "Kubernetes has the DaemonSet", 120)
+                .until(listed, "Kubernetes has the DaemonSet", ANSWERS_S)
                 .after([&written])
         }
         None => {
@@ -69,9 +62,9 @@ fn daemon_set(image: &str) -> String {
 
 /// Evaluates `standby`.
 pub fn is_kept(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let listed = case.get::<Output>(0)?;
-    match image(listed, NAME) {
-        Some(kept) if Some(&kept) == image(listed, DATABASE).as_ref() => met(),
+    let listed = Components::of(case)?;
+    match listed.workload(NAME).zip(listed.workload(DATABASE)) {
+        Some((kept, database)) if kept.image == database.image => met(),
         _ => unmet("the workers lack the image"),
     }
 }

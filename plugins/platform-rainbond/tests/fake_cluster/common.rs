@@ -1,6 +1,6 @@
 //! A fake cluster with simulations of Helm, `kubectl` and Rainbond.
 
-use crate::operator;
+use crate::{api, operator};
 use arcus_kubernetes::fake;
 use arcus_platform_rainbond::Rainbond;
 use arcus_sdk::contract::facts::Output;
@@ -41,6 +41,7 @@ pub fn world() -> World {
     for name in ["curl", "iptables"] {
         world.offers(Package::new(name, "1"));
     }
+    api::serve(&mut world);
     world.simulate(fake::registries);
     world.simulate(operator::programs);
     world.simulate(|world, run| {
@@ -151,7 +152,6 @@ pub fn foreign() -> World {
     for (key, value) in [
         ("release", "deployed"),
         ("settings", "example.com/own|k1|10.99.0.11 10.99.0.11|w1"),
-        ("operator", "rainbond-operator||"),
         ("class", "rancher.io/local-path "),
         ("console", "open"),
     ] {
@@ -243,7 +243,7 @@ fn helm(world: &mut World, run: &Invocation) -> Output {
     for (key, value) in [
         ("release", "deployed"),
         ("settings", settings.as_str()),
-        ("operator", "rainbond-operator|an-id|"),
+        ("installed id", "an-id"),
         ("data", "users"),
     ] {
         world.memory.insert(key.into(), value.into());
@@ -282,50 +282,18 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
                 let addresses = listed(&text, "nodesForGateway:", "internalIP: ");
                 let builders = listed(&text, "nodesForChaos:", "name: ");
                 let settings = format!("{images}|{names}|{address} {addresses}|{builders}");
-                let operator = format!("rainbond-operator||{}", value("arcus: "));
                 world.memory.insert("settings".into(), settings);
-                world.memory.insert("operator".into(), operator);
+                world.memory.insert("changed id".into(), value("arcus: "));
                 return run.prints("");
             }
             let class = format!("{} {}", value("provisioner: "), value("arcus: "));
             world.memory.insert("class".into(), class);
             run.prints("")
         }
-        ["get", "storageclass", "--output", "name"] => run.prints(of("classes")),
-        ["get", "storageclass", ..] => run.prints(of("class")),
-        ["--namespace", "rbd-system", "get", "secrets", ..] => match status(world) {
-            "" => run.prints(""),
-            status => run.prints(format!("9 superseded\n10 {status}\n")),
-        },
         ["--namespace", "rbd-system", "delete", "secret", ..] => {
             assert!(status(world).starts_with("pending"));
             world.memory.remove("release");
             run.prints("secret deleted\n")
-        }
-        ["--namespace", "rbd-system", "get", "rainbondcluster", ..] => run.prints(of("settings")),
-        [
-            "--namespace",
-            "rbd-system",
-            "get",
-            "persistentvolumeclaims",
-            ..,
-        ] => run.prints(of("claims")),
-        [.., output] if output.contains("STORAGE_CLASS_NAME") => run.prints(of("used class")),
-        ["--namespace", "rbd-system", "get", "deployment", ..] => run.prints(of("operator")),
-        ["--namespace", namespace, "get", "pods", ..] => {
-            let settings = of("settings");
-            let names = world.memory.get("old gateways").map(String::as_str);
-            let names = names.or(settings.split('|').nth(1)).unwrap_or_default();
-            let gateway = |node| format!("rbd-system\trbd-gateway-x\t{node}\tRunning\tTrue\t\t\n");
-            let pods = names.split_whitespace().map(gateway).collect::<String>() + &of("pods");
-            let own = pods
-                .split_inclusive('\n')
-                .filter(|pod| pod.starts_with(namespace));
-            run.prints(own.collect::<String>())
-        }
-        ["get", "pods", ..] => {
-            let own = "rbd-system\trbd-api-x\tk1\tRunning\tTrue\t\t\nrbd-system\thosts-job-x\tk1\tSucceeded\tFalse\t\t\n";
-            run.prints(format!("{own}{}", of("pods")))
         }
         other => panic!("no simulation of kubectl {other:?}"),
     }

@@ -9,8 +9,8 @@ use arcus_sdk::fake::Lab;
 fn lab(fast_failover: bool) -> Lab<Rainbond> {
     let mut world = world();
     world.nodes[2].roles.push("control-plane".into());
-    let database = "rbd-system\trbd-db-0\tk1\tRunning\tTrue\t\t\n";
-    world.memory.insert("pods".into(), database.into());
+    let database = arcus_kubernetes::fake::pod("rbd-system", "rbd-db-0", "k1");
+    world.put_object("v1/pods", database);
     let mut lab = Lab::<Rainbond>::new(with("{}", world).given(|given| {
         given.fast_failover = fast_failover;
         given

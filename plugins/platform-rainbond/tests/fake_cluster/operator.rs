@@ -6,12 +6,11 @@ use crate::common::{CHART, listed};
 use arcus_sdk::contract::facts::Output;
 use arcus_sdk::fake::{Invocation, World};
 
-const COMPONENTS: &str = "rbdcomponents,deployments,statefulsets,daemonsets";
 pub const PENDING: &str = "/var/lib/arcus-rainbond/admin-pending";
 pub const PASSWORD: &str = "/var/lib/arcus-rainbond/admin-password";
 pub const PORTS: &str = "arcus-rainbond-ports.service";
 
-fn of(world: &World, key: &str) -> String {
+pub fn of(world: &World, key: &str) -> String {
     world.memory.get(key).cloned().unwrap_or_default()
 }
 
@@ -97,7 +96,7 @@ pub fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Ou
             )),
             _ => run.fails(1, "Error from server (ServiceUnavailable): no endpoints\n"),
         },
-        ["get", "nodes", ..] => run.prints("k1|4|8Gi\nk2|4|8Gi\nw1|3500m|8000000Ki\n"),
+        ["get", "--raw", "/readyz"] => run.prints("ok"),
         ["apply", .., path] if path.ends_with("/placement.yaml") || path.ends_with("/gateways.yaml") => {
             let text = world.text(&run.node, path)?;
             let value = |key| text.lines().find_map(|line| line.trim().strip_prefix(key));
@@ -112,49 +111,14 @@ pub fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Ou
         }
         ["apply", .., path] if path.ends_with("/standby.yaml") => {
             assert!(world.text(&run.node, path)?.contains("image: \"mysql:8\""));
-            set(world, "standby", "DaemonSet|arcus-database-image|3|3|3||1|1||||mysql:8")
+            set(world, "standby", "mysql:8")
         }
         [_, _, "patch", "statefulset", ..] => set(world, "priority", "arcus-platform"),
         [_, _, "delete", "pod", name, _] => {
-            assert!(of(world, "pods").contains(name));
+            world.delete_object("v1/pods", &format!("rbd-system/{name}"));
             world.memory.remove("old gateways");
-            set(world, "pods", "")
-        }
-        [_, _, "get", COMPONENTS, ..] if world.memory.contains_key("settings") => run.prints(components(world)),
-        [_, _, "get", COMPONENTS, ..] => {
-            run.fails(1, "error: the server doesn't have a resource type \"rbdcomponents\"\n")
+            run.prints("")
         }
         _ => return None,
     })
-}
-
-/// As the operator does: old numbers for a component that was ready, and the chart's number for one gateway.
-fn components(world: &World) -> String {
-    let [id, rule, image, priority, variables] = [
-        "placement",
-        "gateway rule",
-        "gateway image",
-        "priority",
-        "variables",
-    ]
-    .map(|key| of(world, key));
-    let or = |key: &str, usual: String| world.memory.get(key).cloned().unwrap_or(usual);
-    let standby = of(world, "standby");
-    let count = or("consoles", "1".into());
-    let api = or("broken api", "Deployment|rbd-api|2|2|2|2|1|1".into());
-    let console = or(
-        "old console",
-        format!("Deployment|rbd-app-ui|{count}|{count}|{count}|{count}|1|1||||ui|A|10.99.0.100"),
-    );
-    format!(
-        "RbdComponent|rbd-api|2|2||2|1||{id}\n\
-         RbdComponent|rbd-gateway|1|2||2|1||{rule}|||{image}\n\
-         RbdComponent|rbd-chaos|2|||2|1|\n\
-         RbdComponent|rbd-app-ui|1|{count}||1|1||{id}|||ui|DB_TYPE {variables}\n\
-         Deployment|rainbond-operator|1|1|1|1|1|1|{id}\n\
-         Deployment|rbd-gateway|1|1|1|1|1|1\n\
-         DaemonSet|rbd-chaos|2|2|2||1|1\n\
-         StatefulSet|rbd-db|1|1||1|1|1||{priority}||mysql:8\n\
-         {api}\n{console}\n{standby}\n"
-    )
 }

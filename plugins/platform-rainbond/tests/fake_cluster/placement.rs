@@ -1,12 +1,15 @@
 //! Tests that Rainbond's pods are placed so that it survives the loss of a node.
 
+use crate::api::{PODS, with_field, workload};
 use crate::closed::{check, of_release_3, warns};
 use crate::common::{installed, with, world};
 use crate::plans::step;
+use arcus_kubernetes::fake::{pod, waiting};
 use arcus_platform_rainbond::Rainbond;
 use arcus_sdk::contract::actions::Disruption;
 use arcus_sdk::contract::checks::Outcome;
 use arcus_sdk::fake::Lab;
+use serde_json::json;
 
 const PLACEMENT: &str = "/var/lib/arcus-rainbond/placement.yaml";
 
@@ -75,12 +78,8 @@ fn gateways_with_users_restart_only_with_consent() {
 fn apply_moves_the_second_gateway_of_a_node() {
     let mut lab = installed("{}");
     set(&lab, "old gateways", "k1");
-    let first = "rbd-system\trbd-gateway-a\tk1\tRunning\tTrue\t\t\n";
-    set(
-        &lab,
-        "pods",
-        &format!("{first}rbd-system\trbd-gateway-b\tk1\tRunning\tFalse\tCrashLoopBackOff\t\n"),
-    );
+    let second = waiting(pod("rbd-system", "rbd-gateway-b", "k1"), "CrashLoopBackOff");
+    lab.world().put_object(PODS, second);
     lab.world()
         .machine("k2")
         .memory
@@ -96,17 +95,12 @@ fn apply_moves_the_second_gateway_of_a_node() {
 
 #[test]
 fn apply_waits_until_the_console_has_the_new_settings() {
-    for console in [
-        "2|2|2|2|1|1||||ui|A|10.99.0.9",
-        "2|2|2|2|1|1||||ui|ENTERPRISE_ID ENTERPRISE_ID|",
-        "1|1|1|1|1|1||||ui",
-    ] {
+    let old = json!([{ "name": "REGION_TCP_DOMAIN", "value": "10.99.0.9" }]);
+    let twice = json!([{ "name": "ENTERPRISE_ID" }, { "name": "ENTERPRISE_ID" }]);
+    for (count, env) in [(2, old), (2, twice), (1, json!([]))] {
         let mut lab = installed("{}");
-        set(
-            &lab,
-            "old console",
-            &format!("Deployment|rbd-app-ui|{console}"),
-        );
+        let console = workload("rbd-app-ui", count, json!({ "image": "ui", "env": env }));
+        set(&lab, "old console", &console.to_string());
         let (_, why) = lab.failure();
         assert!(why.contains("operator has not updated rbd-app-ui"), "{why}");
     }
@@ -115,39 +109,33 @@ fn apply_waits_until_the_console_has_the_new_settings() {
 #[test]
 fn verify_warns_of_copies_on_one_node() {
     let lab = installed("{}");
-    set(
-        &lab,
-        "pods",
-        "rbd-system\trbd-api-y\tk1\tRunning\tTrue\t\t\n",
-    );
+    lab.world()
+        .put_object(PODS, pod("rbd-system", "rbd-api-y", "k1"));
     warns(&lab, "copies", "all copies of rbd-api run on k1");
 }
 
 #[test]
 fn verify_warns_if_the_other_workers_are_too_full() {
     let lab = installed("{}");
-    let pod = |node, owner, cpu, memory| {
-        format!("team\tapp\t{node}\tRunning\tTrue\t\t\t\t{owner}\t{cpu}\t{memory}\n")
+    let run = |node, owner, key: &str, amounts: &[&str]| {
+        let container = |it| json!({ "resources": { "requests": { key: it } } });
+        let containers = Vec::from_iter(amounts.iter().map(container));
+        let mut pod = with_field(pod("team", node, node), "spec.containers", containers);
+        pod["metadata"]["ownerReferences"] = json!([{ "kind": owner }]);
+        lab.world().put_object(PODS, pod);
     };
-    let others = pod("k1", "ReplicaSet", "2 500m", "1Gi") + &pod("k2", "ReplicaSet", "2500m", "");
-    set(
-        &lab,
-        "pods",
-        &(others.clone() + &pod("w1", "ReplicaSet", "2", "")),
-    );
+    run("k1", "ReplicaSet", "cpu", &["2", "500m"]);
+    run("k2", "ReplicaSet", "cpu", &["2500m"]);
+    run("w1", "ReplicaSet", "cpu", &["2"]);
     assert_eq!(check(&lab, "capacity").0, Outcome::Passed);
-    set(&lab, "pods", &(others + &pod("w1", "DaemonSet", "3", "")));
+    run("w1", "DaemonSet", "cpu", &["3"]);
     warns(
         &lab,
         "capacity",
         "the pods of k1 request 2.5 processors, and the other workers have 2.0 free",
     );
-    set(
-        &lab,
-        "pods",
-        &(pod("k1", "StatefulSet", "", "7Gi")
-            + &pod("k2", "Node", "", "7Gi")
-            + &pod("w1", "Node", "", "7Gi")),
-    );
+    for (node, owner) in [("k1", "StatefulSet"), ("k2", "Node"), ("w1", "Node")] {
+        run(node, owner, "memory", &["7Gi"]);
+    }
     warns(&lab, "capacity", "7.0 GiB of memory");
 }

@@ -1,5 +1,6 @@
 //! Tests the installation, later changes, and recovery.
 
+use crate::api::{PODS, on_port_80, with_field};
 use crate::common::{VALUES, bare, foreign, installed, with, world};
 use arcus_platform_rainbond::Rainbond;
 use arcus_sdk::contract::actions::{Disruption, Step};
@@ -149,9 +150,10 @@ fn another_storage_class_of_this_name_is_refused() {
 #[test]
 fn an_application_on_port_80_is_refused_before_the_first_installation() {
     let mut lab = Lab::<Rainbond>::new(bare());
-    let pod = |phase: &str| format!("default\tapp-x\tk2\t{phase}\tTrue\t\t80\n");
     let add = |lab: &Lab<Rainbond>, phase: &str| {
-        lab.world().memory.insert("pods".into(), pod(phase));
+        let pod = on_port_80(arcus_kubernetes::fake::pod("default", "app-x", "k2"));
+        lab.world()
+            .put_object(PODS, with_field(pod, "status.phase", phase));
     };
     add(&lab, "Running");
     match lab.plan() {

@@ -78,7 +78,7 @@ fn the_provisioner_keeps_the_files_of_a_deleted_claim() {
         Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("shared-{}", std::process::id()));
     let tears_down = || {
         let mut script = Command::new("sh");
-        script.args(["-c", include_str!("../../src/steps/teardown.sh")]);
+        script.args(["-c", include_str!("../../src/config/teardown.sh")]);
         script.env("SHARED", &shared);
         script.env("VOL_DIR", "/var/lib/arcus-volumes/pvc-1_shop_files");
         script.status().unwrap().success()

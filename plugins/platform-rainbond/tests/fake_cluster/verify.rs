@@ -1,11 +1,14 @@
 //! Tests that `verify` finds what users report.
 
+use crate::api::{CLASSES, PODS, on_port_80, with_field, workload};
+use crate::closed::check;
 use crate::common::{MIRROR, foreign, installed, with};
 use arcus_kubernetes::fake;
 use arcus_platform_rainbond::Rainbond;
 use arcus_sdk::contract::checks::Outcome;
 use arcus_sdk::contract::facts::Socket;
 use arcus_sdk::fake::{Lab, World};
+use serde_json::json;
 
 /// Breaks something, and expects that only this check reports it.
 #[track_caller]
@@ -107,36 +110,40 @@ fn a_gateway_whose_port_is_taken() {
 
 #[test]
 fn another_ingress_controller() {
-    let pod = "kube-system\ttraefik-x\tk2\tRunning\tTrue\t\t80 443\n";
+    let pod = on_port_80(fake::pod("kube-system", "traefik-x", "k2"));
     finds(
         "ports",
         None,
         "kube-system/traefik-x uses port 80 of k2",
         |world| {
-            memory(world, "pods", pod);
+            world.put_object(PODS, pod);
         },
     );
 }
 
 #[test]
 fn pods_that_do_not_start() {
-    let pod = "rbd-system\trbd-db-0\tk2\tPending\tFalse\tImagePullBackOff\t\n";
+    let pod = fake::waiting(
+        fake::pod("rbd-system", "rbd-db-0", "k2"),
+        "ImagePullBackOff",
+    );
     finds("pods", None, "rbd-db-0 on k2: ImagePullBackOff", |world| {
-        memory(world, "pods", pod);
+        world.put_object(PODS, pod);
     });
 }
 
 #[test]
 fn components_without_current_copies() {
+    let api = |path, value| with_field(workload("rbd-api", 2, json!({})), path, value).to_string();
     for workload in [
-        "",
-        "Deployment|rbd-api||2|2|2|1|1",
-        "Deployment|rbd-api|2|2|2|2|2|1",
-        "Deployment|rbd-api|2|2|2|3|2|2",
-        "StatefulSet|rbd-api|1|1||1|2|2",
+        String::new(),
+        api("status.readyReplicas", 0),
+        api("metadata.generation", 2),
+        api("status.replicas", 3),
+        api("status.updatedReplicas", 1),
     ] {
         finds("components", None, "not ready: rbd-api", |world| {
-            memory(world, "broken api", workload)
+            memory(world, "broken api", &workload)
         });
     }
 }
@@ -169,11 +176,11 @@ fn a_missing_storage_class() {
         memory(world, "class", "");
     });
     let lab = installed(r#"{"storage-class": "nfs"}"#);
-    let has_nfs = "storageclass.storage.k8s.io/nfs\n";
-    memory(&mut lab.world(), "classes", has_nfs);
+    lab.world()
+        .put_object(CLASSES, json!({ "metadata": { "name": "nfs" } }));
     let says = "there is no storage class nfs";
     fake::finds(&lab, ("storage-class", None), says, |world| {
-        memory(world, "classes", "");
+        world.delete_object(CLASSES, "nfs");
     });
 }
 
@@ -197,25 +204,40 @@ fn a_release_that_was_interrupted() {
 }
 
 #[test]
-fn checks_wait_while_pods_start() {
+fn checks_wait_only_for_pods_without_an_error() {
     let lab = installed("{}");
-    let pod = "rbd-system\trbd-api-y\tk2\tPending\tFalse\tContainerCreating\t\n";
-    memory(&mut lab.world(), "pods", pod);
     memory(&mut lab.world(), "broken api", "");
-    let verified = lab.verify().unwrap_or_else(|trouble| panic!("{trouble}"));
-    let check = verified.checks.iter().find(|own| own.id == "components");
-    assert_eq!(check.unwrap().outcome, Outcome::Pending(120));
+    assert_eq!(check(&lab, "components").0, Outcome::Pending(20));
+    for (reason, outcome) in [
+        ("ContainerCreating", Outcome::Pending(120)),
+        ("ErrImagePull", Outcome::Failed),
+    ] {
+        let pod = fake::pod("rbd-system", "rbd-api-y", "k2");
+        lab.world().put_object(PODS, fake::waiting(pod, reason));
+        assert_eq!(check(&lab, "components").0, outcome);
+        assert_eq!(check(&lab, "pods").0, outcome);
+    }
+}
+
+#[test]
+fn another_control_plane_answers_for_a_lost_leader() {
+    let lab = installed("{}");
+    lab.world().machine("k1").reachable = false;
+    assert_eq!(check(&lab, "components").0, Outcome::Passed);
+    assert_eq!(lab.health().unwrap()[0].detail, "4 components run");
+    memory(&mut lab.world(), "broken api", "");
+    assert_eq!(lab.health().unwrap()[0].detail, "not ready: rbd-api");
 }
 
 #[test]
 fn apply_is_not_done_before_the_operator_and_the_provisioner_run() {
-    for pod in [
-        "rbd-system\trainbond-operator-x",
-        "arcus-storage\tarcus-storage-x",
+    for (namespace, name) in [
+        ("rbd-system", "rainbond-operator-x"),
+        ("arcus-storage", "arcus-storage-x"),
     ] {
         let mut lab = installed("{}");
-        let line = format!("{pod}\tk2\tPending\tFalse\tErrImagePull\t\n");
-        memory(&mut lab.world(), "pods", &line);
+        let pod = fake::waiting(fake::pod(namespace, name, "k2"), "ErrImagePull");
+        lab.world().put_object(PODS, pod);
         let trouble = lab.converge().expect_err("a pod waits").to_string();
         assert!(trouble.contains("-x on k2: ErrImagePull"), "{trouble}");
     }

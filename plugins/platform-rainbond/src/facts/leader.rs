@@ -1,0 +1,77 @@
+//! What the control plane that runs Helm knows about the installation.
+
+use crate::config::layout::{Kubernetes, NAMESPACE};
+use crate::config::{Config, compat, paths, provisioner};
+use crate::facts::components::Components;
+use crate::facts::setup::{self, Class, Operator, Settings};
+use crate::facts::{console, running};
+use arcus_kubernetes::helm::Revision;
+use arcus_kubernetes::pods::Pod;
+use arcus_sdk::prelude::*;
+
+probes! {
+    pub struct Observations(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>) {
+        pub helm: Observed<Option<FileFact>> = probe::file(paths::HELM),
+        /// The chart has the settings of [`compat::values`].
+        pub is_old: bool = compat::values(cluster).map(probe::file_is).convert(|it| it == Some(Known(FileMatch::Same))),
+        job: Observed<Option<JobFact>> = probe::job(format!("install:{}", kubernetes.leader.name)),
+        /// When the chart changed, in its first line.
+        pub changed: Observed<Output> = probe::query("changed", []),
+        revisions: Observed<Vec<Revision>> = setup::revisions(),
+        settings: Observed<Option<Settings>> = setup::settings(),
+        pub operator: Observed<Option<Operator>> = setup::operator(),
+        pub class: Observed<Option<Class>> = probe::get::<Class>(provisioner::CLASS),
+        pub components: Observed<Components> = Components::ask(),
+        pub pods: Observed<Vec<Pod>> = running::list(NAMESPACE),
+        pub console: Observed<Output> = kubernetes.query("console"),
+        admin_pending: Observed<Option<FileFact>> = probe::file(paths::ADMIN_PENDING),
+        admin_created: Observed<Option<FileFact>> = probe::file(paths::ADMIN_CREATED),
+    }
+}
+
+impl Observations {
+    pub fn status(&self) -> Option<&str> {
+        setup::status(self.revisions.known()?)
+    }
+
+    /// Arcus must create the console's administrator, or may have to.
+    pub fn lacks_admin(&self) -> bool {
+        match console::State::known(&self.console) {
+            Some(state) => !state.has_user || self.admin_pending.is_known_and(Option::is_some),
+            None => !self.admin_created.is_known_and(Option::is_some),
+        }
+    }
+
+    /// Kubernetes answers, and has no Rainbond yet.
+    pub fn is_first(&self) -> bool {
+        self.revisions.is_known_and(Vec::is_empty)
+    }
+
+    /// Rainbond is installed, and Helm has not run with this chart yet. `is_new`: it is not on the node yet.
+    pub fn is_upgrade(&self, is_new: bool) -> bool {
+        let changed = self
+            .changed
+            .known()
+            .and_then(|times| times.text().lines().next()?.parse::<u64>().ok());
+        let is_used = |job: &Option<JobFact>| {
+            job.as_ref()
+                .zip(changed)
+                .is_some_and(|(job, changed)| changed <= job.started_s)
+        };
+        (is_new || !self.job.is_known_and(is_used)) && self.status().is_some()
+    }
+
+    /// Helm was killed. Until its record is removed, it refuses to run.
+    pub fn is_interrupted(&self) -> bool {
+        let is_running = |job: &Option<JobFact>| job.as_ref().is_some_and(|job| job.running);
+        self.status().is_some_and(|it| it.starts_with("pending"))
+            && !self.job.is_known_and(is_running)
+    }
+
+    /// The operator restarts all gateways at the same time if their nodes or the repository of their images change.
+    pub fn restarts_gateways(&self, cluster: &Cluster<Config>) -> bool {
+        let differs =
+            |it: &Settings| it.images != cluster.config.images || !it.has_gateways_of(cluster);
+        matches!(&self.settings, Known(Some(it)) if differs(it))
+    }
+}
