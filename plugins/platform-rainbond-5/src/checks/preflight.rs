@@ -1,93 +1,60 @@
 //! Checks that only Rainbond's installer needs: settings that stop it, and what it changes without asking.
 
-use crate::Rainbond;
 use crate::config::{Config, member};
+use crate::steps::nodes::installer;
 use arcus_sdk::prelude::*;
-
-type Probes = (
-    Ask<Option<ServiceFact>>,
-    Vec<Ask<Option<ServiceFact>>>,
-    Ask<Option<FileFact>>,
-    Ask<Option<FileFact>>,
-    Ask<Option<String>>,
-    Ask<Os>,
-    Ask<Output>,
-    Ask<Output>,
-);
-type Answers = <Probes as arcus_sdk::Probes>::Answers;
 
 /// Services that the installer removes.
 const REMOVED: [&str; 4] = ["firewalld", "dnsmasq", "nscd", "ufw"];
 
-fn probes() -> Probes {
-    (
-        probe::service("node.service"),
-        REMOVED
-            .map(|name| probe::service(format!("{name}.service")))
-            .to_vec(),
-        probe::content("/etc/resolv.conf", 8_192),
-        // Metadata only.
-        probe::file("/root/.ssh/id_rsa"),
-        probe::sysctl("vm.overcommit_memory"),
-        probe::os(),
-        probe::query("own-address", []),
-        probe::query("swaps", []),
-    )
-}
-
-impl Preflight for Rainbond {
-    type Config = Config;
-
-    fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
-        let members = member::all(cluster);
-        let mut batch = cluster.batch();
-        let nodes = batch.each(members.iter().copied(), probes());
-        let first = member::managers(cluster).first().copied();
-        let others: Vec<&Node> = members
-            .iter()
-            .copied()
-            .filter(|node| first.is_some_and(|first| first.name != node.name))
-            .collect();
-        let logins = batch.each_of(first.map(|first| {
-            let ssh = others
-                .iter()
-                .map(|node| probe::reach(node.address.as_str(), 22));
-            (first, ssh.collect::<Vec<_>>())
-        }));
-        let mut answers = batch.send();
-        let (nodes, logins) = (answers.take(nodes), answers.take(logins));
-
-        let is_down = |node: &Node| {
-            let (_, _, _, _, _, os, ..) = nodes.of(node);
-            matches!(os, Unknown(problem) if problem.code == "node.unreachable")
-        };
-        let mut new = Vec::new();
-        for node in members {
-            if is_down(node) {
-                continue;
-            }
-            let answers = nodes.of(node);
-            let (agent, ..) = answers;
-            of_node(node, answers, checks);
-            if !agent.is_known_and(Option::is_some) {
-                new.push((node, answers));
-            }
-        }
-        if let Some(first) = first {
-            let results = others.iter().copied().zip(logins.of(first));
-            let results: Vec<_> = results.filter(|(node, _)| !is_down(node)).collect();
-            check_logins(first, &results, checks);
-        }
-        changes(&new, checks);
-        Ok(())
+probes! {
+    struct Answers() {
+        agent: Observed<Option<ServiceFact>> = probe::service("node.service"),
+        removed: [Observed<Option<ServiceFact>>; 4] = REMOVED.map(|name| probe::service(format!("{name}.service"))),
+        resolv: Observed<Option<FileFact>> = probe::content("/etc/resolv.conf", 8_192),
+        /// Metadata only.
+        key: Observed<Option<FileFact>> = probe::file("/root/.ssh/id_rsa"),
+        overcommit: Observed<Option<String>> = probe::sysctl("vm.overcommit_memory"),
+        os: Observed<Os> = probe::os(),
+        own_address: Observed<Output> = probe::query("own-address", []),
+        swaps: Observed<Output> = probe::query("swaps", []),
     }
 }
 
+survey! {
+    struct Facts(cluster: &Cluster<Config>, first: Option<&Node>, others: &[&Node]) {
+        nodes: PerNode<Answers> = survey::each(member::all(cluster), Answers::ask()),
+        logins: PerNode<Vec<Observed<Reachability>>> = survey::each(first, installer::reach_ssh(others)),
+    }
+}
+
+pub fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) {
+    let first = member::managers(cluster).first().copied();
+    let mut others = member::all(cluster);
+    others.retain(|node| first.is_some_and(|first| first.name != node.name));
+    let Facts { nodes, logins } = cluster.survey(Facts::ask(cluster, first, &others));
+    let is_down =
+        |node: &Node| matches!(&nodes.of(node).os, Unknown(it) if it.code == "node.unreachable");
+    let mut new = Vec::new();
+    for node in member::all(cluster).into_iter().filter(|it| !is_down(it)) {
+        let answers = nodes.of(node);
+        of_node(node, answers, checks);
+        if !answers.agent.is_known_and(Option::is_some) {
+            new.push((node, answers));
+        }
+    }
+    if let Some(first) = first {
+        let results = others.iter().copied().zip(logins.of(first));
+        let results: Vec<_> = results.filter(|(node, _)| !is_down(node)).collect();
+        check_logins(first, &results, checks);
+    }
+    changes(&new, checks);
+}
+
 fn of_node(node: &Node, answers: &Answers, checks: &mut Checks) {
-    let (_, _, resolv, _, overcommit, os, own_address, swaps) = answers;
     checks
         .on(node, "installer-kernel")
-        .evaluate(os, |os| match (os.id.as_str(), build(&os.kernel)) {
+        .evaluate(&answers.os, |os| match (os.id.as_str(), build(&os.kernel)) {
             ("centos", Some(862 | 957)) => warned(format!(
                 "{}: the installer of Rainbond 5.0 stops and asks a question on this kernel; install a kernel 4.x",
                 os.kernel
@@ -96,7 +63,7 @@ fn of_node(node: &Node, answers: &Answers, checks: &mut Checks) {
         });
     checks
         .on(node, "overcommit")
-        .evaluate(overcommit, |value| match value.as_deref().map(str::trim) {
+        .evaluate(&answers.overcommit, |value| match value.as_deref().map(str::trim) {
             Some("2") => failed(
                 "vm.overcommit_memory is 2, which the installer refuses: set it to 0 or 1 in /etc/sysctl.conf",
             ),
@@ -105,7 +72,7 @@ fn of_node(node: &Node, answers: &Answers, checks: &mut Checks) {
         });
     checks
         .on(node, "swap")
-        .evaluate(swaps, |output| match swap_kib(output) {
+        .evaluate(&answers.swaps, |output| match swap_kib(output) {
             Some(0) => passed("none"),
             Some(kib) => warned(format!(
                 "{} MiB: the installer disables it and deletes all lines with `swap` from /etc/fstab",
@@ -115,7 +82,7 @@ fn of_node(node: &Node, answers: &Answers, checks: &mut Checks) {
         });
     checks
         .on(node, "dns")
-        .evaluate(resolv, |file| {
+        .evaluate(&answers.resolv, |file| {
             let text = file.as_ref().map(|file| file.text()).unwrap_or_default();
             match name_servers(&text).as_slice() {
                 [] => warned(
@@ -128,11 +95,11 @@ fn of_node(node: &Node, answers: &Answers, checks: &mut Checks) {
             }
         });
     let check = checks.on(node, "hostname-resolves");
-    match own_address {
+    match &answers.own_address {
         Unknown(problem) if problem.code == "query.missing" => {
             check.unknown("the program hostname is not installed");
         }
-        _ => check.evaluate(own_address, |output| {
+        _ => check.evaluate(&answers.own_address, |output| {
             let address = output.text().split_whitespace().next().map(str::to_owned);
             match address {
                 Some(address) if output.status == 0 => passed(address),
@@ -183,12 +150,12 @@ fn changes(nodes: &[(&Node, &Answers)], checks: &mut Checks) {
         "disables all package sources in an offline installation".to_owned(),
     ];
     for (place, name) in REMOVED.iter().enumerate() {
-        let found = names(&|(_, removed, ..)| removed[place].is_known_and(Option::is_some));
+        let found = names(&|it| it.removed[place].is_known_and(Option::is_some));
         if !found.is_empty() {
             changes.push(format!("removes {name} from {found}"));
         }
     }
-    let keys = names(&|(_, _, _, key, ..)| key.is_known_and(Option::is_some));
+    let keys = names(&|it| it.key.is_known_and(Option::is_some));
     if !keys.is_empty() {
         changes.push(format!(
             "{keys} have a key of root now: logins with it to other machines stop working"

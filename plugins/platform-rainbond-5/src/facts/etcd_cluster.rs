@@ -3,9 +3,7 @@
 use crate::config::{Config, member, paths};
 use crate::facts::bootstrap::BootstrapNode;
 use crate::facts::etcd::{self, Member};
-use crate::steps::nodes::reinstalled;
 use arcus_sdk::prelude::*;
-use arcus_sdk::{Batch, Got};
 
 /// Group of the steps that change the members of etcd. Only one of them runs at a time.
 pub const MEMBERSHIP: &str = "membership";
@@ -13,43 +11,45 @@ pub const MEMBERSHIP: &str = "membership";
 /// A manager other than the first.
 pub struct Other<'a> {
     pub node: &'a Node,
-    /// Job on the first manager that installs this one.
-    pub install: Observed<Option<JobFact>>,
-    /// Whether the first manager can connect to its etcd.
-    pub reached: Observed<Reachability>,
-    /// Unit of its etcd.
-    pub unit: Observed<Option<ServiceFact>>,
-    /// Folder with the data of its etcd.
-    pub data: Observed<Option<DirectoryFact>>,
-    /// Folder of Rainbond.
-    pub home: Observed<Option<DirectoryFact>>,
-    /// Files of the disk test, by path.
-    pub disk_tests: Vec<(&'static str, Observed<Option<FileFact>>)>,
-    /// Unit of its gateway.
-    pub gateway: Observed<Option<ServiceFact>>,
+    pub facts: Manager,
+}
+
+survey! {
+    pub struct Manager(first: &Node, node: &Node) {
+        install: Observed<Option<JobFact>> = survey::one(first, probe::job(format!("install:{}", node.name))),
+        /// Whether the first manager can connect to its etcd.
+        pub reached: Observed<Reachability> = survey::one(first, probe::reach(node.address.as_str(), 2379)),
+        pub unit: Observed<Option<ServiceFact>> = survey::one(node, probe::service(etcd::UNIT)),
+        pub data: Observed<Option<DirectoryFact>> = survey::one(node, probe::directory(paths::ETCD)),
+        pub home: Observed<Option<DirectoryFact>> = survey::one(node, probe::directory(paths::HOME)),
+        pub disk_tests: Vec<Observed<Option<FileFact>>> = survey::one(node, paths::DISK_TESTS.map(probe::file).to_vec()),
+        gateway: Observed<Option<ServiceFact>> = survey::one(node, probe::service("rbd-gateway.service")),
+    }
 }
 
 impl Other<'_> {
     /// Whether its etcd runs, as far as the first manager can see.
     pub fn runs(&self) -> bool {
-        self.reached
+        self.facts
+            .reached
             .is_known_and(|reach| *reach == Reachability::Open)
     }
 
     /// Whether the first manager is installing it.
     fn is_installing(&self) -> bool {
-        self.install
+        self.facts
+            .install
             .is_known_and(|job| job.as_ref().is_some_and(|job| job.running))
     }
 
     /// Whether the installation of its gateway failed. Rainbond then still reports the node as running, and `grctl node install` skips it.
     pub fn has_no_gateway(&self) -> bool {
-        !self.is_installing() && self.gateway == Known(None)
+        !self.is_installing() && self.facts.gateway == Known(None)
     }
 
     /// Whether Arcus tried to install it, without success.
     fn has_failed(&self) -> bool {
-        self.install.is_known_and(|job| {
+        self.facts.install.is_known_and(|job| {
             job.as_ref()
                 .is_some_and(|job| !job.running && !job.text().contains("successful"))
         })
@@ -72,99 +72,50 @@ pub struct EtcdCluster<'a> {
     pub bare: Vec<String>,
 }
 
-/// Reads the state.
+survey! {
+    pub struct EtcdFacts(cluster: &Cluster<Config>, first: &Node) {
+        members: Observed<Output> = survey::one(first, etcd::ask_members(first)),
+        health: Observed<Output> = survey::one(first, probe::query("etcd-health", [])),
+        script: Observed<Option<FileFact>> = survey::one(first, probe::content(paths::START_ETCD, 16_384)),
+        database: Observed<Option<ServiceFact>> = survey::one(first, probe::service("rbd-db.service")),
+        others: Vec<Manager> = survey::all(others(cluster, first).into_iter().map(|node| Manager::ask(first, node))),
+        agents: PerNode<Observed<Option<ServiceFact>>> = survey::each(member::joining(cluster, first), probe::service("node.service")),
+        homes: PerNode<Observed<Option<DirectoryFact>>> = survey::each(member::joining(cluster, first), probe::directory(paths::HOME)),
+    }
+}
+
+fn others<'a>(cluster: &'a Cluster<Config>, first: &Node) -> Vec<&'a Node> {
+    let mut managers = member::managers(cluster);
+    managers.retain(|node| node.name != first.name);
+    managers
+}
+
+/// Reads the state in a round trip of its own.
 pub fn read<'a>(cluster: &'a Cluster<Config>, bootstrap: &BootstrapNode<'_>) -> EtcdCluster<'a> {
-    read_with(cluster, bootstrap, cluster.batch()).0
+    let facts = cluster.survey(EtcdFacts::ask(cluster, bootstrap.node));
+    EtcdCluster::new(cluster, bootstrap.node, facts)
 }
 
-/// As [`read`], together with the questions that are already in the batch.
-pub fn read_with<'a>(
-    cluster: &'a Cluster<Config>,
-    bootstrap: &BootstrapNode<'_>,
-    mut batch: Batch<'_, Config>,
-) -> (EtcdCluster<'a>, Got) {
-    let others: Vec<&Node> = member::managers(cluster)
-        .into_iter()
-        .filter(|node| node.name != bootstrap.node.name)
-        .collect();
-    let own = batch.one(
-        bootstrap.node,
-        (
-            etcd::ask_members(bootstrap.node),
-            probe::query("etcd-health", []),
-            probe::content(paths::START_ETCD, 16_384),
-            probe::service("rbd-db.service"),
-        ),
-    );
-    let views: Vec<_> = others
-        .iter()
-        .map(|node| {
-            (
-                probe::job(format!("install:{}", node.name)),
-                probe::reach(node.address.as_str(), 2379),
-            )
-        })
-        .collect();
-    let views = batch.one(bootstrap.node, views);
-    let units = batch.each(
-        others.iter().copied(),
-        (
-            probe::service(etcd::UNIT),
-            probe::directory(paths::ETCD),
-            probe::directory(paths::HOME),
-            paths::DISK_TESTS.map(probe::file).to_vec(),
-            probe::service("rbd-gateway.service"),
-        ),
-    );
-    let software = batch.each(
-        member::joining(cluster, bootstrap.node),
-        reinstalled::probes(),
-    );
-    let mut got = batch.send();
-    let bare = reinstalled::bare(&got.take(software));
-    let (list, health, script, database) = got.take(own);
-    let views = got.take(views);
-    let units = got.take(units);
-    let members = match list {
-        Known(output) => match etcd::members(&output) {
-            Ok(members) => Known(members),
-            Err(why) => Unknown(
-                problem("rainbond.etcd-silent", why)
-                    .on(bootstrap.node)
-                    .retryable(),
-            ),
-        },
-        Unknown(problem) => Unknown(problem),
-    };
-    let others = others
-        .into_iter()
-        .zip(views)
-        .map(|(node, (install, reached))| {
-            let (unit, data, home, disk_tests, gateway) = units.of(node).clone();
-            let disk_tests = paths::DISK_TESTS.into_iter().zip(disk_tests).collect();
-            Other {
-                node,
-                install,
-                reached,
-                unit,
-                data,
-                home,
-                disk_tests,
-                gateway,
-            }
-        });
-    let etcd_cluster = EtcdCluster {
-        members,
-        healthy: health.map(|output| etcd::is_healthy(&output)),
-        script,
-        database,
-        others: others.collect(),
-        bare,
-    };
-    (etcd_cluster, got)
-}
+impl<'a> EtcdCluster<'a> {
+    pub fn new(cluster: &'a Cluster<Config>, first: &Node, facts: EtcdFacts) -> Self {
+        let members = match facts.members.map(|output| etcd::members(&output)) {
+            Known(Ok(members)) => Known(members),
+            Known(Err(why)) => Unknown(problem("rainbond.etcd-silent", why).on(first).retryable()),
+            Unknown(problem) => Unknown(problem),
+        };
+        let others = others(cluster, first).into_iter().zip(facts.others);
+        let bare = (facts.agents.known())
+            .filter(|(node, agent)| agent.is_none() && facts.homes.get(node) == Some(&Known(None)));
+        EtcdCluster {
+            members,
+            healthy: facts.health.map(|output| etcd::is_healthy(&output)),
+            script: facts.script,
+            database: facts.database,
+            others: others.map(|(node, facts)| Other { node, facts }).collect(),
+            bare: bare.map(|(node, _)| node.to_owned()).collect(),
+        }
+    }
 
-impl EtcdCluster<'_> {
     /// Whether a member with this address is registered.
     pub fn has(&self, address: &str) -> bool {
         self.members
@@ -198,7 +149,7 @@ impl EtcdCluster<'_> {
             (other.has_failed() || is_bare(other))
                 && !other.is_installing()
                 && !other.runs()
-                && matches!(other.reached, Known(_))
+                && matches!(other.facts.reached, Known(_))
         };
         self.others
             .iter()

@@ -1,6 +1,6 @@
 //! Settings that the installer wrote on the nodes. Read once for all modules that check or correct them.
 
-use crate::config::{Config, member, paths};
+use crate::config::paths;
 use arcus_sdk::prelude::*;
 
 /// Maximum size of a file, in bytes.
@@ -9,81 +9,30 @@ const MAX_BYTES: u32 = 65_536;
 /// Text of a file; `None` if the file does not exist.
 pub type Text = Observed<Option<String>>;
 
-/// The settings on one node.
-pub struct NodeSettings {
-    /// Settings of the node's name server.
-    pub dns: Text,
-    /// Unit of the name server, which the agent creates from these settings.
-    pub dns_unit: Text,
-    /// Start script of the agent.
-    pub agent: Text,
-    /// Start script of the etcd proxy, on compute nodes.
-    pub proxy: Text,
-    /// Settings of calico for pods.
-    pub cni: Text,
-    /// Network services that the agent runs.
-    pub network_services: Text,
-    /// The installer's choice of network, on the first node.
-    pub network_choice: Text,
-    /// Template from which cloud-init writes `/etc/hosts` at each boot.
-    pub hosts_template: Option<String>,
-    /// Whether the agent has started since its script last changed. `false` if unknown.
-    pub agent_is_current: bool,
+/// The settings on all nodes with Rainbond.
+pub type InstalledSettings = PerNode<NodeSettings>;
+
+probes! {
+    pub struct NodeSettings() {
+        /// Settings of the node's name server, and the unit that the agent creates from them.
+        pub dns: Text = text(paths::DNS),
+        pub dns_unit: Text = text(paths::DNS_UNIT),
+        /// Start scripts of the agent, and of the etcd proxy on compute nodes.
+        pub agent: Text = text(paths::START_NODE),
+        pub proxy: Text = text(paths::START_PROXY),
+        pub cni: Text = text(paths::CALICO),
+        /// Network services that the agent runs.
+        pub network_services: Text = text(paths::NETWORK_SERVICES),
+        /// The installer's choice of network, on the first node.
+        pub network_choice: Text = text(paths::NETWORK_CHOICE),
+        /// Template from which cloud-init writes `/etc/hosts` at each boot.
+        pub hosts_template: Option<String> = probe::file_change(paths::HOSTS).convert(|it| it.known()?.template.clone()),
+        pub agent_unit: Observed<Option<ServiceFact>> = probe::service_with("node.service", [paths::START_NODE]),
+    }
 }
 
-/// The settings on all nodes with Rainbond.
-pub struct InstalledSettings(PerNode<(Files, Observed<Option<ServiceFact>>, Observed<FileChange>)>);
-
-type Files = Vec<Observed<Option<FileFact>>>;
-
-/// In the order of the fields of [`NodeSettings`].
-const PATHS: [&str; 7] = [
-    paths::DNS,
-    paths::DNS_UNIT,
-    paths::START_NODE,
-    paths::START_PROXY,
-    paths::CALICO,
-    paths::NETWORK_SERVICES,
-    paths::NETWORK_CHOICE,
-];
-
-impl InstalledSettings {
-    /// Reads the settings of all nodes.
-    pub fn read(cluster: &Cluster<Config>) -> Self {
-        let asks = PATHS.map(|path| probe::content(path, MAX_BYTES)).to_vec();
-        InstalledSettings(cluster.ask_each(
-            member::all(cluster),
-            (
-                asks,
-                probe::service_with("node.service", [paths::START_NODE]),
-                probe::file_change(paths::HOSTS),
-            ),
-        ))
-    }
-
-    /// The settings of this node.
-    pub fn at(&self, node: &Node) -> NodeSettings {
-        let (files, agent, hosts) = self.0.of(node);
-        let mut files = files
-            .iter()
-            .map(|observed| observed.clone().map(|fact| fact.map(|fact| fact.text())));
-        let mut next = || files.next().unwrap_or(Known(None));
-        NodeSettings {
-            dns: next(),
-            dns_unit: next(),
-            agent: next(),
-            proxy: next(),
-            cni: next(),
-            network_services: next(),
-            network_choice: next(),
-            hosts_template: hosts.known().and_then(|change| change.template.clone()),
-            agent_is_current: agent.is_known_and(|agent| {
-                agent
-                    .as_ref()
-                    .is_some_and(|agent| agent.active && !agent.stale)
-            }),
-        }
-    }
+fn text(path: &str) -> Asks<Text> {
+    probe::content(path, MAX_BYTES).convert(|it| it.map(|file| file.map(|file| file.text())))
 }
 
 /// Met if the service in the first request of a goal runs with its current files.

@@ -27,7 +27,7 @@ pub fn problem_of_etcd(
     };
     let is_down = |other: &&Other<'_>| {
         etcd_cluster.has_run(&other.node.address)
-            && matches!(other.reached, Known(_))
+            && matches!(other.facts.reached, Known(_))
             && !other.runs()
     };
     let down: Vec<&str> = etcd_cluster

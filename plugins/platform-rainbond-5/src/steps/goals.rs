@@ -1,6 +1,5 @@
 //! Goals of the steps. They check the result on the nodes, because `grctl` returns 0 when it fails.
 
-use crate::checks::drills;
 use crate::config::addresses::Addresses;
 use crate::config::version::Version;
 use crate::config::{Config, Install, member, paths};
@@ -16,8 +15,6 @@ type ClusterRef<'a> = &'a Cluster<Config>;
 /// Which function evaluates which steps.
 pub fn goals() -> Goals<Config> {
     Goals::new()
-        .on("quorum", drills::has_quorum)
-        .on("answers", drills::lists_nodes)
         .on("fetch", digest)
         .on("upload", digest)
         .on("install-grctl", placed)
@@ -178,7 +175,7 @@ fn init(cluster: ClusterRef, case: &Case<'_>) -> GoalResult {
         }
     }
     silent?;
-    let job = case.get::<Option<JobFact>>(marks)?;
+    let job = case.job()?;
     match job {
         Some(job) if job.running => unmet(progress("init", job)),
         Some(job) => {
@@ -226,7 +223,7 @@ fn installed(_: ClusterRef, case: &Case<'_>) -> GoalResult {
         // The list may be missing because of this failure: a second manager that does not run leaves etcd without a majority.
         Err(silence) => {
             let ended = case
-                .get::<Option<JobFact>>(1)?
+                .job()?
                 .as_ref()
                 .filter(|job| !job.running)
                 .map(JobText::text);
@@ -245,10 +242,10 @@ fn installed(_: ClusterRef, case: &Case<'_>) -> GoalResult {
             );
         }
     };
-    let job = case.get::<Option<JobFact>>(1)?.as_ref();
+    let job = case.job()?.as_ref();
     let tail = job.map(JobText::text).unwrap_or_default();
     // 5.1 reports a node as running as soon as its agent runs: during its installation, and even after that failed.
-    let lacks_gateway = case.len() > 2 && matches!(case.get::<Option<ServiceFact>>(2), Ok(None));
+    let lacks_gateway = matches!(case.service("rbd-gateway.service"), Ok(None));
     match (job, listed.status.word.as_str()) {
         (Some(job), _) if job.running => unmet(progress("installation", job)),
         _ if listed.status.is_installed() && !lacks_gateway => met(),
@@ -274,7 +271,7 @@ fn installed(_: ClusterRef, case: &Case<'_>) -> GoalResult {
 
 fn member(_: ClusterRef, case: &Case<'_>) -> GoalResult {
     grctl::has_status(case, 0, |status| status.word == "running")?;
-    match case.get::<Reachability>(1)? {
+    match case.fact(probe::reach(case.node()?.address.as_str(), 2379))? {
         Reachability::Open => {}
         Reachability::Refused => {
             return unmet(format!(
@@ -288,13 +285,13 @@ fn member(_: ClusterRef, case: &Case<'_>) -> GoalResult {
     }
     // `grctl` alone is not enough.
     let node = case.node()?;
-    match etcd::members(case.get::<Output>(2)?) {
+    match etcd::members(case.query("etcd-members")?) {
         Ok(members) if members.iter().any(|member| member.is(&node.address)) => {}
         Ok(_) => return unmet(format!("{} is not registered in etcd", case.subject())),
         // A healthy member proves the same: without its peers it would not be healthy.
         Err(_) => {}
     }
-    if etcd::is_healthy(case.get::<Output>(3)?) {
+    if etcd::is_healthy(case.query("etcd-health")?) {
         met()
     } else {
         unmet(format!("etcd on {} is not healthy", case.subject()))
@@ -309,7 +306,7 @@ fn settled(_: ClusterRef, case: &Case<'_>) -> GoalResult {
     if listed.status.is_good() {
         return met();
     }
-    match case.get::<Option<ServiceFact>>(1)? {
+    match case.service("node.service")? {
         Some(agent) if agent.active && agent.since_s < SETTLES_S => {
             unmet(format!("{} is {}", case.subject(), listed.status))
         }

@@ -69,3 +69,10 @@ fn verify_finds_another_network() {
         );
     }
 }
+
+#[test]
+fn the_quick_check_passes_after_the_installation() {
+    let checks = installed().health().unwrap();
+    assert!(checks.iter().any(|it| it.id == "etcd"));
+    assert!(checks.iter().all(|it| it.outcome == Outcome::Passed));
+}

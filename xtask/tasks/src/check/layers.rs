@@ -45,6 +45,18 @@ const CRATES: &[(&str, &[&str])] = &[
         &["failures folders usage", "recovery", "disks", "csi"],
     ),
     (
+        "plugins/platform-rainbond/src/",
+        &["config", "facts", "steps", "checks"],
+    ),
+    (
+        "plugins/platform-rainbond-5/src/",
+        &["config", "facts", "steps", "checks"],
+    ),
+    (
+        "plugins/platform-rainbond-5/src/steps/",
+        &["nodes", "first", "failover", "goals"],
+    ),
+    (
         "host/engine/src/",
         &[
             "model", "local", "cluster", "plan", "run", "commands", "engine",

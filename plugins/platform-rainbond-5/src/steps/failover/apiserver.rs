@@ -6,10 +6,10 @@ use crate::facts::installed;
 use arcus_sdk::prelude::*;
 
 /// Port of the gateway.
-const GATEWAY_PORT: u16 = 6443;
+pub const GATEWAY_PORT: u16 = 6443;
 /// Port of the API behind the gateway.
 const API_PORT: u16 = 6442;
-const UNIT: &str = "kube-apiserver.service";
+pub const UNIT: &str = "kube-apiserver.service";
 
 /// The lines of the API among the settings of all Kubernetes services.
 fn section(lines: &[&str]) -> Option<std::ops::Range<usize>> {
@@ -24,7 +24,7 @@ fn section(lines: &[&str]) -> Option<std::ops::Range<usize>> {
 }
 
 /// The port of the API in these settings. `None`: they have no API.
-fn port(text: &str) -> Option<u16> {
+pub fn port(text: &str) -> Option<u16> {
     let lines: Vec<&str> = text.lines().collect();
     let configured = lines[section(&lines)?]
         .iter()
@@ -91,16 +91,15 @@ fn with_free_port(text: &str) -> Option<String> {
 }
 
 /// Moves the API to port 6442, on one manager after the other.
-pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) {
+pub fn plan(
+    cluster: &Cluster<Config>,
+    settings: &PerNode<Observed<Option<FileFact>>>,
+    plan: &mut Plan,
+) {
     if !cluster.config.version.may_clash_with_gateway() {
         return;
     }
-    let managers = member::managers(cluster);
-    let settings = cluster.ask_each(
-        managers.iter().copied(),
-        probe::content(paths::KUBERNETES, 65_536),
-    );
-    for node in managers {
+    for node in member::managers(cluster) {
         // The next manager follows when this one's API answers.
         let in_turn = |step: Planned| {
             step.needs(milestone::PLATFORM_JOINED, [node])
@@ -180,14 +179,14 @@ pub fn updated(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 /// Evaluates `api-run`.
 pub fn runs(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     installed::runs_with_new_settings(case)?;
-    let output = case.get::<Output>(1)?;
+    let output = case.query("kubernetes-health")?;
     if output.status != 0 {
         return unmet(format!(
             "it does not answer: {}",
             output.error_text().lines().next().unwrap_or_default()
         ));
     }
-    let sockets = case.get::<Vec<Socket>>(2)?;
+    let sockets = case.fact(probe::sockets())?;
     let is_open = |port: u16| {
         sockets
             .iter()
@@ -199,53 +198,6 @@ pub fn runs(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         (true, false) => unmet(format!(
             "the gateway does not listen on port {GATEWAY_PORT} yet"
         )),
-    }
-}
-
-/// Adds the checks, for both versions.
-pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
-    let managers = member::managers(cluster);
-    let answers = cluster.ask_each(
-        managers.iter().copied(),
-        (
-            probe::content(paths::KUBERNETES, 65_536),
-            probe::service_with(UNIT, [paths::KUBERNETES_UNIT]),
-            probe::query("kubernetes-health", []),
-        ),
-    );
-    for node in managers {
-        let (file, service, health) = answers.of(node);
-        checks.on(node, "kubernetes-port").evaluate(file, |file| {
-            match file.as_ref().map(|file| port(&file.text())) {
-                Some(Some(GATEWAY_PORT)) => failed(format!(
-                    "the gateway and the Kubernetes API both use port {GATEWAY_PORT}"
-                )),
-                Some(Some(port)) => passed(format!("the API uses port {port}")),
-                Some(None) => failed(format!("{} has no kube-apiserver", paths::KUBERNETES)),
-                None => failed(format!("there is no {}", paths::KUBERNETES)),
-            }
-        });
-        let check = checks.on(node, "kubernetes");
-        match (service, health) {
-            (Known(Some(service)), _) if service.active && service.stale => {
-                check.failed("it still runs with its old settings")
-            }
-            (Known(service), Known(output))
-                if output.status != 0
-                    || !service.as_ref().is_some_and(|service| service.active) =>
-            {
-                check.failed(
-                    output
-                        .error_text()
-                        .lines()
-                        .next()
-                        .unwrap_or("it does not answer")
-                        .to_owned(),
-                );
-            }
-            (Known(_), Known(_)) => check.passed("it answers"),
-            (Unknown(problem), _) | (_, Unknown(problem)) => check.unanswered(problem),
-        }
     }
 }
 

@@ -10,20 +10,25 @@ use arcus_sdk::prelude::*;
 const FOLDER: &str = "/opt/rainbond/etc/rbd-api/region.goodrain.me/ssl";
 
 /// The certificate on the first manager.
-struct Certificate {
+pub struct Certificate {
     /// Whether it is valid for the virtual address.
-    is_valid: bool,
+    pub is_valid: bool,
     /// Its expiry in seconds since 1970.
-    expires: Option<u64>,
+    pub expires: Option<u64>,
 }
 
 /// Reads the certificate. `None`: unknown, or not needed.
-fn read(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>) -> Option<Certificate> {
-    if bootstrap.stage != Stage::Done || cluster.config.version.names_its_api() {
-        return None;
-    }
-    let address = Addresses::of(cluster)?.managers;
-    let output = cluster.ask_one(bootstrap.node, probe::query("api-certificate", [address]));
+pub fn ask(
+    cluster: &Cluster<Config>,
+    bootstrap: &BootstrapNode<'_>,
+) -> Survey<Option<Certificate>> {
+    let is_needed = bootstrap.stage == Stage::Done && !cluster.config.version.names_its_api();
+    let addresses = Addresses::of(cluster).filter(|_| is_needed);
+    let query = addresses.map(|it| probe::query("api-certificate", [it.managers]));
+    survey::one(bootstrap.node, query).convert(|output| read(&output?))
+}
+
+fn read(output: &Observed<Output>) -> Option<Certificate> {
     let text = output.known().filter(|output| output.is_ok())?.text();
     let end = text.lines().find_map(|line| line.strip_prefix("notAfter="));
     let is_valid = match () {
@@ -38,8 +43,13 @@ fn read(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>) -> Option<Cert
 }
 
 /// Warns of a certificate for another address, with the commands for a new one.
-pub fn plan(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>, plan: &mut Plan) {
-    if let (Some(certificate), Some(addresses)) = (read(cluster, bootstrap), Addresses::of(cluster))
+pub fn plan(
+    cluster: &Cluster<Config>,
+    bootstrap: &BootstrapNode<'_>,
+    certificate: Option<Certificate>,
+    plan: &mut Plan,
+) {
+    if let (Some(certificate), Some(addresses)) = (certificate, Addresses::of(cluster))
         && !certificate.is_valid
     {
         let message = format!(
@@ -66,24 +76,4 @@ fn by_hand(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>, address: &s
         bootstrap = bootstrap.node.name,
         region = cluster.config.region,
     )
-}
-
-/// A warning only: clients that do not check the certificate still work.
-pub fn verify(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>, checks: &mut Checks) {
-    if let (Some(certificate), Some(addresses)) = (read(cluster, bootstrap), Addresses::of(cluster))
-    {
-        if let Some(expires) = certificate.expires {
-            let kind = AssetKind::Certificate(expires);
-            checks.asset(bootstrap.node, "Rainbond's API", kind);
-        }
-        let check = checks.on(bootstrap.node, "api-certificate");
-        if certificate.is_valid {
-            check.passed(format!("valid for {}", addresses.managers))
-        } else {
-            check.warned(format!(
-                "not valid for {}: `arcus plan` shows how to create a new one",
-                addresses.managers
-            ))
-        }
-    }
 }

@@ -4,7 +4,7 @@
 use crate::config::addresses::Addresses;
 use crate::config::{Config, Install, paths};
 use crate::facts::bootstrap::{BootstrapNode, Stage};
-use crate::steps::failover::region::{self, Region};
+use crate::facts::regions::{self, Region};
 use arcus_sdk::prelude::*;
 
 /// The vendor gives domains below this one.
@@ -18,8 +18,8 @@ fn may_have_vendor_domain(config: &Config) -> bool {
 }
 
 /// A name below the vendor's domain of this data centre. `None`: the domain is another one, or unknown.
-fn vendor_name(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>) -> Option<String> {
-    match region::parse_regions(bootstrap.regions.known()?, &cluster.config.region) {
+pub fn vendor_name(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>) -> Option<String> {
+    match regions::parse_regions(bootstrap.regions.known()?, &cluster.config.region) {
         Region::Found(entry)
             if entry.httpdomain.ends_with(VENDORS) && entry.httpdomain != PLACEHOLDER =>
         {
@@ -33,7 +33,7 @@ fn vendor_name(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>) -> Opti
 pub fn refuse_change(config: &Config, bootstrap: &BootstrapNode<'_>, plan: &mut Plan) {
     if let (Some(new), Stage::Done, Known(output)) =
         (&config.domain, &bootstrap.stage, &bootstrap.regions)
-        && let Region::Found(entry) = region::parse_regions(output, &config.region)
+        && let Region::Found(entry) = regions::parse_regions(output, &config.region)
         && !entry.httpdomain.is_empty()
         && !entry.httpdomain.eq_ignore_ascii_case(new)
     {
@@ -87,7 +87,7 @@ pub fn plan(
 }
 
 /// Whether the only address in the output is `wanted`. `Err`: what the output has instead.
-fn resolves_to(output: &Output, wanted: &str) -> Result<(), String> {
+pub fn resolves_to(output: &Output, wanted: &str) -> Result<(), String> {
     let text = output.text();
     let found: std::collections::BTreeSet<&str> = text
         .lines()
@@ -111,22 +111,11 @@ pub fn evaluate(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     resolves_to(case.get::<Output>(0)?, addresses.gateways).or_else(unmet)
 }
 
-pub fn verify(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>, checks: &mut Checks) {
-    let Some(addresses) =
-        Addresses::of(cluster).filter(|_| may_have_vendor_domain(&cluster.config))
-    else {
-        return;
-    };
-    let Some(name) = vendor_name(cluster, bootstrap) else {
-        return;
-    };
-    let output = cluster.ask_one(bootstrap.node, probe::query("resolves", [name.as_str()]));
-    checks.of_cluster("domain").evaluate(&output, |output| {
-        match resolves_to(output, addresses.gateways) {
-            Ok(()) => passed(format!("{name} resolves to {}", addresses.gateways)),
-            Err(why) => failed(format!("{name}: {why}")),
-        }
-    });
+/// Resolves a name of the vendor's domain, if that must lead to the virtual address.
+pub fn lookup(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>) -> Option<Ask<Output>> {
+    Addresses::of(cluster).filter(|_| may_have_vendor_domain(&cluster.config))?;
+    let name = vendor_name(cluster, bootstrap)?;
+    Some(probe::query("resolves", [name.as_str()]))
 }
 
 #[cfg(test)]

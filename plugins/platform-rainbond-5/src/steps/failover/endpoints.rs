@@ -7,15 +7,14 @@ use crate::config::{Config, member, paths};
 use crate::facts::bootstrap::BootstrapNode;
 use crate::facts::grctl;
 use crate::facts::installed::{self, InstalledSettings, NodeSettings, Text};
-use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 
 /// A list of etcd members in a file.
-struct List {
+pub struct List {
     /// Verb of the step that writes the list.
     verb: &'static str,
     what: &'static str,
-    path: &'static str,
+    pub path: &'static str,
     /// Start of the line with the list.
     key: &'static str,
     /// Text directly before the list.
@@ -48,7 +47,7 @@ const PROXY: List = List {
 /// Group of the agents, which restart on one node at a time.
 const AGENTS: &str = "agents";
 /// Settings of calico for pods.
-const CNI: List = List {
+pub const CNI: List = List {
     verb: "pods-etcd",
     what: "calico",
     path: paths::CALICO,
@@ -59,15 +58,25 @@ const CNI: List = List {
 };
 
 /// The lists on a node. On compute nodes, the agent and calico use the proxy.
-fn lists<'a>(node: &Node, installed: &'a NodeSettings) -> Vec<(&'static List, &'a Text)> {
-    match member::is_compute(node) && !member::is_manager(node) {
+pub fn lists<'a>(node: &Node, installed: &'a NodeSettings) -> Vec<(&'static List, &'a Text)> {
+    match has_proxy(node) {
         true => vec![(&PROXY, &installed.proxy)],
         false => vec![(&AGENT, &installed.agent), (&CNI, &installed.cni)],
     }
 }
 
+fn has_proxy(node: &Node) -> bool {
+    member::is_compute(node) && !member::is_manager(node)
+}
+
+/// The service that reads the node's list at its start.
+pub fn reader(node: &Node) -> Option<Ask<Option<ServiceFact>>> {
+    let list = if has_proxy(node) { PROXY } else { AGENT };
+    (list.restart).map(|(_, unit)| probe::service_with(unit, [list.path]))
+}
+
 /// The URLs of all managers.
-fn wanted(cluster: &Cluster<Config>) -> String {
+pub fn wanted(cluster: &Cluster<Config>) -> String {
     let urls: Vec<String> = member::managers(cluster)
         .iter()
         .map(|node| format!("http://{}:2379", node.address))
@@ -76,7 +85,7 @@ fn wanted(cluster: &Cluster<Config>) -> String {
 }
 
 /// Whether two lists have the same URLs, in any order.
-fn same_members(found: &str, wanted: &str) -> bool {
+pub fn same_members(found: &str, wanted: &str) -> bool {
     let set = |text: &str| {
         text.split(',')
             .map(|url| url.trim().trim_end_matches('/').to_owned())
@@ -86,7 +95,7 @@ fn same_members(found: &str, wanted: &str) -> bool {
 }
 
 impl List {
-    fn found<'t>(&self, text: &'t str) -> Option<(&'t str, std::ops::Range<usize>, &'t str)> {
+    pub fn found<'t>(&self, text: &'t str) -> Option<(&'t str, std::ops::Range<usize>, &'t str)> {
         let line = installed::line(text, self.key)?;
         let (place, value) = installed::value(line, self.before, self.ends)?;
         Some((line, place, value))
@@ -133,8 +142,8 @@ pub fn plan(
                 managers.iter().copied().chain([node]),
             )
         };
-        let installed = settings.at(node);
-        for (list, text) in lists(node, &installed) {
+        let installed = settings.of(node);
+        for (list, text) in lists(node, installed) {
             let step = match text {
                 // Only calico has this file.
                 _ if list.path == CNI.path && !uses_calico(cluster) => continue,
@@ -187,7 +196,7 @@ pub fn plan(
             }
             // Agents report the health of nodes, so the next one restarts when this node is healthy again.
             let restart = restart.rolling(AGENTS);
-            let is_current = installed.agent_is_current
+            let is_current = matches!(&installed.agent_unit, Known(Some(it)) if it.active && !it.stale)
                 && text.is_known_and(|text| {
                     text.as_deref()
                         .is_some_and(|text| list.is_right(text, &wanted))
@@ -203,7 +212,7 @@ pub fn plan(
     }
 }
 
-fn uses_calico(cluster: &Cluster<Config>) -> bool {
+pub fn uses_calico(cluster: &Cluster<Config>) -> bool {
     cluster
         .offers
         .network
@@ -223,69 +232,6 @@ pub fn is_healthy(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     grctl::has_status(case, 0, |status| {
         status.word == "running" && !status.has("unhealth")
     })
-}
-
-pub fn verify(cluster: &Cluster<Config>, settings: &InstalledSettings, checks: &mut Checks) {
-    if member::managers(cluster).len() < 2 {
-        return;
-    }
-    let wanted = wanted(cluster);
-    let nodes = member::all(cluster);
-    let mut batch = cluster.batch();
-    let asks = |node: &Node| {
-        lists(node, &settings.at(node))
-            .into_iter()
-            .filter_map(|(list, _)| Some(probe::service_with(list.restart?.1, [list.path])))
-            .collect::<Vec<_>>()
-    };
-    let started = batch.each_of(nodes.iter().map(|node| (*node, asks(node))));
-    let started = batch.send().take(started);
-    for node in nodes {
-        let installed = settings.at(node);
-        let check = checks.on(node, "etcd-endpoints");
-        let lists = lists(node, &installed);
-        let unanswered = lists.iter().find_map(|(_, text)| text.problem());
-        match unanswered.or_else(|| started.of(node).iter().find_map(Observed::problem)) {
-            Some(problem) => check.unanswered(problem),
-            None => check.is(found(
-                &lists,
-                started.of(node),
-                uses_calico(cluster),
-                &wanted,
-            )),
-        }
-    }
-}
-
-fn found(
-    lists: &[(&List, &Text)],
-    started: &[Observed<Option<ServiceFact>>],
-    calico: bool,
-    wanted: &str,
-) -> Finding {
-    for (list, text) in lists {
-        match text.known().and_then(Option::as_deref) {
-            None if list.path == CNI.path && !calico => {}
-            None => return failed(format!("there is no {}", list.path)),
-            Some(text) => match list.found(text) {
-                Some((_, _, found)) if same_members(found, wanted) => {}
-                Some((_, _, found)) => return failed(format!("{} has {found}", list.path)),
-                None => return failed(format!("{} has no list of etcd members", list.path)),
-            },
-        }
-    }
-    let stale = started.iter().any(|observed| {
-        observed.is_known_and(|service| {
-            service
-                .as_ref()
-                .is_none_or(|service| !service.active || service.stale)
-        })
-    });
-    if stale {
-        failed("the service that reads the list does not run, or still runs with its old settings")
-    } else {
-        passed(wanted)
-    }
 }
 
 #[cfg(test)]

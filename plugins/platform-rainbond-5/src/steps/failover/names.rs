@@ -4,8 +4,8 @@
 use crate::config::addresses::Addresses;
 use crate::config::{Config, member, paths};
 use crate::facts::installed::{self, InstalledSettings, NodeSettings};
+use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
-use arcus_sdk::{FileSpec, Finding};
 
 /// Points the names to the virtual address, after the node and all gateways have joined.
 pub fn plan(cluster: &Cluster<Config>, settings: &InstalledSettings, plan: &mut Plan) {
@@ -24,9 +24,9 @@ pub fn plan(cluster: &Cluster<Config>, settings: &InstalledSettings, plan: &mut 
             dns,
             hosts_template,
             ..
-        } = settings.at(node);
+        } = settings.of(node);
         // The installer writes this file, so its content is unknown before the installation.
-        let names = match &dns {
+        let names = match dns {
             Known(None) => plan.deferred("names", node, "Rainbond is installed there", &["file"]),
             dns => plan.file("names", node, hosts(addresses)).known(dns),
         };
@@ -41,7 +41,7 @@ pub fn plan(cluster: &Cluster<Config>, settings: &InstalledSettings, plan: &mut 
     }
 }
 
-fn hosts(addresses: Addresses<'_>) -> FileSpec {
+pub fn hosts(addresses: Addresses<'_>) -> FileSpec {
     file(paths::HOSTS).hosts().content(addresses.entries())
 }
 
@@ -49,17 +49,17 @@ fn hosts(addresses: Addresses<'_>) -> FileSpec {
 fn plan_dns(
     node: &Node,
     addresses: Addresses<'_>,
-    dns: installed::Text,
+    dns: &installed::Text,
     once_joined: impl Fn(Planned) -> Planned,
     plan: &mut Plan,
 ) {
     let title = "point the node's name server to the virtual address";
     let written = match dns {
         Known(None) => plan.deferred("dns", node, "Rainbond is installed there", &["file"]),
-        Unknown(problem) => plan
+        Unknown(_) => plan
             .line("dns", node, paths::DNS, RECORDS_KEY, "")
-            .known::<()>(&Unknown(problem)),
-        Known(Some(text)) => match records_line(&text, addresses) {
+            .known(dns),
+        Known(Some(text)) => match records_line(text, addresses) {
             Some(line) => plan.line("dns", node, paths::DNS, RECORDS_KEY, line),
             None => {
                 let message = format!(
@@ -88,7 +88,7 @@ fn plan_dns(
 }
 
 const RECORDS_KEY: &str = "--recoders";
-const UNIT: &str = "rbd-dns.service";
+pub const UNIT: &str = "rbd-dns.service";
 
 /// The name server's records in its arguments: name and address.
 fn records(text: &str) -> Vec<(&str, &str)> {
@@ -118,7 +118,7 @@ fn records_line(text: &str, addresses: Addresses<'_>) -> Option<String> {
 }
 
 /// Records with another address. `None`: there are no records.
-fn wrong_records(text: &str, addresses: Addresses<'_>) -> Option<Vec<String>> {
+pub fn wrong_records(text: &str, addresses: Addresses<'_>) -> Option<Vec<String>> {
     let records = records(text);
     let wrong = records
         .iter()
@@ -135,7 +135,7 @@ pub fn updated(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let Some(addresses) = Addresses::of(cluster) else {
         return met();
     };
-    let Some(unit) = case.get::<Option<FileFact>>(0)? else {
+    let Some(unit) = case.file(paths::DNS_UNIT)? else {
         return unmet(format!("there is no {UNIT}"));
     };
     match wrong_records(&unit.text(), addresses) {
@@ -145,69 +145,9 @@ pub fn updated(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         }
         Some(_) => {}
     }
-    match case.get::<Option<ServiceFact>>(1)? {
+    match case.service(UNIT)? {
         Some(service) if service.active => met(),
         _ => unmet(format!("{UNIT} does not run")),
-    }
-}
-
-pub fn verify(cluster: &Cluster<Config>, settings: &InstalledSettings, checks: &mut Checks) {
-    let Some(addresses) = Addresses::of(cluster) else {
-        return;
-    };
-    let nodes = member::all(cluster);
-    let mut batch = cluster.batch();
-    let hosts = batch.each(
-        nodes.iter().copied(),
-        probe::file_is(self::hosts(addresses)),
-    );
-    let running = batch.each(nodes.iter().copied(), probe::service(UNIT));
-    let mut got = batch.send();
-    let (hosts, running) = (got.take(hosts), got.take(running));
-    for node in nodes {
-        let check = checks.on(node, "names");
-        check.evaluate(hosts.of(node), |file_match| match file_match {
-            FileMatch::Same => passed(format!("{} points to {}", paths::HOSTS, addresses.gateways)),
-            FileMatch::Differs => failed(format!(
-                "{} has other addresses than {}, or none",
-                paths::HOSTS,
-                addresses.gateways
-            )),
-            FileMatch::Absent => failed(format!("there is no {}", paths::HOSTS)),
-        });
-        let installed = settings.at(node);
-        let check = checks.on(node, "dns");
-        match (&installed.dns, &installed.dns_unit, running.of(node)) {
-            (Known(file), Known(unit), Known(service)) => check.is(dns_finding(
-                addresses,
-                file.as_deref(),
-                unit.as_deref(),
-                service.as_ref(),
-            )),
-            (Unknown(problem), ..) | (_, Unknown(problem), _) | (.., Unknown(problem)) => {
-                check.unanswered(problem)
-            }
-        }
-    }
-}
-
-fn dns_finding(
-    addresses: Addresses<'_>,
-    file: Option<&str>,
-    unit: Option<&str>,
-    service: Option<&ServiceFact>,
-) -> Finding {
-    for (what, text) in [(paths::DNS, file), (UNIT, unit)] {
-        match text.map(|text| wrong_records(text, addresses)) {
-            Some(Some(wrong)) if wrong.is_empty() => {}
-            Some(Some(wrong)) => return failed(format!("{what}: {}", wrong.join(", "))),
-            Some(None) => return failed(format!("{what} has no records")),
-            None => return failed(format!("there is no {what}")),
-        }
-    }
-    match service {
-        Some(service) if service.active => passed(format!("points to {}", addresses.gateways)),
-        _ => failed(format!("{UNIT} does not run")),
     }
 }
 

@@ -1,6 +1,6 @@
 //! The bundle of an offline installation. It must be unpacked on the first manager before `init`.
 
-use crate::config::{Config, Install, paths};
+use crate::config::{Config, paths};
 use crate::facts::bootstrap::BootstrapNode;
 use arcus_sdk::prelude::*;
 
@@ -60,7 +60,7 @@ pub fn plan(
     )
 }
 
-fn files(cluster: &Cluster<Config>) -> impl Iterator<Item = &'static str> {
+pub fn files(cluster: &Cluster<Config>) -> impl Iterator<Item = &'static str> {
     cluster.config.version.offline_files().iter().copied()
 }
 
@@ -110,8 +110,8 @@ fn exit_status(job: Option<&JobFact>) -> Option<i32> {
 
 /// Evaluates `unpack`. The job must have succeeded, because a partly unpacked bundle has files, too.
 pub fn unpacked(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let job = case.get::<Option<JobFact>>(0)?.as_ref();
-    if case.get::<Option<FileFact>>(1)?.is_none() {
+    let job = case.job()?.as_ref();
+    if case.file(paths::OFFLINE)?.is_none() {
         return unmet(format!("there is no {}", paths::OFFLINE));
     }
     match exit_status(job) {
@@ -122,13 +122,12 @@ pub fn unpacked(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `offline`.
 pub fn is_set_up(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let paths: Vec<&str> = files(cluster).collect();
-    for (place, path) in paths.iter().enumerate() {
-        if case.get::<Option<FileFact>>(place)?.is_none() {
+    for path in files(cluster) {
+        if case.file(path)?.is_none() {
             return unmet(format!("there is no {path}"));
         }
     }
-    match exit_status(case.get::<Option<JobFact>>(paths.len())?.as_ref()) {
+    match exit_status(case.job()?.as_ref()) {
         Some(0) => met(),
         Some(status) => unmet(format!("offline.sh returned {status}")),
         None => unmet("offline.sh has not finished"),
@@ -137,8 +136,8 @@ pub fn is_set_up(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `bundle`.
 pub fn is_there(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    for (place, path) in files(cluster).enumerate() {
-        if case.get::<Option<FileFact>>(place)?.is_none() {
+    for path in files(cluster) {
+        if case.file(path)?.is_none() {
             let mut help = String::from(
                 "unpack the offline bundle on this node and run its offline.sh, then run `arcus apply` again",
             );
@@ -156,33 +155,4 @@ pub fn is_there(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         }
     }
     met()
-}
-
-/// Nodes that join later need the files as well.
-pub fn verify(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>, checks: &mut Checks) {
-    if cluster.config.install != Install::Offline {
-        return;
-    }
-    let answers = cluster.ask_each(
-        [bootstrap.node],
-        files(cluster).map(probe::file).collect::<Vec<_>>(),
-    );
-    let check = checks.on(bootstrap.node, "bundle");
-    let missing: Vec<&str> = files(cluster)
-        .zip(answers.of(bootstrap.node))
-        .filter(|(_, observed)| observed.is_known_and(Option::is_none))
-        .map(|(path, _)| path)
-        .collect();
-    match answers
-        .of(bootstrap.node)
-        .iter()
-        .find_map(Observed::problem)
-    {
-        Some(problem) => check.unanswered(problem),
-        None => check.is(if missing.is_empty() {
-            passed("all files")
-        } else {
-            failed(format!("missing: {}", missing.join(", ")))
-        }),
-    }
 }

@@ -6,11 +6,10 @@
 use crate::config::console::Database;
 use crate::config::{Config, member, paths};
 use crate::facts::bootstrap::{BootstrapNode, Stage};
-use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 
 /// Files with a database password that the installer makes readable for all users.
-const EXPOSED: [&str; 5] = [
+pub const EXPOSED: [&str; 5] = [
     "/opt/rainbond/rainbond-ansible/scripts/installer/global.sh",
     "/opt/rainbond/rainbond-ansible/roles/rainvar/defaults/main.yml",
     "/opt/rainbond/.init/updatedb.sh",
@@ -38,6 +37,7 @@ pub fn warn(cluster: &Cluster<Config>, bootstrap: &Node, plan: &mut Plan) {
 pub fn prepare(
     cluster: &Cluster<Config>,
     bootstrap: &BootstrapNode<'_>,
+    os: &Observed<Os>,
     folder: &Planned,
     plan: &mut Plan,
 ) -> Option<Planned> {
@@ -45,8 +45,7 @@ pub fn prepare(
         return None;
     };
     let node = bootstrap.node;
-    let os = cluster.ask_one(node, probe::os());
-    let client = plan.software("database-client", node, Software::MariadbClient, &os);
+    let client = plan.software("database-client", node, Software::MariadbClient, os);
     let settings = text![
         format!(
             "# Written by Arcus: settings for Rainbond's database.\n[client]\nhost={}\nport={}\nuser={}\npassword=\"",
@@ -94,7 +93,10 @@ pub fn prepare(
             20,
         )
         .after([&client, &settings]);
-    let program = file(paths::WITH_DATABASE).content(PROGRAM).mode(0o700);
+    // Adds the password to the installer's arguments, and redacts it from the output.
+    let program = file(paths::WITH_DATABASE)
+        .content(include_str!("with-database.sh"))
+        .mode(0o700);
     Some(
         plan.file("database-program", node, program)
             .title("write the program that passes the database password to the installer")
@@ -102,16 +104,9 @@ pub fn prepare(
     )
 }
 
-/// Adds the password to the installer's arguments, and redacts it from the output.
-const PROGRAM: &str = r#"#!/bin/sh
-# Written by Arcus: runs the installer with the database password as an argument.
-password=$(sed -n 's/^password="\(.*\)"$/\1/p' /opt/arcus/database.cnf)
-/opt/arcus/grctl "$@" --exdb-passwd "$password" 2>&1 | sed -u "s|$password|(redacted)|g"
-"#;
-
 /// Evaluates `database`: the first request logs in, the others connect from each manager.
 pub fn answers(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let output = case.get::<Output>(0)?;
+    let output = case.query("database-login")?;
     for place in 1..case.len() {
         let node = case
             .raw(place)
@@ -136,7 +131,7 @@ pub fn answers(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 }
 
 /// The version of the database server. `Err`: the login failed.
-fn login(output: &Output) -> Result<String, String> {
+pub fn login(output: &Output) -> Result<String, String> {
     if output.status != 0 {
         let why = output.error_text();
         return Err(why
@@ -172,8 +167,8 @@ const PROTECT_PASSWORDS: &str = "restrict files with passwords to root";
 
 /// Restricts the files with passwords right after the installation.
 pub fn protect_passwords(
-    cluster: &Cluster<Config>,
     bootstrap: &BootstrapNode<'_>,
+    exposed: &[Observed<Option<FileFact>>],
     init: &Planned,
     plan: &mut Plan,
 ) {
@@ -189,10 +184,9 @@ pub fn protect_passwords(
         .after([init]);
         return;
     }
-    let answers = cluster.ask_each([node], files());
     let existing: Vec<&str> = EXPOSED
         .iter()
-        .zip(answers.of(node))
+        .zip(exposed)
         .filter(|(_, observed)| !observed.is_known_and(Option::is_none))
         .map(|(path, _)| *path)
         .collect();
@@ -213,84 +207,23 @@ pub fn protect_passwords(
     .after([init]);
 }
 
-fn files() -> Vec<Ask<Option<FileFact>>> {
+pub fn files() -> Vec<Ask<Option<FileFact>>> {
     EXPOSED.iter().map(|path| probe::file(*path)).collect()
 }
 
-fn open(path: &str, fact: &Option<FileFact>) -> Option<String> {
+pub fn open(path: &str, fact: &Option<FileFact>) -> Option<String> {
     let fact = fact.as_ref().filter(|fact| fact.mode & 0o077 != 0)?;
     Some(format!("{path} has the mode {:04o}", fact.mode))
 }
 
 /// Evaluates `protect-passwords`.
 pub fn passwords_are_protected(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    for (place, path) in EXPOSED.iter().enumerate() {
-        if let Some(open) = open(path, case.get::<Option<FileFact>>(place)?) {
+    for path in EXPOSED {
+        if let Some(open) = open(path, case.file(path)?) {
             return unmet(open);
         }
     }
     met()
-}
-
-pub fn verify(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>, checks: &mut Checks) {
-    let node = bootstrap.node;
-    let managers = member::managers(cluster);
-    let mut batch = cluster.batch();
-    let exposed = batch.one(node, files());
-    let external = match Database::of(cluster) {
-        Database::Own => None,
-        Database::External(external) => {
-            let login = batch.one(node, probe::query("database-login", []));
-            Some((
-                external,
-                login,
-                batch.each(
-                    managers.iter().copied(),
-                    probe::reach(external.host.as_str(), external.port),
-                ),
-            ))
-        }
-    };
-    let mut got = batch.send();
-    let exposed = got.take(exposed);
-    let check = checks.on(node, "passwords");
-    match exposed.iter().find_map(Observed::problem) {
-        Some(problem) => check.unanswered(problem),
-        None => {
-            let open: Vec<String> = EXPOSED
-                .iter()
-                .zip(&exposed)
-                .filter_map(|(path, observed)| open(path, observed.known()?))
-                .collect();
-            check.is(if open.is_empty() {
-                passed("mode 0600")
-            } else {
-                failed(open.join("; "))
-            });
-        }
-    }
-    let Some((external, login, reached)) = external else {
-        return;
-    };
-    let reached = got.take(reached);
-    let place = format!("{}:{}", external.host, external.port);
-    checks
-        .on(node, "database")
-        .evaluate(&got.take(login), |output| -> Finding {
-            match self::login(output) {
-                Ok(version) => passed(format!("{version} at {place}, as {}", external.user)),
-                Err(why) => failed(format!("{place}, as {}: {why}", external.user)),
-            }
-        });
-    for manager in managers {
-        checks
-            .on(manager, "database-reached")
-            .evaluate(reached.of(manager), |reach| match reach {
-                Reachability::Open => passed(format!("connected to {place}")),
-                Reachability::Refused => failed(format!("{place} refuses connections")),
-                Reachability::Silent => failed(format!("no answer from {place}")),
-            });
-    }
 }
 
 #[cfg(test)]

@@ -11,10 +11,19 @@ use crate::facts::bootstrap::{BootstrapNode, Stage};
 use crate::steps::nodes::{installer, join};
 use arcus_sdk::prelude::*;
 
+survey! {
+    pub struct Facts(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>) {
+        os: Observed<Os> = survey::one(bootstrap.node, probe::os()),
+        exposed: Vec<Observed<Option<FileFact>>> = survey::one(bootstrap.node, database::files()),
+        tool: PerNode<Observed<Option<FileFact>>> = tool::ask(cluster, bootstrap),
+    }
+}
+
 /// Plans the first node. Returns the step after which Rainbond reports it as healthy.
 pub fn plan(
     cluster: &Cluster<Config>,
     bootstrap: &BootstrapNode<'_>,
+    facts: &Facts,
     plan: &mut Plan,
 ) -> Result<Planned, Problem> {
     let config = &cluster.config;
@@ -34,7 +43,9 @@ pub fn plan(
         _ => Vec::new(),
     };
     if let Some(folder) = &folder {
-        ready.extend(database::prepare(cluster, bootstrap, folder, plan));
+        ready.extend(database::prepare(
+            cluster, bootstrap, &facts.os, folder, plan,
+        ));
     }
 
     let marks = sorted(member::managers(cluster))
@@ -68,9 +79,9 @@ pub fn plan(
         }
         _ => init,
     };
-    database::protect_passwords(cluster, bootstrap, &init, plan);
+    database::protect_passwords(bootstrap, &facts.exposed, &init, plan);
 
-    let settings = tool::plan(cluster, bootstrap, plan);
+    let settings = tool::plan(cluster, bootstrap, &facts.tool, plan);
     let joined = join::joined(cluster, bootstrap, node, plan);
     Ok(joined.after([&init].into_iter().chain(&settings)))
 }

@@ -1,10 +1,9 @@
 //! The pod network that the installer set up. Without a message, the installer replaces unknown networks with Calico, and keeps an
 //! existing network if the cluster file selects another one.
 
-use crate::config::{Config, member, paths};
+use crate::config::{Config, member};
 use crate::facts::bootstrap::{BootstrapNode, Stage};
 use crate::facts::installed::InstalledSettings;
-use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,8 +20,8 @@ pub fn plan(
     let mut found: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
     // Before the end of the installation the file may still have its default.
     if bootstrap.stage == Stage::Done
-        && let Known(Some(text)) = settings.at(bootstrap.node).network_choice
-        && let Some(network) = chosen(&text)
+        && let Known(Some(text)) = &settings.of(bootstrap.node).network_choice
+        && let Some(network) = chosen(text)
     {
         found
             .entry(network)
@@ -30,8 +29,8 @@ pub fn plan(
             .insert(&bootstrap.node.name);
     }
     for node in member::all(cluster) {
-        if let Known(Some(text)) = settings.at(node).network_services {
-            for network in service_names(&text) {
+        if let Known(Some(text)) = &settings.of(node).network_services {
+            for network in service_names(text) {
                 found.entry(network).or_default().insert(&node.name);
             }
         }
@@ -50,63 +49,15 @@ pub fn plan(
     }
 }
 
-/// Checks the installer's choice, and the network service of every node. Before the installation there is nothing to check.
-pub fn verify(
-    cluster: &Cluster<Config>,
-    bootstrap: &BootstrapNode<'_>,
-    settings: &InstalledSettings,
-    checks: &mut Checks,
-) {
-    let Some(offer) = &cluster.offers.network else {
-        return;
-    };
-    if bootstrap.stage != Stage::Done {
-        return;
-    }
-    let choice = settings.at(bootstrap.node).network_choice;
-    checks
-        .of_cluster("network")
-        .evaluate(&choice, |text| is_chosen(&offer.kind, text.as_deref()));
-    for node in member::all(cluster) {
-        let services = settings.at(node).network_services;
-        checks
-            .on(node, "network-service")
-            .evaluate(&services, |text| is_service(&offer.kind, text.as_deref()));
-    }
-}
-
-fn is_chosen(network: &str, text: Option<&str>) -> Finding {
-    let Some(text) = text else {
-        return unknown(format!("there is no {}", paths::NETWORK_CHOICE));
-    };
-    match chosen(text) {
-        Some(found) if found == network => passed(network),
-        Some(other) => failed(format!("{other} is deployed, not {network}")),
-        None => failed(format!("{} contains no network", paths::NETWORK_CHOICE)),
-    }
-}
-
-fn is_service(network: &str, text: Option<&str>) -> Finding {
-    let path = paths::NETWORK_SERVICES;
-    let Some(text) = text else {
-        return failed(format!("there is no {path}"));
-    };
-    match service_names(text).as_slice() {
-        [] => failed(format!("{path} contains no service")),
-        names if names.iter().any(|name| name == network) => passed(network),
-        names => failed(format!("{path} has {}, not {network}", names.join(", "))),
-    }
-}
-
 /// The installer's name for the network that it chose.
-fn chosen(text: &str) -> Option<String> {
+pub fn chosen(text: &str) -> Option<String> {
     parse::assignments(text, "CLUSTER_NETWORK")
         .last()
         .map(str::to_owned)
 }
 
 /// Names of the services in a service file of the node's agent.
-fn service_names(yaml: &str) -> Vec<String> {
+pub fn service_names(yaml: &str) -> Vec<String> {
     // Services are items of the top-level list. Deeper names belong to health checks.
     let name = |line: &str| {
         let item = line.strip_prefix("  ").unwrap_or(line);

@@ -9,10 +9,10 @@ use arcus_sdk::prelude::*;
 use std::net::IpAddr;
 
 /// The API of the manager itself, without a certificate.
-const OWN_API: &str = "http://127.0.0.1:8888";
+pub const OWN_API: &str = "http://127.0.0.1:8888";
 
 /// The URLs in the settings of `grctl`.
-fn endpoints(text: &str) -> impl Iterator<Item = &str> {
+pub fn endpoints(text: &str) -> impl Iterator<Item = &str> {
     text.lines()
         .filter_map(|line| line.trim().strip_prefix("- "))
         .map(str::trim)
@@ -30,7 +30,7 @@ fn address(url: &str) -> Option<IpAddr> {
 }
 
 /// The first URL whose address does not belong to the cluster.
-fn foreign_endpoint<'t>(cluster: &Cluster<Config>, text: &'t str) -> Option<&'t str> {
+pub fn foreign_endpoint<'t>(cluster: &Cluster<Config>, text: &'t str) -> Option<&'t str> {
     let virtual_addresses = Addresses::of(cluster)
         .into_iter()
         .flat_map(|addresses| [addresses.gateways, addresses.managers]);
@@ -52,24 +52,26 @@ fn may_differ(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>) -> bool 
         && Addresses::of(cluster).is_some()
 }
 
-fn read_settings<'a>(
-    cluster: &'a Cluster<Config>,
-    nodes: &[&'a Node],
-) -> PerNode<Observed<Option<FileFact>>> {
-    cluster.ask_each(nodes.iter().copied(), probe::content(paths::TOOL, 8192))
+/// The settings on all managers, or on none if they cannot have an old address.
+pub fn ask(
+    cluster: &Cluster<Config>,
+    bootstrap: &BootstrapNode<'_>,
+) -> Survey<PerNode<Observed<Option<FileFact>>>> {
+    let mut managers = member::managers(cluster);
+    managers.retain(|_| may_differ(cluster, bootstrap));
+    survey::each(managers, probe::content(paths::TOOL, 8192))
 }
 
 /// Corrects the managers whose `grctl` has an old address. Returns the step of the first node, which all other steps need.
 pub fn plan(
     cluster: &Cluster<Config>,
     bootstrap: &BootstrapNode<'_>,
+    answers: &PerNode<Observed<Option<FileFact>>>,
     plan: &mut Plan,
 ) -> Option<Planned> {
     if !may_differ(cluster, bootstrap) {
         return None;
     }
-    let managers = member::managers(cluster);
-    let answers = read_settings(cluster, &managers);
     let first_settings = answers
         .of(bootstrap.node)
         .known()
@@ -80,7 +82,7 @@ pub fn plan(
         foreign_endpoint(cluster, text).is_some() || endpoints(text).any(|url| url == OWN_API)
     });
     let mut first = None;
-    for node in managers {
+    for node in member::managers(cluster) {
         match answers.of(node) {
             Known(Some(found)) if !found.is_cut() => {
                 let text = found.text();
@@ -112,20 +114,6 @@ pub fn plan(
 /// Evaluates `tool`.
 pub fn answers(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     grctl::nodes_of(case, 0).map(drop)
-}
-
-pub fn verify(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>, checks: &mut Checks) {
-    if !may_differ(cluster, bootstrap) {
-        return;
-    }
-    let answers = read_settings(cluster, &[bootstrap.node]);
-    checks.on(bootstrap.node, "tool").evaluate(answers.of(bootstrap.node), |file| {
-        let text = file.as_ref().map(FileText::text).unwrap_or_default();
-        match (foreign_endpoint(cluster, &text), &bootstrap.nodes) {
-            (Some(old), Unknown(_)) => failed(format!("it uses {old}, which is not an address of the cluster and does not answer: run `arcus apply`")),
-            _ => passed(endpoints(&text).next().unwrap_or(OWN_API)),
-        }
-    });
 }
 
 #[cfg(test)]

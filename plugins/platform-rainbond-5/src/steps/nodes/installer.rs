@@ -5,17 +5,17 @@ use crate::config::{Config, member, paths};
 use crate::facts::bootstrap::{BootstrapNode, Stage};
 use crate::facts::etcd_cluster::EtcdCluster;
 use arcus_sdk::prelude::*;
-use arcus_sdk::{Batch, Got, Ticket};
 
 /// The port on which the installer logs in to every node, the first included.
 const SSH: u16 = 22;
 
-/// The questions of this module.
-pub struct Questions {
-    /// A node that answers Arcus is up, so a closed port is no outage.
-    os: Ticket<PerNode<Observed<Os>>>,
-    ssh: Ticket<Vec<Observed<Reachability>>>,
-    inventory: Ticket<Vec<Observed<Option<FileFact>>>>,
+survey! {
+    pub struct Facts(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>, new: &[&Node]) {
+        /// A node that answers Arcus is up, so a closed port is no outage.
+        os: PerNode<Observed<Os>> = survey::each(login_nodes(bootstrap, new), probe::os()),
+        ssh: Vec<Observed<Reachability>> = survey::one(bootstrap.node, reach_ssh(&login_nodes(bootstrap, new))),
+        inventory: Option<Observed<Option<FileFact>>> = survey::one(bootstrap.node, inventory(cluster, bootstrap, new)),
+    }
 }
 
 /// Nodes on which Rainbond is still to be installed, without the first one, in the order of their installation. None while Rainbond does
@@ -32,27 +32,18 @@ fn login_nodes<'a>(bootstrap: &BootstrapNode<'a>, new: &[&'a Node]) -> Vec<&'a N
     first.into_iter().chain(new.iter().copied()).collect()
 }
 
-/// Adds the questions to a batch.
-pub fn ask(
+pub fn reach_ssh(nodes: &[&Node]) -> Vec<Ask<Reachability>> {
+    let reach = |node: &&Node| probe::reach(node.address.as_str(), SSH);
+    nodes.iter().map(reach).collect()
+}
+
+fn inventory(
     cluster: &Cluster<Config>,
     bootstrap: &BootstrapNode<'_>,
     new: &[&Node],
-    batch: &mut Batch<'_, Config>,
-) -> Questions {
-    let nodes = login_nodes(bootstrap, new);
-    let ssh = nodes
-        .iter()
-        .map(|node| probe::reach(node.address.as_str(), SSH))
-        .collect::<Vec<_>>();
-    let has_inventory = cluster.config.version.greps_inventory()
-        && bootstrap.stage == Stage::Done
-        && !new.is_empty();
-    let inventory = has_inventory.then(|| probe::content(paths::INVENTORY, 65_536));
-    Questions {
-        os: batch.each(nodes, probe::os()),
-        ssh: batch.one(bootstrap.node, ssh),
-        inventory: batch.one(bootstrap.node, inventory.into_iter().collect::<Vec<_>>()),
-    }
+) -> Option<Ask<Option<FileFact>>> {
+    (cluster.config.version.greps_inventory() && bootstrap.stage == Stage::Done && !new.is_empty())
+        .then(|| probe::content(paths::INVENTORY, 65_536))
 }
 
 /// Every reason why the installer would fail, or install the wrong machine.
@@ -61,14 +52,11 @@ pub fn problems(
     bootstrap: &BootstrapNode<'_>,
     etcd_cluster: &EtcdCluster<'_>,
     new: &[&Node],
-    questions: Questions,
-    got: &mut Got,
+    Facts { os, ssh, inventory }: &Facts,
 ) -> Vec<Problem> {
-    let (os, ssh) = (got.take(questions.os), got.take(questions.ssh));
-    let inventory = got.take(questions.inventory);
     let closed: Vec<&Node> = login_nodes(bootstrap, new)
         .into_iter()
-        .zip(&ssh)
+        .zip(ssh)
         .filter(|(node, reach)| {
             matches!(os.of(node), Known(_))
                 && reach.is_known_and(|reach| *reach != Reachability::Open)
@@ -79,7 +67,7 @@ pub fn problems(
     found.extend(unregistered(cluster, bootstrap, etcd_cluster));
     if cluster.config.version.greps_inventory() {
         let text = inventory
-            .first()
+            .as_ref()
             .and_then(|file| file.known()?.as_ref().map(FileText::text))
             .unwrap_or_default();
         found.extend(confused(bootstrap.node, new, &text));

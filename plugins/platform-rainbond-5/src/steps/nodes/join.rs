@@ -42,46 +42,57 @@ fn changed_addresses(
     found
 }
 
+/// Refuses nodes that cannot join, and warns of members that are missing or stopped.
+pub fn check(
+    cluster: &Cluster<Config>,
+    bootstrap: &BootstrapNode<'_>,
+    etcd_cluster: &EtcdCluster<'_>,
+    facts: &installer::Facts,
+    plan: &mut Plan,
+) {
+    let nodes = member::joining(cluster, bootstrap.node);
+    let new = installer::new_nodes(cluster, bootstrap);
+    changed_addresses(cluster, bootstrap, &nodes)
+        .into_iter()
+        .chain(member::cannot_add(cluster, &new, bootstrap.patch))
+        .chain(installer::problems(
+            cluster,
+            bootstrap,
+            etcd_cluster,
+            &new,
+            facts,
+        ))
+        .for_each(|problem| plan.problem(problem));
+    unlisted::plan(cluster, bootstrap, etcd_cluster, plan);
+    reinstalled::warn(cluster, bootstrap, etcd_cluster, plan);
+    if bootstrap.stage == Stage::Done {
+        majority::problem_of_etcd(bootstrap, etcd_cluster)
+            .into_iter()
+            .for_each(|problem| plan.warn(problem));
+    }
+}
+
 /// Plans all nodes but the first, which must be healthy before.
 pub fn plan(
     cluster: &Cluster<Config>,
     bootstrap: &BootstrapNode<'_>,
+    etcd_cluster: &EtcdCluster<'_>,
     first: &Planned,
     plan: &mut Plan,
 ) -> Result<(), Problem> {
     let nodes = member::joining(cluster, bootstrap.node);
-    changed_addresses(cluster, bootstrap, &nodes)
-        .into_iter()
-        .for_each(|problem| plan.problem(problem));
-    let new = installer::new_nodes(cluster, bootstrap);
-    if let Some(problem) = member::cannot_add(cluster, &new, bootstrap.patch) {
-        plan.problem(problem);
-    }
-    let mut batch = cluster.batch();
-    let questions = installer::ask(cluster, bootstrap, &new, &mut batch);
-    let (etcd_cluster, mut got) = etcd_cluster::read_with(cluster, bootstrap, batch);
-    installer::problems(cluster, bootstrap, &etcd_cluster, &new, questions, &mut got)
-        .into_iter()
-        .for_each(|problem| plan.problem(problem));
-    unlisted::plan(cluster, bootstrap, &etcd_cluster, plan);
-    reinstalled::warn(cluster, bootstrap, &etcd_cluster, plan);
-    if bootstrap.stage == Stage::Done {
-        majority::problem_of_etcd(bootstrap, &etcd_cluster)
-            .into_iter()
-            .for_each(|problem| plan.warn(problem));
-    }
     let (managers, others): (Vec<&Node>, Vec<&Node>) =
         nodes.into_iter().partition(|node| member::is_manager(node));
 
     // Repairs come first.
-    let mut previous = repair::steps(bootstrap, &etcd_cluster, plan)?;
+    let mut previous = repair::steps(bootstrap, etcd_cluster, plan)?;
     // Without a majority of etcd, Rainbond calls no node healthy.
     let first = &first.clone().after(&previous);
     previous.push(first.clone());
     let members = add_managers(
         cluster,
         bootstrap,
-        &etcd_cluster,
+        etcd_cluster,
         &managers,
         first,
         previous,
@@ -101,7 +112,7 @@ pub fn plan(
                 .map(|earlier| installed[earlier].clone()),
         );
         let unlisted =
-            reinstalled::delete(cluster, bootstrap, &etcd_cluster, node, &mut before, plan);
+            reinstalled::delete(cluster, bootstrap, etcd_cluster, node, &mut before, plan);
         let first_manager = unlisted.as_ref().unwrap_or(bootstrap);
         let mut last = install(cluster, first_manager, node, first, &before, plan);
         installed.push(last.clone());

@@ -39,7 +39,7 @@ pub fn plan(
     after: &[Planned],
     plan: &mut Plan,
 ) -> Vec<Planned> {
-    let (node, home) = (other.node, &other.home);
+    let (node, home) = (other.node, &other.facts.home);
     // The test must write to the disk that etcd will use.
     let path = paths::DISK_TESTS[usize::from(!home.is_known_and(Option::is_some))];
     let argv = [
@@ -87,7 +87,8 @@ pub fn plan(
 
 /// Deletes the files of the disk test.
 pub fn clear(other: &Other<'_>, joins: bool, plan: &mut Plan) {
-    for (number, (path, left)) in other.disk_tests.iter().enumerate() {
+    let files = paths::DISK_TESTS.iter().zip(&other.facts.disk_tests);
+    for (number, (path, left)) in files.enumerate() {
         if joins || left.is_known_and(Option::is_some) {
             let verb = ["delete-disk-test", "delete-disk-test-beside"][number.min(1)];
             plan.absent(verb, other.node, *path)
@@ -217,7 +218,7 @@ fn backup(
 
 /// Evaluates `disk-test`.
 pub fn disk_is_fast_enough(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match case.get::<Option<JobFact>>(0)? {
+    match case.job()? {
         None => unmet("the disk test has not run"),
         Some(job) if job.running => unmet("the disk test is running"),
         Some(job) => {
@@ -254,9 +255,9 @@ fn seconds(output: &str) -> Option<f64> {
 }
 
 /// Evaluates `ready`.
-pub fn is_ready(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+pub fn is_ready(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let node = case.node()?;
-    let members = etcd::members(case.get::<Output>(0)?);
+    let members = etcd::members(case.query("etcd-members")?);
     // Already registered: by hand, or by an earlier attempt.
     if members
         .as_ref()
@@ -264,23 +265,28 @@ pub fn is_ready(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     {
         return met();
     }
-    if !etcd::is_healthy(case.get::<Output>(1)?) {
+    if !etcd::is_healthy(case.query("etcd-health")?) {
         return unmet("etcd is not healthy, so no member can be added");
     }
     if let Err(why) = members {
         return unmet(why);
     }
-    let connections = [
-        (
-            2,
-            format!("port 2380 of {} from the first manager", node.name),
-            true,
-        ),
-        (3, "port 2379 of the first manager".to_owned(), false),
-        (4, "port 2380 of the first manager".to_owned(), false),
-    ];
-    for (place, what, must_be_free) in connections {
-        match case.get::<Reachability>(place)? {
+    // The first request asks the first manager.
+    let first = case.raw(0).and_then(|(it, _)| cluster.node(&it.node));
+    let Some(first) = first else {
+        return unmet("the first manager is unknown");
+    };
+    let reach = |to: &Node, port| case.fact(probe::reach(to.address.as_str(), port));
+    for (to, port, must_be_free) in [
+        (node, 2380, true),
+        (first, 2379, false),
+        (first, 2380, false),
+    ] {
+        let what = match must_be_free {
+            true => format!("port {port} of {} from the first manager", node.name),
+            false => format!("port {port} of the first manager"),
+        };
+        match reach(to, port)? {
             Reachability::Open if must_be_free => {
                 return unmet(format!("another program already uses {what}"));
             }
@@ -295,9 +301,9 @@ pub fn is_ready(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
             }
         }
     }
-    let (own, first) = (case.get::<Clock>(5)?, case.get::<Clock>(6)?);
-    let apart = (own.offset_ms - first.offset_ms).abs();
-    let error = i64::from(own.error_ms) + i64::from(first.error_ms);
+    let (own, other) = (clock(case, node)?, clock(case, first)?);
+    let apart = (own.offset_ms - other.offset_ms).abs();
+    let error = i64::from(own.error_ms) + i64::from(other.error_ms);
     if apart > SKEW_MS + error {
         let message = format!(
             "the clocks of {} and the first manager differ by {apart} ms",
@@ -308,7 +314,7 @@ pub fn is_ready(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
                 .help("use the same time servers on both, then run `arcus apply` again"),
         );
     }
-    match free(case.get::<Output>(7)?) {
+    match free(case.query("room")?) {
         Some(free) if free < ROOM => {
             let message = format!(
                 "/opt on {} has {} MiB free, but a manager needs {} MiB",
@@ -324,7 +330,7 @@ pub fn is_ready(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         Some(_) => {}
         None => return unmet("the free space of /opt is unknown"),
     }
-    match case.get::<Reachability>(8)? {
+    match reach(first, IMAGES)? {
         Reachability::Open => met(),
         Reachability::Refused => unmet(format!(
             "port {IMAGES} of the first manager, from which {} gets its images, refuses connections",
@@ -337,6 +343,12 @@ pub fn is_ready(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
 }
 
+fn clock<'a>(case: &Case<'a>, node: &Node) -> GoalResult<&'a Clock> {
+    let request = probe::clock().on(node);
+    let is_it = |place: &usize| case.raw(*place).is_some_and(|(it, _)| *it == request);
+    case.get((0..case.len()).find(is_it).unwrap_or(case.len()))
+}
+
 /// Parses the last line of `df -Pk`. Returns bytes.
 fn free(output: &Output) -> Option<u64> {
     let text = output.text();
@@ -346,7 +358,7 @@ fn free(output: &Output) -> Option<u64> {
 
 /// Evaluates `snapshot`, `dump` and `copy-dump`: the job, then the age of its file.
 pub fn is_backed_up(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match case.get::<Option<JobFact>>(0)? {
+    match case.job()? {
         None => return unmet("the backup has not started"),
         Some(job) if job.running => return unmet("the backup is running"),
         Some(job) if job.status != Some(0) => {

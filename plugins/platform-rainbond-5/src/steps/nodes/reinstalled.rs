@@ -9,29 +9,6 @@ use arcus_sdk::prelude::*;
 /// Seconds until Rainbond notices that a node no longer reports.
 const NOTICES_S: u32 = 180;
 
-/// Rainbond's agent and folder on a machine.
-type Software = (
-    Observed<Option<ServiceFact>>,
-    Observed<Option<DirectoryFact>>,
-);
-
-/// Probes that show whether a machine has Rainbond's software.
-pub fn probes() -> (Ask<Option<ServiceFact>>, Ask<Option<DirectoryFact>>) {
-    (
-        probe::service("node.service"),
-        probe::directory(paths::HOME),
-    )
-}
-
-/// Names of the nodes that have none of it. A node that does not answer is not among them.
-pub fn bare(answers: &PerNode<Software>) -> Vec<String> {
-    answers
-        .iter()
-        .filter(|(_, (agent, home))| *agent == Known(None) && *home == Known(None))
-        .map(|(node, _)| node.to_owned())
-        .collect()
-}
-
 /// Whether a node that once ran in the cluster has none of the software. A member of etcd that never ran has no data.
 pub fn is_reinstalled(
     bootstrap: &BootstrapNode<'_>,

@@ -67,10 +67,7 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(
         )
         .after(&before);
     before.push(healthy);
-    let units = cluster
-        .ask_each([node], UNITS.map(probe::service).to_vec())
-        .of(node)
-        .clone();
+    let units = cluster.ask_node(node, UNITS.map(probe::service));
     for (unit, observed) in UNITS.into_iter().zip(units) {
         if observed.is_known_and(|fact| {
             fact.as_ref()

@@ -94,7 +94,7 @@ pub fn steps(
 
 /// Stops etcd on a manager that failed to join.
 fn stop_etcd(other: &Other<'_>, plan: &mut Plan) -> Option<Planned> {
-    let there = other.unit.is_known_and(Option::is_some);
+    let there = other.facts.unit.is_known_and(Option::is_some);
     there.then(|| {
         plan.service("halt", other.node, etcd::UNIT)
             .stopped()
@@ -175,7 +175,7 @@ fn restart_alone(
 
 /// Moves the data of a failed member away, because the next member would not start with it.
 fn move_data_away(other: &Other<'_>, before: &[Planned], plan: &mut Plan) -> Option<Planned> {
-    other.data.is_known_and(Option::is_some).then(|| {
+    other.facts.data.is_known_and(Option::is_some).then(|| {
         plan.command(
             "move-data",
             other.node,
@@ -213,7 +213,7 @@ pub fn expelled(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 /// Evaluates `restart-alone`.
 pub fn is_alone(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     is_healthy(cluster, case)?;
-    match etcd::members(case.get::<Output>(1)?)?.len() {
+    match etcd::members(case.query("etcd-members")?)?.len() {
         1 => met(),
         count => unmet(format!("etcd has {count} members")),
     }
@@ -221,7 +221,7 @@ pub fn is_alone(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `restart-together`.
 pub fn is_healthy(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    if etcd::is_healthy(case.get::<Output>(0)?) {
+    if etcd::is_healthy(case.query("etcd-health")?) {
         met()
     } else {
         unmet("etcd is not healthy")
