@@ -1,52 +1,54 @@
 //! Finds what others already run where Traefik would: on its ports, as an ingress class, or as an Ingress that it
 //! would publish.
 
+use crate::facts::{self, Class, Ingress, NAMESPACE};
 use crate::ingresses::{NGINX, Objects};
 use crate::{Config, PORTS, gateways};
-use arcus_kubernetes::addon::Addon;
-use arcus_kubernetes::{layout, pods};
+use arcus_kubernetes::{layout, pods::Pod};
 use arcus_sdk::prelude::*;
 
-/// All conflicts, as far as the nodes answer.
-pub fn find(cluster: &Cluster<Config>, addon: Addon<'_>, plan: &mut Plan) -> Vec<Problem> {
-    let mut batch = cluster.batch();
-    let sockets = batch.each(gateways(cluster), probe::sockets());
-    let local = batch.each(gateways(cluster), probe::query("local-pods", []));
-    let queries = ["classes", "host-ports", "pods"].map(|id| addon.query(id));
-    let answers = batch.one(addon.leader, queries.to_vec());
-    let mut got = batch.send();
-    let (sockets, local, answers) = (got.take(sockets), got.take(local), got.take(answers));
-    let output = |place: usize| answers[place].known().filter(|output| output.is_ok());
-    let text = |place| output(place).map(|it| it.text()).unwrap_or_default();
+survey! {
+    pub struct Facts(cluster: &Cluster<Config>, leader: &Node) {
+        sockets: PerNode<Observed<Vec<Socket>>> = survey::each(gateways(cluster), probe::sockets()),
+        logs: PerNode<Observed<Output>> = survey::each(gateways(cluster), probe::query("local-pods", [])),
+        classes: Vec<Class> = survey::one(leader, probe::list::<Class>()).convert(|it| it.or_problem().unwrap_or_default()),
+        pods: Observed<Vec<Pod>> = survey::one(leader, facts::pods()),
+        /// The other pods of the gateways. A list of all pods would grow with the cluster.
+        others: Vec<Observed<Vec<Pod>>> = survey::all(gateways(cluster).iter().map(|node| {
+            let fields = format!("spec.nodeName={},metadata.namespace!={NAMESPACE},status.phase=Running", node.name);
+            survey::one(leader, probe::list::<Pod>().matching(fields))
+        })),
+    }
+}
 
-    let (classes, is_strict) = (text(0), cluster.config.strict);
-    let is_installed = classes.lines().any(|it| it.ends_with("|ingress"));
+/// All conflicts, as far as the nodes answer.
+pub fn find(cluster: &Cluster<Config>, seen: &Facts, plan: &mut Plan) -> Vec<Problem> {
+    let is_installed = seen.classes.iter().any(is_own);
     let mut found = Vec::new();
-    for line in classes.lines() {
-        match line.split('|').collect::<Vec<_>>()[..] {
-            [_, _, "ingress"] => {}
-            [name @ "traefik", ..] => found.push(other_class("an ingress class", name)),
-            [name, "true", _] if !is_installed => {
+    for class in seen.classes.iter().filter(|it| !is_own(it)) {
+        match (class.name.as_str(), class.default == "true") {
+            (name @ "traefik", _) => found.push(other_class("an ingress class", name)),
+            (name, true) if !is_installed => {
                 found.push(other_class("the default ingress class", name))
             }
-            [NGINX, ..] if is_strict => found.push(nginx_class()),
+            (NGINX, _) if cluster.config.strict => found.push(nginx_class()),
             // An add-on can bring it. A refusal would also stop the plan that corrects the add-on.
-            [name, "true", _] => plan.warn(second_default(name)),
+            (name, true) => plan.warn(second_default(name)),
             _ => {}
         }
     }
-    for node in gateways(cluster) {
+    for (node, others) in gateways(cluster).into_iter().zip(&seen.others) {
         // Without a list of pods, a running Traefik may be this one.
-        let is_ours = |process: &str| {
-            let has_pod = |output| pods::all(output).iter().any(|pod| pod.node == node.name);
-            let has_logs = local.of(node).is_known_and(|it| !it.text().is_empty());
-            process == "traefik" && (has_logs || output(2).is_none_or(has_pod))
-        };
+        let has_pod =
+            (seen.pods.known()).is_none_or(|all| all.iter().any(|it| it.node == node.name));
+        let has_logs = seen.logs.of(node).is_known_and(|it| !it.text().is_empty());
         for port in PORTS {
-            let socket = sockets.of(node).known().and_then(|all| all.tcp(port));
-            let program = socket.filter(|socket| !is_ours(&socket.process));
+            let socket = seen.sockets.of(node).known().and_then(|all| all.tcp(port));
+            let program = socket.filter(|it| it.process != "traefik" || !(has_logs || has_pod));
             let program = program.map(|socket| format!("the program {}", socket.process));
-            if let Some(user) = program.or_else(|| pod_with(&text(1), node, port)) {
+            let pod = (others.known().into_iter().flatten()).find(|it| it.ports.contains(&port));
+            let pod = pod.map(|it| format!("the pod {}/{}", it.namespace, it.name));
+            if let Some(user) = program.or(pod) {
                 let message = format!("{user} uses port {port} on {}", node.name);
                 let help = "move it to another port, or remove the section `ingress`";
                 found.push(problem("traefik.port", message).help(help));
@@ -56,23 +58,22 @@ pub fn find(cluster: &Cluster<Config>, addon: Addon<'_>, plan: &mut Plan) -> Vec
     found
 }
 
+pub fn is_own(class: &Class) -> bool {
+    class.owner == "ingress"
+}
+
 /// Before `strict` adds its class, no Ingress may rely on nginx for its protection. Later, the policy refuses such ones.
 /// Returns the step that checks this, because the API may not answer yet.
 pub fn check_protection(
     cluster: &Cluster<Config>,
-    addon: Addon<'_>,
+    leader: &Node,
+    seen: &Facts,
     plan: &mut Plan,
 ) -> Result<Option<Planned>, Vec<Problem>> {
-    let ask = |id| cluster.ask_one(addon.leader, addon.query(id));
-    let has_class = |all: &Output| {
-        all.text()
-            .lines()
-            .any(|it| it.split('|').next() == Some(NGINX))
-    };
-    if !cluster.config.strict || ask("classes").is_known_and(has_class) {
+    if !cluster.config.strict || seen.classes.iter().any(|it| it.name == NGINX) {
         return Ok(None);
     }
-    if let Some(Ok(objects)) = ask("ingresses").known().map(Objects::read) {
+    if let Known(objects) = cluster.ask_node(leader, Objects::ask()) {
         let help = "delete the Ingress; or protect the page in its application, and remove the annotation; or write `strict: false`";
         let refuse = |message| {
             problem("traefik.unprotected", message)
@@ -84,9 +85,12 @@ pub fn check_protection(
             return Err(found);
         }
     }
-    let listed = addon.query("ingresses").on(addon.leader);
+    let listed = [
+        probe::list::<Ingress>().on(leader),
+        probe::list::<Class>().on(leader),
+    ];
     let expect = "no Ingress needs the protection of nginx";
-    let checked = plan.wait("protected", addon.leader, [listed], expect, 60);
+    let checked = plan.wait("protected", leader, listed, expect, 60);
     Ok(Some(
         checked.needs(milestone::KUBERNETES_JOINED, layout::all(cluster)),
     ))
@@ -94,7 +98,11 @@ pub fn check_protection(
 
 /// Evaluates `protected`.
 pub fn is_protected(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let objects = Objects::read(case.get(0)?)?;
+    let objects = Objects {
+        ingresses: case.objects()?,
+        classes: case.objects()?,
+        services: Vec::new(),
+    };
     objects.unprotected().next().map_or(met(), unmet)
 }
 
@@ -118,14 +126,4 @@ fn other_class(how: &str, name: &str) -> Problem {
     problem("traefik.class", message).help(format!(
         "to keep that ingress, remove the section `ingress`; else run `kubectl delete ingressclass {name}`"
     ))
-}
-
-/// The pod that has this port of the node, from the query `host-ports`.
-fn pod_with(text: &str, node: &Node, port: u16) -> Option<String> {
-    text.lines().find_map(|line| {
-        let mut words = line.split(' ');
-        let (own, pod) = (words.next()?, words.next()?);
-        let has_port = words.any(|word| word.parse() == Ok(port));
-        (own == node.name && has_port).then(|| format!("the pod {pod}"))
-    })
 }

@@ -1,13 +1,15 @@
 //! Ingress plugin for Traefik: one pod on each gateway brings HTTP requests to applications.
 
+mod checks;
 mod conflicts;
+mod facts;
 mod ingresses;
 mod objects;
 
 use arcus_kubernetes::addon::{self, Addon};
-use arcus_kubernetes::{api, layout, pods};
+use arcus_kubernetes::layout;
 use arcus_sdk::prelude::*;
-use ingresses::Objects;
+use facts::{NAMESPACE, Rollout};
 
 const FOLDER: &str = "/var/lib/arcus-traefik";
 const OBJECTS: &str = "/var/lib/arcus-traefik/objects.yaml";
@@ -40,20 +42,25 @@ impl Plugin for Traefik {
 
     fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
         let addon = Addon::with_file(cluster, OBJECTS)?;
-        let conflicts = conflicts::find(cluster, addon, plan);
+        let seen = cluster.survey(conflicts::Facts::ask(cluster, addon.leader));
+        let conflicts = conflicts::find(cluster, &seen, plan);
         if !conflicts.is_empty() {
             return Err(conflicts);
         }
         let (leader, text) = (addon.leader, objects::text(cluster, &addon.offer.api));
         let folder = plan.directory("folder", leader, FOLDER, 0o700);
-        let checked = conflicts::check_protection(cluster, addon, plan)?;
+        let checked = conflicts::check_protection(cluster, leader, &seen, plan)?;
         let applied = addon
             .apply(cluster, (OBJECTS, text), &[], &folder, plan)
             .title("run Traefik on the gateways")
             .after(&checked);
         for node in gateways(cluster) {
-            let requests = ["pods", "rollout"].map(|id| addon.query(id).on(leader));
-            let requests = requests.into_iter().chain([probe::sockets().on(node)]);
+            let rollout = probe::get::<Rollout>("traefik").namespace(NAMESPACE);
+            let requests = [
+                facts::pods().on(leader),
+                rollout.on(leader),
+                probe::sockets().on(node),
+            ];
             plan.wait("ready", node, requests, "Traefik is ready", READY_S)
                 .after([&applied])
                 .needs(milestone::KUBERNETES_JOINED, [node]);
@@ -75,45 +82,11 @@ impl Plugin for Traefik {
     }
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
-        let writer = Addon::with_file(cluster, OBJECTS)?.leader;
-        let addon = Addon::find(cluster, None)?;
-        let mut batch = cluster.batch();
-        let listed = batch.one(addon.leader, addon.query("pods"));
-        let difference = batch.one(writer, addon.query("difference"));
-        let objects = batch.one(addon.leader, addon.query("ingresses"));
-        let ports = batch.each(gateways(cluster), probe::sockets());
-        let mut got = batch.send();
-        let (listed, difference, ports) = (got.take(listed), got.take(difference), got.take(ports));
-        checks
-            .of_cluster("objects")
-            .evaluate(&difference, |output| match addon::is_same(output) {
-                Ok(()) => passed("as Arcus wrote them"),
-                Err(why) => failed(why),
-            });
-        let (objects, is_strict) = (got.take(objects), cluster.config.strict);
-        let read = objects.known().map(Objects::read);
-        checks.of_cluster("ingresses").is(match &read {
-            Some(Ok(objects)) => objects.finding(is_strict),
-            Some(Err(why)) => warned(format!("not checked: {why}")),
-            None => unknown("the API does not list them"),
-        });
-        if !is_strict && read.is_some_and(|it| it.is_ok_and(|objects| objects.has_users())) {
-            checks.of_cluster("strict").is(warned(
-                "uploads end after 60 s, the prefix /api also matches /api-docs, and Traefik publishes pages that nginx would protect",
-            ));
-        }
-        for node in gateways(cluster) {
-            checks.on(node, "traefik").evaluate(ports.of(node), |all| {
-                match (
-                    listed.known().map(|it| pods::runs_on(node, "Traefik", it)),
-                    listens(all),
-                ) {
-                    (Some(Err(why)), _) | (_, Err(why)) => pending(pods::START_S, why),
-                    (None, _) => unknown("the API does not list its pod"),
-                    (Some(Ok(())), Ok(())) => passed("ready on ports 80 and 443"),
-                }
-            });
-        }
+        Ok(checks::verify(cluster, checks)?)
+    }
+
+    fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        checks::health(cluster, checks);
         Ok(())
     }
 
@@ -180,23 +153,14 @@ fn gateways(cluster: &Cluster<Config>) -> Vec<&Node> {
     nodes
 }
 
-fn listens(sockets: &[Socket]) -> Result<(), String> {
-    match PORTS.into_iter().find(|port| sockets.tcp(*port).is_none()) {
-        Some(port) => Err(format!("port {port} is closed")),
-        None => Ok(()),
-    }
-}
-
 /// Evaluates `ready`.
 fn is_ready(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    pods::runs_on(case.node()?, "Traefik", case.get(0)?)?;
-    listens(case.get::<Vec<Socket>>(2)?)?;
-    let rollout = case.get::<Output>(1)?;
-    match rollout.text().split_once('|') {
-        Some((wanted, done)) if wanted == done => met(),
+    checks::serves(case.node()?, &case.objects()?, case.fact(probe::sockets())?)?;
+    match case.objects::<Rollout>()?.first() {
+        Some(it) if it.observed == it.generation && it.updated == it.desired => met(),
         Some(_) => unmet("some pods still have the old settings"),
-        None => unmet(api::reason(rollout)),
+        None => unmet("the DaemonSet of Traefik does not exist"),
     }
 }
 
-arcus_sdk::export!(ingress + requirements + downloads + firewall: Traefik);
+arcus_sdk::export!(ingress + requirements + downloads + firewall + health: Traefik);

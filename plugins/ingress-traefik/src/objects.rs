@@ -51,7 +51,9 @@ pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
     let mut objects = OBJECTS.to_owned();
     if cluster.config.strict {
         arguments.extend(STRICT_ARGUMENTS.map(str::to_owned));
-        objects += &include_str!("strict.yaml").replace("<protections>", &PROTECTIONS.join("|"));
+        objects += &include_str!("strict.yaml")
+            .replace("<served>", include_str!("served.yaml").trim())
+            .replace("<protections>", &PROTECTIONS.join("|"));
     }
     // Kubernetes would replace `$(NAME)`.
     let own = cluster.config.arguments.iter();

@@ -4,13 +4,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: { name: arcus-ingress-protection }
 spec:
-  matchConstraints:
-    resourceRules: [{ apiGroups: [networking.k8s.io], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [ingresses], scope: "*" }]
-  matchConditions:
-    - name: served
-      expression: >-
-        object.spec.?ingressClassName.orValue(object.metadata.?annotations[?'kubernetes.io/ingress.class'].orValue(''))
-        in ['', 'traefik', 'nginx']
+  <served>
   variables:
     - name: ignored
       expression: object.metadata.?annotations.orValue({}).filter(key, key.matches('^[^/]*nginx[^/]*/.*(<protections>)'))
@@ -28,13 +22,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: { name: arcus-ingress-advice }
 spec:
-  matchConstraints:
-    resourceRules: [{ apiGroups: [networking.k8s.io], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [ingresses], scope: "*" }]
-  matchConditions:
-    - name: served
-      expression: >-
-        object.spec.?ingressClassName.orValue(object.metadata.?annotations[?'kubernetes.io/ingress.class'].orValue(''))
-        in ['', 'traefik', 'nginx']
+  <served>
   variables:
     - name: annotations
       expression: object.metadata.?annotations.orValue({})

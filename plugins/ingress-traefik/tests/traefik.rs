@@ -1,14 +1,15 @@
 //! Traefik on a fake Kubernetes: installation, what is in its way, and verification.
 
 use arcus_ingress_traefik::Traefik;
-use arcus_kubernetes::fake::{FEW, finds, machines, running};
+use arcus_kubernetes::fake::{FEW, finds, machines, pod, running, waiting};
 use arcus_sdk::contract::inputs::Machine;
 use arcus_sdk::fake::{Fixture, Lab, World};
 use serde_json::{Value, json};
 
+const INGRESSES: &str = "networking.k8s.io/v1/ingresses";
 const APPLIED: &str = "objects /var/lib/arcus-traefik/objects.yaml";
 
-/// The pods start a moment after the objects are applied. `classes` and `host-ports` in the memory are those of others.
+/// The pods start a moment after the objects are applied.
 fn world() -> World {
     let mut world = machines(&FEW);
     world.on_tick(|world| {
@@ -22,27 +23,38 @@ fn world() -> World {
             }
         }
     });
+    world.serve("v1/pods", |world| {
+        let on = |node| {
+            world.memory.get(APPLIED)?;
+            let (pod, machine) = (pod("arcus-ingress", "traefik-1", node), world.at(node));
+            match machine.memory.get("fails") {
+                Some(why) => Some(waiting(pod, why)),
+                None => (machine.sockets.iter().any(|it| it.port == 80)).then_some(pod),
+            }
+        };
+        ["k1", "k2"].into_iter().filter_map(on).collect()
+    });
+    let rollout = json!({ "metadata": { "namespace": "arcus-ingress", "name": "traefik" } });
+    world.put_object("apps/v1/daemonsets", rollout);
     world.simulate(|world, run| {
-        let has = |word: &str| run.argv.iter().any(|it| it == word);
-        let kept = |key: &str| world.memory.get(key).cloned().unwrap_or_default();
-        let pod = |node: &str| match world.at(node).memory.get("fails") {
-            Some(why) => format!("arcus-ingress\ttraefik-1\t{node}\tPending\tFalse\t{why}\t\t\n"),
-            None if world.at(node).sockets.iter().all(|it| it.port != 80) => String::new(),
-            None => format!("arcus-ingress\ttraefik-1\t{node}\tRunning\tTrue\t\t\t\n"),
-        };
-        let text = match () {
-            () if has("find") => kept(&format!("logs on {}", run.node)),
-            () if has("json") => format!(r#"{{"items":[{}]}}"#, kept("items")),
-            () if has("ingressclasses") => kept("classes"),
-            () if has("--all-namespaces") => kept("host-ports"),
-            () if has("daemonset") => "1 2|1 2".into(),
-            () if has("pods") && world.memory.contains_key(APPLIED) => pod("k1") + &pod("k2"),
-            () if has("pods") => String::new(),
-            () => return None,
-        };
-        Some(run.prints(text))
+        run.matches(["find"])?;
+        let logs = world.memory.get(&format!("logs on {}", run.node));
+        Some(run.prints(logs.cloned().unwrap_or_default()))
     });
     world
+}
+
+/// Only the class `traefik` belongs to Arcus.
+fn add_class(world: &mut World, name: &str, is_default: bool) {
+    let class = json!({
+        "metadata": {
+            "name": name,
+            "labels": { "arcus": if name == "traefik" { "ingress" } else { "" } },
+            "annotations": { "ingressclass.kubernetes.io/is-default-class": is_default.to_string() },
+        },
+        "spec": { "controller": format!("{name}.io/ingress-controller") },
+    });
+    world.put_object("networking.k8s.io/v1/ingressclasses", class);
 }
 
 fn with(config: &str, world: World) -> Fixture {
@@ -88,11 +100,15 @@ fn what_others_run_is_never_replaced() {
         "traefik.port: the program traefik uses port 80 on k1"
     );
     assert_eq!(
-        refused(|world| _ = (world.memory).insert("host-ports".into(), "k1 a/b 53 80\n".into())),
+        refused(|world| {
+            let mut pod = pod("a", "b", "k1");
+            pod["spec"]["containers"] = json!([{ "ports": [{ "hostPort": 80 }] }]);
+            world.put_object("v1/pods", pod);
+        }),
         "traefik.port: the pod a/b uses port 80 on k1"
     );
     assert_eq!(
-        refused(|world| _ = (world.memory).insert("classes".into(), "nginx|true|\n".into())),
+        refused(|world| add_class(world, "nginx", true)),
         "traefik.class: Kubernetes already has the default ingress class `nginx`"
     );
 }
@@ -101,8 +117,8 @@ fn what_others_run_is_never_replaced() {
 fn a_default_class_of_an_addon_refuses_no_plan() {
     let mut lab = Lab::<Traefik>::new(bare());
     lab.apply();
-    let classes = "public|true|\ntraefik|true|ingress\n";
-    lab.world().memory.insert("classes".into(), classes.into());
+    add_class(&mut lab.world(), "traefik", true);
+    add_class(&mut lab.world(), "public", true);
     let warnings = lab.plan().unwrap().warnings;
     assert!(
         warnings
@@ -148,6 +164,7 @@ fn apply_and_verify_name_a_pod_that_does_not_start() {
     let mut lab = Lab::<Traefik>::new(bare());
     lab.apply();
     finds(&lab, ("traefik", Some("k2")), "ImagePullBackOff", fails);
+    assert!(lab.health().unwrap()[1].detail.contains("ImagePullBackOff"));
     let (step, why) = lab.failure();
     assert!(
         step == "ready:k2" && why.contains("on k2: ImagePullBackOff"),
@@ -206,18 +223,14 @@ fn web(text: &str, kind: &str) -> Value {
 /// Puts the Ingress `shop/one` into the API, with two Services and two classes.
 fn add(world: &mut World, class: Option<&str>, annotations: Value, paths: &[Value]) {
     let metadata = |name| json!({ "namespace": "shop", "name": name, "annotations": annotations });
-    let service = |name| json!({ "kind": "Service", "metadata": metadata(name), "spec": { "ports": [{ "name": "http", "port": 80 }] } });
-    let of = |name, controller| json!({ "kind": "IngressClass", "metadata": { "name": name }, "spec": { "controller": controller } });
+    let service = |name| json!({ "metadata": metadata(name), "spec": { "ports": [{ "name": "http", "port": 80 }] } });
     let spec = json!({ "ingressClassName": class, "rules": [{ "host": "a", "http": { "paths": paths } }] });
-    let items = [
-        json!({ "kind": "Ingress", "metadata": metadata("one"), "spec": spec }),
-        service("web"),
-        service("other"),
-        of("traefik", "traefik.io/ingress-controller"),
-        of("haproxy", "haproxy.org/ingress-controller"),
-    ];
-    let items = items.map(|item| item.to_string()).join(",");
-    world.memory.insert("items".into(), items);
+    let ingress = json!({ "metadata": metadata("one"), "spec": spec });
+    world.put_object(INGRESSES, ingress);
+    world.put_object("v1/services", service("web"));
+    world.put_object("v1/services", service("other"));
+    add_class(world, "traefik", true);
+    add_class(world, "haproxy", false);
 }
 
 #[test]
@@ -314,7 +327,7 @@ fn strict_publishes_no_protected_page_and_takes_no_class_of_others() {
     assert!(problem.message.contains("shop/one"), "{}", problem.message);
 
     let mut taken = world();
-    taken.memory.insert("classes".into(), "nginx||\n".into());
+    add_class(&mut taken, "nginx", false);
     Lab::<Traefik>::new(with("{}", taken.clone())).apply();
     let refused = Lab::<Traefik>::new(with(STRICT, taken)).refusal();
     assert_eq!(refused[0].code, "traefik.class");
@@ -323,7 +336,7 @@ fn strict_publishes_no_protected_page_and_takes_no_class_of_others() {
 #[test]
 fn strict_adds_no_class_while_the_ingresses_are_unknown() {
     let mut world = world();
-    world.memory.insert("items".into(), "damaged".into());
+    world.refuse_resource(INGRESSES, "damaged");
     let mut lab = Lab::<Traefik>::new(with(STRICT, world));
     assert_eq!(lab.failure().0, "protected:k1");
     assert!(!lab.world().memory.contains_key(APPLIED));

@@ -3,8 +3,7 @@
 
 use crate::prerequisites::{BGP, IPIP};
 use crate::{Config, SHARE, UNIT};
-use arcus_network::module;
-use arcus_network::{any_answer, not_installed, other_networks, peers, runs};
+use arcus_network::{Underlay, any_answer, not_installed, other_networks, peers, runs};
 use arcus_sdk::net::IpNet;
 use arcus_sdk::prelude::*;
 use arcus_sdk::startup_time_left;
@@ -12,52 +11,39 @@ use arcus_sdk::startup_time_left;
 /// Seconds until all BGP sessions are established after Calico's start.
 const SETTLE: u64 = 90;
 
-type Observations = (
-    Observed<Option<ServiceFact>>,
-    Observed<Vec<Route>>,
-    Observed<Vec<NetworkInterface>>,
-    module::Observations,
-    Observed<Output>,
-    Vec<Observed<Reachability>>,
-);
+probes! {
+    struct Seen(peers: &[&Node]) {
+        service: Observed<Option<ServiceFact>> = probe::service(UNIT),
+        routes: Observed<Vec<Route>> = probe::routes(),
+        interfaces: Observed<Vec<NetworkInterface>> = probe::interfaces(),
+        has_ipip: Observed<bool> = IPIP.exists(),
+        sessions: Observed<Output> = probe::query("bgp-peers", []),
+        reach: Vec<Observed<Reachability>> = Vec::from_iter(peers.iter().map(|peer| probe::reach(&peer.address, BGP))),
+    }
+}
+
+survey! {
+    struct Facts(cluster: &Cluster<Config>, members: &[&Node]) {
+        nodes: PerNode<Seen> = survey::pairs(members.iter().enumerate().map(|(place, node)| (*node, Seen::ask(&peers(members, place))))),
+        pools: PerNode<Observed<Output>> = survey::each(cluster.lock_nodes(), probe::query("pools", [])),
+        others: Vec<Problem> = other_networks::ask(cluster, members, "calico"),
+        underlay: Underlay = Underlay::ask(members, &[IPIP.name]),
+    }
+}
 
 pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
     let range = SHARE.range(&cluster.config.pods)?;
     let members = cluster.pod_nodes();
-
-    let mut batch = cluster.batch();
-    let nodes = batch.each_of(members.iter().enumerate().map(|(place, node)| {
-        let reach: Vec<_> = peers(&members, place)
-            .iter()
-            .map(|peer| probe::reach(&peer.address, BGP))
-            .collect();
-        let asked = (
-            probe::service(UNIT),
-            probe::routes(),
-            probe::interfaces(),
-            IPIP.ask(),
-            probe::query("bgp-peers", []),
-            reach,
-        );
-        (*node, asked)
-    }));
-    let pools = batch.each(cluster.lock_nodes(), probe::query("pools", []));
-    let search = other_networks::search(cluster, &members, &mut batch);
-    let mut got = batch.send();
-    let (nodes, pools) = (got.take(nodes), got.take(pools));
-
-    other_networks::check(
-        checks,
-        &other_networks::find(cluster, &members, "calico", search, &mut got),
-    );
-    if let Some(why) = not_installed(UNIT, members.iter().map(|node| &nodes.of(node).0)) {
+    let facts = cluster.survey(Facts::ask(cluster, &members));
+    other_networks::check(checks, &facts.others);
+    if let Some(why) = not_installed(UNIT, facts.nodes.iter().map(|(_, it)| &it.service)) {
         for node in &members {
             checks.on(node, "running").unknown(why.as_str());
         }
         return Ok(());
     }
-    crate::prerequisites::verify(cluster, checks);
-    match any_answer(&pools) {
+    facts.underlay.check(&members, checks);
+    match any_answer(&facts.pools) {
         None => {}
         // Some nodes have no calicoctl.
         Some(Unknown(problem)) if problem.code == "query.missing" => {}
@@ -67,7 +53,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     }
 
     for (place, node) in members.iter().enumerate() {
-        let seen = nodes.of(node);
+        let seen = facts.nodes.of(node);
         let others: Vec<&Node> = members
             .iter()
             .copied()
@@ -84,9 +70,9 @@ fn of_node(
     others: &[&Node],
     peers: &[&Node],
     range: &IpNet,
-    seen: &Observations,
+    seen: &Seen,
 ) {
-    let (service, routes, interfaces, tunnels, sessions, reach) = seen;
+    let (service, routes) = (&seen.service, &seen.routes);
     checks
         .on(node, "running")
         .evaluate(service, |service| runs(UNIT, service.as_ref()));
@@ -101,8 +87,8 @@ fn of_node(
         }
     });
 
-    bgp(checks, node, peers, others.len(), reach, time_left);
-    match sessions {
+    bgp(checks, node, peers, others.len(), &seen.reach, time_left);
+    match &seen.sessions {
         // Some nodes have no calicoctl. The routes prove the sessions too.
         Unknown(problem) if problem.code == "query.missing" => {}
         sessions => checks.on(node, "sessions").evaluate(sessions, |said| {
@@ -110,7 +96,7 @@ fn of_node(
         }),
     }
 
-    tunnel(checks, node, interfaces, tunnels);
+    tunnel(checks, node, seen);
 }
 
 /// Nodes without a BGP route to their pods in the pod range.
@@ -187,20 +173,14 @@ fn established(said: &str, others: &[&Node], time_left: Option<u32>) -> arcus_sd
     }
 }
 
-fn tunnel(
-    checks: &mut Checks,
-    node: &Node,
-    interfaces: &Observed<Vec<NetworkInterface>>,
-    tunnels: &module::Observations,
-) {
+fn tunnel(checks: &mut Checks, node: &Node, seen: &Seen) {
     let check = checks.on(node, "tunnel");
-    match (interfaces, module::exists(tunnels)) {
-        (Unknown(problem), _) => check.unanswered(problem),
-        (Known(_), Unknown(problem)) => check.unanswered(&problem),
+    match (&seen.interfaces, &seen.has_ipip) {
+        (Unknown(problem), _) | (_, Unknown(problem)) => check.unanswered(problem),
         (Known(interfaces), Known(has_ipip)) => check.is(match interfaces.named("tunl0") {
             Some(tunl0) if tunl0.up => passed(format!("tunl0 is up, MTU {}", tunl0.mtu)),
             Some(_) => failed("tunl0 is down"),
-            None if has_ipip => failed("the kernel has IPIP, but the interface tunl0 is missing"),
+            None if *has_ipip => failed("the kernel has IPIP, but the interface tunl0 is missing"),
             None => warned("this kernel has no IPIP, so the tunnel was not tested"),
         }),
     }

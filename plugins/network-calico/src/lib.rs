@@ -72,14 +72,15 @@ impl Plugin for Calico {
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         match &cluster.offers.kubernetes {
-            Some(kubernetes) => {
-                CALICO.verify(cluster, kubernetes, on_kubernetes::traffic, checks);
-                network_manager::verify(cluster, checks);
-                prerequisites::verify(cluster, checks);
-                Ok(())
-            }
-            None => by_platform::verify(cluster, checks),
+            Some(kubernetes) => on_kubernetes::verify(cluster, kubernetes, checks),
+            None => by_platform::verify(cluster, checks)?,
         }
+        Ok(())
+    }
+
+    fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        CALICO.health(cluster, "k8s-app=calico-node", UNIT, checks);
+        Ok(())
     }
 
     fn requirements(cluster: &Cluster<Config>) -> Result<RequirementSet, Vec<Problem>> {
@@ -96,4 +97,4 @@ impl Network for Calico {
     }
 }
 
-arcus_sdk::export!(network + requirements + firewall + maintenance + downloads: Calico);
+arcus_sdk::export!(network + requirements + firewall + maintenance + downloads + health: Calico);

@@ -1,6 +1,5 @@
 //! Tells NetworkManager to leave Calico's interfaces alone. Otherwise it changes their routes.
 
-use crate::Config;
 use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
 
@@ -18,14 +17,18 @@ fn runs(service: &Option<ServiceFact>) -> bool {
     service.as_ref().is_some_and(|service| service.active)
 }
 
-/// Plans the nodes on which NetworkManager runs.
-pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) {
-    let members = cluster.pod_nodes();
-    let seen = cluster.ask_each(members.iter().copied(), probe::service(UNIT));
-    for node in members {
-        let service = seen.of(node);
+probes! {
+    pub struct Manager() {
+        service: Observed<Option<ServiceFact>> = probe::service(UNIT),
+        written: Observed<FileMatch> = probe::file_is(settings()),
+    }
+}
+
+impl Manager {
+    pub fn plan(&self, node: &Node, plan: &mut Plan) {
+        let service = &self.service;
         if !service.known().is_none_or(runs) {
-            continue;
+            return;
         }
         let written = plan
             .file("ignore-interfaces", node, settings())
@@ -38,21 +41,13 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) {
             .after([&written])
             .provides(milestone::NETWORK_READY);
     }
-}
 
-/// Adds the check `network-manager` on these nodes.
-pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
-    let members = cluster.pod_nodes();
-    let seen = cluster.ask_each(
-        members.iter().copied(),
-        (probe::service(UNIT), probe::file_is(settings())),
-    );
-    for node in members {
-        let (service, written) = seen.of(node);
-        if service.is_known_and(runs) {
+    /// Adds the check `network-manager`, if it runs.
+    pub fn check(&self, node: &Node, checks: &mut Checks) {
+        if self.service.is_known_and(runs) {
             checks
                 .on(node, "network-manager")
-                .evaluate(written, |written| match written {
+                .evaluate(&self.written, |written| match written {
                     FileMatch::Same => passed(format!("{FILE} excludes them")),
                     FileMatch::Differs => failed(format!("{FILE} has other content")),
                     FileMatch::Absent => {

@@ -1,6 +1,8 @@
 //! Installs Calico on Kubernetes.
 
-use crate::{Config, network_manager, prerequisites};
+use crate::network_manager::Manager;
+use crate::{Config, prerequisites};
+use arcus_network::Underlay;
 use arcus_network::daemon_set::{DaemonSet, Files, Fixed, Wanted};
 use arcus_sdk::prelude::*;
 use serde_json::json;
@@ -23,7 +25,7 @@ pub const CALICO: DaemonSet = DaemonSet {
 pub const VXLAN: &str = "vxlan.calico";
 
 /// What passes between the nodes.
-pub fn traffic(interfaces: &[NetworkInterface]) -> &'static str {
+fn traffic(interfaces: &[NetworkInterface]) -> &'static str {
     match interfaces.named(VXLAN) {
         // It uses no tunnel within a segment.
         Some(_) => "UDP port 4789 and packets with addresses of pods",
@@ -41,7 +43,6 @@ pub fn pods(cluster: &Cluster<Config>) -> Fixed<'_> {
 
 pub fn plan(cluster: &Cluster<Config>, kubernetes: &KubernetesOffer, plan: &mut Plan) {
     prerequisites::plan(cluster, plan);
-    network_manager::plan(cluster, plan);
     let variables = json!([
         { "name": "CALICO_IPV4POOL_CIDR", "value": cluster.config.pods },
         // By default, Calico uses the first interface, which other nodes may not reach.
@@ -53,4 +54,21 @@ pub fn plan(cluster: &Cluster<Config>, kubernetes: &KubernetesOffer, plan: &mut 
         fixed: &[pods(cluster)],
     };
     CALICO.plan(cluster, kubernetes, &wanted, plan);
+}
+
+survey! {
+    struct Facts(members: &[&Node]) {
+        managers: PerNode<Manager> = survey::each(members.iter().copied(), Manager::ask()),
+        underlay: Underlay = Underlay::ask(members, &[prerequisites::IPIP.name]),
+    }
+}
+
+pub fn verify(cluster: &Cluster<Config>, kubernetes: &KubernetesOffer, checks: &mut Checks) {
+    CALICO.verify(cluster, kubernetes, traffic, checks);
+    let members = cluster.pod_nodes();
+    let facts = cluster.survey(Facts::ask(&members));
+    for node in &members {
+        facts.managers.of(node).check(node, checks);
+    }
+    facts.underlay.check(&members, checks);
 }

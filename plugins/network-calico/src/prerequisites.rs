@@ -1,8 +1,9 @@
 //! Prepares the nodes before the platform is installed: IPv4 forwarding and IPIP tunnels.
 
+use crate::network_manager::Manager;
 use crate::on_kubernetes::VXLAN;
 use crate::{Config, SHARE};
-use arcus_network::module::{self, Module};
+use arcus_network::module::Module;
 use arcus_network::{compat, forward, other_networks};
 use arcus_sdk::prelude::*;
 
@@ -14,37 +15,42 @@ pub const IPIP: Module = Module {
     query: "ipip-module",
 };
 
+probes! {
+    struct Seen(on_kubernetes: bool) {
+        interfaces: Observed<Vec<NetworkInterface>> = probe::interfaces(),
+        routes: Observed<Vec<Route>> = probe::routes(),
+        sockets: Observed<Vec<Socket>> = probe::sockets(),
+        has_ipip: Observed<bool> = IPIP.exists(),
+        former: compat::BootFiles = compat::ask_boot_files("calico"),
+        manager: Option<Manager> = on_kubernetes.then(Manager::ask),
+    }
+}
+
+survey! {
+    struct Facts(cluster: &Cluster<Config>) {
+        nodes: PerNode<Seen> = survey::each(cluster.pod_nodes(), Seen::ask(cluster.offers.kubernetes.is_some())),
+        others: Vec<Problem> = other_networks::ask(cluster, &cluster.pod_nodes(), "calico"),
+    }
+}
+
 /// Adds the desired state to the plan, or problems if something conflicts with Calico.
 pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) {
-    let members = cluster.pod_nodes();
-    let mut batch = cluster.batch();
-    let seen = batch.each(
-        members.iter().copied(),
-        (
-            probe::interfaces(),
-            probe::routes(),
-            probe::sockets(),
-            IPIP.ask(),
-        ),
-    );
-    let former = batch.each(members.iter().copied(), compat::ask_boot_files("calico"));
-    let search = other_networks::search(cluster, &members, &mut batch);
-    let mut got = batch.send();
-    let former = got.take(former);
-    let seen = got.take(seen);
-    for problem in other_networks::find(cluster, &members, "calico", search, &mut got) {
+    let Facts { nodes, others } = cluster.survey(Facts::ask(cluster));
+    for problem in others {
         plan.problem(problem);
     }
     let range = SHARE.range(&cluster.config.pods);
     let mut without = Vec::new();
-    for node in members {
-        let (interfaces, routes, sockets, tunnels) = seen.of(node);
+    for node in cluster.pod_nodes() {
+        let seen = nodes.of(node);
+        let (interfaces, routes) = (&seen.interfaces, &seen.routes);
         if let (Ok(range), Known(interfaces), Known(routes)) = (&range, interfaces, routes) {
             for problem in SHARE.used_on(cluster, node, range, interfaces, routes) {
                 plan.problem(problem);
             }
         }
-        if let Some(other) = sockets
+        if let Some(other) = seen
+            .sockets
             .known()
             .and_then(|sockets| sockets.tcp(BGP))
             .filter(|socket| !is_bird(&socket.process))
@@ -61,21 +67,19 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) {
         }
 
         let mut settings = vec![forward(node, plan)];
-        if module::exists(tunnels) == Known(false) {
+        if seen.has_ipip == Known(false) {
             let has_vxlan = interfaces.is_known_and(|all| all.named(VXLAN).is_some());
             without.extend((!has_vxlan).then_some(node));
         } else {
             let loaded = plan.kernel_module("load-ipip", node, IPIP.name);
             settings.push(loaded.provides(milestone::NETWORK_READY));
         }
-        compat::remove_boot_files("calico", node, former.of(node), &settings, plan);
+        compat::remove_boot_files("calico", node, &seen.former, &settings, plan);
+        if let Some(manager) = &seen.manager {
+            manager.plan(node, plan);
+        }
     }
     warn_of_no_ipip(&without, plan);
-}
-
-/// Checks that a reboot keeps what [`plan`] sets.
-pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
-    arcus_network::verify_kernel(cluster, &[IPIP.name], checks);
 }
 
 /// One warning for all nodes, because they usually run the same kernel.

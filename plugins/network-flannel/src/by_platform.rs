@@ -4,7 +4,9 @@
 use crate::subnets::{self, Subnet, Subnets};
 use crate::{Backend, Config, SHARE, UNIT, prerequisites, store};
 use arcus_network::pods::{self, Host, Reached};
-use arcus_network::{any_answer, cni_file, forwards, not_installed, other_networks, runs};
+use arcus_network::{
+    Underlay, any_answer, cni_file, forwards, not_installed, other_networks, runs,
+};
 use arcus_sdk::net::IpNet;
 use arcus_sdk::prelude::*;
 use arcus_sdk::startup_time_left;
@@ -14,57 +16,47 @@ const BRIDGE: &str = "cni0";
 /// Seconds until all routes exist after flannel's start.
 const SETTLE: u64 = 60;
 
-type Observations = (
-    Observed<Option<ServiceFact>>,
-    Observed<Option<FileFact>>,
-    Observed<Option<FileFact>>,
-    Observed<Vec<Route>>,
-    Observed<Vec<NetworkInterface>>,
-    Observed<Option<String>>,
-    Observed<Output>,
-);
+probes! {
+    struct Seen(cni: &str) {
+        service: Observed<Option<ServiceFact>> = probe::service(UNIT),
+        subnet: Observed<Option<FileFact>> = probe::content(subnets::FILE, 4096),
+        cni: Observed<Option<FileFact>> = probe::file(cni),
+        routes: Observed<Vec<Route>> = probe::routes(),
+        interfaces: Observed<Vec<NetworkInterface>> = probe::interfaces(),
+        forward: Observed<Option<String>> = probe::sysctl("net.ipv4.ip_forward"),
+        pods: Observed<Output> = probe::query("pods", []),
+    }
+}
+
+survey! {
+    struct Facts(cluster: &Cluster<Config>, members: &[&Node], cni: &str) {
+        nodes: PerNode<Seen> = survey::each(members.iter().copied(), Seen::ask(cni)),
+        config: PerNode<Observed<Output>> = survey::each(cluster.lock_nodes(), probe::query("config", [])),
+        leases: PerNode<Observed<Output>> = survey::each(cluster.lock_nodes(), probe::query("leases", [])),
+        others: Vec<Problem> = other_networks::ask(cluster, members, "flannel"),
+        underlay: Underlay = Underlay::ask(members, prerequisites::modules(Backend::HostGw)),
+    }
+}
 
 pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
     let range = SHARE.range(&cluster.config.pods)?;
     let members = cluster.pod_nodes();
     let cni = cni_file(cluster, "10-flannel.conflist");
-
-    let mut batch = cluster.batch();
-    let nodes = batch.each(
-        members.iter().copied(),
-        (
-            probe::service(UNIT),
-            probe::content(subnets::FILE, 4096),
-            probe::file(cni.as_str()),
-            probe::routes(),
-            probe::interfaces(),
-            probe::sysctl("net.ipv4.ip_forward"),
-            probe::query("pods", []),
-        ),
-    );
-    let config = batch.each(cluster.lock_nodes(), probe::query("config", []));
-    let leases = batch.each(cluster.lock_nodes(), probe::query("leases", []));
-    let search = other_networks::search(cluster, &members, &mut batch);
-    let mut got = batch.send();
-    let nodes = got.take(nodes);
-    let (config, leases) = (got.take(config), got.take(leases));
-
-    other_networks::check(
-        checks,
-        &other_networks::find(cluster, &members, "flannel", search, &mut got),
-    );
-    if let Some(why) = not_installed(UNIT, members.iter().map(|node| &nodes.of(node).0)) {
+    let facts = cluster.survey(Facts::ask(cluster, &members, &cni));
+    let nodes = &facts.nodes;
+    other_networks::check(checks, &facts.others);
+    if let Some(why) = not_installed(UNIT, members.iter().map(|node| &nodes.of(node).service)) {
         for node in &members {
             checks.on(node, "running").unknown(why.as_str());
         }
         return Ok(());
     }
-    if let Some(config) = any_answer(&config) {
+    if let Some(config) = any_answer(&facts.config) {
         checks
             .of_cluster("config")
             .evaluate(config, |said| store::has_settings(&range, said));
     }
-    if let Some(leases) = any_answer(&leases) {
+    if let Some(leases) = any_answer(&facts.leases) {
         checks
             .of_cluster("leases")
             .evaluate(leases, |said| store::leases(&members, said));
@@ -73,7 +65,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     let all: Subnets<'_> = members
         .iter()
         .filter_map(|node| {
-            let file = nodes.of(node).1.known()?;
+            let file = nodes.of(node).subnet.known()?;
             Some((*node, subnets::read(file.as_ref()).ok()?))
         })
         .collect();
@@ -94,17 +86,19 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     for node in &members {
         let seen = nodes.of(node);
         of_node(checks, node, &members, &all, &range, seen);
-        checks.on(node, "cni").evaluate(&seen.2, |file| match file {
-            Some(_) => passed(cni.as_str()),
-            None => failed(format!("there is no {cni}")),
-        });
+        checks
+            .on(node, "cni")
+            .evaluate(&seen.cni, |file| match file {
+                Some(_) => passed(cni.as_str()),
+                None => failed(format!("there is no {cni}")),
+            });
     }
     let pods = members
         .iter()
-        .map(|node| (*node, &nodes.of(node).6))
+        .map(|node| (*node, &nodes.of(node).pods))
         .collect::<Vec<_>>();
     pod_connections(cluster, checks, &all, &pods);
-    prerequisites::verify(cluster, Backend::HostGw, checks);
+    facts.underlay.check(&members, checks);
     Ok(())
 }
 
@@ -114,16 +108,16 @@ fn of_node(
     members: &[&Node],
     all: &Subnets<'_>,
     range: &IpNet,
-    seen: &Observations,
+    seen: &Seen,
 ) {
-    let (service, file, _, routes, interfaces, forward, _) = seen;
+    let (service, routes, interfaces) = (&seen.service, &seen.routes, &seen.interfaces);
     let time_left = startup_time_left(service, SETTLE);
     checks
         .on(node, "running")
         .evaluate(service, |service| runs(UNIT, service.as_ref()));
     checks
         .on(node, "subnet")
-        .evaluate(file, |file| match subnets::read(file.as_ref()) {
+        .evaluate(&seen.subnet, |file| match subnets::read(file.as_ref()) {
             Err(why) => failed(why).pending_for(time_left),
             Ok(subnet) if subnet.range != *range => failed(format!(
                 "the subnet belongs to {}, not {range}",
@@ -131,7 +125,7 @@ fn of_node(
             )),
             Ok(subnet) => passed(subnet.net.to_string()),
         });
-    checks.on(node, "forward").evaluate(forward, forwards);
+    checks.on(node, "forward").evaluate(&seen.forward, forwards);
 
     let others: Vec<&Node> = members
         .iter()
@@ -222,10 +216,8 @@ fn pod_connections(
             None => check.warned("no node has pods yet, so nothing was tested"),
         };
     }
-    let mut batch = cluster.batch();
     let ping = |from: &str, to: &str| probe::query("ping", [from, to]);
-    let ticket = pods::ask(&hosts, ping, &mut batch);
-    let answers = batch.send().take(ticket);
+    let answers = cluster.survey(pods::pings(&hosts, ping));
     let Some(reached) = pods::evaluate(&hosts, &answers) else {
         return checks.of_cluster("pods").warned(format!(
             "none of {count} pod addresses answers on its own node, so nothing was tested"

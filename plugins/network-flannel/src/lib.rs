@@ -70,19 +70,15 @@ impl Plugin for Flannel {
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         match &cluster.offers.kubernetes {
-            Some(kubernetes) => {
-                FLANNEL.verify(
-                    cluster,
-                    kubernetes,
-                    |_| on_kubernetes::traffic(cluster),
-                    checks,
-                );
-                arcus_network::warn_of_policies(cluster, "flannel has no network policies", checks);
-                prerequisites::verify(cluster, on_kubernetes::backend(cluster), checks);
-                Ok(())
-            }
-            None => by_platform::verify(cluster, checks),
+            Some(kubernetes) => on_kubernetes::verify(cluster, kubernetes, checks),
+            None => by_platform::verify(cluster, checks)?,
         }
+        Ok(())
+    }
+
+    fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        FLANNEL.health(cluster, "", UNIT, checks);
+        Ok(())
     }
 
     fn requirements(cluster: &Cluster<Config>) -> Result<RequirementSet, Vec<Problem>> {
@@ -107,4 +103,4 @@ impl Network for Flannel {
     }
 }
 
-arcus_sdk::export!(network + requirements + firewall + maintenance + downloads: Flannel);
+arcus_sdk::export!(network + requirements + firewall + maintenance + downloads + health: Flannel);

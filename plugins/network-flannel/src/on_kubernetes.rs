@@ -2,6 +2,7 @@
 
 use crate::{Backend, Config, prerequisites};
 use arcus_network::daemon_set::{DaemonSet, Files, Fixed, Wanted};
+use arcus_network::{Policies, Underlay};
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
 
@@ -20,7 +21,7 @@ pub const FLANNEL: DaemonSet = DaemonSet {
 };
 
 /// What passes between the nodes.
-pub fn traffic(cluster: &Cluster<Config>) -> &'static str {
+fn traffic(cluster: &Cluster<Config>) -> &'static str {
     match backend(cluster) {
         Backend::Vxlan => "UDP port 8472",
         Backend::HostGw => "packets with addresses of pods",
@@ -35,7 +36,7 @@ pub fn pods(cluster: &Cluster<Config>) -> Fixed<'_> {
     }
 }
 
-pub fn backend(cluster: &Cluster<Config>) -> Backend {
+fn backend(cluster: &Cluster<Config>) -> Backend {
     cluster.config.backend.unwrap_or(Backend::Vxlan)
 }
 
@@ -43,10 +44,7 @@ pub fn plan(cluster: &Cluster<Config>, kubernetes: &KubernetesOffer, plan: &mut 
     let backend = backend(cluster);
     prerequisites::plan(cluster, backend, plan);
     FLANNEL.refuse_old_bridges(cluster, kubernetes, "cni0", plan);
-    let backend = match backend {
-        Backend::Vxlan => "vxlan",
-        Backend::HostGw => "host-gw",
-    };
+    let backend = backend.word();
     let fixed = [
         pods(cluster),
         Fixed {
@@ -77,4 +75,18 @@ fn patches(cluster: &Cluster<Config>, backend: &str) -> [Value; 2] {
         "valueFrom": { "fieldRef": { "fieldPath": "status.hostIP" } },
     }]);
     [settings, FLANNEL.patch(cluster, &interface)]
+}
+
+survey! {
+    struct Facts(cluster: &Cluster<Config>) {
+        policies: Policies = arcus_network::ask_policies(cluster),
+        underlay: Underlay = Underlay::ask(&cluster.pod_nodes(), prerequisites::modules(backend(cluster))),
+    }
+}
+
+pub fn verify(cluster: &Cluster<Config>, kubernetes: &KubernetesOffer, checks: &mut Checks) {
+    FLANNEL.verify(cluster, kubernetes, |_| traffic(cluster), checks);
+    let facts = cluster.survey(Facts::ask(cluster));
+    arcus_network::check_policies(&facts.policies, "flannel has no network policies", checks);
+    facts.underlay.check(&cluster.pod_nodes(), checks);
 }

@@ -2,7 +2,7 @@
 
 use crate::segment::{self, Place};
 use crate::{Backend, Config, SHARE, UNIT, subnets};
-use arcus_network::module::{self, Module};
+use arcus_network::module::Module;
 use arcus_network::{compat, forward, other_networks, peers};
 use arcus_sdk::prelude::*;
 
@@ -21,38 +21,36 @@ const VXLAN: Module = Module {
 /// Number of other nodes whose MAC address each node checks.
 const HEARD: usize = 2;
 
-/// Interfaces and routes of each node.
-type Networks = PerNode<(Observed<Vec<NetworkInterface>>, Observed<Vec<Route>>)>;
+probes! {
+    struct Seen() {
+        interfaces: Observed<Vec<NetworkInterface>> = probe::interfaces(),
+        routes: Observed<Vec<Route>> = probe::routes(),
+        has_filter: Observed<bool> = BRIDGE_FILTER.exists(),
+        filtering: Observed<Option<String>> = probe::sysctl(FILTERS_BRIDGES),
+        has_vxlan: Observed<bool> = VXLAN.exists(),
+        service: Observed<Option<ServiceFact>> = probe::service(UNIT),
+        subnet: Observed<Option<FileFact>> = probe::file(subnets::FILE),
+        former: compat::BootFiles = compat::ask_boot_files("flannel"),
+    }
+}
+
+survey! {
+    struct Facts(cluster: &Cluster<Config>) {
+        nodes: PerNode<Seen> = survey::each(cluster.pod_nodes(), Seen::ask()),
+        others: Vec<Problem> = other_networks::ask(cluster, &cluster.pod_nodes(), "flannel"),
+    }
+}
 
 /// Adds the desired state to the plan, or problems if something conflicts with flannel.
 pub fn plan(cluster: &Cluster<Config>, backend: Backend, plan: &mut Plan) {
     let members = cluster.pod_nodes();
-    let mut batch = cluster.batch();
-    let networks = batch.each(
-        members.iter().copied(),
-        (probe::interfaces(), probe::routes()),
-    );
-    let seen = batch.each(
-        members.iter().copied(),
-        (
-            BRIDGE_FILTER.ask(),
-            VXLAN.ask(),
-            probe::service(UNIT),
-            probe::file(subnets::FILE),
-        ),
-    );
-    let filtering = batch.each(members.iter().copied(), probe::sysctl(FILTERS_BRIDGES));
-    let former = batch.each(members.iter().copied(), compat::ask_boot_files("flannel"));
-    let search = other_networks::search(cluster, &members, &mut batch);
-    let mut got = batch.send();
-    let (former, filtering) = (got.take(former), got.take(filtering));
-    let (networks, seen) = (got.take(networks), got.take(seen));
-
-    for problem in other_networks::find(cluster, &members, "flannel", search, &mut got) {
+    let Facts { nodes, others } = cluster.survey(Facts::ask(cluster));
+    for problem in others {
         plan.problem(problem);
     }
     for node in &members {
-        if let (Known(interfaces), Known(routes)) = networks.of(node)
+        let seen = nodes.of(node);
+        if let (Known(interfaces), Known(routes)) = (&seen.interfaces, &seen.routes)
             && let Ok(range) = SHARE.range(&cluster.config.pods)
         {
             for problem in SHARE.used_on(cluster, node, &range, interfaces, routes) {
@@ -61,8 +59,7 @@ pub fn plan(cluster: &Cluster<Config>, backend: Backend, plan: &mut Plan) {
         }
     }
     if backend == Backend::HostGw {
-        let is_bare = |node: &Node| matches!(seen.of(node), (_, _, Known(None), Known(None)));
-        for problem in separated(cluster, &members, &networks, is_bare) {
+        for problem in separated(cluster, &members, &nodes) {
             plan.problem(match cluster.offers.kubernetes {
                 Some(_) => problem.help("write `backend: vxlan`, which works across gateways"),
                 None => problem,
@@ -71,37 +68,36 @@ pub fn plan(cluster: &Cluster<Config>, backend: Backend, plan: &mut Plan) {
     }
 
     for node in members {
-        let (filter, tunnels, ..) = seen.of(node);
+        let seen = nodes.of(node);
         let mut settings = vec![forward(node, plan)];
         if backend == Backend::Vxlan {
-            tunnel(node, tunnels, plan);
+            tunnel(node, seen, plan);
         }
-        if module::exists(filter) != Known(false) {
+        if seen.has_filter != Known(false) {
             let loaded = plan.kernel_module("load-bridge-filter", node, BRIDGE_FILTER.name);
             settings.push(loaded.provides(milestone::NETWORK_READY));
-        } else if !filtering.of(node).is_known_and(Option::is_some) {
+        } else if !seen.filtering.is_known_and(Option::is_some) {
             plan.warn(
                 problem("flannel.no-bridge-filter", format!("the kernel of {} has no br_netfilter", node.name))
                     .on(node)
                     .help("without it, firewall rules of services do not apply to pods on the same node; install a kernel with the module br_netfilter"),
             );
         }
-        compat::remove_boot_files("flannel", node, former.of(node), &settings, plan);
+        compat::remove_boot_files("flannel", node, &seen.former, &settings, plan);
     }
 }
 
-/// Checks that a reboot keeps what [`plan`] sets.
-pub fn verify(cluster: &Cluster<Config>, backend: Backend, checks: &mut Checks) {
-    let modules: &[&str] = match backend {
+/// The kernel modules that [`plan`] loads.
+pub fn modules(backend: Backend) -> &'static [&'static str] {
+    match backend {
         Backend::Vxlan => &[BRIDGE_FILTER.name, VXLAN.name],
         Backend::HostGw => &[BRIDGE_FILTER.name],
-    };
-    arcus_network::verify_kernel(cluster, modules, checks);
+    }
 }
 
 /// Loads the module for tunnels.
-fn tunnel(node: &Node, seen: &module::Observations, plan: &mut Plan) {
-    if module::exists(seen) == Known(false) {
+fn tunnel(node: &Node, seen: &Seen, plan: &mut Plan) {
+    if seen.has_vxlan == Known(false) {
         plan.problem(
             problem("flannel.no-vxlan", format!("the kernel of {} has no vxlan", node.name))
                 .on(node)
@@ -113,33 +109,20 @@ fn tunnel(node: &Node, seen: &module::Observations, plan: &mut Plan) {
     }
 }
 
-/// Problems that prevent direct routes. `is_bare`: a node does not have flannel yet.
-fn separated(
-    cluster: &Cluster<Config>,
-    members: &[&Node],
-    networks: &Networks,
-    is_bare: impl Fn(&Node) -> bool,
-) -> Vec<Problem> {
+/// Problems that prevent direct routes.
+fn separated(cluster: &Cluster<Config>, members: &[&Node], nodes: &PerNode<Seen>) -> Vec<Problem> {
     // ARP requests take seconds, so send them only before flannel is installed. Later, verify has better tests.
-    let mut batch = cluster.batch();
-    let ticket = batch.each_of(
-        members
-            .iter()
-            .enumerate()
-            .filter(|(_, node)| is_bare(node))
-            .map(|(place, node)| {
-                let asked: Vec<_> = peers(members, place)
-                    .iter()
-                    .take(HEARD)
-                    .map(|peer| probe::neighbour(&peer.address))
-                    .collect();
-                (*node, asked)
-            }),
-    );
-    let heard = batch.send().take(ticket);
+    let is_bare = |seen: &Seen| matches!((&seen.service, &seen.subnet), (Known(None), Known(None)));
+    let bare = (members.iter().enumerate()).filter(|(_, node)| is_bare(nodes.of(node)));
+    let heard = cluster.survey(survey::pairs(bare.map(|(place, node)| {
+        let asked = peers(members, place).into_iter().take(HEARD);
+        let asked = asked.map(|peer| probe::neighbour(&peer.address));
+        (*node, Vec::from_iter(asked))
+    })));
     let mut places = Vec::new();
     for (place, node) in members.iter().enumerate() {
-        let (Known(interfaces), Known(routes)) = networks.of(node) else {
+        let seen = nodes.of(node);
+        let (Known(interfaces), Known(routes)) = (&seen.interfaces, &seen.routes) else {
             continue;
         };
         let tried = peers(members, place)
@@ -150,7 +133,8 @@ fn separated(
             .collect();
         places.push(Place {
             node,
-            seen: (interfaces.as_slice(), routes.as_slice()),
+            interfaces,
+            routes,
             heard,
         });
     }

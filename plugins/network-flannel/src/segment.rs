@@ -11,8 +11,8 @@ const HELP: &str = "put all nodes with pods into one subnet and segment, or use 
 pub struct Place<'a> {
     /// The node.
     pub node: &'a Node,
-    /// Its interfaces and routes.
-    pub seen: (&'a [NetworkInterface], &'a [Route]),
+    pub interfaces: &'a [NetworkInterface],
+    pub routes: &'a [Route],
     /// MAC addresses that answered for other nodes in this node's segment.
     pub heard: Vec<(&'a Node, Option<&'a str>)>,
 }
@@ -30,7 +30,7 @@ pub fn mistakes(places: &[Place<'_>], members: &[&Node]) -> Vec<Problem> {
 
 /// The node must have its address, and the address's subnet must contain all nodes.
 fn subnet(place: &Place<'_>, members: &[&Node]) -> Option<Problem> {
-    let (node, (interfaces, _)) = (place.node, place.seen);
+    let (node, interfaces) = (place.node, place.interfaces);
     if !matches!(node.address.parse(), Ok(IpAddr::V4(_))) {
         let message = format!("{} of {} is not an IPv4 address", node.address, node.name);
         return Some(
@@ -83,7 +83,7 @@ fn subnet(place: &Place<'_>, members: &[&Node]) -> Option<Problem> {
 
 /// No route to another node may lead through a gateway.
 fn next_hops(place: &Place<'_>, members: &[&Node]) -> Option<Problem> {
-    let (node, (_, routes)) = (place.node, place.seen);
+    let (node, routes) = (place.node, place.routes);
     let routes: Vec<(IpNet, &Route)> = routes
         .iter()
         .filter_map(|route| Some((route.to.parse().ok()?, route)))
@@ -120,8 +120,7 @@ fn proxy_arp(place: &Place<'_>, places: &[Place<'_>]) -> Option<Problem> {
         );
         // A machine with two interfaces in one segment can answer with either.
         let theirs = them
-            .seen
-            .0
+            .interfaces
             .iter()
             .any(|interface| same(&interface.mac, mac));
         (!theirs).then(|| {

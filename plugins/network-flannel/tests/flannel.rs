@@ -136,7 +136,7 @@ fn standing_world() -> World {
         ))
     });
     world.simulate(|world, run| {
-        let [from, to] = run.matches(["ping", "-n", "-q", "-c", "1", "-W", "3", "-I"])? else {
+        let [.., from, to] = run.matches(["ping", "-n", "-q", "-c", "1"])? else {
             return None;
         };
         let place = |address: &str| {

@@ -35,51 +35,36 @@ pub fn unit(cluster: &Cluster<Config>, layout: &Layout<'_>, endpoint: &Endpoint<
     let add = format!(
         "/sbin/ip link add {DEVICE} address {mac} type vxlan id {vni} dstport {port} local {address} nolearning"
     );
-    let rest = |key: &str| {
-        format!(
-            "{key}=/sbin/ip link set {DEVICE} address {mac} mtu {mtu} up\n\
-             {key}=/sbin/ip addr replace {own}/32 dev {DEVICE}\n\
-             {key}=/sbin/ip -batch {PEERS}\n\
-             {key}=/sbin/bridge -batch {FORWARDING}\n"
-        )
-    };
-    let (start, reload) = (rest("ExecStart"), rest("ExecReload"));
+    let mut commands = vec![
+        format!("-{add}"),
+        format!("/sbin/ip link set {DEVICE} address {mac} mtu {mtu} up"),
+        format!("/sbin/ip addr replace {own}/32 dev {DEVICE}"),
+        format!("/sbin/ip -batch {PEERS}"),
+        format!("/sbin/bridge -batch {FORWARDING}"),
+    ];
     let rules = firewall::rules(cluster);
-    let (add_rules, restore_rules) = (
-        firewall::add("ExecStart", rules, layout) + &firewall::keep(cluster, layout),
-        firewall::add("ExecReload", rules, layout),
-    );
-    let remove_rules = firewall::delete(rules, layout);
+    commands.extend(firewall::add(rules, layout));
     let remove = Unit::only_at_stop(format!("/sbin/ip link delete {DEVICE}"));
     // A device with other settings is created again. With `-z`, grep reads all lines as one.
     let settings =
         format!("vxlan id {vni} .*local {address} .*dstport {port} .*nolearning.* inet {own}/32");
     let fits = format!("/sbin/ip -d address show {DEVICE} | grep -qz \"{settings}\"");
-    let text = format!(
-        "# Written by Arcus (network-routes).\n\
-         [Unit]\n\
-         Description=Pod network: tunnels to the other nodes\n\
-         Wants=network-online.target\n\
-         After=network-online.target\n\
-         Before=docker.service containerd.service crio.service kubelet.service\n\
-         \n\
-         [Service]\n\
-         Type=oneshot\n\
-         RemainAfterExit=yes\n\
-         ExecStartPre=-/bin/sh -c '{fits} || /sbin/ip link delete {DEVICE}'\n\
-         ExecStart=-{add}\n\
-         {start}\
-         {add_rules}\
-         ExecReload=-{add}\n\
-         {reload}\
-         {restore_rules}\
-         ExecStop=-{remove}\n\
-         {remove_rules}\
-         \n\
-         [Install]\n\
-         WantedBy=multi-user.target\n"
-    );
-    file(UNIT_FILE).content(text)
+    let remove_other = format!("-/bin/sh -c '{fits} || /sbin/ip link delete {DEVICE}'");
+    let users = "docker.service containerd.service crio.service kubelet.service";
+    Unit::with_header("# Written by Arcus (network-routes).")
+        .section("Unit")
+        .set("Description", "Pod network: tunnels to the other nodes")
+        .after_network()
+        .set("Before", users)
+        .oneshot()
+        .set("ExecStartPre", remove_other)
+        .set_each("ExecStart", &commands)
+        .set_each("ExecStart", firewall::keep(cluster, layout))
+        .set_each("ExecReload", &commands)
+        .set("ExecStop", format!("-{remove}"))
+        .set_each("ExecStop", firewall::delete(rules, layout))
+        .at_boot()
+        .file(UNIT)
 }
 
 /// Routes to the pods of all other nodes. The hardware addresses are fixed, so the kernel need not request them.

@@ -40,6 +40,12 @@ impl Rule {
         }
     }
 
+    /// Rules come last in their chains, so the operator's own rules still apply.
+    fn add_if_missing(self, layout: &Layout<'_>) -> String {
+        let (check, append) = (self.command("-C", layout), self.command("-A", layout));
+        format!("{check} 2>/dev/null || {append}")
+    }
+
     fn ask(self, layout: &Layout<'_>) -> Ask<Output> {
         let range = layout.range.to_string();
         match self {
@@ -58,25 +64,22 @@ impl Rule {
     }
 }
 
-/// Lines of the unit that add missing rules. They come last in their chains, so the operator's own rules still apply.
-pub fn add(key: &str, rules: &[Rule], layout: &Layout<'_>) -> String {
-    let line = |rule: &Rule| {
-        let (check, append) = (rule.command("-C", layout), rule.command("-A", layout));
-        format!("{key}=/bin/sh -c '{check} 2>/dev/null || {append}'\n")
-    };
+/// Commands of the unit that add missing rules.
+pub fn add(rules: &[Rule], layout: &Layout<'_>) -> Vec<String> {
+    let line = |rule: &Rule| format!("/bin/sh -c '{}'", rule.add_if_missing(layout));
     rules.iter().map(line).collect()
 }
 
-/// Lines of the unit that delete the rules. A restart deletes only those that the cluster no longer wants.
-pub fn delete(wanted: &[Rule], layout: &Layout<'_>) -> String {
+/// Commands of the unit that delete the rules. A restart deletes only those that the cluster no longer wants.
+pub fn delete(wanted: &[Rule], layout: &Layout<'_>) -> [String; 3] {
     let line = |rule: Rule| {
         let delete = format!("{} 2>/dev/null", rule.command("-D", layout));
         match wanted.contains(&rule) {
-            true => format!("ExecStop=-{}\n", arcus_sdk::Unit::only_at_stop(delete)),
-            false => format!("ExecStop=-/bin/sh -c '{delete}'\n"),
+            true => format!("-{}", arcus_sdk::Unit::only_at_stop(delete)),
+            false => format!("-/bin/sh -c '{delete}'"),
         }
     };
-    Rule::ALL.map(line).concat()
+    Rule::ALL.map(line)
 }
 
 /// The range in the rules of a unit file.
@@ -120,22 +123,12 @@ pub fn has_rules(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     missing(rules(cluster), &layout::read(cluster)?, &outputs).map_or_else(met, unmet)
 }
 
-/// A line of the unit that leaves a process behind, which adds the rules again: firewalld deletes them when it starts and
+/// A command of the unit that leaves a process behind, which adds the rules again: firewalld deletes them when it starts and
 /// when it reloads. Only for clusters whose firewalls Arcus opens.
-pub fn keep(cluster: &Cluster<Config>, layout: &Layout<'_>) -> String {
-    let again = |rule: &Rule| {
-        format!(
-            "{} 2>/dev/null || {}; ",
-            rule.command("-C", layout),
-            rule.command("-A", layout)
-        )
-    };
+pub fn keep(cluster: &Cluster<Config>, layout: &Layout<'_>) -> Option<String> {
+    let again = |rule: &Rule| rule.add_if_missing(layout) + "; ";
     let all: String = rules(cluster).iter().map(again).collect();
-    if all.is_empty() || !cluster.preparation.firewall {
-        return String::new();
-    }
-    let device = crate::files::DEVICE;
-    format!(
-        "ExecStart=/bin/sh -c 'while sleep 5; do [ -e /sys/class/net/{device} ] || continue; {all}done &'\n"
-    )
+    let exists = format!("[ -e /sys/class/net/{} ]", crate::files::DEVICE);
+    (!all.is_empty() && cluster.preparation.firewall)
+        .then(|| format!("/bin/sh -c 'while sleep 5; do {exists} || continue; {all}done &'"))
 }

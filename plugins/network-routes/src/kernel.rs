@@ -5,6 +5,7 @@ use crate::Config;
 use crate::files::DEVICE;
 use crate::layout::{self, Endpoint, Layout};
 use arcus_sdk::prelude::*;
+use std::collections::BTreeMap;
 
 /// Maximum number of nodes that a message names.
 const MAX_NAMED: usize = 3;
@@ -22,11 +23,13 @@ pub struct Tunnel {
     pub learns: bool,
 }
 
-/// The queries for [`differences`], in its order.
-pub fn asks() -> Vec<Ask<Output>> {
-    ["tunnels", "address", "routes", "neighbours", "forwarding"]
-        .map(|id| probe::query(id, []))
-        .to_vec()
+/// The answers to [`asks`], by the id of the query.
+pub type Tables<'a> = BTreeMap<&'static str, &'a Output>;
+
+/// The queries for [`differences`].
+pub fn asks() -> BTreeMap<&'static str, Ask<Output>> {
+    let ids = ["tunnels", "address", "routes", "neighbours", "forwarding"];
+    ids.map(|id| (id, probe::query(id, []))).into()
 }
 
 /// The word after `key`.
@@ -73,17 +76,14 @@ pub fn conflicting<'t>(config: &Config, tunnels: &'t [Tunnel]) -> Option<&'t Tun
     })
 }
 
-/// Differences between the kernel and the desired state. `outputs` are the answers to [`asks`].
+/// Differences between the kernel and the desired state.
 pub fn differences(
     config: &Config,
     layout: &Layout<'_>,
     endpoint: &Endpoint<'_>,
-    outputs: &[&Output],
+    tables: &Tables<'_>,
 ) -> Vec<String> {
-    let [devices, address, routes, neighbours, forwarding] = outputs else {
-        return vec!["the queries were not answered".into()];
-    };
-    let tunnels = tunnels(devices);
+    let tunnels = tunnels(tables["tunnels"]);
     let Some(tunnel) = tunnels.iter().find(|tunnel| tunnel.name == DEVICE) else {
         return vec![format!("the device {DEVICE} does not exist")];
     };
@@ -117,72 +117,69 @@ pub fn differences(
     expect(!tunnel.learns, "it learns addresses by itself".into());
     let own = format!("{}/32", endpoint.own());
     expect(
-        address.text().split_whitespace().any(|word| word == own),
+        tables["address"]
+            .text()
+            .split_whitespace()
+            .any(|word| word == own),
         format!("its address {own} is missing"),
     );
-    let missing = |what: &str, output: &Output, fits: &dyn Fn(&[&str], &Endpoint<'_>) -> bool| {
-        let text = output.text();
-        let lines: Vec<Vec<&str>> = text
-            .lines()
-            .map(|line| line.split_whitespace().collect())
-            .collect();
-        let names: Vec<&str> = layout
-            .others(endpoint)
-            .filter(|other| !lines.iter().any(|words| fits(words, other)))
-            .map(|other| other.node.name.as_str())
-            .collect();
-        let more = if names.len() > MAX_NAMED {
-            format!(" and {} more", names.len() - MAX_NAMED)
-        } else {
-            String::new()
+    all.extend(missing_peers(config, layout, endpoint, tables));
+    all
+}
+
+/// The first word of a line of iproute2, and words that must follow somewhere.
+type Entry = (String, Vec<String>);
+
+/// A message for each table that lacks the entries of other nodes.
+fn missing_peers(
+    config: &Config,
+    layout: &Layout<'_>,
+    endpoint: &Endpoint<'_>,
+    tables: &Tables<'_>,
+) -> Vec<String> {
+    let mut all = Vec::new();
+    let mut expect = |table: &str, what: &str, entry: &dyn Fn(&Endpoint<'_>) -> Entry| {
+        let text = tables[table].text();
+        let mut lines = BTreeMap::<&str, Vec<&str>>::new();
+        for (first, rest) in text.lines().filter_map(|line| line.split_once(' ')) {
+            lines.entry(first).or_default().extend(rest.split(' '));
+        }
+        let exists = |(first, wanted): Entry| {
+            let words = lines.get(first.as_str());
+            words.is_some_and(|words| wanted.iter().all(|it| words.contains(&it.as_str())))
         };
-        (!names.is_empty()).then(|| {
-            format!(
-                "{what} {}{more}",
-                names[..names.len().min(MAX_NAMED)].join(", ")
-            )
-        })
+        let missing = layout.others(endpoint).filter(|it| !exists(entry(it)));
+        let names = Vec::from_iter(missing.map(|it| it.node.name.as_str()));
+        match names.split_at(names.len().min(MAX_NAMED)) {
+            ([], _) => {}
+            (named, []) => all.push(format!("{what} {}", named.join(", "))),
+            (named, rest) => all.push(format!(
+                "{what} {} and {} more",
+                named.join(", "),
+                rest.len()
+            )),
+        }
     };
-    let first = |words: &[&str], wanted: String| words.first().is_some_and(|word| *word == wanted);
-    let has = |words: &[&str], key: &str, wanted: String| {
-        after(words, key).is_some_and(|word| word == wanted)
-    };
-    all.extend(missing("no route to", routes, &|words, other| {
-        let via = match config.direct {
-            true => other.address,
-            false => other.own(),
-        };
-        first(words, other.block.to_string()) && has(words, "via", via.to_string())
-    }));
-    all.extend(missing(
-        "no hardware address of",
-        neighbours,
-        &|words, other| {
-            first(words, other.own().to_string())
-                && has(words, "lladdr", other.mac())
-                && words.contains(&"PERMANENT")
-        },
-    ));
-    all.extend(missing("no tunnel to", forwarding, &|words, other| {
-        first(words, other.mac()) && has(words, "dst", other.address.to_string())
-    }));
+    expect("routes", "no route to", &|it| {
+        let via = if config.direct { it.address } else { it.own() };
+        (it.block.to_string(), vec![via.to_string()])
+    });
+    expect("neighbours", "no hardware address of", &|it| {
+        (it.own().to_string(), vec![it.mac(), "PERMANENT".into()])
+    });
+    expect("forwarding", "no tunnel to", &|it| {
+        (it.mac(), vec![it.address.to_string()])
+    });
     all
 }
 
 /// Evaluates `mesh`: the kernel has the desired tunnels and routes.
 pub fn is_meshed(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let layout = layout::read(cluster)?;
-    let node = case.node()?;
-    let Some(endpoint) = layout
-        .endpoints
-        .iter()
-        .find(|endpoint| endpoint.node.name == node.name)
-    else {
-        return unmet("the node has no pods");
-    };
-    let outputs = case.all::<Output>()?.into_iter();
-    let outputs: Vec<&Output> = outputs.map(|(_, output)| output).collect();
-    match differences(&cluster.config, &layout, endpoint, &outputs).as_slice() {
+    let endpoint = layout.of(&case.node()?.name)?;
+    let tables = asks().into_keys().map(|id| Ok((id, case.query(id)?)));
+    let tables = tables.collect::<GoalResult<_>>()?;
+    match differences(&cluster.config, &layout, endpoint, &tables).as_slice() {
         [] => met(),
         all => unmet(all.join("; ")),
     }

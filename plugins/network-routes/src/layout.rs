@@ -48,6 +48,12 @@ pub struct Layout<'a> {
 }
 
 impl<'a> Layout<'a> {
+    /// The node with this name, for a goal.
+    pub fn of(&self, node: &str) -> GoalResult<&Endpoint<'a>> {
+        let found = self.endpoints.iter().find(|it| it.node.name == node);
+        found.map_or_else(|| unmet("the node has no pods"), Ok)
+    }
+
     /// All nodes except this one.
     pub fn others<'s>(
         &'s self,

@@ -36,9 +36,7 @@ impl Plugin for Routes {
     type Config = Config;
 
     fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
-        let layout = layout::read(cluster)?;
-        plan::plan(cluster, &layout, plan);
-        Ok(policies::plan(cluster, &layout, plan)?)
+        Ok(plan::plan(cluster, &layout::read(cluster)?, plan)?)
     }
 
     fn goals() -> Goals<Config> {
@@ -65,7 +63,12 @@ impl Plugin for Routes {
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         verify::verify(cluster, &layout::read(cluster)?, checks);
-        Ok(policies::verify(cluster, checks)?)
+        Ok(())
+    }
+
+    fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        verify::health(cluster, checks);
+        Ok(())
     }
 
     fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
@@ -109,4 +112,4 @@ impl Network for Routes {
     }
 }
 
-arcus_sdk::export!(network + requirements + membership + drills + downloads + firewall: Routes);
+arcus_sdk::export!(network + requirements + membership + drills + downloads + firewall + health: Routes);

@@ -1,7 +1,6 @@
 //! Keeps direct routes when systemd-networkd restarts. By default, it removes the routes of others from its interfaces.
 
 use crate::Config;
-use arcus_sdk::contract::facts::FileMatch;
 use arcus_sdk::prelude::*;
 use arcus_sdk::{FileSpec, Finding};
 
@@ -9,15 +8,15 @@ const UNIT: &str = "systemd-networkd.service";
 const FOLDER: &str = "/etc/systemd/networkd.conf.d";
 pub const FILE: &str = "/etc/systemd/networkd.conf.d/arcus-vxlan.conf";
 
-pub type Observations = (Observed<Option<ServiceFact>>, Observed<FileMatch>);
-
 fn settings() -> FileSpec {
     file(FILE).content("# Written by Arcus (network-routes).\n[Network]\nManageForeignRoutes=no\n")
 }
 
-/// The probes for one node.
-pub fn ask() -> (Ask<Option<ServiceFact>>, Ask<FileMatch>) {
-    (probe::service(UNIT), probe::file_is(settings()))
+probes! {
+    pub struct Manager() {
+        service: Observed<Option<ServiceFact>> = probe::service(UNIT),
+        written: Observed<FileMatch> = probe::file_is(settings()),
+    }
 }
 
 fn runs(service: &Option<ServiceFact>) -> bool {
@@ -25,7 +24,7 @@ fn runs(service: &Option<ServiceFact>) -> bool {
 }
 
 /// networkd reads the file when it starts, before it removes routes. So it needs no restart now.
-pub fn plan(config: &Config, node: &Node, (service, written): &Observations, plan: &mut Plan) {
+pub fn plan(config: &Config, node: &Node, Manager { service, written }: &Manager, plan: &mut Plan) {
     if !config.direct {
         if written.is_known_and(|written| *written != FileMatch::Absent) {
             plan.absent("forget-networkd", node, FILE);
@@ -42,7 +41,12 @@ pub fn plan(config: &Config, node: &Node, (service, written): &Observations, pla
 }
 
 /// Adds the check `networkd` where the file is needed.
-pub fn check(config: &Config, node: &Node, (service, written): &Observations, checks: &mut Checks) {
+pub fn check(
+    config: &Config,
+    node: &Node,
+    Manager { service, written }: &Manager,
+    checks: &mut Checks,
+) {
     if config.direct && service.is_known_and(runs) {
         checks.on(node, "networkd").evaluate(written, keeps_routes);
     }

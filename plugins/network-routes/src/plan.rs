@@ -2,8 +2,7 @@
 
 use crate::files::{self, BRIDGE, CNI, CNI_FOLDER, FOLDER, FORWARDING, PEERS, UNIT, UNIT_FILE};
 use crate::layout::{Endpoint, Layout};
-use crate::{Config, SHARE, firewall, kernel, networkd};
-use arcus_sdk::contract::facts::FileMatch;
+use crate::{Config, SHARE, firewall, kernel, networkd, policies};
 use arcus_sdk::net::{IpNet, Ipv4Net};
 use arcus_sdk::prelude::*;
 
@@ -12,71 +11,49 @@ pub const OVERHEAD: u32 = 50;
 /// Only one node at a time recreates its tunnels.
 const GROUP: &str = "vxlan-mesh";
 
-type Observations = (
-    Observed<Vec<NetworkInterface>>,
-    Observed<Vec<Route>>,
-    Observed<Output>,
-    Observed<Output>,
-);
-
-/// The unit, its file, and whether that is the desired one.
-type Installed = (
-    Observed<Option<ServiceFact>>,
-    Observed<Option<FileFact>>,
-    Observed<FileMatch>,
-);
+probes! {
+    struct Seen(unit: arcus_sdk::FileSpec) {
+        interfaces: Observed<Vec<NetworkInterface>> = probe::interfaces(),
+        routes: Observed<Vec<Route>> = probe::routes(),
+        tunnels: Observed<Output> = probe::query("tunnels", []),
+        cni: Observed<Output> = probe::query("cni", []),
+        service: Observed<Option<ServiceFact>> = probe::service(UNIT),
+        unit: Observed<Option<FileFact>> = probe::content(UNIT_FILE, 8_192),
+        desired: Observed<FileMatch> = probe::file_is(unit),
+        manager: networkd::Manager = networkd::Manager::ask(),
+        open_program: Observed<Option<FileFact>> = probe::file(policies::OPEN),
+    }
+}
 
 /// Plans all nodes.
-pub fn plan(cluster: &Cluster<Config>, layout: &Layout<'_>, plan: &mut Plan) {
+pub fn plan(
+    cluster: &Cluster<Config>,
+    layout: &Layout<'_>,
+    plan: &mut Plan,
+) -> Result<(), Problem> {
     let config = &cluster.config;
-    let nodes = layout.endpoints.iter().map(|endpoint| endpoint.node);
-    let mut batch = cluster.batch();
-    let seen = batch.each(
-        nodes.clone(),
-        (
-            probe::interfaces(),
-            probe::routes(),
-            probe::query("tunnels", []),
-            probe::query("cni", []),
-        ),
-    );
-    let installed = batch.each_of(layout.endpoints.iter().map(|endpoint| {
-        let desired = probe::file_is(files::unit(cluster, layout, endpoint));
-        (
-            endpoint.node,
-            (
-                probe::service(UNIT),
-                probe::content(UNIT_FILE, 8_192),
-                desired,
-            ),
-        )
-    }));
-    let managers = batch.each(nodes, networkd::ask());
-    let mut got = batch.send();
-    let (seen, installed, managers) = (got.take(seen), got.take(installed), got.take(managers));
+    let probes =
+        (layout.endpoints.iter()).map(|it| (it.node, Seen::ask(files::unit(cluster, layout, it))));
+    let nodes = cluster.survey(survey::pairs(probes));
     for endpoint in &layout.endpoints {
-        let node = endpoint.node;
-        check_node(cluster, layout, endpoint, seen.of(node), plan);
-        let conflict = other_range(layout, node, installed.of(node))
-            .or_else(|| other_bridge(layout, endpoint, seen.of(node)));
+        let (node, seen) = (endpoint.node, nodes.of(endpoint.node));
+        check_node(cluster, layout, endpoint, seen, plan);
+        let conflict =
+            other_range(layout, node, seen).or_else(|| other_bridge(layout, endpoint, seen));
         if let Some(problem) = conflict {
             plan.problem(problem);
         }
-    }
-    for endpoint in &layout.endpoints {
-        let node = endpoint.node;
         let programs = programs(cluster, node, plan);
-        plan_tunnels(
-            cluster,
-            layout,
-            endpoint,
-            &programs,
-            installed.of(node),
-            plan,
-        );
+        plan_tunnels(cluster, layout, endpoint, &programs, seen, plan);
         plan_pods(config, endpoint, plan);
-        networkd::plan(config, node, managers.of(node), plan);
+        networkd::plan(config, node, &seen.manager, plan);
     }
+    if config.policies {
+        return policies::plan(cluster, layout, plan);
+    }
+    let mut closed = cluster.pod_nodes();
+    closed.retain(|node| nodes.of(node).open_program.is_known_and(Option::is_some));
+    policies::remove(cluster, &closed, plan)
 }
 
 /// Folders of the CNI programs in the distributions' package. Upstream's packages of Kubernetes bring their own.
@@ -97,9 +74,9 @@ fn programs(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Vec<Plan
 }
 
 /// Whether the unit runs with another file than the desired one. A run may have stopped after it wrote the file.
-fn needs_restart((service, _, desired): &Installed) -> bool {
-    let differs = desired.is_known_and(|desired| *desired != FileMatch::Same);
-    service.is_known_and(|service| {
+fn needs_restart(seen: &Seen) -> bool {
+    let differs = seen.desired.is_known_and(|it| *it != FileMatch::Same);
+    seen.service.is_known_and(|service| {
         service
             .as_ref()
             .is_some_and(|service| service.active && (differs || service.stale))
@@ -111,7 +88,7 @@ fn plan_tunnels(
     layout: &Layout<'_>,
     endpoint: &Endpoint<'_>,
     programs: &[Planned],
-    installed: &Installed,
+    seen: &Seen,
     plan: &mut Plan,
 ) {
     let (config, node) = (&cluster.config, endpoint.node);
@@ -136,14 +113,14 @@ fn plan_tunnels(
         .newer_than([PEERS, FORWARDING])
         .after([&unit, &peers, &forwarding])
         .after(programs);
-    let run = match needs_restart(installed) {
+    let run = match needs_restart(seen) {
         true => run.title(format!("restart {UNIT}")).group(GROUP),
         false => run.reload(),
     };
     let mesh = plan
         .command("mesh", node, ["systemctl", "restart", UNIT])
         .until(
-            kernel::asks().iter().map(|ask| ask.on(node)),
+            kernel::asks().values().map(|ask| ask.on(node)),
             "the kernel has a tunnel and a route to every other node",
             10,
         )
@@ -187,12 +164,11 @@ fn check_node(
     cluster: &Cluster<Config>,
     layout: &Layout<'_>,
     endpoint: &Endpoint<'_>,
-    seen: &Observations,
+    seen: &Seen,
     plan: &mut Plan,
 ) {
     let (config, node) = (&cluster.config, endpoint.node);
-    let (interfaces, routes, tunnels, cni) = seen;
-    if let Known(interfaces) = interfaces {
+    if let Known(interfaces) = &seen.interfaces {
         let none = Vec::new();
         SHARE
             .used_on(
@@ -200,7 +176,7 @@ fn check_node(
                 node,
                 &IpNet::V4(layout.range),
                 interfaces,
-                routes.known().unwrap_or(&none),
+                seen.routes.known().unwrap_or(&none),
             )
             .into_iter()
             .for_each(|problem| plan.problem(problem));
@@ -239,7 +215,7 @@ fn check_node(
             Some(_) => {}
         }
     }
-    if let Known(said) = tunnels
+    if let Known(said) = &seen.tunnels
         && let Some(other) = kernel::conflicting(config, &kernel::tunnels(said))
     {
         let message = format!(
@@ -253,7 +229,7 @@ fn check_node(
                 .help("choose another `vni` or `port`, or remove that tunnel if it is not needed"),
         );
     }
-    if let Known(said) = cni {
+    if let Known(said) = &seen.cni {
         let other_networks = other_networks(said);
         if !other_networks.is_empty() {
             let message = format!(
@@ -270,7 +246,7 @@ fn check_node(
 fn other_range(
     layout: &Layout<'_>,
     node: &Node,
-    (service, unit, _): &Installed,
+    Seen { service, unit, .. }: &Seen,
 ) -> Option<Problem> {
     service.known()?.as_ref().filter(|service| service.active)?;
     let text = unit.known()?.as_ref()?.text();
@@ -291,20 +267,16 @@ fn other_range(
 }
 
 /// Refuses a bridge with another address than the pods' gateway. No pod can start with it.
-fn other_bridge(
-    layout: &Layout<'_>,
-    endpoint: &Endpoint<'_>,
-    (interfaces, _, _, cni): &Observations,
-) -> Option<Problem> {
+fn other_bridge(layout: &Layout<'_>, endpoint: &Endpoint<'_>, seen: &Seen) -> Option<Problem> {
     // The bridge of another pod network is in use. That network is reported instead.
-    if !other_networks(cni.known()?).is_empty() {
+    if !other_networks(seen.cni.known()?).is_empty() {
         return None;
     }
     let (node, wanted) = (
         endpoint.node,
         format!("{}/{}", endpoint.gateway(), SHARE.length),
     );
-    let addresses = &interfaces.known()?.named(BRIDGE)?.addresses;
+    let addresses = &seen.interfaces.known()?.named(BRIDGE)?.addresses;
     if addresses.contains(&wanted) {
         return None;
     }

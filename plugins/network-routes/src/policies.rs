@@ -3,26 +3,40 @@
 use crate::Config;
 use crate::files::FOLDER;
 use crate::layout::{Endpoint, Layout};
-use arcus_kubernetes::addon::Addon;
-use arcus_kubernetes::{api, layout, pods};
+use arcus_kubernetes::addon::{self, Addon};
+use arcus_kubernetes::layout;
+use arcus_kubernetes::pods::{self, Pod};
 use arcus_sdk::net::Ipv4Subnets;
+use arcus_sdk::objects::List;
 use arcus_sdk::prelude::*;
 use arcus_sdk::quoted;
 
 const OBJECTS: &str = "/etc/arcus-vxlan/policies.yaml";
 /// Removes the rules of kube-router. A node has it for as long as it can have those.
-const OPEN: &str = "/etc/arcus-vxlan/open-pods";
+pub const OPEN: &str = "/etc/arcus-vxlan/open-pods";
 const OPEN_PROGRAM: &str = include_str!("open-pods.sh");
 const LABEL: &str = "arcus/policies";
 const ADDRESSES: &str = "kube-router.io/pod-cidrs";
 /// Time in seconds until it runs on a node, which downloads its image first.
 const READY_S: u32 = 600;
 
+object! {
+    struct Marks in "v1/nodes" {
+        node: String = "metadata.name",
+        label: String = "metadata.labels[arcus/policies]",
+        addresses: String = "metadata.annotations[kube-router.io/pod-cidrs]",
+    }
+}
+
+fn enforcers() -> List<Pod> {
+    probe::list()
+        .namespace("kube-system")
+        .labels("app=arcus-policies")
+}
+
 /// `None`: the cluster enforces no policies.
 pub fn image(config: &Config) -> Option<&str> {
-    config
-        .policies
-        .then_some(config.policies_image.as_str())
+    config.policies.then_some(config.policies_image.as_str())
 }
 
 /// The addresses that pods of a node can get. The first two of its block are the node's own, and must stay open.
@@ -33,9 +47,6 @@ fn addresses(endpoint: &Endpoint<'_>) -> String {
 }
 
 pub fn plan(cluster: &Cluster<Config>, all: &Layout<'_>, plan: &mut Plan) -> Result<(), Problem> {
-    let Some(image) = image(&cluster.config) else {
-        return remove(cluster, plan);
-    };
     let addon = Addon::with_file(cluster, OBJECTS)?;
     let leader = addon.leader;
     let folder = |node, plan: &mut Plan| plan.directory("policies-folder", node, FOLDER, 0o755);
@@ -44,7 +55,7 @@ pub fn plan(cluster: &Cluster<Config>, all: &Layout<'_>, plan: &mut Plan) -> Res
         .replace("<services>", &addon.offer.services)
         .replace("<api-host>", &quoted(host))
         .replace("<api-port>", &quoted(port))
-        .replace("<image>", &quoted(image));
+        .replace("<image>", &quoted(&cluster.config.policies_image));
     let own = folder(leader, plan);
     let applied = addon.apply(cluster, (OBJECTS, text), &[], &own, plan);
     let applied = applied.title("run kube-router, which enforces network policies");
@@ -73,7 +84,7 @@ pub fn plan(cluster: &Cluster<Config>, all: &Layout<'_>, plan: &mut Plan) -> Res
                 addon.kubectl(&["patch", "node", &node.name, "--patch-file", &path]),
             )
             .until(
-                [addon.query("marks").on(leader)],
+                [probe::list::<Marks>().on(leader)],
                 "kube-router knows the addresses of its pods",
                 10,
             )
@@ -85,7 +96,7 @@ pub fn plan(cluster: &Cluster<Config>, all: &Layout<'_>, plan: &mut Plan) -> Res
             .after([&written, &program])
             .needs(milestone::KUBERNETES_JOINED, [node]);
         let requests = [
-            addon.query("enforcers").on(leader),
+            enforcers().on(leader),
             probe::query("policy-rules", []).on(node),
         ];
         plan.wait(
@@ -102,12 +113,8 @@ pub fn plan(cluster: &Cluster<Config>, all: &Layout<'_>, plan: &mut Plan) -> Res
 }
 
 /// If only the pods of kube-router ended, its rules would keep every new pod closed.
-fn remove(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
-    let mut nodes = cluster.pod_nodes();
-    nodes.retain(|_| cluster.offers.kubernetes.is_some());
-    let seen = cluster.ask_each(nodes.iter().copied(), probe::file(OPEN));
-    nodes.retain(|node| seen.of(node).is_known_and(Option::is_some));
-    if nodes.is_empty() {
+pub fn remove(cluster: &Cluster<Config>, nodes: &[&Node], plan: &mut Plan) -> Result<(), Problem> {
+    if nodes.is_empty() || cluster.offers.kubernetes.is_none() {
         return Ok(());
     }
     let addon = Addon::find(cluster, None)?;
@@ -121,11 +128,7 @@ fn remove(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
     ];
     let deleted = plan
         .command("end-policies", addon.leader, addon.kubectl(&words))
-        .until(
-            [addon.query("enforcers").on(addon.leader)],
-            "kube-router has ended",
-            120,
-        )
+        .until([enforcers().on(addon.leader)], "kube-router has ended", 120)
         .title("stop enforcing network policies");
     for node in nodes {
         let opened = plan
@@ -142,30 +145,25 @@ fn remove(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Whether the node has its label and addresses, from the query `marks`.
-fn has_marks(cluster: &Cluster<Config>, node: &str, marks: &Output) -> Result<(), String> {
-    let all = crate::layout::read(cluster).map_err(|_| "the cluster file has a mistake")?;
-    let endpoint = all.endpoints.iter().find(|it| it.node.name == node);
-    let wanted = format!(
-        "{node} true {}",
-        endpoint.map(addresses).unwrap_or_default()
-    );
-    match marks.text().lines().any(|line| line == wanted) {
-        true => Ok(()),
-        false if marks.is_ok() => Err(format!(
+/// Whether the node has its label and addresses.
+fn has_marks(endpoint: &Endpoint<'_>, all: &[Marks]) -> Result<(), String> {
+    let node = &endpoint.node.name;
+    match all.iter().find(|it| it.node == *node) {
+        Some(it) if it.label == "true" && it.addresses == addresses(endpoint) => Ok(()),
+        _ => Err(format!(
             "{node} lacks the label {LABEL} or the annotation {ADDRESSES}"
         )),
-        false => Err(api::reason(marks)),
     }
 }
 
 /// Evaluates `mark`.
 pub fn is_marked(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    Ok(has_marks(cluster, case.subject(), case.get(0)?)?)
+    let layout = crate::layout::read(cluster)?;
+    Ok(has_marks(layout.of(case.subject())?, &case.objects()?)?)
 }
 
-fn enforces(node: &Node, listed: &Output, rules: &Output) -> Result<(), String> {
-    pods::runs_on(node, "kube-router", listed)?;
+fn enforces(node: &Node, listed: &[Pod], rules: &Output) -> Result<(), String> {
+    pods::ready_on(node, "kube-router", listed)?;
     match rules.text().contains("-j KUBE-ROUTER-FORWARD") {
         true => Ok(()),
         false => Err("iptables lacks the rules of kube-router".into()),
@@ -174,15 +172,18 @@ fn enforces(node: &Node, listed: &Output, rules: &Output) -> Result<(), String> 
 
 /// Evaluates `enforces`.
 pub fn is_enforced(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    Ok(enforces(case.node()?, case.get(0)?, case.get(1)?)?)
+    Ok(enforces(
+        case.node()?,
+        &case.objects()?,
+        case.query("policy-rules")?,
+    )?)
 }
 
 /// Evaluates `end-policies`.
 pub fn have_ended(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match case.get::<Output>(0)? {
-        listed if !listed.is_ok() => unmet(api::reason(listed)),
-        listed if listed.stdout.is_empty() => met(),
-        _ => unmet("it still has pods"),
+    match case.objects::<Pod>()?.is_empty() {
+        true => met(),
+        false => unmet("it still has pods"),
     }
 }
 
@@ -194,36 +195,28 @@ pub fn is_open(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
 }
 
-/// Adds the check `policies`.
-pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Problem> {
-    if !cluster.config.policies {
-        arcus_network::warn_of_policies(cluster, "write `policies: true` below `routes`", checks);
-        return Ok(());
+survey! {
+    pub struct Facts(cluster: &Cluster<Config>) {
+        pods: Observed<Vec<Pod>> = addon::ask_any(cluster, enforcers()),
+        marks: Observed<Vec<Marks>> = addon::ask_any(cluster, probe::list::<Marks>()),
+        rules: PerNode<Observed<Output>> = survey::each(cluster.pod_nodes(), probe::query("policy-rules", [])),
     }
-    let addon = Addon::find(cluster, None)?;
-    let mut batch = cluster.batch();
-    let listed = batch.one(
-        addon.leader,
-        (addon.query("enforcers"), addon.query("marks")),
-    );
-    let rules = batch.each(cluster.pod_nodes(), probe::query("policy-rules", []));
-    let mut got = batch.send();
-    let ((listed, marks), rules) = (got.take(listed), got.take(rules));
-    for node in cluster.pod_nodes() {
-        let all: Observed<Vec<&Output>> = [rules.of(node), &listed, &marks]
-            .map(Observed::as_ref)
-            .into_iter()
-            .collect();
-        checks.on(node, "policies").evaluate(&all, |all| {
-            match (
-                has_marks(cluster, &node.name, all[2]),
-                enforces(node, all[1], all[0]),
-            ) {
-                (Err(why), _) => failed(why),
-                (_, Err(why)) => pending(pods::START_S, why),
-                _ => passed("kube-router enforces them"),
+}
+
+impl Facts {
+    /// Adds the check `policies`.
+    pub fn check(&self, endpoint: &Endpoint<'_>, checks: &mut Checks) {
+        let node = endpoint.node;
+        let check = checks.on(node, "policies");
+        match (self.rules.of(node), &self.pods, &self.marks) {
+            (Known(rules), Known(listed), Known(marks)) => {
+                match (has_marks(endpoint, marks), enforces(node, listed, rules)) {
+                    (Err(why), _) => check.failed(why),
+                    (_, Err(why)) => check.pending(pods::START_S, why),
+                    _ => check.passed("kube-router enforces them"),
+                }
             }
-        });
+            (Unknown(why), ..) | (_, Unknown(why), _) | (.., Unknown(why)) => check.unanswered(why),
+        }
     }
-    Ok(())
 }

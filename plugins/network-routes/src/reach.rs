@@ -19,7 +19,7 @@ pub fn near<'s, 'a>(layout: &'s Layout<'a>, place: usize) -> Vec<&'s Endpoint<'a
 
 /// A ping with the largest packet of a pod, without fragmentation.
 pub fn full(config: &Config, from: &str, to: &str) -> Ask<Output> {
-    probe::query("ping", [payload(config).as_str(), from, to])
+    probe::query("reach", [payload(config).as_str(), from, to])
 }
 
 /// The size of that ping without its headers.

@@ -4,92 +4,97 @@ use crate::files::{self, BRIDGE, CNI_FOLDER, FORWARDING, PEERS, UNIT};
 use crate::layout::{Endpoint, Layout};
 use crate::plan::OVERHEAD;
 use crate::reach::{SETTLE, full, near};
-use crate::{Config, firewall, kernel, networkd, plan, pods};
-use arcus_sdk::contract::facts::FileMatch;
+use crate::{Config, firewall, kernel, networkd, plan, pods, policies};
+use arcus_network::pods::Host;
+use arcus_network::{Policies, Underlay};
 use arcus_sdk::prelude::*;
+use std::collections::BTreeMap;
 
-type Observations = (
-    Observed<Option<ServiceFact>>,
-    Vec<Observed<Output>>,
-    Observed<Option<String>>,
-    Observed<FileMatch>,
-    Observed<Vec<NetworkInterface>>,
-    Observed<Output>,
-    Observed<Output>,
-);
+probes! {
+    struct Seen(cluster: &Cluster<Config>, layout: &Layout<'_>, endpoint: &Endpoint<'_>) {
+        service: Observed<Option<ServiceFact>> = probe::service_with(UNIT, [PEERS, FORWARDING]),
+        missing: Observed<Vec<&'static str>> = arcus_sdk::files::missing(vec![PEERS, FORWARDING]),
+        tables: BTreeMap<&'static str, Observed<Output>> = kernel::asks(),
+        forward: Observed<Option<String>> = probe::sysctl("net.ipv4.ip_forward"),
+        cni: Observed<FileMatch> = probe::file_is(files::cni(&cluster.config, endpoint)),
+        networks: Observed<Output> = probe::query("cni", []),
+        interfaces: Observed<Vec<NetworkInterface>> = probe::interfaces(),
+        pods: Observed<Output> = probe::query("pods", []),
+        rules: Vec<Observed<Output>> = firewall::asks(firewall::rules(cluster), layout),
+        manager: networkd::Manager = networkd::Manager::ask(),
+    }
+}
+
+survey! {
+    struct Facts(cluster: &Cluster<Config>, layout: &Layout<'_>) {
+        nodes: PerNode<Seen> = survey::pairs(layout.endpoints.iter().map(|it| (it.node, Seen::ask(cluster, layout, it)))),
+        enforced: Option<policies::Facts> = survey::optional(cluster.config.policies.then(|| policies::Facts::ask(cluster))),
+        ignored: Option<Policies> = survey::optional((!cluster.config.policies).then(|| arcus_network::ask_policies(cluster))),
+    }
+
+    /// A second round trip, because only the first finds the pods. It has all probes that wait for a node that is off.
+    struct Pings(cluster: &Cluster<Config>, layout: &Layout<'_>, hosts: &[Host<'_>]) {
+        tunnels: PerNode<Vec<Observed<Output>>> = survey::pairs(layout.endpoints.iter().enumerate().map(|(place, own)| {
+            let ping = |other: &Endpoint<'_>| full(&cluster.config, &own.own().to_string(), &other.own().to_string());
+            (own.node, Vec::from_iter(near(layout, place).into_iter().map(ping)))
+        })),
+        pods: PerNode<Vec<Observed<Output>>> = arcus_network::pods::pings(hosts, |from, to| full(&cluster.config, from, to)),
+        underlay: Underlay = Underlay::ask(&cluster.pod_nodes(), &[]),
+    }
+}
 
 /// Runs all checks.
 pub fn verify(cluster: &Cluster<Config>, layout: &Layout<'_>, checks: &mut Checks) {
     let config = &cluster.config;
-    let mut batch = cluster.batch();
-    let ticket = batch.each_of(layout.endpoints.iter().map(|endpoint| {
-        let asks = (
-            probe::service_with(UNIT, [PEERS, FORWARDING]),
-            kernel::asks(),
-            probe::sysctl("net.ipv4.ip_forward"),
-            probe::file_is(files::cni(config, endpoint)),
-            probe::interfaces(),
-            probe::query("pods", []),
-            probe::query("cni", []),
-        );
-        (endpoint.node, asks)
-    }));
-    let nodes = layout.endpoints.iter().map(|endpoint| endpoint.node);
-    let rules = firewall::rules(cluster);
-    let kept = batch.each(
-        nodes.clone(),
-        (firewall::asks(rules, layout), networkd::ask()),
-    );
-    let mut got = batch.send();
-    let (seen, kept) = (got.take(ticket), got.take(kept));
-
-    arcus_sdk::files::verify(cluster, checks, nodes, |_| vec![PEERS, FORWARDING]);
-
-    // The pings need a second round trip, because the pods are only known now.
-    let lists: Vec<_> = layout
-        .endpoints
-        .iter()
-        .map(|endpoint| &seen.of(endpoint.node).5)
-        .collect();
-    let hosts = pods::hosts(layout, &lists);
-    let mut batch = cluster.batch();
-    let tunnels = batch.each_of(
+    let facts = cluster.survey(Facts::ask(cluster, layout));
+    let lists = Vec::from_iter(
         layout
             .endpoints
             .iter()
-            .enumerate()
-            .map(|(place, endpoint)| {
-                let own = endpoint.own().to_string();
-                (
-                    endpoint.node,
-                    near(layout, place)
-                        .iter()
-                        .map(|other| full(config, &own, &other.own().to_string()))
-                        .collect::<Vec<_>>(),
-                )
-            }),
+            .map(|it| &facts.nodes.of(it.node).pods),
     );
-    let ping = |from: &str, to: &str| full(config, from, to);
-    let across = arcus_network::pods::ask(&hosts, ping, &mut batch);
-    let mut got = batch.send();
-    let (tunnels, across) = (got.take(tunnels), got.take(across));
+    let hosts = pods::hosts(layout, &lists);
+    let pings = cluster.survey(Pings::ask(cluster, layout, &hosts));
 
-    check_other_networks(layout, &seen, checks);
+    check_other_networks(layout, &facts.nodes, checks);
     for (place, endpoint) in layout.endpoints.iter().enumerate() {
-        check_node(config, layout, endpoint, seen.of(endpoint.node), checks);
-        let (found, manager) = kept.of(endpoint.node);
-        check_rules(rules, layout, endpoint.node, found, checks);
-        networkd::check(config, endpoint.node, manager, checks);
-        let neighbours = near(layout, place);
-        let answers: Vec<_> = neighbours
-            .iter()
-            .copied()
-            .zip(tunnels.of(endpoint.node))
-            .collect();
-        check_tunnels(config, endpoint, &answers, checks);
+        let (node, seen) = (endpoint.node, facts.nodes.of(endpoint.node));
+        arcus_sdk::files::check(checks, node, &seen.missing);
+        check_node(config, layout, endpoint, seen, checks);
+        check_rules(firewall::rules(cluster), layout, node, &seen.rules, checks);
+        networkd::check(config, node, &seen.manager, checks);
+        let answers = near(layout, place).into_iter().zip(pings.tunnels.of(node));
+        check_tunnels(config, endpoint, &Vec::from_iter(answers), checks);
+        if let Some(policies) = &facts.enforced {
+            policies.check(endpoint, checks);
+        }
     }
-    pods::check(config, &hosts, &lists, &across, checks);
-    arcus_network::verify_kernel(cluster, &[], checks);
+    pods::check(config, &hosts, &lists, &pings.pods, checks);
+    pings.underlay.check(&cluster.pod_nodes(), checks);
+    if let Some(policies) = &facts.ignored {
+        arcus_network::check_policies(policies, "write `policies: true` below `routes`", checks);
+    }
+}
+
+/// The quick check. It sends no packets.
+pub fn health(cluster: &Cluster<Config>, checks: &mut Checks) {
+    let services = cluster.ask_each(cluster.pod_nodes(), probe::service(UNIT));
+    for node in cluster.pod_nodes() {
+        check_service(node, services.of(node), checks);
+    }
+}
+
+fn check_service(node: &Node, service: &Observed<Option<ServiceFact>>, checks: &mut Checks) {
+    checks
+        .on(node, "service")
+        .evaluate(service, |service| match service {
+            None => failed(format!("there is no {UNIT}")),
+            Some(service) if !service.active && service.failed => failed(format!("{UNIT} failed")),
+            Some(service) if !service.active => failed(format!("{UNIT} was not started")),
+            Some(service) if service.stale => failed("its files have changed since it started"),
+            Some(service) if !service.enabled => failed(format!("{UNIT} is not started at boot")),
+            Some(service) => passed(format!("started {} s ago", service.since_s)),
+        });
 }
 
 fn check_rules(
@@ -111,11 +116,11 @@ fn check_rules(
     });
 }
 
-fn check_other_networks(layout: &Layout<'_>, seen: &PerNode<Observations>, checks: &mut Checks) {
+fn check_other_networks(layout: &Layout<'_>, seen: &PerNode<Seen>, checks: &mut Checks) {
     let mut found = Vec::new();
     let mut silent = None;
     for endpoint in &layout.endpoints {
-        match &seen.of(endpoint.node).6 {
+        match &seen.of(endpoint.node).networks {
             Known(output) => found.extend(
                 plan::other_networks(output)
                     .into_iter()
@@ -136,43 +141,26 @@ fn check_node(
     config: &Config,
     layout: &Layout<'_>,
     endpoint: &Endpoint<'_>,
-    seen: &Observations,
+    seen: &Seen,
     checks: &mut Checks,
 ) {
-    let (service, kernel_outputs, forward, cni, interfaces, ..) = seen;
-    let node = endpoint.node;
-    checks
-        .on(node, "service")
-        .evaluate(service, |service| match service {
-            None => failed(format!("there is no {UNIT}")),
-            Some(service) if !service.active => failed(format!(
-                "{UNIT} {}",
-                if service.failed {
-                    "failed"
-                } else {
-                    "was not started"
-                }
-            )),
-            Some(service) if service.stale => failed("its files have changed since it started"),
-            Some(service) if !service.enabled => failed(format!("{UNIT} is not started at boot")),
-            Some(service) => passed(format!("started {} s ago", service.since_s)),
-        });
-    let kernel_outputs: Observed<Vec<&Output>> =
-        kernel_outputs.iter().map(Observed::as_ref).collect();
+    let (node, interfaces) = (endpoint.node, &seen.interfaces);
+    check_service(node, &seen.service, checks);
+    let tables = (seen.tables.iter()).map(|(id, it)| it.as_ref().map(|it| (*id, it)));
     checks
         .on(node, "mesh")
-        .evaluate(&kernel_outputs, |outputs| {
-            match kernel::differences(config, layout, endpoint, outputs).as_slice() {
+        .evaluate(&tables.collect(), |tables| {
+            match kernel::differences(config, layout, endpoint, tables).as_slice() {
                 [] => passed(format!("{0} of {0}", layout.endpoints.len() - 1)),
                 all => failed(all.join("; ")),
             }
         });
     checks
         .on(node, "forward")
-        .evaluate(forward, arcus_network::forwards);
+        .evaluate(&seen.forward, arcus_network::forwards);
     checks
         .on(node, "cni")
-        .evaluate(cni, |file_match| match file_match {
+        .evaluate(&seen.cni, |file_match| match file_match {
             FileMatch::Same => passed(format!("{} has {}", files::CNI, endpoint.block)),
             FileMatch::Differs => failed(format!("{} has other content", files::CNI)),
             FileMatch::Absent => failed(format!("{} does not exist", files::CNI)),

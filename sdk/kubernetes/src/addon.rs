@@ -32,6 +32,26 @@ pub fn lacks_policies(offer: &KubernetesOffer) -> bool {
     minor.is_some_and(|it| it.parse::<u32>().is_ok_and(|minor| minor < 30))
 }
 
+/// Asks all control planes, and takes the first answer. For small lists, this saves the round trip of [`Addon::find`].
+pub fn ask_any<C, T: 'static>(
+    cluster: &Cluster<C>,
+    probe: impl Probes<Answers = Observed<T>> + 'static,
+) -> Survey<Observed<T>> {
+    let nodes = (cluster.offers.kubernetes.iter()).flat_map(|offer| cluster.named(&offer.nodes));
+    survey::each(nodes, probe).convert(|answers| {
+        let answers = answers.into_iter().map(|(_, answer)| answer);
+        // What the API says is more useful than that a node is off.
+        let best =
+            answers.min_by_key(|it| it.problem().map(|it| !it.code.starts_with("kubernetes.")));
+        best.unwrap_or_else(|| Unknown(no_control_plane()))
+    })
+}
+
+fn no_control_plane() -> Problem {
+    let message = "no other node can run `kubectl`";
+    problem("kubernetes.no-control-plane", message).help("start the control plane first")
+}
+
 fn is_ready(offer: &KubernetesOffer) -> Ask<Output> {
     probe::query("api", [offer.kubeconfig.as_str()])
 }
@@ -60,13 +80,7 @@ impl<'a> Addon<'a> {
     ) -> Result<Self, Problem> {
         let works = |node: &&&Node| answers.of(node).is_known_and(|output| output.is_ok());
         let leader = nodes.iter().find(works).or(nodes.first());
-        let leader = leader.ok_or_else(|| {
-            problem(
-                "kubernetes.no-control-plane",
-                "no other node can run `kubectl`",
-            )
-            .help("start the control plane first")
-        })?;
+        let leader = leader.ok_or_else(no_control_plane)?;
         Ok(Self { offer, leader })
     }
 

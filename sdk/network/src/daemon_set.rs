@@ -14,8 +14,8 @@ const SETTLE: u32 = 120;
 /// The port of the kubelet.
 const KUBELET: u16 = 10250;
 
-/// A network with an official manifest, and the names there. The plugin's own manifest permits the commands and queries
-/// here, and to read `v1/pods`, `v1/nodes` and `networking.k8s.io/v1/networkpolicies`.
+/// A network with an official manifest, and the names there. The plugin's own manifest includes
+/// `queries/daemon-set.toml`, has the query `version`, and permits `networking.k8s.io/v1/networkpolicies`.
 pub struct DaemonSet {
     /// Name of the network, of the artifact and of the folder on the nodes.
     pub network: &'static str,
@@ -389,14 +389,12 @@ impl DaemonSet {
     }
 }
 
-/// Evaluates `apply`. The requests are the comparison by `kubectl`, then that of each file.
+/// Evaluates `apply`.
 pub fn is_applied<C>(_: &Cluster<C>, case: &Case<'_>) -> GoalResult {
-    for place in 1..case.len() {
-        if *case.get::<FileMatch>(place)? != FileMatch::Same {
-            return unmet("the manifest or its settings have changed");
-        }
+    if !case.files_match()? {
+        return unmet("the manifest or its settings have changed");
     }
-    let differences = case.get::<Output>(0)?;
+    let differences = case.query("differences")?;
     match differences.status {
         0 => met(),
         1 => unmet("objects in Kubernetes differ from the manifest"),

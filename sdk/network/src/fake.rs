@@ -16,6 +16,16 @@ pub fn kernel(world: &mut World, name: &'static str) {
     });
 }
 
+/// Simulates the query `loss`. In the memory of a machine, `loses` is the percentage of its packets that are lost.
+pub fn packet_loss(world: &mut World) {
+    world.simulate(|world, run| {
+        let target = world.by_address(run.matches(["ping", "-n", "-q", "-f"])?.last()?)?;
+        let loses = |node: &str| world.at(node).memory.get("loses")?.parse::<u32>().ok();
+        let received = 100 - loses(&run.node).max(loses(target)).unwrap_or(0);
+        Some(run.prints(format!("100 packets transmitted, {received} received\n")))
+    });
+}
+
 /// Nodes of Kubernetes. The first control plane does not hold the virtual address.
 const NODES: [(&str, &str, &str); 4] = [
     ("k1", "10.99.0.11", "control-plane"),
@@ -50,10 +60,9 @@ pub fn kubernetes(names: Names) -> World {
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         Some(kubectl(world, run, names, &words))
     });
+    packet_loss(&mut world);
     world.simulate(|world, run| {
-        let [size, address] =
-            run.matches(["ping", "-n", "-q", "-c", "1", "-W", "3", "-M", "do", "-s"])?
-        else {
+        let [.., size, address] = run.matches(["ping", "-n", "-q", "-c", "1"])? else {
             return None;
         };
         let place: usize = address.split('.').nth(2)?.parse().ok()?;
@@ -175,7 +184,7 @@ fn pods(world: &World, names: Names) -> Vec<Value> {
         });
         let pod = |namespace: &str, name: &str, owner: &str, ip: &str| {
             json!({
-                "metadata": { "namespace": namespace, "name": format!("{name}-{node}"), "ownerReferences": [{ "name": owner }] },
+                "metadata": { "namespace": namespace, "name": format!("{name}-{node}"), "labels": { "k8s-app": owner }, "ownerReferences": [{ "name": owner }] },
                 "spec": { "nodeName": node, "hostNetwork": ip == *address },
                 "status": { "podIP": ip, "conditions": [ready], "containerStatuses": [{ "state": { "running": { "startedAt": "10:01" } } }] },
             })

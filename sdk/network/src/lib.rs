@@ -5,17 +5,21 @@ pub mod compat;
 pub mod daemon_set;
 #[cfg(not(target_family = "wasm"))]
 pub mod fake;
+pub mod loss;
 pub mod module;
 pub mod other_networks;
 pub mod pods;
 pub mod range;
 
+use arcus_kubernetes::addon;
 use arcus_kubernetes::api::Name;
+use arcus_sdk::kernel;
 use arcus_sdk::objects::List;
 use arcus_sdk::prelude::*;
 
 /// Largest number of other nodes that each node tests.
 const PEERS: usize = 12;
+const FORWARDING: [(&str, &str); 1] = [("net.ipv4.ip_forward", "1")];
 
 /// Members that the one at this position tests: all others, or the next ones in the cluster file if there are many.
 pub fn peers<T: Copy>(members: &[T], place: usize) -> Vec<T> {
@@ -25,13 +29,23 @@ pub fn peers<T: Copy>(members: &[T], place: usize) -> Vec<T> {
         .collect()
 }
 
-/// For a network that enforces no policies: adds the check `policies`, if Kubernetes has any. The manifest needs the query
-/// `api`, and must permit `networking.k8s.io/v1/networkpolicies`. `remedy`: what enforces them.
+/// The names of all network policies.
+pub type Policies = Observed<Vec<Name>>;
+
+/// [`ask_policies`] and [`check_policies`], in a round trip of their own.
 pub fn warn_of_policies<C>(cluster: &Cluster<C>, remedy: &str, checks: &mut Checks) {
-    let Ok(addon) = arcus_kubernetes::addon::Addon::find(cluster, None) else {
-        return;
-    };
-    if let Known(listed) = cluster.ask_node(addon.leader, policies(addon.offer))
+    check_policies(&cluster.survey(ask_policies(cluster)), remedy, checks);
+}
+
+/// All network policies, if there is a Kubernetes. The manifest must permit `networking.k8s.io/v1/networkpolicies`.
+pub fn ask_policies<C>(cluster: &Cluster<C>) -> Survey<Policies> {
+    let kubernetes = cluster.offers.kubernetes.clone().unwrap_or_default();
+    addon::ask_any(cluster, policies(&kubernetes))
+}
+
+/// For a network that enforces no policies: adds the check `policies`, if there are any. `remedy`: what enforces them.
+pub fn check_policies(listed: &Policies, remedy: &str, checks: &mut Checks) {
+    if let Known(listed) = listed
         && !listed.is_empty()
     {
         let names = Vec::from_iter(listed.iter().map(Name::to_string)).join(", ");
@@ -54,8 +68,25 @@ pub fn forward(node: &Node, plan: &mut Plan) -> Planned {
 
 /// Adds the check `at-boot` on each node with pods: a reboot keeps IPv4 forwarding and these kernel modules.
 pub fn verify_kernel<C>(cluster: &Cluster<C>, modules: &[&str], checks: &mut Checks) {
-    let forwarding = [("net.ipv4.ip_forward", "1")];
-    arcus_sdk::kernel::verify(cluster, checks, cluster.pod_nodes(), &forwarding, modules);
+    kernel::verify(cluster, checks, cluster.pod_nodes(), &FORWARDING, modules);
+}
+
+survey! {
+    /// What every pod network needs of its machines, and of the network between them.
+    pub struct Underlay(members: &[&Node], modules: &[&str]) {
+        kernels: PerNode<kernel::Facts> = survey::each(members.iter().copied(), kernel::Facts::ask(&FORWARDING, modules)),
+        loss: loss::Loss = loss::Loss::ask(members),
+    }
+}
+
+impl Underlay {
+    /// Adds the checks of [`verify_kernel`] and [`loss::Loss::check`].
+    pub fn check(&self, members: &[&Node], checks: &mut Checks) {
+        for node in members {
+            self.kernels.of(node).check(checks, node, &FORWARDING);
+        }
+        self.loss.check(members, checks);
+    }
 }
 
 /// Whether a node forwards IPv4 packets, from its kernel setting.

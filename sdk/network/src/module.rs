@@ -13,6 +13,11 @@ pub struct Module {
 pub type Observations = (Observed<bool>, Observed<Output>);
 
 impl Module {
+    /// Asks a node whether the module [`exists`].
+    pub fn exists(&self) -> Asks<Observed<bool>> {
+        self.ask().convert(|seen| exists(&seen))
+    }
+
     /// The probes for one node.
     pub fn ask(&self) -> (Ask<bool>, Ask<Output>) {
         (

@@ -30,7 +30,7 @@ const PLUGIN_SOURCES: [&str; 8] = [
 ];
 
 /// What a plugin's crate needs of this repository, besides `wit/*.wit`.
-const SDK_SOURCES: [&str; 16] = [
+const SDK_SOURCES: [&str; 18] = [
     "Cargo.lock",
     "Cargo.toml",
     "LICENSE",
@@ -39,8 +39,10 @@ const SDK_SOURCES: [&str; 16] = [
     "sdk/contract/Cargo.toml",
     "sdk/contract/src",
     "sdk/kubernetes/Cargo.toml",
+    "sdk/kubernetes/queries",
     "sdk/kubernetes/src",
     "sdk/network/Cargo.toml",
+    "sdk/network/queries",
     "sdk/network/src",
     "sdk/plan/Cargo.toml",
     "sdk/plan/src",
@@ -183,7 +185,7 @@ fn source_files(path: PathBuf) -> Vec<PathBuf> {
     if !path.is_dir() {
         return vec![path];
     }
-    let mut files = ["rs", "sh", "yaml"]
+    let mut files = ["rs", "sh", "toml", "yaml"]
         .map(|it| with_extension(&path, it))
         .concat();
     for folder in entries(&path).into_iter().filter(|path| path.is_dir()) {

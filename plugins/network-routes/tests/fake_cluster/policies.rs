@@ -1,33 +1,38 @@
 //! kube-router: a model runs it on each node that has its label. The long test `policies` has the real one.
 
 use crate::common::{MANIFEST, simulate};
-use arcus_kubernetes::fake::{FEW, finds, machines, running};
+use arcus_kubernetes::fake::{FEW, finds, machines, names, pod, running};
 use arcus_network_routes::Routes;
 use arcus_sdk::fake::{Fixture, Lab, World};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const ON: &str = r#"{"policies": true}"#;
 const APPLIED: &str = "objects /etc/arcus-vxlan/policies.yaml";
 
 fn world() -> World {
     let mut world = machines(&FEW);
-    world.simulate(|world, run| {
+    let enforcing = |world: &World| {
+        let mut nodes = names(world, "mark");
+        nodes.retain(|_| world.memory.contains_key(APPLIED));
+        nodes
+    };
+    world.serve("v1/nodes", |world| {
+        Vec::from_iter(names(world, "mark").iter().map(|node| {
+            let annotations = json!({ "kube-router.io/pod-cidrs": world.memory[&format!("mark {node}")] });
+            json!({ "metadata": { "name": node, "labels": { "arcus/policies": "true" }, "annotations": annotations } })
+        }))
+    });
+    world.serve("v1/pods", move |world| {
+        Vec::from_iter(enforcing(world).iter().map(|node| {
+            let mut pod = pod("kube-system", node, node);
+            pod["metadata"]["labels"] = json!({ "app": "arcus-policies" });
+            pod
+        }))
+    });
+    world.simulate(move |world, run| {
         let has = |word: &str| run.argv.iter().any(|it| it == word);
-        let marks = world.memory.iter().filter_map(|(key, value)| {
-            Some((key.strip_prefix("mark ")?.to_owned(), value.clone()))
-        });
-        let marks = Vec::from_iter(marks);
-        let runs = Vec::from_iter(
-            marks
-                .iter()
-                .map(|it| &it.0)
-                .filter(|_| world.memory.contains_key(APPLIED)),
-        );
-        for node in &runs {
-            world
-                .machine(node)
-                .memory
-                .insert("rules".into(), String::new());
+        for node in enforcing(world) {
+            (world.machine(&node).memory).insert("rules".into(), String::new());
         }
         let text = match () {
             () if has("patch") => {
@@ -39,17 +44,6 @@ fn world() -> World {
                     .insert(format!("mark {}", run.argv[5]), addresses.into())
                     .map(|_| String::new())
                     .unwrap_or_default()
-            }
-            () if has("nodes") => marks
-                .iter()
-                .map(|(node, it)| format!("{node} true {it}\n"))
-                .collect(),
-            () if has("app=arcus-policies") => runs
-                .iter()
-                .map(|it| format!("a\tb\t{it}\tRunning\tTrue\t\t\t\n"))
-                .collect(),
-            () if has("networkpolicies") => {
-                world.memory.get("policies").cloned().unwrap_or_default()
             }
             () if has("delete") => world.memory.remove(APPLIED).map(|_| String::new())?,
             () if has("/etc/arcus-vxlan/open-pods") => {
@@ -105,9 +99,10 @@ fn without_the_line_all_rules_go_and_each_policy_is_named() {
         ("policies", None),
         "nothing enforces a/one, b/two;",
         |world| {
-            world
-                .memory
-                .insert("policies".into(), "a/one\nb/two\n".into());
+            for (namespace, name) in [("a", "one"), ("b", "two")] {
+                let policy = json!({ "metadata": { "namespace": namespace, "name": name } });
+                world.put_object("networking.k8s.io/v1/networkpolicies", policy);
+            }
         },
     );
 }

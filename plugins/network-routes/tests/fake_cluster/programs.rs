@@ -9,6 +9,7 @@ pub const UNIT_FILE: &str = "/etc/systemd/system/arcus-vxlan.service";
 /// Adds the packages and programs to a world that has all its nodes.
 pub fn simulate(world: &mut World) {
     world.offers(arcus_sdk::fake::Package::new("iptables", "1.8.9"));
+    arcus_network::fake::packet_loss(world);
     world.on_start(|world, node, unit| {
         if unit == UNIT {
             start(world, node)

@@ -2,8 +2,8 @@
 
 use super::listing::{self, Kubelet, Pod};
 use super::{DaemonSet, SETTLE, cni_programs, connections, control_planes};
-use crate::{cni_file, other_networks};
-use arcus_kubernetes::api;
+use crate::{Policies, cni_file, other_networks};
+use arcus_kubernetes::{addon, api};
 use arcus_sdk::prelude::*;
 
 /// Seconds until the network runs on all nodes. They download its images first.
@@ -23,7 +23,8 @@ survey! {
         files: PerNode<Observed<Output>> = survey::each(members, files),
     }
 
-    struct Facts(state: Survey<State>, members: &[&Node], others: Survey<Vec<Problem>>) {
+    struct Facts(state: Survey<State>, members: &[&Node], others: Survey<Vec<Problem>>, policies: Survey<Policies>) {
+        policies: Policies = policies,
         state: State = state,
         interfaces: PerNode<Observed<Vec<NetworkInterface>>> = survey::each(members.iter().copied(), probe::interfaces()),
         others: Vec<Problem> = others,
@@ -191,6 +192,40 @@ impl DaemonSet {
         met()
     }
 
+    fn check_running(
+        &self,
+        node: &Node,
+        listed: &Observed<Result<Vec<Pod>, String>>,
+        checks: &mut Checks,
+    ) {
+        checks.on(node, "running").evaluate(listed, |listed| {
+            match listed.as_ref().map(|pods| self.pod_on(&node.name, pods)) {
+                Ok(Ok(_)) => passed(format!("its pod of {} is Ready", self.name)),
+                Ok(Err(why)) => pending(SETTLE, why),
+                Err(why) => failed(why),
+            }
+        });
+    }
+
+    /// The quick check `running`. `labels` select its pods in its namespace. Without a Kubernetes plugin, `unit` must run.
+    pub fn health<C>(&self, cluster: &Cluster<C>, labels: &str, unit: &str, checks: &mut Checks) {
+        let Some(kubernetes) = &cluster.offers.kubernetes else {
+            let units = cluster.ask_each(cluster.pod_nodes(), probe::service(unit));
+            for node in cluster.pod_nodes() {
+                let check = checks.on(node, "running");
+                check.evaluate(units.of(node), |it| crate::runs(unit, it.as_ref()));
+            }
+            return;
+        };
+        let own = listing::pods(kubernetes).namespace(self.namespace);
+        let listed = cluster
+            .survey(addon::ask_any(cluster, own.labels(labels)))
+            .map(Ok);
+        for node in cluster.pod_nodes() {
+            self.check_running(node, &listed, checks);
+        }
+    }
+
     /// Verifies that the network runs on every node, and connects pods on different nodes.
     /// `traffic` names what passes between the nodes, from the interfaces of one.
     pub fn verify<C>(
@@ -201,13 +236,14 @@ impl DaemonSet {
         checks: &mut Checks,
     ) {
         let (members, planes) = (cluster.pod_nodes(), control_planes(cluster, kubernetes));
-        let Some((mut leader, others)) = planes.split_first() else {
+        let Some((leader, others)) = planes.split_first() else {
             return;
         };
         let mut seen = cluster.survey(Facts::ask(
             self.ask_state(cluster, kubernetes, leader),
             &members,
             other_networks::ask(cluster, &members, self.network),
+            survey::one(leader, crate::policies(kubernetes)),
         ));
         other_networks::check(checks, &seen.others);
         // The list of all pods is large, so only one control plane sends it.
@@ -218,20 +254,14 @@ impl DaemonSet {
                 .iter()
                 .find(|it| ready.of(it).is_known_and(OutputText::is_ok))
             {
-                leader = plane;
+                seen.policies = cluster.ask_node(plane, crate::policies(kubernetes));
                 seen.state = cluster.survey(self.ask_state(cluster, kubernetes, plane));
             }
         }
         let (files, nodes) = (seen.state.files, seen.state.kubelets);
         let listed = api::answered(seen.state.pods);
         for node in &members {
-            checks.on(node, "running").evaluate(&listed, |listed| {
-                match listed.as_ref().map(|pods| self.pod_on(&node.name, pods)) {
-                    Ok(Ok(_)) => passed(format!("its pod of {} is Ready", self.name)),
-                    Ok(Err(why)) => pending(SETTLE, why),
-                    Err(why) => failed(why),
-                }
-            });
+            self.check_running(node, &listed, checks);
             if matches!(&listed, Known(Ok(pods)) if self.started_on(node, pods).is_some()) {
                 checks.on(node, "files").evaluate(files.of(node), |files| {
                     match self.damage(cluster, &node.name, files, &nodes) {
@@ -244,7 +274,7 @@ impl DaemonSet {
         if let Known(Ok(pods)) = &listed {
             let seen = connections::Seen {
                 pods,
-                policies: cluster.ask_node(leader, crate::policies(kubernetes)),
+                policies: seen.policies,
                 interfaces: seen.interfaces,
             };
             self.connections(cluster, &seen, traffic, checks);

@@ -1,0 +1,76 @@
+//! The checks of `verify` and of `status`.
+
+use crate::ingresses::Objects;
+use crate::{Config, OBJECTS, PORTS, facts, gateways};
+use arcus_kubernetes::addon::{self, Addon};
+use arcus_kubernetes::api;
+use arcus_kubernetes::pods::{self, Pod};
+use arcus_sdk::prelude::*;
+
+survey! {
+    struct Gateways(cluster: &Cluster<Config>, pods: Survey<Observed<Vec<Pod>>>) {
+        pods: Observed<Result<Vec<Pod>, String>> = pods.convert(api::answered),
+        sockets: PerNode<Observed<Vec<Socket>>> = survey::each(gateways(cluster), probe::sockets()),
+    }
+
+    struct Facts(cluster: &Cluster<Config>, writer: Addon<'_>, leader: &Node) {
+        gateways: Gateways = Gateways::ask(cluster, survey::one(leader, facts::pods())),
+        difference: Observed<Output> = survey::one(writer.leader, writer.query("difference")),
+        objects: Observed<Result<Objects, String>> = survey::one(leader, Objects::ask()).convert(api::answered),
+    }
+}
+
+pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Problem> {
+    let (writer, Addon { leader, .. }) = Addon::with_file_and_api(cluster, OBJECTS)?;
+    let seen = cluster.survey(Facts::ask(cluster, writer, leader));
+    (checks.of_cluster("objects")).evaluate(&seen.difference, |output| {
+        addon::is_same(output).map_or_else(failed, |()| passed("as Arcus wrote them"))
+    });
+    (checks.of_cluster("ingresses")).evaluate(&seen.objects, |objects| match objects {
+        Ok(objects) => objects.finding(cluster.config.strict),
+        Err(why) => warned(format!("not checked: {why}")),
+    });
+    seen.gateways.check(cluster, checks);
+    let Known(Ok(objects)) = &seen.objects else {
+        return Ok(());
+    };
+    if !cluster.config.strict && objects.served().next().is_some() {
+        checks.of_cluster("strict").warned(
+            "uploads end after 60 s, the prefix /api also matches /api-docs, and Traefik publishes pages that nginx would protect",
+        );
+    }
+    Ok(())
+}
+
+pub fn health(cluster: &Cluster<Config>, checks: &mut Checks) {
+    let asked = Gateways::ask(cluster, addon::ask_any(cluster, facts::pods()));
+    cluster.survey(asked).check(cluster, checks);
+}
+
+impl Gateways {
+    fn state(&self, node: &Node) -> Observed<Result<(), String>> {
+        match (self.sockets.of(node), &self.pods) {
+            (Unknown(why), _) | (_, Unknown(why)) => Unknown(why.clone()),
+            (_, Known(Err(why))) => Known(Err(why.clone())),
+            (Known(sockets), Known(Ok(pods))) => Known(serves(node, pods, sockets)),
+        }
+    }
+
+    fn check(&self, cluster: &Cluster<Config>, checks: &mut Checks) {
+        for node in gateways(cluster) {
+            (checks.on(node, "traefik")).evaluate(&self.state(node), |state| match state {
+                Ok(()) => passed("ready on ports 80 and 443"),
+                Err(why) => pending(pods::START_S, why),
+            });
+        }
+    }
+}
+
+/// Whether Traefik is ready on this gateway, and has its ports.
+pub fn serves(node: &Node, listed: &[Pod], sockets: &[Socket]) -> Result<(), String> {
+    pods::ready_on(node, "Traefik", listed)?;
+    match PORTS.into_iter().find(|port| sockets.tcp(*port).is_none()) {
+        Some(port) => Err(format!("port {port} is closed")),
+        None => Ok(()),
+    }
+}
