@@ -28,8 +28,21 @@ with_secrets() {
     { print }' "$1"
 }
 
+# Arcus redacts only the secrets that it was given in this run, so this hides the stored ones.
+without_secrets() {
+  sed -s 's/^"//; s/"$//; s/\\\(["\\]\)/\1/g; /^$/d' "$top"/secrets/* >"$work/hidden" 2>/dev/null || :
+  awk -v list="$work/hidden" 'BEGIN { while ((getline value <list) > 0) all[value] }
+    { shown = ""
+      for (at = 1; at <= length($0); at += size ? size : 1) {
+        size = 0
+        for (value in all) if (length(value) > size && substr($0, at, length(value)) == value) size = length(value)
+        shown = shown (size ? "(secret)" : substr($0, at, 1))
+      }
+      print shown }'
+}
+
 # Helm for a question. It prints its warnings only if it fails.
-ask_helm() { timeout 40 "$top/helm" "$@" 2>"$work/error" || { cat "$work/error" >&2 && false; }; }
+ask_helm() { timeout 40 "$top/helm" "$@" 2>"$work/error" || { without_secrets <"$work/error" >&2 && false; }; }
 with_values() { printf '%s\n' "$values" | "$@" --values "$(seq -f 'values-%g.yaml,' 0 $((count - 1)) | tr -d '\n')-"; }
 
 # objects YAML ARGUMENT...: runs kubectl with these objects, if there are any.
@@ -158,12 +171,10 @@ failed_hooks() {
     awk '$2 == "Job" && $4 == "<none>" || $2 == "Pod" && $5 != "Succeeded" { print $1, $2 "/" $3 }'
 }
 
-# Arcus redacts only the secrets that it was given in this run, so this drops the lines with a stored one.
 print_hook_logs() {
-  sed -s 's/^"//; s/"$//; s/\\\(["\\]\)/\1/g; /^$/d' "$top"/secrets/* >"$work/hidden" 2>/dev/null || :
   failed_hooks | while read -r place hook; do
     echo "log of the hook $hook:"
-    timeout 30 kubectl --namespace "$place" logs "$hook" --all-containers --tail 6 --pod-running-timeout 5s 2>&1 | grep -vFf "$work/hidden" || :
+    timeout 30 kubectl --namespace "$place" logs "$hook" --all-containers --tail 6 --pod-running-timeout 5s 2>&1 | without_secrets
   done
 }
 
@@ -193,7 +204,9 @@ install() {
   esac
   # A later revision inherits the labels, so they name their own revision.
   with_values "$top/helm" "$mode" "$name" "$chart" "$@" --skip-crds --server-side=true --force-conflicts \
-    --labels "arcus=$digest-$((last + 1)),arcus-$mode=$((last + 1))" --hide-notes --wait --timeout 10m || { print_hook_logs && exit 1; }
+    --labels "arcus=$digest-$((last + 1)),arcus-$mode=$((last + 1))" --hide-notes --wait --timeout 10m 2>"$work/said" && status=0 || status=1
+  without_secrets <"$work/said" >&2
+  [ "$status" = 0 ] || { print_hook_logs && exit 1; }
 }
 
 values=$(with_secrets values.yaml)

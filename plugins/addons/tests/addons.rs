@@ -429,3 +429,18 @@ fn the_marks_of_release_4_have_the_digests_of_its_files() {
         assert!(released("releases").contains(&line), "{ran:?}");
     }
 }
+
+/// Helm quotes a value that the schema of a chart refuses, and the plan shows its error.
+#[test]
+fn an_error_of_helm_does_not_show_a_stored_secret() {
+    let programs = "kubectl() { :; }; timeout() { echo \"'xxxxxxxx' is too short\" >&2; false; }\n";
+    let script = [programs, include_str!("../src/addon.sh")].concat();
+    let ran = Command::new("sh")
+        .args(["-c", &script, &format!("{RELEASE_4}/arcus-addons/addon")])
+        .args(["state", "shop", "default", "addon-shop.tgz", "/dev/null"])
+        .output()
+        .unwrap();
+    assert!(!ran.status.success());
+    let said = String::from_utf8_lossy(&ran.stderr);
+    assert_eq!(said, "'(secret)' is too short\n");
+}
