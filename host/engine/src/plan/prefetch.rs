@@ -5,9 +5,11 @@
 use std::sync::Mutex;
 
 use arcus_contract::facts::{Probe, Request};
+use arcus_plan::manifest::Manifest;
 use arcus_plugin::Wanted;
 use cap_std::fs::Dir;
 
+use crate::cluster::nodes::PATIENCE_S;
 use crate::local::folder::{read_cache, write_cache};
 
 pub const NAME: &str = "asked.json";
@@ -32,6 +34,14 @@ impl PrefetchList {
         write(folder, &probes);
         *self.0.lock().expect("no panic while held") = probes;
     }
+}
+
+/// A query with a long time limit, such as a dry run of Helm, runs only when its plugin asks for it.
+pub fn is_costly(manifest: &Manifest, probe: &Probe) -> bool {
+    let Probe::Query(query) = probe else {
+        return false;
+    };
+    (manifest.query(&query.id)).is_some_and(|it| it.timeout_s > PATIENCE_S)
 }
 
 /// Reads the stored probes. Empty if there are none or they cannot be read.
@@ -89,6 +99,17 @@ mod tests {
         open_state(&engine.site().folder).unwrap();
         write(&engine.site().folder, std::slice::from_ref(&wanted));
         (engine, wanted, sent)
+    }
+
+    #[test]
+    fn a_dry_run_of_helm_is_not_prefetched() {
+        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../plugins/addons");
+        let manifest = Manifest::read(folder).unwrap();
+        for (id, expected) in [("preview", true), ("state", false)] {
+            let (id, args) = (id.into(), Vec::new());
+            let probe = Probe::Query(arcus_contract::facts::Query { id, args });
+            assert_eq!(is_costly(&manifest, &probe), expected);
+        }
     }
 
     #[tokio::test]

@@ -24,6 +24,7 @@ use crate::model::event::Event;
 use crate::model::mode::PlanMode;
 use crate::plan::Planner;
 use crate::plan::evaluated::{Conflicts, EvaluatedPlan};
+use crate::plan::prefetch::is_costly;
 use crate::plan::settle::settle;
 
 impl Planner<'_> {
@@ -57,7 +58,11 @@ impl Planner<'_> {
     /// Sends the probes of the last plan, all at once.
     pub async fn prefetch(&self, probes: &ProbeBatch) {
         let mut known = self.prefetch_list.known(&self.site.folder);
-        known.retain(|wanted| self.site.cluster.node(&wanted.request.node).is_some());
+        known.retain(|Wanted { plugin, request }| {
+            let plugin = (plugin.as_deref()).and_then(|it| self.site.plugins.by_name(it));
+            self.site.cluster.node(&request.node).is_some()
+                && !plugin.is_some_and(|it| is_costly(it.manifest(), &request.probe))
+        });
         probes.fetch(&known).await;
     }
 
