@@ -32,9 +32,6 @@ pub struct PlanPreview {
     pub leaving: Vec<String>,
     /// Plugins outside `--only`, with the number of their steps that are not in sync.
     pub left_out: BTreeMap<String, usize>,
-    /// Those plugins were not asked, so their numbers are 0.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub only_selected: bool,
     /// Number of `steps` and `later` that are no drift, such as a weekly snapshot.
     pub routine: usize,
     /// Warnings of the plugins and of the cluster file's rules.

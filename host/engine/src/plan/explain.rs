@@ -145,7 +145,6 @@ impl Planner<'_> {
             leaving,
             routine,
             left_out,
-            only_selected: self.only_selected,
             warnings,
             relaxed: self
                 .site

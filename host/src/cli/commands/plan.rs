@@ -13,7 +13,10 @@ pub async fn run(context: &Context, args: &Plan) -> Result<(), Fault> {
     let session = ClusterSession::open_to_read(context).await?;
     let result = match unknown_node(&session, &args.nodes) {
         Some(fault) => Err(fault),
-        None if args.out.is_some() => session.read_only(session.engine.plan()).await,
+        // In JSON, `left_out` counts the steps of the plugins outside `--only`.
+        None if args.out.is_some() || context.console.is_json() => {
+            session.read_only(session.engine.plan()).await
+        }
         None => session.read_only(session.engine.plan_to_show()).await,
     };
     session.end(context).await;

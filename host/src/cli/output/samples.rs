@@ -148,7 +148,6 @@ pub fn preview() -> PlanPreview {
         satisfied: 12,
         leaving: vec![],
         left_out: BTreeMap::new(),
-        only_selected: false,
         routine: 0,
         warnings: vec![ErrorDetail {
             code: "gateway.vrid-unknown".into(),
