@@ -58,10 +58,10 @@ impl Login {
     }
 
     fn get(&self, arguments: &[&str]) -> GatedProbe {
-        let arguments = [&["--request-timeout=20s", "get"], arguments].concat();
+        let arguments = [&["--request-timeout=10s", "get"], arguments].concat();
         GatedProbe {
             node: self.node.clone(),
-            look: self.command(&arguments, 30, MAX_OUTPUT),
+            look: self.command(&arguments, 20, MAX_OUTPUT),
             needs: Some(self.is_ready()),
         }
     }
