@@ -5,6 +5,7 @@ mod common;
 mod editions;
 mod files;
 mod manifests;
+mod manual;
 mod old_plugins;
 mod plugin_new;
 mod plugins;

@@ -19,6 +19,8 @@ mod exit;
 mod folder;
 mod interrupt;
 mod login;
+#[cfg(test)]
+mod manual;
 mod output;
 mod paint;
 mod policy;

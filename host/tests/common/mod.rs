@@ -1,5 +1,7 @@
 //! The built binary, run in a folder of its own with an environment of its own.
 
+pub mod manual;
+
 use std::io::Write as _;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};

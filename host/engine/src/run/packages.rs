@@ -74,7 +74,7 @@ fn help(repositories: &[Repository], package: &str, system: Option<&str>) -> Str
     let mut all = repositories.iter();
     match all.find(|it| it.package == package && it.systems.iter().any(is_it)) {
         Some(found) => format!("on the node, run `{}`; then run `arcus apply` again", found.commands),
-        None => "add a repository that has it, or choose another plugin; docs/reference/support-matrix.md lists what each system lacks".into(),
+        None => "add a repository that has it, or choose another plugin; docs/reference/operating-systems.md lists what each system lacks".into(),
     }
 }
 

@@ -12,6 +12,7 @@ use uuid::Uuid;
 
 use crate::cli::Context;
 use crate::cli::args::Init;
+use crate::cli::console::Console;
 use crate::cli::folder::Folder;
 use crate::cli::untrusted::Untrusted;
 use crate::safe;
@@ -79,6 +80,24 @@ pub fn run(context: &Context, args: &Init) -> Result<(), Fault> {
     let console = &context.console;
     console.report_all(&serde_json::json!({ "file": file, "cluster": { "name": name, "id": id } }));
     console.data(safe!("{}", Untrusted::line(&file)));
+    advise(console, &choices, addresses.is_some());
+    Ok(())
+}
+
+/// Explains the choices in the new file, and lists the next commands.
+fn advise(console: &Console, choices: &Choices, has_addresses: bool) {
+    // A test compares these versions with the support matrix.
+    let untested = |selected: &'static str, tested: &'static str| {
+        console.note(safe!(
+            "this file selects {}, with which Arcus has not been tested; the tests use {}. See docs/reference/support-matrix.md",
+            selected,
+            tested
+        ));
+    };
+    untested("Kubernetes 1.36", "1.34.3");
+    if !choices.rainbond {
+        untested("Traefik 3.7.13", "3.7.1");
+    }
     console.note(safe!(
         "network: {}; the choices are routes, flannel and calico. With flannel, network policies have no effect",
         Untrusted::word(&choices.network)
@@ -86,15 +105,14 @@ pub fn run(context: &Context, args: &Init) -> Result<(), Fault> {
     if !choices.rainbond {
         console.note("for Rainbond, see `platform` in the file, or start with `arcus init --platform rainbond`");
     }
-    console.note(match addresses {
-        Some(_) => "written. Next, run:",
-        None => "written. Enter the addresses of your machines, then run:",
+    console.note(match has_addresses {
+        true => "written. Next, run:",
+        false => "written. Enter the addresses of your machines, then run:",
     });
     console.note("  arcus validate    check the file");
     console.note("  arcus trust       accept the machines' host keys");
     console.note("  arcus preflight   check the machines");
     console.note("  arcus apply       show the plan, ask, apply and verify");
-    Ok(())
 }
 
 /// The name of the folder if it is a valid cluster name, else `demo`.

@@ -1,4 +1,4 @@
-//! Checks that links in Markdown files lead to files and headings of the repository.
+//! Checks that links in Markdown files, and paths of pages in messages, lead to files and headings of the repository.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -21,7 +21,29 @@ pub fn check(root: &Path) -> Result<Vec<String>> {
         let text = fs::read_to_string(root.join(path)).with_context(|| path.clone())?;
         pages.insert(path.clone(), text);
     }
-    Ok(broken_links(&files, &pages))
+    let mut problems = broken_links(&files, &pages);
+    for path in files.iter().filter(|path| can_name_pages(path)) {
+        // Binary files name no pages.
+        let text = fs::read_to_string(root.join(path)).unwrap_or_default();
+        for (number, line) in (1..).zip(text.lines()) {
+            let missing = named_pages(line).filter(|page| !files.contains(*page));
+            problems.extend(missing.map(|page| format!("{path}:{number}: no file {page}")));
+        }
+    }
+    Ok(problems)
+}
+
+/// Files of earlier releases never change, and the tests of this file invent pages.
+fn can_name_pages(path: &str) -> bool {
+    let excepted = ["tests/fixtures/", "wit/v", "CHANGELOG.md", file!()];
+    !excepted.iter().any(|start| path.starts_with(start))
+}
+
+/// The paths such as `docs/tasks/backup.md` in a line.
+fn named_pages(line: &str) -> impl Iterator<Item = &str> {
+    line.split(|c: char| !c.is_ascii_alphanumeric() && !"/.-_".contains(c))
+        .map(|word| word.trim_end_matches('.'))
+        .filter(|word| word.starts_with("docs/") && word.ends_with(".md"))
 }
 
 /// Finds broken links. `files` are all paths of the repository, `pages` the text of its Markdown files.
@@ -190,6 +212,12 @@ mod tests {
                 "docs/page.md:6: no heading `#comment` in docs/page.md",
             ]
         );
+    }
+
+    #[test]
+    fn pages_in_messages_are_found() {
+        let line = "see docs/a/b.md. Or `docs/c.md#d`, but not https://example.org/docs/e.md";
+        assert!(named_pages(line).eq(["docs/a/b.md", "docs/c.md"]));
     }
 
     #[test]

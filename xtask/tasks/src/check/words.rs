@@ -18,7 +18,31 @@ struct Rule {
 /// The contracts of releases, which never change.
 const FROZEN: &str = ":!wit/v*/*";
 
-const RULES: [Rule; 3] = [
+/// The pages that operators read, without the generated ones.
+const MANUAL: &[&str] = &[
+    "README.md",
+    "docs/getting-started",
+    "docs/tasks",
+    "docs/reference",
+    "plugins/*/README.md",
+    ":!docs/reference/attacks.md",
+    ":!docs/reference/commands.md",
+    ":!docs/reference/settings.md",
+    ":!docs/reference/glossary.md",
+];
+
+const RULES: [Rule; 5] = [
+    Rule {
+        problem: "write the terms that operators search for: CPU, DNS, heartbeat, VIP, CRD, PVC",
+        // Only outside of backticks, because pages quote messages and flags.
+        pattern: r"^[^`]*(`[^`]*`[^`]*)*\b([Pp]rocessors?|[Nn]ame servers?|signs? of life|[Vv]irtual address(es)?|resource definitions?|([Aa]|[Tt]he|[Ii]ts|[Ee]ach) claims?)\b",
+        paths: MANUAL,
+    },
+    Rule {
+        problem: "say what was tested only in docs/reference/support-matrix.md",
+        pattern: r"^#+ What has run",
+        paths: MANUAL,
+    },
     Rule {
         problem: "retired names; use those of docs/reference/glossary.md",
         pattern: r"\b(Outlook|Likeness|Veil|Vault|Cast|Heard|Seat|Performer|Weighing|hatch|mend(s|ed|ing)?|demands|blackout)\b",

@@ -1,0 +1,47 @@
+//! The manual agrees with the binary. `host/src/cli/manual.rs` tests the manual's commands.
+
+use crate::common::{Folder, manual};
+
+/// A complete file is a block of YAML with the section `cluster`.
+#[test]
+fn each_complete_cluster_file_is_valid() {
+    let mut files = manual::code();
+    files.retain(|code| {
+        code.language.as_deref() == Some("yaml")
+            && code.text.lines().any(|line| line.starts_with("cluster:"))
+    });
+    assert!(files.iter().any(|file| file.page == "README.md"));
+    for file in files {
+        let ran = Folder::with(&file.text).run(&["validate"]);
+        assert_eq!(ran.code, 0, "{}: {}", file.page, ran.err);
+    }
+}
+
+#[test]
+fn init_names_the_versions_that_have_not_run() {
+    let matrix = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../docs/reference/support-matrix.md"
+    );
+    let matrix = std::fs::read_to_string(matrix).unwrap();
+    let (_, table) = matrix.split_once("| `arcus init` selects |").unwrap();
+    let rows = table.lines().skip(2).take_while(|row| !row.is_empty());
+    let folder = Folder::new();
+    let said = folder.run(&["init"]).err;
+    let mut untested = 0;
+    for row in rows {
+        let cells = Vec::from_iter(row.split('|').map(str::trim));
+        let (program, selected, tested) = (cells[1], cells[2], cells[3]);
+        if program == "Kubernetes" {
+            let line = format!("version: \"{selected}\"");
+            assert!(folder.read("cluster.yaml").contains(&line), "{row}");
+        }
+        if !tested.contains(selected) {
+            untested += 1;
+            assert!(said.contains(&format!("{program} {selected}")), "{said}");
+        }
+    }
+    assert_eq!(said.matches("not been tested").count(), untested, "{said}");
+    let rainbond = Folder::new().run(&["init", "--platform", "rainbond"]);
+    assert!(!rainbond.err.contains("Traefik"), "{rainbond:?}");
+}
