@@ -57,6 +57,11 @@ impl Plugin for Agent {
         Ok(())
     }
 
+    fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        verify::health(cluster, checks);
+        Ok(())
+    }
+
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         verify::verify(cluster, checks)
     }
@@ -103,4 +108,4 @@ impl Plugin for Agent {
     }
 }
 
-arcus_sdk::export!(agent + requirements + membership + fencing + pending + drills + downloads + maintenance: Agent);
+arcus_sdk::export!(agent + requirements + membership + fencing + pending + drills + downloads + maintenance + health: Agent);

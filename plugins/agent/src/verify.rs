@@ -2,7 +2,7 @@
 
 use crate::config::Config;
 use crate::state::State;
-use crate::volumes::Volume;
+use crate::volumes::{self, Volume};
 use crate::{addresses, pending, plan, settings, space, units};
 use arcus_kubernetes::addon::{self, Addon};
 use arcus_kubernetes::layout;
@@ -72,7 +72,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         Some(node) => passed(format!("on {node}")),
         None => failed(NO_LEADER).pending_for(starting),
     });
-    (checks.of_cluster("lost")).evaluate(&state, |state| lost(cluster, state));
+    (checks.of_cluster("lost")).evaluate(&state, |state| lost(cluster, state, "none"));
     (checks.of_cluster("objects")).evaluate(&difference, |output| match addon::is_same(output) {
         Ok(()) => passed("as Arcus wrote them"),
         Err(why) => failed(why),
@@ -91,6 +91,29 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     Ok(())
 }
 
+/// The quick checks of `arcus status`, from the reports of the nodes. Only failed volumes need a second round trip.
+pub fn health(cluster: &Cluster<Config>, checks: &mut Checks) {
+    let state = &cluster.survey(addon::ask_any(cluster, State::ask()));
+    (checks.of_cluster("lost")).evaluate(state, |it| lost(cluster, it, "no lost node"));
+    if shared(cluster).is_some() {
+        (checks.of_cluster("volumes")).evaluate(state, |it| match it.failures().is_empty() {
+            true => passed("no failed volume"),
+            false => volumes::finding(it, &volumes::look(cluster), &[]),
+        });
+    }
+    // Without a controller or a report, the checks above would pass in spite of a failure.
+    if let Known(state) = state {
+        if state.leader().is_none() {
+            checks.of_cluster("leader").failed(NO_LEADER);
+        }
+        for node in settings::nodes(cluster) {
+            if !state.reports(node) && !state.lost.contains_key(&node.name) {
+                checks.on(node, "agent").failed(NO_REPORT);
+            }
+        }
+    }
+}
+
 /// What is wrong with a unit.
 fn trouble((unit, found): (&&str, &Observed<Option<ServiceFact>>)) -> Option<Finding> {
     let why = match found {
@@ -106,7 +129,8 @@ fn trouble((unit, found): (&&str, &Observed<Option<ServiceFact>>)) -> Option<Fin
     Some(failed(format!("{unit} {why}")))
 }
 
-fn lost(cluster: &Cluster<Config>, state: &State) -> Finding {
+/// `none`: the text if no node is lost.
+fn lost(cluster: &Cluster<Config>, state: &State, none: &str) -> Finding {
     let (over, lost): (Vec<_>, Vec<_>) = state.lost.iter().partition(|(_, lost)| lost.is_over());
     let is_back = |name: &String| {
         let is_cut =
@@ -118,7 +142,7 @@ fn lost(cluster: &Cluster<Config>, state: &State) -> Finding {
             .map(|(node, _)| format!("; {node} was removed, and stays fenced")),
     );
     match Vec::from_iter(lost.iter().map(|(node, lost)| lost.describe(node))).join("; ") {
-        text if text.is_empty() => passed(format!("none{over}")),
+        text if text.is_empty() => passed(format!("{none}{over}")),
         text if lost.iter().all(|(name, _)| is_back(name)) => pending(START_S, text),
         text => failed(text),
     }

@@ -4,7 +4,7 @@ use crate::config::Config;
 use crate::state::State;
 use crate::units::PROGRAM;
 use crate::{lost, objects, settings};
-use arcus_kubernetes::addon::Addon;
+use arcus_kubernetes::addon::{self, Addon};
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 
@@ -51,8 +51,8 @@ impl Volume {
 }
 
 /// For the names of claims. Empty if the API does not answer.
-pub fn look(cluster: &Cluster<Config>, leader: &Node) -> Vec<Volume> {
-    let listed = cluster.ask_node(leader, probe::list::<Volume>());
+pub fn look(cluster: &Cluster<Config>) -> Vec<Volume> {
+    let listed = cluster.survey(addon::ask_any(cluster, probe::list::<Volume>()));
     listed.or_problem().unwrap_or_default()
 }
 
@@ -95,7 +95,7 @@ pub fn repair(cluster: &Cluster<Config>, plan: &mut Plan) {
     if damaged.is_empty() {
         return;
     }
-    let volumes = look(cluster, addon.leader);
+    let volumes = look(cluster);
     let is_new = |node: &&Node| !state.reports(node) && !state.lost.contains_key(&node.name);
     let joining = settings::nodes(cluster).into_iter().find(is_new);
     for failure in &damaged {

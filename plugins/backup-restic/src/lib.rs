@@ -55,6 +55,11 @@ impl Plugin for Restic {
             .on("forget", restore::is_gone)
     }
 
+    fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        verify::health(cluster, checks);
+        Ok(())
+    }
+
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         verify::verify(cluster, checks);
         Ok(())
@@ -110,4 +115,4 @@ impl Plugin for Restic {
     }
 }
 
-arcus_sdk::export!(backup + requirements + membership + maintenance: Restic);
+arcus_sdk::export!(backup + requirements + membership + maintenance + health: Restic);

@@ -19,20 +19,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
     for node in savers.all() {
         (savers.timer()).check(checks, node, "timer", seen.timers.of(node));
         let status = seen.status.of(node);
-        checks.on(node, "run").evaluate(status, |status| match status.error() {
-            _ if status.is_restoring() => failed("a restore is not finished; run `arcus restore` again"),
-            _ if !status.is_connected() => failed("the repository has not opened with the current settings and password; run `arcus apply`"),
-            _ if status.is_earlier() => failed(crate::EARLIER),
-            Some(error) => warned(error),
-            None => passed("no error"),
-        });
-        match status.known().and_then(Status::checked) {
-            Some(Ok(())) => checks
-                .on(node, "repository")
-                .passed("complete, and a sample is readable"),
-            Some(Err(said)) => checks.on(node, "repository").failed(said),
-            None => {}
-        }
+        check_run(node, status, checks);
         let lost = status.known().map(Status::lost_acls).unwrap_or_default();
         if !lost.is_empty() {
             checks.on(node, "acls").warned(format!(
@@ -43,14 +30,54 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
     }
     for kind in Kind::ALL {
         let own = Vec::from_iter(savers.of_kind(kind).iter().map(|it| seen.status.of(it)));
-        if !own.is_empty() {
-            verify_kind(&cluster.config, kind, &own, checks);
+        let last = check_age(&cluster.config, kind, &own, "", checks);
+        if let Some(last) = last.filter(|_| kind == Kind::Volumes) {
+            (checks.of_cluster("consistency")).is(marks::finding(&last.marked));
         }
     }
 }
 
-/// `own`: of the nodes that save this kind.
-fn verify_kind(config: &Config, kind: Kind, own: &[&Observed<Status>], checks: &mut Checks) {
+/// The quick checks of `arcus status`.
+pub fn health(cluster: &Cluster<Config>, checks: &mut Checks) {
+    let savers = Savers::of(cluster);
+    let seen = cluster.ask_each(savers.all(), Status::ask());
+    for node in savers.all() {
+        check_run(node, seen.of(node), checks);
+    }
+    for (kind, label) in Kind::ALL.into_iter().zip(["Kubernetes: ", "volumes: "]) {
+        let own = Vec::from_iter(savers.of_kind(kind).iter().map(|it| seen.of(it)));
+        check_age(&cluster.config, kind, &own, label, checks);
+    }
+}
+
+fn check_run(node: &Node, status: &Observed<Status>, checks: &mut Checks) {
+    checks.on(node, "run").evaluate(status, |status| match status.error() {
+        _ if status.is_restoring() => failed("a restore is not finished; run `arcus restore` again"),
+        _ if !status.is_connected() => failed("the repository has not opened with the current settings and password; run `arcus apply`"),
+        _ if status.is_earlier() => failed(crate::EARLIER),
+        Some(error) => warned(error),
+        None => passed("no error"),
+    });
+    match status.known().and_then(Status::checked) {
+        Some(Ok(())) => checks
+            .on(node, "repository")
+            .passed("complete, and a sample is readable"),
+        Some(Err(said)) => checks.on(node, "repository").failed(said),
+        None => {}
+    }
+}
+
+/// Returns the last backup. `own`: of the nodes that save this kind. `label` begins the detail.
+fn check_age<'a>(
+    config: &Config,
+    kind: Kind,
+    own: &[&'a Observed<Status>],
+    label: &str,
+    checks: &mut Checks,
+) -> Option<Last<'a>> {
+    if own.is_empty() {
+        return None;
+    }
     let known = Vec::from_iter(own.iter().filter_map(|it| it.known()));
     let why = known.iter().find_map(|it| it.error());
     let why = why.map(|it| format!(": {it}")).unwrap_or_default();
@@ -65,38 +92,42 @@ fn verify_kind(config: &Config, kind: Kind, own: &[&Observed<Status>], checks: &
         .is_none_or(|it| it.behind.is_none() && it.is_late(config));
     if let Some(problem) = silent.filter(|_| is_old && why.is_empty()) {
         checks.of_cluster(kind.word()).unanswered(problem);
-        return;
+        return None;
     }
     checks.of_cluster(kind.word()).is(match &last {
-        Some(last) => age(config, last, future, &why),
-        None => failed(format!("there is none{why}")),
+        Some(last) => age(config, last, future, label, &why),
+        None => failed(format!("{label}there is none{why}")),
     });
-    if let Some(last) = last.filter(|_| kind == Kind::Volumes) {
-        checks
-            .of_cluster("consistency")
-            .is(marks::finding(&last.marked));
-    }
+    last
 }
 
 /// `why`: the error of the last run, after a colon.
-fn age(config: &Config, last: &Last<'_>, future: Option<Backup<'_>>, why: &str) -> Finding {
+fn age(
+    config: &Config,
+    last: &Last<'_>,
+    future: Option<Backup<'_>>,
+    label: &str,
+    why: &str,
+) -> Finding {
     let Some(old) = last.age_s.map(old) else {
         return failed(format!(
-            "{} has none{why}",
+            "{label}{} has none{why}",
             last.behind.unwrap_or("a volume")
         ));
     };
     match (last.behind, future) {
-        (Some(path), _) if last.is_late(config) => failed(format!("{old} for {path}{why}")),
-        (None, _) if last.is_late(config) => failed(format!("{old}{why}")),
-        (Some(_), _) if last.is_unfinished => passed(format!("{old}; a newer one is not finished")),
+        (Some(path), _) if last.is_late(config) => failed(format!("{label}{old} for {path}{why}")),
+        (None, _) if last.is_late(config) => failed(format!("{label}{old}{why}")),
+        (Some(_), _) if last.is_unfinished => {
+            passed(format!("{label}{old}; a newer one is not finished"))
+        }
         (Some(path), _) => warned(format!(
             "the last run could not save {path}, whose backup is {old}{why}"
         )),
         (None, Some(Backup { id, time, .. })) => warned(format!(
-            "{old}; one is dated {time} UTC, and does not count: correct the clocks, then run `arcus-backup restic forget {id}`"
+            "{label}{old}; one is dated {time} UTC, and does not count: correct the clocks, then run `arcus-backup restic forget {id}`"
         )),
-        (None, None) => passed(old),
+        (None, None) => passed(format!("{label}{old}")),
     }
 }
 

@@ -69,6 +69,11 @@ impl Plugin for Existing {
         })
     }
 
+    fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        verify::health(cluster, checks);
+        Ok(())
+    }
+
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         verify::verify(cluster, checks);
         Ok(())
@@ -119,4 +124,4 @@ impl Kubernetes for Existing {
     }
 }
 
-arcus_sdk::export!(kubernetes + requirements: Existing);
+arcus_sdk::export!(kubernetes + requirements + health: Existing);

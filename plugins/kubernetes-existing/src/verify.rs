@@ -59,6 +59,14 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
     }
 }
 
+/// The quick checks of `arcus status`.
+pub fn health(cluster: &Cluster<Config>, checks: &mut Checks) {
+    let seen = cluster.ask_each(cluster.role(ROLE), View::ask(&cluster.config));
+    if let Some((node, view)) = seen.iter().min_by_key(|(_, it)| it.gaps()) {
+        view.check(node, checks);
+    }
+}
+
 impl View {
     /// Sorts a node that reaches the API first, and one that is off last.
     fn gaps(&self) -> [bool; 2] {

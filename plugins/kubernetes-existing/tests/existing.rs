@@ -129,6 +129,16 @@ fn the_plan_warns_if_the_api_has_the_address_of_one_node() {
 }
 
 #[test]
+fn status_needs_one_control_plane_and_fails_without_the_api() {
+    let lab = Lab::<Existing>::new(fixture());
+    let outcomes = || Vec::from_iter(lab.health().unwrap().into_iter().map(|it| it.outcome));
+    lab.world().machine("k1").reachable = false;
+    assert_eq!(outcomes(), [Outcome::Passed, Outcome::Passed]);
+    (lab.world().machine("k2").memory).insert("offline".into(), String::new());
+    assert_eq!(outcomes(), [Outcome::Passed, Outcome::Failed]);
+}
+
+#[test]
 fn failures_are_reported() {
     for (key, value, id, outcome, says) in [
         (

@@ -1,6 +1,7 @@
 //! Checks of nodes and services.
 
 use crate::api::{self, Listed};
+use crate::layout;
 use arcus_sdk::prelude::*;
 use arcus_sdk::{Finding, startup_time_left};
 
@@ -39,6 +40,22 @@ pub fn check_ready(
             check.evaluate(listed, |nodes| ready(nodes, node, starts));
         }
     }
+}
+
+/// For `arcus status`: adds `ready` for each node, and their count. Without a list it adds nothing, so check the API too.
+pub fn check_all_ready<C>(
+    cluster: &Cluster<C>,
+    listed: &Observed<Vec<Listed>>,
+    checks: &mut Checks,
+) {
+    let Known(listed) = listed else { return };
+    let (nodes, mut count) = (layout::all(cluster), 0);
+    for node in &nodes {
+        checks.on(node, "ready").is(ready(listed, node, None));
+        count +=
+            usize::from(api::find(listed, &node.name).is_some_and(|it| it.not_ready.is_none()));
+    }
+    (checks.of_cluster("ready")).passed(format!("{count} of {} ready", nodes.len()));
 }
 
 /// Whether the node is Ready. `starts`: seconds that its kubelet still has to start.

@@ -52,6 +52,17 @@ fn fails_on_k2(world: &mut World, damaged: bool) {
 }
 
 #[test]
+fn status_names_failed_volumes_and_silent_agents_while_the_first_node_is_off() {
+    let lab = installed(3);
+    let details = || Vec::from_iter(lab.health().unwrap().into_iter().map(|it| it.detail));
+    assert_eq!(details(), ["no lost node", "no failed volume"]);
+    fails_on_k2(&mut lab.world(), true);
+    lab.world().machine("k1").reachable = false;
+    assert_eq!(details()[1], "a/db on k2: why; what to do");
+    assert!(details()[2].starts_with("no report"));
+}
+
+#[test]
 fn a_failed_mount_is_named_and_only_damage_is_repaired_with_consent() {
     for damaged in [false, true] {
         let mut lab = installed(3);

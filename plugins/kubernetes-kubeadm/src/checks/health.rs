@@ -6,7 +6,7 @@ use crate::config::layout::{self, PORT};
 use crate::facts::etcd;
 use crate::facts::expiry::Expiry;
 use arcus_kubernetes::api::{self, Listed};
-use arcus_kubernetes::checks::check_ready;
+use arcus_kubernetes::checks::check_all_ready;
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 
@@ -36,7 +36,7 @@ pub fn check(cluster: &Cluster<Config>, checks: &mut Checks) {
         .map(|(_, it)| &it.listed)
         .find(|it| it.known().is_some())
     {
-        check_nodes(cluster, listed, checks);
+        check_all_ready(cluster, listed, checks);
     }
     let healthy = (seen.iter()).filter(|(_, it)| it.etcd.is_known_and(etcd::is_healthy));
     (checks.of_cluster("etcd-quorum")).is(quorum(healthy.count(), planes.len()));
@@ -47,24 +47,6 @@ pub fn check(cluster: &Cluster<Config>, checks: &mut Checks) {
         (checks.of_cluster("certificates"))
             .passed(format!("next to expire: {file} on {node}, in {days} days"));
     }
-}
-
-fn check_nodes(cluster: &Cluster<Config>, listed: &Observed<Vec<Listed>>, checks: &mut Checks) {
-    let nodes = layout::all(cluster);
-    for node in &nodes {
-        // A kubelet that has just started gets no extra time here, so its unit is not read.
-        check_ready(listed, node, &Known(None), checks);
-    }
-    let is_ready = |it: &&Listed| {
-        it.not_ready.is_none() && cluster.node(&it.name).is_some_and(layout::runs_pods)
-    };
-    let ready = listed
-        .known()
-        .into_iter()
-        .flatten()
-        .filter(is_ready)
-        .count();
-    (checks.of_cluster("ready")).passed(format!("{ready} of {} ready", nodes.len()));
 }
 
 /// A member is healthy only while etcd has a quorum.

@@ -113,3 +113,17 @@ fn a_pod_that_reaches_no_service_is_found() {
         },
     );
 }
+
+#[test]
+fn status_reports_nodes_etcd_and_certificates_while_the_first_server_is_off() {
+    let lab = installed();
+    let summary = || {
+        let all = lab.health().unwrap().into_iter();
+        Vec::from_iter(all.filter(|it| it.node.is_none()).map(|it| it.detail))
+    };
+    let etcd = "3 members; 1 of them may fail";
+    assert_eq!(summary()[..2], ["5 of 5 ready", etcd]);
+    lab.world().machine("k1").reachable = false;
+    let next = "next to expire: on k2, at 2027-12-22T23:39:00Z";
+    assert_eq!(summary(), ["4 of 5 ready", "k1: it does not answer", next]);
+}
