@@ -5,12 +5,23 @@ pub mod layout;
 pub mod offers;
 pub mod options;
 pub mod requirements;
+pub mod sets;
 pub mod shards;
 
 use std::collections::BTreeMap;
 
 // Defines `Config` from the schema in manifest.toml.
-arcus_sdk::settings! { disk: disks::Disks, options: BTreeMap<String, Setting> }
+arcus_sdk::settings! { disk: disks::Disks, sets.disk: disks::Disks, options: BTreeMap<String, Setting> }
+
+impl Config {
+    /// Each setting `brick`, after its place in the cluster file.
+    fn bricks(&self) -> impl Iterator<Item = (String, &String)> {
+        let sets = self.sets.iter().enumerate();
+        let own = sets
+            .filter_map(|(place, it)| Some((format!("/sets/{place}/brick"), it.brick.as_ref()?)));
+        [("/brick".into(), &self.brick)].into_iter().chain(own)
+    }
+}
 
 /// Value of a volume option in YAML.
 #[derive(Debug, Clone, serde::Deserialize)]

@@ -4,6 +4,6 @@ mod bundles;
 mod el7;
 mod firewalls;
 mod offline;
-mod prepared;
+pub mod prepared;
 pub mod updates;
 mod vm;

@@ -31,13 +31,13 @@ const STATE: &str = "dpkg-query -W -f '${db:Status-Status} ${Package}\\n' | grep
     firewall-cmd --list-all-zones; firewall-cmd --permanent --list-all-zones; ufw show added; :";
 
 /// An empty disk of one node.
-struct Disk(
-    String,
+pub struct Disk(
+    pub String,
     #[expect(dead_code, reason = "it deletes the file")] tempfile::NamedTempFile,
 );
 
 impl Disk {
-    fn of(node: &Node<'_>) -> Result<Self> {
+    pub fn of(node: &Node<'_>) -> Result<Self> {
         let file = tempfile::NamedTempFile::new()?;
         file.as_file().set_len(2 << 30)?;
         let found = Command::new("losetup")

@@ -326,6 +326,7 @@ impl Cluster<'_> {
             !log.contains("timed out") && !log.contains("Failed unmounting srv"),
             "{log}"
         );
+        ensure!(!log.contains("(glusterfsd) remains running"), "{log}");
         ensure!(self.vm.sh("swapon --show")?.is_empty(), "swap is back");
         ensure!(
             failed == 0 && answered.len() > 50,

@@ -2,6 +2,7 @@
 
 mod disks;
 mod fencing;
+pub mod growth;
 mod migrate;
 mod nas;
 mod nfs;

@@ -161,9 +161,7 @@ fn killed_client(world: &World, operator: &Checkout<'_>) -> Result<()> {
 /// The race in glusterd cannot be forced. This stores its result, and lets glusterd read it while the brick runs.
 fn lost_port(world: &World, operator: &Checkout<'_>) -> Result<()> {
     let three = world.node("three")?;
-    three.sh("mkdir /run/systemd/system/glusterd.service.d && \
-        printf '[Service]\\nKillMode=process\\n' >/run/systemd/system/glusterd.service.d/bricks.conf && \
-        systemctl daemon-reload && systemctl stop glusterd && \
+    three.sh("systemctl stop glusterd && \
         sed -i 's/^listen-port=.*/listen-port=0/' /var/lib/glusterd/vols/data/bricks/10.99.0.33:* && \
         systemctl start glusterd")?;
     // Arcus asks the first node, which needs a moment to connect to the new glusterd.

@@ -194,7 +194,8 @@ impl Shown {
                 .map(field)
                 .into_iter()
                 .chain(field("DropInPaths").split(' '))
-                .filter(|path| !path.is_empty());
+                // Such a drop-in has only settings that `systemctl daemon-reload` applies to the running service.
+                .filter(|path| !path.is_empty() && !path.ends_with("/arcus-no-restart.conf"));
             fact.stale = own
                 .chain(probe.newer_than.iter().map(String::as_str))
                 .any(|path| self.is_newer(path, record, started));
@@ -316,7 +317,7 @@ mod tests {
         }
     }
 
-    const SHOW: &str = "LoadState=loaded\nActiveState=active\nUnitFileState=enabled\nFragmentPath=/lib/k.service\nDropInPaths=/etc/k.d/a.conf /etc/k.d/b.conf\n";
+    const SHOW: &str = "LoadState=loaded\nActiveState=active\nUnitFileState=enabled\nFragmentPath=/lib/k.service\nDropInPaths=/etc/k.d/arcus-no-restart.conf /etc/k.d/b.conf\n";
 
     #[test]
     fn a_unit_is_stale_if_its_files_are_newer() {
@@ -337,6 +338,7 @@ mod tests {
             fact("150.0 /etc/k.d/b.conf\n").stale,
             "a drop-in file is newer"
         );
+        assert!(!fact("150.0 /etc/k.d/arcus-no-restart.conf\n").stale);
     }
 
     #[test]

@@ -3,14 +3,14 @@
 use crate::checks::clients::{self, Attached};
 use crate::checks::fences::{self, Watchdog};
 use crate::checks::{copies, space};
-use crate::config::Config;
-use crate::config::layout::{Layout, storage};
+use crate::config::layout::{Layout, Purpose, storage};
 use crate::config::offers::UNIT;
+use crate::config::{Config, disks};
 use crate::facts::identity::{self, Identity};
 use crate::facts::volume::{self, Volume, VolumeInfo};
-use crate::facts::{pool, state};
+use crate::facts::{pool, server, state};
 use crate::steps::refusals::conflicts;
-use crate::steps::volumes::{access, tls, tuning};
+use crate::steps::volumes::{access, placement, tls, tuning};
 use arcus_sdk::{Finding, prelude::*, startup_time_left};
 
 /// Its version is that of GlusterFS, on every system.
@@ -27,7 +27,7 @@ probes! {
         uuid: Observed<Option<String>> = identity::ask_uuid(),
         version: Observed<Option<String>> = probe::package(PACKAGE),
         mounts: Observed<Vec<Mounted>> = probe::mounts(),
-        has_unlisted_disks: bool = state::has_unlisted_disks(cluster),
+        has_unlisted_disks: bool = server::has_unlisted_disks(cluster),
         watchdog: Option<Watchdog> = cluster.fast_failover.then(Watchdog::ask),
     }
 }
@@ -53,7 +53,8 @@ pub fn verify(cluster: &Cluster<Config>, layouts: &[Layout], checks: &mut Checks
         clients::verify(cluster, &mut identity, layout, mounted, checks);
     }
     for node in servers {
-        space::verify_disks(cluster, node, &seen.of(node).mounts, checks);
+        let managed = disks::on(cluster, &layouts[0], node);
+        space::verify_disks(&managed, node, &seen.of(node).mounts, checks);
     }
 }
 
@@ -110,7 +111,7 @@ fn identify(cluster: &Cluster<Config>, servers: &[&Node], seen: &PerNode<OnServe
             identity.learn_peers(&peers);
         }
         if let Some(VolumeInfo::Found(volume)) = volumes[0].known().map(volume::volume_info) {
-            identity.learn_bricks(&volume.bricks);
+            identity.learn_volume(&volume);
         }
     }
     identity
@@ -224,6 +225,11 @@ fn options_finding(cluster: &Cluster<Config>, layout: &Layout, volume: &Volume) 
     other.extend(tls::difference(&cluster.config, volume).map(String::from));
     let removed = tuning::removed(cluster, layout, volume).into_iter();
     other.extend(removed.map(|name| format!("{name} is no longer in the cluster file")));
+    if layout.purpose == Purpose::Disks
+        && placement::recorded(volume, volume.sets().len()).is_none()
+    {
+        other.push("the replica sets for new shards are not chosen yet".into());
+    }
     if other.is_empty() {
         passed("all set")
     } else {

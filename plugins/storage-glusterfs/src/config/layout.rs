@@ -2,7 +2,7 @@
 //! on the order of nodes in it.
 
 use crate::config::options::{self, HEAL_OPTION};
-use crate::config::{Config, shards};
+use crate::config::{Config, sets, shards};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
@@ -17,6 +17,8 @@ pub struct Brick {
     pub path: String,
     /// Whether it stores only file names.
     pub arbiter: bool,
+    /// The disk that Arcus formats for it.
+    pub device: Option<String>,
 }
 
 impl Brick {
@@ -62,21 +64,16 @@ pub fn read(cluster: &Cluster<Config>) -> Result<Vec<Layout>, Vec<Problem>> {
     if shards::are_wanted(cluster) {
         problems.extend(shards::mistakes(&cluster.config));
     }
-    if cluster
-        .config
-        .brick
-        .split('/')
-        .any(|part| part == "." || part == "..")
-    {
-        let message = format!(
-            "the path of the brick, {}, contains `.` or `..`",
-            cluster.config.brick
-        );
-        problems.push(
-            problem("gluster.brick-path", message)
-                .at("/brick")
-                .help("write it without `.` and `..`"),
-        );
+    for (pointer, path) in cluster.config.bricks() {
+        if path.split('/').any(|part| part == "." || part == "..") {
+            let message = format!("the path of the brick, {path}, contains `.` or `..`");
+            let help = "write it without `.` and `..`";
+            problems.push(
+                problem("gluster.brick-path", message)
+                    .at(pointer)
+                    .help(help),
+            );
+        }
     }
     for node in cluster.role("storage") {
         if node.address.contains(':') {
@@ -104,73 +101,15 @@ pub fn read(cluster: &Cluster<Config>) -> Result<Vec<Layout>, Vec<Problem>> {
 }
 
 impl Layout {
-    /// Three copies; or two copies and an arbiter; or two copies if the operator accepted the risk. More nodes make
-    /// more sets.
+    /// The volume of the shared directory.
     pub fn of(cluster: &Cluster<Config>) -> Result<Self, Problem> {
-        let config = &cluster.config;
-        let nodes = storage(cluster);
-        let count = nodes.len();
-        let split = match &config.arbiter {
-            Some(name) => Some(
-                nodes
-                    .iter()
-                    .position(|node| node.name == *name)
-                    .ok_or_else(|| no_arbiter(cluster, name))?,
-            ),
-            None => None,
-        };
-        let Some(arbiter) = split else {
-            let replica = if count > 0 && count.is_multiple_of(3) {
-                3
-            } else if count > 0 && count.is_multiple_of(2) && config.accept_split_brain_risk {
-                2
-            } else {
-                return Err(wrong_count(count));
-            };
-            let bricks = nodes
-                .iter()
-                .map(|node| brick(node, &config.brick, false))
-                .collect();
-            return Ok(Layout {
-                volume: config.volume.clone(),
-                purpose: Purpose::Shared,
-                bricks,
-                replica,
-                arbiter: false,
-                fast: cluster.fast_failover,
-                disks: cluster.offers.agent.as_ref().is_some_and(|it| it.disks),
-            });
-        };
-        let (arbiter, data): (&Node, Vec<&Node>) = {
-            let mut data = nodes.clone();
-            (data.remove(arbiter), data)
-        };
-        if data.is_empty() || !data.len().is_multiple_of(2) {
-            let message = format!(
-                "an arbiter needs an even number of other storage nodes, but there are {}",
-                data.len()
-            );
-            return Err(problem("gluster.arbiter-count", message)
-                .at("/arbiter")
-                .help("use two storage nodes and the arbiter for one replica set, four for two"));
-        }
-        let mut bricks = Vec::new();
-        for (set, pair) in data.chunks(2).enumerate() {
-            bricks.extend(pair.iter().map(|node| brick(node, &config.brick, false)));
-            // One arbiter serves all sets, with one directory for each.
-            let path = if set == 0 {
-                config.brick.clone()
-            } else {
-                format!("{}-{}", config.brick, set + 1)
-            };
-            bricks.push(brick(arbiter, &path, true));
-        }
+        let sets = sets::of(cluster)?;
         Ok(Layout {
-            volume: config.volume.clone(),
+            volume: cluster.config.volume.clone(),
             purpose: Purpose::Shared,
-            bricks,
-            replica: 3,
-            arbiter: true,
+            bricks: sets.concat(),
+            replica: sets[0].len(),
+            arbiter: cluster.config.arbiter.is_some(),
             fast: cluster.fast_failover,
             disks: cluster.offers.agent.as_ref().is_some_and(|it| it.disks),
         })
@@ -180,7 +119,7 @@ impl Layout {
     fn for_disks(mut self, config: &Config) -> Self {
         (self.volume, self.purpose) = (shards::volume(config), Purpose::Disks);
         for brick in &mut self.bricks {
-            brick.path = shards::brick(&brick.path);
+            (brick.path, brick.device) = (shards::brick(&brick.path), None);
         }
         self
     }
@@ -224,7 +163,7 @@ impl Layout {
             .iter()
             .filter(|(name, _)| !(is_sharded && shards::is_option(name)))
             .map(|(name, value)| (name.clone(), value.word()));
-        let own = options::own_options(config, self.has_majority(), self.fast)
+        let own = options::own_options(config, self.has_majority())
             .into_iter()
             .map(|(name, value, _)| (name.to_owned(), value));
         let tables = [
@@ -333,46 +272,6 @@ pub fn storage(cluster: &Cluster<Config>) -> Vec<&Node> {
     let mut nodes = cluster.role("storage");
     nodes.sort_by(|one, other| one.name.cmp(&other.name));
     nodes
-}
-
-fn brick(node: &Node, path: &str, arbiter: bool) -> Brick {
-    Brick {
-        node: node.name.clone(),
-        address: node.address.clone(),
-        path: path.into(),
-        arbiter,
-    }
-}
-
-fn no_arbiter(cluster: &Cluster<Config>, name: &str) -> Problem {
-    let message = match cluster.node(name) {
-        Some(_) => format!("the arbiter {name} does not have the role `storage`"),
-        None => format!("the arbiter {name} is not a node of this cluster"),
-    };
-    let names: Vec<&str> = storage(cluster)
-        .into_iter()
-        .map(|node| node.name.as_str())
-        .collect();
-    problem("gluster.arbiter-unknown", message)
-        .at("/arbiter")
-        .help(format!(
-            "use one of the storage nodes: {}",
-            names.join(", ")
-        ))
-}
-
-fn wrong_count(count: usize) -> Problem {
-    match count {
-        0 | 1 => problem("gluster.too-few-nodes", format!("the cluster has {count} storage nodes, but GlusterFS needs at least 2"))
-            .help("give three nodes the role `storage`; one of them may be an `arbiter`"),
-        _ if count.is_multiple_of(2) => problem(
-            "gluster.split-brain-risk",
-            format!("{count} storage nodes without an arbiter: if two nodes lose contact, both accept writes and files can be lost"),
-        )
-        .help("add a storage node as `arbiter` (a small machine is enough), or set `accept-split-brain-risk: true`"),
-        _ => problem("gluster.node-count", format!("{count} storage nodes cannot form replica sets of 3"))
-            .help("use 3, 6, 9, … storage nodes, or an even number and one more as `arbiter`"),
-    }
 }
 
 /// The arguments of a command of GlusterFS that asks no questions.

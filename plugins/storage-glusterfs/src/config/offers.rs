@@ -13,9 +13,12 @@ pub fn fence(layout: &Layout) -> Option<FenceOffer> {
         nodes: set.iter().map(|brick| brick.node.clone()).collect(),
         needed: 2,
     };
+    let mut groups = Vec::from_iter(layout.sets().map(group));
+    // A second disk in the same nodes changes nothing for the agent.
+    groups.dedup();
     layout.has_majority().then(|| FenceOffer {
         ports: vec![PORTS],
-        groups: layout.sets().map(group).collect(),
+        groups,
         units: vec![UNIT.into()],
     })
 }

@@ -5,21 +5,16 @@ use arcus_sdk::net::Ipv4Net;
 use arcus_sdk::prelude::*;
 
 /// Volume options that the plugin sets: name, value, and help for an operator who sets them, too.
-pub fn own_options(
-    config: &Config,
-    majority: bool,
-    fast: bool,
-) -> Vec<(&'static str, String, &'static str)> {
+pub fn own_options(config: &Config, majority: bool) -> Vec<(&'static str, String, &'static str)> {
     // With two copies, a quorum would stop all writes when either node fails. The operator accepted the risk of
     // split-brain to avoid that.
-    let quorum = |value: &str| if majority { value } else { "none" }.to_owned();
-    // The quorum of clients protects the files. That of servers also stops and starts bricks, and glusterd can start one
-    // twice and lose its port.
-    let servers = quorum(if fast { "none" } else { "server" });
+    let quorum = if majority { "auto" } else { "none" };
+
     let ping_timeout = config.ping_timeout.to_string();
     vec![
-        ("cluster.quorum-type", quorum("auto"), "remove it"),
-        ("cluster.server-quorum-type", servers, "remove it"),
+        ("cluster.quorum-type", quorum.into(), "remove it"),
+        // The quorum of clients protects the files. That of servers would end all bricks when an update restarts glusterd.
+        ("cluster.server-quorum-type", "none".into(), "remove it"),
         ("network.ping-timeout", ping_timeout, "use `ping-timeout`"),
     ]
 }
@@ -44,7 +39,7 @@ pub fn after_restore(config: &Config) -> u32 {
 pub fn mistakes(config: &Config) -> Vec<Problem> {
     let mut problems = Vec::new();
     // The names are the same with and without a majority.
-    let own = own_options(config, true, false);
+    let own = own_options(config, true);
     for (name, value) in &config.options {
         let pointer = format!("/options/{name}");
         if let Some((.., help)) = own.iter().find(|(own, ..)| own == name) {

@@ -1,7 +1,7 @@
 //! What GlusterFS needs from storage nodes.
 
 use crate::config::layout::storage;
-use crate::config::{Config, disks};
+use crate::config::{Config, sets};
 use arcus_sdk::prelude::*;
 
 /// Port of glusterd.
@@ -12,33 +12,14 @@ const ARBITER_GB: u32 = 20;
 /// All requirements. Sizes are those of Rainbond's guide of 2019 for storage nodes.
 pub fn all(cluster: &Cluster<Config>) -> RequirementSet {
     let config = &cluster.config;
-    let brick = |gb, nodes: Vec<String>| Disk {
-        path: config.brick.trim_end_matches('/').into(),
-        gb,
-        kind: match config.accept_brick_on_root {
-            true => DiskKind::Any,
-            false => DiskKind::Separate,
-        },
-        nodes,
-    };
-    let system = Disk {
+    let mut disks = vec![Disk {
         path: "/".into(),
         gb: 40,
         kind: DiskKind::Any,
         nodes: vec![],
-    };
-    let (arbiter, full): (Vec<String>, Vec<String>) = storage(cluster)
-        .into_iter()
-        .map(|node| node.name.clone())
-        // The plan checks a disk that is not mounted yet.
-        .filter(|name| disks::device(config, name).is_none())
-        .partition(|name| config.arbiter.as_ref() == Some(name));
-    let mut disks = vec![system];
-    if !full.is_empty() || config.disk.is_none() {
-        disks.push(brick(500, full));
-    }
-    if !arbiter.is_empty() {
-        disks.push(brick(ARBITER_GB, arbiter));
+    }];
+    for place in 0..config.sets.len().max(1) {
+        disks.extend(of_set(cluster, place));
     }
     RequirementSet {
         counts: vec![NodeCount {
@@ -67,4 +48,34 @@ pub fn all(cluster: &Cluster<Config>) -> RequirementSet {
         }],
         ..RequirementSet::default()
     }
+}
+
+/// The disks of an entry of `sets`; without that setting, of all storage nodes.
+fn of_set(cluster: &Cluster<Config>, place: usize) -> impl Iterator<Item = Disk> {
+    let config = &cluster.config;
+    let (path, managed) = sets::location(config, place);
+    let (arbiter, full): (Vec<String>, Vec<String>) = storage(cluster)
+        .into_iter()
+        .map(|node| node.name.clone())
+        .filter(|name| {
+            config
+                .sets
+                .get(place)
+                .is_none_or(|it| it.nodes.contains(name))
+        })
+        // The plan checks a disk that is not mounted yet.
+        .filter(|name| managed.is_none_or(|it| it.on(name).is_none()))
+        .partition(|name| config.arbiter.as_ref() == Some(name));
+    let sizes = [(500, full), (ARBITER_GB, arbiter)].into_iter();
+    sizes
+        .filter(|(_, nodes)| !nodes.is_empty())
+        .map(move |(gb, nodes)| Disk {
+            path: path.into(),
+            gb,
+            kind: match config.accept_brick_on_root {
+                true => DiskKind::Any,
+                false => DiskKind::Separate,
+            },
+            nodes,
+        })
 }

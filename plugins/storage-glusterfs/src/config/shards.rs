@@ -11,6 +11,9 @@ pub const OPTION: &str = "features.shard";
 pub const OPTIONS: &[(&str, &str)] = &[
     (OPTION, "on"),
     ("features.shard-block-size", "64MB"),
+    // Otherwise, new shards avoid a set that is almost full. Two writes at the same time then leave a shard unreadable.
+    ("cluster.min-free-disk", "0"),
+    ("cluster.min-free-inodes", "0"),
     // A fence must not lose the last write to a disk.
     (DELAY, "0"),
     // Bricks still give healing the least priority.
@@ -36,9 +39,9 @@ pub fn brick(first: &str) -> String {
     format!("{first}-shards")
 }
 
-/// Whether the option is about sharding. GlusterFS also accepts a name without its first part.
+/// Whether the option is one that shards depend on. GlusterFS also accepts a name without its first part.
 pub fn is_option(name: &str) -> bool {
-    name.trim_start_matches("features.").starts_with("shard")
+    name.trim_start_matches("features.").starts_with("shard") || name.contains("min-free-")
 }
 
 pub fn is_on(value: &str) -> bool {
@@ -66,15 +69,13 @@ pub fn turned_off(config: &Config) -> Option<Problem> {
 /// Mistakes in a cluster file that asks for the volume.
 pub fn mistakes(config: &Config) -> Vec<Problem> {
     let mut problems = Vec::from_iter(turned_off(config));
-    if std::path::Path::new(&config.brick).starts_with(DISK_DIRECTORY) {
-        let message = format!(
-            "the mount of {DISK_DIRECTORY} would hide the brick {}",
-            config.brick
-        );
+    let is_hidden = |path: &str| std::path::Path::new(path).starts_with(DISK_DIRECTORY);
+    for (pointer, path) in config.bricks().filter(|(_, it)| is_hidden(it)) {
+        let message = format!("the mount of {DISK_DIRECTORY} would hide the brick {path}");
         let help = format!("choose another `brick`, or {WITHOUT}");
         problems.push(
             problem("gluster.brick-path", message)
-                .at("/brick")
+                .at(pointer)
                 .help(help),
         );
     }

@@ -5,13 +5,16 @@ use crate::config::Config;
 use crate::config::layout::{Layout, storage};
 use crate::facts::mounts;
 use crate::facts::pool::{self, Peer};
-use crate::facts::volume::Listed;
+use crate::facts::volume::{Listed, Volume};
 use arcus_sdk::contract::facts::Fact;
 use arcus_sdk::prelude::*;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The UUID of a node's glusterd. The file does not exist before glusterd needs it.
 pub const INFO: &str = "/var/lib/glusterd/glusterd.info";
+
+/// Begins a volume option that ends with the host of a replaced machine. Its value is the UUID of that machine.
+pub const FORMER: &str = "user.arcus.former.";
 
 /// The probe for a node's UUID; see [`uuid`].
 pub fn ask() -> Ask<Option<FileFact>> {
@@ -36,6 +39,10 @@ pub struct Identity {
     hosts: BTreeMap<String, String>,
     /// Every storage node has a UUID of its own, so a member of the pool with another one is not in the cluster file.
     pub is_certain: bool,
+    /// Hosts of replaced machines. A mount keeps such a source until it ends.
+    pub former: BTreeSet<String>,
+    /// Storage nodes that answered, and have no UUID.
+    pub bare: BTreeSet<String>,
 }
 
 impl Identity {
@@ -88,9 +95,12 @@ impl Identity {
         }
     }
 
-    /// Learns names from the bricks of a volume.
-    pub fn learn_bricks(&mut self, bricks: &[Listed]) {
-        for brick in bricks {
+    /// Learns names from the bricks and options of a volume.
+    pub fn learn_volume(&mut self, volume: &Volume) {
+        let options = volume.options.iter();
+        let hosts = options.filter_map(|(name, _)| name.strip_prefix(FORMER));
+        self.former.extend(hosts.map(String::from));
+        for brick in &volume.bricks {
             self.learn(&brick.uuid, std::slice::from_ref(&brick.host));
         }
     }
@@ -115,7 +125,7 @@ impl Identity {
             .into_iter()
             .filter_map(|(node, mounts)| {
                 let host = mounts::server(layout, mounts.known()?.at(path)?)?;
-                Some((node, host)).filter(|_| !self.is_known(host))
+                Some((node, host)).filter(|_| !self.is_known(host) && !self.is_former(host))
             })
             .collect();
         if unknown.is_empty() {
@@ -165,8 +175,12 @@ impl Identity {
     pub fn can_keep(&self, node: &str, brick: &Listed) -> bool {
         match self.keeper(brick) {
             Some(keeper) => keeper == node,
-            None => !self.uuids.values().any(|known| known == node),
+            None => !self.bare.contains(node) && !self.uuids.values().any(|known| known == node),
         }
+    }
+
+    pub fn is_former(&self, host: &str) -> bool {
+        self.former.contains(host) && !self.is_known(host)
     }
 
     /// Whether the host is a storage node.

@@ -1,9 +1,11 @@
 //! What the nodes report: probes, and parsers of their answers.
 
+pub mod change;
 pub mod identity;
 pub mod marks;
 pub mod mounts;
 pub mod pool;
+pub mod server;
 pub mod state;
 pub mod status;
 pub mod volume;

@@ -14,7 +14,12 @@ pub fn server<'m>(layout: &Layout, mounted: &'m Mounted) -> Option<&'m str> {
 
 /// Whether a mount is this volume. A mount made by hand can use any name of a server.
 pub fn is_ours(layout: &Layout, identity: &Identity, mounted: &Mounted) -> bool {
-    server(layout, mounted).is_some_and(|host| identity.is_known(host))
+    server(layout, mounted).is_some_and(|host| identity.is_known(host) || identity.is_former(host))
+}
+
+/// Whether a mount names a server that has been replaced.
+pub fn is_outdated(layout: &Layout, identity: &Identity, mounted: &Mounted) -> bool {
+    server(layout, mounted).is_some_and(|host| identity.is_former(host))
 }
 
 /// The live mount at a path, and its entry in fstab.
@@ -34,9 +39,16 @@ pub fn wanted(
     path: &str,
     mounts: &Observed<Vec<Mounted>>,
 ) -> (String, Vec<String>) {
-    let (source, options) = layout.mounted();
+    let (source, mut options) = layout.mounted();
     let (live, noted) = found(path, mounts.known().map_or(&[], |it| it));
-    let kept = live.or(noted).filter(|it| is_ours(layout, identity, it));
+    let kept = live
+        .or(noted)
+        .filter(|it| is_ours(layout, identity, it) && !is_outdated(layout, identity, it));
+    // A new server can come first by its name. The kept one must not be its own backup then.
+    let backup = |host| format!("backupvolfile-server={host}");
+    if kept.and_then(|it| server(layout, it)).map(backup).as_ref() == options.first() {
+        options[0] = backup(layout.servers()[0]);
+    }
     (kept.map_or(source, |it| it.source.clone()), options)
 }
 
@@ -53,4 +65,13 @@ pub fn covering<'m>(path: &str, mounts: &'m [Mounted]) -> Option<&'m Mounted> {
         .iter()
         .filter(|mounted| mounted.live && holds(&mounted.target))
         .max_by_key(|mounted| mounted.target.len())
+}
+
+/// Percent of a disk in use.
+pub const ALMOST_FULL: u128 = 90;
+
+/// `None`: its size is not known.
+pub fn percent_used(disk: &Mounted) -> Option<u128> {
+    let used = u128::from(disk.size_bytes.saturating_sub(disk.free_bytes));
+    (used * 100).checked_div(disk.size_bytes.into())
 }

@@ -1,98 +1,18 @@
 //! What the storage nodes and clients report before anything changes.
 
-use crate::config::layout::{Layout, storage};
-use crate::config::offers::UNIT;
-use crate::config::{Config, disks, shards};
-use crate::facts::identity::{self, Identity};
-use crate::facts::marks;
-use crate::facts::pool::{self, Peer};
-use crate::facts::volume::{self, Volume, VolumeInfo};
+use crate::config::layout::{Brick, Layout, storage};
+use crate::config::{Config, sets, shards};
+use crate::facts::change::Change;
+use crate::facts::identity::Identity;
+use crate::facts::server::{Place, Server, ServerFacts};
+use crate::facts::volume::{Volume, VolumeInfo};
 use arcus_sdk::{DISK_DIRECTORY, prelude::*};
-
-/// glusterd's state directory. It shows whether a node is in a pool, even if glusterd does not run.
-pub const FOLDER: &str = "/var/lib/glusterd";
-pub const CERTIFICATE: &str = "/etc/ssl/arcus-gluster.pem";
-
-probes! {
-    /// What a storage node reports about itself and one volume.
-    pub struct ServerFacts(cluster: &Cluster<Config>, layout: &Layout, node: &Node) {
-        pub os: Observed<Os> = probe::os(),
-        pub mounts: Observed<Vec<Mounted>> = probe::mounts(),
-        pub service: Observed<Option<ServiceFact>> = probe::service(UNIT),
-        /// In the order of [`Layout::on`].
-        pub bricks: Vec<Place> = Vec::from_iter(layout.on(node).map(|it| Place::ask(&it.path))),
-        /// Marks of gluster on bricks, and on directories above them.
-        pub marks: Vec<marks::Mark> = marks::ask(layout, node),
-        /// The record that Arcus tried to create the volume. On the first node only.
-        pub attempt: Observed<Option<FileFact>> = marks::ask_attempt(layout),
-        /// Id of its glusterd, if it has one already.
-        pub uuid: Observed<Option<String>> = identity::ask_uuid(),
-        /// `None` if gluster is not installed or not running.
-        pub peers: Observed<Option<Vec<Peer>>> = if_installed(pool::ask(), pool::peers),
-        info: Observed<Option<VolumeInfo>> = if_installed(volume::ask(layout), |it| Some(volume::volume_info(it))),
-        /// Whether the node's state directory contains this volume, peers, or any volume.
-        pub knows_volume: Observed<bool> = exists(format!("{FOLDER}/vols/{}", layout.volume)),
-        pub knows_peers: Observed<bool> = has_entries(format!("{FOLDER}/peers")),
-        pub has_volumes: Observed<bool> = has_entries(format!("{FOLDER}/vols")),
-        pub has_certificate: Observed<bool> = has_certificate(&cluster.config),
-        pub disk: Option<Device> = disks::device(&cluster.config, &node.name)
-            .map(|it| Device::ask(it, disks::target(&cluster.config), &disks::label(cluster, node))),
-        has_unlisted_disks: bool = has_unlisted_disks(cluster),
-    }
-
-    /// The directory of a brick.
-    pub struct Place(path: &str) {
-        pub directory: Observed<Option<DirectoryFact>> = probe::directory(path),
-        /// gluster's own directory in it.
-        pub inner: Observed<Option<DirectoryFact>> = marks::ask_folder(path),
-    }
-
-    /// A disk that Arcus formats.
-    pub struct Device(device: &str, target: &str, label: &str) {
-        pub signatures: Observed<Output> = probe::query("signatures", [device]),
-        /// Whether its mount point has files.
-        pub has_files: Observed<bool> = has_entries(target.into()),
-        /// The device that has its label.
-        pub labelled: Observed<Output> = probe::query("labelled", [label]),
-    }
-}
 
 survey! {
     struct Facts(cluster: &Cluster<Config>, layout: &Layout, users: &[&Node]) {
         servers: PerNode<ServerFacts> = survey::each_of(storage(cluster), |it| ServerFacts::ask(cluster, layout, it)),
         os: PerNode<Observed<Os>> = survey::each(users.iter().copied(), probe::os()),
         mounts: PerNode<Observed<Vec<Mounted>>> = survey::each(users.iter().copied(), probe::mounts()),
-    }
-}
-
-/// A storage node with its facts.
-pub struct Server<'a> {
-    pub node: &'a Node,
-    pub facts: ServerFacts,
-}
-
-impl std::ops::Deref for Server<'_> {
-    type Target = ServerFacts;
-    fn deref(&self) -> &ServerFacts {
-        &self.facts
-    }
-}
-
-impl Server<'_> {
-    /// The volume, if the node reports it.
-    pub fn volume(&self) -> Option<&Volume> {
-        match &self.info {
-            Known(Some(VolumeInfo::Found(volume))) => Some(volume),
-            _ => None,
-        }
-    }
-
-    /// Peers that the node reports, if any.
-    pub fn known_peers(&self) -> &[Peer] {
-        match &self.peers {
-            Known(Some(peers)) => peers,
-            _ => &[],
-        }
     }
 }
 
@@ -132,6 +52,8 @@ pub struct State<'a> {
     pub clients: Vec<Client<'a>>,
     pub identity: Identity,
     pub existence: Existence,
+    /// `None`: there is no volume, or Arcus cannot give it the sets of the cluster file.
+    pub change: Option<Change<'a>>,
 }
 
 impl<'a> State<'a> {
@@ -170,13 +92,68 @@ impl<'a> State<'a> {
             let mounts = clients.iter().map(|client| (client.node, &client.mounts));
             identity.resolve(cluster, layout, layout.target(shared), mounts);
         }
-        State {
+        let mut state = State {
             layout,
             existence: existence(layout, &servers),
             servers,
             clients,
             identity,
-        }
+            change: None,
+        };
+        let volume = state.driver().volume();
+        let change = volume.and_then(|it| Change::find(it, &state.identity, layout));
+        // A node that does not answer can be the old machine under another name.
+        let answers = |(_, new): &(_, &Brick)| state.place(new).0.uuid.known().is_some();
+        state.change = change.filter(|it| it.moved.iter().all(answers));
+        let moved = state.change.iter().flat_map(|it| &it.moved);
+        state
+            .identity
+            .former
+            .extend(moved.map(|(old, _)| old.host.clone()));
+        state
+    }
+
+    /// The node of a brick of the layout, and its directory.
+    pub fn place(&self, brick: &Brick) -> (&Server<'a>, &Place) {
+        let found = self.servers.iter().find_map(|server| {
+            let place = self.layout.on(server.node).position(|it| it == brick)?;
+            Some((server, &server.bricks[place]))
+        });
+        found.expect("all storage nodes were asked")
+    }
+
+    /// Whether the volume has yet to get this brick.
+    pub fn is_new(&self, brick: &Brick) -> bool {
+        let mut new = self.change.iter().flat_map(Change::new_bricks);
+        self.existence == Existence::Missing || new.any(|it| it == brick)
+    }
+
+    /// Whether the directory is a brick. gluster also leaves its mark when a command fails, but no files.
+    pub fn is_intact(&self, brick: &Brick) -> bool {
+        let (server, place) = self.place(brick);
+        let is_unused = matches!(&place.inner, Known(Some(it)) if it.entries == 0)
+            && server.volume().is_some_and(Volume::is_started);
+        server.marks.iter().any(|mark| mark.path == brick.path) && !is_unused
+    }
+
+    /// The bricks whose disk is unmounted, broken or new, on the nodes that answered.
+    pub fn lost(&self) -> Vec<&'a Brick> {
+        let answers = |brick| self.place(brick).0.os.known().is_some();
+        let all = self
+            .layout
+            .bricks
+            .iter()
+            .filter(|_| self.existence == Existence::Exists);
+        all.filter(|it| answers(it) && !self.is_new(it) && !self.is_intact(it))
+            .collect()
+    }
+
+    /// The other bricks of its replica set.
+    pub fn copies_of(&self, brick: &Brick) -> impl Iterator<Item = &'a Brick> {
+        self.layout
+            .set_of(brick)
+            .iter()
+            .filter(move |it| *it != brick)
     }
 
     /// The observations on this storage node.
@@ -206,35 +183,11 @@ impl<'a> State<'a> {
                 .iter()
                 .rev()
                 .filter(|server| is_fit(server) && wanted(server))
-                .max_by_key(|server| server.known_peers().len())
+                // A node that joins during an apply must not take over, because steps keep their node.
+                .max_by_key(|it| (it.known_peers().len(), shows_it(it) && !it.marks.is_empty()))
         };
         [shows_it, knows_it, in_pool].iter().find_map(most)
     }
-}
-
-/// A missing program is a valid answer: `None`.
-fn if_installed<T: 'static>(
-    query: Ask<Output>,
-    parse: fn(&Output) -> Option<T>,
-) -> Asks<Observed<Option<T>>> {
-    query.convert(move |answer| match answer {
-        Unknown(problem) if problem.code == "query.missing" => Known(None),
-        answer => answer.map(|it| parse(&it)),
-    })
-}
-
-pub fn exists(path: String) -> Asks<Observed<bool>> {
-    probe::directory(path).convert(|it| it.map(|it| it.is_some()))
-}
-
-pub fn has_entries(path: String) -> Asks<Observed<bool>> {
-    probe::directory(path).convert(|it| it.map(|it| it.is_some_and(|it| it.entries > 0)))
-}
-
-fn has_certificate(config: &Config) -> Asks<Observed<bool>> {
-    let is_whole = |file: Option<FileFact>| file.is_some_and(|it| it.size_bytes > 0);
-    let file = config.tls.then(|| probe::file(CERTIFICATE));
-    file.convert(move |it| it.unwrap_or(Known(None)).map(is_whole))
 }
 
 /// Finds out which storage node each name in the pool belongs to.
@@ -246,8 +199,11 @@ fn identify(cluster: &Cluster<Config>, servers: &[Server]) -> Identity {
     let mut identity = Identity::new(cluster, uuids);
     for server in servers {
         identity.learn_peers(server.known_peers());
+        if server.uuid == Known(None) {
+            identity.bare.insert(server.node.name.clone());
+        }
         if let Some(volume) = server.volume() {
-            identity.learn_bricks(&volume.bricks);
+            identity.learn_volume(volume);
         }
     }
     identity
@@ -275,20 +231,12 @@ fn existence(layout: &Layout, servers: &[Server]) -> Existence {
     Existence::Missing
 }
 
-/// Whether the node has a volume for disks that the cluster file does not ask for. Without the brick, it is somebody else's.
-pub fn has_unlisted_disks(cluster: &Cluster<Config>) -> Asks<bool> {
-    let config = &cluster.config;
-    let paths = [
-        format!("{FOLDER}/vols/{}", shards::volume(config)),
-        shards::brick(&config.brick),
-    ];
-    let traces = (!shards::are_wanted(cluster)).then(|| paths.map(exists));
-    traces.convert(|it| matches!(it, Some([Known(true), Known(true)])))
-}
-
 /// Refuses a cluster file that has lost the volume. The agent would not find its disks, and no fence would cover them.
 pub fn unlisted_disks(config: &Config) -> Problem {
-    let (name, brick) = (shards::volume(config), shards::brick(&config.brick));
+    let (name, brick) = (
+        shards::volume(config),
+        shards::brick(sets::location(config, 0).0),
+    );
     let message = format!(
         "the volume {name} exists and can have disks, so the cluster file needs `shards: true` below `glusterfs` and `disks: true` below `agent`"
     );

@@ -90,3 +90,13 @@ pub fn entries(output: &Output) -> Option<(u64, Vec<String>)> {
     }
     (output.is_ok() && any).then_some((count, silent))
 }
+
+/// The directory in which a brick lists its files that other bricks lack. Unlike `gluster volume heal`, it answers at once.
+pub fn ask_backlog(brick: &Brick) -> Ask<Option<DirectoryFact>> {
+    probe::directory(format!("{}/.glusterfs/indices/xattrop", brick.path))
+}
+
+/// The number of these files. One entry is GlusterFS's own.
+pub fn backlog(index: &Option<DirectoryFact>) -> u64 {
+    index.as_ref().map_or(0, |it| it.entries.saturating_sub(1))
+}

@@ -13,6 +13,8 @@ pub struct Volume {
     pub status: String,
     kind: String,
     number: String,
+    /// Bricks in each replica set.
+    replica: usize,
     pub bricks: Vec<Listed>,
     pub options: Vec<(String, String)>,
 }
@@ -25,6 +27,12 @@ pub struct Listed {
     pub host: String,
     pub path: String,
     pub arbiter: bool,
+}
+
+impl Listed {
+    pub fn word(&self) -> String {
+        format!("{}:{}", self.host, self.path)
+    }
 }
 
 /// Answer of a node about the volume.
@@ -72,6 +80,7 @@ pub fn volume_info(output: &Output) -> VolumeInfo {
         status: value("statusStr"),
         kind: value("typeStr"),
         number,
+        replica: copies.max(1),
         bricks: volume.split("<brick ").skip(1).filter_map(brick).collect(),
         options: volume
             .split("<option>")
@@ -107,6 +116,10 @@ impl Volume {
         self.status == "Started"
     }
 
+    pub fn sets(&self) -> std::slice::Chunks<'_, Listed> {
+        self.bricks.chunks(self.replica)
+    }
+
     /// Type and number of bricks, for messages.
     pub fn shape(&self) -> String {
         format!("{} {}", self.kind, self.number)
@@ -117,11 +130,11 @@ impl Volume {
         self.bricks
             .iter()
             .filter(|brick| identity.keeper(brick).is_none())
-            .map(|brick| format!("{}:{}", brick.host, brick.path))
+            .map(Listed::word)
             .collect()
     }
 
-    /// Differences from the cluster file that Arcus does not change: type, number and place of bricks. Options are not
+    /// Differences from the cluster file: type, number and place of bricks. Options are not
     /// included.
     pub fn differences(&self, identity: &Identity, layout: &Layout) -> Vec<String> {
         let mut differences = Vec::new();

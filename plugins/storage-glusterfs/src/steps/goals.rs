@@ -1,9 +1,11 @@
 //! The function that evaluates each goal.
 
 use crate::config::Config;
-use crate::steps::operations::{repair, reset};
-use crate::steps::servers::{clones, daemon, disk, peers};
-use crate::steps::volumes::{access, bricks, create, healing, mounting, tls, tuning};
+use crate::steps::operations::{new_disk, repair, reset};
+use crate::steps::servers::{clones, daemon, disk, peers, unit};
+use crate::steps::volumes::{
+    access, bricks, create, growth, healing, mounting, placement, tls, tuning,
+};
 use arcus_sdk::prelude::*;
 
 /// Gives each goal to the steps of both volumes; see `Layout::id`.
@@ -29,12 +31,22 @@ pub fn all() -> Goals<Config> {
         "stop-brick" => bricks::has_port_or_is_stopped,
         "brick" => bricks::are_online,
         "mount" => mounting::is_mounted,
+        "fstab" => mounting::is_in_fstab,
+        "retire" => growth::is_retired,
+        "replace" => growth::has_brick,
+        "add" => growth::has_brick,
+        "online" => healing::are_online,
+        "vacate" => new_disk::is_vacant,
+        "refill" => new_disk::is_refilled,
         "released" => shared::is_released,
         "served" => mounting::is_served,
         "healed" => healing::is_healed,
     };
     goals
         .on("glusterd", daemon::answers)
+        .on("unit-loaded", unit::is_loaded)
+        .on("detach", growth::is_detached)
+        .on("disks-place", placement::is_placed)
         .on("format", disk::is_formatted)
         .on("stop-bricks", reset::are_unused)
         .on("delete", reset::is_deleted)

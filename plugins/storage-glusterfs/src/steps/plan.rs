@@ -7,7 +7,7 @@ use crate::facts::state::State;
 use crate::steps::refusals::conflicts;
 use crate::steps::servers::daemon::{self, Repositories};
 use crate::steps::servers::{disk, failover, peers};
-use crate::steps::volumes::{bricks, create, mounting, tls};
+use crate::steps::volumes::{bricks, create, growth, mounting, tls};
 use arcus_sdk::prelude::*;
 
 /// Adds the desired state to the plan, or problems if it conflicts with existing pools, volumes or mounts.
@@ -15,7 +15,7 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
     let mut states = State::observe(cluster, layouts)?;
     let mut repositories = Repositories::default();
 
-    let disks = disk::plan(cluster, &mut states[0], plan);
+    let disks = disk::plan(cluster, &mut states[0], |_| true, plan);
     conflicts::report(cluster, &states, plan);
     let daemons = daemon::plan(&cluster.config, &states[0], &disks, &mut repositories, plan);
     let mut pool = peers::plan(cluster, &states[0], &daemons, plan);
@@ -28,9 +28,10 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
         pool.push(bricks::plan(state, state.driver().node, &volume, plan));
         started.push(volume);
     }
-    if cluster.fast_failover {
-        failover::plan(cluster, &states, &started, plan);
-    }
-    mounting::plan(cluster, &states, &started, &keys, &mut repositories, plan);
+    pool.extend(failover::install_fence(cluster, &states, &started, plan));
+    let mounted = mounting::plan(cluster, &states, &started, &keys, &mut repositories, plan);
+    pool.extend(mounted.into_iter().chain(keys.into_values()));
+    started.extend(growth::plan(cluster, &states, &pool, plan));
+    failover::run_watchdog(cluster, &states, &started, plan);
     Ok(())
 }

@@ -90,3 +90,16 @@ fn ranges_are_split_at_whole_bytes() {
     set(&mut lab, &["10.1.0.0/17", "10.2.0.0/17", "10.3.0.0/17"]);
     assert_eq!(lab.refusal()[0].code, "gluster.many-clients");
 }
+
+#[test]
+fn the_key_of_the_first_server_does_not_replace_another() {
+    const KEY: &str = "/etc/ssl/arcus-gluster.key";
+    let mut lab = Lab::<Gluster>::new(with_tls());
+    lab.apply();
+    lab.world().write("storage01", KEY, "another");
+    assert_eq!(lab.refusal()[0].code, "secret.conflict");
+    lab.world().remove("storage01", KEY);
+    lab.apply();
+    let key = lab.world().text("storage01", KEY);
+    assert_eq!(key.unwrap(), "key of storage01");
+}

@@ -90,6 +90,11 @@ pub fn with_disk() -> Fixture {
         .machine("storage03")
         .mounts
         .retain(|it| it.target != "/data");
+    simulate_disks(world);
+    fixture
+}
+
+pub fn simulate_disks(world: &mut World) {
     world.offers(arcus_sdk::fake::Package::new("xfsprogs", "6"));
     world.simulate(|world, run| {
         let (labels, device) = (&mut world.machine(&run.node).memory, run.argv.last()?);
@@ -111,5 +116,4 @@ pub fn with_disk() -> Fixture {
             ),
         )
     });
-    fixture
 }

@@ -4,6 +4,7 @@ mod access;
 mod common;
 mod drills;
 mod failover;
+mod growth;
 mod plans;
 mod programs;
 mod properties;

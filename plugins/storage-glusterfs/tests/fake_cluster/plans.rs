@@ -81,7 +81,7 @@ fn volume_options_come_from_the_plugin_and_the_cluster_file() {
     let options = argv(&three.step("options:data")).join(" ");
     assert_eq!(
         options,
-        "gluster --mode=script volume set data cluster.heal-timeout 60 cluster.quorum-type auto cluster.server-quorum-type server network.ping-timeout 10"
+        "gluster --mode=script volume set data cluster.heal-timeout 60 cluster.quorum-type auto cluster.server-quorum-type none network.ping-timeout 10"
     );
     // An option in the cluster file replaces the plugin's default.
     let patient = Lab::<Gluster>::new(fixture(3, r#"{"options": {"cluster.heal-timeout": 600}}"#));
@@ -392,6 +392,7 @@ fn volume_built_by_hand_is_adopted() {
         "options:data",
     ];
     let mut performed = report.performed();
+    performed.retain(|id| !id.starts_with("unit"));
     performed.sort_unstable();
     assert_eq!(performed, wanted);
 }
@@ -433,6 +434,7 @@ fn pool_with_other_host_names_is_adopted() {
     assert!(plan.warnings.is_empty(), "{:?}", plan.warnings);
     let report = lab.apply();
     let mut performed = report.performed();
+    performed.retain(|id| !id.starts_with("unit"));
     performed.sort_unstable();
     assert_eq!(
         performed,
@@ -519,6 +521,7 @@ fn pool_is_created_only_if_all_storage_nodes_answer() {
             .filter(|id| {
                 !id.starts_with("install")
                     && !id.starts_with("client")
+                    && !id.starts_with("unit")
                     && !id.starts_with("glusterd")
             })
             .collect();

@@ -27,9 +27,10 @@ pub fn simulate(world: &mut World) {
     // age `signs-in`, glusterd learns of it.
     world.simulate(|world, run| {
         run.matches(["ps"])?;
+        let listed = processes(world, &run.node);
         let memory = &mut world.machine(&run.node).memory;
         let Some(age) = memory.get("unlisted").map(|it| it.parse::<u32>().unwrap()) else {
-            return Some(run.fails(1, ""));
+            return Some(run.prints(listed));
         };
         memory.insert("unlisted".into(), (age + 1).to_string());
         if memory.get("signs-in") == memory.get("unlisted") {
@@ -132,7 +133,19 @@ pub fn simulate(world: &mut World) {
     });
 }
 
-/// The programs for TLS and for a reset.
+/// The output of `ps` for the bricks that glusterd lists as online.
+fn processes(world: &World, node: &str) -> String {
+    let volumes = ["data", "data-disks"].map(|it| volume_of(world, node, it));
+    let own = format!("{}:", address_of(world, node));
+    let bricks = volumes.iter().flatten().flat_map(|it| &it.bricks);
+    bricks
+        .filter_map(|it| it.strip_prefix(&own))
+        .filter(|it| !world.at(node).memory.contains_key(&key(it, "brick-dead")))
+        .map(|path| format!("99 glusterfsd --brick-name {path} --brick-port 54008\n"))
+        .collect()
+}
+
+/// The programs besides gluster.
 fn others(world: &mut World, run: &Invocation) -> Option<Output> {
     let node = &run.node;
     match Vec::from_iter(run.argv.iter().map(String::as_str))[..] {
@@ -153,6 +166,34 @@ fn others(world: &mut World, run: &Invocation) -> Option<Output> {
                 .get("other-id")
                 .map_or("0a1b", String::as_str);
             return Some(run.prints(format!("trusted.glusterfs.volume-id=0x{id}\n")));
+        }
+        ["systemctl", "daemon-reload"] => world.write(
+            node,
+            "/run/reloaded",
+            "glusterd.service.d/arcus-no-restart.conf",
+        ),
+        ["systemctl", "show", ..] => {
+            return Some(run.prints(world.text(node, "/run/reloaded").unwrap_or_default()));
+        }
+        ["/usr/local/sbin/arcus-place-shards", name, digits] => {
+            world
+                .memory
+                .insert(key(name, "user.arcus.shard-sets"), digits.into());
+        }
+        ["/usr/local/sbin/arcus-gluster-fstab", line] => {
+            let (fields, mounts) = (
+                Vec::from_iter(line.split(' ')),
+                &mut world.machine(node).mounts,
+            );
+            let live = mounts.iter_mut().find(|it| it.target == fields[1])?;
+            live.fstab = None;
+            let noted = Mounted {
+                source: fields[0].into(),
+                live: false,
+                fstab: Some(fields[3].split(',').map(String::from).collect()),
+                ..live.clone()
+            };
+            mounts.push(noted);
         }
         ["sh"] | ["/usr/local/sbin/arcus-storage-fence"] => {}
         _ => return None,
@@ -216,7 +257,8 @@ fn node_of(world: &World, host: &str) -> Option<String> {
 fn address_of(world: &World, node: &str) -> String {
     let found = world.nodes.iter().find(|known| known.name == node);
     // A peer outside the cluster file has no address there.
-    found.map_or_else(|| node.to_owned(), |known| known.address.clone())
+    let former = || node.replace("storage0", "10.99.0.3");
+    found.map_or_else(former, |known| known.address.clone())
 }
 
 /// The UUID of a node's glusterd.
@@ -442,6 +484,19 @@ fn gluster(world: &mut World, run: &Invocation) -> Option<Output> {
             run.prints("resetting the peer uuid has been successful\n")
         }
         ["volume", "info", name, "--xml"] => info(world, run, name),
+        ["volume", "add-brick", name, bricks @ ..] => change_bricks(world, run, name, None, bricks),
+        ["volume", "replace-brick", name, old, new, "commit", "force"] => {
+            change_bricks(world, run, name, Some(old), &[new, "force"])
+        }
+        ["peer", "detach", host, "force"] => {
+            let old = node_of(world, host)?;
+            for member in pool_of(world, &run.node) {
+                let mut peers = peers_of(world, &member);
+                peers.remove(&old);
+                remember_peers(world, &member, peers);
+            }
+            run.prints("peer detach: success\n")
+        }
         ["volume", "create", name, rest @ ..] => create(world, run, name, rest),
         ["volume", "set", name, options @ ..] => match volume_of(world, &run.node, name) {
             None => run.fails(
@@ -661,7 +716,7 @@ fn stage<'a>(
     if !pool_of(world, &run.node).contains(node) || !up(world, node) {
         return Err(format!("Host {address} is not in 'Peer in Cluster' state"));
     }
-    let on_root = !path.starts_with("/data/");
+    let on_root = !path.starts_with("/data/") && !path.starts_with("/bricks/");
     if on_root && !force {
         return Err(format!(
             "The brick {brick} is being created in the root partition."
@@ -735,6 +790,35 @@ fn create(world: &mut World, run: &Invocation, name: &str, rest: &[&str]) -> Out
     run.prints(format!(
         "volume create: {name}: success: please start the volume to access data\n"
     ))
+}
+
+/// Adds bricks, or replaces `old`.
+fn change_bricks(
+    world: &mut World,
+    run: &Invocation,
+    name: &str,
+    old: Option<&str>,
+    words: &[&str],
+) -> Output {
+    let mut volume = volume_of(world, &run.node, name).unwrap();
+    for brick in words.iter().filter(|it| **it != "force") {
+        assert!(!volume.bricks.iter().any(|it| it == brick));
+        match stage(world, run, brick, words.contains(&"force"), &[]) {
+            Ok((node, path)) => world.write(&node, &format!("{path}/.glusterfs/health_check"), ""),
+            Err(why) => return run.fails(1, why),
+        }
+        match volume.bricks.iter_mut().find(|it| Some(it.as_str()) == old) {
+            Some(old) => *old = brick.to_string(),
+            None => volume.bricks.push(brick.to_string()),
+        }
+    }
+    if old.is_none() {
+        let (_, set) = volume.shape.split_once(" x ").unwrap();
+        let ((set, _), all) = (set.split_once(" = ").unwrap(), volume.bricks.len());
+        volume.shape = format!("Distributed-Replicate/{} x {set} = {all}", all / 3);
+    }
+    put_volume(world, &run.node, name, &volume);
+    run.prints("success\n")
 }
 
 /// Starts the stopped bricks of a volume that is started. `brick-dead` in the machine's memory means a stopped one.

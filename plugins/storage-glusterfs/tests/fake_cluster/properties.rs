@@ -46,6 +46,10 @@ fn every_edit_is_applied_or_refused() {
         ("/brick", r#""/data/second""#),
         ("/arbiter", r#""storage01""#),
         ("/arbiter", "null"),
+        (
+            "/sets",
+            r#"[{"nodes": ["storage03", "storage02", "storage01"]}]"#,
+        ),
         ("/disk/storage03", r#""/dev/vdc""#),
         ("/accept-split-brain-risk", "true"),
         ("/accept-brick-on-root", "true"),

@@ -1,4 +1,4 @@
-//! Removing nodes: clients can leave, storage nodes cannot.
+//! Removing nodes: clients can leave, and storage nodes whose files have other copies.
 
 use crate::common::{converged, pool};
 
@@ -8,16 +8,17 @@ fn removed_client_unmounts_the_volume() {
 }
 
 #[test]
-fn removing_a_storage_node_is_refused_with_instructions() {
+fn a_storage_node_stops_only_when_the_other_copies_are_complete() {
     let mut lab = converged();
     lab.removing("storage01");
-    let problem = lab.refusal().swap_remove(0);
-    assert_eq!(problem.code, "gluster.storage-stays");
-    let help = problem.help.unwrap();
-    assert!(
-        help.contains("gluster volume replace-brick data 10.99.0.31:/data/brick NEW:PATH")
-            && help.contains("gluster peer detach 10.99.0.31"),
-        "{help}"
+    lab.world().machine("storage02").reachable = false;
+    assert_eq!(lab.refusal()[0].code, "gluster.storage-stays");
+    lab.world().machine("storage02").reachable = true;
+    lab.world().memory.insert("heal".into(), "5".into());
+    assert!(!lab.step("stop:storage01").disrupts.is_empty());
+    assert_eq!(
+        lab.apply().performed(),
+        ["healed:storage01", "stop:storage01"]
     );
 }
 
@@ -49,7 +50,7 @@ fn storage_node_missing_from_the_cluster_file_is_refused_with_instructions() {
         assert!(
             problem.code == "gluster.volume-differs"
                 && help.contains(brick)
-                && help.contains("replace-brick")
+                && help.contains("write the new node in its place")
                 && !help.contains("migrate"),
             "{problem:?}"
         );

@@ -287,11 +287,8 @@ fn drills_and_reboots_wait_for_shards() {
 fn a_node_that_leaves_gives_up_both_volumes() {
     let mut lab = applied(sharded());
     lab.removing("storage01");
-    let help = lab.refusal().remove(0).help.unwrap();
-    assert!(
-        help.contains("replace-brick data-disks 10.99.0.31:/data/brick-shards"),
-        "{help}"
-    );
+    let after = lab.step("stop:storage01").after;
+    assert!(after.contains(&"disks-healed:storage01".into()));
     lab.removing("compute01");
     lab.apply();
     assert!(

@@ -112,7 +112,8 @@ pub fn resets_only_bricks(world: &World, operator: &Checkout<'_>) -> Result<()> 
 
     // The script checks again, for a directory that has changed since the plan.
     let three = world.node("three")?;
-    let script = include_str!("../../../../plugins/storage-glusterfs/src/steps/operations/delete.sh");
+    let script =
+        include_str!("../../../../plugins/storage-glusterfs/src/steps/operations/delete.sh");
     let delete = |brick| {
         Ok::<_, anyhow::Error>(format!(
             "{:?}",

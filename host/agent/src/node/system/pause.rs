@@ -35,6 +35,8 @@ pub fn has_migrated(config: &Config) -> bool {
         .unwrap_or_default()
         .strip_prefix(&key)
     {
+        // After a server of the storage was replaced, the next mount has the source that the fence names.
+        Some(_) if mounted.origin.ends_with(&format!(" {}", fence.storage)) => false,
         Some(first) => first != mounted.origin,
         None => state::store(&path, (key + &mounted.origin).as_bytes()).is_err(),
     }

@@ -1,24 +1,19 @@
-//! Removing a node: unmounts the volumes. Storage nodes are refused, with a procedure to remove them by hand.
+//! Removing a node: unmounts the volumes, and stops its bricks. They stay in the volumes until a new node replaces it.
 
 use crate::config::Config;
-use crate::config::layout::{self, Brick, Layout, storage};
+use crate::config::layout::{self, Brick};
 use crate::facts::state::State;
-use crate::steps::volumes::tls;
+use crate::steps::operations::reset;
+use crate::steps::servers::failover::WATCHDOG;
+use crate::steps::volumes::{healing, tls};
 use arcus_sdk::prelude::*;
 
 /// Seconds in which processes must close their files.
 const RELEASE_S: u32 = 180;
 
-/// Adds the steps. Fails for a storage node, with instructions in the problem's help.
 pub fn plan(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(), Vec<Problem>> {
     let layouts = layout::read(cluster)?;
-    if storage(cluster)
-        .iter()
-        .any(|server| server.name == node.name)
-        && !is_detached(&State::observe(cluster, &layouts)?[0], node)
-    {
-        return Err(refusal(&layouts, node).into());
-    }
+    let mut before = Vec::new();
     let shared = cluster.requirements.shared.as_ref();
     if let Some(shared) = shared.filter(|it| it.nodes.contains(&node.name)) {
         for layout in &layouts {
@@ -26,51 +21,83 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(
             let open = [probe::open_files(path).on(node)];
             let expect = format!("no process has files open below {path}");
             let released = plan.wait(&layout.id("released"), node, open, &expect, RELEASE_S);
-            plan.unmount(&layout.id("unmount"), node, path)
-                .after([&released]);
+            let unmounted = plan.unmount(&layout.id("unmount"), node, path);
+            before.push(unmounted.after([&released]));
         }
+    }
+    if node.has_role("storage") {
+        stop_bricks(
+            cluster,
+            &State::observe(cluster, &layouts)?,
+            node,
+            before,
+            plan,
+        )?;
     }
     tls::forget(&cluster.config, node, plan);
     Ok(())
 }
 
-fn refusal(layouts: &[Layout], node: &Node) -> Problem {
-    let bricks = |layout: &Layout| Vec::from_iter(layout.on(node).map(Brick::word));
-    let volumes = Vec::from_iter(layouts.iter().map(|it| (it.volume.as_str(), bricks(it))));
-    let stored = volumes
-        .iter()
-        .map(|(volume, bricks)| format!("{} of the volume {volume}", bricks.join(", ")));
-    let message = format!(
-        "{} stores {}; removing it can lose files, so Arcus does not do it",
-        node.name,
-        Vec::from_iter(stored).join(" and ")
-    );
-    problem("gluster.storage-stays", message)
-        .on(node)
-        .help(by_hand(&volumes, &node.address))
+fn stop_bricks(
+    cluster: &Cluster<Config>,
+    states: &[State],
+    node: &Node,
+    mut before: Vec<Planned>,
+    plan: &mut Plan,
+) -> Result<(), Problem> {
+    let (name, server) = (&node.name, states[0].server(node));
+    if is_detached(&states[0], node) {
+        return Ok(());
+    }
+    for state in states {
+        let mut copies = state.layout.on(node).flat_map(|it| state.copies_of(it));
+        if let Some(Brick {
+            node: other, path, ..
+        }) = copies.find(|it| !state.is_intact(it) || state.place(it).0.volume().is_none())
+        {
+            let message = format!(
+                "{name} must stay, because the other copy of its files in {path} on {other} is not available"
+            );
+            let help = format!(
+                "start {other} and run `arcus apply`; if its disk is new, run `arcus repair`"
+            );
+            return Err(problem("gluster.storage-stays", message)
+                .on(node)
+                .help(help));
+        }
+        // A brick that has lost its disk would never heal.
+        if state.server(node).volume().is_some()
+            && state.layout.on(node).all(|it| state.is_intact(it))
+        {
+            before.push(healing::wait(cluster, state.layout, node, plan));
+        }
+    }
+    let message =
+        format!("the files on {name} have one copy less until a new storage node replaces it");
+    let help = "write the new node in its place in the cluster file, then run `arcus apply`";
+    plan.warn(problem("gluster.needs-successor", message).help(help));
+    if server.service.is_known_and(Option::is_some) {
+        if cluster.fast_failover {
+            let watchdog = plan.service("stop-watchdog", node, WATCHDOG);
+            before.push(watchdog.stopped().disabled().after(&before));
+        }
+        let bricks = states.iter().flat_map(|it| it.layout.on(node));
+        for step in reset::stop(
+            node,
+            &Vec::from_iter(bricks.map(|it| it.path.as_str())),
+            plan,
+        ) {
+            step.disrupts(Disruption::Quorum).after(&before);
+        }
+    }
+    Ok(())
 }
 
-/// Whether the operator has followed the instructions. gluster detaches no peer that has bricks.
+/// Whether it has been replaced already. gluster detaches no peer that has bricks.
 fn is_detached(state: &State, node: &Node) -> bool {
     let driver = state.driver();
     let mut peers = driver.known_peers().iter();
     driver.node.name != node.name
         && peers.len() > 0
         && !peers.any(|peer| state.identity.is(peer, node))
-}
-
-/// Instructions to replace a storage node, with its bricks of each volume.
-pub fn by_hand(volumes: &[(&str, Vec<String>)], address: &str) -> String {
-    let (mut lists, mut moves) = (Vec::new(), Vec::new());
-    for (volume, bricks) in volumes {
-        lists.push(format!("`gluster volume heal {volume} info`"));
-        moves.extend(bricks.iter().map(|brick| {
-            format!("`gluster volume replace-brick {volume} {brick} NEW:PATH commit force`")
-        }));
-    }
-    format!(
-        "1. wait until {} shows 0 entries for all bricks; 2. add a new machine with an empty brick to the pool, and run on another storage node: {}; 3. wait again for 0 entries; 4. `gluster peer detach {address}`; 5. replace the node in the cluster file",
-        lists.join(" and then "),
-        moves.join(", ")
-    )
 }

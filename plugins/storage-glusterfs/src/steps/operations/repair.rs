@@ -1,15 +1,16 @@
 //! Gives a reinstalled storage node its place back: its UUID, its peers, its bricks and its mounts.
 
 use crate::config::Config;
-use crate::config::layout::{Brick, Layout, gluster, storage};
+use crate::config::layout::{Layout, gluster, storage};
 use crate::config::offers::UNIT;
 use crate::facts::identity::{self, Identity};
 use crate::facts::pool::{self, Peer};
-use crate::facts::state::{self, FOLDER, Server, State};
+use crate::facts::server::{self, FOLDER, Server};
+use crate::facts::state::State;
 use crate::facts::status;
 use crate::facts::volume::{self, Listed, Volume, VolumeInfo};
-use crate::steps::refusals::conflicts;
-use crate::steps::refusals::places::{holds_something, wrong_place};
+use crate::steps::operations::new_disk;
+use crate::steps::refusals::{conflicts, places};
 use crate::steps::servers::daemon::{self, Repositories};
 use crate::steps::servers::peers;
 use crate::steps::volumes::{mounting, tls};
@@ -21,7 +22,7 @@ const PEERS: &str = "/var/lib/glusterd/peers";
 
 probes! {
     struct Signs() {
-        knows_peers: Observed<bool> = state::has_entries(PEERS.into()),
+        knows_peers: Observed<bool> = server::has_entries(PEERS.into()),
         record: Observed<Option<FileFact>> = probe::file(RECORD),
         info: Observed<Option<FileFact>> = identity::ask(),
     }
@@ -38,17 +39,19 @@ struct Repair<'a> {
     repositories: Repositories,
 }
 
-/// Adds no step unless the pool lists a node that has lost its state, or whose repair was interrupted.
+/// Adds no step unless a brick is lost, or the pool lists a node that has lost its state, or whose repair was interrupted.
 pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> Result<(), Problem> {
     let seen = cluster.ask_each(storage(cluster), Signs::ask());
     let is_suspect = |node: &Node| {
         let own = seen.of(node);
         own.knows_peers == Known(false) || own.record.is_known_and(Option::is_some)
     };
-    if !storage(cluster).into_iter().any(is_suspect) {
-        return Ok(());
-    }
-    let states = State::observe(cluster, layouts)?;
+    let mut states = match State::observe(cluster, layouts) {
+        // That must not prevent the repairs of other plugins.
+        Err(_) if !storage(cluster).into_iter().any(is_suspect) => return Ok(()),
+        states => states?,
+    };
+    let refilled = new_disk::plan(cluster, &mut states, |it| !is_suspect(it), plan);
     let state = &states[0];
     // The driver must be a node that has kept its state.
     let driver = state.driver_among(|server| !is_suspect(server.node));
@@ -71,6 +74,9 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
         .filter_map(|server| Some((server, listed(server.node)?)))
         .collect();
 
+    if lost.is_empty() {
+        return Ok(());
+    }
     let mut repair = Repair {
         cluster,
         state,
@@ -82,7 +88,7 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
         repositories: Repositories::default(),
     };
     let keys = tls::keys(cluster, state, plan);
-    let mut before = Vec::new();
+    let mut before = Vec::from_iter(refilled);
     for (server, peer) in &lost {
         repair.report_obstacles(server, plan);
         before.push(
@@ -96,20 +102,6 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
         before = vec![repair.restore(driver, server, &before, plan)];
     }
     Ok(())
-}
-
-fn has_mark(server: &Server, brick: &Brick) -> bool {
-    server.marks.iter().any(|mark| mark.path == brick.path)
-}
-
-/// Whether another brick of its replica set has the content of the files.
-fn has_copy(state: &State, lost: &Brick) -> bool {
-    let is_intact = |brick: &Brick| {
-        let mut servers = state.servers.iter();
-        servers.any(|server| server.node.name == brick.node && has_mark(server, brick))
-    };
-    let mut set = state.layout.set_of(lost).iter();
-    set.any(|brick| !brick.arbiter && is_intact(brick))
 }
 
 impl Repair<'_> {
@@ -135,7 +127,7 @@ impl Repair<'_> {
     /// Reports why a brick of the node cannot be filled again.
     fn report_bricks(&self, state: &State, volume: &Volume, node: &Node, plan: &mut Plan) {
         let (config, layout) = (&self.cluster.config, state.layout);
-        let (server, name) = (state.server(node), &node.name);
+
         let differences = volume.differences(&state.identity, layout);
         if !differences.is_empty() {
             return plan.problem(conflicts::differs(
@@ -145,32 +137,8 @@ impl Repair<'_> {
                 &differences,
             ));
         }
-        for (brick, place) in layout.on(node).zip(&server.bricks) {
-            if has_mark(server, brick) {
-                continue;
-            }
-            let path = &brick.path;
-            if let Some(problem) = server
-                .mounts
-                .known()
-                .and_then(|mounts| wrong_place(config, path, mounts))
-            {
-                plan.problem(problem.on(node));
-            }
-            if holds_something(place) {
-                let message = format!("{path} on {name} is not empty, and is not a brick");
-                let help = "move its files away, then run `arcus repair`";
-                plan.problem(
-                    problem("gluster.brick-not-empty", message)
-                        .on(node)
-                        .help(help),
-                );
-            }
-            if !has_copy(state, brick) {
-                let message = format!("no node that answers has a full copy of {path} on {name}");
-                let help = "start the other storage nodes and mount the disks of their bricks, then run `arcus repair`";
-                plan.problem(problem("gluster.no-copy", message).on(node).help(help));
-            }
+        for brick in layout.on(node).filter(|it| !state.is_intact(it)) {
+            places::report_lost(config, state, brick, plan);
         }
     }
 
@@ -378,7 +346,7 @@ impl Repair<'_> {
     }
 }
 
-fn online(path: &str) -> String {
+pub fn online(path: &str) -> String {
     format!("the brick {path} is online")
 }
 
@@ -398,14 +366,22 @@ pub fn has_rejoined(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `restore`: the brick that the goal names runs on the node that was asked.
 pub fn is_online(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let bricks = status::online(case.get(0)?).unwrap_or_default();
-    let node = case.raw(0).map(|(request, _)| request.node.as_str());
-    let identity = Identity::of_case(cluster, case);
-    match bricks
-        .iter()
-        .any(|brick| identity.keeper(brick) == node && online(&brick.path) == case.expect)
-    {
+    match runs(cluster, case, online)? {
         true => met(),
         false => unmet("the brick is not online"),
     }
+}
+
+/// Whether the brick of a goal runs. `describe` gives the text of the goal from the path of the brick.
+pub fn runs(
+    cluster: &Cluster<Config>,
+    case: &Case<'_>,
+    describe: fn(&str) -> String,
+) -> GoalResult<bool> {
+    let bricks = status::online(case.query("bricks")?).unwrap_or_default();
+    let node = case.raw(0).map(|(request, _)| request.node.as_str());
+    let identity = Identity::of_case(cluster, case);
+    Ok(bricks
+        .iter()
+        .any(|it| identity.keeper(it) == node && describe(&it.path) == case.expect))
 }

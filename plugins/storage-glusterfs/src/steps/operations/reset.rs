@@ -3,8 +3,8 @@
 use crate::config::Config;
 use crate::config::layout::{self, Layout, storage};
 use crate::config::offers::UNIT;
-use crate::facts::marks;
-use crate::facts::state::{self, FOLDER};
+use crate::facts::server::{self, FOLDER};
+use crate::facts::{marks, state};
 use crate::steps::refusals::places::wrong_place;
 use crate::steps::servers::failover;
 use arcus_sdk::prelude::*;
@@ -18,18 +18,18 @@ probes! {
         volumes: Vec<Stored> = Vec::from_iter(layouts.iter().map(|it| Stored::ask(it, node))),
         unit: Observed<Option<ServiceFact>> = probe::service(UNIT),
         mounts: Observed<Vec<Mounted>> = probe::mounts(),
-        has_unlisted_disks: bool = state::has_unlisted_disks(cluster),
+        has_unlisted_disks: bool = server::has_unlisted_disks(cluster),
     }
 
     /// What a node has of one volume.
     struct Stored(layout: &Layout, node: &Node) {
-        exists: Observed<bool> = state::exists(format!("{FOLDER}/vols/{}", layout.volume)),
+        exists: Observed<bool> = server::exists(format!("{FOLDER}/vols/{}", layout.volume)),
         info: Observed<Option<FileFact>> = probe::content(format!("{FOLDER}/vols/{}/info", layout.volume), 65_536),
         bricks: Vec<Directory> = Vec::from_iter(layout.on(node).map(|it| Directory::ask(&it.path))),
     }
 
     struct Directory(path: &str) {
-        has_files: Observed<bool> = state::has_entries(path.into()),
+        has_files: Observed<bool> = server::has_entries(path.into()),
         inner: Observed<Option<DirectoryFact>> = marks::ask_folder(path),
         id: Observed<Output> = probe::query("volume-id", [path]),
     }
@@ -119,23 +119,10 @@ fn delete(config: &Config, layouts: &[&Layout], node: &Node, has_unit: bool, pla
         [volume] => format!("the volume {volume} with all its files"),
         _ => format!("the volumes {} with all their files", volumes.join(" and ")),
     };
-    let mut stopped = None;
-    if has_unit {
-        let daemon = plan.service("stop", node, UNIT).stopped().disabled();
-        let bricks = plan.command(
-            "stop-bricks",
-            node,
-            ["systemctl", "kill", "--signal=KILL", UNIT],
-        );
-        let open = paths.iter().map(|path| probe::open_files(*path).on(node));
-        stopped = Some(
-            bricks
-                .ignore_exit_status()
-                .until(open, "no program uses the bricks", 30)
-                .title("stop the bricks")
-                .after([&daemon]),
-        );
-    }
+    let stopped = has_unit.then(|| {
+        let [_, bricks] = stop(node, &paths, plan);
+        bricks
+    });
     let program = file(PROGRAM).content(include_str!("delete.sh")).mode(0o700);
     let program = plan.file("delete-program", node, program);
     let gone = paths
@@ -153,6 +140,20 @@ fn delete(config: &Config, layouts: &[&Layout], node: &Node, has_unit: bool, pla
     .timeout_s(DELETE_S)
     .disrupts(Disruption::Data)
     .after(stopped.iter().chain([&program]));
+}
+
+/// Stops glusterd, and then the bricks.
+pub fn stop(node: &Node, paths: &[&str], plan: &mut Plan) -> [Planned; 2] {
+    let daemon = plan.service("stop", node, UNIT).stopped().disabled();
+    let open = paths.iter().map(|path| probe::open_files(*path).on(node));
+    let argv = ["systemctl", "kill", "--signal=KILL", UNIT];
+    let bricks = plan
+        .command("stop-bricks", node, argv)
+        .ignore_exit_status()
+        .until(open, "no program uses the bricks", 30)
+        .title("stop the bricks")
+        .after([&daemon]);
+    [daemon, bricks]
 }
 
 /// Evaluates `stop-bricks`.

@@ -2,12 +2,12 @@
 
 use crate::config::layout::{Layout, Purpose};
 use crate::config::{Config, shards};
+use crate::facts::change::{self, Change};
 use crate::facts::identity::Identity;
 use crate::facts::mounts::{self, is_ours};
 use crate::facts::pool::Peer;
 use crate::facts::state::{Existence, State};
 use crate::facts::volume::Volume;
-use crate::steps::operations::remove_node;
 use crate::steps::refusals::{places, role, sharding};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeSet;
@@ -16,10 +16,9 @@ use std::collections::BTreeSet;
 pub fn report(cluster: &Cluster<Config>, states: &[State], plan: &mut Plan) {
     states.iter().for_each(|state| report_volume(state, plan));
     report_pools(&states[0], plan);
+    report_replaced(states, plan);
     for state in states {
-        if state.existence == Existence::Missing {
-            places::report(cluster, state.layout, &state.servers, plan);
-        }
+        places::report(cluster, state, plan);
         report_clients(cluster, state, plan);
     }
     sharding::report(cluster, states, plan);
@@ -31,13 +30,36 @@ fn report_volume(state: &State, plan: &mut Plan) {
     let (identity, layout) = (&state.identity, state.layout);
     let mut reported = BTreeSet::new();
     for server in &state.servers {
-        if let Some(volume) = server.volume() {
+        let can_change =
+            |it| state.change.is_some() && Change::find(it, identity, layout).is_some();
+        if let Some(volume) = server.volume().filter(|it| !can_change(it)) {
             let differences = volume.differences(identity, layout);
             // All members of a pool give the same answer: report it once.
             if !differences.is_empty() && reported.insert(differences.clone()) {
                 let problem = differs(layout, identity, volume, &differences);
                 plan.problem(problem.on(server.node));
             }
+        }
+    }
+}
+
+/// Refuses to replace a machine that runs. The fence of the new cluster file does not cover its bricks.
+fn report_replaced(states: &[State], plan: &mut Plan) {
+    let moved = || {
+        states
+            .iter()
+            .flat_map(|it| &it.change)
+            .flat_map(|it| &it.moved)
+    };
+    let peers = states[0].driver().known_peers().iter();
+    for peer in peers.filter(|it| it.is_connected()) {
+        if let Some((old, new)) = moved().find(|(old, _)| old.uuid == peer.uuid) {
+            let message = format!(
+                "{} replaces the storage node {}, which still runs",
+                new.node, old.host
+            );
+            let help = "run `arcus node remove OLD-NAME`, which waits for healing and stops its bricks, then `arcus apply`; if both have the same name, write the old address for the first command";
+            plan.problem(problem("gluster.old-node-runs", message).help(help));
         }
     }
 }
@@ -109,7 +131,7 @@ fn report_clients(cluster: &Cluster<Config>, state: &State, plan: &mut Plan) {
     if state.existence == Existence::Exists && layout.purpose == Purpose::Shared {
         let nodes = state.servers.iter().map(|server| server.node);
         let keepers: Vec<&Node> = nodes
-            .filter(|node| layout.on(node).next().is_some())
+            .filter(|node| layout.on(node).any(|it| !state.is_new(it)))
             .collect();
         role::changed(cluster, identity, layout, shared, &state.clients, &keepers)
             .into_iter()
@@ -136,7 +158,18 @@ fn warn_of_risks(state: &State, plan: &mut Plan) {
         );
     }
     let identity = &state.identity;
-    for name in unlisted(identity, state.driver().known_peers()) {
+    if let Some(volume) = state.driver().volume()
+        && state.change.is_none()
+        && identity.is_certain
+        && volume.differences(identity, state.layout).is_empty()
+    {
+        let message =
+            "the volume has other replica sets than the cluster file, so a fence can miss a set";
+        let help = format!("write {}", change::written(volume, identity));
+        plan.warn(problem("gluster.sets-differ", message).help(help));
+    }
+    let names = unlisted(identity, state.driver().known_peers());
+    for name in names.iter().filter(|it| !identity.is_former(it)) {
         let message = format!(
             "{name} is in the GlusterFS pool, but is not a storage node in the cluster file"
         );
@@ -173,19 +206,19 @@ pub fn differs(
     );
     // The usual cause: a storage node was removed from the cluster file.
     let unlisted = volume.unlisted(identity);
+    let sets = change::written(volume, identity);
     let help = match unlisted.first() {
-        Some(brick) if identity.is_certain => format!(
-            "add the node of {brick} to the cluster file again; to remove it for good: {}",
-            remove_node::by_hand(&[(&layout.volume, unlisted.clone())], brick.split(':').next().unwrap_or_default())
-        ),
         Some(brick) => format!(
-            "find out which machine has {brick}, and add it to the cluster file; it can be one that did not answer"
+            "add the node of {brick} to the cluster file again, or start it if it did not answer; to replace one node of a set, write the new node in its place in {sets}"
         ),
         None if layout.purpose == Purpose::Disks => format!(
             "give it the same nodes as the first volume, each with a brick like {}; if Arcus has not created it, {}",
-            layout.bricks[0].path, shards::WITHOUT
+            layout.bricks[0].path,
+            shards::WITHOUT
         ),
-        None => "Arcus never rebuilds a volume: choose another `volume` and `brick`, or change the cluster file to match the existing volume".to_owned(),
+        None => format!(
+            "Arcus never rebuilds a volume, and only adds whole replica sets: choose another `volume` and `brick`, or change the cluster file to match the existing volume, which has {sets}"
+        ),
     };
     problem("gluster.volume-differs", message)
         .at("/volume")

@@ -1,51 +1,100 @@
 //! Reports directories that cannot become bricks.
 
 use crate::config::Config;
-use crate::config::layout::{Layout, Purpose};
+use crate::config::layout::{Brick, Layout, Purpose};
 use crate::facts::marks;
 use crate::facts::mounts::covering;
-use crate::facts::state::{Place, Server};
+use crate::facts::server::Place;
+use crate::facts::state::State;
 use arcus_sdk::prelude::*;
 
-/// Reports directories that cannot become bricks of a new volume.
-pub fn report(cluster: &Cluster<Config>, layout: &Layout, servers: &[Server], plan: &mut Plan) {
-    let attempt = servers
-        .first()
-        .and_then(|server| server.attempt.known()?.as_ref());
-    let was_tried = marks::was_tried(layout, attempt);
-    for server in servers {
+/// Reports directories that cannot become the new bricks of a volume.
+pub fn report(cluster: &Cluster<Config>, state: &State, plan: &mut Plan) {
+    let layout = state.layout;
+    let attempt = state.servers[0].attempt.known().and_then(Option::as_ref);
+    // gluster itself refuses the unused brick of another volume in the pool.
+    let was_tried = marks::was_tried(layout, attempt) || state.change.is_some();
+    for brick in layout.bricks.iter().filter(|it| state.is_new(it)) {
+        let (server, place) = state.place(brick);
+        let (node, path) = (server.node, &brick.path);
         // The bricks for disks follow these; see `sharding::report`.
-        if let (Known(mounts), Purpose::Shared) = (&server.mounts, layout.purpose) {
-            for brick in layout.on(server.node) {
-                if let Some(problem) = wrong_place(&cluster.config, &brick.path, mounts) {
-                    plan.problem(problem.on(server.node));
-                }
-            }
-        }
-        let mut is_empty = true;
-        for (brick, place) in layout.on(server.node).zip(&server.bricks) {
-            if let Known(Some(directory)) = &place.directory
-                && holds_something(place)
-            {
-                is_empty = false;
-                let message = format!(
-                    "{} on {} is not empty: it has {} entries, possibly from an old volume",
-                    brick.path, server.node.name, directory.entries
-                );
-                let help = how_to_empty(layout, attempt);
-                plan.problem(
-                    problem("gluster.brick-not-empty", message)
-                        .on(server.node)
-                        .at("/brick")
-                        .help(help),
-                );
-            }
-        }
-        if let Some(problem) = marks::foreign(layout, server.node, &server.marks, was_tried)
-            && is_empty
+        if let (Known(mounts), Purpose::Shared) = (&server.mounts, layout.purpose)
+            && let Some(problem) = wrong_place(&cluster.config, path, mounts)
         {
+            plan.problem(problem.on(node));
+        }
+        let mut above = server.marks.clone();
+        above.retain(|it| std::path::Path::new(path).starts_with(&it.path));
+        if let Known(Some(DirectoryFact { entries, .. })) = &place.directory
+            && holds_something(place)
+        {
+            let message = format!(
+                "{path} on {} is not empty: it has {entries} entries, possibly from an old volume",
+                node.name
+            );
+            let help = how_to_empty(layout, attempt);
+            plan.problem(
+                problem("gluster.brick-not-empty", message)
+                    .on(node)
+                    .at("/brick")
+                    .help(help),
+            );
+        } else if let Some(problem) = marks::foreign(layout, node, &above, was_tried) {
             plan.problem(problem);
         }
+    }
+    for (_, new) in state.change.iter().flat_map(|it| &it.moved) {
+        require_copy(state, new, plan);
+    }
+}
+
+/// Reports why a lost brick cannot be filled again.
+pub fn report_lost(config: &Config, state: &State, brick: &Brick, plan: &mut Plan) {
+    let (server, place) = state.place(brick);
+    let (node, name, path) = (server.node, &brick.node, &brick.path);
+    if let Known(mounts) = &server.mounts {
+        let is_missing = |it: &&Mounted| {
+            std::path::Path::new(path).starts_with(&it.target)
+                && mounts.at(&it.target).is_some_and(|it| !it.live)
+        };
+        let unmounted = mounts
+            .iter()
+            .find(is_missing)
+            .map(|Mounted { target, .. }| {
+                let message = format!("{target} on {name} is in /etc/fstab, but is not mounted");
+                problem("gluster.brick-on-root", message)
+                    .help("mount the disk, then run `arcus repair`")
+            });
+        if let Some(problem) = unmounted.or_else(|| wrong_place(config, path, mounts)) {
+            plan.problem(problem.on(node));
+        }
+    }
+    if holds_something(place) {
+        let message = format!("{path} on {name} is not empty, and is not a brick");
+        let help = "move its files away, then run `arcus repair`";
+        plan.problem(
+            problem("gluster.brick-not-empty", message)
+                .on(node)
+                .help(help),
+        );
+    }
+    require_copy(state, brick, plan);
+}
+
+/// Another brick of its replica set must have the content of the files.
+fn require_copy(state: &State, brick: &Brick, plan: &mut Plan) {
+    let Brick { node, path, .. } = brick;
+    if !state
+        .copies_of(brick)
+        .any(|it| !it.arbiter && state.is_intact(it))
+    {
+        let message = format!("no node that answers has a full copy of {path} on {node}");
+        let help = "start the other storage nodes and mount the disks of their bricks, then run this command again";
+        plan.problem(
+            problem("gluster.no-copy", message)
+                .on(node.as_str())
+                .help(help),
+        );
     }
 }
 

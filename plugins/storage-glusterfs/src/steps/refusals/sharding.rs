@@ -2,7 +2,7 @@
 
 use crate::config::{Config, shards};
 use crate::facts::mounts::covering;
-use crate::facts::state::{Existence, State};
+use crate::facts::state::State;
 use crate::steps::refusals::places::wrong_place;
 use arcus_sdk::prelude::*;
 
@@ -13,9 +13,7 @@ const PROTECTIONS: [&str; 3] = ["auth.allow", "auth.ssl-allow", "server.ssl"];
 pub fn report(cluster: &Cluster<Config>, states: &[State], plan: &mut Plan) {
     match states {
         [first, second] => {
-            if second.existence == Existence::Missing {
-                report_places(&cluster.config, first, plan);
-            }
+            report_places(&cluster.config, first, second, plan);
             warn_if_unprotected(cluster, first, second, plan);
         }
         // The operator can have sharded the first volume.
@@ -32,14 +30,15 @@ pub fn report(cluster: &Cluster<Config>, states: &[State], plan: &mut Plan) {
 
 /// Reports new bricks that would not be on the file systems of the existing ones. `accept-brick-on-root` does not
 /// excuse a disk that is not mounted.
-fn report_places(config: &Config, first: &State, plan: &mut Plan) {
+fn report_places(config: &Config, first: &State, second: &State, plan: &mut Plan) {
     for server in &first.servers {
         let (node, Known(mounts)) = (server.node, &server.mounts) else {
             continue;
         };
-        let exists = server.knows_volume == Known(true);
-        for old in first.layout.on(node).map(|it| &it.path) {
-            let new = shards::brick(old);
+        let pairs = first.layout.on(node).zip(second.layout.on(node));
+        for (old, new) in pairs.filter(|(_, new)| second.is_new(new)) {
+            let exists = server.knows_volume == Known(true) && !first.is_new(old);
+            let (old, new) = (&old.path, &new.path);
             let refusal = |why: &str, help: &str| {
                 let message = format!(
                     "the brick {new} on {} must be on the disk of {old}, {why}",
@@ -52,15 +51,16 @@ fn report_places(config: &Config, first: &State, plan: &mut Plan) {
                 )
             };
             let found = if exists && !server.marks.iter().any(|mark| mark.path == *old) {
-                let help = "mount the disk; for a reinstalled node, run `arcus repair`; for a new disk, first follow the plan with `shards: false`";
+                let help =
+                    "mount the disk; for a new disk or a reinstalled node, run `arcus repair`";
                 refusal("which is unmounted, broken or new", help)
             } else if !exists && wrong_place(config, old, mounts).is_some() {
                 // The first volume has reported it.
                 None
-            } else if covering(old, mounts) != covering(&new, mounts) {
+            } else if covering(old, mounts) != covering(new, mounts) {
                 refusal("but one of the two is a mount point", shards::WITHOUT)
             } else {
-                wrong_place(config, &new, mounts)
+                wrong_place(config, new, mounts)
             };
             if let Some(problem) = found {
                 plan.problem(problem.on(node));

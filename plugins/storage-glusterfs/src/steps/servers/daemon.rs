@@ -5,7 +5,9 @@ use crate::config::layout::Layout;
 use crate::config::offers::UNIT;
 use crate::facts::mounts::covering;
 use crate::facts::pool::{self, error_line};
-use crate::facts::state::{Server, State};
+use crate::facts::server::Server;
+use crate::facts::state::State;
+use crate::steps::servers::unit;
 use arcus_sdk::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,11 +36,22 @@ pub fn install(
 ) -> Vec<Planned> {
     let node = server.node;
     let repository = repositories.on(node, &server.os, config, plan);
-    let mut before = vec![
-        plan.software("install", node, Software::GlusterServer, &server.os)
-            .after(&repository),
-    ];
-    // gluster creates the brick with the right mode, but not its parent directories.
+    let installed = plan
+        .software("install", node, Software::GlusterServer, &server.os)
+        .after(&repository);
+    let mut steps = vec![unit::plan(node, &installed, plan), installed];
+    steps.extend(directories(config, layout, server, plan));
+    steps
+}
+
+/// gluster creates a brick with the right mode, but not its parent directories.
+pub fn directories(
+    config: &Config,
+    layout: &Layout,
+    server: &Server,
+    plan: &mut Plan,
+) -> Vec<Planned> {
+    let node = server.node;
     let top = |path: &str| match &server.mounts {
         Known(mounts) => covering(path, mounts)
             .map_or("/", |mounted| mounted.target.as_str())
@@ -52,19 +65,21 @@ pub fn install(
         .on(node)
         .flat_map(|brick| between(&top(&brick.path), &brick.path))
         .collect();
-    for path in between {
+    let mut depths = BTreeSet::new();
+    Vec::from_iter(between.into_iter().enumerate().map(|(place, path)| {
         let depth = path.matches('/').count();
-        before.push(
-            plan.directory(&format!("directory-{depth}"), node, path, 0o755)
-                .known(&server.mounts),
-        );
-    }
-    before
+        let verb = match depths.insert(depth) {
+            true => format!("directory-{depth}"),
+            false => format!("directory-{depth}-{place}"),
+        };
+        plan.directory(&verb, node, path, 0o755)
+            .known(&server.mounts)
+    }))
 }
 
-fn run(server: &Server, plan: &mut Plan) -> Planned {
+pub fn run(server: &Server, plan: &mut Plan) -> Planned {
     let node = server.node;
-    // After a restart, glusterd stops its bricks until it sees a majority. So restart one running daemon at a time.
+    // Clients need a glusterd to find the bricks. So restart one running daemon at a time.
     let restarts = server.service.is_known_and(|service| {
         service
             .as_ref()

@@ -11,27 +11,21 @@ pub const PROGRAM: &str = "/usr/local/sbin/arcus-bricks";
 /// The agent runs it, so that the bricks themselves refuse a fenced node.
 pub const FENCE: &str = "/usr/local/sbin/arcus-storage-fence";
 
-/// Installs the program for fences on each storage node, and runs the watchdog once the volumes are started.
-pub fn plan(cluster: &Cluster<Config>, states: &[State], started: &[Planned], plan: &mut Plan) {
+/// The storage nodes, if the cluster file asks for a fast failover.
+fn nodes(cluster: &Cluster<Config>) -> impl Iterator<Item = &Node> {
+    storage(cluster)
+        .into_iter()
+        .filter(|_| cluster.fast_failover)
+}
+
+pub fn install_fence(
+    cluster: &Cluster<Config>,
+    states: &[State],
+    started: &[Planned],
+    plan: &mut Plan,
+) -> Vec<Planned> {
     let volumes = Vec::from_iter(states.iter().map(|it| it.layout.volume.as_str())).join(" ");
-    let path = format!("/etc/systemd/system/{WATCHDOG}");
-    for node in storage(cluster) {
-        let mut arguments = Vec::new();
-        for State { layout, .. } in states {
-            arguments.push(layout.volume.as_str());
-            arguments.extend(layout.on(node).map(|brick| brick.path.as_str()));
-        }
-        let unit = Unit::new("Watch the bricks of GlusterFS")
-            .set("After", UNIT)
-            .section("Service")
-            .set("ExecStart", format!("{PROGRAM} {}", arguments.join(" ")))
-            .set("ExecStartPre", "/bin/mkdir -p /run/arcus-metrics")
-            .set(
-                "ExecStopPost",
-                "/bin/rm -f /run/arcus-metrics/glusterfs.prom",
-            )
-            .set("Restart", "always")
-            .at_boot();
+    Vec::from_iter(nodes(cluster).map(|node| {
         let fence = include_str!("fence.sh").replace("<volume>", &volumes);
         let fence = plan.file(
             "fence-program",
@@ -48,6 +42,36 @@ pub fn plan(cluster: &Cluster<Config>, states: &[State], started: &[Planned], pl
                 start.clone().after([&fence]);
             }
         }
+        fence
+    }))
+}
+
+/// `started`: the steps after which all bricks exist.
+pub fn run_watchdog(
+    cluster: &Cluster<Config>,
+    states: &[State],
+    started: &[Planned],
+    plan: &mut Plan,
+) {
+    let path = format!("/etc/systemd/system/{WATCHDOG}");
+    for node in nodes(cluster) {
+        let mut arguments = Vec::new();
+        for State { layout, .. } in states {
+            arguments.push(layout.volume.as_str());
+            arguments.extend(layout.on(node).map(|brick| brick.path.as_str()));
+        }
+        let unit = Unit::new("Watch the bricks of GlusterFS")
+            .set("After", UNIT)
+            .set("StartLimitIntervalSec", 0)
+            .section("Service")
+            .set("ExecStart", format!("{PROGRAM} {}", arguments.join(" ")))
+            .set("ExecStartPre", "/bin/mkdir -p /run/arcus-metrics")
+            .set(
+                "ExecStopPost",
+                "/bin/rm -f /run/arcus-metrics/glusterfs.prom",
+            )
+            .restart_after(1)
+            .at_boot();
         let program = file(PROGRAM).content(include_str!("watchdog.sh"));
         let program = plan.file("watchdog-program", node, program.mode(0o755));
         let unit = plan.file("watchdog-unit", node, unit.file(WATCHDOG));

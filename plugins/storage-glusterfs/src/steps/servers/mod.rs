@@ -5,3 +5,4 @@ pub mod daemon;
 pub mod disk;
 pub mod failover;
 pub mod peers;
+pub mod unit;

@@ -82,9 +82,7 @@ while sleep 10; do
       echo "$brick has not served for 30 s; restarting it and glusterd"
       pkill -KILL -f -- "--brick-name $brick "
     done
-    # Its unit allows six starts in an hour. At the seventh, it would stay stopped.
-    systemctl reset-failed glusterd.service
-    # Unlike `gluster volume start force`, this takes no lock and changes nothing on other nodes.
+    # Unlike `gluster volume start force`, this takes no lock and changes nothing on other nodes. Other bricks keep running.
     systemctl try-restart glusterd.service
     unserved=0
   fi

@@ -3,7 +3,7 @@
 use crate::config::Config;
 use crate::config::layout::{Brick, Layout, gluster};
 use crate::facts::identity::{self, Identity};
-use crate::facts::state::{Existence, Server, State};
+use crate::facts::state::State;
 use crate::facts::volume::Listed;
 use crate::facts::{pool, status};
 use arcus_sdk::prelude::*;
@@ -12,29 +12,20 @@ use std::collections::BTreeMap;
 /// Seconds in which a new process of a brick tells glusterd its port.
 const START_S: u32 = 10;
 
-/// A brick whose directory does not have gluster's mark: its disk is not mounted, broken or new.
-struct LostBrick<'a> {
-    node: &'a Node,
-    brick: &'a Brick,
-    /// Whether there can be a directory in its place.
-    has_directory: bool,
-}
-
 /// Adds steps for each storage node. They are in sync unless a brick there is stopped or has no port. On a busy machine,
 /// glusterd does not always start its bricks again after the network was down, or starts one twice and loses its port.
 /// `driver` is asked for the status. Returns the last step.
 pub fn plan(state: &State, driver: &Node, started: &Planned, plan: &mut Plan) -> Planned {
     let (layout, volume) = (state.layout, state.layout.volume.as_str());
-    let lost = if state.existence == Existence::Exists {
-        find_lost(layout, &state.servers)
-    } else {
-        Vec::new()
-    };
+    let lost = state.lost();
     for brick in &lost {
-        plan.warn(brick.warning(volume));
+        plan.warn(warning(volume, brick));
     }
     // `force` makes such a directory a brick, even on the system disk, and gluster copies all files to it.
-    if lost.iter().any(|brick| brick.has_directory) {
+    if lost
+        .iter()
+        .any(|brick| !matches!(state.place(brick).1.directory, Known(None)))
+    {
         return started.clone();
     }
     let status = |node: &Node| {
@@ -56,7 +47,7 @@ pub fn plan(state: &State, driver: &Node, started: &Planned, plan: &mut Plan) ->
     let mut online: BTreeMap<&str, Planned> = BTreeMap::new();
     for server in &state.servers {
         let node = server.node;
-        if lost.iter().any(|brick| brick.node.name == node.name) {
+        if lost.iter().any(|brick| brick.node == node.name) {
             continue;
         }
         // On the node itself: the driver can change during an apply, but a step must keep its node.
@@ -102,33 +93,14 @@ pub fn plan(state: &State, driver: &Node, started: &Planned, plan: &mut Plan) ->
     before
 }
 
-/// Lost bricks on the nodes that answered.
-fn find_lost<'a>(layout: &'a Layout, servers: &[Server<'a>]) -> Vec<LostBrick<'a>> {
-    let mut lost = Vec::new();
-    for server in servers.iter().filter(|server| server.os.known().is_some()) {
-        for (brick, place) in layout.on(server.node).zip(&server.bricks) {
-            if !server.marks.iter().any(|mark| mark.path == brick.path) {
-                lost.push(LostBrick {
-                    node: server.node,
-                    brick,
-                    has_directory: !matches!(place.directory, Known(None)),
-                });
-            }
-        }
-    }
-    lost
-}
-
-impl LostBrick<'_> {
-    fn warning(&self, volume: &str) -> Problem {
-        let (name, path, brick) = (&self.node.name, &self.brick.path, self.brick.word());
-        let message = format!(
-            "{path} on {name} is not a brick of the volume {volume}; its disk may be unmounted, broken or new"
-        );
-        problem("gluster.brick-lost", message).on(self.node).help(format!(
-            "mount the disk, then run `arcus apply`; for a reinstalled node, run `arcus repair`; only if the disk is new, run on another storage node: `gluster volume reset-brick {volume} {brick} {brick} commit force`"
-        ))
-    }
+fn warning(volume: &str, Brick { node, path, .. }: &Brick) -> Problem {
+    let message = format!(
+        "{path} on {node} is not a brick of the volume {volume}; its disk may be unmounted, broken or new"
+    );
+    let help = "mount the disk, then run `arcus apply`; for a new disk or a reinstalled node, run `arcus repair`";
+    problem("gluster.brick-lost", message)
+        .on(node.as_str())
+        .help(help)
 }
 
 /// The node's bricks, with their names in the id of a step. An arbiter can have several.
@@ -206,7 +178,7 @@ fn to_start(
     if bricks.is_empty() {
         return Ok(Vec::new());
     }
-    // gluster stops the bricks of a node that loses the majority, and starts them when the other nodes are back.
+    // A command in a minority of the pool could contradict one in the majority.
     let peers = pool::peers(case.query("peers")?).unwrap_or_default();
     if Layout::of(cluster)?.has_majority() && !pool::has_majority(&peers) {
         return Ok(Vec::new());

@@ -2,6 +2,7 @@
 
 use crate::config::Config;
 use crate::config::layout::{Layout, storage};
+use crate::facts::change::Change;
 use crate::facts::identity::{self, Identity};
 use crate::facts::marks;
 use crate::facts::state::{Existence, State};
@@ -46,7 +47,7 @@ pub fn plan(
         .provides(milestone::STORAGE_READY)
 }
 
-/// Evaluates `create`: a storage node reports the volume with the bricks of the cluster file.
+/// Evaluates `create`: a storage node reports the volume with the bricks of the cluster file, or can get them.
 pub fn is_created(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let layout = Layout::of_case(cluster, case)?;
     let identity = Identity::of_case(cluster, case);
@@ -58,7 +59,8 @@ pub fn is_created(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         };
         if let VolumeInfo::Found(volume) = volume::volume_info(output) {
             let differences = volume.differences(&identity, &layout);
-            return if differences.is_empty() {
+            return if differences.is_empty() || Change::find(&volume, &identity, &layout).is_some()
+            {
                 met()
             } else {
                 will_fail(conflicts::differs(

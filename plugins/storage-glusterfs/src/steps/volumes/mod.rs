@@ -3,8 +3,10 @@
 pub mod access;
 pub mod bricks;
 pub mod create;
+pub mod growth;
 pub mod healing;
 pub mod mounting;
+pub mod placement;
 pub mod tls;
 pub mod tuning;
 

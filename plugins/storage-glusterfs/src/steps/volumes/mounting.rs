@@ -34,6 +34,8 @@ pub fn is_served(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
 }
 
+const FSTAB_PROGRAM: &str = "/usr/local/sbin/arcus-gluster-fstab";
+
 /// Installs the client on each node of the shared directory, and mounts the volumes. Returns these mounts.
 pub fn plan(
     cluster: &Cluster<Config>,
@@ -82,20 +84,63 @@ pub fn mount_volume(
     };
     let path = layout.target(shared);
     let (source, options) = mounts::wanted(&state.identity, layout, path, &client.mounts);
+    let found = client.mounts.known().and_then(|it| it.at(path));
+    let mut spec = mount(&source, path, "glusterfs").options(&options);
+    if let Some(old) = found.filter(|it| mounts::is_outdated(layout, &state.identity, it)) {
+        // The running client also knows the other servers.
+        if old.live && !tls::changes(config, state) {
+            let line = format!("{source} {path} glusterfs {} 0 0", options.join(","));
+            return rewrite_fstab(layout, node, &line, plan).after([installed, ready]);
+        }
+        spec = spec.over_mount(&old.source);
+    }
     let mut requests = vec![probe::mounts().on(node)];
     if tls::changes(config, state) {
         requests.insert(0, volume::ask(layout).on(state.driver().node));
     }
-    plan.mount(
-        &layout.id("mount"),
-        node,
-        mount(source, path, "glusterfs").options(&options),
-    )
-    .until(
-        requests,
-        format!("{path} is a mount of the volume {}", layout.volume),
-        20,
-    )
-    .after([installed, ready])
-    .provides(milestone::STORAGE_MOUNTED)
+    plan.mount(&layout.id("mount"), node, spec)
+        .until(
+            requests,
+            format!("{path} is a mount of the volume {}", layout.volume),
+            20,
+        )
+        .after([installed, ready])
+        .provides(milestone::STORAGE_MOUNTED)
+}
+
+fn rewrite_fstab(layout: &Layout, node: &Node, line: &str, plan: &mut Plan) -> Planned {
+    let program = file(FSTAB_PROGRAM).content(include_str!("fstab.sh"));
+    let program = plan.file(&layout.id("fstab-program"), node, program.mode(0o700));
+    plan.command(&layout.id("fstab"), node, [FSTAB_PROGRAM, line])
+        .until(
+            [probe::mounts().on(node)],
+            "the next mount uses the present servers",
+            10,
+        )
+        .title(format!(
+            "replace the old server of {} in /etc/fstab",
+            layout.volume
+        ))
+        .after([&program])
+        .provides(milestone::STORAGE_MOUNTED)
+}
+
+/// Evaluates `fstab`.
+pub fn is_in_fstab(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let layout = Layout::of_case(cluster, case)?;
+    let (source, options) = layout.mounted();
+    let path = layout.target(shared::directory(cluster)?);
+    let (_, noted) = mounts::found(path, case.fact(probe::mounts())?);
+    match noted {
+        Some(it)
+            if it.source == source && (it.fstab == Some(options) || it.boot_file.is_some()) =>
+        {
+            met()
+        }
+        Some(Mounted {
+            boot_file: Some(file),
+            ..
+        }) => unmet(format!("write {source} into {file}")),
+        _ => unmet("/etc/fstab has other servers"),
+    }
 }

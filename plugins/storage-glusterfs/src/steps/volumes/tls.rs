@@ -2,13 +2,13 @@
 
 use crate::config::Config;
 use crate::config::layout::Layout;
-use crate::facts::state::{CERTIFICATE, State};
+use crate::facts::server::{CERTIFICATE, KEY};
+use crate::facts::state::State;
 use crate::facts::volume::{self, Volume};
 use crate::steps::volumes;
+use arcus_sdk::copies::{self, Kept};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
-
-const KEY: &str = "/etc/ssl/arcus-gluster.key";
 
 #[rustfmt::skip]
 const CREATE: [&str; 14] = [
@@ -40,9 +40,7 @@ pub fn keys(cluster: &Cluster<Config>, state: &State, plan: &mut Plan) -> Keys {
         return BTreeMap::new();
     }
     let servers = Vec::from_iter(state.servers.iter().map(|it| it.node));
-
-    let has_it = |node: &&Node| state.server(node).has_certificate == Known(true);
-    let holder = servers.iter().copied().find(has_it);
+    let holder = holder(state, plan);
     let source = holder.unwrap_or(servers[0]);
     let mut created = plan
         .command("tls-key", source, CREATE)
@@ -54,7 +52,7 @@ pub fn keys(cluster: &Cluster<Config>, state: &State, plan: &mut Plan) -> Keys {
         .title("create the key for TLS");
     // A node that does not answer may have the key of the others.
     for node in servers.iter().filter(|_| holder.is_none()) {
-        created = created.known(&state.server(node).has_certificate);
+        created = created.known(&state.server(node).certificate);
     }
     let mut last = BTreeMap::from([(source.name.clone(), created.clone())]);
     for node in servers
@@ -69,6 +67,25 @@ pub fn keys(cluster: &Cluster<Config>, state: &State, plan: &mut Plan) -> Keys {
         });
     }
     last
+}
+
+/// The first server with key and certificate. If servers have different ones, the operator must choose.
+fn holder<'a>(state: &'a State, plan: &mut Plan) -> Option<&'a Node> {
+    let complete = state
+        .servers
+        .iter()
+        .map(|it| (it.node, state.server(it.node)));
+    let complete = complete.filter(|(_, it)| {
+        it.certificate.is_known_and(Option::is_some) && it.key.is_known_and(Option::is_some)
+    });
+    let keys = complete.clone().map(|(node, it)| (node, &it.key));
+    let certificates = complete.map(|(node, it)| (node, &it.certificate));
+    copies::holder(Kept::Key(KEY), keys)
+        .and_then(|_| copies::holder(Kept::Key(CERTIFICATE), certificates))
+        .unwrap_or_else(|conflict| {
+            plan.problem(conflict);
+            None
+        })
 }
 
 /// Removes the key from a node that leaves.

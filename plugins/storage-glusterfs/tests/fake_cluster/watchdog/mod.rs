@@ -18,13 +18,7 @@ fn a_brick_that_serves_is_left_alone_and_has_metrics() {
 fn a_brick_without_clients_is_killed_after_30_s() {
     let run = watch(&[("no-clients", 30..=90)]);
     assert_eq!((run.brick(), run.shards()), ("killed", "runs"));
-    assert_eq!(
-        run.systemctl(),
-        [
-            "reset-failed glusterd.service at 60 s",
-            "try-restart glusterd.service at 60 s"
-        ]
-    );
+    assert_eq!(run.systemctl(), ["try-restart glusterd.service at 60 s"]);
     assert_eq!(run.metric("serves"), "0");
 }
 
