@@ -48,6 +48,11 @@ impl Plugin for Gluster {
         Ok(())
     }
 
+    fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        checks::health::check(cluster, &layout::read(cluster)?, checks);
+        Ok(())
+    }
+
     fn requirements(cluster: &Cluster<Config>) -> Result<RequirementSet, Vec<Problem>> {
         match disks::mistakes(cluster) {
             mistakes if mistakes.is_empty() => Ok(requirements::all(cluster)),
@@ -129,4 +134,4 @@ impl Disks for Gluster {
     }
 }
 
-arcus_sdk::export!(storage + requirements + membership + fencing + disks + firewall + maintenance + drills + preflight: Gluster);
+arcus_sdk::export!(storage + requirements + membership + fencing + disks + firewall + maintenance + health + drills + preflight: Gluster);

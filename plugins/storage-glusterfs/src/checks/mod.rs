@@ -4,6 +4,7 @@ pub mod clients;
 pub mod copies;
 pub mod drills;
 pub mod fences;
+pub mod health;
 pub mod preflight;
 pub mod space;
 pub mod verify;

@@ -232,3 +232,35 @@ fn disk_of_a_brick_warns_from_90_percent_and_fails_when_full() {
         assert_eq!(check.outcome, outcome.unwrap_or(Outcome::Passed));
     }
 }
+
+#[test]
+fn quick_checks_name_a_stopped_brick_a_lost_mount_and_healing() {
+    const INDEX: &str = "/data/brick/.glusterfs/indices/xattrop";
+    let lab = converged();
+    let index = |node, name| lab.world().write(node, &format!("{INDEX}/{name}"), "");
+    let bad = || {
+        let all = lab.health().unwrap().into_iter();
+        Vec::from_iter(
+            all.filter(|it| it.outcome != Outcome::Passed)
+                .map(|it| it.detail),
+        )
+    };
+    for node in ["storage01", "storage02", "storage03"] {
+        index(node, "xattrop-1");
+    }
+    assert_eq!(bad(), [""; 0]);
+    for name in ["a", "b"] {
+        index("storage02", name);
+        index("storage03", name);
+    }
+    (lab.world().machine("storage01").memory).insert("brick-dead".into(), String::new());
+    (lab.world().machine("compute01").mounts).retain(|it| it.target != "/grdata");
+    assert_eq!(
+        bad(),
+        [
+            "2 of 3 bricks run: /data/brick on storage01 is stopped",
+            "2 files need healing",
+            "nothing is mounted at /grdata"
+        ]
+    );
+}

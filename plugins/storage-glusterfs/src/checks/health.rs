@@ -1,0 +1,96 @@
+//! The quick checks of `arcus status`. They run no command of gluster, which would wait for a node that is off.
+
+use crate::checks::clients::{self, Attached};
+use crate::checks::space;
+use crate::config::Config;
+use crate::config::layout::{Brick, Layout, storage};
+use crate::facts::mounts::{self, covering};
+use crate::facts::status;
+use arcus_sdk::prelude::*;
+use std::collections::BTreeMap;
+
+probes! {
+    struct Vitals(layouts: &[Layout], node: &Node) {
+        processes: Observed<Output> = probe::query("processes", []),
+        mounts: Observed<Vec<Mounted>> = probe::mounts(),
+        /// By the path of the brick.
+        backlogs: BTreeMap<String, Observed<Option<DirectoryFact>>> = BTreeMap::from_iter(
+            layouts.iter().flat_map(|it| it.on(node)).map(|it| (it.path.clone(), status::ask_backlog(it))),
+        ),
+    }
+}
+
+survey! {
+    struct Facts(cluster: &Cluster<Config>, layouts: &[Layout]) {
+        servers: PerNode<Vitals> = survey::each_of(storage(cluster), |it| Vitals::ask(layouts, it)),
+        mounted: Vec<PerNode<Attached>> = clients::ask(cluster, layouts),
+    }
+}
+
+pub fn check(cluster: &Cluster<Config>, layouts: &[Layout], checks: &mut Checks) {
+    let Facts { servers, mounted } = cluster.survey(Facts::ask(cluster, layouts));
+    let vitals = |brick: &Brick| {
+        servers
+            .get(&brick.node)
+            .expect("all storage nodes were asked")
+    };
+    let bricks = || layouts.iter().flat_map(|it| &it.bricks);
+
+    let faults = Vec::from_iter(bricks().filter_map(|it| fault(it, vitals(it))));
+    let (all, copies) = (
+        bricks().count(),
+        layouts[0].replica - usize::from(layouts[0].arbiter),
+    );
+    let summary = format!("{} of {all} bricks run", all - faults.len());
+    checks.of_cluster("bricks").is(match faults.is_empty() {
+        true => passed(format!("{copies} copies, {summary}")),
+        false => failed(format!("{summary}: {}", faults.join("; "))),
+    });
+
+    // Each good copy lists the file.
+    let backlog = |it: &Brick| vitals(it).backlogs[&it.path].known().map(status::backlog);
+    let sets = layouts.iter().flat_map(Layout::sets);
+    match sets
+        .filter_map(|it| it.iter().filter_map(backlog).max())
+        .reduce(u64::saturating_add)
+    {
+        None => {}
+        Some(0) => checks.of_cluster("heal").passed("nothing to heal"),
+        Some(count) => checks
+            .of_cluster("heal")
+            .warned(format!("{count} files need healing")),
+    }
+
+    let used = |it: &Brick| mounts::percent_used(covering(&it.path, vitals(it).mounts.known()?)?);
+    if let Some(percent) = bricks().filter_map(used).max() {
+        checks
+            .of_cluster("space")
+            .passed(format!("fullest disk at {percent} %"));
+    }
+    for node in storage(cluster) {
+        let mounts = &servers.of(node).mounts;
+        (checks.on(node, "space")).evaluate(mounts, |it| space::finding(&layouts[0], node, it));
+    }
+    for (layout, seen) in layouts.iter().zip(&mounted) {
+        let (nodes, path) = clients::of(cluster, layout);
+        let is_volume = |it: &Mounted| mounts::server(layout, it).is_some();
+        for node in nodes {
+            clients::verify_mounted(layout, node, path, seen.of(node), is_volume, checks);
+        }
+    }
+}
+
+/// Why a brick does not serve.
+fn fault(Brick { node, path, .. }: &Brick, seen: &Vitals) -> Option<String> {
+    // A process with several bricks names only its first.
+    let runs = |text: &str| {
+        text.contains(&format!(" --brick-name {path} ")) || text.contains(" --brick-mux")
+    };
+    let why = match (&seen.processes, &seen.backlogs[path]) {
+        (Unknown(problem), _) if problem.code != "query.missing" => "does not answer",
+        (Known(output), _) if !runs(&output.text()) => "is stopped",
+        (_, Unknown(_) | Known(None)) => "has lost its disk",
+        _ => return None,
+    };
+    Some(format!("{path} on {node} {why}"))
+}
