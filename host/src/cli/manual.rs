@@ -13,7 +13,12 @@ fn commands(script: &str) -> Vec<Vec<String>> {
         // A quote can continue in the next line.
         let words = shlex::split(line)
             .unwrap_or_else(|| line.split_whitespace().map(str::to_owned).collect());
-        let is_operator = |word: &String| word == "$" || word.starts_with(['|', '&', '>', '<']);
+        let is_operator = |word: &String| {
+            word == "$"
+                || word
+                    .trim_start_matches('2')
+                    .starts_with(['|', '&', '>', '<'])
+        };
         for part in words.split(is_operator) {
             let command = Vec::from_iter(part.iter().skip_while(|it| it.contains('=')).cloned());
             if command.first().is_some_and(|program| program == "arcus") {
@@ -64,7 +69,7 @@ fn each_command_in_the_manual_parses() {
 fn wrong_commands_are_found() {
     let mut parser = super::args::command();
     for (script, in_sentence, is_wrong) in [
-        ("arcus schema > file # comment", false, false),
+        ("arcus schema 2>log > file # comment", false, false),
         ("cd x && A=b arcus plan \\\n --nonsense", false, true),
         ("arcus nonsense", true, true),
         ("arcus init --network nonsense", true, true),
