@@ -58,7 +58,9 @@ impl Admin<'_> {
                     compat::list::<Listed>("nodes").on(self.node),
                     probe::job(format!("drain:{}", node.name)).on(self.node),
                     probe::query("undrained", [node.name.as_str()]).on(self.node),
-                    compat::list::<Tolerant>("tolerant-pods").on(self.node),
+                    compat::list::<Tolerant>("tolerant-pods")
+                        .matching(format!("spec.nodeName={}", node.name))
+                        .on(self.node),
                 ],
                 format!("the pods of {} run on other nodes", node.name),
                 30,

@@ -130,10 +130,22 @@ pub fn pods(world: &mut World, run: &Invocation) -> Option<Output> {
             run.prints(sandbox(node).unwrap_or_default())
         }
         (_, Some("# storage-from-pod")) => run.prints(own("open storage").unwrap_or_default()),
+        (_, Some("# pull")) => pull(&own("registries").unwrap_or_default(), run),
         (_, Some("# dead-mounts")) => run.prints(own("dead mounts").unwrap_or_default()),
         ([.., "logs", _] | [.., "job", "arcus-verify", _, _], _) => run.prints(""),
         _ => return None,
     })
+}
+
+/// Each line of `answers` has the beginning of a URL, and an HTTP status or an exit code of curl. Other URLs deliver.
+fn pull(answers: &str, run: &Invocation) -> Output {
+    let script = String::from_utf8_lossy(&run.stdin);
+    let mut answers = answers.lines().filter_map(|it| it.split_once(' '));
+    let answer = answers.find(|(url, _)| script.contains(&format!(" url='{url}")));
+    match answer.and_then(|it| it.1.parse().ok()).unwrap_or(200) {
+        code @ ..100 => run.fails(code, format!("curl: ({code})")),
+        status => run.prints(format!("{status}\n")),
+    }
 }
 
 /// Names of all objects of this kind.
@@ -238,14 +250,18 @@ fn serve(world: &mut World) {
         Vec::from_iter(world.memory.get("record").map(record))
     });
     world.serve("v1/pods", |world| {
-        let tolerant = |name: &str| {
+        let tolerant = |name: &str, node: &str| {
             let (namespace, name) = name.split_once('/')?;
-            let mut pod = pod(namespace, name, "");
+            let mut pod = pod(namespace, name, node);
             pod["spec"]["tolerations"] = json!([{ "operator": "Exists" }]);
             Some(pod)
         };
         let names = world.memory.get("tolerant pods").map_or("", String::as_str);
-        names.split_whitespace().filter_map(tolerant).collect()
+        let mut pods = Vec::new();
+        for name in names.split_whitespace() {
+            pods.extend(world.nodes.iter().filter_map(|it| tolerant(name, &it.name)));
+        }
+        pods
     });
 }
 

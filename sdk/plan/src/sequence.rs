@@ -56,6 +56,13 @@ pub struct Sequence {
     behind: Vec<Vec<usize>>,
     /// Steps by the milestone that they provide, and their node.
     providers: BTreeMap<String, BTreeMap<String, Vec<usize>>>,
+    /// For each step, the steps that follow it or need one of its milestones.
+    followers: Vec<Vec<usize>>,
+    /// For each step, the first step of its lane.
+    lanes: Vec<usize>,
+    /// The steps that may have become blocked. A hundred nodes have too many steps to check all after each change.
+    unchecked: BTreeSet<usize>,
+    failed: BTreeSet<usize>,
 }
 
 /// A plan that can never be executed.
@@ -131,12 +138,16 @@ impl Sequence {
         }
         let mut sequence = Self {
             behind: vec![Vec::new(); items.len()],
+            followers: Vec::new(),
+            lanes: lanes(&items),
+            unchecked: BTreeSet::new(),
+            failed: BTreeSet::new(),
             items,
             after,
             providers,
         };
         sequence.check_milestones()?;
-        sequence.check_cycles()?;
+        sequence.link()?;
         sequence.recheck_affected();
         sequence.block();
         sequence.keep_order();
@@ -159,7 +170,7 @@ impl Sequence {
             let is_blocked = |place: &usize| matches!(self.items[*place].state, State::Blocked(_));
             before.extend(own.into_iter().filter(|place| !is_blocked(place)));
         }
-        self.check_cycles()
+        self.link()
     }
 
     /// Lets the steps of this plugin on a node run before those of all other plugins there.
@@ -178,8 +189,9 @@ impl Sequence {
                 after.extend(first.get(item.step.node.as_str()).into_iter().flatten());
             }
         }
+        self.link()?;
         self.block();
-        self.check_cycles()
+        Ok(())
     }
 
     /// Whether a step waits for another step of its own plugin, or for a milestone.
@@ -228,32 +240,23 @@ impl Sequence {
     /// The steps that may start now, in order: at most one per node and one per group, including running steps. Jobs
     /// about other nodes are an exception.
     pub fn ready(&self) -> Vec<usize> {
-        let mut busy = BTreeSet::new();
+        let mut busy = vec![false; self.items.len()];
         let mut groups: BTreeSet<(&str, &str)> = BTreeSet::new();
-        for item in self
-            .items
-            .iter()
-            .filter(|item| item.state == State::Running)
-        {
-            busy.insert(lane(item));
-            groups.extend(group(item));
+        for (place, item) in self.items.iter().enumerate() {
+            if matches!(item.state, State::Running) {
+                busy[self.lanes[place]] = true;
+                groups.extend(group(item));
+            }
         }
-        let mut stopped: BTreeSet<(&str, &str)> = BTreeSet::new();
         let mut ready = Vec::new();
         for (place, item) in self.items.iter().enumerate() {
-            // A failure stops its group.
-            if matches!(item.state, State::Failed) {
-                stopped.extend(group(item));
-            }
-            let free = group(item)
-                .is_none_or(|group| !stopped.contains(&group) && !groups.contains(&group));
-            if item.state == State::Waiting
-                && free
-                && !busy.contains(&lane(item))
+            if matches!(item.state, State::Waiting)
+                && !busy[self.lanes[place]]
+                && group(item).is_none_or(|group| !groups.contains(&group))
                 && self.may_start(place, &[])
             {
                 groups.extend(group(item));
-                busy.insert(lane(item));
+                busy[self.lanes[place]] = true;
                 ready.push(place);
             }
         }
@@ -306,6 +309,13 @@ impl Sequence {
 
     /// Sets the result of a step. A failure blocks the steps after it.
     pub fn end(&mut self, place: usize, state: State) {
+        if state == State::Failed {
+            // It also stops its group.
+            self.failed.insert(place);
+            self.unchecked.extend(0..self.items.len());
+        } else if !state.is_over() {
+            self.unchecked.extend(&self.followers[place]);
+        }
         self.items[place].state = state;
         self.block();
     }
@@ -313,26 +323,18 @@ impl Sequence {
     /// Blocks a step, and the steps after it, for this round.
     pub fn hold_back(&mut self, place: usize, why: String) {
         if !self.items[place].state.is_over() {
-            self.items[place].state = State::Blocked(why);
-            self.block();
+            self.end(place, State::Blocked(why));
         }
     }
 
     /// Blocks all steps that can no longer run in this round, so that the round can end.
     fn block(&mut self) {
-        loop {
-            let mut changed = false;
-            for place in 0..self.items.len() {
-                if self.items[place].state != State::Waiting {
-                    continue;
-                }
-                if let Some(why) = self.blocked_by(place) {
-                    self.items[place].state = State::Blocked(why);
-                    changed = true;
-                }
-            }
-            if !changed {
-                return;
+        while let Some(place) = self.unchecked.pop_first() {
+            if self.items[place].state == State::Waiting
+                && let Some(why) = self.blocked_by(place)
+            {
+                self.items[place].state = State::Blocked(why);
+                self.unchecked.extend(&self.followers[place]);
             }
         }
     }
@@ -379,15 +381,9 @@ impl Sequence {
                 return Some(format!("it needs `{}`, but {why}", need.milestone));
             }
         }
-        if let Some(own) = group(item)
-            && let Some(failed) = self
-                .items
-                .iter()
-                .find(|other| other.state == State::Failed && group(other) == Some(own))
-        {
-            return Some(format!("`{}` of its group failed", failed.step.id));
-        }
-        None
+        let mut failed = self.failed.iter().map(|place| &self.items[*place]);
+        let failed = failed.find(|other| group(other).is_some() && group(other) == group(item))?;
+        Some(format!("`{}` of its group failed", failed.step.id))
     }
 
     fn check_milestones(&self) -> Result<(), GraphError> {
@@ -405,24 +401,33 @@ impl Sequence {
         Ok(())
     }
 
-    fn check_cycles(&self) -> Result<(), GraphError> {
-        // Kahn's algorithm for dependencies and milestones together.
-        let mut edges: Vec<BTreeSet<usize>> = vec![BTreeSet::new(); self.items.len()];
-        let mut incoming = vec![0_usize; self.items.len()];
+    /// Finds the followers of each step, after the dependencies have changed.
+    fn link(&mut self) -> Result<(), GraphError> {
+        self.followers = vec![Vec::new(); self.items.len()];
         for (place, item) in self.items.iter().enumerate() {
-            let mut before: BTreeSet<usize> = self.after[place].iter().copied().collect();
+            let mut before = self.after[place].clone();
             for need in &item.step.needs {
-                for (node, places) in self.providers.get(&need.milestone).into_iter().flatten() {
-                    if need.nodes.is_empty() || need.nodes.contains(node) {
-                        before.extend(places);
-                    }
+                let Some(nodes) = self.providers.get(&need.milestone) else {
+                    continue;
+                };
+                match need.nodes.as_slice() {
+                    [] => before.extend(nodes.values().flatten()),
+                    named => before.extend(named.iter().filter_map(|it| nodes.get(it)).flatten()),
                 }
             }
             for from in before {
-                if edges[from].insert(place) {
-                    incoming[place] += 1;
-                }
+                self.followers[from].push(place);
             }
+        }
+        self.unchecked = (0..self.items.len()).collect();
+        self.check_cycles()
+    }
+
+    /// Kahn's algorithm.
+    fn check_cycles(&self) -> Result<(), GraphError> {
+        let mut incoming = vec![0_usize; self.items.len()];
+        for next in self.followers.iter().flatten() {
+            incoming[*next] += 1;
         }
         let mut free: Vec<usize> = (0..self.items.len())
             .filter(|place| incoming[*place] == 0)
@@ -430,7 +435,7 @@ impl Sequence {
         let mut sorted = 0;
         while let Some(place) = free.pop() {
             sorted += 1;
-            for next in &edges[place] {
+            for next in &self.followers[place] {
                 incoming[*next] -= 1;
                 if incoming[*next] == 0 {
                     free.push(*next);
@@ -457,7 +462,10 @@ impl Sequence {
             if self.items[place].state == State::Waiting {
                 let node = &self.items[place].step.node;
                 let own = self.before_skipped(place, |step| step.node == *node);
-                self.after[place].extend(own);
+                for before in own {
+                    self.after[place].push(before);
+                    self.followers[before].push(place);
+                }
                 self.behind[place] = self.before_skipped(place, |_| true);
             }
         }
@@ -485,24 +493,26 @@ impl Sequence {
     fn recheck_affected(&mut self) {
         loop {
             let mut changed = false;
+            // The targets of the unfinished steps so far, by node.
+            let mut touched: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
             for place in 0..self.items.len() {
-                if self.items[place].state != State::LeftOut {
-                    continue;
-                }
-                let item = &self.items[place];
+                let Item { step, state, .. } = &self.items[place];
+                let touched = touched.entry(step.node.clone()).or_default();
                 let open = |other: &usize| !self.items[*other].state.is_over();
-                let waits =
-                    matches!(item.step.action, Action::Wait) && self.after[place].iter().any(open);
-                let targets = targets(&item.step);
-                let affected = (0..place).filter(open).any(|before| {
-                    let earlier = &self.items[before];
-                    let is_read = |target: &String| {
-                        targets.contains(target)
-                            || matches!(&item.step.action, Action::Service(it) if it.running && service_reads(it, target))
+                let is_affected = *state == State::LeftOut
+                    && match &step.action {
+                        Action::Wait => self.after[place].iter().any(open),
+                        Action::Service(it)
+                            if it.running && touched.iter().any(|path| service_reads(it, path)) =>
+                        {
+                            true
+                        }
+                        _ => !touched.is_disjoint(&targets(step)),
                     };
-                    earlier.step.node == item.step.node && self::targets(&earlier.step).iter().any(is_read)
-                });
-                if waits || affected {
+                if is_affected || !state.is_over() {
+                    touched.extend(targets(step));
+                }
+                if is_affected {
                     self.items[place].state = State::Waiting;
                     self.items[place].recheck = true;
                     changed = true;
@@ -560,6 +570,13 @@ fn lane(item: &Item) -> (&str, Option<&str>) {
         (Action::Job(_), Some(about), None) => (&step.node, Some(about)),
         _ => (&step.node, None),
     }
+}
+
+fn lanes(items: &[Item]) -> Vec<usize> {
+    let mut first = BTreeMap::new();
+    let each = items.iter().enumerate();
+    each.map(|(place, item)| *first.entry(lane(item)).or_insert(place))
+        .collect()
 }
 
 fn group(item: &Item) -> Option<(&str, &str)> {
@@ -697,6 +714,22 @@ mod tests {
         assert!(names(&sequence).is_empty());
         sequence.end(0, State::Done);
         assert_eq!(names(&sequence), ["b", "c"]);
+    }
+
+    /// This takes minutes if each change checks all steps.
+    #[test]
+    fn fifty_thousand_steps_are_held_back_one_by_one() {
+        let pair = |number: usize| {
+            let (id, node) = (format!("a{number}"), format!("n{}", number / 25));
+            let second = step(&format!("b{number}"), &node, &[&id]);
+            [(step(&id, &node, &[]), open()), (second, open())]
+        };
+        let steps = (0..25_000).flat_map(pair).collect();
+        let mut sequence = Sequence::new(vec![("p".into(), steps)]).unwrap();
+        for place in (2..50_000).step_by(2) {
+            sequence.hold_back(place, "not selected".into());
+        }
+        assert_eq!(sequence.waiting(), 2);
     }
 
     #[test]

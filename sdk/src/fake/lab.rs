@@ -24,7 +24,7 @@ use arcus_plan::placeholders;
 use arcus_plan::status::{StepStatus, requests, step_status};
 use arcus_plan::vet;
 use std::cell::{Cell, RefCell, RefMut};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
 
 type PlanFn = Rc<dyn Fn(Input) -> Result<Desired, Vec<Problem>>>;
@@ -149,14 +149,13 @@ impl<P> Lab<P> {
         let (world, contents) = (self.world.clone(), self.contents());
         let seen = unanswered.clone();
         // One call sees one snapshot: repeated probes get the same answer.
-        let mut snapshot: BTreeMap<String, Answer> = BTreeMap::new();
+        let mut snapshot: HashMap<Request, Answer> = HashMap::new();
         let round_trips = self.round_trips.clone();
         round_trips.set(0);
         let answers = move |requests: &[Request]| {
             let known = snapshot.len();
             let mut one = |request: &Request| {
-                let key = format!("{request:?}");
-                let given = snapshot.entry(key);
+                let given = snapshot.entry(request.clone());
                 let answer = given
                     .or_insert_with(|| answer(&world, &manifest, &contents, request))
                     .clone();
@@ -254,30 +253,25 @@ impl<P: Subject> Lab<P> {
     /// Evaluates the goals of these steps in one call. Returns each verdict with the goal's first missing answer.
     fn evaluate_goals(&self, steps: &[Step]) -> Vec<Option<(Verdict, Option<Problem>)>> {
         let (mut cases, mut seen, mut missing) = (Vec::new(), Vec::new(), Vec::new());
+        // As with the host, goals share the answers to equal probes.
+        let mut known: HashMap<&Request, u32> = HashMap::new();
+        let (manifest, contents) = (self.manifest(), self.contents());
         for step in steps {
             let Some(goal) = &step.goal else { continue };
-            let answers = self.answers(&goal.requests);
-            let places = (seen.len()..seen.len() + answers.len())
-                .map(|place| place as u32)
-                .collect();
-            missing.push(
-                answers
-                    .iter()
-                    .find_map(|answer| {
-                        answer
-                            .as_ref()
-                            .err()
-                            .filter(|problem| is_unanswered(problem))
-                    })
-                    .cloned(),
-            );
-            seen.extend(
-                goal.requests
-                    .iter()
-                    .cloned()
-                    .zip(answers)
-                    .map(|(request, answer)| Observation { request, answer }),
-            );
+            let mut places = Vec::new();
+            for request in &goal.requests {
+                places.push(*known.entry(request).or_insert_with(|| {
+                    seen.push(Observation {
+                        request: request.clone(),
+                        answer: plain_answer(&self.world, &manifest, &contents, request),
+                    });
+                    seen.len() as u32 - 1
+                }));
+            }
+            let mut errors = places
+                .iter()
+                .filter_map(|it| seen[*it as usize].answer.as_ref().err());
+            missing.push(errors.find(|it| is_unanswered(it)).cloned());
             cases.push(GoalInput {
                 step: step.id.clone(),
                 expect: goal.expect.clone(),

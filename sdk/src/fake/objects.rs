@@ -42,6 +42,26 @@ impl World {
         served.chain(stored).collect()
     }
 
+    /// The objects that match both selectors, for tests that bring their own host.
+    #[doc(hidden)]
+    pub fn select(
+        &self,
+        resource: &str,
+        namespace: Option<&str>,
+        labels: &str,
+        fields: &str,
+    ) -> Vec<Value> {
+        let mut all = self.objects(resource);
+        all.retain(|object| {
+            let metadata = &object["metadata"];
+            let field = |path: &str| path.split('.').fold(object, |value, key| &value[key]);
+            namespace.is_none_or(|it| metadata["namespace"] == it)
+                && matches(labels, |key| metadata["labels"][key].as_str())
+                && matches(fields, |it| field(it).as_str().or(Some("")))
+        });
+        all
+    }
+
     /// The API does not know this resource, as before the installation of a CRD.
     pub fn remove_resource(&mut self, resource: &str) {
         self.refuse_resource(resource, "");
@@ -88,19 +108,12 @@ pub(super) fn answer(
         None => {}
     }
     let fields = Fields::parse(&probe.fields).map_err(|why| request.problem("node.denied", why))?;
-    let all = world.objects(&probe.api_resource);
-    let selected = all.iter().filter(|object| is_selected(probe, object));
-    Ok(Fact::Objects(selected.map(|it| fields.of(it)).collect()))
-}
-
-fn is_selected(probe: &ObjectsProbe, object: &Value) -> bool {
-    let metadata = &object["metadata"];
-    let field = |path: &str| path.split('.').fold(object, |value, key| &value[key]);
-    (probe.namespace.iter()).all(|it| metadata["namespace"] == *it)
-        && matches(&probe.label_selector, |key| {
-            metadata["labels"][key].as_str()
-        })
-        && matches(&probe.field_selector, |it| field(it).as_str().or(Some("")))
+    let namespace = probe.namespace.as_deref();
+    let (labels, selector) = (&probe.label_selector, &probe.field_selector);
+    let selected = world.select(&probe.api_resource, namespace, labels, selector);
+    Ok(Fact::Objects(
+        selected.iter().map(|it| fields.of(it)).collect(),
+    ))
 }
 
 fn matches<'a>(selector: &str, value: impl Fn(&str) -> Option<&'a str>) -> bool {

@@ -6,6 +6,7 @@ use crate::fake::report::{Report, Round, Trouble};
 use crate::fake::subject::Subject;
 use arcus_contract::actions::{Action, Step};
 use arcus_contract::checks::Verdict;
+use arcus_contract::files::Content;
 use arcus_plan::envelope::Envelope;
 use arcus_plan::rounds::{self, MAX_ROUNDS, Repeats};
 use arcus_plan::sequence::{Sequence, State};
@@ -135,12 +136,12 @@ impl<P: Subject> Lab<P> {
 
     /// Executes the action of a step.
     pub(super) fn perform(&self, step: &Step) -> Result<(), String> {
-        let contents = self.contents();
-        // `contents` reads the world, so the step runs on a copy that then replaces the world.
-        let mut world = self.world.borrow().clone();
-        let said = perform(&mut world, &contents, self.name(), step);
-        self.world.replace(world);
-        said
+        let mut contents = self.contents();
+        // Only the copy of a node's file reads the world while the step changes it.
+        if matches!(&step.action, Action::File(it) if matches!(it.content, Content::NodeFile(_))) {
+            contents.world = (*self.world).clone().into();
+        }
+        perform(&mut self.world(), &contents, self.name(), step)
     }
 
     /// Waits for the goal as the host does: time passes between evaluations.
