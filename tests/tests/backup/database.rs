@@ -1,4 +1,4 @@
-//! A real MariaDB is saved under writes. Then the cluster is destroyed, and returns as `docs/tasks/backup.md` says.
+//! A real MariaDB is saved under writes. Then the cluster is destroyed, and returns as `docs/tasks/backup-databases.md` says.
 
 use std::time::Duration;
 
