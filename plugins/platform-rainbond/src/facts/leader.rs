@@ -64,8 +64,13 @@ impl Observations {
     /// Helm was killed. Until its record is removed, it refuses to run.
     pub fn is_interrupted(&self) -> bool {
         let is_running = |job: &Option<JobFact>| job.as_ref().is_some_and(|job| job.running);
-        self.status().is_some_and(|it| it.starts_with("pending"))
-            && !self.job.is_known_and(is_running)
+        self.status().is_some_and(setup::is_unfinished) && !self.job.is_known_and(is_running)
+    }
+
+    /// The unfinished run is not that of Arcus, which never rolls back or uninstalls. So it may still be running.
+    pub fn others_ran_helm(&self) -> bool {
+        matches!(self.status(), Some("pending-rollback" | "uninstalling"))
+            || matches!(&self.job, Known(Some(job)) if job.status == Some(0))
     }
 
     /// The operator restarts all gateways at the same time if their nodes or the repository of their images change.

@@ -71,3 +71,8 @@ pub fn revisions() -> List<Revision> {
 pub fn status(revisions: &[Revision]) -> Option<&str> {
     Some(&revisions.iter().max_by_key(|it| it.number())?.status)
 }
+
+/// Whether Helm is running, or was killed.
+pub fn is_unfinished(status: &str) -> bool {
+    status.starts_with("pending") || status == "uninstalling"
+}

@@ -10,7 +10,7 @@ use arcus_sdk::prelude::*;
 use serde_json::json;
 
 /// The operator accepts the adoption by this name.
-const ADOPTION: &str = "rainbond";
+pub const ADOPTION: &str = "rainbond";
 
 /// Adds the steps, and returns the last one. `None`: without a virtual address, nothing changes.
 pub fn plan(

@@ -5,7 +5,7 @@ use crate::config::{Config, compat, paths, values};
 use crate::facts::components::Components;
 use crate::facts::leader::Observations;
 use crate::facts::setup;
-use crate::steps::{backup, chart, definitions, storage};
+use crate::steps::{backup, chart, definitions, existing, storage};
 use arcus_kubernetes::helm;
 use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
@@ -79,7 +79,7 @@ pub fn plan(
         before.push(defined);
     }
     if observed.is_interrupted() {
-        before.push(recover(kubernetes, plan));
+        before.push(recover(kubernetes, observed, plan));
     }
     let step = install(cluster, kubernetes, observed, chart.is_new, &requests, plan).after(&before);
     HelmRun { step, requests }
@@ -143,23 +143,25 @@ fn install(
 }
 
 /// Removes the record of the run that was killed. All objects of Rainbond stay, and the next run continues with them.
-fn recover(kubernetes: Kubernetes<'_>, plan: &mut Plan) -> Planned {
-    let records =
-        "owner=helm,name=rainbond,status in (pending-install,pending-upgrade,pending-rollback)";
+fn recover(kubernetes: Kubernetes<'_>, observed: &Observations, plan: &mut Plan) -> Planned {
+    let records = "owner=helm,name=rainbond,status in (pending-install,pending-upgrade,pending-rollback,uninstalling)";
     let argv = kubernetes.command(&["delete", "secret", "--selector", records]);
-    plan.command("recover", kubernetes.leader, argv)
-        .until(
-            [setup::revisions().on(kubernetes.leader)],
-            "Helm can run again",
-            10,
-        )
-        .title("remove Helm's record of an interrupted run; Rainbond's data stays")
+    let (leader, expect) = (kubernetes.leader, "Helm can run again");
+    let step =
+        plan.command("recover", leader, argv)
+            .until([setup::revisions().on(leader)], expect, 10);
+    if !observed.others_ran_helm() {
+        return step.title("remove Helm's record of an interrupted run; Rainbond's data stays");
+    }
+    step.of(format!("{}@{}", existing::ADOPTION, leader.name))
+        .title("remove the record of a Helm run that others have started and not finished")
+        .disrupts(Disruption::Adopt)
 }
 
 /// Evaluates `recover`.
 pub fn is_recovered(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     match setup::status(&case.objects()?) {
-        Some(status) if status.starts_with("pending") => unmet(format!("the release is {status}")),
+        Some(status) if setup::is_unfinished(status) => unmet(format!("the release is {status}")),
         _ => met(),
     }
 }

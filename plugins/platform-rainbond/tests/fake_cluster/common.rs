@@ -291,7 +291,7 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
             run.prints("")
         }
         ["--namespace", "rbd-system", "delete", "secret", ..] => {
-            assert!(status(world).starts_with("pending"));
+            assert!(words.concat().contains(status(world)));
             world.memory.remove("release");
             run.prints("secret deleted\n")
         }

@@ -107,6 +107,7 @@ fn an_interrupted_installation_continues_and_keeps_its_data() {
         }
         other => panic!("{other:?}"),
     }
+    assert_eq!(step(&lab.plan().unwrap().steps, "recover:k1").disrupts, []);
     let report = lab.apply();
     assert!(report.performed().contains(&"recover:k1"));
     assert_eq!(lab.world().memory["data"], "users");
@@ -324,4 +325,17 @@ fn a_storage_class_without_volumes_can_be_corrected() {
     lab.fixture().config = r#"{"storage-class": "nfs"}"#.into();
     lab.apply();
     assert_eq!(lab.world().memory["used class"], "nfs");
+}
+
+#[test]
+fn an_unfinished_helm_run_of_others_is_removed_only_with_consent() {
+    let mut lab = installed("{}");
+    for status in ["pending-upgrade", "pending-rollback", "uninstalling"] {
+        lab.world().memory.insert("release".into(), status.into());
+        let steps = lab.plan().unwrap().steps;
+        let recover = step(&steps, "recover:rainbond@k1");
+        assert_eq!(recover.disrupts, [Disruption::Adopt]);
+        lab.apply();
+        assert_eq!(lab.world().memory["release"], "deployed");
+    }
 }
