@@ -91,7 +91,7 @@ fn containerd(files: &Output) -> Finding {
     match files.stdout.is_empty() {
         false => passed(REGISTRY),
         true => failed(format!(
-            "containerd has no settings for {}, so it cannot download images from there; write the file that docs/tasks/rainbond.md shows",
+            "containerd has no settings for {}, so it cannot download images from there; write the file that docs/tasks/rainbond-registry.md shows",
             REGISTRY
         )),
     }

@@ -8,7 +8,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::json;
 
 const RISK: &str = "anyone who knows the id can read and replace the images of applications";
-const ROTATE: &str = "write `hub-password: generated` below `rainbond:`, then run `arcus apply`; see docs/tasks/rainbond.md";
+const ROTATE: &str = "write `hub-password: generated` below `rainbond:`, then run `arcus apply`; see docs/tasks/rainbond-registry.md";
 
 /// The derived password.
 pub fn password(cluster: &Cluster<Config>) -> String {
