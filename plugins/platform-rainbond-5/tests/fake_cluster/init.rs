@@ -52,8 +52,8 @@ fn init_of_5_1_gets_all_settings() {
 
 /// More would slow down each first plan. Add probes to an existing batch instead.
 #[test]
-fn bare_nodes_are_read_in_three_round_trips() {
-    assert_eq!(lab(of_5_1()).round_trips(), Ok(3));
+fn bare_nodes_are_read_in_two_round_trips() {
+    assert_eq!(lab(of_5_1()).round_trips(), Ok(2));
 }
 
 #[test]

@@ -350,3 +350,10 @@ pub fn installed(config: &str) -> Lab<Rainbond> {
     lab.apply();
     lab
 }
+
+/// Why `apply` would wait for the components. This does not simulate the hour of that wait.
+pub fn why_not_ready(lab: &Lab<Rainbond>) -> String {
+    let mut steps = lab.plan().unwrap().steps;
+    steps.retain(|step| step.id == "ready:k1");
+    lab.missing(&steps).concat()
+}

@@ -2,7 +2,7 @@
 
 use crate::api::{PODS, with_field, workload};
 use crate::closed::{check, of_release_3, warns};
-use crate::common::{installed, with, world};
+use crate::common::{installed, why_not_ready, with, world};
 use crate::plans::step;
 use arcus_kubernetes::fake::{pod, waiting};
 use arcus_platform_rainbond::Rainbond;
@@ -98,10 +98,10 @@ fn apply_waits_until_the_console_has_the_new_settings() {
     let old = json!([{ "name": "REGION_TCP_DOMAIN", "value": "10.99.0.9" }]);
     let twice = json!([{ "name": "ENTERPRISE_ID" }, { "name": "ENTERPRISE_ID" }]);
     for (count, env) in [(2, old), (2, twice), (1, json!([]))] {
-        let mut lab = installed("{}");
+        let lab = installed("{}");
         let console = workload("rbd-app-ui", count, json!({ "image": "ui", "env": env }));
         set(&lab, "old console", &console.to_string());
-        let (_, why) = lab.failure();
+        let why = why_not_ready(&lab);
         assert!(why.contains("operator has not updated rbd-app-ui"), "{why}");
     }
 }

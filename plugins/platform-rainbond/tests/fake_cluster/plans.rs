@@ -193,8 +193,8 @@ fn rainbond_of_others_gets_the_virtual_address_and_keeps_its_settings() {
 fn apply_waits_until_a_new_gateway_node_has_its_gateway() {
     let mut world = foreign();
     world.memory.insert("old gateways".into(), "k1".into());
-    let mut lab = Lab::<Rainbond>::new(with(EXISTING, world));
-    let (_, trouble) = lab.failure();
+    let lab = Lab::<Rainbond>::new(with(EXISTING, world));
+    let trouble = crate::common::why_not_ready(&lab);
     assert!(
         trouble.contains("waiting for rbd-gateway on k2"),
         "{trouble}"

@@ -2,7 +2,7 @@
 
 use crate::api::{CLASSES, PODS, on_port_80, with_field, workload};
 use crate::closed::check;
-use crate::common::{MIRROR, foreign, installed, with};
+use crate::common::{MIRROR, foreign, installed, why_not_ready, with};
 use arcus_kubernetes::fake;
 use arcus_platform_rainbond::Rainbond;
 use arcus_sdk::contract::checks::Outcome;
@@ -235,10 +235,10 @@ fn apply_is_not_done_before_the_operator_and_the_provisioner_run() {
         ("rbd-system", "rainbond-operator-x"),
         ("arcus-storage", "arcus-storage-x"),
     ] {
-        let mut lab = installed("{}");
+        let lab = installed("{}");
         let pod = fake::waiting(fake::pod(namespace, name, "k2"), "ErrImagePull");
         lab.world().put_object(PODS, pod);
-        let trouble = lab.converge().expect_err("a pod waits").to_string();
+        let trouble = why_not_ready(&lab);
         assert!(trouble.contains("-x on k2: ErrImagePull"), "{trouble}");
     }
 }
