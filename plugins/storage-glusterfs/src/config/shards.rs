@@ -18,8 +18,9 @@ pub const OPTIONS: &[(&str, &str)] = &[
     (DELAY, "0"),
     // Bricks still give healing the least priority.
     ("cluster.shd-max-threads", "4"),
-    // These two are as in `virt`, the options of GlusterFS for images of virtual machines.
+    // Otherwise, clients ask only one set for a shard. After the volume has grown, they would take old shards for holes.
     ("cluster.lookup-optimize", "off"),
+    // As in `virt`, the options of GlusterFS for images of virtual machines.
     ("performance.quick-read", "off"),
 ];
 
@@ -41,7 +42,10 @@ pub fn brick(first: &str) -> String {
 
 /// Whether the option is one that shards depend on. GlusterFS also accepts a name without its first part.
 pub fn is_option(name: &str) -> bool {
-    name.trim_start_matches("features.").starts_with("shard") || name.contains("min-free-")
+    // The choice of the sets for new shards switches `open-behind`.
+    let parts = ["min-free-", "lookup-", "open-behind"];
+    name.trim_start_matches("features.").starts_with("shard")
+        || parts.iter().any(|it| name.contains(it))
 }
 
 pub fn is_on(value: &str) -> bool {

@@ -209,6 +209,17 @@ fn sharding_is_never_turned_off() {
 }
 
 #[test]
+fn no_option_of_the_cluster_file_hides_old_shards() {
+    const NAME: &str = "cluster.lookup-optimize";
+    let mut lab = Lab::new(sharded());
+    let start = r#""options": {"#;
+    edit(&mut lab, start, &format!(r#"{start}"{NAME}": "on", "#));
+    lab.apply();
+    assert_eq!(option(&lab, "data", NAME).unwrap(), "on");
+    assert_eq!(option(&lab, "data-disks", NAME).unwrap(), "off");
+}
+
+#[test]
 fn options_and_tls_change_on_both_volumes() {
     let mut lab = applied(sharded());
     edit(&mut lab, ON, r#""shards": true, "tls": true"#);
