@@ -5,7 +5,7 @@ use crate::checks::fences::{self, Watchdog};
 use crate::checks::{copies, space};
 use crate::config::layout::{Layout, Purpose, storage};
 use crate::config::offers::UNIT;
-use crate::config::{Config, disks};
+use crate::config::{Config, disks, options};
 use crate::facts::identity::{self, Identity};
 use crate::facts::volume::{self, Volume, VolumeInfo};
 use crate::facts::{pool, server, state};
@@ -230,10 +230,13 @@ fn options_finding(cluster: &Cluster<Config>, layout: &Layout, volume: &Volume) 
     {
         other.push("the replica sets for new shards are not chosen yet".into());
     }
-    if other.is_empty() {
-        passed("all set")
-    } else {
-        failed(other.join("; "))
+    match &other[..] {
+        [] => passed("all set"),
+        // Releases 1 to 4 have set it, and such a cluster is healthy.
+        [one] if !layout.fast && volume.option(options::SERVER_QUORUM) == Some("server") => {
+            warned(format!("{one}: an update of GlusterFS can stop all bricks"))
+        }
+        _ => failed(other.join("; ")),
     }
 }
 

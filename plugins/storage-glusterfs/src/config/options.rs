@@ -4,6 +4,8 @@ use crate::config::Config;
 use arcus_sdk::net::Ipv4Net;
 use arcus_sdk::prelude::*;
 
+pub const SERVER_QUORUM: &str = "cluster.server-quorum-type";
+
 /// Volume options that the plugin sets: name, value, and help for an operator who sets them, too.
 pub fn own_options(config: &Config, majority: bool) -> Vec<(&'static str, String, &'static str)> {
     // With two copies, a quorum would stop all writes when either node fails. The operator accepted the risk of
@@ -14,7 +16,7 @@ pub fn own_options(config: &Config, majority: bool) -> Vec<(&'static str, String
     vec![
         ("cluster.quorum-type", quorum.into(), "remove it"),
         // The quorum of clients protects the files. That of servers would end all bricks when an update restarts glusterd.
-        ("cluster.server-quorum-type", "none".into(), "remove it"),
+        (SERVER_QUORUM, "none".into(), "remove it"),
         ("network.ping-timeout", ping_timeout, "use `ping-timeout`"),
     ]
 }

@@ -97,6 +97,18 @@ fn changed_or_missing_volume_fails() {
 }
 
 #[test]
+fn the_quorum_of_earlier_releases_is_only_a_warning() {
+    let lab = converged();
+    volume(&mut lab.world(), |volume| {
+        let mut options = volume.options.iter_mut();
+        let quorum = options.find(|it| it.0 == "cluster.server-quorum-type");
+        quorum.unwrap().1 = "server".into();
+    });
+    let bad = Vec::from_iter(lab.bad_checks().into_iter().map(|it| it.1.outcome));
+    assert_eq!(bad, [Outcome::Warned]);
+}
+
+#[test]
 fn offline_bricks_and_unhealed_files_fail() {
     let dead = breaks(|world| {
         drop(
