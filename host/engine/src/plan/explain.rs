@@ -570,6 +570,8 @@ mod tests {
         assert!(plan(step("conf", "c2", &[]), false).await.is_empty());
         let drop_in = step("etc/systemd/system/a.service.d/x.conf", "c1", &[]);
         assert_eq!(plan(drop_in, false).await, ["run a (restarts a.service)"]);
+        let drop_in = step("etc/a.service.d/arcus-no-restart.conf", "c1", &[]);
+        assert_eq!(plan(drop_in, false).await, ["run a"]);
         let command = Action::Command(arcus_contract::actions::Command {
             argv: vec!["configure".into()],
             stdin: vec![],
