@@ -165,7 +165,10 @@ fn missing_peers(
         (it.block.to_string(), vec![via.to_string()])
     });
     expect("neighbours", "no hardware address of", &|it| {
-        (it.own().to_string(), vec![it.mac(), "PERMANENT".into()])
+        (
+            it.own().to_string(),
+            vec!["lladdr".into(), it.mac(), "PERMANENT".into()],
+        )
     });
     expect("forwarding", "no tunnel to", &|it| {
         (it.mac(), vec![it.address.to_string()])
