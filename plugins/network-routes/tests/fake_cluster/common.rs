@@ -44,3 +44,13 @@ pub fn fixture(world: World) -> Fixture {
 pub fn bare() -> Fixture {
     fixture(bare_world())
 }
+
+/// Bare machines with the names w1, w2 and so on.
+pub fn workers(count: usize) -> World {
+    let mut world = World::new();
+    for n in 1..=count {
+        world.node(&format!("w{n}"), &format!("10.99.0.{n}"), &["compute"]);
+    }
+    simulate(&mut world);
+    world
+}
