@@ -1,7 +1,7 @@
 //! The checks of `verify` and of `status`.
 
 use crate::ingresses::Objects;
-use crate::{Config, OBJECTS, PORTS, facts, gateways};
+use crate::{Config, OBJECTS, PORTS, certificates, conflicts, facts, gateways};
 use arcus_kubernetes::addon::{self, Addon};
 use arcus_kubernetes::api;
 use arcus_kubernetes::pods::{self, Pod};
@@ -38,6 +38,15 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Prob
         checks.of_cluster("strict").warned(
             "uploads end after 60 s, the prefix /api also matches /api-docs, and Traefik publishes pages that nginx would protect",
         );
+    }
+    let mut others = objects.classes.iter().filter(|it| !conflicts::is_own(it));
+    if let Some(class) = others.find(|it| it.default == "true") {
+        (checks.of_cluster("default-class")).warned(conflicts::second_default(&class.name).message);
+    }
+    // All gateways read the same Secrets.
+    let works = |node: &&Node| seen.gateways.state(node).is_known_and(Result::is_ok);
+    if let Some(gateway) = gateways(cluster).into_iter().find(works) {
+        certificates::check(cluster, gateway, leader, objects, checks);
     }
     Ok(())
 }

@@ -112,7 +112,7 @@ fn nginx_class() -> Problem {
     problem("traefik.class", message).at("/strict").help(help)
 }
 
-fn second_default(name: &str) -> Problem {
+pub fn second_default(name: &str) -> Problem {
     let message = format!(
         "`{name}` is a second default ingress class, so a new Ingress without a class may not reach the gateways"
     );

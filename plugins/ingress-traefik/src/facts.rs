@@ -39,6 +39,7 @@ object! {
         pub class: Option<String> = "spec.ingressClassName",
         pub default_backend: Option<Backend> = "spec.defaultBackend",
         pub rules: Vec<Rule> = "spec.rules",
+        pub tls: Vec<Tls> = "spec.tls",
         pub addresses: Option<Value> = "status.loadBalancer.ingress",
     }
 }
@@ -80,6 +81,13 @@ pub struct Target {
 pub enum Port {
     Name(String),
     Number(u16),
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Tls {
+    pub hosts: Vec<String>,
+    pub secret_name: String,
 }
 
 /// The pods of Traefik.

@@ -1,5 +1,6 @@
 //! Ingress plugin for Traefik: one pod on each gateway brings HTTP requests to applications.
 
+mod certificates;
 mod checks;
 mod conflicts;
 mod facts;

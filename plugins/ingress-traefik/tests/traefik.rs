@@ -118,7 +118,9 @@ fn a_default_class_of_an_addon_refuses_no_plan() {
     let mut lab = Lab::<Traefik>::new(bare());
     lab.apply();
     add_class(&mut lab.world(), "traefik", true);
-    add_class(&mut lab.world(), "public", true);
+    finds(&lab, ("default-class", None), "`public`", |world| {
+        add_class(world, "public", true)
+    });
     let warnings = lab.plan().unwrap().warnings;
     assert!(
         warnings
@@ -351,4 +353,68 @@ fn strict_needs_admission_policies() {
         .unwrap_err()
         .to_string();
     assert!(refused.contains("traefik.kubernetes-version"), "{refused}");
+}
+
+/// What the query `certificates` prints on 1 January 2027. The first word of a name chooses its certificate.
+fn certificates(names: &str) -> String {
+    let lines = names.split('/').skip(1).map(|name| {
+        let (from, until, valid) = match name.split('.').next().unwrap() {
+            "old" => (2026, "Dec 29 00:00:00 2026", name),
+            "soon" => (2026, "Jan 30 00:00:00 2027", name),
+            "early" => (2027, "Jan  1 00:00:00 2028", name),
+            "closed" => return format!("name: {name}\n"),
+            _ => (2026, "Jan 31 00:00:00 2027", "a.test, DNS:*.Shop.test"),
+        };
+        format!("name: {name}\nNot Before: Feb  1 00:00:00 {from} GMT\nNot After : {until} GMT\nDNS:{valid}\n")
+    });
+    format!("now: 1798761600\n{}", String::from_iter(lines))
+}
+
+#[test]
+fn verify_names_each_bad_certificate_among_hundreds() {
+    let mut world = world();
+    world.simulate(|_, run| {
+        let script = String::from_utf8_lossy(&run.stdin);
+        Some(run.prints(certificates(script.split('\'').nth(1)?)))
+    });
+    let secret = json!({ "metadata": { "namespace": "a", "name": "tls" } });
+    world.put_object("v1/secrets", secret);
+    let mut lab = Lab::<Traefik>::new(with(STRICT, world));
+    lab.apply();
+    let add = |name: &str, host: &str, tls: Value| {
+        let spec = json!({ "rules": [{ "host": host }], "tls": [tls] });
+        let ingress = json!({ "metadata": { "namespace": "a", "name": name }, "spec": spec });
+        lab.world().put_object(INGRESSES, ingress);
+    };
+    let says = || {
+        let mut checks = lab.verify().unwrap().checks.into_iter();
+        checks.find(|it| it.id == "certificates").unwrap().detail
+    };
+    let wildcard = || json!({ "hosts": ["*.shop.test"] });
+    add("any", "", wildcard());
+    add(
+        "long",
+        &format!("{}.shop.test", "a".repeat(130)),
+        wildcard(),
+    );
+    (0..298).for_each(|n| add(&format!("n{n}"), &format!("n{n}.shop.test"), wildcard()));
+    assert_eq!(says(), "300 of 300 are valid for 30 days or more");
+
+    for name in ["soon", "old", "early", "closed", "a.b.shop"] {
+        add(
+            name,
+            &format!("{name}.test"),
+            json!({ "secretName": "tls" }),
+        );
+    }
+    add("lost", "lost.test", json!({ "secretName": "gone" }));
+    let expected = [
+        "a/old: the certificate for old.test expired 3 days ago",
+        "a/early: the certificate for early.test is not valid yet",
+        "a/closed: the TLS handshake for closed.test fails",
+        "a/a.b.shop: the Secret `tls` has no certificate for a.b.shop.test, or a wrong key",
+        "a/lost: there is no Secret `gone` for lost.test",
+        "a/soon: the certificate for soon.test expires in 29 days",
+    ];
+    assert_eq!(says(), expected.join("; "));
 }

@@ -351,3 +351,16 @@ fn a_reset_removes_only_a_flannel_that_arcus_has_installed() {
     lab.resetting(false);
     assert!(lab.apply().performed().is_empty());
 }
+
+#[test]
+fn packet_loss_and_a_crashed_pod_are_found_on_their_node() {
+    let mut lab = Lab::<Flannel>::new(bare());
+    lab.apply();
+    (lab.world().machine("w1").memory).insert("loses".into(), "10".into());
+    let checks = lab.verify().unwrap().checks;
+    assert!((of(&checks, "packet-loss", Some("w1")).detail).contains("10 %"));
+    (lab.world().machine("w1").memory).insert("crashes".into(), String::new());
+    let quick = lab.health().unwrap();
+    assert!((of(&quick, "running", Some("w1")).detail).contains("is not Ready"));
+    assert!((of(&quick, "running", Some("w2")).detail).contains("is Ready"));
+}

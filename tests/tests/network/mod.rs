@@ -1,5 +1,6 @@
 //! Pod networks and network policies.
 
+pub mod causes;
 mod flannel;
 mod policies;
 mod real;

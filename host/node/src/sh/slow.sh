@@ -103,16 +103,26 @@ reach() {
   command -v bash >/dev/null || return 127
   bash -c '
     set -f
-    folder=$1; shift; total=$#; number=0
-    try() { exec 2>"$folder/reach.$1"; exec 9<>"/dev/tcp/$2/$3" && echo open >"$folder/reach.$1"; }
-    # Waits up to 3 s for the attempts that run, then ends them.
+    folder=$1; shift; pairs=("$@"); total=$#; first=0; number=0
+    try() { exec 2>>"$folder/reach.$1"; exec 9<>"/dev/tcp/${2% *}/${2#* }" && echo open >&2; }
+    # Tries the next pairs for up to 3 s. Each gets three attempts, so that packet loss does not look like a firewall.
     finish_attempts() {
-      for ((turn = 0; turn < 60; turn++)); do [ -z "$(jobs -pr)" ] && break; sleep 0.05; done
+      for ((turn = 0; turn < 60; turn++)); do
+        waits=
+        for ((next = first; next < number; next++)); do
+          [ -s "$folder/reach.$next" ] && continue
+          waits=yes
+          case $turn in 0 | 10 | 30) try "$next" "${pairs[next]}" & ;; esac
+        done
+        [ "$waits" ] || break
+        sleep 0.05
+      done
+      first=$number
       for pid in $(jobs -pr); do kill "$pid" 2>/dev/null; done
       wait 2>/dev/null
     }
     for pair; do
-      try "$number" ${pair% *} ${pair#* } & number=$((number + 1))
+      : >"$folder/reach.$number"; number=$((number + 1))
       if ((number % 128 == 0)); then finish_attempts; fi
     done
     finish_attempts

@@ -2,7 +2,9 @@
 
 mod common;
 mod drift;
+mod loss;
 mod mesh;
 mod policies;
 mod programs;
 mod properties;
+mod size;
