@@ -94,6 +94,7 @@ pub mod bundle;
 mod checks;
 mod cluster;
 mod content;
+pub mod copies;
 mod drill;
 mod export;
 mod fact;
@@ -142,9 +143,9 @@ pub use plan::{CommandStep, Plan, Planned};
 pub use plugin::{Disks, Gateway, Kubernetes, Migration, Network, Plugin, Preflight, Storage};
 pub use probes::Asks;
 pub use problem::problem;
-pub use survey::Survey;
 #[doc(hidden)]
 pub use serde_json as __json;
+pub use survey::Survey;
 pub use system::{Family, Software};
 pub use unit::Unit;
 

@@ -142,6 +142,20 @@ fn a_secret_is_given_once_and_a_replaced_control_plane_copies_it() {
 }
 
 #[test]
+fn copies_of_a_secret_that_differ_need_the_value() {
+    let differing = || {
+        let mut world = installed();
+        world.write("k2", SECRET, "\"newer\"");
+        with(TWO, world)
+    };
+    let found = Lab::<Addons>::new(differing().without_secret("word")).refusal();
+    assert!(found[0].message.ends_with("on k1; another on k2"));
+    assert!(found[0].help.as_ref().unwrap().contains("--secret word="));
+    let mut lab = Lab::<Addons>::new(differing());
+    assert_eq!(lab.apply().performed(), ["secret-word:k2"]);
+}
+
+#[test]
 fn releases_of_others_need_consent_and_removed_ones_stay() {
     let mut world = installed();
     record(&mut world, "app", 1, "deployed", "");

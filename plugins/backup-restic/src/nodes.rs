@@ -3,6 +3,7 @@
 use crate::Config;
 use crate::status::Kind;
 use arcus_sdk::FileSpec;
+use arcus_sdk::copies::{self, Kept};
 use arcus_sdk::prelude::*;
 use arcus_sdk::timer::Hourly;
 
@@ -13,6 +14,8 @@ const WANTED: &str = "/var/lib/arcus-backup/wanted";
 pub const NOTES: &str = "/var/lib/arcus-backup/notes";
 /// With the password, a node can read all keys of the cluster. So only this many workers get it.
 const MAX_WORKERS: usize = 2;
+/// The names of [`Savers::wanted`], as steps and as secrets.
+const NAMES: [&str; 3] = ["settings", "backup-password", "repository-password"];
 
 probes! {
     /// One of the files of [`Savers::wanted`].
@@ -159,6 +162,19 @@ impl<'a> Savers<'a> {
         })
     }
 
+    /// Refuses passwords that differ between the nodes, unless the operator gives them again.
+    pub fn compare(&self, seen: &PerNode<Vec<Written>>) -> Result<(), Problem> {
+        for (place, name) in NAMES.into_iter().enumerate() {
+            let kept = self.all().into_iter().filter_map(|node| {
+                let found = seen.of(node).get(place)?;
+                (found.matches.problem()?.code == "file.content-unknown")
+                    .then_some((node, &found.exists))
+            });
+            copies::holder(Kept::Secret(name), kept)?;
+        }
+        Ok(())
+    }
+
     /// Adds the steps for restic, the program and its settings. A node keeps a password that the operator does not give again.
     pub fn install(
         &self,
@@ -174,8 +190,7 @@ impl<'a> Savers<'a> {
             plan.package("install", node, "restic"),
             plan.file("program", node, program()),
         ];
-        let names = ["settings", "backup-password", "repository-password"];
-        for ((name, wanted), found) in names.into_iter().zip(self.wanted(node)).zip(seen) {
+        for ((name, wanted), found) in NAMES.into_iter().zip(self.wanted(node)).zip(seen) {
             match (&found.matches, &found.exists) {
                 (Unknown(why), Known(there)) if why.code == "file.content-unknown" => {
                     let missing = problem(

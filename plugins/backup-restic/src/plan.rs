@@ -22,6 +22,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
         plan.warn(problem("backup.restoring", message).help("run `arcus restore` again"));
         return Ok(());
     }
+    savers.compare(&seen.written)?;
     let is_owner = |node: &&Node| seen.status.of(node).is_known_and(Status::is_owner);
     let owner = savers.all().into_iter().find(is_owner);
     if owner.is_none() && seen.status.known().any(|(_, it)| it.is_earlier()) {

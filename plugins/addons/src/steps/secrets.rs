@@ -3,6 +3,7 @@
 use super::files::Copied;
 use crate::config::{Config, Entry, FOLDER};
 use arcus_kubernetes::{addon::Addon, layout};
+use arcus_sdk::copies::{self, Kept};
 use arcus_sdk::prelude::*;
 use arcus_sdk::{FileSpec, quoted_secret};
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,14 +62,16 @@ fn store(
     folders: &[(&Node, Planned)],
     plan: &mut Plan,
 ) -> Result<Copied, Problem> {
-    let mut nodes = folders.iter().map(|(node, _)| *node);
+    let nodes = folders.iter().map(|(node, _)| *node);
     let has_it = |node: &Node| stored.of(node).file.is_known_and(Option::is_some);
     let is_missing = |node| matches!(&stored.of(node).compared, Unknown(why) if why.code == "file.content-unknown");
     let is_given = !nodes.clone().any(is_missing);
-    let wanted = match nodes.find(|node| has_it(node)) {
+    let files = nodes.map(|node| (node, &stored.of(node).file));
+    let wanted = match copies::holder(Kept::Secret(name), files) {
         _ if is_given => given(name),
-        Some(holder) => file(path(name)).from_node(holder, path(name)).mode(0o600),
-        None => {
+        Err(conflict) => return Err(conflict),
+        Ok(Some(holder)) => file(path(name)).from_node(holder, path(name)).mode(0o600),
+        Ok(None) => {
             let message = format!("an add-on needs the secret `{name}`");
             let help = format!("add `--secret {name}=prompt`, or `--secret {name}=file:PATH`");
             return Err(problem("addons.no-secret", message).help(help));

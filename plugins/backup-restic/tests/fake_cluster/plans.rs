@@ -147,3 +147,25 @@ fn the_last_backup_is_unknown_while_a_node_that_can_have_saved_it_is_down() {
     lab.world().machine("k1").reachable = false;
     assert_eq!(outcome(&lab), "unknown");
 }
+
+#[test]
+fn status_shows_the_age_of_each_kind_and_fails_when_it_is_late() {
+    let lab = applied();
+    for (hours, outcome) in [(14, "passed"), (28, "failed")] {
+        lab.world().now += 14 * 3600;
+        let all = lab.health().unwrap().into_iter();
+        let ages = all.filter(|it| it.node.is_none() && it.outcome.word() == outcome);
+        let expected = ["Kubernetes", "volumes"].map(|it| format!("{it}: {hours} hours old"));
+        assert_eq!(Vec::from_iter(ages.map(|it| it.detail)), expected);
+    }
+}
+
+#[test]
+fn passwords_that_differ_must_be_given_again() {
+    let mut fixture = bare().without_secret("backup-password");
+    fixture.world = applied().world().clone();
+    let path = "/var/lib/arcus-backup/wanted/password";
+    fixture.world.write("k2", path, "a newer password");
+    let found = Lab::<Restic>::new(fixture).refusal();
+    assert!(found[0].message.ends_with("k1, w1, w2; another on k2"));
+}

@@ -387,3 +387,15 @@ fn a_program_keeps_its_error_while_it_restarts_with_the_same_manifest() {
     assert_eq!(reason(&[("a", error), ("b", "Starting")]), "Starting");
     assert_eq!(reason(&[]), "");
 }
+
+#[test]
+fn the_operator_chooses_between_two_keys_for_secrets() {
+    const KEY: &str = "/etc/kubernetes/pki/arcus-encryption.yaml";
+    let mut lab = crate::common::installed();
+    let right = lab.world().text("k2", KEY);
+    lab.world().write("k1", KEY, "another");
+    assert!(lab.refusal()[0].message.ends_with("k1; another on k2, k3"));
+    lab.world().remove("k1", KEY);
+    lab.apply();
+    assert_eq!(lab.world().text("k1", KEY), right);
+}

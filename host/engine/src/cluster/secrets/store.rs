@@ -71,7 +71,7 @@ pub enum Known {
     None,
     /// No answer has a value, but some nodes did not answer, so none may be generated.
     Unknown,
-    /// Nodes store different values.
+    /// Nodes store different values. Each item names the nodes with one value.
     Conflict(Vec<String>),
 }
 
@@ -161,7 +161,7 @@ impl SecretStore {
             [] => Known::Unknown,
             many => Known::Conflict(
                 many.iter()
-                    .flat_map(|(_, nodes)| nodes.iter().cloned())
+                    .map(|(_, nodes)| Vec::from_iter(nodes.iter().cloned()).join(", "))
                     .collect(),
             ),
         }

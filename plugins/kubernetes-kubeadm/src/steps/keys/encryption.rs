@@ -4,6 +4,7 @@ use crate::config::paths::{self, KEY};
 use crate::facts::state::State;
 use crate::steps::shared::Prepared;
 use arcus_sdk::contract::files::{EncodedSecret, Encoding};
+use arcus_sdk::copies::{self, Kept};
 use arcus_sdk::prelude::*;
 
 /// The key has its own name in each cluster. So a restore can see whether it fits a snapshot.
@@ -49,6 +50,10 @@ pub fn plan(state: &State<'_>, prepared: &mut Prepared, plan: &mut Plan) {
         );
     }
     let joined = state.members().iter().filter(|node| state.has_joined(node));
+    let keys = joined.clone().map(|node| (*node, &state.plane(node).key));
+    if let Err(conflict) = copies::holder(Kept::Key(KEY), keys) {
+        return plan.problem(conflict);
+    }
     for node in joined.filter(|node| state.plane(node).key.is_known_and(Option::is_none)) {
         copy(state, node, &[], plan);
     }
