@@ -12,6 +12,8 @@ pub mod version;
 
 use crate::config::version::Version;
 use arcus_kubernetes::objects::Volumes;
+use arcus_kubernetes::registry::{Access, Registries};
+use arcus_sdk::contract::inputs::Proxy;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
@@ -21,7 +23,7 @@ pub const CHINA: &str = "registry.aliyuncs.com/google_containers";
 pub const ENCRYPTION: &str = "encryption-provider-config";
 
 // Defines `Config` from the schema in manifest.toml.
-arcus_sdk::settings!();
+arcus_sdk::settings! { registries: Registries }
 
 impl Config {
     pub(crate) fn is_hardened(&self) -> bool {
@@ -77,6 +79,20 @@ impl Config {
             }
         }
         mirrors
+    }
+
+    /// How containerd reaches registries.
+    pub(crate) fn access<'a>(&'a self, proxy: Option<&'a Proxy>) -> Access<'a> {
+        Access {
+            registries: &self.registries,
+            private: self.private_registry.as_deref(),
+            proxy,
+            is_rke2: false,
+        }
+    }
+
+    pub(crate) fn has_logins(&self) -> bool {
+        self.registries.values().any(|it| it.login.is_some())
     }
 
     /// `None`: the cluster file names no patch release.

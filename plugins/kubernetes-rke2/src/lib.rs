@@ -3,6 +3,7 @@
 mod certificates;
 mod config;
 mod existing;
+mod health;
 mod machine;
 mod nodes;
 mod paths;
@@ -36,6 +37,7 @@ impl Plugin for Rke2 {
         if !problems.is_empty() {
             return Err(problems);
         }
+        state.compare_tokens()?;
         let joined = nodes::plan(cluster, release, &state, plan);
         // `kubectl apply` would create a node that has not joined.
         let answers = |node: &&Node| state.answers(node) || state.entry(node).is_some();
@@ -68,6 +70,11 @@ impl Plugin for Rke2 {
             .on("apply-objects", |cluster, case| {
                 objects::are_applied(cluster, cluster.config.volumes(), case)
             })
+    }
+
+    fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
+        health::check(cluster, checks);
+        Ok(())
     }
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
@@ -120,4 +127,4 @@ impl Kubernetes for Rke2 {
     }
 }
 
-arcus_sdk::export!(kubernetes + requirements + membership + pending + preflight: Rke2);
+arcus_sdk::export!(kubernetes + requirements + membership + pending + preflight + health: Rke2);

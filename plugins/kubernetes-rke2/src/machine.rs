@@ -4,6 +4,7 @@ use crate::config::Config;
 use crate::release::Release;
 use crate::state::State;
 use crate::{paths, programs, settings};
+use arcus_kubernetes::registry::copy_authorities;
 use arcus_kubernetes::{layout, mark};
 use arcus_sdk::prelude::*;
 
@@ -161,6 +162,13 @@ fn files(
     let text = settings::text(cluster, state.endpoint, node, joins);
     let settings = file(paths::SETTINGS).content(text).mode(0o600);
     let mut done = vec![plan.file("configure", node, settings).after([folder])];
+    let place = (paths::AUTHORITIES, folder);
+    done.extend(copy_authorities(
+        &cluster.config.registries,
+        node,
+        place,
+        plan,
+    ));
     if let Some(text) = settings::registries(cluster) {
         let copy = file(paths::OWN_REGISTRIES)
             .content(text.clone())

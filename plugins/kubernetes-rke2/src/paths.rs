@@ -4,6 +4,8 @@ pub use arcus_kubernetes::paths::{CLOSED, FOLDER, MARK};
 
 /// Arcus's settings. RKE2 reads them after the operator's `config.yaml`, which Arcus never changes.
 pub const SETTINGS: &str = "/etc/rancher/rke2/config.yaml.d/arcus.yaml";
+/// Folder with the private authorities of registries.
+pub const AUTHORITIES: &str = "/etc/rancher/rke2";
 /// Mirrors and logins of image registries.
 pub const REGISTRIES: &str = "/etc/rancher/rke2/registries.yaml";
 /// Copy of [`REGISTRIES`] as Arcus wrote it. It tells this file from one that the operator has written or edited.

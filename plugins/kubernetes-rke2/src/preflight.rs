@@ -23,13 +23,12 @@ impl Preflight for Rke2 {
         if !config.image_bundle {
             let own = config.settings.get("system-default-registry");
             let images = own.and_then(|own| own.as_str()).unwrap_or("docker.io");
-            let private = config.private_registry.as_deref();
             registry::inspect(
                 cluster,
                 &nodes,
                 images,
                 &config.mirrors,
-                (private, None),
+                config.access(),
                 checks,
             );
         }

@@ -3,7 +3,7 @@
 use crate::config::Config;
 use crate::paths;
 use arcus_kubernetes::layout::{self, Endpoint, host};
-use arcus_kubernetes::registry::{LOGIN, authority};
+use arcus_kubernetes::registry::{LOGIN, Registries, authority, authority_path, server};
 use arcus_kubernetes::yaml;
 use arcus_sdk::prelude::*;
 use serde_json::{Map, Value, json};
@@ -90,6 +90,7 @@ pub fn registries(cluster: &Cluster<Config>) -> Option<Vec<Piece>> {
         let login = json!({ "auth": { "auth": yaml::secret(LOGIN) } });
         logins.insert(name.clone(), login);
     }
+    add_access(&cluster.config.registries, &mut logins);
     for (registry, urls) in &cluster.config.mirrors {
         let name = if registry == "_default" {
             "*"
@@ -105,4 +106,21 @@ pub fn registries(cluster: &Cluster<Config>) -> Option<Vec<Piece>> {
         }
     }
     (!all.is_empty()).then(|| [text![HEADER], yaml::pieces(&Value::Object(all))].concat())
+}
+
+/// Adds the operator's logins and authorities to the section `configs`.
+fn add_access(registries: &Registries, configs: &mut Map<String, Value>) {
+    for (name, entry) in registries {
+        // They differ only for Docker Hub. containerd looks for a login under the second.
+        for host in [name.as_str(), server(name)] {
+            let access = configs.entry(host).or_insert_with(|| json!({}));
+            if let Some(login) = &entry.login {
+                let auth = yaml::base64_secret(&format!("{}:", login.user), login.secret());
+                access["auth"] = json!({ "auth": auth });
+            }
+            if entry.authority.is_some() {
+                access["tls"] = json!({ "ca_file": authority_path(paths::AUTHORITIES, name) });
+            }
+        }
+    }
 }

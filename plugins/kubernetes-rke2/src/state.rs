@@ -6,6 +6,7 @@ use crate::{machine, paths, settings};
 use arcus_kubernetes::admin::Admin;
 use arcus_kubernetes::api::{self, Listed};
 use arcus_kubernetes::layout::{self, Endpoint};
+use arcus_sdk::copies::{self, Kept};
 use arcus_sdk::prelude::*;
 
 /// The state of all nodes.
@@ -129,6 +130,17 @@ impl<'a> State<'a> {
     /// Whether Arcus manages RKE2 on this machine for the first time.
     pub fn is_adopted(&self, node: &Node) -> bool {
         self.has_started(node) && self.machine(node).mark.is_known_and(Option::is_none)
+    }
+
+    /// Nodes get the leader's token. After `rke2 token rotate` on another server, that is the old one.
+    pub fn compare_tokens(&self) -> Result<(), Problem> {
+        let tokens = self
+            .members
+            .iter()
+            .map(|it| (*it, &self.machine(it).started));
+        let help = "copy that file from the server with the newest token to the other servers; then run `arcus apply`";
+        let holder = copies::holder(Kept::Key(paths::SERVER_TOKEN), tokens);
+        holder.map(drop).map_err(|it| it.help(help))
     }
 
     /// Whether the operator has configured registries before Arcus came.

@@ -9,7 +9,7 @@ use crate::{machine, paths, programs};
 use arcus_kubernetes::api::{self, Listed};
 use arcus_kubernetes::checks::{API_START_S, check_ready, reached, runs, succeeded, unlisted};
 use arcus_kubernetes::layout::{self, Endpoint, PORT};
-use arcus_kubernetes::{machines, test_pod::Test};
+use arcus_kubernetes::{machines, registry::pull, test_pod::Test};
 use arcus_sdk::prelude::*;
 use arcus_sdk::{Finding, files, startup_time_left};
 
@@ -33,6 +33,7 @@ survey! {
         test_pods: Option<Observed<Output>> = survey::one(state.leader, test.map(Test::start)),
         nodes: PerNode<Running> = survey::each_of(layout::all(cluster), |it| Running::ask(cluster, state, it)),
         servers: PerNode<Server> = survey::each(layout::control_planes(cluster), Server::ask(state.endpoint)),
+        images: Observed<Vec<pull::Images>> = survey::one(state.leader, probe::list::<pull::Images>()),
         dns: Observed<Vec<api::Name>> = survey::one(
             state.leader,
             probe::list::<api::Name>().resource("v1/services").namespace("kube-system").labels("k8s-app=kube-dns"),
@@ -83,6 +84,13 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         .of_cluster("unlisted")
         .evaluate(listed, |nodes| unlisted(cluster, nodes));
     check_snapshot(&facts.servers, checks);
+    let pulls = pull::Test {
+        mirrors: &cluster.config.mirrors,
+        access: cluster.config.access(),
+        needed: None,
+        images: facts.images.known().map_or(&[], Vec::as_slice),
+    };
+    pulls.verify(cluster, &all, checks);
     Ok(())
 }
 
@@ -141,7 +149,7 @@ fn look_and_test_pods(cluster: &Cluster<Config>, state: &State<'_>, checks: &mut
     facts
 }
 
-fn valid(output: &Output) -> Finding {
+pub fn valid(output: &Output) -> Finding {
     match certificates::first_expiry(output) {
         Some((time, false)) => passed(format!("valid until {time}")),
         Some((time, true)) => warned(format!(
@@ -152,7 +160,7 @@ fn valid(output: &Output) -> Finding {
 }
 
 /// All servers are healthy members of etcd.
-fn members(servers: &[&Node], nodes: &[Listed]) -> Finding {
+pub fn members(servers: &[&Node], nodes: &[Listed]) -> Finding {
     let wrong: Vec<String> = servers
         .iter()
         .filter_map(|node| match api::find(nodes, &node.name) {

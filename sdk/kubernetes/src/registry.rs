@@ -1,6 +1,13 @@
 //! The login of a private registry. Also checks whether nodes can download the images of Kubernetes, before anything is
 //! installed.
 
+mod access;
+pub mod pull;
+
+pub use access::{
+    Access, Entry, Login, Registries, authority_path, copy_authorities, is_project, server,
+};
+
 use crate::api;
 use arcus_sdk::contract::inputs::Proxy;
 use arcus_sdk::prelude::*;
@@ -46,16 +53,17 @@ pub fn way(url: &str, proxy: Option<&Proxy>) -> [String; 2] {
 }
 
 /// Adds the check `registry`. One of the mirrors, or the registry of `images`, must answer. That is a repository, or an
-/// image with its tag. `private`: the registry that has a login. The check does not try it. `proxy`: that of containerd.
-pub fn inspect<C>(
+/// image with its tag. The nodes have no logins and private authorities yet, so the check does not try them.
+pub fn inspect<'a, C>(
     cluster: &Cluster<C>,
     nodes: &[&Node],
     images: &str,
     mirrors: &Mirrors,
-    access: (Option<&str>, Option<&Proxy>),
+    access: impl Into<Access<'a>>,
     checks: &mut Checks,
 ) {
-    let found = reach(cluster, nodes, &urls(images, mirrors), access);
+    let access = access.into();
+    let found = reach(cluster, nodes, &urls(images, mirrors, access), access);
     for (node, found) in nodes.iter().zip(found) {
         checks.on(node, "registry").evaluate(&found, |it| match it {
             Ok(url) => passed(url.as_str()),
@@ -68,15 +76,16 @@ pub fn inspect<C>(
 
 /// Adds the check `other-registries`, for the images that other plugins usually need. It only warns, because the operator
 /// can have chosen others.
-pub fn inspect_others<C>(
+pub fn inspect_others<'a, C>(
     cluster: &Cluster<C>,
     nodes: &[&Node],
     images: &[&str],
     mirrors: &Mirrors,
-    access: (Option<&str>, Option<&Proxy>),
+    access: impl Into<Access<'a>>,
     checks: &mut Checks,
 ) {
-    let of_image = |image: &&str| reach(cluster, nodes, &urls(image, mirrors), access);
+    let access = access.into();
+    let of_image = |image: &&str| reach(cluster, nodes, &urls(image, mirrors, access), access);
     let found = Vec::from_iter(images.iter().map(of_image));
     for (place, node) in nodes.iter().enumerate() {
         let why = found.iter().find_map(|it| it[place].known()?.clone().err());
@@ -95,8 +104,9 @@ fn reach<C>(
     cluster: &Cluster<C>,
     nodes: &[&Node],
     urls: &[String],
-    (private, proxy): (Option<&str>, Option<&Proxy>),
+    access: Access<'_>,
 ) -> Vec<Observed<Result<String, String>>> {
+    let proxy = access.proxy;
     let with_curl = Vec::from_iter(urls.iter().map(|url| request("registry", url, proxy)));
     let with_curl = cluster.ask_each(nodes.iter().copied(), with_curl);
     let lacks_curl = |node: &&Node| matches!(with_curl.of(node).first(), Some(Unknown(it)) if it.code == "query.missing");
@@ -111,7 +121,7 @@ fn reach<C>(
         for (url, answer) in urls.iter().zip(answers) {
             let registry = url.split_inclusive("/v2/").next().unwrap_or(url);
             match answer {
-                Known(output) => match refusal(authority(url), private, output) {
+                Known(output) => match refusal(authority(url), access, output) {
                     None => return Known(Ok(registry.to_owned())),
                     Some(why) => refusals.push(format!("{registry}: {why}")),
                 },
@@ -125,39 +135,34 @@ fn reach<C>(
 
 /// Where containerd looks for images, in its order. A registry can answer itself, and send the request for a manifest on
 /// to a host that is blocked.
-fn urls(images: &str, mirrors: &Mirrors) -> Vec<String> {
+fn urls(images: &str, mirrors: &Mirrors, access: Access<'_>) -> Vec<String> {
     let (registry, name) = images.split_once('/').unwrap_or((images, ""));
-    let own = match registry {
-        "docker.io" => "registry-1.docker.io",
-        other => other,
-    };
     let manifest = name.rsplit_once(':');
     let path = manifest.map_or(String::new(), |(name, tag)| {
         format!("{name}/manifests/{tag}")
     });
-    let mirrors = mirrors.get(registry).or(mirrors.get("_default"));
-    let mirrors = mirrors
-        .into_iter()
-        .flatten()
-        .map(|url| url.trim_end_matches('/').to_owned());
-    let all = mirrors.chain([format!("https://{own}")]);
-    all.map(|url| format!("{url}/v2/{path}")).collect()
+    let roots = access.roots(registry, mirrors).into_iter();
+    roots.map(|root| format!("{root}/{path}")).collect()
 }
 
 /// Why images cannot come from the registry on this host, with this answer.
-fn refusal(host: &str, private: Option<&str>, output: &Output) -> Option<String> {
+fn refusal(host: &str, access: Access<'_>, output: &Output) -> Option<String> {
     if output.status != 0 {
-        return Some(api::reason(output));
+        let is_untrusted = String::from_utf8_lossy(&output.stderr)
+            .to_lowercase()
+            .contains("certificate");
+        return (!is_untrusted || !access.has_authority(host)).then(|| api::reason(output));
     }
+    let has_login = access.private == Some(host) || access.has_login(host);
     let text = output.text().to_lowercase();
     // The last answer counts, after redirections.
     let mut lines = text.lines().rev();
     let code = lines.find_map(|line| line.strip_prefix("http/")?.split(' ').nth(1));
     match code.unwrap_or_default() {
         // Registries give a token to everybody for public images.
-        "401" if private == Some(host) || text.contains("www-authenticate: bearer") => None,
+        "401" if has_login || text.contains("www-authenticate: bearer") => None,
         "401" => Some(format!(
-            "it asks for a login: write `private-registry: {host}`"
+            "it asks for a login: give {host} a `login` in `registries`"
         )),
         "403" => Some("it refuses this machine (status 403)".into()),
         code if code.starts_with('5') => Some(format!("it fails with status {code}")),
@@ -182,7 +187,7 @@ mod tests {
     }
 
     fn answer(status: i32, stdout: &str, stderr: &str) -> Option<String> {
-        refusal(HOST, None, &output(status, stdout, stderr))
+        refusal(HOST, (None, None).into(), &output(status, stdout, stderr))
     }
 
     #[test]
@@ -192,12 +197,7 @@ mod tests {
             "HTTP/2 401 \r\nwww-authenticate: Bearer realm=\"https://auth.docker.io/token\"\r\n";
         assert_eq!(answer(0, bearer, ""), None);
         for (status, stdout, stderr, wanted) in [
-            (
-                0,
-                BASIC,
-                "",
-                "write `private-registry: registry.example.com`",
-            ),
+            (0, BASIC, "", "give registry.example.com a `login`"),
             (0, "HTTP/1.1 403 Forbidden\r\n", "", "status 403"),
             (
                 60,
@@ -215,6 +215,9 @@ mod tests {
             let why = answer(status, stdout, stderr).unwrap();
             assert!(why.contains(wanted), "{why}");
         }
-        assert_eq!(refusal(HOST, Some(HOST), &output(0, BASIC, "")), None);
+        assert_eq!(
+            refusal(HOST, (Some(HOST), None).into(), &output(0, BASIC, "")),
+            None
+        );
     }
 }

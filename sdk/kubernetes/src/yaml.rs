@@ -15,7 +15,12 @@ pub fn secret(name: &str) -> Value {
 
 /// A string that has `prefix`, and then the secret of this name.
 pub fn secret_after(prefix: &str, name: &str) -> Value {
-    json!({ SECRET: [prefix, name] })
+    json!({ SECRET: [prefix, name, false] })
+}
+
+/// Like [`secret_after`], in Base64.
+pub fn base64_secret(prefix: &str, name: &str) -> Value {
+    json!({ SECRET: [prefix, name, true] })
 }
 
 /// The content of a YAML document with secrets. The host quotes them.
@@ -23,11 +28,15 @@ pub fn pieces(value: &Value) -> Vec<Piece> {
     let piece = |(place, part): (usize, &str)| match place % 2 {
         0 => Piece::Text(part.to_owned()),
         _ => {
-            let (prefix, name) = serde_json::from_str(part).unwrap_or_default();
+            let (prefix, name, is_base64) = serde_json::from_str(part).unwrap_or_default();
             Piece::EncodedSecret(EncodedSecret {
                 name,
                 prefix,
-                encoding: Encoding::Quoted,
+                encoding: if is_base64 {
+                    Encoding::Base64
+                } else {
+                    Encoding::Quoted
+                },
                 fallback: None,
             })
         }

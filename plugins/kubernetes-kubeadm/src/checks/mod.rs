@@ -14,6 +14,7 @@ use crate::config::Config;
 use crate::config::layout::{self, Endpoint};
 use crate::facts::state::State;
 use arcus_kubernetes::checks::unlisted;
+use arcus_kubernetes::registry::pull;
 use arcus_kubernetes::test_pod::Test;
 use arcus_sdk::prelude::*;
 
@@ -26,6 +27,7 @@ survey! {
         planes: PerNode<control_plane::Facts> =
             survey::each_of(layout::control_planes(cluster), |it| control_plane::Facts::ask(cluster, it)),
         addons: addons::Facts = survey::one(state.leader, addons::Facts::ask(&cluster.config)),
+        images: Observed<Vec<pull::Images>> = survey::one(state.leader, probe::list::<pull::Images>()),
         benchmark: PerNode<Observed<Output>> = survey::each(layout::all(cluster), probe::query("hardening", [])),
     }
 }
@@ -66,11 +68,31 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         control_plane::version(it.version, &cluster.config)
     });
     control_plane::check_members(cluster, state, checks);
+    check_pulls(cluster, state, &facts.images, checks);
     benchmark::verify(cluster, &facts.benchmark, checks);
     addons::verify(cluster, state, facts.addons, checks);
     (checks.of_cluster("unlisted")).evaluate(&state.listed, |it| unlisted(cluster, it));
     control_plane::check_snapshot(cluster, state, checks);
     Ok(())
+}
+
+/// Nodes with a bundle need no registry. Their mirrors can be those that `arcus bundle create` uses.
+fn check_pulls(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    images: &Observed<Vec<pull::Images>>,
+    checks: &mut Checks,
+) {
+    let (config, mut nodes) = (&cluster.config, layout::all(cluster));
+    nodes.retain(|it| state.answers(it) && state.report(it).first("bundle").is_none());
+    let pause = pause_image(config, state).filter(|_| !config.image_bundle);
+    let test = pull::Test {
+        mirrors: &config.mirrors(),
+        access: config.access(cluster.preparation.proxy.as_ref()),
+        needed: pause.as_deref(),
+        images: images.known().map_or(&[], Vec::as_slice),
+    };
+    test.verify(cluster, &nodes, checks);
 }
 
 /// The image of the test pods, which every node has. `None`: the API does not answer.

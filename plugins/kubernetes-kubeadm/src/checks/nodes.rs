@@ -20,7 +20,7 @@ use arcus_sdk::{Finding, files, kernel, startup_time_left};
 probes! {
     pub struct Facts(cluster: &Cluster<Config>, state: &State<'_>, node: &Node) {
         containerd: Observed<Option<ServiceFact>> =
-            probe::service_with(CONTAINERD_UNIT, containerd::files(&state.machine(node).system)),
+            probe::service_with(CONTAINERD_UNIT, containerd::files(&cluster.config, &state.machine(node).system)),
         kubelet: Observed<Option<ServiceFact>> = probe::service_with(KUBELET_UNIT, programs::kubelet_files(cluster)),
         images: Option<Observed<Option<ServiceFact>>> =
             cluster.config.image_bundle.then(|| probe::service_with(IMAGES_UNIT, [paths::IMAGES])),

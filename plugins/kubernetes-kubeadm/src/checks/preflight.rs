@@ -41,8 +41,7 @@ pub fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec
     if !config.image_bundle {
         let image = format!("{}/pause:{}", config.image_repository(), version.pause());
         let mirrors = config.mirrors();
-        let private = config.private_registry.as_deref();
-        let access = (private, cluster.preparation.proxy.as_ref());
+        let access = config.access(cluster.preparation.proxy.as_ref());
         registry::inspect(cluster, &nodes, &image, &mirrors, access, checks);
         let network = cluster.offers.network.as_ref();
         let mut others = vec!["docker.io/library/busybox:latest"];

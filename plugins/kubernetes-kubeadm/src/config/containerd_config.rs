@@ -2,7 +2,7 @@
 
 use crate::config::version::Version;
 use crate::config::{CgroupDriver, Config, paths};
-use arcus_kubernetes::registry::{LOGIN, authority};
+use arcus_kubernetes::registry::{Access, LOGIN, authority, authority_path, is_project, server};
 use arcus_sdk::prelude::*;
 use arcus_sdk::{Unit, base64_secret, quoted};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -64,6 +64,39 @@ pub fn text(config: &Config, version: Version, found: &str) -> String {
         .filter(|line| matches!(key(line), Some("root" | "state")))
         .map(|line| format!("{line}\n"))
         .collect();
+    let imports = match config.has_logins() {
+        true => format!("imports = [{}]\n", quoted(paths::LOGINS)),
+        false => String::new(),
+    };
+    format!(
+        "{HEADER} It overwrites manual changes. The original file is {}.arcus-original.\nversion = 2\n{imports}{places}\n{}",
+        paths::CONTAINERD,
+        section(config, version)
+    )
+}
+
+/// The file with the logins, which only root reads. A header in `hosts.toml` would not reach a registry's token service.
+/// It repeats the section, because in containerd 1 an imported section replaces the whole one.
+pub fn logins(config: &Config, version: Version) -> Vec<Piece> {
+    let mut pieces = text![
+        HEADER,
+        " It overwrites manual changes.\nversion = 2\n\n",
+        section(config, version)
+    ];
+    for (name, entry) in &config.registries {
+        if let Some(login) = &entry.login {
+            let table = format!(
+                "\n[plugins.\"io.containerd.grpc.v1.cri\".registry.configs.{}.auth]\n",
+                quoted(server(name))
+            );
+            pieces.extend(text![table, "  auth = \"", login.encoded(), "\"\n"]);
+        }
+    }
+    pieces
+}
+
+/// The settings for Kubernetes.
+fn section(config: &Config, version: Version) -> String {
     let pause = quoted(&format!(
         "{}/pause:{}",
         config.image_repository(),
@@ -78,10 +111,7 @@ pub fn text(config: &Config, version: Version, found: &str) -> String {
     };
     let systemd = config.cgroup_driver == CgroupDriver::Systemd;
     format!(
-        r#"{HEADER} It overwrites manual changes. The original file is {path}.arcus-original.
-version = 2
-{places}
-[plugins."io.containerd.grpc.v1.cri"]
+        r#"[plugins."io.containerd.grpc.v1.cri"]
   sandbox_image = {pause}
 
 [plugins."io.containerd.grpc.v1.cri".cni]
@@ -96,8 +126,7 @@ version = 2
 
 [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc.options]
   SystemdCgroup = {systemd}
-"#,
-        path = paths::CONTAINERD,
+"#
     )
 }
 
@@ -110,26 +139,39 @@ pub fn registries(
     has_bundle: bool,
 ) -> BTreeMap<String, Vec<Piece>> {
     let private = config.private_registry.as_deref();
+    let access = config.access(None);
     let local = Vec::from_iter(has_bundle.then(|| format!("http://{}", arcus_sdk::bundle::MIRROR)));
     let hosts_of = |(name, urls): (String, Vec<String>)| {
-        (name, hosts(&[local.clone(), urls].concat(), None, private))
+        (name, hosts(&[local.clone(), urls].concat(), None, access))
     };
     let own = private.map(|name| (name.to_owned(), vec![format!("https://{name}")]));
     let others = has_bundle.then(|| ("_default".to_owned(), Vec::new()));
     // A platform must not get the operator's login.
+    let of_platform = Access {
+        private: None,
+        ..access
+    };
     let brought = brought.iter().map(|registry| {
         (
             registry.name.clone(),
-            hosts(&registry.urls, Some(registry), None),
+            hosts(&registry.urls, Some(registry), of_platform),
         )
     });
-    let given = others.into_iter().chain(own).chain(config.mirrors());
-    brought.chain(given.map(hosts_of)).collect()
+    let mut all = BTreeMap::from_iter(brought);
+    let mut given = BTreeMap::from_iter(others.into_iter().chain(own).chain(config.mirrors()));
+    for name in config.registries.keys().filter(|it| !all.contains_key(*it)) {
+        let own = format!("https://{}", server(name));
+        let urls = given.entry(name.clone()).or_default();
+        if !urls.iter().any(|url| url.trim_end_matches('/') == own) {
+            urls.push(own);
+        }
+    }
+    all.extend(given.into_iter().map(hosts_of));
+    all
 }
 
-/// The URLs to download from, with the login and certificate of the registry. `private`: the host that gets the
-/// operator's login.
-fn hosts(urls: &[String], registry: Option<&Registry>, private: Option<&str>) -> Vec<Piece> {
+/// The URLs to download from, with the login and certificate of the registry.
+fn hosts(urls: &[String], registry: Option<&Registry>, access: Access<'_>) -> Vec<Piece> {
     let mut pieces = text![HEADER, " It overwrites manual changes.\n"];
     for url in urls {
         let host = quoted(url.trim_end_matches('/'));
@@ -139,7 +181,15 @@ fn hosts(urls: &[String], registry: Option<&Registry>, private: Option<&str>) ->
         if registry.is_some_and(|registry| !registry.verify_certificate) {
             pieces.extend(text!["  skip_verify = true\n"]);
         }
-        let own = (private == Some(authority(url))).then(|| secret(LOGIN));
+        // Otherwise containerd appends a second `/v2`.
+        if is_project(url) {
+            pieces.extend(text!["  override_path = true\n"]);
+        }
+        if access.has_authority(authority(url)) {
+            let path = authority_path(paths::CONTAINERD_FOLDER, authority(url));
+            pieces.extend(text![format!("  ca = {}\n", quoted(&path))]);
+        }
+        let own = (access.private == Some(authority(url))).then(|| secret(LOGIN));
         if let Some(login) = registry.and_then(login).or(own) {
             let header = format!("\n[host.{host}.header]\n  Authorization = \"Basic ");
             pieces.extend(text![header, login, "\"\n"]);

@@ -65,6 +65,10 @@ pub const KEY_COPY: &str = "/var/lib/arcus-kubernetes/encryption-key.yaml";
 pub const SNAPSHOT: &str = "/var/lib/etcd/snapshot.db";
 
 pub const CONTAINERD: &str = "/etc/containerd/config.toml";
+/// Folder of containerd's settings, and of the authorities of registries.
+pub const CONTAINERD_FOLDER: &str = "/etc/containerd";
+/// The settings of containerd with the logins of registries.
+pub const LOGINS: &str = "/etc/containerd/arcus-logins.toml";
 /// Registry mirrors, one folder for each registry.
 pub const MIRRORS: &str = "/etc/containerd/certs.d";
 pub const SOCKET: &str = "unix:///run/containerd/containerd.sock";

@@ -25,6 +25,7 @@ probes! {
         pub containerd_package: Observed<Option<String>> = probe::package("containerd"),
         pub containerd_unit: Observed<Option<ServiceFact>> = probe::service(CONTAINERD_UNIT),
         containerd_config: Observed<Option<FileFact>> = probe::content(paths::CONTAINERD, CONFIG_LIMIT),
+        pub logins: Observed<Option<FileFact>> = probe::file(paths::LOGINS),
         pub kubelet_package: Observed<Option<String>> = probe::package("kubelet"),
         /// It exists once the node has joined.
         kubelet_config: Observed<Option<FileFact>> = probe::content(paths::KUBELET_CONFIG, CONFIG_LIMIT),

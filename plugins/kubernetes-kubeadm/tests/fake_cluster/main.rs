@@ -16,6 +16,7 @@ mod plans;
 mod preflight;
 mod programs;
 mod properties;
+mod registries;
 mod replace;
 mod repository;
 mod reset;

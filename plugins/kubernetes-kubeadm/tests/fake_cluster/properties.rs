@@ -48,6 +48,10 @@ fn every_edit_is_applied_or_refused() {
             "/mirrors",
             r#"{"docker.io": ["https://mirror.example.com"]}"#,
         ),
+        (
+            "/registries",
+            r#"{"quay.io": {"login": {"user": "a", "password": "<secret:registry-login>"}}}"#,
+        ),
         ("/private-registry", r#""harbor.example.com""#),
         ("/services", r#""10.97.0.0/16""#),
         ("/pods", r#""10.77.0.0/16""#),

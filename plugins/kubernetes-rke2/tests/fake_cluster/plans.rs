@@ -72,6 +72,39 @@ fn the_login_of_a_private_registry_is_only_in_a_file_for_root() {
 }
 
 #[test]
+fn a_registry_gets_its_authority_and_login_and_is_tested() {
+    let config = r#"{"version": "1.34.3+rke2r1", "mirrors": {"docker.io": ["https://harbor.example/v2/hub"]},
+        "registries": {"harbor.example": {"authority": "ca.pem", "login": {"user": "user", "password": "<secret:harbor>"}}}}"#;
+    let mut lab = Lab::<Rke2>::new(with(config, world(&FEW)).secret("harbor", "pass"));
+    lab.apply();
+    let ca = "/etc/rancher/rke2/arcus-authority-harbor.example.pem";
+    let text = lab.world().text("w1", REGISTRIES).unwrap();
+    let access = format!(
+        "  harbor.example:\n    auth:\n      auth: dXNlcjpwYXNz\n    tls:\n      ca_file: \"{ca}\""
+    );
+    assert!(text.contains(&access), "{text}");
+    assert!(lab.world().read("w1", ca).is_some());
+    arcus_kubernetes::fake::finds(
+        &lab,
+        ("pull", Some("w1")),
+        "v2/hub refuses the login",
+        |world| {
+            let memory = &mut world.machine("w1").memory;
+            memory.insert("registries".into(), "https 401".into());
+        },
+    );
+}
+
+#[test]
+fn the_token_of_the_leader_does_not_replace_a_rotated_one() {
+    let mut lab = Lab::<Rke2>::new(with(CONFIG, world(&NODES)));
+    lab.apply();
+    lab.world()
+        .write("k2", "/var/lib/rancher/rke2/server/token", "rotated");
+    assert_eq!(lab.refusal()[0].code, "secret.conflict");
+}
+
+#[test]
 fn a_password_of_a_registry_becomes_a_secret_without_a_restart() {
     const PASSWORD: &str = "a$b&c/d\"e'f\\g<h> 密码";
     let with_password = |password: &str| {

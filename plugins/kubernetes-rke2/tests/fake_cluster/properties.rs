@@ -31,6 +31,10 @@ fn every_edit_is_applied_or_refused() {
             "/mirrors",
             r#"{"docker.io": ["https://mirror.example.com"]}"#,
         ),
+        (
+            "/registries",
+            r#"{"quay.io": {"login": {"user": "a", "password": "<secret:registry-login>"}}}"#,
+        ),
         ("/private-registry", r#""harbor.example.com""#),
         ("/cni", r#""cilium""#),
         ("/pods", r#""10.52.0.0/16""#),

@@ -5,6 +5,7 @@ use crate::config::version::Version;
 use crate::config::{Config, containerd_config, paths};
 use crate::facts::state::State;
 use crate::facts::system::SystemFacts;
+use arcus_kubernetes::registry;
 use arcus_sdk::prelude::*;
 
 /// Nodes that have joined restart containerd one at a time, so that a wrong setting stops only the first one.
@@ -20,19 +21,33 @@ pub fn plan(
     installed: &[Planned],
     plan: &mut Plan,
 ) -> Planned {
-    let facts = &state.machine(node).system;
+    let (config, facts) = (&cluster.config, &state.machine(node).system);
     let folder = plan
-        .directory("containerd-folder", node, "/etc/containerd", 0o755)
+        .directory("containerd-folder", node, paths::CONTAINERD_FOLDER, 0o755)
         .after(installed);
     let mut before = vec![folder.clone()];
     if facts.own_configuration().is_none() {
         let found = facts.containerd_text().unwrap_or_default();
-        before.extend(configure(cluster, version, node, &found, &folder, plan));
+        // containerd does not start if a file that it imports is missing.
+        let logins = config.has_logins().then(|| {
+            let logins = file(paths::LOGINS).content(containerd_config::logins(config, version));
+            plan.file("registry-logins", node, logins.mode(0o600))
+                .after([&folder])
+        });
+        let first = logins.as_ref().unwrap_or(&folder);
+        before.extend(configure(cluster, version, node, &found, first, plan));
+        if logins.is_none() && facts.logins.is_known_and(Option::is_some) {
+            plan.absent("old-logins", node, paths::LOGINS)
+                .after(&before);
+        }
+        before.extend(logins);
+    } else if config.has_logins() {
+        plan.problem(reads_no_logins(node));
     }
     before.extend(mirrors(cluster, state, node, &folder, plan));
     let runs = plan
         .service("run-containerd", node, CONTAINERD_UNIT)
-        .newer_than(files(facts))
+        .newer_than(files(config, facts))
         .after(&before);
     match facts.has_joined() {
         true => runs.rolling(RESTARTS),
@@ -92,13 +107,15 @@ fn mirrors(
         plan.problem(reads_no_mirrors(node));
     }
     let parent = (plan.directory("mirrors-folder", node, paths::MIRRORS, 0o755)).after([folder]);
+    let place = (paths::CONTAINERD_FOLDER, folder);
+    let authorities = registry::copy_authorities(&config.registries, node, place, plan);
     for (name, text) in registries {
         let path = format!("{}/{name}", paths::MIRRORS);
         let folder = plan.directory("mirror-folder", node, &path, 0o755);
         let folder = folder.of(subject(&name)).after([&parent]);
         let hosts = file(format!("{path}/hosts.toml")).content(text).mode(0o600);
         let hosts = plan.file("mirror", node, hosts).of(subject(&name));
-        written.push(hosts.after([&folder]));
+        written.push(hosts.after(authorities.iter().chain([&folder])));
     }
     written
 }
@@ -114,9 +131,20 @@ fn reads_no_mirrors(node: &Node) -> Problem {
     ))
 }
 
+fn reads_no_logins(node: &Node) -> Problem {
+    let message = format!(
+        "Arcus cannot give the logins of `registries` to containerd on {}",
+        node.name
+    );
+    problem("kubernetes.own-containerd", message).on(node).help(format!(
+        "others have written {}: remove it, and Arcus writes its own; or use `private-registry` instead of `login`",
+        paths::CONTAINERD
+    ))
+}
+
 /// Files that containerd reads when it starts. The operator decides when it reads a configuration of others.
-pub fn files(facts: &SystemFacts) -> Vec<&'static str> {
-    facts
-        .own_configuration()
-        .map_or(vec![paths::CONTAINERD, LIMITS], |_| vec![])
+pub fn files(config: &Config, facts: &SystemFacts) -> Vec<&'static str> {
+    let mut files = vec![paths::CONTAINERD, LIMITS];
+    files.extend(config.has_logins().then_some(paths::LOGINS));
+    facts.own_configuration().map_or(files, |_| vec![])
 }
