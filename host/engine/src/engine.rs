@@ -9,12 +9,14 @@ use arcus_report::Report;
 
 use crate::cluster::downloads::{self, Internet, MayDownload, Published};
 use crate::cluster::lock::Holder;
+use crate::cluster::registry_access::{self, RegistryAccess};
 use crate::cluster::site::{Setup, Site};
 use crate::cluster::support;
 use crate::commands::apply::{Apply, ApplyOptions, keep_file};
 use crate::commands::drill::{DrillOptions, Drills, PowerHook};
 use crate::commands::health::health;
 use crate::commands::kubeconfig::kubeconfig;
+use crate::commands::kubeconfig::named::NamedCredentials;
 use crate::commands::preflight::{preflight, preflight_before_apply};
 use crate::commands::reboot::Reboot;
 use crate::commands::report::{redacted_report, report};
@@ -214,6 +216,11 @@ impl Engine {
         crate::cluster::bundle::needs(&self.site.plugins, &self.site.file).await
     }
 
+    /// The authority and login that the cluster file gives the registry on this host.
+    pub fn registry_access(&self, host: &str) -> RegistryAccess {
+        registry_access::find(&self.site, host)
+    }
+
     /// Limits the downloads of the next plans.
     pub fn allow_downloads(&self, may: MayDownload) {
         self.site.downloads.allow(may);
@@ -360,6 +367,14 @@ impl Engine {
     /// If the cluster file or the control planes have no Kubernetes, or no control plane answers.
     pub async fn kubeconfig(&self) -> Result<Hidden, Fault> {
         kubeconfig(&self.site).await
+    }
+
+    /// The named credentials of Kubernetes, to list, create or revoke them.
+    ///
+    /// # Errors
+    /// If the cluster file has no Kubernetes, or its API does not answer.
+    pub async fn named_credentials(&self) -> Result<NamedCredentials<'_>, Fault> {
+        NamedCredentials::open(&self.site).await
     }
 
     /// Everything that `arcus report` shows. `arcus` is the version of Arcus.

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustls::crypto::ring;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
 use secrecy::{ExposeSecret as _, SecretString};
 use ureq::http::header::{ACCEPT, AUTHORIZATION, HeaderMap, HeaderValue};
 use ureq::http::{Response, Uri};
@@ -28,6 +30,8 @@ pub struct Network {
     pub no_proxy: Option<String>,
     /// A file and a folder with trusted certificates, instead of the system's.
     pub authorities: (Option<PathBuf>, Option<PathBuf>),
+    /// More trusted certificates, in PEM format.
+    pub private_authority: Vec<u8>,
     /// Hosts without TLS. The local machine never needs TLS.
     pub plain: Vec<String>,
     /// Time limit for one request with its answer.
@@ -40,6 +44,7 @@ impl Default for Network {
             proxy: None,
             no_proxy: None,
             authorities: (None, None),
+            private_authority: vec![],
             plain: vec![],
             patience: Duration::from_secs(300),
         }
@@ -260,12 +265,14 @@ fn unreached(url: &str, error: ureq::Error) -> Fault {
 
 fn authorities(network: &Network) -> Result<RootCerts, Fault> {
     let (file, folder) = &network.authorities;
-    let found = match (file, folder) {
+    let mut found = match (file, folder) {
         (None, None) => rustls_native_certs::load_native_certs(),
         (file, folder) => {
             rustls_native_certs::load_certs_from_paths(file.as_deref(), folder.as_deref())
         }
     };
+    let private = CertificateDer::pem_slice_iter(&network.private_authority);
+    found.certs.extend(private.flatten());
     if found.certs.is_empty() {
         let why = found
             .errors

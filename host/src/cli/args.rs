@@ -262,7 +262,7 @@ pub enum Command {
     Status(Status),
     /// Print a kubeconfig file, to use `kubectl` from this machine
     #[command(
-        after_help = "Example:\n  arcus kubeconfig --out ~/.kube/demo\n  kubectl --kubeconfig ~/.kube/demo get nodes"
+        after_help = "Without a command, it prints the administrator's file, which cannot be revoked.\n\nExample:\n  arcus kubeconfig create ann --role cluster-admin --out ~/.kube/demo\n  kubectl --kubeconfig ~/.kube/demo get nodes"
     )]
     Kubeconfig(Kubeconfig),
     /// Inject a fault, measure the outage, and restore
@@ -494,7 +494,7 @@ pub struct Verify {
     pub read_only: bool,
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub struct Status {
     /// Show only the health. Exit with code 6 if a check fails or has no result
     #[arg(long)]
@@ -506,9 +506,70 @@ pub struct Status {
 
 #[derive(Debug, Args)]
 pub struct Kubeconfig {
+    #[command(subcommand)]
+    pub named: Option<Credential>,
     /// File to write, with mode 0600. Default: standard output
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub out: Option<PathBuf>,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum Credential {
+    /// Create a kubeconfig file for one person or program
+    #[command(
+        after_help = "Example:\n  arcus kubeconfig create ann --role view --lifetime 30d --out ann.conf"
+    )]
+    Create {
+        /// Name of the credential
+        #[arg(value_parser = credential_name)]
+        name: String,
+        /// What it may do, in all namespaces
+        #[arg(long, value_parser = ["view", "edit", "cluster-admin"])]
+        role: String,
+        /// How long it is valid, such as 30m, 8h or 90d
+        #[arg(long, value_name = "TIME", default_value = "90d", value_parser = lifetime_s)]
+        lifetime: u64,
+        /// File to write, with mode 0600. Default: standard output
+        #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+        out: Option<PathBuf>,
+    },
+    /// List the named credentials
+    #[command(after_help = "Example:\n  arcus kubeconfig list")]
+    List,
+    /// End a named credential at once
+    #[command(after_help = "Example:\n  arcus kubeconfig revoke ann")]
+    Revoke {
+        /// Name of the credential
+        #[arg(value_parser = credential_name)]
+        name: String,
+    },
+}
+
+/// Each namespace has its own account `default`.
+fn credential_name(text: &str) -> Result<String, &'static str> {
+    let is_word = |it: &str| {
+        !it.is_empty()
+            && it
+                .bytes()
+                .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit())
+    };
+    (text.len() <= 63 && text != "default" && text.split(['-', '.']).all(is_word))
+        .then(|| text.to_owned())
+        .ok_or("use up to 63 lower-case letters and digits, with `-` or `.` between them; not `default`")
+}
+
+/// Kubernetes issues no token for less than 10 minutes.
+fn lifetime_s(text: &str) -> Result<u64, &'static str> {
+    let mut units = [('m', 60), ('h', 3600), ('d', 86_400)].into_iter();
+    let seconds = units.find_map(|(unit, seconds)| {
+        text.strip_suffix(unit)?
+            .parse::<u64>()
+            .ok()?
+            .checked_mul(seconds)
+    });
+    seconds
+        .filter(|it| (600..=3650 * 86_400).contains(it))
+        .ok_or("use a time from 10m to 3650d, such as 8h")
 }
 
 #[derive(Debug, Subcommand)]

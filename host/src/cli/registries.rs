@@ -1,11 +1,13 @@
-//! Access to OCI registries with the operator's logins, policy and network settings. Nothing is read from the cluster's
-//! folder.
+//! Access to OCI registries with the operator's logins, policy and network settings. Only the images of a bundle
+//! also use what the cluster file says.
 
+use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use arcus_engine::{Credentials, Fault, Internet, Kind};
+use arcus_engine::{Credentials, Fault, Internet, Kind, RegistryAccess};
+use arcus_node::Hidden;
 use arcus_registry::{Login, Logins, Network, Place, Registry};
 use serde::Deserialize;
 
@@ -51,6 +53,33 @@ impl Registries {
     pub fn for_images(mut self, plain: Option<&str>) -> Self {
         self.network.patience = std::time::Duration::from_secs(3600);
         self.network.plain.extend(plain.map(str::to_owned));
+        self
+    }
+
+    /// Adds what the cluster file gives this host. If its password is not among the `secrets`, `docker login` counts.
+    pub fn with(
+        mut self,
+        host: &str,
+        access: RegistryAccess,
+        secrets: &BTreeMap<String, Hidden>,
+    ) -> Self {
+        self.network.private_authority = access.authority.unwrap_or_default();
+        if let Some((plugin, login)) = access.login
+            && let Some(password) = secrets
+                .get(&format!("{plugin}/{}", login.secret))
+                .or(secrets.get(&login.secret))
+        {
+            let password = String::from_utf8_lossy(password.reveal())
+                .into_owned()
+                .into();
+            self.logins.insert(
+                host,
+                Login {
+                    user: login.user,
+                    password,
+                },
+            );
+        }
         self
     }
 

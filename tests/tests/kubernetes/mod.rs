@@ -1,5 +1,6 @@
 //! Kubernetes: its nodes, applications and faults.
 
+pub mod access;
 mod addons;
 mod adopted;
 mod applications;

@@ -1,5 +1,7 @@
 //! `arcus kubeconfig`: reads the kubeconfig file of the cluster's administrator from a control plane.
 
+pub mod named;
+
 use arcus_contract::inputs::KubernetesOffer;
 use arcus_node::{Hidden, Look, Seen};
 
@@ -16,17 +18,18 @@ const LOCAL: [&str; 3] = ["127.0.0.1:", "localhost:", "[::1]:"];
 /// # Errors
 /// If the cluster file or the control planes have no Kubernetes, or no control plane answers.
 pub async fn kubeconfig(site: &Site) -> Result<Hidden, Fault> {
+    read_kubeconfig(site, offer(site)?).await
+}
+
+fn offer(site: &Site) -> Result<&KubernetesOffer, Fault> {
     let mut instances = site.plugins.instances.iter();
     let offer = instances.find_map(|instance| instance.input.offers.kubernetes.as_ref());
-    let Some(offer) = offer else {
+    offer.ok_or_else(|| {
         let message = "the cluster file has no section `kubernetes`";
-        return Err(
-            Fault::new(Kind::Input, "kubeconfig.no-kubernetes", message).help(
-                "add it, with a plugin such as `kubeadm`, or `existing` for a Kubernetes that runs",
-            ),
-        );
-    };
-    read_kubeconfig(site, offer).await
+        Fault::new(Kind::Input, "kubeconfig.no-kubernetes", message).help(
+            "add it, with a plugin such as `kubeadm`, or `existing` for a Kubernetes that runs",
+        )
+    })
 }
 
 async fn read_kubeconfig(site: &Site, offer: &KubernetesOffer) -> Result<Hidden, Fault> {

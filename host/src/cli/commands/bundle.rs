@@ -110,7 +110,11 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
         )
         .help("check the artifacts; programs must be for the processor of this machine")
     })?);
-    let store = download_images(context, &needs, &images, work.join("images"))?;
+    let access = |place: &Place| {
+        let given = engine.registry_access(&place.host);
+        Registries::of(context, place).map(|it| it.with(&place.host, given, &bound.secrets))
+    };
+    let store = download_images(context, &needs, &images, access, work.join("images"))?;
 
     console.say(safe!("writing the bundle"));
     let pinned = needs.packages.iter().filter(|it| it.version.is_some());
@@ -254,6 +258,7 @@ fn download_images(
     context: &Context,
     needs: &Needs,
     images: &BTreeSet<String>,
+    access: impl Fn(&Place) -> Result<Registries, Fault>,
     folder: PathBuf,
 ) -> Result<Store, Fault> {
     let architecture = match std::env::consts::ARCH {
@@ -279,10 +284,11 @@ fn download_images(
                 .trim_end_matches('/')
                 .split_once("://")
                 .unwrap_or(("https", url));
+            // In a project of Harbor, `HOST/v2/PROJECT`, an image has the name `PROJECT/IMAGE`.
+            let prefix = format!("{host}/").replacen("/v2/", "/", 1);
             let place =
-                Place::parse(&format!("oci://{host}/{}", image.0.repository)).map_err(to_fault)?;
-            let registries = Registries::of(context, &place)?
-                .for_images((scheme == "http").then_some(&place.host));
+                Place::parse(&format!("oci://{prefix}{}", image.0.repository)).map_err(to_fault)?;
+            let registries = access(&place)?.for_images((scheme == "http").then_some(&place.host));
             store
                 .add(&image, &registries.open(&place)?)
                 .map_err(to_fault)
@@ -301,7 +307,7 @@ fn download_images(
         }) {
             for failure in &mut failures {
                 failure.help = Some(format!(
-                    "check the name {name}, HTTPS_PROXY and `docker login`, or set `mirrors`; the next run keeps what was downloaded"
+                    "check the name {name}, HTTPS_PROXY and the login (`--secret` or `docker login`), or set `mirrors`; the next run keeps what was downloaded"
                 ));
             }
             for name in images.iter().skip(number) {
