@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use arcus_engine::Kind;
 use serde_json::{Map, Value};
+use tokio_util::sync::CancellationToken;
 
 use crate::cli::args::{Colour, Format};
 use crate::cli::environment::Environment;
@@ -29,6 +30,8 @@ struct Inner {
     live: Mutex<Option<indicatif::MultiProgress>>,
     /// A prompt waits for an answer. No step runs meanwhile, so an interrupt may end the process at once.
     asking: AtomicBool,
+    /// Set while a run holds the lock of the cluster. An interrupt then ends only the prompt, through this token.
+    run: Mutex<Option<CancellationToken>>,
 }
 
 /// Properties of stdin, stdout and stderr.
@@ -108,6 +111,7 @@ impl Console {
             causes: Mutex::default(),
             live: Mutex::default(),
             asking: AtomicBool::new(false),
+            run: Mutex::default(),
         }))
     }
 
@@ -231,8 +235,21 @@ impl Console {
         }
     }
 
-    pub fn is_asking(&self) -> bool {
-        self.0.asking.load(Ordering::SeqCst)
+    /// Whether a prompt waits, and no lock must be released.
+    pub fn may_exit_at_once(&self) -> bool {
+        self.0.asking.load(Ordering::SeqCst) && self.run().is_none()
+    }
+
+    fn run(&self) -> Option<CancellationToken> {
+        self.0.run.lock().expect("no panic while held").clone()
+    }
+
+    /// The prompts in `ask` end without an answer when `stop` is cancelled.
+    pub fn during_run<T>(&self, stop: &CancellationToken, ask: impl FnOnce() -> T) -> T {
+        *self.0.run.lock().expect("no panic while held") = Some(stop.clone());
+        let answer = ask();
+        *self.0.run.lock().expect("no panic while held") = None;
+        answer
     }
 
     fn asking<T>(&self, ask: impl FnOnce() -> T) -> T {
@@ -253,10 +270,10 @@ impl Console {
             let mut stderr = std::io::stderr().lock();
             let _ = write!(stderr, "{} ", question.shown());
             let _ = stderr.flush();
-            let mut answer = String::new();
-            match std::io::stdin().read_line(&mut answer) {
-                Ok(0) | Err(_) => None,
-                Ok(_) => Some(answer.trim().to_owned()),
+            let read = || Some(std::io::stdin().lines().next()?.ok()?.trim().to_owned());
+            match self.run() {
+                Some(stop) => unless_stopped(&stop, read),
+                None => read(),
             }
         })
     }
@@ -281,6 +298,18 @@ impl Console {
     pub fn ask_word(&self, question: impl Shown, word: &str) -> bool {
         self.ask(question).is_some_and(|answer| answer == word)
     }
+}
+
+/// A read of the terminal cannot be cancelled, so its thread is left behind.
+fn unless_stopped(stop: &CancellationToken, read: fn() -> Option<String>) -> Option<String> {
+    let reader = std::thread::spawn(read);
+    while !stop.is_cancelled() {
+        if reader.is_finished() {
+            return reader.join().ok()?;
+        }
+        std::thread::sleep(std::time::Duration::from_millis(20));
+    }
+    None
 }
 
 /// Writes logs to stderr as untrusted text.
@@ -310,4 +339,21 @@ impl std::io::Write for LogWriter {
 /// A number with its noun: `1 step`, `2 steps`.
 pub fn count(number: usize, one: &'static str, many: &'static str) -> Safe {
     crate::safe!("{} {}", number, if number == 1 { one } else { many })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_interrupt_ends_a_prompt_that_nobody_answers() {
+        let stop = CancellationToken::new();
+        assert_eq!(unless_stopped(&stop, || Some("y".into())).unwrap(), "y");
+        stop.cancel();
+        let late = || {
+            std::thread::sleep(std::time::Duration::from_secs(30));
+            Some("y".into())
+        };
+        assert_eq!(unless_stopped(&stop, late), None);
+    }
 }

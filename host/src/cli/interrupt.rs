@@ -48,7 +48,7 @@ pub fn listen(
             if first.is_some_and(|first: Instant| first.elapsed() < SAME_SIGNAL) {
                 continue;
             }
-            if first.is_none() && console.is_asking() {
+            if first.is_none() && console.may_exit_at_once() {
                 exit_now(terminal.as_ref());
             }
             let is_second = first.replace(Instant::now()).is_some();

@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::cli::Context;
 use crate::cli::commands::plugin::ask_for_approvals;
+use crate::cli::console::Console;
 use crate::cli::environment::host;
 use crate::cli::folder::Folder;
 use crate::cli::policy::policy;
@@ -71,7 +72,7 @@ impl ClusterSession {
             let events = late_events.clone();
             Arc::new(move |text| {
                 if let Some(events) = events.get() {
-                    events(Event::Note(text));
+                    events(Event::NodeNote(text));
                 }
             })
         };
@@ -165,6 +166,25 @@ impl ClusterSession {
         }
     }
 
+    /// Asks while a run holds the lock of the cluster. An interrupt becomes an error, so that the run releases the lock.
+    pub fn ask_during_run<T>(
+        &self,
+        console: &Console,
+        ask: impl FnOnce() -> Result<T, Fault>,
+    ) -> Result<T, Fault> {
+        let (kind, code, what) = match console.during_run(&self.stop, ask) {
+            _ if self.is_stopped() => (Kind::Interrupted, "run.interrupted", "interrupted"),
+            Err(fault) if fault.troubles.iter().any(|it| it.code == "cli.declined") => {
+                (Kind::Pending, "cli.declined", "not confirmed")
+            }
+            answer => return answer,
+        };
+        Err(
+            Fault::new(kind, code, format!("{what}: these steps were not started"))
+                .help("`arcus apply` continues from here"),
+        )
+    }
+
     pub fn is_stopped(&self) -> bool {
         self.stop.is_cancelled()
     }
@@ -194,7 +214,8 @@ impl ClusterSession {
     pub fn expect(&self, plan: &PlanPreview) {
         let steps = plan.steps.iter().filter(|step| !step.outside_limit);
         if let Some(progress) = self.progress.lock().expect("no panic while held").as_ref() {
-            progress.expect(steps.count() + plan.later.len());
+            let later = plan.later.iter().filter(|step| !step.outside_limit);
+            progress.expect(steps.count() + later.count());
         }
     }
 

@@ -164,7 +164,9 @@ pub async fn apply_plan(
         console.say(output::plan::known_now(part, view));
         let mut accept = part.risks();
         accept.retain(|risk| flags.accept.contains(risk));
-        prompts::confirm_plan(console, part, approved, &accept)?;
+        session.ask_during_run(console, || {
+            prompts::confirm_plan(console, part, approved, &accept)
+        })?;
         session.resume();
         Ok(())
     };
