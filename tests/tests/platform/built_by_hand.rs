@@ -71,13 +71,12 @@ const SERVERS: [&str; 2] = ["server1", "server2"];
 const MEMBERS: [&str; 5] = ["manage01", "manage02", "manage03", "compute01", "compute02"];
 
 /// Steps that the plan must have: verb, nodes or subject, and a part of the reason.
-const DIFFERENCES: [(&str, &[&str], &str); 25] = [
+const DIFFERENCES: [(&str, &[&str], &str); 24] = [
     // The packaged unit of glusterd ends the bricks with it.
     ("unit-folder", &SERVERS, ""),
     ("unit-program", &SERVERS, "does not exist"),
     ("unit", &SERVERS, "does not exist"),
     ("unit-loaded", &SERVERS, "can end the bricks"),
-    ("glusterd", &SERVERS, CHANGES),
     // The guide's fstab entry has no `_netdev`.
     ("mount", &MEMBERS, "fstab has other options"),
     (

@@ -208,11 +208,7 @@ pub fn service_change(service: &Service, seen: &[Answer], touched: &HashSet<Stri
         });
     }
     let active = fact.is_some_and(|fact| fact.active);
-    let is_read = |path: &String| {
-        // Such a drop-in needs only `systemctl daemon-reload`.
-        !path.ends_with("/arcus-no-restart.conf")
-            && arcus_plan::sequence::service_reads(service, path)
-    };
+    let is_read = |path: &String| arcus_plan::sequence::service_reads(service, path);
     let changed = touched.iter().any(is_read) || fact.is_some_and(|fact| fact.stale);
     match (service.running, active) {
         (true, false) => actions.push(ServiceAction::Start),

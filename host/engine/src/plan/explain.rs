@@ -571,7 +571,7 @@ mod tests {
         let drop_in = step("etc/systemd/system/a.service.d/x.conf", "c1", &[]);
         assert_eq!(plan(drop_in, false).await, ["run a (restarts a.service)"]);
         let drop_in = step("etc/a.service.d/arcus-no-restart.conf", "c1", &[]);
-        assert_eq!(plan(drop_in, false).await, ["run a"]);
+        assert!(plan(drop_in, false).await.is_empty());
         let command = Action::Command(arcus_contract::actions::Command {
             argv: vec!["configure".into()],
             stdin: vec![],
