@@ -1,6 +1,6 @@
 //! Kubernetes: its nodes, applications and faults.
 
-pub mod access;
+mod access;
 mod addons;
 mod adopted;
 mod applications;
@@ -8,3 +8,4 @@ mod faults;
 mod large;
 pub mod new_cluster;
 mod nodes;
+mod second_year;

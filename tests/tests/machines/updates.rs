@@ -40,7 +40,7 @@ const NEEDRESTART: [&str; 6] = [
 ];
 
 /// The last scene reboots k2 and k3, so all their pods need a controller.
-pub fn scenes(scenes: &mut Scenes, world: &World, checkout: &Checkout<'_>) -> Result<()> {
+pub fn scenes(world: &World, checkout: &Checkout<'_>, scenes: &mut Scenes) -> Result<()> {
     let users = Users::on(world, "k1")?;
     let claim = Claim::disk(&users, "updated", "64Mi")?;
     let mut play = |name: &str, scene: &dyn Fn() -> Result<()>| {

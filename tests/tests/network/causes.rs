@@ -9,7 +9,7 @@ use arcus_tests::{Checkout, Scenes};
 const LIMIT: Duration = Duration::from_secs(180);
 
 /// For a running cluster of examples/kubernetes.
-pub fn scenes(scenes: &mut Scenes, world: &World, checkout: &Checkout<'_>) {
+pub fn scenes(world: &World, checkout: &Checkout<'_>, scenes: &mut Scenes) {
     scenes.play("verify names bad certificates of Ingresses", || {
         certificates(world, checkout)
     });

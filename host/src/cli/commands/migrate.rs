@@ -10,7 +10,7 @@ use crate::cli::{Context, commands, prompts};
 /// Runs a subcommand. `status` is `arcus status`, which lists the phase of a migration as pending work.
 pub async fn run(context: &Context, command: &Migrate) -> Result<(), Fault> {
     match command {
-        Migrate::Status => commands::status::run(context).await,
+        Migrate::Status => commands::status::run(context, &Default::default()).await,
         Migrate::Start(flags) => migrate(context, flags, Direction::Forward).await,
         Migrate::Rollback(flags) => migrate(context, flags, Direction::Back).await,
         Migrate::Confirm(flags) => migrate(context, flags, Direction::Confirm).await,

@@ -2,6 +2,7 @@
 
 /// The part that also plants bugs in the engine.
 pub const SIMULATION: &str = "simulation";
+const WORKERS: &str = "workers";
 
 /// Name, rough minutes after the build, and content.
 #[rustfmt::skip]
@@ -28,6 +29,7 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("nfs", 44, "folders and disks on NFS; a NAS; on kernels of their own"),
     ("nodes", 38, "add, remove and upgrade nodes; ten machines"),
     ("offline", 25, "bundles, and Kubernetes from files"),
+    ("operators", 12, "health, named credentials, a private registry, bad certificates, packet loss"),
     ("plugins", 23, "the guide, templates and examples for plugin authors"),
     ("power", 12, "power losses during and after an apply"),
     ("rainbond-5", 31, "5.0, scaling, adoption, flannel, CentOS 7, slow drills"),
@@ -40,7 +42,9 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("real-rainbond", 25, "the real Rainbond: closed, an application, three power losses"),
     ("releases", 17, "clusters that earlier releases have built"),
     (SIMULATION, 36, "the simulation of the engine, and planted bugs"),
+    ("updates", 18, "restarts, needrestart, `node reboot --update` and a second replica set, under a writer"),
     ("vm", 76, "a virtual machine in a cluster: swap, metrics, a disk that grows, a reboot, a power loss"),
+    (WORKERS, 5, "100 workers on the fake cluster: the limits of plugins, and one more worker"),
 ];
 
 /// A part that runs a package's tests of the first level again, with more seeds.
@@ -65,6 +69,11 @@ const SEEDED: &[Seeded] = &[
 
 pub fn exists(name: &str) -> bool {
     PARTS.iter().any(|(part, ..)| *part == name)
+}
+
+/// Whether the part needs no lab.
+pub fn is_simulated(name: &str) -> bool {
+    name == WORKERS || seeded(name).is_some()
 }
 
 pub fn seeded(name: &str) -> Option<&'static Seeded> {

@@ -1,0 +1,47 @@
+//! What operators meet long after the installation, on `examples/kubernetes`.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use arcus_lab::{World, nodes_of};
+use arcus_tests::{Checkout, Scenes, bare};
+
+use super::access;
+use crate::commands::health;
+use crate::machines::updates;
+use crate::network::causes;
+use crate::storage::{growth, promises};
+
+const LIMIT: Duration = Duration::from_secs(900);
+
+#[test]
+#[ignore = "needs root and time: cargo xtask test --long updates"]
+fn updates_and_more_storage_stop_no_application() -> Result<()> {
+    on_a_new_cluster(|world, checkout, scenes| {
+        updates::scenes(world, checkout, scenes)?;
+        growth::scenes(world, checkout, scenes);
+        Ok(())
+    })
+}
+
+#[test]
+#[ignore = "needs root and time: cargo xtask test --long operators"]
+fn several_operators_learn_the_cause_of_each_fault() -> Result<()> {
+    on_a_new_cluster(|world, checkout, scenes| {
+        health::scenes(world, checkout, scenes);
+        causes::scenes(world, checkout, scenes);
+        access::scenes(world, checkout, scenes);
+        Ok(())
+    })
+}
+
+fn on_a_new_cluster(play: fn(&World, &Checkout<'_>, &mut Scenes) -> Result<()>) -> Result<()> {
+    let file = promises::example();
+    let world = bare(&nodes_of(&file)?, |options| options)?;
+    let checkout = Checkout::new(&world, &file)?;
+    let mut scenes = Scenes::default();
+    scenes.require("build the cluster", || checkout.applied(&[], LIMIT));
+    play(&world, &checkout, &mut scenes)?;
+    scenes.end();
+    world.stop()
+}
