@@ -2,8 +2,10 @@
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use ipnet::IpNet;
 use serde::Deserialize;
 
@@ -21,7 +23,7 @@ pub struct Config {
     pub api: String,
     /// Notice lost nodes, and move their pods. Otherwise only the operator declares a node lost.
     pub fast_failover: bool,
-    pub nodes: Vec<Member>,
+    pub nodes: Members,
     /// The address ranges of Kubernetes. Release 3 wrote none.
     pub pods: Option<IpNet>,
     pub services: Option<IpNet>,
@@ -44,8 +46,30 @@ pub struct Config {
     pub fence: Option<Fence>,
 }
 
+/// All nodes. This is the only setting that changes while the agent runs, so that a new worker restarts nothing.
+#[derive(Debug, Default, Deserialize)]
+#[serde(from = "Vec<Member>")]
+pub struct Members(Mutex<&'static [Member]>);
+
+impl From<Vec<Member>> for Members {
+    /// Other threads can still use an earlier list, so none is freed. Each takes about 100 bytes for a node.
+    fn from(all: Vec<Member>) -> Self {
+        Self(Mutex::new(all.leak()))
+    }
+}
+
+impl Members {
+    pub fn iter(&self) -> std::slice::Iter<'static, Member> {
+        self.0.lock().expect("a panic ends the program").iter()
+    }
+
+    pub fn replace(&self, new: &Self) {
+        *self.0.lock().expect("a panic ends the program") = new.iter().as_slice();
+    }
+}
+
 /// A node that runs the agent.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Member {
     pub name: String,
@@ -89,11 +113,18 @@ pub struct Group {
     pub needed: usize,
 }
 
+fn read_file() -> Result<Vec<u8>> {
+    std::fs::read(PATH).with_context(|| format!("cannot read {PATH}"))
+}
+
 impl Config {
     /// Reads the settings, without the name of this node.
     pub fn load() -> Result<Self> {
-        let bytes = std::fs::read(PATH).with_context(|| format!("cannot read {PATH}"))?;
-        serde_json::from_slice(&bytes)
+        Self::parse(&read_file()?)
+    }
+
+    fn parse(bytes: &[u8]) -> Result<Self> {
+        serde_json::from_slice(bytes)
             .with_context(|| format!("{PATH} does not fit this program; run `arcus apply`"))
     }
 
@@ -105,6 +136,32 @@ impl Config {
             .member(own)
             .with_context(|| format!("{PATH} has no node {own}; run `arcus apply`"))?;
         Ok(Box::leak(Box::new(config)))
+    }
+
+    /// Takes the nodes from the file whenever it changes. The async tasks see a new list only after an `await`.
+    pub async fn follow_nodes(&self) {
+        let mut known = Vec::new();
+        crate::repeat("settings", Duration::from_secs(1), async || {
+            let bytes = tokio::task::spawn_blocking(read_file).await??;
+            if bytes != known {
+                known = bytes;
+                if let Err(error) = self.take_nodes(&known) {
+                    eprintln!("the list of nodes stays as it is: {error:#}");
+                }
+            }
+            Ok(())
+        })
+        .await
+    }
+
+    fn take_nodes(&self, file: &[u8]) -> Result<()> {
+        let (new, own) = (Self::parse(file)?, &self.own);
+        ensure!(
+            new.member(own).is_some(),
+            "{PATH} has no node {own}; run `arcus apply`"
+        );
+        self.nodes.replace(&new.nodes);
+        Ok(())
     }
 
     pub fn member(&self, name: &str) -> Option<&Member> {
@@ -132,6 +189,27 @@ impl Config {
         let mut groups = self.fence.iter().flat_map(|fence| &fence.groups);
         groups.any(|group| group.nodes.iter().any(|node| node == name))
     }
+}
+
+#[test]
+fn only_a_valid_file_with_this_node_changes_the_nodes() {
+    let (config, file) = (Config::example("k1"), include_str!("../example.json"));
+    config
+        .take_nodes(file.replace("k3", "w1").as_bytes())
+        .unwrap();
+    assert!(
+        config
+            .take_nodes(file.replace("k1", "w2").as_bytes())
+            .is_err()
+    );
+    assert!(config.take_nodes(b"{").is_err());
+    assert!(
+        config
+            .nodes
+            .iter()
+            .map(|it| &it.name)
+            .eq(["k1", "k2", "w1"])
+    );
 }
 
 #[cfg(test)]

@@ -32,7 +32,7 @@ pub const DISK: &str = "disk";
 pub const FORMAT: u32 = 1;
 
 /// Decisions of the controller.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct State {
     /// By the name of the node.
     pub lost: BTreeMap<String, Lost>,

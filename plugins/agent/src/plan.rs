@@ -51,17 +51,26 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
         plan.warn(problem("agent.no-fence", why).help(verify::WITHOUT_FENCE));
     }
 
-    let text = settings::text(cluster, &addon.offer.api);
+    let written = settings::Settings::new(cluster, &addon.offer.api);
     let (systems, agents) = (&facts.systems, &facts.agents);
     let installed: Vec<Planned> = (nodes.iter())
         .map(|node| {
             let has_agent = agents.of(node).is_known_and(Option::is_some);
-            let step = install(cluster, node, systems.of(node), has_agent, &text, plan);
+            let step = install(
+                cluster,
+                node,
+                systems.of(node),
+                has_agent,
+                &written.text,
+                plan,
+            );
             // An agent that learns of the place before it exists would take the storage for broken.
-            match is_place_new(&facts.settings, node) {
+            let step = match is_place_new(&facts.settings, node) {
                 true => step.needs(milestone::STORAGE_MOUNTED, [*node]),
                 false => step,
-            }
+            };
+            let at_start = file(units::AT_START).content(written.at_start(node));
+            plan.file("at-start", node, at_start).after([&step])
         })
         .collect();
     let own = nodes.iter().position(|node| node.name == leader.name);
@@ -258,7 +267,7 @@ fn run(
         }
         let mut runs = plan
             .service(&format!("run-{verb}"), node, unit)
-            .newer_than(units::files(unit))
+            .newer_than(units::restarted_by(unit))
             .after(before.iter().chain(after));
         // Otherwise both would mount the directory. Later it must not wait: a fenced node needs its agent to mount.
         if is_new && shared::attached(cluster).is_some_and(|it| it.nodes.contains(&node.name)) {

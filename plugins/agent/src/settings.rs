@@ -5,7 +5,7 @@ use arcus_kubernetes::layout;
 use arcus_sdk::contract::inputs::KubernetesOffer;
 use arcus_sdk::net::IpNet;
 use arcus_sdk::prelude::*;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -88,7 +88,32 @@ pub fn used_ports(cluster: &Cluster<Config>) -> (Vec<String>, Vec<[u16; 2]>) {
 }
 
 /// The content of the file. `host/agent/src/config.rs` reads it.
-pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
+pub struct Settings {
+    pub text: String,
+    nodes: Value,
+    without_nodes: Value,
+}
+
+impl Settings {
+    pub fn new(cluster: &Cluster<Config>, api: &str) -> Self {
+        let mut all = content(cluster, api);
+        Self {
+            text: format!("{all:#}\n"),
+            nodes: all["nodes"].take(),
+            without_nodes: all,
+        }
+    }
+
+    /// What the agent of this node reads only when it starts: all but the other nodes.
+    pub fn at_start(&self, node: &Node) -> String {
+        let mut nodes = self.nodes.as_array().into_iter().flatten();
+        let mut all = self.without_nodes.clone();
+        all["nodes"] = json!([nodes.find(|it| it["name"] == node.name)]);
+        format!("{all:#}\n")
+    }
+}
+
+fn content(cluster: &Cluster<Config>, api: &str) -> Value {
     let storage = cluster.offers.storage.first().map(|(_, offer)| offer);
     let node = |node: &Node| {
         json!({
@@ -144,5 +169,5 @@ pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
     if !cluster.config.addresses.is_empty() {
         all["load-balancer"]["further"] = json!(net::service_addresses(cluster));
     }
-    format!("{all:#}\n")
+    all
 }

@@ -13,6 +13,8 @@ pub const VOLUMES: &str = "arcus-volumes.service";
 pub const PROGRAM: &str = "/usr/local/bin/arcus-agent";
 pub const FOLDER: &str = "/etc/arcus-agent";
 pub const SETTINGS: &str = "/etc/arcus-agent/config.json";
+/// The settings that need a restart. Only Arcus reads this file.
+pub const AT_START: &str = "/etc/arcus-agent/at-start.json";
 pub const NODE_TOKEN: &str = "/etc/arcus-agent/node.json";
 pub const CONTROLLER_TOKEN: &str = "/etc/arcus-agent/controller.json";
 
@@ -23,6 +25,12 @@ pub fn files(unit: &str) -> Vec<&'static str> {
         CONTROLLER => vec![PROGRAM, SETTINGS, CONTROLLER_TOKEN],
         _ => vec![],
     }
+}
+
+/// The files whose change restarts a service. It notices new workers in its settings by itself.
+pub fn restarted_by(unit: &str) -> Vec<&'static str> {
+    let instead = |path| if path == SETTINGS { AT_START } else { path };
+    files(unit).into_iter().map(instead).collect()
 }
 
 /// The units of a node.
@@ -40,7 +48,7 @@ pub fn of(cluster: &Cluster<Config>, node: &Node) -> Vec<&'static str> {
 pub type Services = BTreeMap<&'static str, Observed<Option<ServiceFact>>>;
 
 pub fn ask(cluster: &Cluster<Config>, node: &Node) -> impl Probes<Answers = Services> + use<> {
-    let ask = |unit| (unit, probe::service_with(unit, files(unit)));
+    let ask = |unit| (unit, probe::service_with(unit, restarted_by(unit)));
     BTreeMap::from_iter(of(cluster, node).into_iter().map(ask))
 }
 

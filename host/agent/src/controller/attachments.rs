@@ -16,7 +16,7 @@ use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 
 use super::access::{self, Access};
-use super::{Controller, disks, pods, volumes};
+use super::{Controller, disks, pods, together, volumes};
 use crate::client::{answer, done};
 use crate::state::{ALL_PODS, DISK, DRIVER, Phase, READERS, STATE, State};
 
@@ -109,11 +109,30 @@ pub async fn reconcile_readers(own: &Controller) -> Result<()> {
 }
 
 async fn reconcile_some(own: &Controller, readers: bool) -> Result<()> {
-    let (all, mut result) = (all(own), Ok(()));
+    let mut by_volume = BTreeMap::<_, Vec<_>>::new();
+    for one in all(own) {
+        by_volume
+            .entry(volume_of(&one).to_owned())
+            .or_default()
+            .push(one);
+    }
+    let each = by_volume
+        .values()
+        .map(|all| reconcile_volume(own, all, readers));
+    together(each).await.map(drop)
+}
+
+/// The attachments of one volume change one after another.
+async fn reconcile_volume(
+    own: &Controller,
+    all: &[Arc<VolumeAttachment>],
+    readers: bool,
+) -> Result<()> {
+    let mut result = Ok(());
     for one in all.iter().filter(|it| only_reads(it) == readers) {
         result = result.and(match one.metadata.deletion_timestamp {
             Some(_) => detach(own, one).await,
-            None => attach(own, one, &all).await,
+            None => attach(own, one, all).await,
         });
     }
     result

@@ -96,6 +96,8 @@ impl Detector {
 
     fn record(&self, round: Vec<Observation<'_>>) {
         self.signs(|all| {
+            // A removed node can return as another machine.
+            all.retain(|name, _| round.iter().any(|seen| seen.node.name == *name));
             let (mut nodes, mut silent) = (0, 0);
             for seen in round {
                 let own = all.entry(seen.node.name.clone()).or_default();

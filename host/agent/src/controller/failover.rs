@@ -18,7 +18,7 @@ use super::links::{self, CUT_ROUNDS};
 use super::nodes::{self, Marks};
 use super::phases::{self, Facts};
 use super::pods::{self, Leaves, Placed};
-use super::{Controller, attachments, now, removed};
+use super::{Controller, attachments, now, removed, together};
 use crate::client::answer;
 use crate::config::{Config, Member};
 use crate::state::{FORMAT, Lost, Phase, Report, STATE, State};
@@ -41,14 +41,16 @@ pub async fn reconcile(own: &Controller) -> Result<()> {
     let maps = Api::<ConfigMap>::default_namespaced(own.client.clone());
     let mut map = answer(maps.get(STATE)).await?;
     let before = State::of(&map)?.lost;
-    let mut rounds = Vec::new();
-    for member in own.config.pod_nodes() {
-        let mut round = Round::observe(own, member, &before).await?;
+    // Without an `await` in between: each node must be either removed or a member.
+    let (mut after, members) = (removed::decide(own, &before), own.config.pod_nodes());
+    let holders = attachments::holders(own);
+    let observe =
+        |it: &'static Member| Round::observe(own, it, holders.contains_key(&it.name), &before);
+    let mut rounds = together(members.map(observe)).await?;
+    for round in &mut rounds {
         round.decide(own.config, now());
-        rounds.push(round);
     }
     let named = |round: &Round<'_>| Some((round.member.name.clone(), round.lost.clone()?));
-    let mut after = removed::decide(own, &before);
     after.extend(rounds.iter().filter_map(named));
     // Not in a round that begins a phase, because users wait for that.
     let phases = |all: &BTreeMap<String, Lost>| Vec::from_iter(all.values().map(|it| it.phase));
@@ -61,13 +63,12 @@ pub async fn reconcile(own: &Controller) -> Result<()> {
         data.insert("lost".into(), serde_json::to_string(&after)?);
         answer(maps.replace(STATE, &PostParams::default(), &map)).await?;
     }
-    let mut result = Ok(());
-    for round in &rounds {
+    let act = async |round: &Round<'_>| {
         let name = &round.member.name;
         round.announce(own, before.get(name));
-        result = result.and(round.act(own).await.context(name.clone()));
-    }
-    result
+        round.act(own).await.context(name.clone())
+    };
+    together(rounds.iter().map(act)).await.map(drop)
 }
 
 /// Some pod networks let a pod take its address to another node. Each round looks at the pods of one such node.
@@ -120,13 +121,13 @@ impl<'a> Round<'a> {
     async fn observe(
         own: &Controller,
         member: &'a Member,
+        has_volumes: bool,
         all_lost: &BTreeMap<String, Lost>,
     ) -> Result<Self> {
         let name = &member.name;
         let lost = all_lost.get(name);
         let node = own.cache.node(name);
         let report = own.cache.report(name).unwrap_or_default();
-        let has_volumes = attachments::holders(own).contains_key(name);
         let loss = loss(own, name, node.as_deref());
         let declared_off = node.as_deref().is_some_and(nodes::is_declared_off);
         let matters = node.is_some() || has_volumes;
@@ -327,7 +328,7 @@ mod tests {
         let config = Config::example("k2");
         let kinds = [Leaves::Never, Leaves::AfterFence, Leaves::AfterOperator];
         let mut round = Round {
-            member: &config.nodes[0],
+            member: config.nodes.iter().next().unwrap(),
             node: None,
             report: Report {
                 addresses: ["10.1.0.11".parse().unwrap()].into(),

@@ -26,6 +26,7 @@ mod volumes;
 use std::time::Duration;
 
 use anyhow::Result;
+use futures::StreamExt as _;
 use kube::Client;
 
 use crate::config::{Config, Member};
@@ -38,6 +39,8 @@ use election::Election;
 use events::Events;
 
 const PORT: u16 = 9471;
+/// Nodes, volumes, or pods of one node that are handled at the same time.
+const PARALLEL: usize = 8;
 /// Pause between two comparisons of the cached objects with what they need.
 const TICK: Duration = Duration::from_millis(250);
 
@@ -58,6 +61,14 @@ fn now() -> jiff::Timestamp {
     jiff::Timestamp::now()
 }
 
+/// Tries all, several at a time. Returns the results in no order, or the first error.
+async fn together<T>(
+    work: impl Iterator<Item = impl Future<Output = Result<T>>>,
+) -> Result<Vec<T>> {
+    let results = futures::stream::iter(work).buffer_unordered(PARALLEL);
+    results.collect::<Vec<_>>().await.into_iter().collect()
+}
+
 pub async fn run(config: &'static Config) -> Result<()> {
     let client = client::connect(&config.api).await?;
     let own: &'static Controller = Box::leak(Box::new(Controller::new(config, client)));
@@ -67,6 +78,7 @@ pub async fn run(config: &'static Config) -> Result<()> {
     };
     tokio::select! {
         ended = metrics::serve(config.me().address, PORT, || gauges::page(own), health, drop) => ended.map(drop),
+        () = config.follow_nodes() => Ok(()),
         () = own.work(detector::connects) => Ok(()),
     }
 }

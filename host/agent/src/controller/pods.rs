@@ -4,7 +4,6 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
-use futures::{StreamExt as _, TryStreamExt as _};
 use k8s_openapi::api::core::v1::{PersistentVolume, Pod, Toleration, Volume};
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, Preconditions};
 use kube::runtime::reflector::ObjectRef;
@@ -12,12 +11,10 @@ use kube::{Api, ResourceExt as _};
 use serde_json::json;
 
 use super::access::Access;
-use super::{Controller, now};
+use super::{Controller, now, together};
 use crate::client::{answer, done};
 use crate::state::{DRIVER, NAMESPACE};
 
-/// Requests at the same time.
-const PARALLEL: usize = 8;
 /// The taints for which Kubernetes evicts pods after five minutes, although their containers may still run.
 const EVICTING: [&str; 2] = [
     "node.kubernetes.io/unreachable",
@@ -336,9 +333,7 @@ async fn each<'a>(
     pods: impl Iterator<Item = &'a Placed>,
     request: impl AsyncFn(&'a Placed) -> Result<()>,
 ) -> Result<()> {
-    let requests = futures::stream::iter(pods).map(|pod| request(pod));
-    let results: Vec<_> = requests.buffer_unordered(PARALLEL).collect().await;
-    futures::stream::iter(results).try_collect().await
+    together(pods.map(|pod| request(pod))).await.map(drop)
 }
 
 impl Placed {

@@ -44,6 +44,8 @@ const METRICS: &str = "/run/arcus-metrics";
 const TICK: Duration = Duration::from_millis(700);
 /// A report without changes is repeated after this time.
 const HEARTBEAT: Duration = Duration::from_secs(1);
+/// In bytes. A smaller state costs little more than its metadata.
+const LARGE_STATE: usize = 4096;
 
 /// What the agent of one node works with.
 pub struct Agent {
@@ -55,6 +57,8 @@ pub struct Agent {
     unreachable: &'static Unreachable,
     /// The last report that the API has, and its time.
     sent: Option<(Report, Instant)>,
+    /// The last state and its version, if it was large.
+    large_state: Option<(String, State)>,
 }
 
 pub async fn run(config: &'static Config) -> Result<()> {
@@ -84,6 +88,7 @@ pub async fn run(config: &'static Config) -> Result<()> {
     tokio::select! {
         ended = metrics::serve(config.me().address, PORT, || page(mount), || mount.health(), export) => ended.map(drop),
         () = csi::serve(config, mount) => Ok(()),
+        () = config.follow_nodes() => Ok(()),
         () = agent.work() => Ok(()),
     }
 }
@@ -113,6 +118,7 @@ impl Agent {
             mount,
             unreachable,
             sent: None,
+            large_state: None,
         }
     }
 
@@ -123,8 +129,7 @@ impl Agent {
 
     /// Reads the controller's decisions, follows them, and reports. Without the API, everything stays as it is.
     async fn exchange(&mut self) -> Result<()> {
-        let maps = Api::<ConfigMap>::default_namespaced(self.client.clone());
-        let state = State::of(&answer(maps.get(STATE)).await?)?;
+        let state = self.read_state().await?;
         self.unreachable.set(&state.lost);
         let (fences, lost) = (self.fences, state.lost.clone());
         let enforced = spawn_blocking(move || fences.set(lost)).await?;
@@ -142,6 +147,30 @@ impl Agent {
             self.sent = Some((report, begun));
         }
         enforced
+    }
+
+    /// Ten lost nodes make the state so large that a hundred agents must not read it again without a change.
+    async fn read_state(&mut self) -> Result<State> {
+        let maps = Api::<ConfigMap>::default_namespaced(self.client.clone());
+        if let Some((version, state)) = &self.large_state
+            && answer(maps.get_metadata(STATE))
+                .await?
+                .metadata
+                .resource_version
+                .as_ref()
+                == Some(version)
+        {
+            return Ok(state.clone());
+        }
+        let map = answer(maps.get(STATE)).await?;
+        let bytes: usize = map.data.iter().flatten().map(|(_, text)| text.len()).sum();
+        let state = State::of(&map)?;
+        let version = map
+            .metadata
+            .resource_version
+            .filter(|_| bytes > LARGE_STATE);
+        self.large_state = version.map(|it| (it, state.clone()));
+        Ok(state)
     }
 
     fn report(&self, state: &State) -> Report {

@@ -53,6 +53,7 @@ async fn send(
     }
     let (head, body) = request.into_parts();
     let body = body.collect_bytes().await.map_err(io::Error::other)?;
+    count(1, body.len());
     let Some((resource, name)) = target(head.uri.path()) else {
         assert!(
             head.uri.path().ends_with("/events"),
@@ -81,9 +82,17 @@ async fn send(
         json!({ "status": "Failure", "code": status.as_u16(), "reason": reason, "message": reason })
             .to_string()
     });
+    count(0, text.len());
     let mut response = Response::new(Either::Left(Full::from(text)));
     *response.status_mut() = status;
     Ok(response)
+}
+
+fn count(requests: usize, bytes: usize) {
+    world(|world| {
+        world.crowd.traffic.requests += requests;
+        world.crowd.traffic.bytes += bytes;
+    });
 }
 
 fn slowness(node: usize) -> Option<Duration> {
@@ -95,6 +104,7 @@ async fn deliver(node: usize, (time, line): Change) -> Result<Frame<Bytes>, Infa
     if let Some(delay) = slowness(node) {
         sleep_until(time + 2 * delay).await;
     }
+    count(0, line.len());
     Ok(Frame::data(line))
 }
 
@@ -123,7 +133,12 @@ fn serve(
     body: &[u8],
 ) -> Answer {
     let body = || serde_json::from_slice::<Value>(body).unwrap();
+    let accepted = head.headers.get("accept").and_then(|it| it.to_str().ok());
     match (&head.method, name) {
+        (&Method::GET, Some(name)) if accepted.is_some_and(|it| it.contains("Metadata")) => {
+            let metadata = &objects.get(resource, name)?.value["metadata"];
+            Ok(json!({ "metadata": metadata }).to_string())
+        }
         (&Method::GET, Some(name)) => Ok(objects.get(resource, name)?.text.clone()),
         (&Method::GET, None) => {
             let selector = parameter(head, "fieldSelector=spec.nodeName%3D");

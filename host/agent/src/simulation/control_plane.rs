@@ -22,15 +22,25 @@ const FORCE_DETACH: Millis = 28 * SECOND;
 
 #[derive(Default)]
 pub struct ControlPlane {
-    pub heartbeats: [Millis; NAMES.len()],
+    pub heartbeats: Vec<Millis>,
     /// When a pod last needed the volume on each node.
-    needed: [Millis; NAMES.len()],
+    needed: Vec<Millis>,
     /// The applications that have had a pod.
     placed: Vec<App>,
     /// Ids of the pods that the operator has evicted.
     pub drained: BTreeSet<String>,
     /// Name and handle of the claim's volume, once it is bound.
     pub volume: Option<(String, String)>,
+}
+
+impl ControlPlane {
+    pub fn new(nodes: usize) -> Self {
+        Self {
+            heartbeats: vec![0; nodes],
+            needed: vec![0; nodes],
+            ..Self::default()
+        }
+    }
 }
 
 impl World {
@@ -52,10 +62,8 @@ impl World {
     }
 
     fn bind(&mut self) {
-        let volumes = self.objects.all(Resource::Volumes);
-        if let (None, Some((name, volume))) =
-            (&self.control_plane.volume, volumes.first_key_value())
-        {
+        let first = self.objects.without_crowd(Resource::Volumes).next();
+        if let (None, Some((name, volume))) = (&self.control_plane.volume, first) {
             let handle = volume.value["spec"]["csi"]["volumeHandle"]
                 .as_str()
                 .unwrap();
@@ -111,13 +119,7 @@ impl World {
                 && self.attachment(node).is_none()
                 && is_free()
             {
-                let attachment = json!({
-                    "metadata": { "name": NAMES[node] },
-                    "spec": { "attacher": DRIVER, "nodeName": NAMES[node], "source": { "persistentVolumeName": volume } },
-                });
-                self.objects
-                    .create(Resource::Attachments, attachment)
-                    .unwrap();
+                self.request_attachment(NAMES[node], &volume.clone(), node);
             }
             self.control_plane.needed[node] = self.now;
         } else if is_active(node) {
@@ -133,6 +135,16 @@ impl World {
                     .unwrap();
             }
         }
+    }
+
+    pub fn request_attachment(&mut self, name: &str, volume: &str, node: usize) {
+        let attachment = json!({
+            "metadata": { "name": name },
+            "spec": { "attacher": DRIVER, "nodeName": NAMES[node], "source": { "persistentVolumeName": volume } },
+        });
+        self.objects
+            .create(Resource::Attachments, attachment)
+            .unwrap();
     }
 
     /// A ReplicaSet replaces a pod as soon as its deletion begins. A StatefulSet waits until it is gone.

@@ -11,7 +11,7 @@ pub const CUT: Millis = 30 * SECOND;
 const LATE: Millis = 8 * SECOND;
 
 /// Of one node.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct History {
     /// The times at which it lacked the storage, was not lost, and most other nodes had the storage.
     alone: Vec<Millis>,

@@ -101,7 +101,7 @@ impl Table {
 }
 
 impl World {
-    /// The addresses of lost nodes and their pods that this node rejects.
+    /// The addresses of lost nodes and their pods that this node rejects, sorted.
     pub fn rejected(&self, node: usize) -> &[IpAddr] {
         let (addresses, since) = &self.nodes[node].table.rejected;
         match u128::from(self.now - since) < EXPIRY.as_millis() {
@@ -122,8 +122,7 @@ fn volume(path: &Path) -> usize {
 struct Model(usize);
 
 pub fn machine(node: usize) -> &'static dyn Machine {
-    static ALL: [Model; 4] = [Model(0), Model(1), Model(2), Model(3)];
-    &ALL[node]
+    Box::leak(Box::new(Model(node)))
 }
 
 impl Machine for Model {
@@ -131,7 +130,8 @@ impl Machine for Model {
         world(|world| match world.scenario.nft_works {
             _ if script.contains("arcus_lost") => {
                 let addresses = script.split(' ').filter_map(|it| it.parse().ok());
-                world.nodes[self.0].table.rejected = (addresses.collect(), world.now);
+                let sorted = Vec::from_iter(BTreeSet::<IpAddr>::from_iter(addresses));
+                world.nodes[self.0].table.rejected = (sorted, world.now);
                 Ok(String::new())
             }
             true => world.nodes[self.0].table.run(script),

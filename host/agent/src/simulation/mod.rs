@@ -10,6 +10,7 @@ macro_rules! eprintln {
 mod cases;
 mod connection;
 mod control_plane;
+mod crowd;
 mod events;
 mod kubelet;
 mod links;

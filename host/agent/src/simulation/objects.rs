@@ -8,6 +8,7 @@ use hyper::body::Bytes;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use super::crowd;
 use super::events::now;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,6 +62,10 @@ impl Objects {
         &self.all[resource as usize]
     }
 
+    pub fn without_crowd(&self, resource: Resource) -> impl Iterator<Item = (&String, &Object)> {
+        self.all(resource).range(..crowd::PREFIX.to_owned())
+    }
+
     pub fn get(&self, resource: Resource, name: &str) -> Result<&Object, StatusCode> {
         self.all(resource).get(name).ok_or(StatusCode::NOT_FOUND)
     }
@@ -78,7 +83,8 @@ impl Objects {
         if self.get(resource, &name).is_ok() {
             return Err(StatusCode::CONFLICT);
         }
-        metadata["uid"] = format!("uid-{}", self.history.len()).into();
+        // As long as a real one.
+        metadata["uid"] = format!("uid-{:032}", self.history.len()).into();
         metadata["creationTimestamp"] = format!("{:.0}", now()).into();
         Ok(self.commit(resource, &name, value, "ADDED"))
     }

@@ -1,6 +1,6 @@
 //! Starts, freezes and ends the real controller and the real agent of a node, as systemd and the machine would.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::future::poll_fn;
 use std::pin::pin;
 use std::rc::Rc;
@@ -16,7 +16,7 @@ use super::machine::machine;
 use super::scenario::Kind::{
     AgentStop, ControllerStop, Freeze, KubeletStop, PowerLoss, SlowStorage,
 };
-use super::scenario::{K4, NAMES, SERVERS};
+use super::scenario::{NAMES, SERVERS};
 use super::storage::DISK_DIRECTORY;
 use super::world::{address, index, world};
 use crate::config::{Config, Member};
@@ -32,6 +32,7 @@ pub struct Processes {
     controller: Option<Tasks>,
     agent: Option<(Tasks, &'static Mount)>,
     freezer: Rc<Freezer>,
+    config: OnceCell<&'static Config>,
 }
 
 #[derive(Default)]
@@ -73,6 +74,17 @@ impl Processes {
         }
     }
 
+    /// The apply has written new settings.
+    pub fn follow_nodes(&self) {
+        if let Some(old) = self.config.get() {
+            old.nodes.replace(&config(index(&old.own)).nodes);
+        }
+    }
+
+    fn config(&self, node: usize) -> &'static Config {
+        self.config.get_or_init(|| config(node))
+    }
+
     /// Whether the agent would mount a volume for the kubelet.
     pub fn publishes(&self) -> bool {
         self.agent
@@ -98,15 +110,16 @@ impl Processes {
             }
             world(|world| !world.has(other, KubeletStop))
         };
+        let config = self.config(node);
         Tasks(vec![self.spawn(node, "controller", async move {
             let (client, _process) = client(node);
-            Controller::new(config(node), client).work(connects).await;
+            Controller::new(config, client).work(connects).await;
         })])
     }
 
     /// As `node::run`, with tasks in place of its threads.
     fn start_agent(&self, node: usize) -> (Tasks, &'static Mount) {
-        let (config, machine) = (config(node), machine(node));
+        let (config, machine) = (self.config(node), machine(node));
         let fences: &Fences = Box::leak(Box::new(Fences::restore(config, machine).unwrap()));
         let mount: &Mount = Box::leak(Box::new(Mount::new(config, machine, fences)));
         let unreachable: &Unreachable = Box::leak(Box::new(Unreachable::new(config, machine)));
@@ -183,15 +196,15 @@ pub fn config(node: usize) -> &'static Config {
         config.disk_directory = world.scenario.has_place.then(|| DISK_DIRECTORY.into());
         config.fence_without_storage = world.scenario.fence_without_storage;
     });
-    if node == K4 || world(|world| world.members().contains(&K4)) {
-        config.nodes.push(Member {
-            name: NAMES[K4].into(),
-            address: address(K4),
-            runs_pods: true,
-            control_plane: false,
-            gateway: false,
-            stores_directory: false,
-        });
-    }
+    let count = world(|world| world.members().end).max(node + 1);
+    let workers = (SERVERS..count).map(|it| Member {
+        name: NAMES[it].into(),
+        address: address(it),
+        runs_pods: true,
+        control_plane: false,
+        gateway: false,
+        stores_directory: false,
+    });
+    config.nodes = Vec::from_iter(config.nodes.iter().cloned().chain(workers)).into();
     Box::leak(Box::new(config))
 }

@@ -58,20 +58,32 @@ pub struct Violation {
 pub struct Rules {
     /// Number and node of the latest container that has written.
     latest_writer: (u32, usize),
-    failed_at: [Vec<Millis>; NAMES.len()],
+    failed_at: Vec<Vec<Millis>>,
     /// `since` of the last loss of each node.
-    losses: [String; NAMES.len()],
-    links: [History; NAMES.len()],
+    losses: Vec<String>,
+    links: Vec<History>,
     /// The mounts that each node had when it was fenced.
-    fenced_mounts: [Option<[Option<u32>; 2]>; NAMES.len()],
-    had_quorum: [Millis; NAMES.len()],
+    fenced_mounts: Vec<Option<[Option<u32>; 2]>>,
+    had_quorum: Vec<Millis>,
     /// When [`rejects_wrongly`] and [`fails_to_reject`] were last false for each node.
-    rejected_rightly: [[Millis; 2]; NAMES.len()],
+    rejected_rightly: Vec<[Millis; 2]>,
     /// When the writer and the web server last worked, or had a reason not to.
     excused: [Millis; 2],
 }
 
 impl Rules {
+    pub fn new(nodes: usize) -> Self {
+        Self {
+            failed_at: vec![Vec::new(); nodes],
+            losses: vec![String::new(); nodes],
+            links: vec![History::default(); nodes],
+            fenced_mounts: vec![None; nodes],
+            had_quorum: vec![0; nodes],
+            rejected_rightly: vec![[0; 2]; nodes],
+            ..Self::default()
+        }
+    }
+
     /// `step`: the time since the last check.
     pub fn check(&mut self, world: &World, step: Millis) -> Vec<Violation> {
         let mut found = Vec::new();
@@ -192,16 +204,19 @@ impl Rules {
     }
 }
 
-/// Whether this is the address of the node, or of one of its pods.
-fn belongs_to(it: &IpAddr, node: usize) -> bool {
-    *it == address(node) || it.to_string().starts_with(&format!("10.244.{node}."))
+/// The node that has this address, or a pod with it.
+fn owner(world: &World, it: &IpAddr) -> Option<usize> {
+    match it {
+        IpAddr::V4(pod) if pod.octets()[..2] == [10, 244] => {
+            Some(pod.octets()[2].into()).filter(|node| world.members().contains(node))
+        }
+        _ => world.members().find(|node| address(*node) == *it),
+    }
 }
 
 /// Without an agent, the rules stay until they expire.
 fn rejects_wrongly(world: &World, node: usize) -> bool {
-    let answers = |it: &IpAddr| {
-        (world.members()).any(|other| belongs_to(it, other) && world.reaches(node, other))
-    };
+    let answers = |it: &IpAddr| owner(world, it).is_some_and(|other| world.reaches(node, other));
     !world.has(node, AgentStop) && world.rejected(node).iter().any(answers)
 }
 
@@ -212,7 +227,7 @@ fn fails_to_reject(world: &World, node: usize) -> bool {
             return false;
         };
         let mut all = lost.pod_addresses.iter().copied().chain([address(other)]);
-        all.any(|it| !world.rejected(node).contains(&it))
+        all.any(|it| world.rejected(node).binary_search(&it).is_err())
     };
     world.members().any(is_missing)
         && world.has_no_fault(node)

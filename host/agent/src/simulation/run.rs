@@ -53,7 +53,7 @@ fn simulate<T>(scenario: Scenario, work: impl Future<Output = T>) -> (T, Vec<Str
 async fn steps() -> Outcome {
     let (count, end) = world(|world| (world.nodes.len(), world.scenario.end()));
     let mut processes: Vec<Processes> = (0..count).map(|_| Processes::default()).collect();
-    let (mut rules, mut outcome) = (Rules::default(), Outcome::default());
+    let (mut rules, mut outcome) = (Rules::new(count), Outcome::default());
     let (mut troubled, mut version) = (end, 0);
     for now in (0..=end + REJOIN).step_by(STEP as usize) {
         world(|world| world.now = now);
@@ -66,6 +66,9 @@ async fn steps() -> Outcome {
         world(|world| {
             world.reconnect();
             read_state(world, &mut version);
+            if world.scenario.has_crowd {
+                world.run_crowd();
+            }
             let mut found = rules.check(world, STEP);
             if now >= end {
                 let left = rules::leftovers(world);
@@ -119,8 +122,9 @@ fn inject_faults(processes: &mut [Processes]) -> bool {
         eprintln!("{:?} of {} {verb}", fault.kind, NAMES[fault.node]);
         world(|world| world.update(fault.kind));
         if fault.kind == Removal && fault.from == now && world(|world| world.remove(fault.node)) {
-            // The apply restarts them with the new settings.
-            processes[..fault.node].fill_with(Processes::default);
+            processes[..fault.node]
+                .iter()
+                .for_each(Processes::follow_nodes);
         }
     }
     if now == 0 || !changed.is_empty() {

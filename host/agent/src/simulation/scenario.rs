@@ -1,18 +1,21 @@
 //! What a seed decides before the run: the cluster, the writer and the faults.
 
+use std::sync::LazyLock;
+
 /// Simulated milliseconds.
 pub type Millis = u32;
 pub const SECOND: Millis = 1000;
 /// The writer runs by this second.
 pub const FIRST: u32 = 4;
 
-/// Nodes by their index. The first three are control planes and have a brick; the fourth only runs pods.
+/// Nodes by their index. The first three are control planes and have a brick; the others only run pods.
 pub const K1: usize = 0;
 pub const K2: usize = 1;
 pub const K3: usize = 2;
 pub const K4: usize = 3;
 pub const SERVERS: usize = 3;
-pub const NAMES: [&str; 4] = ["k1", "k2", "k3", "k4"];
+pub static NAMES: LazyLock<[&str; SERVERS + 100]> =
+    LazyLock::new(|| std::array::from_fn(|it| &*format!("k{}", it + 1).leak()));
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
@@ -127,6 +130,8 @@ pub struct Scenario {
     /// The storage has a place for disks, and the writer's claim is there.
     pub has_place: bool,
     pub fence_without_storage: bool,
+    /// Each node has many further pods and claims.
+    pub has_crowd: bool,
 }
 
 impl Scenario {
@@ -141,6 +146,7 @@ impl Scenario {
             storage_refuses: true,
             has_place: false,
             fence_without_storage: false,
+            has_crowd: false,
         }
     }
 

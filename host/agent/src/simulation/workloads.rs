@@ -54,6 +54,9 @@ impl World {
             "spec": { "storageClassName": "arcus", "accessModes": modes },
         });
         create(Resource::Claims, claim);
+        if self.scenario.has_crowd {
+            self.install_crowd();
+        }
     }
 
     pub fn is_stateful_set(&self, app: App) -> bool {
@@ -116,7 +119,7 @@ impl World {
             is_ready: is_ready(pod),
             is_held: pod["spec"]["tolerations"][0].is_object(),
         };
-        let all = self.objects.all(Resource::Pods).iter();
+        let all = self.objects.without_crowd(Resource::Pods);
         all.map(|(name, pod)| read(name, &pod.value)).collect()
     }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 
 use super::control_plane::ControlPlane;
+use super::crowd::Crowd;
 use super::kubelet::LocalPod;
 use super::machine::Table;
 use super::objects::Objects;
@@ -30,6 +31,7 @@ pub struct World {
     pub nodes: Vec<Node>,
     pub objects: Objects,
     pub control_plane: ControlPlane,
+    pub crowd: Crowd,
     /// The controller's decisions, as the API has them.
     pub state: State,
     /// Of the place for disks, on all nodes.
@@ -72,7 +74,8 @@ impl World {
             random: Random(scenario.seed),
             nodes: (0..scenario.nodes).map(|_| Node::default()).collect(),
             objects: Objects::default(),
-            control_plane: ControlPlane::default(),
+            control_plane: ControlPlane::new(scenario.nodes),
+            crowd: Crowd::default(),
             state: State::default(),
             place: Presence::Installed,
             last_number: 0,

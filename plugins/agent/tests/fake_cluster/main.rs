@@ -3,4 +3,5 @@
 mod common;
 mod lost;
 mod plans;
+mod programs;
 mod volumes;

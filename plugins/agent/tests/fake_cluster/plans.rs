@@ -28,7 +28,7 @@ fn the_settings_are_those_that_the_program_is_tested_with() {
 fn a_worker_has_only_its_own_token() {
     let lab = installed(4);
     let files = lab.world().below("w1", "/etc/arcus-agent");
-    assert_eq!(files.len(), 2, "{:?}", files.keys());
+    assert_eq!(files.len(), 3, "{:?}", files.keys());
     let world = lab.world();
     let token = world.read("w1", "/etc/arcus-agent/node.json").unwrap();
     assert_eq!((&token.content[..], token.mode), (&b"node-w1"[..], 0o600));
@@ -42,6 +42,21 @@ fn a_new_program_restarts_the_agent_but_no_pods() {
     let mut on_k2 = report.performed();
     on_k2.retain(|step| step.ends_with(":k2"));
     assert_eq!(on_k2, ["program:k2", "run-agent:k2", "run-controller:k2"]);
+}
+
+#[test]
+fn a_new_setting_restarts_the_agents_but_a_new_worker_does_not() {
+    let mut world = installed(3).world().clone();
+    world.node("w1", "10.99.0.21", &["worker"]);
+    let mut lab = Lab::<Agent>::new(with(ALL, world));
+    let starts = |lab: &mut Lab<Agent>| {
+        lab.apply();
+        ["arcus-agent.service", "arcus-controller.service"]
+            .map(|it| lab.world().at("k2").units[it].starts)
+    };
+    assert_eq!(starts(&mut lab), [1, 1]);
+    lab.fixture().given.fast_failover = false;
+    assert_eq!(starts(&mut lab), [2, 2]);
 }
 
 #[test]
@@ -164,7 +179,7 @@ fn a_node_that_leaves_keeps_no_token() {
     lab.apply();
     let world = lab.world();
     assert!(!world.at("k3").runs("arcus-controller.service"));
-    assert_eq!(world.below("k3", "/etc/arcus-agent").len(), 1);
+    assert_eq!(world.below("k3", "/etc/arcus-agent").len(), 2);
 }
 
 #[test]
