@@ -17,11 +17,11 @@ arcus_sdk::settings!();
 
 probes! {
     /// What a plan reads from each node.
-    struct PlanFacts(cluster: &Cluster<Config>) {
+    struct PlanFacts(cluster: &Cluster<Config>, node: &Node) {
         bundle: Option<bundle::Facts> = cluster.preparation.bundle.as_ref().map(bundle::Facts::ask),
         os: Observed<Os> = probe::os(),
         ports: ports::Facts = ports::Facts::ask(),
-        storage_rules: Observed<Option<FileFact>> = storage::ask(),
+        storage_rules: storage::Installed = storage::Installed::ask(cluster, node),
         time: time::Facts = time::Facts::ask(),
     }
 }
@@ -45,7 +45,9 @@ impl Plugin for Machines {
 
     fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
         storage::check_clients(cluster)?;
-        let seen = cluster.ask_each(&cluster.nodes, PlanFacts::ask(cluster));
+        let seen = cluster.survey(survey::each_of(&cluster.nodes, |it| {
+            PlanFacts::ask(cluster, it)
+        }));
         let mut closing = Vec::new();
         for node in &cluster.nodes {
             let (facts, mut folder) = (seen.of(node), Folder { node, step: None });

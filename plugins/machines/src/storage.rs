@@ -13,8 +13,28 @@ const UNIT: &str = "arcus-close-storage.service";
 
 type Ports = (u16, u16);
 
-pub fn ask() -> Ask<Option<FileFact>> {
-    probe::content(RULES, 65_536)
+probes! {
+    pub struct Installed(cluster: &Cluster<Config>, node: &Node) {
+        rules: Observed<Option<FileFact>> = probe::content(RULES, 65_536),
+        /// Only the rules of a server change with each new node.
+        server: Option<Running> = (wanted(cluster).is_some() && !own_ports(cluster, node).is_empty()).then(Running::ask),
+    }
+
+    struct Running() {
+        service: Observed<Option<ServiceFact>> = probe::service_with(UNIT, [PROGRAM]),
+        files: Vec<Observed<FileMatch>> = vec![probe::file_is(program()), probe::file_is(unit())],
+    }
+}
+
+impl Running {
+    /// Whether it runs with the desired program and unit.
+    fn is_current(&self) -> bool {
+        matches!(&self.service, Known(Some(it)) if it.active && !it.stale)
+            && self
+                .files
+                .iter()
+                .all(|it| matches!(it, Known(FileMatch::Same)))
+    }
 }
 
 /// The file systems of all storages, also those for disks.
@@ -92,15 +112,15 @@ pub struct Closing {
     is_new: bool,
 }
 
-/// `written`: the node's file of rules. `sources`: steps that packages need.
+/// `sources`: steps that packages need.
 pub fn plan(
     cluster: &Cluster<Config>,
-    written: &Observed<Option<FileFact>>,
+    installed: &Installed,
     folder: &mut Folder<'_>,
     sources: &[Planned],
     plan: &mut Plan,
 ) -> Option<Closing> {
-    let node = folder.node;
+    let (node, written) = (folder.node, &installed.rules);
     let Some(clients) = wanted(cluster) else {
         if written.is_known_and(Option::is_some) {
             let stopped = plan
@@ -139,9 +159,12 @@ pub fn plan(
         rules,
     ];
     // The rules stay during a restart. A reload would not apply a changed unit.
-    let step = plan
+    let mut step = plan
         .service("close-storage", node, UNIT)
         .newer_than([PROGRAM, RULES]);
+    if installed.server.as_ref().is_some_and(Running::is_current) {
+        step = step.reload();
+    }
     Some(Closing {
         step: step.after(&before),
         serves: written.known().is_some() && !own_ports(cluster, node).is_empty(),
