@@ -1,7 +1,6 @@
 //! Asks plugins whether the goals of their steps are met.
 
-use std::collections::HashMap;
-use std::collections::hash_map::Entry;
+use std::collections::{HashMap, HashSet};
 
 use arcus_contract::actions::Step;
 use arcus_contract::checks::{GoalInput, Observation, Verdict};
@@ -16,9 +15,6 @@ use crate::model::error::{Fault, Kind};
 /// Result of each step's goal. If a node did not answer, also the reason why the result cannot be trusted.
 pub type GoalResults = HashMap<usize, (Verdict, Option<Problem>)>;
 
-/// Index of a step, and the answers to the probes of its goal.
-pub type Goal = (usize, Vec<(Request, Answer)>);
-
 /// Evaluates the goal of one step.
 pub async fn evaluate_goal(
     redactor: &Redactor,
@@ -26,57 +22,68 @@ pub async fn evaluate_goal(
     step: &Step,
     seen: Vec<(Request, Answer)>,
 ) -> Result<(Verdict, Option<Problem>), Fault> {
-    let steps = std::slice::from_ref(step);
-    let mut results = evaluate_goals(redactor, instance, steps, vec![(0, seen)]).await?;
-    Ok(results.remove(&0).expect("one result for each goal"))
+    let case = case(step, (0..seen.len() as u32).collect());
+    Ok(call(redactor, instance, vec![case], seen).await?.remove(0))
 }
 
-/// Evaluates the goals of one plugin in one call.
+/// The probes of all goals of these steps, each once. A hundred goals can need the same list of all nodes.
+pub fn distinct_requests(steps: &[Step]) -> Vec<Request> {
+    let goals = steps.iter().filter_map(|step| step.goal.as_ref());
+    let (all, mut known) = (goals.flat_map(|goal| &goal.requests), HashSet::new());
+    all.filter(|it| known.insert(*it)).cloned().collect()
+}
+
+/// Evaluates the goals of one plugin in one call. `seen` answers their [`distinct_requests`].
 pub async fn evaluate_goals(
     redactor: &Redactor,
     instance: &PluginInstance,
     steps: &[Step],
-    goals: Vec<Goal>,
+    seen: Vec<(Request, Answer)>,
 ) -> Result<GoalResults, Fault> {
-    if goals.is_empty() {
-        return Ok(HashMap::new());
-    }
-    let mut seen: Vec<Observation> = Vec::new();
-    let mut places: HashMap<Request, u32> = HashMap::new();
-    let mut cases = Vec::with_capacity(goals.len());
-    let mut node_errors = Vec::with_capacity(goals.len());
-    for (number, goal) in goals {
-        let step = &steps[number];
-        let node_error = goal
-            .iter()
-            .filter_map(|(_, answer)| answer.as_ref().err())
-            .find(|problem| is_nodes_fault(problem));
-        node_errors.push((number, node_error.cloned()));
-        let mut indices = Vec::with_capacity(goal.len());
-        for (request, answer) in goal {
-            indices.push(match places.entry(request) {
-                Entry::Occupied(known) => *known.get(),
-                Entry::Vacant(new) => {
-                    seen.push(Observation {
-                        request: new.key().clone(),
-                        answer: redactor.answer(answer),
-                    });
-                    *new.insert(seen.len() as u32 - 1)
-                }
-            });
+    let places: HashMap<&Request, u32> = seen.iter().map(|it| &it.0).zip(0..).collect();
+    let (mut numbers, mut cases) = (Vec::new(), Vec::new());
+    for (number, step) in steps.iter().enumerate() {
+        if let Some(goal) = &step.goal {
+            numbers.push(number);
+            cases.push(case(
+                step,
+                goal.requests.iter().map(|it| places[it]).collect(),
+            ));
         }
-        let expect = step
-            .goal
-            .as_ref()
-            .map(|goal| goal.expect.clone())
-            .unwrap_or_default();
-        cases.push(GoalInput {
-            step: step.id.clone(),
-            expect,
-            observations: indices,
-        });
     }
     drop(places);
+    if cases.is_empty() {
+        return Ok(HashMap::new());
+    }
+    let results = call(redactor, instance, cases, seen).await?;
+    Ok(numbers.into_iter().zip(results).collect())
+}
+
+fn case(step: &Step, observations: Vec<u32>) -> GoalInput {
+    let expect = step.goal.as_ref().map(|goal| goal.expect.clone());
+    GoalInput {
+        step: step.id.clone(),
+        expect: expect.unwrap_or_default(),
+        observations,
+    }
+}
+
+/// Returns one result for each case.
+async fn call(
+    redactor: &Redactor,
+    instance: &PluginInstance,
+    cases: Vec<GoalInput>,
+    seen: Vec<(Request, Answer)>,
+) -> Result<Vec<(Verdict, Option<Problem>)>, Fault> {
+    let node_errors = Vec::from_iter(cases.iter().map(|case| {
+        let places = case.observations.iter();
+        let mut errors = places.filter_map(|it| seen[*it as usize].1.as_ref().err());
+        errors.find(|problem| is_nodes_fault(problem)).cloned()
+    }));
+    let seen = Vec::from_iter(seen.into_iter().map(|(request, answer)| Observation {
+        request,
+        answer: redactor.answer(answer),
+    }));
     let verdicts = instance
         .plugin
         .evaluate_goals(&instance.input, &cases, &seen)
@@ -92,11 +99,7 @@ pub async fn evaluate_goals(
         return Err(Fault::new(Kind::Step, "plugin.contract-broken", message)
             .help("this is a bug in the plugin: report it to its author"));
     }
-    Ok(node_errors
-        .into_iter()
-        .zip(verdicts)
-        .map(|((number, node_error), verdict)| (number, (verdict, node_error)))
-        .collect())
+    Ok(verdicts.into_iter().zip(node_errors).collect())
 }
 
 /// Probes of a step's goal.

@@ -14,6 +14,7 @@ use crate::cluster::nodes::Fleet;
 use crate::cluster::observer::Observer;
 use crate::cluster::plugins::PluginInstance;
 use crate::cluster::secrets::store::SecretStore;
+use crate::cluster::shared_reads::SharedReads;
 use crate::cluster::vrrp::VrrpCache;
 use crate::model::error::Fault;
 
@@ -25,6 +26,7 @@ pub struct Prober {
     fleet: Arc<Fleet>,
     store: Arc<SecretStore>,
     vrrp_cache: Arc<VrrpCache>,
+    shared: SharedReads,
     manifests: BTreeMap<String, Arc<Manifest>>,
 }
 
@@ -39,6 +41,7 @@ impl Prober {
             fleet,
             store,
             vrrp_cache: Arc::default(),
+            shared: SharedReads::default(),
             manifests,
         }
     }
@@ -73,6 +76,30 @@ impl Prober {
             .remove(0)
     }
 
+    /// Sends the probes of one step. It shares with other steps those for a node that reads Kubernetes.
+    pub async fn look(&self, plugin: &str, requests: &[Request]) -> Vec<Answer> {
+        let reader = requests
+            .iter()
+            .find(|it| matches!(it.probe, Probe::Objects(_)));
+        let is_shared = |request: &Request| reader.is_some_and(|it| it.node == request.node);
+        let (shared, own): (Vec<_>, Vec<_>) = requests
+            .iter()
+            .map(|it| Wanted::new(plugin, it.clone()))
+            .partition(|it| is_shared(&it.request));
+        let (_, probes) = self.batch();
+        if shared.is_empty() {
+            return probes.look(own).await;
+        }
+        let read = self.shared.read(&shared, probes.look(shared.clone()));
+        let (shared, own) = tokio::join!(read, probes.look(own));
+        let (mut shared, mut own) = (shared.into_iter(), own.into_iter());
+        let answer = |request| match is_shared(request) {
+            true => shared.next(),
+            false => own.next(),
+        };
+        requests.iter().filter_map(answer).collect()
+    }
+
     /// Probes and evaluates the goal of one step. `requests` are its probes that can be answered now.
     pub async fn goal(
         &self,
@@ -80,12 +107,7 @@ impl Prober {
         step: &Step,
         requests: Vec<Request>,
     ) -> Result<Verdict, Fault> {
-        let (_, probes) = self.batch();
-        let wanted = requests
-            .iter()
-            .map(|request| Wanted::new(instance.plugin.name(), request.clone()))
-            .collect();
-        let answers = probes.look(wanted).await;
+        let answers = self.look(instance.plugin.name(), &requests).await;
         let seen = requests.into_iter().zip(answers).collect();
         let (verdict, _) = evaluate_goal(&self.store.redactor(), instance, step, seen).await?;
         Ok(verdict)

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use arcus_cluster::Concern;
 use arcus_contract::actions::{Action, Desired, Step};
-use arcus_contract::facts::{Answer, Request};
+use arcus_contract::facts::Answer;
 use arcus_contract::files::Piece;
 use arcus_plan::sequence::{GraphError, Sequence};
 use arcus_plan::status::StepStatus;
@@ -12,7 +12,7 @@ use arcus_plan::{status, vet};
 use arcus_plugin::{Export, Failure, ProbeBatch, Wanted};
 use futures::future::join_all;
 
-use crate::cluster::goals::{evaluate_goals, goal_requests};
+use crate::cluster::goals::{distinct_requests, evaluate_goals, goal_requests};
 use crate::cluster::observer::{is_nodes_fault, request_contents};
 use crate::cluster::on_nodes::refuse_unreadable;
 use crate::cluster::prober::ObservedBatch;
@@ -138,12 +138,13 @@ impl Planner<'_> {
         // One round trip per node for all steps and goals of all plugins.
         let mut wanted = Vec::new();
         for (instance, desired) in self.site.plugins.instances.iter().zip(&plans) {
-            for step in &desired.steps {
-                let requests = status::requests(instance.plugin.name(), step)
-                    .into_iter()
-                    .chain(goal_requests(step));
-                wanted.extend(requests.map(|request| Wanted::new(instance.plugin.name(), request)));
-            }
+            let name = instance.plugin.name();
+            let targets = desired
+                .steps
+                .iter()
+                .flat_map(|step| status::requests(name, step));
+            let requests = targets.chain(distinct_requests(&desired.steps));
+            wanted.extend(requests.map(|request| Wanted::new(name, request)));
         }
         let answers = probes.look(wanted).await.into_iter();
         // If all other probes were prefetched, secrets and node files are not read yet.
@@ -238,19 +239,15 @@ impl Planner<'_> {
         {
             let name = instance.plugin.name().to_owned();
             let mut step_answers = Vec::with_capacity(desired.steps.len());
-            let mut goals = Vec::new();
-            for (number, step) in desired.steps.iter().enumerate() {
+            for step in &desired.steps {
                 let targets: Vec<Answer> = answers
                     .by_ref()
                     .take(status::requests(&name, step).len())
                     .collect();
-                let goal: Vec<(Request, Answer)> =
-                    goal_requests(step).zip(answers.by_ref()).collect();
-                if step.goal.is_some() {
-                    goals.push((number, goal));
-                }
                 step_answers.push(targets);
             }
+            let requests = distinct_requests(&desired.steps).into_iter();
+            let goals = Vec::from_iter(requests.zip(answers.by_ref()));
             let verdicts =
                 evaluate_goals(&self.site.store.redactor(), instance, &desired.steps, goals)
                     .await?;
@@ -408,14 +405,15 @@ impl Planner<'_> {
         secrets: &BTreeMap<(String, String), BTreeSet<String>>,
     ) -> Result<(), Fault> {
         for (plugin, name) in secrets.keys() {
-            if let Known::Conflict(nodes) = self.site.store.known(&SecretStore::key(plugin, name)) {
+            let key = SecretStore::key(plugin, name);
+            if let Known::Conflict(groups) = self.site.store.known(&key) {
                 let message = format!(
-                    "the secret `{name}` of {plugin} differs between {}",
-                    nodes.join(", ")
+                    "the copies of the secret `{name}` of {plugin} differ, and the newest is unknown: one value is on {}",
+                    groups.join("; another on ")
                 );
-                return Err(Fault::new(Kind::Input, "secret.conflict", message).help(
-                    "two runs generated different values: delete the wrong one below /var/lib/arcus/<cluster>/secrets on its node, then plan again",
-                ));
+                return Err(Fault::new(Kind::Input, "secret.conflict", message).help(format!(
+                    "on each node with a wrong copy, move /var/lib/arcus/*/secrets/{key} to a safe place; then `arcus apply` copies the right one",
+                )));
             }
         }
         Ok(())

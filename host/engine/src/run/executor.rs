@@ -76,10 +76,7 @@ impl Executor<'_> {
     /// # Errors
     /// If the journal cannot be written. Then nothing more is sent to the nodes.
     pub async fn round(&self, evaluated: &mut EvaluatedPlan) -> Result<RoundEnd, Fault> {
-        let mut end = RoundEnd {
-            outside_limit: self.keep_to_limit(evaluated),
-            ..RoundEnd::default()
-        };
+        let mut end = RoundEnd::default();
         self.changes
             .installed
             .lock()
@@ -145,8 +142,8 @@ impl Executor<'_> {
         Ok(end)
     }
 
-    /// Holds back steps outside `--limit`, and with them the steps that need those.
-    fn keep_to_limit(&self, evaluated: &mut EvaluatedPlan) -> usize {
+    /// Holds back steps outside `--limit`, and with them the steps that need those. Returns their number.
+    pub fn keep_to_limit(&self, evaluated: &mut EvaluatedPlan) -> usize {
         let outside = |item: &Item| item.state == State::Waiting && !self.scope.within_limit(item);
         let indices: Vec<usize> = evaluated
             .sequence

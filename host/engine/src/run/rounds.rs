@@ -63,14 +63,14 @@ impl Run<'_> {
                 restore::save_last(&mut evaluated.sequence, &it.plugin, &site.scope)
             });
             let waiting = evaluated.sequence.waiting();
+            let outside_limit = executor.keep_to_limit(&mut evaluated);
             self.site.emit(Event::Round {
                 number,
-                steps: waiting,
+                steps: evaluated.sequence.waiting(),
             });
             if number == 1 && waiting > 0 {
-                let touched = evaluated.sequence.items().iter().filter(|item| {
-                    item.state == State::Waiting && self.site.scope.within_limit(item)
-                });
+                let items = evaluated.sequence.items().iter();
+                let touched = items.filter(|item| item.state == State::Waiting);
                 held.raise_fence(&touched.map(|item| item.step.node.as_str()).collect())
                     .await?;
                 // After the fence, which finds a full disk: this check can update the package lists.
@@ -79,7 +79,8 @@ impl Run<'_> {
             if waiting > 0 {
                 distribute_secrets(site, &held.fence(), &evaluated, &approved.mode).await?;
             }
-            let end = executor.round(&mut evaluated).await?;
+            let mut end = executor.round(&mut evaluated).await?;
+            end.outside_limit = outside_limit;
             total += end.performed.len();
             for (plugin, step) in &end.performed {
                 repeats.count(plugin, step);

@@ -9,7 +9,6 @@ use arcus_contract::types::Problem;
 use arcus_plan::patience::Patience;
 use arcus_plan::status;
 use arcus_plan::status::StepStatus;
-use arcus_plugin::Wanted;
 use tokio::time::Instant;
 
 use crate::cluster::goals::{evaluate_goal, goal_requests};
@@ -212,14 +211,9 @@ impl Executor<'_> {
         step: &Step,
         node_files: &NodeFiles,
     ) -> Result<(StepStatus, Vec<Answer>), Fault> {
-        let (_, probes) = self.prober.batch();
         let looks = status::requests(instance.plugin.name(), step);
         let requests: Vec<Request> = looks.iter().cloned().chain(goal_requests(step)).collect();
-        let wanted = requests
-            .iter()
-            .map(|request| Wanted::new(instance.plugin.name(), request.clone()))
-            .collect();
-        let mut answers = probes.look(wanted).await;
+        let mut answers = self.prober.look(instance.plugin.name(), &requests).await;
         let goal: Vec<(Request, Answer)> = requests
             .into_iter()
             .skip(looks.len())
