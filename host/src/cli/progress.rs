@@ -2,6 +2,7 @@
 //! Other outputs get lines for rounds, slow steps and problems; with `-v`, for each step.
 
 mod board;
+mod repeats;
 mod rows;
 
 use std::collections::BTreeSet;
@@ -75,7 +76,7 @@ impl Progress {
     pub fn events(&self) -> Events {
         let shared = self.shared.clone();
         Arc::new(move |event| {
-            let clock = jiff::Zoned::now().strftime("%H:%M:%S").to_string();
+            let clock = clock();
             shared
                 .board
                 .lock()
@@ -103,6 +104,7 @@ impl Progress {
     /// Hides the progress and returns when the rows are gone. Events are kept until [`Progress::resume`].
     pub fn pause(&self) {
         let mut board = self.shared.board.lock().expect("no panic while held");
+        board.summarise(&clock());
         board.paused = true;
         self.shared.changed.notify_all();
         // With a time limit, because the display thread hangs if the terminal is stopped.
@@ -146,7 +148,10 @@ impl Progress {
     }
 
     fn stop(&mut self) {
-        self.shared.board.lock().expect("no panic while held").over = true;
+        let mut board = self.shared.board.lock().expect("no panic while held");
+        board.summarise(&clock());
+        board.over = true;
+        drop(board);
         self.shared.changed.notify_one();
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
@@ -250,6 +255,10 @@ impl Shared {
             std::thread::sleep(Duration::from_millis(30));
         }
     }
+}
+
+fn clock() -> String {
+    jiff::Zoned::now().strftime("%H:%M:%S").to_string()
 }
 
 /// A duration with a unit: `212 ms`, `1.5 s`, `1:15 min`.

@@ -74,6 +74,8 @@ pub enum Event {
     Waiting(String),
     /// Information for the operator; not an error.
     Note(String),
+    /// A note about the connection to one node. It begins with `NODE: `.
+    NodeNote(String),
     /// Progress of a drill: its fault was injected or restored, a goal is met, ...
     Drill {
         /// Id of the drill.

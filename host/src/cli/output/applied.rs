@@ -3,6 +3,7 @@
 use arcus_engine::{Applied, NodeEnd};
 
 use crate::cli::console::count;
+use crate::cli::output::name_ranges::{FEW, counted};
 use crate::cli::paint::Paint;
 use crate::cli::safe::Safe;
 use crate::cli::untrusted::Untrusted;
@@ -10,18 +11,27 @@ use crate::safe;
 
 pub fn applied(applied: &Applied, paint: Paint) -> Safe {
     let mut text = Safe::new();
-    for (node, end) in applied
-        .nodes
-        .iter()
-        .filter(|(_, end)| **end != NodeEnd::Done)
-    {
+    let mut groups: Vec<(&NodeEnd, Vec<&str>)> = Vec::new();
+    for (node, end) in applied.nodes.iter().filter(|it| *it.1 != NodeEnd::Done) {
+        match groups.iter_mut().find(|it| it.0 == end) {
+            Some((_, nodes)) => nodes.push(node),
+            None => groups.push((end, vec![node])),
+        }
+    }
+    for (end, nodes) in groups {
         let words = end.to_string();
         let painted = if matches!(end, NodeEnd::Blocked(_) | NodeEnd::OutsideLimit) {
             paint.yellow(Untrusted::line(&words))
         } else {
             paint.red(Untrusted::line(&words))
         };
-        text.line(&safe!("{}: {}", paint.cyan(Untrusted::word(node)), painted));
+        if nodes.len() > FEW {
+            text.line(&safe!("{}: {}", paint.cyan(counted(&nodes)), painted));
+            continue;
+        }
+        for node in nodes {
+            text.line(&safe!("{}: {}", paint.cyan(Untrusted::word(node)), painted));
+        }
     }
     for job in &applied.detached {
         text.line(&safe!(

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::cli::console::Terminal;
 use crate::cli::exit;
-use crate::cli::output::name_ranges::names;
+use crate::cli::output::name_ranges::{FEW, counted, for_any_node, names};
 use crate::cli::output::wrap::paragraph;
 use crate::cli::output::{View, snippet};
 use crate::cli::paint::Paint;
@@ -22,8 +22,30 @@ const MAX_LINES: usize = 20;
 pub fn fault(fault: &Fault, paint: Paint, terminal: Terminal) -> Safe {
     let mut text = snippet::draw(&fault.diagnostics, paint, terminal);
     let mut similar = SimilarProblems::default();
+    let mut equal: BTreeMap<_, (&ErrorDetail, Vec<&str>)> = BTreeMap::new();
     for one in &fault.troubles {
+        if let Some(node) = one.node.as_deref() {
+            let subject = for_any_node(one.message.lines().next().unwrap_or_default(), node);
+            let (_, nodes) = equal.entry((&one.code, subject)).or_insert((one, vec![]));
+            if !nodes.contains(&node) {
+                nodes.push(node);
+            }
+            if !nodes.iter().take(FEW).any(|it| *it == node) {
+                continue;
+            }
+        }
         text.push(&similar.next(one, "error", paint));
+    }
+    for ((_, subject), (one, nodes)) in &equal {
+        if nodes.len() > FEW {
+            let (label, nodes) = (label(one, "error", paint), counted(&nodes[FEW..]));
+            text.line(&safe!(
+                "{} also {}: {}",
+                label,
+                nodes,
+                Untrusted::line(subject)
+            ));
+        }
     }
     text
 }
@@ -197,6 +219,21 @@ mod tests {
     use arcus_engine::Kind;
 
     use super::*;
+
+    #[test]
+    fn the_same_error_of_many_nodes_is_counted() {
+        let many = (1..=100).map(|number| ErrorDetail {
+            code: "node.unreachable".into(),
+            message: format!("w{number:03} at 10.0.0.{number}:22 is silent"),
+            node: Some(format!("w{number:03}")),
+            ..ErrorDetail::default()
+        });
+        let all = Fault::many(Kind::Step, many.collect());
+        let text = fault(&all, Paint::new(false), Terminal::none());
+        let last =
+            "error[node.unreachable] also 95 nodes (w[006-100]): NODE at ADDRESS:22 is silent";
+        assert_eq!(Vec::from_iter(text.as_str().lines().skip(8)), [last]);
+    }
 
     #[test]
     fn an_error_shows_its_place_the_output_and_help() {

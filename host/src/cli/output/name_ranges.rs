@@ -1,10 +1,14 @@
 //! Shortens lists of node names to a number of columns: `compute[01-20]`, the notation of ClusterShell and Slurm.
 
 use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
 
 use crate::cli::console::count;
 use crate::cli::safe::Safe;
 use crate::cli::untrusted::Untrusted;
+
+/// This many nodes with the same problem get a line each.
+pub const FEW: usize = 5;
 
 /// Lists distinct names in their order. If they do not fit, as ranges; if those do not fit, only the number of nodes.
 pub fn names(nodes: &[&str], columns: usize) -> Safe {
@@ -24,6 +28,31 @@ pub fn names(nodes: &[&str], columns: usize) -> Safe {
         return ranges;
     }
     count(distinct.len(), "node", "nodes")
+}
+
+/// The number of these distinct nodes, and their names if they are short: `20 nodes (compute[01-20])`.
+pub fn counted(nodes: &[&str]) -> Safe {
+    let (number, names) = (count(nodes.len(), "node", "nodes"), names(nodes, 60));
+    match names == number {
+        true => number,
+        false => crate::safe!("{} ({})", number, names),
+    }
+}
+
+/// A text about a node without its name and without addresses, so that it is the same for other nodes.
+pub fn for_any_node(text: &str, node: &str) -> String {
+    let is_between = |it: char| !it.is_alphanumeric() && !"-_.".contains(it);
+    let mut general = String::new();
+    for part in text.split_inclusive(is_between) {
+        let word = part.trim_end_matches(is_between);
+        general += match word {
+            _ if word == node => "NODE",
+            _ if word.parse::<Ipv4Addr>().is_ok() => "ADDRESS",
+            _ => word,
+        };
+        general += &part[word.len()..];
+    }
+    general
 }
 
 /// Names that differ only in the number at their end.

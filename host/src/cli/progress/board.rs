@@ -6,8 +6,10 @@ use std::time::{Duration, Instant};
 use arcus_engine::{Event, StepEnd};
 use arcus_plugin::Level;
 
+use super::repeats::Repeats;
 use super::{RunSummary, time};
 use crate::cli::console::count;
+use crate::cli::output::name_ranges::FEW;
 use crate::cli::paint::Paint;
 use crate::cli::safe::Safe;
 use crate::cli::untrusted::{Untrusted, without_name};
@@ -48,6 +50,9 @@ pub struct Board {
     pub nodes: BTreeMap<String, Vec<RunningStep>>,
     /// Lines that are not printed yet.
     pub lines: VecDeque<Safe>,
+    repeats: Repeats,
+    /// Time of the last line, or of the last search for repeats.
+    said: Instant,
     pub dropped: usize,
     pub warned: BTreeMap<String, usize>,
     pub phase: &'static str,
@@ -78,6 +83,8 @@ impl Board {
             printed: None,
             nodes: BTreeMap::new(),
             lines: VecDeque::new(),
+            repeats: Repeats::default(),
+            said: Instant::now(),
             dropped: 0,
             warned: BTreeMap::new(),
             phase: "refresh",
@@ -97,12 +104,29 @@ impl Board {
         if self.quiet {
             return;
         }
+        self.said = Instant::now();
         if self.lines.len() == BACKLOG {
             self.lines.pop_front();
             self.dropped += 1;
         }
         self.lines
             .push_back(safe!("{} {}", self.paint.dim(Untrusted::word(clock)), text));
+    }
+
+    /// Prints a line about a node, unless `first` other nodes have had one with this subject.
+    fn say_of(&mut self, node: &str, subject: &str, first: usize, line: Safe, clock: &str) {
+        let first = if self.all_steps { usize::MAX } else { first };
+        if let Some(line) = self.repeats.add(node, subject, first, line) {
+            self.say(clock, line);
+        }
+    }
+
+    /// Prints how many nodes have had the lines that [`Board::say_of`] left out.
+    pub fn summarise(&mut self, clock: &str) {
+        self.said = Instant::now();
+        for line in self.repeats.summaries(self.paint) {
+            self.say(clock, line);
+        }
     }
 
     pub fn drain(&mut self) -> Vec<Safe> {
@@ -129,6 +153,9 @@ impl Board {
 
     pub fn handle(&mut self, event: Event, now: Instant, clock: &str) {
         let paint = self.paint;
+        if matches!(event, Event::Phase { .. }) || now - self.said >= PRINT_EVERY {
+            self.summarise(clock);
+        }
         match event {
             Event::Phase { name } => {
                 // Each round of an apply refreshes and plans again; the phase remains `apply`.
@@ -144,15 +171,13 @@ impl Board {
             }
             Event::NotReached { node, problem } => {
                 if self.summary.missing.insert(node.clone()) {
-                    self.say(
-                        clock,
-                        safe!(
-                            "{}  {} {}",
-                            paint.cyan(Untrusted::word(&node)),
-                            paint.red("not reached:"),
-                            Untrusted::line(without_name(&problem.message, &node))
-                        ),
+                    let why = without_name(&problem.message, &node);
+                    let (name, mark) = (
+                        paint.cyan(Untrusted::word(&node)),
+                        paint.red("not reached:"),
                     );
+                    let line = safe!("{}  {} {}", name, mark, Untrusted::line(why));
+                    self.say_of(&node, &format!("not reached: {why}"), FEW, line, clock);
                 }
             }
             Event::Log {
@@ -240,6 +265,10 @@ impl Board {
                 clock,
             ),
             Event::Note(text) => self.say(clock, safe!("{}", Untrusted::line(&text))),
+            Event::NodeNote(text) => {
+                let (node, subject) = text.split_once(": ").unwrap_or(("", &text));
+                self.say_of(node, subject, 1, Safe::of(&Untrusted::line(&text)), clock);
+            }
             Event::Drill { drill, what } => self.say(
                 clock,
                 safe!(
@@ -343,6 +372,13 @@ impl Board {
         // With rows, the total shows the successful steps.
         let is_problem = !matches!(end, StepEnd::Done | StepEnd::BecameSo);
         let is_shown = is_problem || self.all_steps || !self.live && took >= SLOW;
+        let subject = match &end {
+            StepEnd::Done | StepEnd::BecameSo => format!("done: {title}"),
+            StepEnd::Failed(problem) => format!("FAILED: {title} ({})", problem.code),
+            StepEnd::Held(why) | StepEnd::Unknown(why) => format!("{title}: {why}"),
+            StepEnd::Stale | StepEnd::Postponed => format!("planned again: {title}"),
+            StepEnd::Detached => format!("still running: {title}"),
+        };
         let (mark, detail) = match end {
             StepEnd::Done => {
                 self.summary.performed += 1;
@@ -393,7 +429,8 @@ impl Board {
             line.push(&safe!(": {}", detail));
         }
         if is_shown {
-            self.say(clock, line);
+            let first = if is_problem { FEW } else { 1 };
+            self.say_of(node, &subject, first, line, clock);
         }
     }
 }
@@ -521,6 +558,27 @@ mod tests {
         assert!(
             shown.contains("one: more than 20 warnings") && shown.contains("other: all is well"),
             "{shown}"
+        );
+    }
+
+    #[test]
+    fn the_same_step_or_hint_on_many_nodes_is_counted() {
+        let mut board = Board::new(Paint::new(false), false, false);
+        for number in 1..=100 {
+            let node = format!("w{number:03}");
+            let hint = Event::NodeNote(format!("{node}: root@10.0.0.{number} is slow"));
+            board.handle(hint, Instant::now(), "t");
+            board.handle(ended(&node, "x", StepEnd::Done), Instant::now(), "t");
+        }
+        board.summarise("t");
+        assert_eq!(
+            Vec::from_iter(text(&board.drain()).lines()),
+            [
+                "t w001: root@10.0.0.1 is slow",
+                "t w001  done    Do x (1:01 min)",
+                "t also 99 nodes (w[002-100]): done: Do x",
+                "t also 99 nodes (w[002-100]): root@ADDRESS is slow"
+            ]
         );
     }
 
