@@ -95,13 +95,22 @@ impl Meter {
     ///
     /// For one process this is its own peak value; for several it is their sum, with shared pages counted once.
     pub fn memory(&self, command: &mut Command, log: &Path) -> Result<u64> {
+        Ok(self.watch(command, log, INTERVAL)?.1)
+    }
+
+    /// As [`Meter::run`], with the peak memory of a single process. The kernel remembers that, so few readings are enough.
+    pub fn run_with_peak(&self, command: &mut Command, log: &Path) -> Result<(Cost, u64)> {
+        self.watch(command, log, 10 * INTERVAL)
+    }
+
+    fn watch(&self, command: &mut Command, log: &Path, interval: Duration) -> Result<(Cost, u64)> {
         let over = AtomicBool::new(false);
         std::thread::scope(|scope| {
             let watch = scope.spawn(|| {
                 let mut most = 0;
                 while !over.load(Ordering::Relaxed) {
                     most = most.max(self.memory_now());
-                    std::thread::sleep(INTERVAL);
+                    std::thread::sleep(interval);
                 }
                 most
             });
@@ -110,7 +119,7 @@ impl Meter {
             let most = watch
                 .join()
                 .unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-            result.map(|_| most)
+            result.map(|cost| (cost, most))
         })
     }
 

@@ -14,6 +14,7 @@ mod tls;
 #[path = "../../../../tests/bench-plugin/src/values.rs"]
 mod values;
 mod volumes;
+mod workers;
 
 use std::path::Path;
 
@@ -37,6 +38,9 @@ pub enum Bench {
         /// Number of measurements of each
         #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=20))]
         repeat: u16,
+        /// Use the debug build
+        #[arg(long)]
+        debug_build: bool,
     },
     /// Take a machine away from ordinary applications, with `failover: fast` and with the defaults of kubeadm
     Failover {
@@ -56,6 +60,8 @@ pub enum Bench {
         #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=20))]
         repeat: u16,
     },
+    /// Run `plan`, `apply` and `verify` with 10 and with 100 workers
+    Workers(workers::Workers),
     /// Load and call plugins in the sandbox, and call the same code natively
     Plugins {
         /// Use debug builds; only for work on the benchmark itself
@@ -89,10 +95,14 @@ pub fn run(root: &Path, bench: &Bench) -> Result<()> {
     match bench {
         Bench::Converge(options) => converge::converge(root, options),
         Bench::Kubernetes { repeat } => kubernetes::kubernetes(root, *repeat),
-        Bench::Commands { repeat } => commands::commands(root, *repeat),
+        Bench::Commands {
+            repeat,
+            debug_build,
+        } => commands::commands(root, *repeat, !debug_build),
         Bench::Failover { repeat } => failover::failover(root, *repeat),
         Bench::Tls { repeat } => tls::tls(root, *repeat),
         Bench::Volumes { repeat } => volumes::volumes(root, *repeat),
+        Bench::Workers(options) => workers::workers(root, options),
         Bench::Plugins { debug_build } => plugins::plugins(root, !debug_build),
     }
 }
