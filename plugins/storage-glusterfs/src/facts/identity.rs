@@ -131,13 +131,10 @@ impl Identity {
         if unknown.is_empty() {
             return;
         }
-        let mut batch = cluster.batch();
-        let asked = batch.each_of(
-            unknown
-                .iter()
-                .map(|(node, host)| (*node, probe::query("resolves", [*host]))),
-        );
-        let resolved = batch.send().take(asked);
+        let asked = unknown
+            .iter()
+            .map(|(node, host)| (*node, probe::query("resolves", [*host])));
+        let resolved = cluster.survey(survey::pairs(asked));
         for (node, host) in unknown {
             let Known(output) = resolved.of(node) else {
                 continue;

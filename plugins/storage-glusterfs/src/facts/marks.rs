@@ -146,11 +146,7 @@ pub fn in_case(cluster: &Cluster<Config>, layout: &Layout, case: &Case<'_>) -> O
 
 /// The answer to this request, if there is one.
 fn answer<'c, T: FactType>(case: &Case<'c>, wanted: &Request) -> Option<&'c T> {
-    let place = (0..case.len()).find(|place| {
-        case.raw(*place)
-            .is_some_and(|(request, _)| request == wanted)
-    })?;
-    case.get(place).ok()
+    super::answers(case, |it| it == wanted).pop()?.ok()
 }
 
 #[cfg(test)]

@@ -56,17 +56,24 @@ fn processes(output: &Output, status: &str) -> Option<Vec<(Listed, Option<String
     Some(text.split("<node>").skip(1).filter_map(brick).collect())
 }
 
+/// Whether the brick is among those that are online.
+pub fn runs(identity: &Identity, brick: &Brick, online: &[Listed]) -> bool {
+    let is_it = |it: &Listed| it.path == brick.path && identity.keeper(it) == Some(&brick.node);
+    online.iter().any(is_it)
+}
+
+/// Whether a mount, or the daemon that heals, is connected to a brick on this host.
+pub fn ask_connected(host: &str) -> Asks<bool> {
+    let has_client = |it: &Output| it.text().contains("(\"glusterfs\",");
+    probe::query("connections", [host]).convert(move |it| it.is_known_and(has_client))
+}
+
 /// Bricks of the layout that are not among those that run.
 pub fn offline(identity: &Identity, layout: &Layout, online: &[Listed]) -> Vec<String> {
-    let runs = |brick: &&Brick| {
-        online.iter().any(|seen| {
-            seen.path == brick.path && identity.keeper(seen) == Some(brick.node.as_str())
-        })
-    };
     layout
         .bricks
         .iter()
-        .filter(|brick| !runs(brick))
+        .filter(|brick| !runs(identity, brick, online))
         .map(|brick| format!("{} {}", brick.node, brick.path))
         .collect()
 }

@@ -46,6 +46,14 @@ pub enum VolumeInfo {
     Unreadable(String),
 }
 
+/// The answers to all requests of a goal for a volume.
+pub fn answers<'a>(case: &Case<'a>) -> Vec<GoalResult<&'a Output>> {
+    super::answers(
+        case,
+        |it| matches!(&it.probe, Probe::Query(it) if it.id == "volume"),
+    )
+}
+
 /// The probe for the volume.
 pub fn ask(layout: &Layout) -> Ask<Output> {
     probe::query("volume", [layout.volume.as_str()])
@@ -202,7 +210,7 @@ impl Volume {
 
 /// The volume from the first request of a goal.
 pub fn existing(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult<Volume> {
-    match volume_info(case.get::<Output>(0)?) {
+    match volume_info(case.query("volume")?) {
         VolumeInfo::Found(volume) => Ok(volume),
         VolumeInfo::Missing => unmet(format!(
             "the volume {} does not exist",

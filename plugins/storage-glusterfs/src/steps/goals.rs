@@ -1,7 +1,7 @@
 //! The function that evaluates each goal.
 
 use crate::config::Config;
-use crate::steps::operations::{new_disk, repair, reset};
+use crate::steps::operations::{new_disk, remove_node, repair, reset};
 use crate::steps::servers::{clones, daemon, disk, peers, unit};
 use crate::steps::volumes::{
     access, bricks, create, growth, healing, mounting, placement, tls, tuning,
@@ -41,6 +41,7 @@ pub fn all() -> Goals<Config> {
         "released" => shared::is_released,
         "served" => mounting::is_served,
         "healed" => healing::is_healed,
+        "copied" => remove_node::is_copied,
     };
     goals
         .on("glusterd", daemon::answers)

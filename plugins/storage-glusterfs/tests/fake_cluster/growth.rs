@@ -171,6 +171,20 @@ fn a_new_node_replaces_the_one_that_the_mounts_name() {
     list(&lab, "234");
     assert_eq!(lab.refusal()[0].code, "gluster.old-node-runs");
     lab.world().machine("storage01").reachable = false;
+    let connect = |program: &str| {
+        let key = "connected to 10.99.0.31".into();
+        lab.world()
+            .machine("compute01")
+            .memory
+            .insert(key, program.into());
+    };
+    connect("glusterfs");
+    assert!(
+        lab.refusal()[0]
+            .message
+            .ends_with("whose bricks still serve compute01")
+    );
+    connect("sshd");
     assert_eq!(lab.step("retire:10.99.0.31").disrupts, [Disruption::Data]);
     finish(&mut lab, 12);
     assert_eq!(keepers(&lab, "storage04"), "423");

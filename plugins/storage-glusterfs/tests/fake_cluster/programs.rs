@@ -153,6 +153,12 @@ fn others(world: &mut World, run: &Invocation) -> Option<Output> {
             world.write(node, key, format!("key of {node}"));
             world.write(node, certificate, format!("certificate of {node}"));
         }
+        ["ss", .., "dst", host, _, _, _, _] => {
+            let program = world.at(node).memory.get(&format!("connected to {host}"));
+            let line = program
+                .map(|it| format!("0 0 {node}:49150 {host}:54008 users:(({it:?},pid=7,fd=9))\n"));
+            return Some(run.prints(line.unwrap_or_default()));
+        }
         ["umount", .., path] => world
             .machine(node)
             .mounts

@@ -1,6 +1,8 @@
 //! Removing nodes: clients can leave, and storage nodes whose files have other copies.
 
-use crate::common::{converged, pool};
+use crate::common::{self, converged, pool};
+use arcus_sdk::fake::Lab;
+use arcus_storage_glusterfs::Gluster;
 
 #[test]
 fn removed_client_unmounts_the_volume() {
@@ -55,4 +57,50 @@ fn storage_node_missing_from_the_cluster_file_is_refused_with_instructions() {
             "{problem:?}"
         );
     }
+}
+
+/// The brick of storage01 in /data has a file that the others lack.
+fn assert_waits_for_its_file(mut lab: Lab<Gluster>) {
+    let [own, file] =
+        ["xattrop-1", "1111"].map(|it| format!("/data/brick/.glusterfs/indices/xattrop/{it}"));
+    lab.world().write("storage01", &own, "");
+    lab.world().write("storage01", &file, "");
+    lab.removing("storage01");
+    assert!(
+        lab.step("stop-bricks:storage01")
+            .after
+            .contains(&"copied:storage01".into())
+    );
+    let ended = format!("{:?}", lab.converge());
+    assert!(
+        ended.contains("1 files need healing from storage01"),
+        "{ended}"
+    );
+    lab.world().remove("storage01", &file);
+    lab.apply();
+}
+
+#[test]
+fn a_node_without_glusterd_waits_for_healing() {
+    let lab = converged();
+    lab.world()
+        .machine("storage01")
+        .unit("glusterd.service")
+        .active = false;
+    assert_waits_for_its_file(lab);
+}
+
+#[test]
+fn a_node_that_has_lost_one_disk_waits_for_the_other() {
+    let nodes = r#""nodes": ["storage01", "storage02", "storage03"]"#;
+    let second = r#""brick": "/bricks/2/brick", "disk": "/dev/vdc""#;
+    let config =
+        format!(r#"{{"brick": "/data/brick", "sets": [{{{nodes}}}, {{{nodes}, {second}}}]}}"#);
+    let mut fixture = common::fixture(3, &config);
+    common::simulate_disks(&mut fixture.world);
+    let mut lab = Lab::new(fixture);
+    lab.apply();
+    lab.world()
+        .remove("storage01", "/bricks/2/brick/.glusterfs/health_check");
+    assert_waits_for_its_file(lab);
 }

@@ -1,8 +1,10 @@
 //! Removing a node: unmounts the volumes, and stops its bricks. They stay in the volumes until a new node replaces it.
 
 use crate::config::Config;
-use crate::config::layout::{self, Brick};
+use crate::config::layout::{self, Brick, Layout};
+use crate::facts::identity::{self, Identity};
 use crate::facts::state::State;
+use crate::facts::{answers, status};
 use crate::steps::operations::reset;
 use crate::steps::servers::failover::WATCHDOG;
 use crate::steps::volumes::{healing, tls};
@@ -65,12 +67,7 @@ fn stop_bricks(
                 .on(node)
                 .help(help));
         }
-        // A brick that has lost its disk would never heal.
-        if state.server(node).volume().is_some()
-            && state.layout.on(node).all(|it| state.is_intact(it))
-        {
-            before.push(healing::wait(cluster, state.layout, node, plan));
-        }
+        before.extend(wait_for_copies(cluster, state, node, plan));
     }
     let message =
         format!("the files on {name} have one copy less until a new storage node replaces it");
@@ -91,6 +88,52 @@ fn stop_bricks(
         }
     }
     Ok(())
+}
+
+/// `None`: the node is off, or has lost all its disks.
+fn wait_for_copies(
+    cluster: &Cluster<Config>,
+    state: &State,
+    node: &Node,
+    plan: &mut Plan,
+) -> Option<Planned> {
+    let layout = state.layout;
+    let (intact, lost): (Vec<_>, Vec<_>) = layout.on(node).partition(|it| state.is_intact(it));
+    if lost.is_empty() && state.server(node).volume().is_some() {
+        return Some(healing::wait(cluster, layout, node, plan));
+    }
+    let speaker = state.place(state.copies_of(intact.first()?).next()?).0.node;
+    let mut probes = vec![probe::query("bricks", [layout.volume.as_str()]).on(speaker)];
+    let copies = layout.on(node).flat_map(|it| state.copies_of(it));
+    probes.extend(copies.map(|it| identity::ask().on(state.place(it).0.node)));
+    probes.extend(intact.iter().map(|it| status::ask_backlog(it).on(node)));
+    let expect = "the other bricks are online, and have all files of this node";
+    let within = healing::within_s(&cluster.config, layout);
+    Some(plan.wait(&layout.id("copied"), node, probes, expect, within))
+}
+
+/// Evaluates `copied`. It replaces `healed`, which is never met without the node's glusterd or one of its disks.
+pub fn is_copied(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let (layout, node) = (Layout::of_case(cluster, case)?, case.node()?);
+    let (name, identity) = (&node.name, Identity::of_case(cluster, case));
+    let Some(online) = status::online(case.query("bricks")?) else {
+        return unmet("cannot read the state of the bricks");
+    };
+    let mut copies = layout.on(node).flat_map(|it| layout.set_of(it));
+    if let Some(it) = copies.find(|it| it.node != *name && !status::runs(&identity, it, &online)) {
+        return unmet(format!("the brick {} on {} is offline", it.path, it.node));
+    }
+    let mut count = 0;
+    for index in answers(case, |it| matches!(it.probe, Probe::Directory(_))) {
+        count = status::backlog(index?).saturating_add(count);
+    }
+    match count {
+        0 => met(),
+        _ => remaining(
+            count,
+            format!("{count} files need healing from {name}; if its glusterd is down, start it"),
+        ),
+    }
 }
 
 /// Whether it has been replaced already. gluster detaches no peer that has bricks.

@@ -353,9 +353,8 @@ pub fn online(path: &str) -> String {
 /// Evaluates `rejoined` and `restart`: the node is connected to its peers, and has the volumes that the goal asks for.
 pub fn has_rejoined(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     peers::has_joined(cluster, case)?;
-    // The peers and the UUID of each storage node come first.
-    for place in 2 * storage(cluster).len()..case.len() {
-        match volume::volume_info(case.get(place)?) {
+    for answer in volume::answers(case) {
+        match volume::volume_info(answer?) {
             VolumeInfo::Found(_) => {}
             VolumeInfo::Missing => return unmet("glusterd has not received the volume"),
             VolumeInfo::Unreadable(words) => return unmet(words),

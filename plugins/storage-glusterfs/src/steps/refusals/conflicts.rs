@@ -7,6 +7,7 @@ use crate::facts::identity::Identity;
 use crate::facts::mounts::{self, is_ours};
 use crate::facts::pool::Peer;
 use crate::facts::state::{Existence, State};
+use crate::facts::status;
 use crate::facts::volume::Volume;
 use crate::steps::refusals::{places, role, sharding};
 use arcus_sdk::prelude::*;
@@ -16,7 +17,7 @@ use std::collections::BTreeSet;
 pub fn report(cluster: &Cluster<Config>, states: &[State], plan: &mut Plan) {
     states.iter().for_each(|state| report_volume(state, plan));
     report_pools(&states[0], plan);
-    report_replaced(states, plan);
+    report_replaced(cluster, states, plan);
     for state in states {
         places::report(cluster, state, plan);
         report_clients(cluster, state, plan);
@@ -44,24 +45,40 @@ fn report_volume(state: &State, plan: &mut Plan) {
 }
 
 /// Refuses to replace a machine that runs. The fence of the new cluster file does not cover its bricks.
-fn report_replaced(states: &[State], plan: &mut Plan) {
-    let moved = || {
-        states
+fn report_replaced(cluster: &Cluster<Config>, states: &[State], plan: &mut Plan) {
+    let moved = states
+        .iter()
+        .flat_map(|it| &it.change)
+        .flat_map(|it| &it.moved);
+    let (peers, mut seen) = (states[0].driver().known_peers(), BTreeSet::new());
+    for (old, new) in moved.filter(|(old, _)| seen.insert(&old.host)) {
+        let sign = if peers
             .iter()
-            .flat_map(|it| &it.change)
-            .flat_map(|it| &it.moved)
-    };
-    let peers = states[0].driver().known_peers().iter();
-    for peer in peers.filter(|it| it.is_connected()) {
-        if let Some((old, new)) = moved().find(|(old, _)| old.uuid == peer.uuid) {
-            let message = format!(
-                "{} replaces the storage node {}, which still runs",
-                new.node, old.host
-            );
-            let help = "run `arcus node remove OLD-NAME`, which waits for healing and stops its bricks, then `arcus apply`; if both have the same name, write the old address for the first command";
-            plan.problem(problem("gluster.old-node-runs", message).help(help));
-        }
+            .any(|it| it.uuid == old.uuid && it.is_connected())
+        {
+            "which still runs".into()
+        } else if let Some(user) = connected_to(cluster, &states[0], &old.host) {
+            format!("whose bricks still serve {user}")
+        } else {
+            continue;
+        };
+        let message = format!(
+            "{} replaces the storage node {}, {sign}",
+            new.node, old.host
+        );
+        let help = "run `arcus node remove OLD-NAME`, which waits for healing and stops its bricks, then `arcus apply`; if both have the same name, write the old address for the first command; if you have just switched it off, try again in a minute";
+        plan.problem(problem("gluster.old-node-runs", message).help(help));
     }
+}
+
+/// A node that uses a brick on this host. Bricks outlive their glusterd, but new clients need it to find their ports.
+fn connected_to(cluster: &Cluster<Config>, state: &State, host: &str) -> Option<String> {
+    let clients = state.clients.iter().map(|it| it.node);
+    let servers = state.servers.iter().map(|it| it.node);
+    let nodes = servers.chain(clients.filter(|it| !it.has_role("storage")));
+    let seen = cluster.ask_each(nodes, status::ask_connected(host));
+    seen.into_iter()
+        .find_map(|(node, is_connected)| is_connected.then_some(node))
 }
 
 /// Reports nodes in other pools.

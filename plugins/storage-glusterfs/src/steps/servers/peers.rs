@@ -69,7 +69,7 @@ pub fn plan(
 /// volume needs them all anyway.
 pub fn has_joined(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let node = case.node()?;
-    let output = case.get::<Output>(0)?;
+    let output = case.query("peers")?;
     let Some(own) = pool::peers(output) else {
         return unmet(error_line(output));
     };

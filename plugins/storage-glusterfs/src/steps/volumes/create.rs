@@ -53,10 +53,7 @@ pub fn is_created(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let identity = Identity::of_case(cluster, case);
     // One answer is enough if it shows the volume. Otherwise all nodes must answer, because the volume is created only
     // once.
-    for (_, answer) in (0..case.len()).filter_map(|place| case.raw(place)) {
-        let Ok(arcus_sdk::contract::facts::Fact::Query(output)) = answer else {
-            continue;
-        };
+    for output in volume::answers(case).into_iter().flatten() {
         if let VolumeInfo::Found(volume) = volume::volume_info(output) {
             let differences = volume.differences(&identity, &layout);
             return if differences.is_empty() || Change::find(&volume, &identity, &layout).is_some()
@@ -75,9 +72,8 @@ pub fn is_created(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     if let Some(problem) = marks::in_case(cluster, &layout, case) {
         return will_fail(problem);
     }
-    // The first requests are those for the volume.
-    for place in 0..storage(cluster).len() {
-        case.get::<Output>(place)?;
+    for answer in volume::answers(case) {
+        answer?;
     }
     unmet(format!("the volume {} does not exist", layout.volume))
 }

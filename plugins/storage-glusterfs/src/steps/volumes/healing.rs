@@ -55,13 +55,18 @@ pub fn wait(cluster: &Cluster<Config>, layout: &Layout, node: &Node, plan: &mut 
     for brick in &layout.bricks {
         probes.extend(status::ask_backlog(brick).on_each(cluster.node(&brick.node)));
     }
+    let within = within_s(&cluster.config, layout);
+    let expect = "every brick is online, and no file needs healing";
+    plan.wait(&layout.id("healed"), node, probes, expect, within)
+}
+
+/// The time limit of a wait for healing.
+pub fn within_s(config: &Config, layout: &Layout) -> u32 {
     let has_whole_disks = layout.disks && layout.purpose == Purpose::Shared;
     let heal_s = if has_whole_disks {
         HEAL_DISKS_S
     } else {
         HEAL_S
     };
-    let within = options::after_restore(&cluster.config) + heal_s;
-    let expect = "every brick is online, and no file needs healing";
-    plan.wait(&layout.id("healed"), node, probes, expect, within)
+    options::after_restore(config) + heal_s
 }
