@@ -289,7 +289,8 @@ pub fn is_issued(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `works`.
 pub fn works(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let (node, state) = (case.node()?, State::of_goal(case)?);
+    let node = case.node()?;
+    let state = State::of_node(case, node)?;
     if !state.reports(node) {
         return unmet(verify::NO_REPORT);
     }

@@ -1,6 +1,7 @@
 //! Reads what the agent has stored in Kubernetes. `host/agent/src/state.rs` describes it.
 
 use crate::objects;
+use arcus_sdk::contract::facts::Fact;
 use arcus_sdk::objects::{List, Object};
 use arcus_sdk::prelude::*;
 use serde::Deserialize;
@@ -105,6 +106,33 @@ impl State {
     pub fn of_goal(case: &Case<'_>) -> GoalResult<Self> {
         let (decisions, leases) = (case.objects()?, case.objects()?);
         Ok(Self::read(&decisions, leases, case.query("recently")?)?)
+    }
+
+    /// Only the Leases of this node and of the controller. Each node has such a goal, and all share one list.
+    pub fn of_node(case: &Case<'_>, node: &Node) -> GoalResult<Self> {
+        let rows = (0..case.len()).find_map(|place| match case.raw(place)? {
+            (
+                Request {
+                    probe: Probe::Objects(it),
+                    ..
+                },
+                Ok(Fact::Objects(rows)),
+            ) if it.fields == Lease::FIELDS => Some(rows),
+            _ => None,
+        });
+        let Some(rows) = rows else {
+            // It reports why the list is missing.
+            return Self::of_goal(case);
+        };
+        // A row is a JSON array that begins with the name.
+        let starts = [&objects::account(node), objects::CONTROLLER].map(|it| format!("[\"{it}\""));
+        let rows = rows
+            .iter()
+            .filter(|row| starts.iter().any(|it| row.starts_with(it)));
+        let answer = Ok(Fact::Objects(rows.cloned().collect()));
+        let leases = own::<Lease>().seen(&mut std::iter::once(answer));
+        let leases = leases.or_problem().map_err(|it| it.message)?;
+        Ok(Self::read(&[], leases, case.query("recently")?)?)
     }
 
     fn read(

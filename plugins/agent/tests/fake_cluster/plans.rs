@@ -234,3 +234,14 @@ fn volumes_can_be_switched_off_after_their_class_is_deleted() {
     lab.world().memory.remove(APPLIED);
     lab.apply();
 }
+
+#[test]
+fn the_goal_of_a_node_decodes_no_lease_of_another() {
+    let mut lab = installed(3);
+    let metadata =
+        json!({ "name": "node-k10", "namespace": "arcus-system", "labels": { "arcus": "agent" } });
+    let lease = json!({ "metadata": metadata, "spec": { "holderIdentity": 10 } });
+    lab.world()
+        .put_object("coordination.k8s.io/v1/leases", lease);
+    assert_eq!(lab.apply().performed(), [""; 0]);
+}
