@@ -99,7 +99,7 @@ pub fn has_quorum(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `answers`.
 pub fn lists_nodes(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match grctl::nodes_of(case, 0)?.is_empty() {
+    match grctl::nodes_of(case)?.is_empty() {
         true => unmet("`grctl` lists no nodes"),
         false => met(),
     }

@@ -101,27 +101,27 @@ pub fn at<'a>(nodes: &'a [Listed], address: &str) -> Option<&'a Listed> {
 }
 
 /// The list of nodes from a request of a goal.
-pub fn nodes_of(case: &Case<'_>, place: usize) -> GoalResult<Vec<Listed>> {
-    Ok(nodes(case.get::<Output>(place)?)?)
+pub fn nodes_of(case: &Case<'_>) -> GoalResult<Vec<Listed>> {
+    Ok(nodes(case.query("nodes")?)?)
 }
 
 /// The step's node in that list. `None`: Rainbond does not list it.
-pub fn own_row(case: &Case<'_>, place: usize) -> GoalResult<Option<Listed>> {
+pub fn own_row(case: &Case<'_>) -> GoalResult<Option<Listed>> {
     let node = case.node()?;
-    Ok(at(&nodes_of(case, place)?, &node.address).cloned())
+    Ok(at(&nodes_of(case)?, &node.address).cloned())
 }
 
 /// The step's node in that list, which must have it.
-pub fn listed(case: &Case<'_>, place: usize) -> GoalResult<Listed> {
-    match own_row(case, place)? {
+pub fn listed(case: &Case<'_>) -> GoalResult<Listed> {
+    match own_row(case)? {
         Some(listed) => Ok(listed),
         None => unmet(format!("Rainbond does not list {}", case.subject())),
     }
 }
 
 /// Met if the step's node has such a status.
-pub fn has_status(case: &Case<'_>, place: usize, fits: fn(&Status) -> bool) -> GoalResult {
-    let status = listed(case, place)?.status;
+pub fn has_status(case: &Case<'_>, fits: fn(&Status) -> bool) -> GoalResult {
+    let status = listed(case)?.status;
     match fits(&status) {
         true => met(),
         false => unmet(format!("{} is {status}", case.subject())),

@@ -35,9 +35,11 @@ fn text(path: &str) -> Asks<Text> {
     probe::content(path, MAX_BYTES).convert(|it| it.map(|file| file.map(|file| file.text())))
 }
 
-/// Met if the service in the first request of a goal runs with its current files.
+/// Met if the service of a goal runs with its current files.
 pub fn runs_with_new_settings(case: &Case<'_>) -> GoalResult {
-    match case.get::<Option<ServiceFact>>(0)? {
+    let service =
+        super::answers::<Option<ServiceFact>>(case, |it| matches!(it, Probe::Service(_))).pop();
+    match service.map_or(Ok(&None), |(_, fact)| fact)? {
         Some(service) if service.active && !service.stale => met(),
         Some(service) if service.active => unmet("it still runs with its old settings"),
         _ => unmet("it does not run"),

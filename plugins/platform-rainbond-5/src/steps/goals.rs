@@ -3,8 +3,8 @@
 use crate::config::addresses::Addresses;
 use crate::config::version::Version;
 use crate::config::{Config, Install, member, paths};
-use crate::facts::etcd;
 use crate::facts::grctl::{self, Status};
+use crate::facts::{answers, etcd};
 use crate::steps::failover::{apiserver, domain, endpoints, names, region};
 use crate::steps::first::{bundle, database, tool};
 use crate::steps::nodes::{ready, remove_node, repair};
@@ -50,7 +50,7 @@ pub fn goals() -> Goals<Config> {
         .on("agent-silent", remove_node::is_silent)
         .on("delete", remove_node::is_deleted)
         .on("up", |_, case| {
-            grctl::has_status(case, 0, Status::is_in_service)
+            grctl::has_status(case, Status::is_in_service)
         })
         .on("region", region::evaluate)
         .on("tool", tool::answers)
@@ -65,7 +65,10 @@ pub fn goals() -> Goals<Config> {
 
 /// Evaluates `fetch` and `upload`.
 fn digest(cluster: ClusterRef, case: &Case<'_>) -> GoalResult {
-    let output = case.get::<Output>(0)?;
+    let output = case.query(match case.verb() {
+        "fetch" => "fetched-digest",
+        _ => "installer-digest",
+    })?;
     if output.status != 0 {
         return unmet("there is no such file");
     }
@@ -88,7 +91,7 @@ fn digest(cluster: ClusterRef, case: &Case<'_>) -> GoalResult {
 
 fn placed(cluster: ClusterRef, case: &Case<'_>) -> GoalResult {
     digest(cluster, case)?;
-    match case.get::<Option<FileFact>>(1)? {
+    match case.file(paths::INSTALLER)? {
         Some(fact) if fact.mode & 0o111 != 0 => met(),
         Some(_) => unmet("/opt/arcus/grctl is not executable"),
         None => unmet("there is no /opt/arcus/grctl"),
@@ -96,11 +99,11 @@ fn placed(cluster: ClusterRef, case: &Case<'_>) -> GoalResult {
 }
 
 fn version(cluster: ClusterRef, case: &Case<'_>) -> GoalResult {
-    let output = case.get::<Output>(0)?;
+    let output = case.query("installer-version")?;
     // Self-built tools have no version, but a default in their help.
     let line = Version::of_grctl(&output.text());
     let line = line.or_else(|| {
-        case.get::<Output>(1)
+        case.query("installer-help")
             .ok()
             .and_then(|help| Version::of_help(&help.text()))
     });
@@ -143,14 +146,10 @@ fn address(cluster: ClusterRef, case: &Case<'_>) -> GoalResult {
 /// Evaluates `init`. The requests: the success file on every manager, the job, the log of failures.
 fn init(cluster: ClusterRef, case: &Case<'_>) -> GoalResult {
     let bootstrap = case.node()?;
-    let marks = case.len().saturating_sub(2);
     let mut silent = Ok(());
-    for place in 0..marks {
-        let Some((request, _)) = case.raw(place) else {
-            continue;
-        };
-        match case.get::<Option<FileFact>>(place) {
-            Ok(Some(mark)) if request.node == bootstrap.name => {
+    for (node, mark) in answers::<Option<FileFact>>(case, |it| matches!(it, Probe::File(_))) {
+        match mark {
+            Ok(Some(mark)) if node == bootstrap.name => {
                 return match Version::line(&mark.text()) {
                     Some(line) if line != cluster.config.version.word() => will_fail(
                         problem(
@@ -164,10 +163,10 @@ fn init(cluster: ClusterRef, case: &Case<'_>) -> GoalResult {
                 };
             }
             Ok(Some(_)) => {
-                let message = format!("{} was already installed as the first node", request.node);
+                let message = format!("{node} was already installed as the first node");
                 return will_fail(
                     problem("rainbond.init-node-moved", message)
-                        .help(format!("write init-node: {}", request.node)),
+                        .help(format!("write init-node: {node}")),
                 );
             }
             Ok(None) => {}
@@ -183,7 +182,7 @@ fn init(cluster: ClusterRef, case: &Case<'_>) -> GoalResult {
             // With an external database the installer's logs may contain its password. It is redacted from the job's output.
             let quotable = cluster.config.database.is_none();
             let log = case
-                .get::<Output>(marks + 1)
+                .query("fail-log")
                 .ok()
                 .filter(|output| output.status == 0 && quotable)
                 .map(OutputText::text);
@@ -211,14 +210,14 @@ fn progress(what: &str, job: &JobFact) -> String {
 }
 
 fn added(_: ClusterRef, case: &Case<'_>) -> GoalResult {
-    grctl::listed(case, 0).map(drop)
+    grctl::listed(case).map(drop)
 }
 
 /// Where the reason of a failure is.
 const LOGS: &str = "read the logs on the first node in /opt/rainbond/rainbond-ansible/log and /tmp/install, fix the cause, and run `arcus apply` again";
 
 fn installed(_: ClusterRef, case: &Case<'_>) -> GoalResult {
-    let listed = match grctl::listed(case, 0) {
+    let listed = match grctl::listed(case) {
         Ok(listed) => listed,
         // The list may be missing because of this failure: a second manager that does not run leaves etcd without a majority.
         Err(silence) => {
@@ -270,7 +269,7 @@ fn installed(_: ClusterRef, case: &Case<'_>) -> GoalResult {
 }
 
 fn member(_: ClusterRef, case: &Case<'_>) -> GoalResult {
-    grctl::has_status(case, 0, |status| status.word == "running")?;
+    grctl::has_status(case, |status| status.word == "running")?;
     match case.fact(probe::reach(case.node()?.address.as_str(), 2379))? {
         Reachability::Open => {}
         Reachability::Refused => {
@@ -302,7 +301,7 @@ fn member(_: ClusterRef, case: &Case<'_>) -> GoalResult {
 const SETTLES_S: u64 = 60;
 
 fn settled(_: ClusterRef, case: &Case<'_>) -> GoalResult {
-    let listed = grctl::listed(case, 0)?;
+    let listed = grctl::listed(case)?;
     if listed.status.is_good() {
         return met();
     }
@@ -316,5 +315,5 @@ fn settled(_: ClusterRef, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `joined` and `restart-agent`.
 fn is_good(_: ClusterRef, case: &Case<'_>) -> GoalResult {
-    grctl::has_status(case, 0, Status::is_good)
+    grctl::has_status(case, Status::is_good)
 }

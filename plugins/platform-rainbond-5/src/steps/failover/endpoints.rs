@@ -224,12 +224,12 @@ pub fn uses_calico(cluster: &Cluster<Config>) -> bool {
 pub fn restarted(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     installed::runs_with_new_settings(case)?;
     // Its health may be reported later. Compute nodes may be unschedulable for other reasons.
-    grctl::has_status(case, 1, |status| status.word == "running")
+    grctl::has_status(case, |status| status.word == "running")
 }
 
 /// Evaluates `agent-healthy`. A compute node may be unschedulable for other reasons.
 pub fn is_healthy(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    grctl::has_status(case, 0, |status| {
+    grctl::has_status(case, |status| {
         status.word == "running" && !status.has("unhealth")
     })
 }

@@ -104,15 +104,13 @@ pub fn prepare(
     )
 }
 
-/// Evaluates `database`: the first request logs in, the others connect from each manager.
+/// Evaluates `database`: the login works, and each manager can connect.
 pub fn answers(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let output = case.query("database-login")?;
-    for place in 1..case.len() {
-        let node = case
-            .raw(place)
-            .map(|(request, _)| request.node.as_str())
-            .unwrap_or_default();
-        match case.get::<Reachability>(place)? {
+    for (node, reach) in
+        crate::facts::answers::<Reachability>(case, |it| matches!(it, Probe::Reach(_)))
+    {
+        match *reach? {
             Reachability::Open => {}
             Reachability::Refused => {
                 return unmet(format!("the database refuses connections from {node}"));

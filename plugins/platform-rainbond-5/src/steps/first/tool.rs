@@ -113,7 +113,7 @@ pub fn plan(
 
 /// Evaluates `tool`.
 pub fn answers(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    grctl::nodes_of(case, 0).map(drop)
+    grctl::nodes_of(case).map(drop)
 }
 
 #[cfg(test)]

@@ -369,11 +369,8 @@ pub fn is_backed_up(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         }
         Some(_) => {}
     }
-    if case.len() == 1 {
-        met()
-    } else {
-        fresh(case.get::<Output>(1)?)
-    }
+    let ages = crate::facts::answers(case, |it| matches!(it, Probe::Query(_)));
+    ages.into_iter().try_for_each(|(_, age)| fresh(age?))
 }
 
 /// Evaluates `keep-snapshot` and `keep-dump`.

@@ -255,7 +255,7 @@ pub fn by_hand(
 
 /// Evaluates `cordon`.
 pub fn is_cordoned(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match grctl::own_row(case, 0)? {
+    match grctl::own_row(case)? {
         Some(own) if own.status.is_in_service() && !own.status.has("unschedulable") => {
             unmet("the node is still schedulable")
         }
@@ -265,7 +265,7 @@ pub fn is_cordoned(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `down`.
 pub fn is_down(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match grctl::own_row(case, 0)? {
+    match grctl::own_row(case)? {
         Some(own) if own.status.word == "running" => unmet(format!("the node is {}", own.status)),
         _ => met(),
     }
@@ -273,7 +273,7 @@ pub fn is_down(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `others-healthy`.
 pub fn are_healthy(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let (node, nodes) = (case.node()?, grctl::nodes_of(case, 0)?);
+    let (node, nodes) = (case.node()?, grctl::nodes_of(case)?);
     match nodes.iter().find(|other| {
         other.ip != node.address && other.status.is_installed() && !other.status.is_good()
     }) {
@@ -284,7 +284,7 @@ pub fn are_healthy(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `agent-silent`.
 pub fn is_silent(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match grctl::own_row(case, 0)? {
+    match grctl::own_row(case)? {
         Some(own) if own.status.word == "running" => {
             unmet(format!("the node is still {}", own.status))
         }
@@ -294,7 +294,7 @@ pub fn is_silent(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `delete`.
 pub fn is_deleted(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match grctl::own_row(case, 0)? {
+    match grctl::own_row(case)? {
         Some(own) => unmet(format!("the node is {}", own.status)),
         None => met(),
     }
