@@ -112,6 +112,8 @@ pub struct Terminal {
     person: std::fs::File,
     child: std::process::Child,
     seen: std::sync::Arc<std::sync::Mutex<String>>,
+    /// Fills `seen`.
+    reading: std::thread::JoinHandle<()>,
 }
 
 impl Folder {
@@ -159,7 +161,7 @@ impl Folder {
         let person = std::fs::File::from(person);
         let seen = std::sync::Arc::new(std::sync::Mutex::new(String::new()));
         let (mut reader, sink) = (person.try_clone().unwrap(), seen.clone());
-        std::thread::spawn(move || {
+        let reading = std::thread::spawn(move || {
             use std::io::Read as _;
             let mut buffer = [0_u8; 4096];
             // Ends with an error once nobody is on the other side.
@@ -173,6 +175,7 @@ impl Folder {
             person,
             child,
             seen,
+            reading,
         }
     }
 }
@@ -209,11 +212,13 @@ impl Terminal {
             .contains(rustix::termios::LocalModes::ECHO)
     }
 
-    /// Waits for the end, and gives the exit code.
+    /// Waits until it has ended and all its output is read, and gives the exit code.
     pub fn ends(&mut self) -> i32 {
         let begun = Instant::now();
         loop {
-            if let Some(status) = self.child.try_wait().unwrap() {
+            if let Some(status) = self.child.try_wait().unwrap()
+                && self.reading.is_finished()
+            {
                 return status.code().unwrap_or(-1);
             }
             if begun.elapsed() > Duration::from_secs(60) {
