@@ -8,8 +8,11 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use ipnet::IpNet;
 use serde::Deserialize;
+use serde_json::Value;
 
 const PATH: &str = "/etc/arcus-agent/config.json";
+/// Seconds in which an apply restarts the agent for new settings. After them, it ends, and systemd starts it again.
+const RESTART_S: u32 = 300;
 pub const KUBELET_PORT: u16 = 10250;
 
 /// Settings of the cluster.
@@ -19,6 +22,9 @@ pub struct Config {
     /// Name of this node.
     #[serde(skip)]
     pub own: String,
+    /// The file without its nodes.
+    #[serde(skip)]
+    pub fixed: Value,
     /// URL of the API.
     pub api: String,
     /// Notice lost nodes, and move their pods. Otherwise only the operator declares a node lost.
@@ -124,8 +130,12 @@ impl Config {
     }
 
     fn parse(bytes: &[u8]) -> Result<Self> {
-        serde_json::from_slice(bytes)
-            .with_context(|| format!("{PATH} does not fit this program; run `arcus apply`"))
+        let mut config: Self = serde_json::from_slice(bytes)
+            .with_context(|| format!("{PATH} does not fit this program; run `arcus apply`"))?;
+        let mut fields: serde_json::Map<String, Value> = serde_json::from_slice(bytes)?;
+        fields.remove("nodes");
+        config.fixed = fields.into();
+        Ok(config)
     }
 
     /// Reads the settings for the node with this name. They live as long as the program.
@@ -140,28 +150,36 @@ impl Config {
 
     /// Takes the nodes from the file whenever it changes. The async tasks see a new list only after an `await`.
     pub async fn follow_nodes(&self) {
-        let mut known = Vec::new();
+        let (mut known, mut is_outdated, mut seconds) = (Vec::new(), false, 0);
         crate::repeat("settings", Duration::from_secs(1), async || {
             let bytes = tokio::task::spawn_blocking(read_file).await??;
             if bytes != known {
                 known = bytes;
-                if let Err(error) = self.take_nodes(&known) {
-                    eprintln!("the list of nodes stays as it is: {error:#}");
-                }
+                is_outdated = self.take_nodes(&known).unwrap_or_else(|error| {
+                    eprintln!("the settings stay as they are: {error:#}");
+                    false
+                });
+                seconds = 0;
+            }
+            seconds += u32::from(is_outdated);
+            if seconds > RESTART_S {
+                eprintln!("{PATH} has other settings; restarting");
+                std::process::exit(0);
             }
             Ok(())
         })
         .await
     }
 
-    fn take_nodes(&self, file: &[u8]) -> Result<()> {
+    /// Returns whether other settings have changed.
+    fn take_nodes(&self, file: &[u8]) -> Result<bool> {
         let (new, own) = (Self::parse(file)?, &self.own);
         ensure!(
             new.member(own).is_some(),
             "{PATH} has no node {own}; run `arcus apply`"
         );
         self.nodes.replace(&new.nodes);
-        Ok(())
+        Ok(new.fixed != self.fixed)
     }
 
     pub fn member(&self, name: &str) -> Option<&Member> {
@@ -194,14 +212,14 @@ impl Config {
 #[test]
 fn only_a_valid_file_with_this_node_changes_the_nodes() {
     let (config, file) = (Config::example("k1"), include_str!("../example.json"));
-    config
-        .take_nodes(file.replace("k3", "w1").as_bytes())
-        .unwrap();
-    assert!(
+    let change = |old: &str, new: &str| {
         config
-            .take_nodes(file.replace("k1", "w2").as_bytes())
-            .is_err()
-    );
+            .take_nodes(file.replacen(old, new, 1).as_bytes())
+            .ok()
+    };
+    assert_eq!(change("/srv/shared", "/other"), Some(true));
+    assert_eq!(change(r#": "k3""#, r#": "w1""#), Some(false));
+    assert_eq!(change(r#": "k1""#, r#": "w2""#), None);
     assert!(config.take_nodes(b"{").is_err());
     assert!(
         config
@@ -216,7 +234,7 @@ fn only_a_valid_file_with_this_node_changes_the_nodes() {
 impl Config {
     /// What the plugin writes for three nodes with every role. Its tests compare with the same file.
     pub fn example(own: &str) -> Self {
-        let config = serde_json::from_str(include_str!("../example.json")).unwrap();
+        let config = Self::parse(include_bytes!("../example.json")).unwrap();
         Self {
             own: own.into(),
             ..config

@@ -63,6 +63,9 @@ present() { nft list table $table 2>&1; }
 
 case $1 in
   load)
+    # A reload can meet a round of `keep` that has read the old rules.
+    exec 9<"$0"
+    flock -w 20 9 || :
     all=$(rules)
     echo "$all" | nft --file /dev/stdin
     present >$loaded
