@@ -83,8 +83,20 @@ impl Guest {
         self.emit(level, text);
     }
 
-    /// Logs how many lines were dropped.
+    /// Logs how many lines were dropped, and how much of its limits the call has used.
     pub(crate) fn finish(&self) {
+        tracing::trace!(
+            target: "arcus_plugin::usage",
+            cpu_ms = self.meter.stop().as_millis() as u64,
+            memory = self.memory,
+            table_elements = self.table_elements,
+            asks = self.asks,
+            requests = self.requests,
+            log_lines = self.lines,
+            "{} of {}",
+            self.export,
+            self.manifest.name
+        );
         if self.dropped > 0 {
             self.emit(
                 Level::Warn,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// Limits per call, unless stated otherwise. The defaults are more than ten times what a cluster of 1,000 nodes needs.
+/// Limits per call, unless stated otherwise. The long test `workers` prints what a cluster of 100 workers needs.
 #[derive(Debug, Clone)]
 pub struct Limits {
     /// Processor time of the plugin and of the host on its behalf. Waiting for nodes does not count.

@@ -1,5 +1,6 @@
 //! Runs the real engine and the real plugins on the fake cluster, with faults that a seed decides. See the README.
 
+mod api;
 mod faults;
 mod network;
 mod node;
@@ -8,6 +9,7 @@ mod programs;
 mod rules;
 mod scenario;
 mod state;
+mod workers;
 
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -101,11 +101,16 @@ impl State {
     pub fn look(&mut self, node: &str, look: &Look) -> Answer {
         Ok(match look {
             Look::Probe(probe) => Seen::Fact(self.world.look(node, probe)),
-            Look::Command { argv, stdin, .. } => {
+            Look::Command {
+                argv, stdin, limit, ..
+            } => {
                 let output = self.world.run(&invocation(node, argv, stdin.as_bytes()));
                 let missing =
                     || Problem::new("query.missing", format!("{} is not installed", argv[0]));
-                Seen::Fact(Fact::Query(output.ok_or_else(missing)?))
+                let mut output = output.ok_or_else(missing)?;
+                output.truncated = output.stdout.len() > *limit as usize;
+                output.stdout.truncate(*limit as usize);
+                Seen::Fact(Fact::Query(output))
             }
             Look::Content { path, .. } => {
                 Seen::Content(self.world.read(node, path).map(|file| Content {
@@ -196,7 +201,7 @@ impl State {
             }),
             Change::WriteFile {
                 path,
-                content: Source::Bytes(bytes),
+                content,
                 mode,
                 owner,
                 group,
@@ -205,7 +210,7 @@ impl State {
             } => Action::File(File {
                 path,
                 part: Part::Whole,
-                content: files::Content::Pieces(pieces(&bytes)),
+                content: files::Content::Pieces(pieces(&read(content))),
                 mode,
                 owner,
                 group,
@@ -404,6 +409,13 @@ fn invocation(node: &str, argv: &[String], stdin: &[u8]) -> Invocation {
         node: node.into(),
         argv: argv.to_vec(),
         stdin: stdin.to_vec(),
+    }
+}
+
+fn read(source: Source) -> Hidden {
+    match source {
+        Source::Bytes(bytes) => bytes,
+        Source::Stream { open, .. } => std::io::read_to_string(open().unwrap()).unwrap().into(),
     }
 }
 

@@ -17,6 +17,7 @@ use crate::state;
 /// The machines of the operators. Each has a folder with the cluster file.
 pub const FIRST: &str = "desk";
 pub const SECOND: &str = "laptop";
+const AGENT_DIGEST: &str = "d4f0bc5a29de06b510f9aa428f1eedba926012b591fef7a518e776a7c9bd1824";
 
 thread_local! {
     /// Has the folder of each operator.
@@ -67,8 +68,11 @@ pub fn open(machine: &str, limit: &[String]) -> (usize, Engine) {
         embedded: arcus_embedded::embedded(),
         cache: Some(Arc::new(Cache::open(&cache).unwrap())),
         approvals: None,
-        bindings: arcus_engine::Bindings::default(),
-        jobs: 16,
+        bindings: arcus_engine::Bindings {
+            built_in: &[("agent-amd64", AGENT_DIGEST, b"agent")],
+            ..Default::default()
+        },
+        jobs: 100,
         limit: limit.to_vec(),
         only: vec![],
         with_machines: false,

@@ -4,6 +4,8 @@
     reason = "these files also have helpers for the plugins' tests"
 )]
 
+#[path = "../../../plugins/agent/tests/fake_cluster/programs.rs"]
+pub mod agent;
 #[path = "../../../plugins/storage-glusterfs/tests/fake_cluster/programs.rs"]
 pub mod gluster;
 #[path = "../../../plugins/gateway-keepalived/tests/fake_cluster/programs.rs"]

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use arcus_node::Task;
+use arcus_node::{Change, Task};
 use tokio::time::Instant;
 
 use crate::programs::kubeadm;
@@ -23,6 +23,8 @@ pub struct Seen {
     /// Members of etcd that Arcus has restarted, and when they are back.
     restarting: BTreeMap<String, Instant>,
     pub off_since: BTreeMap<String, Instant>,
+    /// By node, the kinds of steps that have run a program or changed a service.
+    pub changes: BTreeMap<String, BTreeSet<String>>,
 }
 
 /// The name of a program that may succeed only once.
@@ -31,7 +33,9 @@ fn one_time(node: &str, argv: &[String]) -> Option<String> {
         ["kubeadm", "init", "phase", ..] => None,
         ["kubeadm", "init", ..] => Some("kubeadm init".into()),
         ["kubeadm", "join", ..] => Some(format!("kubeadm join on {node}")),
-        ["gluster", _, "volume", "create", ..] => Some("gluster volume create".into()),
+        ["gluster", _, "volume", "create", name, ..] => {
+            Some(format!("gluster volume create {name}"))
+        }
         _ => None,
     }
 }
@@ -39,6 +43,19 @@ fn one_time(node: &str, argv: &[String]) -> Option<String> {
 impl State {
     /// A node is about to make a change.
     pub fn check_change(&mut self, process: usize, node: &str, task: &Task) {
+        // The test file of `verify` is no step.
+        if task.id == "witness" {
+            return;
+        }
+        let changes = self.seen.changes.entry(node.into()).or_default();
+        changes.extend(match &task.change {
+            Change::Service { name, actions, .. } => Some(format!("{actions:?} {name}")),
+            Change::Command { .. }
+            | Change::Job { .. }
+            | Change::Mount { .. }
+            | Change::Package { .. } => task.id.split(':').next().map(String::from),
+            _ => None,
+        });
         let (own, id) = (&self.processes[process], &task.id);
         let (limit, turn) = (own.limit.clone(), own.turn);
         match own.approved.get(id) {

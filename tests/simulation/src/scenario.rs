@@ -7,11 +7,11 @@ use arcus_sdk::contract::facts::Mounted;
 use arcus_sdk::fake::World;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::faults;
 use crate::node::Node;
 use crate::operator::{self, FIRST, HOME, SECOND};
 use crate::programs::{gluster, keepalived, kubeadm, routes};
 use crate::state::{self, State};
+use crate::{api, faults};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Scenario {
@@ -87,15 +87,9 @@ impl Scenario {
     }
 
     fn bare(self) -> World {
-        let mut world = World::new();
+        let mut world = empty_world();
         for (name, address, roles) in self.nodes() {
-            let machine = world.node(&name, &address, &Vec::from_iter(roles.split(", ")));
-            let disk = Mounted {
-                source: "/dev/vdb1".into(),
-                target: "/data".into(),
-                ..machine.mounts[0].clone()
-            };
-            machine.mounts.push(disk);
+            add_node(&mut world, &name, &address, roles);
         }
         if self == Storage {
             gluster::simulate(&mut world);
@@ -104,13 +98,30 @@ impl Scenario {
             routes::simulate(&mut world);
         }
         keepalived::simulate(&mut world);
-        // Arcus fetches files with `dd`.
-        world.simulate(|world, run| {
-            let path = run.matches(["dd"])?[0].strip_prefix("if=")?;
-            Some(run.prints(world.text(&run.node, path)?))
-        });
         world
     }
+}
+
+pub fn empty_world() -> World {
+    let mut world = arcus_kubernetes::fake::machines(&[]);
+    world.simulate(api::simulate);
+    // Arcus fetches files with `dd`.
+    world.simulate(|world, run| {
+        let path = run.matches(["dd"])?[0].strip_prefix("if=")?;
+        Some(run.prints(world.text(&run.node, path)?))
+    });
+    world
+}
+
+/// Adds a machine with a disk for the storage.
+pub fn add_node(world: &mut World, name: &str, address: &str, roles: &str) {
+    let machine = world.node(name, address, &Vec::from_iter(roles.split(", ")));
+    let disk = Mounted {
+        source: "/dev/vdb1".into(),
+        target: "/data".into(),
+        ..machine.mounts[0].clone()
+    };
+    machine.mounts.push(disk);
 }
 
 /// The machines at some moment.
@@ -162,7 +173,23 @@ pub fn play(seed: u64, starts: &mut Starts) {
 }
 
 /// `changes`: how many an apply without faults makes. `None`: this is that apply.
-fn run(seed: u64, scenario: Scenario, (world, nodes): Machines, changes: Option<u64>) {
+fn run(seed: u64, scenario: Scenario, machines: Machines, changes: Option<u64>) {
+    simulate(seed, &scenario.file(), machines, async {
+        state::with(|state| {
+            state.faults = changes.map_or_else(Vec::new, |changes| faults::choose(state, changes));
+            state.note(format!("{scenario:?}: {:?}", state.faults));
+        });
+        course(changes.is_some()).await
+    });
+}
+
+/// Runs `course` with this cluster file, and a simulated clock.
+pub fn simulate(
+    seed: u64,
+    file: &str,
+    (world, nodes): Machines,
+    course: impl Future<Output = Result<(), String>>,
+) {
     // The journal is synced after each step, which takes no time in memory.
     let home = tempfile::tempdir_in("/dev/shm")
         .or_else(|_| tempfile::tempdir())
@@ -170,7 +197,7 @@ fn run(seed: u64, scenario: Scenario, (world, nodes): Machines, changes: Option<
     for machine in [FIRST, SECOND] {
         let folder = home.path().join(machine);
         std::fs::create_dir(&folder).unwrap();
-        std::fs::write(folder.join("cluster.yaml"), scenario.file()).unwrap();
+        std::fs::write(folder.join("cluster.yaml"), file).unwrap();
     }
     HOME.set(home.path().to_owned());
     let mut runtime = tokio::runtime::Builder::new_current_thread();
@@ -184,13 +211,11 @@ fn run(seed: u64, scenario: Scenario, (world, nodes): Machines, changes: Option<
                 nodes,
                 ..State::default()
             };
-            state.faults = changes.map_or_else(Vec::new, |changes| faults::choose(state, changes));
-            state.note(format!("{scenario:?}: {:?}", state.faults));
         });
         let result = tokio::select! {
             biased;
             never = clock() => match never {},
-            result = timeout(DEADLINE, course(changes.is_some())) => result,
+            result = timeout(DEADLINE, course) => result,
         };
         let result = result.unwrap_or_else(|_| Err("it does not end".into()));
         state::with(|state| match result {

@@ -85,8 +85,7 @@ pub fn test(root: &Path, wanted: &Wanted, checks: bool) -> Result<()> {
 /// Builds Arcus and the programs with tests. Fails before that if this machine cannot run them.
 fn programs(root: &Path, wanted: &Wanted) -> Result<Vec<Program>> {
     let words = || wanted.words.iter();
-    let is_seeded = |word: &String| parts::seeded(word).is_some();
-    let has_long_labs = wanted.long && !words().all(is_seeded);
+    let has_long_labs = wanted.long && !words().all(|word| parts::is_simulated(word));
     if wanted.lab || has_long_labs {
         arcus_lab::ensure(&mut |line| eprintln!("{line}"))?;
     }

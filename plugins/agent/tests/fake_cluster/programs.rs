@@ -118,4 +118,3 @@ fn leases(world: &World) -> Vec<Value> {
     }
     items
 }
-
