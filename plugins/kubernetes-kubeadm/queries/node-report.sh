@@ -14,6 +14,8 @@ systemctl show --property=Wants --property=Requires swap.target | grep -o '[^ =]
 lsblk --raw --noheadings --output NAME,FSTYPE | sed -n 's|^\(.*\) swap$|swap /dev/\1|p'
 grep -lE '^ +component: (etcd|kube-apiserver|kube-controller-manager|kube-scheduler)$' /etc/kubernetes/manifests/* | sed 's/^/manifest /'
 grep -l '^# Written by Arcus' /etc/containerd/certs.d/*/hosts.toml | sed 's/^/mirror /'
+# The empty folder of a removed mirror counts too.
+find /etc/containerd/certs.d -mindepth 1 -maxdepth 1 -type d -empty | sed 's|.*|mirror &/hosts.toml|'
 [ ! -d /var/lib/arcus-bundle/images ] || echo "bundle $(systemctl is-active arcus-bundle.socket)"
 ! grep -qiE '^(export )?https?_proxy=..' /etc/environment || echo 'proxy set'
 # shellcheck disable=SC2012 # Only two known names matter.

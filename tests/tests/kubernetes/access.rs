@@ -51,7 +51,7 @@ pub fn scenes(world: &World, checkout: &Checkout, scenes: &mut Scenes) {
         run(checkout, APPLY, 0)?;
         world
             .node("k1")?
-            .sh("test ! -e /etc/containerd/arcus-logins.toml")?;
+            .sh("test ! -e /etc/containerd/arcus-logins.toml && test ! -e /etc/containerd/certs.d/docker.io")?;
         result
     });
 }

@@ -4,7 +4,7 @@ use crate::config::Config;
 use crate::steps::addons::{coredns, metrics, system_pods};
 use crate::steps::components::{change_endpoint, component_repair, failover, hardening, settings};
 use crate::steps::keys::{certificates, serving};
-use crate::steps::machine::{kernel, programs, repository};
+use crate::steps::machine::{containerd, kernel, programs, repository};
 use crate::steps::nodes::{
     init, invitation, join, kubelet, labels_and_volumes, rejoin, reset, taints, upgrade,
 };
@@ -31,6 +31,7 @@ pub fn all() -> Goals<Config> {
         // machine/
         .on("mask-swap", kernel::is_swap_masked)
         .on("swapoff", kernel::is_without_swap)
+        .on("old-mirror-folder", containerd::has_no_folder)
         .on("hold", programs::are_held)
         .on("repository", repository::is_offered)
         .on("docker-repository", repository::is_offered)

@@ -135,3 +135,18 @@ fn a_machine_keeps_its_name_its_address_and_its_control_plane() {
         "{demoted}"
     );
 }
+
+#[test]
+fn a_removed_mirror_leaves_no_folder_that_hides_the_default() {
+    let default = r#""_default": ["https://all.example"]"#;
+    let mut lab = Lab::<Kubeadm>::new(edited(
+        &format!(
+            r#"{{"version": "1.34.3", "mirrors": {{{default}, "docker.io": ["https://hub.example"]}}}}"#
+        ),
+        &format!(r#"{{"version": "1.34.3", "mirrors": {{{default}}}}}"#),
+    ));
+    let folder = "/etc/containerd/certs.d/docker.io";
+    assert!(lab.world().at(FEW[0].0).directories.contains_key(folder));
+    lab.apply();
+    assert!(!lab.world().at(FEW[0].0).directories.contains_key(folder));
+}

@@ -95,7 +95,12 @@ fn mirrors(
     for path in report.all("mirror") {
         let name = path.rsplit('/').nth(1).unwrap_or_default();
         if !registries.contains_key(name) {
-            plan.absent("old-mirror", node, path).of(subject(name));
+            let removed = plan.absent("old-mirror", node, path).of(subject(name));
+            if registries.contains_key("_default") {
+                remove_folder(node, name, plan)
+                    .of(subject(name))
+                    .after([&removed]);
+            }
         }
     }
     let mut written = Vec::new();
@@ -118,6 +123,28 @@ fn mirrors(
         written.push(hosts.after(authorities.iter().chain([&folder])));
     }
     written
+}
+
+/// containerd ignores the mirror `_default` for a registry that has a folder, even an empty one.
+fn remove_folder(node: &Node, registry: &str, plan: &mut Plan) -> Planned {
+    let folder = format!("{}/{registry}", paths::MIRRORS);
+    let report = [probe::query("node-report", []).on(node)];
+    plan.command(
+        "old-mirror-folder",
+        node,
+        ["rmdir", "--ignore-fail-on-non-empty", &folder],
+    )
+    .until(report, "containerd has no empty folder for it", 10)
+    .title(format!("use the default mirror for {registry}"))
+}
+
+pub fn has_no_folder(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let registry = case.subject().split('@').next().unwrap_or_default();
+    let folder = format!("{}/{registry}/", paths::MIRRORS);
+    match case.query("node-report")?.text().contains(&folder) {
+        true => unmet(format!("{folder} exists")),
+        false => met(),
+    }
 }
 
 fn reads_no_mirrors(node: &Node) -> Problem {

@@ -184,6 +184,15 @@ fn signs(world: &World, node: &str) -> String {
     if machine.directories.contains_key(DATA) {
         text += "etcd-file member\n";
     }
+    for folder in machine
+        .directories
+        .keys()
+        .filter(|it| it.contains("/certs.d/"))
+    {
+        if !machine.files.keys().any(|it| it.starts_with(folder)) {
+            text += &format!("mirror {folder}/hosts.toml\n");
+        }
+    }
     let mirrors = machine.files.iter().filter(|(path, file)| {
         path.ends_with("/hosts.toml") && file.content.starts_with(b"# Written by Arcus")
     });
@@ -197,6 +206,7 @@ fn change(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Output>
     let memory = &mut world.machine(node).memory;
     match *words {
         ["apt-mark", "hold", ..] => memory.insert("held".into(), "hold hold hold ".into()),
+        ["rmdir", _, folder] => world.machine(node).directories.remove(folder).and(None),
         ["pkill", ..] => memory.remove("signs"),
         [program, "shrink"] if program.ends_with("/repair") => memory.remove("parts"),
         [program, "disarm"] if program.ends_with("/repair") => memory.remove("sick"),
