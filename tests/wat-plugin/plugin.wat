@@ -23,7 +23,7 @@
   ;; Sizes of records, in bytes.
   (global $node i32 (i32.const 32))
   (global $step i32 (i32.const 256))
-  (global $request i32 (i32.const 76))
+  (global $request i32 (i32.const 84))
   (global $answer i32 (i32.const 80))
   (global $check i32 (i32.const 36))
 

@@ -87,6 +87,7 @@ fn function(export: Export) -> Option<Function> {
         Export::CheckOffers | Export::OfferKubernetes => return None,
         Export::OfferFence
         | Export::OfferDisks
+        | Export::Health
         | Export::FenceNode
         | Export::Openings
         | Export::Reset

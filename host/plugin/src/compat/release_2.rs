@@ -66,6 +66,7 @@ fn function(export: Export) -> Option<Function> {
         Export::Inspect => returning::<Vec<checks::Check>>(names),
         Export::OfferFence
         | Export::OfferDisks
+        | Export::Health
         | Export::FenceNode
         | Export::Openings
         | Export::Reset

@@ -45,10 +45,10 @@ const API_FAULTS: [(&str, &str, &str); 2] = [
 ];
 
 /// Runs the benchmark.
-pub fn commands(root: &Path, repeat: u16) -> Result<()> {
+pub fn commands(root: &Path, repeat: u16, release: bool) -> Result<()> {
     let file = root.join(FILE);
     let nodes = nodes_of(&file)?;
-    let (arcus, base, bench) = prepare(root, &nodes, true)?;
+    let (arcus, base, bench) = prepare(root, &nodes, release)?;
     let world = World::start(&base, &nodes, &Options::default())?;
     fs::copy(&file, world.dir().join("cluster.yaml"))?;
     run(&arcus, &bench, &world, &["apply", "--yes"])?;
