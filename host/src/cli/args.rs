@@ -499,7 +499,7 @@ pub struct Status {
     /// Show only the health. Exit with code 6 if a check fails or has no result
     #[arg(long)]
     pub health: bool,
-    /// Time limit of --health. Default: 4, and 1 more for every 10 nodes
+    /// Time limit of --health. Default: 5, and 1 more for every 10 nodes
     #[arg(long, value_name = "SECONDS", requires = "health", value_parser = clap::value_parser!(u16).range(1..))]
     pub timeout: Option<u16>,
 }

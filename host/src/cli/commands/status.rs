@@ -25,8 +25,8 @@ async fn only_health(
     session: &ClusterSession,
     timeout: Option<u16>,
 ) -> Result<(), Fault> {
-    // Probes wait 3 s for a service or a mount, and then name it as the cause.
-    let default = 4 + session.cluster.nodes.len() as u64 / 10;
+    // Probes wait 3 s for a service or a mount, and then name it as the cause. The rest is for the login.
+    let default = 5 + session.cluster.nodes.len() as u64 / 10;
     let limit = Duration::from_secs(timeout.map_or(default, u64::from));
     let health = show_health(context, session, Some(limit)).await?;
     if !health.missing.is_empty() {
