@@ -46,6 +46,9 @@ fn the_storage_grows_and_is_repaired_under_a_writer() -> Result<()> {
     let disks = [disk("s2")?, disk("s3")?, disk("s4")?];
     let (app, reader) = (world.node("app")?, world.node("s2")?);
     under_a_writer(&app, &reader, "/grdata/log", 4096, || {
+        stage("a shutdown ends the bricks before the network", || {
+            ends_bricks_in_order(&world, &world.node("s1")?)
+        })?;
         stage("a node with another address replaces the first", || {
             replaces_a_node(&world, &operator)
         })?;
@@ -55,7 +58,10 @@ fn the_storage_grows_and_is_repaired_under_a_writer() -> Result<()> {
         stage("an empty disk replaces a broken one", || {
             replaces_a_disk(&reader, &operator, &disks[0])
         })?;
-        stage("three more nodes", || adds_nodes(&world, &operator))
+        stage("three more nodes", || adds_nodes(&world, &operator))?;
+        stage("the file describes a set that was added by hand", || {
+            describes_a_set(&world, &operator)
+        })
     })?;
     app.sh("systemctl restart grdata.mount && grep -q '^10.99.0.32:/data /grdata' /proc/mounts")?;
     operator.converged(&[], LIMIT)?;
@@ -91,6 +97,23 @@ pub fn scenes(world: &World, operator: &Checkout<'_>, scenes: &mut Scenes) {
     });
 }
 
+/// Also bricks that have survived a restart of glusterd. The witness stops after glusterd, and before the network.
+fn ends_bricks_in_order(world: &World, node: &Node<'_>) -> Result<()> {
+    node.sh("systemctl restart glusterd && pgrep -x glusterfsd && \
+        systemd-run --unit witness --remain-after-exit -p Before=glusterd.service -p After=network.target \
+        -p 'ExecStop=/bin/sh -c \"pgrep -cx glusterfsd >/root/bricks-left\"' true")?;
+    node.exec(["systemctl", "reboot"])?;
+    let is_back = "! test -e /run/systemd/transient/witness.service && systemctl is-active glusterd && pgrep -x glusterfsd";
+    wait_until("the brick runs again", LIMIT / 5, || {
+        Ok(node.sh(is_back).is_ok())
+    })?;
+    let left = node.sh("cat /root/bricks-left")?;
+    ensure!(left.trim() == "0", "bricks that still ran: {left}");
+    node.sh("grep -q 'received signum (15)' /var/log/glusterfs/bricks/data-brick.log")
+        .context("the brick did not end by SIGTERM")?;
+    world.wait_ssh(&[node.name()], LIMIT / 10).map(drop)
+}
+
 fn replaces_a_node(world: &World, operator: &Checkout<'_>) -> Result<()> {
     operator.replace("s1, address: 10.99.0.31", "s4, address: 10.99.0.34")?;
     operator.run(&["plan"], LIMIT)?.says("arcus node remove")?;
@@ -105,6 +128,11 @@ fn replaces_a_node(world: &World, operator: &Checkout<'_>) -> Result<()> {
     let apply = format!("{APPLY} --accept data-loss:10.99.0.31");
     kill_and_resume(operator, &apply, "replace the brick")?;
     let s4 = world.node("s4")?;
+    let info = s4.sh("gluster volume info data")?;
+    ensure!(
+        !info.contains("old.auth.allow"),
+        "the next `add-brick` would restore an old list of clients: {info}"
+    );
     wait_until("the new brick has the file", LIMIT / 5, || {
         Ok(s4.sh("test -s /data/brick/log").is_ok())
     })
@@ -166,6 +194,26 @@ fn adds_nodes(world: &World, operator: &Checkout<'_>) -> Result<()> {
     gets_new_files(world, "s5", "/data/brick")
 }
 
+fn describes_a_set(world: &World, operator: &Checkout<'_>) -> Result<()> {
+    const SET: &str = "{ nodes: [s7, s5, s6], brick: /data/by-hand }";
+    let bricks = [37, 35, 36]
+        .map(|it| format!("10.99.0.{it}:/data/by-hand"))
+        .join(" ");
+    world.node("s5")?.sh(&format!(
+        "gluster --mode=script volume add-brick data {bricks}"
+    ))?;
+    operator
+        .run(&["-o", "json", "plan"], LIMIT)?
+        .says("gluster.volume-differs")?
+        .says(SET)?;
+    operator.replace("platform: ", &format!("      - {SET}\nplatform: "))?;
+    operator
+        .run(&words(APPLY), LIMIT)?
+        .code(0)?
+        .never_says("add bricks")?;
+    gets_new_files(world, "s6", "/data/by-hand")
+}
+
 /// The running client puts a part of a new folder on this brick.
 fn gets_new_files(world: &World, node: &str, brick: &str) -> Result<()> {
     let write = format!(
@@ -214,7 +262,8 @@ fn kill_and_resume(operator: &Checkout<'_>, command: &str, title: &str) -> Resul
     let mut first = operator.start(&words(command))?;
     first.says(&format!("begin   {title}"), LIMIT)?;
     first.kill()?;
-    run(operator, command)
+    run(operator, command)?;
+    operator.nothing_is_left("resumed", LIMIT)
 }
 
 fn run(operator: &Checkout<'_>, command: &str) -> Result<()> {

@@ -17,9 +17,22 @@ pub fn is_ours(layout: &Layout, identity: &Identity, mounted: &Mounted) -> bool 
     server(layout, mounted).is_some_and(|host| identity.is_known(host) || identity.is_former(host))
 }
 
-/// Whether a mount names a server that has been replaced.
-pub fn is_outdated(layout: &Layout, identity: &Identity, mounted: &Mounted) -> bool {
-    server(layout, mounted).is_some_and(|host| identity.is_former(host))
+/// The mount at a path, if it names a server that has been replaced. After that address has returned to the pool, the
+/// only sign is that fstab names another server.
+pub fn outdated<'m>(
+    layout: &Layout,
+    identity: &Identity,
+    path: &str,
+    mounts: &'m [Mounted],
+) -> Option<&'m Mounted> {
+    let (live, noted) = found(path, mounts);
+    let ours = |it: &&Mounted| is_ours(layout, identity, it);
+    let mounted = live.or(noted).filter(ours)?;
+    let host = server(layout, mounted)?;
+    let differs = noted
+        .filter(ours)
+        .is_some_and(|it| server(layout, it) != Some(host));
+    (identity.is_former(host) || differs).then_some(mounted)
 }
 
 /// The live mount at a path, and its entry in fstab.
@@ -40,10 +53,11 @@ pub fn wanted(
     mounts: &Observed<Vec<Mounted>>,
 ) -> (String, Vec<String>) {
     let (source, mut options) = layout.mounted();
-    let (live, noted) = found(path, mounts.known().map_or(&[], |it| it));
-    let kept = live
-        .or(noted)
-        .filter(|it| is_ours(layout, identity, it) && !is_outdated(layout, identity, it));
+    let mounts = mounts.known().map_or(&[][..], |it| it);
+    let (live, noted) = found(path, mounts);
+    let kept = live.or(noted).filter(|it| {
+        is_ours(layout, identity, it) && outdated(layout, identity, path, mounts).is_none()
+    });
     // A new server can come first by its name. The kept one must not be its own backup then.
     let backup = |host| format!("backupvolfile-server={host}");
     if kept.and_then(|it| server(layout, it)).map(backup).as_ref() == options.first() {

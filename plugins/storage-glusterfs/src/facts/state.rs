@@ -57,11 +57,13 @@ pub struct State<'a> {
 }
 
 impl<'a> State<'a> {
-    /// Asks all nodes, in one batch. Returns a state for each volume. Fails if the cluster file has lost a volume.
+    /// Asks all nodes. Returns a state for each volume. Fails if the cluster file has lost a volume.
     pub fn observe(
         cluster: &'a Cluster<Config>,
         layouts: &'a [Layout],
     ) -> Result<Vec<Self>, Problem> {
+        // The job of an interrupted run locks the volume. Facts that the host has prefetched can be older than its end.
+        cluster.ask_each(storage(cluster), probe::query("settled", []));
         let shared = cluster.requirements.shared.as_ref();
         let users = shared.map_or(Vec::new(), |it| cluster.named(&it.nodes));
         let asked = layouts.iter().map(|it| Facts::ask(cluster, it, &users));

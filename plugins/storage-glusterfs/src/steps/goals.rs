@@ -20,6 +20,7 @@ pub fn all() -> Goals<Config> {
         "create" => create::is_created,
         "options" => tuning::is_set,
         "allow" => access::is_set,
+        "disallow" => access::is_disallowed,
         "tls-stop" => tls::is_stopped,
         "tls-unmount" => tls::is_unmounted,
         "tls" => tls::is_set,

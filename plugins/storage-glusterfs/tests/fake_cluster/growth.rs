@@ -1,6 +1,7 @@
 //! New replica sets, new disks and replaced machines, for both volumes.
 
 use crate::common::{self, peers_of, volume_of};
+use arcus_sdk::contract::facts::Fact;
 use arcus_sdk::fake::{Lab, Trouble};
 use arcus_sdk::prelude::*;
 use arcus_storage_glusterfs::Gluster;
@@ -168,6 +169,7 @@ fn repair_fills_a_brick_only_on_a_mounted_disk() {
 #[test]
 fn a_new_node_replaces_the_one_that_the_mounts_name() {
     let mut lab = running("123");
+    let bare = common::world(6).at("storage01").clone();
     list(&lab, "234");
     assert_eq!(lab.refusal()[0].code, "gluster.old-node-runs");
     lab.world().machine("storage01").reachable = false;
@@ -195,6 +197,45 @@ fn a_new_node_replaces_the_one_that_the_mounts_name() {
         Vec::from_iter(own.map(|it| (it.source.as_str(), it.live))),
         [("10.99.0.31:/data", true), ("10.99.0.32:/data", false)]
     );
+
+    // A new machine gets the old address.
+    *lab.world().machine("storage01") = bare;
+    for brick in ["brick", "brick-shards"] {
+        let file = format!("/data/{brick}/.glusterfs/health_check");
+        lab.world().remove("storage01", &file);
+    }
+    lab.world().machine("storage04").reachable = false;
+    list(&lab, "123");
+    assert!(lab.apply().performed().contains(&"fstab:compute01"));
+    assert_eq!(keepers(&lab, "storage02"), "123");
+}
+
+#[test]
+fn no_set_is_added_while_glusterd_would_restore_old_clients() {
+    let mut lab = running("123");
+    let mut volume = volume_of(&lab.world(), "storage01", "data").unwrap();
+    volume
+        .options
+        .push(("old.auth.allow".into(), "10.99.0.31".into()));
+    crate::programs::put_volume(&mut lab.world(), "storage01", "data", &volume);
+    assert_eq!(lab.apply().performed(), [""; 0]);
+    list(&lab, "123456");
+    assert_eq!(lab.refusal()[0].code, "gluster.old-clients");
+}
+
+#[test]
+fn a_brick_that_a_running_job_creates_is_not_lost() {
+    let lab = running("123");
+    let has_ended = std::cell::Cell::new(false);
+    lab.world().on_probe(move |_, node, probe| {
+        if matches!(probe, Probe::Query(it) if it.id == "settled") {
+            has_ended.set(true);
+        }
+        let is_it = matches!(probe, Probe::Directory(it) if it == "/data/brick/.glusterfs");
+        (is_it && node == "storage03" && !has_ended.get())
+            .then(|| Fact::Directory(Some(DirectoryFact::default())))
+    });
+    assert_eq!(lab.plan().unwrap().warnings, []);
 }
 
 #[test]

@@ -707,6 +707,8 @@ fn lost_brick_is_reported_and_not_started() {
     stop_brick(&lab, "storage02");
     lab.world().directory("storage03", "/data/brick");
     assert!(lab.apply().performed().is_empty());
+    // A new brick looks the same at first, so a later round can need this step.
+    assert_eq!(lab.step("brick:storage03").node, "storage03");
 }
 
 #[test]

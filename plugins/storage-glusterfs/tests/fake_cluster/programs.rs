@@ -191,6 +191,7 @@ fn others(world: &mut World, run: &Invocation) -> Option<Output> {
                 Vec::from_iter(line.split(' ')),
                 &mut world.machine(node).mounts,
             );
+            mounts.retain(|it| it.live || it.target != fields[1]);
             let live = mounts.iter_mut().find(|it| it.target == fields[1])?;
             live.fstab = None;
             let noted = Mounted {
@@ -807,6 +808,13 @@ fn change_bricks(
     words: &[&str],
 ) -> Output {
     let mut volume = volume_of(world, &run.node, name).unwrap();
+    if let Some((host, _)) = old.and_then(|it| it.split_once(':')) {
+        let lacks = |(name, list): &(String, String)| name == "auth.allow" && !list.contains(host);
+        assert!(
+            !volume.options.iter().any(lacks),
+            "this leaves old.auth.allow"
+        );
+    }
     for brick in words.iter().filter(|it| **it != "force") {
         assert!(!volume.bricks.iter().any(|it| it == brick));
         match stage(world, run, brick, words.contains(&"force"), &[]) {

@@ -21,7 +21,7 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("faults", 38, "repairs of Kubernetes; hardening; a volume through a migration"),
     ("fence", 35, "real faults against MariaDB; no false alarm; planted faults"),
     ("firewalls", 31, "firewalls, reboots and a reset on Debian 13"),
-    ("growth", 8, "GlusterFS gets more nodes and disks, a new disk and a new node, under a writer"),
+    ("growth", 3, "GlusterFS gets more nodes and disks, a new disk and a new node, under a writer"),
     ("installation", 45, "plain Cargo in a fresh clone, without root"),
     ("lab", 3, "the lab itself"),
     ("machines", 6, "firewalls, time and a reset on Debian 12; a load balancer and a proxy"),

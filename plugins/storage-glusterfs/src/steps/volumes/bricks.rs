@@ -22,14 +22,16 @@ pub fn plan(state: &State, driver: &Node, started: &Planned, plan: &mut Plan) ->
         plan.warn(warning(volume, brick));
     }
     // `force` makes such a directory a brick, even on the system disk, and gluster copies all files to it.
-    if lost
+    let is_unsafe = lost
         .iter()
-        .any(|brick| !matches!(state.place(brick).1.directory, Known(None)))
-    {
-        return started.clone();
-    }
+        .any(|brick| !matches!(state.place(brick).1.directory, Known(None)));
     let status = |node: &Node| {
-        [
+        // Without a status, the steps are in sync. They stay in the plan, because a new brick looks lost until it has
+        // started, and the next round may have no other steps than the approved plan.
+        if is_unsafe || lost.iter().any(|brick| brick.node == node.name) {
+            return vec![identity::ask().on(node)];
+        }
+        vec![
             probe::query("bricks", [volume]).on(driver),
             pool::ask().on(driver),
             identity::ask().on(node),
@@ -47,9 +49,6 @@ pub fn plan(state: &State, driver: &Node, started: &Planned, plan: &mut Plan) ->
     let mut online: BTreeMap<&str, Planned> = BTreeMap::new();
     for server in &state.servers {
         let node = server.node;
-        if lost.iter().any(|brick| brick.node == node.name) {
-            continue;
-        }
         // On the node itself: the driver can change during an apply, but a step must keep its node.
         let mut last = before.clone();
         for (subject, brick) in with_subjects(layout, node) {

@@ -6,7 +6,7 @@ use crate::facts::change::Change;
 use crate::facts::pool::{self, error_line};
 use crate::facts::state::State;
 use crate::facts::{identity, volume};
-use crate::steps::volumes::{self, placement};
+use crate::steps::volumes::{self, access, placement};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeSet;
 
@@ -22,6 +22,7 @@ pub fn plan(
         if let Some(change) = &state.change {
             steps.extend(replace(state, change, plan));
             steps.extend(add(&cluster.config, state, change, plan));
+            steps.extend(access::disallow(cluster, state, plan));
             if change.new_bricks().next().is_some() {
                 let (layout, driver) = (state.layout, state.driver().node);
                 let status = [probe::query("bricks", [layout.volume.as_str()]).on(driver)];

@@ -84,9 +84,9 @@ pub fn mount_volume(
     };
     let path = layout.target(shared);
     let (source, options) = mounts::wanted(&state.identity, layout, path, &client.mounts);
-    let found = client.mounts.known().and_then(|it| it.at(path));
+    let found = client.mounts.known();
     let mut spec = mount(&source, path, "glusterfs").options(&options);
-    if let Some(old) = found.filter(|it| mounts::is_outdated(layout, &state.identity, it)) {
+    if let Some(old) = found.and_then(|it| mounts::outdated(layout, &state.identity, path, it)) {
         // The running client also knows the other servers.
         if old.live && !tls::changes(config, state) {
             let line = format!("{source} {path} glusterfs {} 0 0", options.join(","));
