@@ -222,6 +222,20 @@ impl<'a> Case<'a> {
             .collect()
     }
 
+    /// The indices of the requests that fit.
+    pub fn places(&self, fits: impl Fn(&Request) -> bool) -> Vec<usize> {
+        Vec::from_iter((0..self.len()).filter(|&place| fits(&self.seen[place].request)))
+    }
+
+    /// The facts of the requests that fit, each with the name of its node.
+    pub fn answers<T: FactType>(
+        &self,
+        fits: impl Fn(&Request) -> bool,
+    ) -> Vec<(&'a str, GoalResult<&'a T>)> {
+        let answer = |place: usize| (self.seen[place].request.node.as_str(), self.get(place));
+        self.places(fits).into_iter().map(answer).collect()
+    }
+
     /// The request at this index and its answer, untyped.
     pub fn raw(&self, place: usize) -> Option<(&'a Request, &'a Answer)> {
         self.seen

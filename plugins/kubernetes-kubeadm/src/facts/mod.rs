@@ -13,10 +13,3 @@ pub mod signing_key;
 pub mod snapshot_age;
 pub mod state;
 pub mod system;
-
-use arcus_sdk::prelude::{Case, Request};
-
-/// The indices of those requests of a goal that fit.
-pub fn places(case: &Case<'_>, fits: impl Fn(&Request) -> bool) -> Vec<usize> {
-    Vec::from_iter((0..case.len()).filter(|it| case.raw(*it).is_some_and(|(it, _)| fits(it))))
-}

@@ -37,8 +37,9 @@ fn text(path: &str) -> Asks<Text> {
 
 /// Met if the service of a goal runs with its current files.
 pub fn runs_with_new_settings(case: &Case<'_>) -> GoalResult {
-    let service =
-        super::answers::<Option<ServiceFact>>(case, |it| matches!(it, Probe::Service(_))).pop();
+    let service = case
+        .answers::<Option<ServiceFact>>(|it| matches!(it.probe, Probe::Service(_)))
+        .pop();
     match service.map_or(Ok(&None), |(_, fact)| fact)? {
         Some(service) if service.active && !service.stale => met(),
         Some(service) if service.active => unmet("it still runs with its old settings"),

@@ -3,8 +3,8 @@
 use crate::config::addresses::Addresses;
 use crate::config::version::Version;
 use crate::config::{Config, Install, member, paths};
+use crate::facts::etcd;
 use crate::facts::grctl::{self, Status};
-use crate::facts::{answers, etcd};
 use crate::steps::failover::{apiserver, domain, endpoints, names, region};
 use crate::steps::first::{bundle, database, tool};
 use crate::steps::nodes::{ready, remove_node, repair};
@@ -147,7 +147,7 @@ fn address(cluster: ClusterRef, case: &Case<'_>) -> GoalResult {
 fn init(cluster: ClusterRef, case: &Case<'_>) -> GoalResult {
     let bootstrap = case.node()?;
     let mut silent = Ok(());
-    for (node, mark) in answers::<Option<FileFact>>(case, |it| matches!(it, Probe::File(_))) {
+    for (node, mark) in case.answers::<Option<FileFact>>(|it| matches!(it.probe, Probe::File(_))) {
         match mark {
             Ok(Some(mark)) if node == bootstrap.name => {
                 return match Version::line(&mark.text()) {

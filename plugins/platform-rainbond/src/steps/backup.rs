@@ -84,7 +84,8 @@ pub fn restore(
     if let Some((namespace, name)) = &request.claim {
         if namespace == "rbd-system" && name.starts_with("rbd-db") {
             let message = "these files were saved while MySQL ran, and Rainbond deletes all applications that its database does not know";
-            let help = "load the dump of the backup instead, as docs/tasks/backup-databases.md shows";
+            let help =
+                "load the dump of the backup instead, as docs/tasks/backup-databases.md shows";
             plan.warn(problem("rainbond.database-files", message).help(help));
         }
         return Ok(());

@@ -146,7 +146,8 @@ pub fn in_case(cluster: &Cluster<Config>, layout: &Layout, case: &Case<'_>) -> O
 
 /// The answer to this request, if there is one.
 fn answer<'c, T: FactType>(case: &Case<'c>, wanted: &Request) -> Option<&'c T> {
-    super::answers(case, |it| it == wanted).pop()?.ok()
+    let (_, answer) = case.answers(|it| it == wanted).pop()?;
+    answer.ok()
 }
 
 #[cfg(test)]

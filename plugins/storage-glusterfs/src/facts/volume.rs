@@ -48,10 +48,8 @@ pub enum VolumeInfo {
 
 /// The answers to all requests of a goal for a volume.
 pub fn answers<'a>(case: &Case<'a>) -> Vec<GoalResult<&'a Output>> {
-    super::answers(
-        case,
-        |it| matches!(&it.probe, Probe::Query(it) if it.id == "volume"),
-    )
+    let all = case.answers(|it| matches!(&it.probe, Probe::Query(it) if it.id == "volume"));
+    all.into_iter().map(|(_, answer)| answer).collect()
 }
 
 /// The probe for the volume.

@@ -5,7 +5,6 @@ use crate::config::version::Version;
 use crate::config::{Config, layout};
 use crate::facts::api_objects::{self, Workload};
 use crate::facts::node_report::{NodeReport, PARTS};
-use crate::facts::places;
 use crate::facts::state::State;
 use crate::steps::components::settings_input;
 use crate::steps::shared::{Prepared, kubeadm_config, obstacles, reconfigure};
@@ -162,7 +161,7 @@ pub fn faults(parts: &NodeReport, names: &[&str]) -> Option<String> {
 
 /// Evaluates `parts`.
 pub fn are_restored(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    for addon in places(case, |it| matches!(it.probe, Probe::Objects(_))) {
+    for addon in case.places(|it| matches!(it.probe, Probe::Objects(_))) {
         if case.object::<Workload>(addon)?.is_none() {
             return unmet("an add-on was deleted");
         }

@@ -4,7 +4,7 @@ use crate::config::layout::{self, Endpoint};
 use crate::config::version::Version;
 use crate::config::{Config, names, paths};
 use crate::facts::state::{self, State};
-use crate::facts::{answers, api_objects, places};
+use crate::facts::{answers, api_objects};
 use crate::steps::shared::kubeadm_config;
 use arcus_kubernetes::api::Listed;
 use arcus_kubernetes::job;
@@ -144,7 +144,7 @@ pub fn is_initialised(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     if has_config && state::has_finished(job, founder, listed.as_deref()) {
         return met();
     }
-    for place in places(case, |it| it.node != founder.name) {
+    for place in case.places(|it| it.node != founder.name) {
         if case.get::<Option<FileFact>>(place)?.is_some() {
             return met();
         }

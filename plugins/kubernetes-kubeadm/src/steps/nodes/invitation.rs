@@ -3,7 +3,6 @@
 use crate::config::version::Version;
 use crate::config::{Config, paths};
 use crate::facts::api_objects;
-use crate::facts::places;
 use crate::facts::state::State;
 use crate::steps::shared::{kubeadm_config, snapshot};
 use arcus_kubernetes::api::Name;
@@ -123,12 +122,12 @@ pub fn revoke(
 
 /// Evaluates `revoke`.
 pub fn is_revoked(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    for place in places(case, |it| matches!(it.probe, Probe::File(_))) {
+    for place in case.places(|it| matches!(it.probe, Probe::File(_))) {
         if case.get::<Option<FileFact>>(place)?.is_none() {
             return unmet("not all nodes have joined");
         }
     }
-    for place in places(case, |it| matches!(it.probe, Probe::Objects(_))) {
+    for place in case.places(|it| matches!(it.probe, Probe::Objects(_))) {
         if case.object::<Name>(place)?.is_some() {
             return unmet("new nodes can still join");
         }

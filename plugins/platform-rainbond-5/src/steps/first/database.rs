@@ -107,9 +107,7 @@ pub fn prepare(
 /// Evaluates `database`: the login works, and each manager can connect.
 pub fn answers(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let output = case.query("database-login")?;
-    for (node, reach) in
-        crate::facts::answers::<Reachability>(case, |it| matches!(it, Probe::Reach(_)))
-    {
+    for (node, reach) in case.answers::<Reachability>(|it| matches!(it.probe, Probe::Reach(_))) {
         match *reach? {
             Reachability::Open => {}
             Reachability::Refused => {

@@ -369,7 +369,7 @@ pub fn is_backed_up(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         }
         Some(_) => {}
     }
-    let ages = crate::facts::answers(case, |it| matches!(it, Probe::Query(_)));
+    let ages = case.answers(|it| matches!(it.probe, Probe::Query(_)));
     ages.into_iter().try_for_each(|(_, age)| fresh(age?))
 }
 

@@ -5,7 +5,7 @@ use crate::config::layout::{Brick, Layout, gluster, storage};
 use crate::facts::mounts::covering;
 use crate::facts::state::State;
 use crate::facts::volume::Listed;
-use crate::facts::{answers, identity, marks};
+use crate::facts::{identity, marks};
 use crate::steps::operations::repair;
 use crate::steps::refusals::places;
 use crate::steps::servers::{daemon, disk};
@@ -104,10 +104,11 @@ fn stopped(path: &str) -> String {
 }
 
 fn is_brick(case: &Case<'_>) -> GoalResult<bool> {
-    let folder =
-        answers::<Option<DirectoryFact>>(case, |it| matches!(it.probe, Probe::Directory(_))).pop();
+    let folder = case
+        .answers::<Option<DirectoryFact>>(|it| matches!(it.probe, Probe::Directory(_)))
+        .pop();
     Ok(matches!(
-        folder.transpose()?,
+        folder.map(|(_, answer)| answer).transpose()?,
         Some(Some(DirectoryFact { entries: 1.., .. }))
     ))
 }

@@ -4,7 +4,7 @@ use crate::config::Config;
 use crate::config::layout::{self, Brick, Layout};
 use crate::facts::identity::{self, Identity};
 use crate::facts::state::State;
-use crate::facts::{answers, status};
+use crate::facts::status;
 use crate::steps::operations::reset;
 use crate::steps::servers::failover::WATCHDOG;
 use crate::steps::volumes::{healing, tls};
@@ -124,7 +124,7 @@ pub fn is_copied(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         return unmet(format!("the brick {} on {} is offline", it.path, it.node));
     }
     let mut count = 0;
-    for index in answers(case, |it| matches!(it.probe, Probe::Directory(_))) {
+    for (_, index) in case.answers(|it| matches!(it.probe, Probe::Directory(_))) {
         count = status::backlog(index?).saturating_add(count);
     }
     match count {
