@@ -33,6 +33,10 @@ pub fn draw(found: &[Diagnostic], paint: Paint, terminal: Terminal) -> Safe {
     };
     let handler = GraphicalReportHandler::new_themed(theme)
         .with_width(terminal.width)
+        // Paths and options stay in one piece, so that they can be copied.
+        .with_word_separator(textwrap::WordSeparator::AsciiSpace)
+        .with_word_splitter(textwrap::WordSplitter::NoHyphenation)
+        .with_break_words(false)
         .with_context_lines(CONTEXT)
         .with_links(false);
     let mut text = String::new();
@@ -327,6 +331,16 @@ storrage: { use: glusterfs }
             "{shown}"
         );
         assert!(shown.contains("chief"));
+    }
+
+    #[test]
+    fn a_long_path_is_not_wrapped() {
+        let path = "my-site/".repeat(20);
+        let mut found = File::parse("cluster.yaml", BAD)
+            .map_or_else(|found| found, |file| file.cluster().unwrap_err());
+        found[0].help = Some(format!("create {path}"));
+        let shown = draw(&found, Paint::new(false), Terminal::none());
+        assert!(shown.as_str().contains(&path), "{}", shown.as_str());
     }
 
     #[test]
