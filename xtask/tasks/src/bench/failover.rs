@@ -1,7 +1,7 @@
 //! `bench failover`: how long requests to ordinary applications fail after the loss of a machine.
 //!
-//! Each run has a new cluster of `examples/kubernetes`, as it is, or without fast failover, ingress and agent. First k3
-//! is isolated while k2 writes. Then k1 loses power: it has the address, both leaders, and a pod of each application.
+//! Each run has a new cluster of `examples/kubernetes`, as it is, or with the defaults of kubeadm and GlusterFS. First
+//! k3 is isolated while k2 writes. Then k1 loses power: it has the address, both leaders, and a pod of each application.
 
 use std::fs;
 use std::path::Path;
@@ -33,21 +33,23 @@ const EVERY: Duration = Duration::from_millis(100);
 /// An application is back when no request has failed for this time, and not back if that does not begin before the limit.
 const CALM: Duration = Duration::from_secs(30);
 const LIMIT: Duration = Duration::from_secs(420);
-const ISOLATION: Duration = Duration::from_secs(25);
+/// The default of GlusterFS, in seconds. Writes can wait for twice as long.
+const PING_TIMEOUT: u64 = 42;
 
 /// Runs the benchmark. Fails if a median with fast failover is above its limit.
-pub fn failover(root: &Path, repeat: u16) -> Result<()> {
+pub fn failover(root: &Path, repeat: u16, release: bool) -> Result<()> {
     let file = root.join("examples/kubernetes/cluster.yaml");
     let (nodes, example) = (nodes_of(&file)?, fs::read_to_string(&file)?);
-    let (arcus, base, bench) = prepare(root, &nodes, true)?;
+    let (arcus, base, bench) = prepare(root, &nodes, release)?;
     let mut columns = Vec::new();
-    for (is_fast, text) in [(true, example.clone()), (false, without_agent(&example))] {
+    for (is_fast, text) in [(true, example.clone()), (false, with_defaults(&example))] {
         let mut runs = Vec::new();
         for _ in 0..repeat {
             let world = World::start(&base, &nodes, &Options::default())?;
             fs::write(world.dir().join("cluster.yaml"), &text)?;
             run(&arcus, &bench, &world, &["apply", "--yes"])?;
-            let writes = writes(&world)?;
+            let isolation = if is_fast { 25 } else { 2 * PING_TIMEOUT + 5 };
+            let writes = writes(&world, Duration::from_secs(isolation))?;
             let is_whole = || Ok(run(&arcus, &bench, &world, &["verify"]).is_ok());
             wait_until("k3 is back", LIMIT, is_whole)?;
             let mut own = requests(&world, is_fast)?;
@@ -70,6 +72,14 @@ pub fn failover(root: &Path, repeat: u16) -> Result<()> {
         );
     }
     check_limits(fast)
+}
+
+/// The example without all that Arcus sets for a shorter outage.
+fn with_defaults(example: &str) -> String {
+    let glusterfs = format!("  glusterfs:\n    ping-timeout: {PING_TIMEOUT}\n");
+    without_agent(example)
+        .replace("defaults: 2027\n", "")
+        .replace("  glusterfs:\n", &glusterfs)
 }
 
 /// `column` has the outages of all runs for each row, in seconds.
@@ -99,12 +109,12 @@ fn cell(mut seconds: Vec<f64>) -> String {
 }
 
 /// The longest time in seconds between two synced writes on k2, while k3 is isolated.
-fn writes(world: &World) -> Result<f64> {
+fn writes(world: &World, isolation: Duration) -> Result<f64> {
     let (writer, victim) = (world.node("k2")?, world.node("k3")?);
     let program = format!(
         "end=$(($(date +%s) + {})); while [ $(date +%s) -lt $end ]; do \
          echo line | dd of=/srv/shared/bench oflag=append conv=notrunc,fsync status=none && date +%s.%N; sleep 0.1; done",
-        ISOLATION.as_secs() + 2
+        isolation.as_secs() + 2
     );
     let times = thread::scope(|scope| {
         let times = scope.spawn(|| writer.sh(&program));
@@ -118,7 +128,7 @@ fn writes(world: &World) -> Result<f64> {
         .last()
         .zip(times.first())
         .map(|(last, first)| last - first);
-    if span < Some(ISOLATION.as_secs_f64()) {
+    if span < Some(isolation.as_secs_f64()) {
         return Ok(f64::INFINITY);
     }
     Ok(times.windows(2).map(|it| it[1] - it[0]).fold(0.0, f64::max))
@@ -190,6 +200,15 @@ fn outage(port: u16, fault: Instant) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_second_column_has_none_of_our_settings() {
+        let text = with_defaults(include_str!("../../../../examples/kubernetes/cluster.yaml"));
+        for key in ["\ndefaults:", "\nfailover:", "\nagent:"] {
+            assert!(!text.contains(key), "{text}");
+        }
+        assert!(text.contains("ping-timeout: 42"), "{text}");
+    }
 
     #[test]
     fn a_median_above_its_limit_fails_but_one_slow_run_does_not() {

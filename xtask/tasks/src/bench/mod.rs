@@ -44,9 +44,12 @@ pub enum Bench {
     },
     /// Take a machine away from ordinary applications, with `failover: fast` and with the defaults of kubeadm
     Failover {
-        /// Number of measurements of each; a pair takes 18 minutes
+        /// Number of measurements of each; a pair takes 20 minutes
         #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=20))]
         repeat: u16,
+        /// Use the debug build
+        #[arg(long)]
+        debug_build: bool,
     },
     /// Write to GlusterFS and read from it, with and without TLS
     Tls {
@@ -99,7 +102,10 @@ pub fn run(root: &Path, bench: &Bench) -> Result<()> {
             repeat,
             debug_build,
         } => commands::commands(root, *repeat, !debug_build),
-        Bench::Failover { repeat } => failover::failover(root, *repeat),
+        Bench::Failover {
+            repeat,
+            debug_build,
+        } => failover::failover(root, *repeat, !debug_build),
         Bench::Tls { repeat } => tls::tls(root, *repeat),
         Bench::Volumes { repeat } => volumes::volumes(root, *repeat),
         Bench::Workers(options) => workers::workers(root, options),
