@@ -171,7 +171,7 @@ impl<'a> Fields<'a> {
         paths.iter().map(one).collect::<Result<_, _>>().map(Self)
     }
 
-    /// What the plugin gets of this object: a JSON array with the value of each field.
+    /// Returns a JSON array with the value of each field in this object.
     pub fn of(&self, object: &Value) -> String {
         Value::from_iter(self.0.iter().map(|path| select(path, object))).to_string()
     }

@@ -30,8 +30,8 @@ impl Folder {
     /// The folder at this path.
     pub fn at(path: &Path) -> Result<Self> {
         ensure!(
-            path.join("images").is_dir(),
-            "{} has no folder `images`; {HELP}",
+            ["images", "charts"].iter().any(|it| path.join(it).is_dir()),
+            "{} has no folder `images` or `charts`; {HELP}",
             path.display()
         );
         Ok(Self(path.canonicalize()?))

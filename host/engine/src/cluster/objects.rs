@@ -41,7 +41,7 @@ struct List {
     end: Option<End>,
 }
 
-/// What one probe gets of a list.
+/// The part of a list that one probe has asked for.
 struct View {
     id: usize,
     probe: ObjectsProbe,

@@ -9,7 +9,7 @@ mode, path, step = sys.argv[1], sys.argv[2], int(sys.argv[3])
 count = Path(path + ".count")
 
 
-def block(number):
+def block(number: int) -> bytes:
     return b"%16d" % number * 256
 
 

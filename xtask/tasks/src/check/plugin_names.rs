@@ -29,7 +29,7 @@ const PATHS: [&str; 14] = [
 /// Names of plugins that are also common words, or a type of file system.
 const COMMON: [&str; 4] = ["existing", "routes", "storage", "nfs"];
 /// A line with one of these texts may name a plugin.
-const EXCEPTIONS: [&str; 7] = [
+const EXCEPTIONS: [&str; 8] = [
     // Examples for the operator.
     "example:",
     "such as `",
@@ -41,6 +41,8 @@ const EXCEPTIONS: [&str; 7] = [
     "moosefs",
     // A program that others may run on a node, whatever the plugins are.
     "then balanced_ports",
+    // The packages of Kubernetes, whoever has installed them.
+    "kubeadm kubelet kubectl",
 ];
 
 /// Returns one line for each finding. Comments and tests may name plugins.

@@ -7,7 +7,7 @@ const WORKERS: &str = "workers";
 /// Name, rough minutes after the build, and content.
 #[rustfmt::skip]
 const PARTS: &[(&str, u32, &str)] = &[
-    ("addons", 8, "charts and manifests, from a bundle"),
+    ("addons", 9, "charts and manifests, from a bundle"),
     ("adoption", 26, "a cluster of others is adopted and upgraded, grows, and returns from a snapshot"),
     ("agent", 9, "the simulation of the agent"),
     ("archive", 44, "`cargo xtask dist`, and its agent"),
@@ -36,7 +36,7 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("rainbond-6", 22, "its administrator and registry, the loss of a machine"),
     ("rainbond-backup", 30, "a cluster with Rainbond returns from its backup"),
     ("real-backup", 37, "the same with the real Rainbond and etcd 3.6"),
-    ("real-charts", 8, "three public charts, compared with plain Helm"),
+    ("real-charts", 3, "three public charts, compared with plain Helm"),
     ("real-networks", 33, "the real Calico, a reset, and the real flannel"),
     ("real-policies", 5, "the real kube-router against a model"),
     ("real-rainbond", 25, "the real Rainbond: closed, an application, three power losses"),
