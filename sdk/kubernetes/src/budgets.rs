@@ -12,9 +12,15 @@ object! {
     }
 }
 
-/// A problem for each budget that lets no pod leave. The manifest must permit to read `policy/v1/poddisruptionbudgets`.
+/// A problem for each budget that lets no pod leave. The manifest must permit to read `policy/v1/poddisruptionbudgets`,
+/// and for Kubernetes 1.20 also `policy/v1beta1/poddisruptionbudgets`.
 pub fn blocking<C>(cluster: &Cluster<C>, leader: &Node) -> Vec<Problem> {
-    let budgets = match cluster.ask_node(leader, compat::list::<Budget>("budgets")) {
+    let mut answer = cluster.ask_node(leader, compat::list::<Budget>("budgets"));
+    if matches!(&answer, Unknown(it) if it.code == "kubernetes.no-resource") {
+        let beta = probe::list::<Budget>().resource("policy/v1beta1/poddisruptionbudgets");
+        answer = cluster.ask_node(leader, beta);
+    }
+    let budgets = match answer {
         Known(budgets) => budgets,
         Unknown(Problem { message: why, .. }) => {
             let message = format!(

@@ -115,6 +115,16 @@ fn a_budget_that_the_drain_has_used_up_stops_only_the_next_node() {
 }
 
 #[test]
+fn budgets_of_kubernetes_1_20_come_from_its_beta_api() {
+    let mut lab = installed();
+    (lab.world()).remove_resource("policy/v1/poddisruptionbudgets");
+    let budget = serde_json::json!({"metadata": {"namespace": "shop", "name": "db"}, "status": {"expectedPods": 3}});
+    (lab.world()).put_object("policy/v1beta1/poddisruptionbudgets", budget);
+    lab.before_reboot("w1");
+    assert!(lab.refusal()[0].message.contains("shop/db"));
+}
+
+#[test]
 fn a_reset_leaves_an_adopted_cluster_alone() {
     let mut lab = installed();
     lab.resetting(false);
