@@ -221,8 +221,10 @@ impl Cluster<'_> {
         let found = wait_until("a plan without single queries", SOON, || {
             self.checkout.nothing_is_left("through the proxy", SOON)?;
             started = leader.sh("cat /run/started && rm /run/started")?;
+            // Secrets never pass the proxy, because their data must stay on the node.
+            let mut others = started.lines().filter(|it| !it.contains(" get secrets "));
             Ok(started.contains(" proxy ")
-                && !started.contains("jsonpath")
+                && !others.any(|it| it.contains("jsonpath") || it.contains("?limit="))
                 && !started.contains(" diff "))
         });
         leader.sh("rm /usr/sbin/kubectl")?;
