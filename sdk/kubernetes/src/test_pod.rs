@@ -26,6 +26,26 @@ pub struct Test<'a> {
     pub has_names: bool,
 }
 
+/// A line of the query `test-pods`.
+#[derive(Debug)]
+struct Started<'a> {
+    name: &'a str,
+    /// Empty until the pod is scheduled.
+    node: &'a str,
+    /// The phase, and why the pod waits.
+    state: &'a str,
+}
+
+impl<'a> Started<'a> {
+    fn all(text: &'a str) -> Result<Vec<Self>, String> {
+        let pod = |line: &'a str| match Vec::from_iter(line.splitn(3, ' '))[..] {
+            [name, node, state] => Ok(Self { name, node, state }),
+            _ => Err(format!("cannot read this line about a test pod: {line}")),
+        };
+        text.lines().filter(|it| !it.is_empty()).map(pod).collect()
+    }
+}
+
 survey! {
     struct Attempt(leader: &Node, pods: &[(&Node, &str)], has_names: bool) {
         reached: PerNode<Observed<Output>> = inside(pods, has_names, "1"),
@@ -90,21 +110,24 @@ impl Test<'_> {
             }
             Known(output) => output.text(),
         };
-        let all: Vec<Vec<&str>> = text
-            .lines()
-            .map(|line| line.splitn(3, ' ').collect())
-            .filter(|pod: &Vec<_>| pod.len() == 3)
-            .collect();
-        let runs = |pod: &&Vec<&str>| pod[2].starts_with("Running");
-        let pod_on = |name: &str| all.iter().filter(|pod| pod[1] == name).max_by_key(runs);
+        let all = match Started::all(&text) {
+            Ok(all) => all,
+            Err(why) => return checks.of_cluster("test-pod").pending(CONNECT_S, why),
+        };
+        let runs = |pod: &&Started<'_>| pod.state.starts_with("Running");
+        let pod_on = |name: &str| all.iter().filter(|pod| pod.node == name).max_by_key(runs);
         let running: Vec<(&Node, &str)> = nodes
             .iter()
-            .filter_map(|node| Some((*node, pod_on(&node.name).filter(runs)?[0])))
+            .filter_map(|node| Some((*node, pod_on(&node.name).filter(runs)?.name)))
             .collect();
         let waiting = |node: &&&Node| !running.iter().any(|(own, _)| own.name == node.name);
         for node in nodes.iter().filter(waiting) {
             let why = match pod_on(&node.name).or(pod_on("")) {
-                Some(pod) => format!("{}{}", pod[2].trim(), last_warning(cluster, leader, pod[0])),
+                Some(pod) => format!(
+                    "{}{}",
+                    pod.state.trim(),
+                    last_warning(cluster, leader, pod.name)
+                ),
                 None => "the controller manager has not created it".to_owned(),
             };
             checks
@@ -205,5 +228,18 @@ fn verify_closed<C>(cluster: &Cluster<C>, pods: &[(&Node, &str)], checks: &mut C
                 (None, None) => passed("a pod reaches no server of the storage"),
             }
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_that_is_no_pod_is_an_error() {
+        let pods = Started::all("a k1 Running \nb  Pending no room\n\n").unwrap();
+        assert_eq!((pods[1].node, pods[1].state), ("", "Pending no room"));
+        let error = Started::all("a k1 Running \nb k2").unwrap_err();
+        assert!(error.ends_with("b k2"), "{error}");
     }
 }
