@@ -134,7 +134,7 @@ pub fn run(root: &Path, lab: Lab) -> Result<()> {
             }
             Ok(())
         }
-        Lab::Soak { files, minutes } => soak(root, files, minutes),
+        Lab::Soak { files, minutes } => soak(files, minutes),
         Lab::Down => {
             let began = Instant::now();
             World::end(&dir)?;
@@ -234,23 +234,10 @@ fn up(dir: &Path, file: &Path, version: &str, options: Options) -> Result<()> {
 }
 
 /// Runs the migration test with these limits.
-fn soak(root: &Path, files: u32, minutes: u64) -> Result<()> {
-    let say = &mut |line: &str| eprintln!("{line}");
-    arcus_lab::ensure(say)?;
-    Base::ensure(say)?;
-    crate::build::build(root, false)?;
-    let mut cargo = crate::build::cargo(root);
-    cargo.arg("test").arg(crate::build::WORKSPACE).args([
-        "--test",
-        "lab",
-        "--",
-        "--ignored",
-        "--exact",
-        "migrate::killed_at_every_entry_of_the_journal",
-        "--nocapture",
-    ]);
+fn soak(files: u32, minutes: u64) -> Result<()> {
     crate::build::run(
-        cargo
+        std::process::Command::new(std::env::current_exe()?)
+            .args(["test", "--long", "killed_at_every_entry_of_the_journal"])
             .env("ARCUS_SOAK_FILES", files.to_string())
             .env("ARCUS_SOAK_MINUTES", minutes.to_string()),
     )
