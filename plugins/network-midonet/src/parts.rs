@@ -2,7 +2,7 @@
 
 use crate::{Config, Page, cni, hosts};
 use arcus_network::cni_file;
-use arcus_network::module::{self, Module};
+use arcus_network::module::Module;
 use arcus_network::other_networks;
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
@@ -70,7 +70,7 @@ pub fn missing(parts: &[Part]) -> Vec<Problem> {
 probes! {
     struct Host(config: &Config) {
         agent: Observed<Option<ServiceFact>> = probe::service(AGENT),
-        switch: Observed<bool> = SWITCH.ask().convert(|it| module::exists(&it)),
+        switch: Observed<bool> = SWITCH.exists(),
         zookeeper: Observed<Vec<Reachability>> = reach(&config.zookeeper, ZOOKEEPER),
         cassandra: Observed<Vec<Reachability>> = reach(&config.cassandra, CASSANDRA),
         api: Option<Observed<Reachability>> = Page::of(&config.api).map(|it| probe::reach(it.host, it.port)),

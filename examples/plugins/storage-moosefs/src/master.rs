@@ -211,7 +211,7 @@ pub fn has_metadata(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `answers`: the master answers.
 pub fn answers(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let output: &Output = case.get(0)?;
+    let output = case.query("servers")?;
     if output.is_ok() {
         met()
     } else {

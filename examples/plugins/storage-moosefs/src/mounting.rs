@@ -49,7 +49,7 @@ pub fn is_mounted(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let Ok(layout) = layout::read(cluster) else {
         return unmet("the cluster file has mistakes");
     };
-    match case.get::<Vec<Mounted>>(0)?.at(&shared.path) {
+    match case.fact(probe::mounts())?.at(&shared.path) {
         Some(found) if found.live && is_ours(&layout, found) => met(),
         Some(found) if found.live => unmet(format!(
             "{} ({}) is mounted there",
@@ -70,7 +70,7 @@ pub fn copies(output: &Output) -> Option<u32> {
 
 /// Evaluates `copies`: new files get the configured number of copies.
 pub fn has_copies(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match copies(case.get(0)?) {
+    match copies(case.query("copies")?) {
         Some(found) if found == cluster.config.copies => met(),
         Some(found) => unmet(format!("new files have {found} copies")),
         None => unmet("the directory is not mounted"),

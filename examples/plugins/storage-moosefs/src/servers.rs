@@ -153,7 +153,7 @@ pub fn error_message(output: &Output) -> String {
 
 /// Evaluates `connected`: there are enough chunk servers for all copies.
 pub fn are_connected(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let output: &Output = case.get(0)?;
+    let output = case.query("servers")?;
     match connected(output) {
         None => unmet(format!(
             "the master does not answer: {}",
