@@ -30,7 +30,9 @@ with_secrets() {
 
 # Arcus redacts only the secrets that it was given in this run, so this hides the stored ones.
 without_secrets() {
-  sed -s 's/^"//; s/"$//; s/\\\(["\\]\)/\1/g; /^$/d' "$top"/secrets/* >"$work/hidden" 2>/dev/null || :
+  # Helm prints a value with its escapes, and a hook without. Short lines of a longer text, such as `}`, stay visible.
+  sed -s 's/^"//; s/"$//; /^$/d; p; s/\\\\/\x01/g; s/\\"/"/g; s/\\t/\t/g; s/\\[nr]/\n/g; s/\x01/\\/g
+    /\n./s/^.\{1,7\}$//Mg' "$top"/secrets/* >"$work/hidden" 2>/dev/null || :
   awk -v list="$work/hidden" 'BEGIN { while ((getline value <list) > 0) all[value] }
     { shown = ""
       for (at = 1; at <= length($0); at += size ? size : 1) {

@@ -458,3 +458,24 @@ fn an_error_of_helm_does_not_show_a_stored_secret() {
     let said = String::from_utf8_lossy(&ran.stderr);
     assert_eq!(said, "'(secret)' is too short\n");
 }
+
+#[test]
+fn a_stored_secret_is_hidden_with_escapes_and_line_by_line() {
+    let script = include_str!("../src/addon.sh");
+    let start = script.find("without_secrets() {").unwrap();
+    let (function, _) = script[start..].split_once("\n}\n").unwrap();
+    let run = r#"
+        }
+        top=$(mktemp -d) && work=$top && mkdir "$top/secrets" && printf %s "$0" >"$top/secrets/a"
+        printf %s "$1" | without_secrets; rm -r "$top""#;
+    for (stored, printed, shown) in [
+        (r#""a\"b\\nc""#, r#"a\"b\\nc a"b\nc"#, "(secret) (secret)\n"),
+        (r#""{\nkey: 1234\n}""#, "key: 1234\n}", "(secret)\n}\n"),
+    ] {
+        let ran = Command::new("sh")
+            .args(["-c", &[function, run].concat(), stored, printed])
+            .output()
+            .unwrap();
+        assert_eq!(String::from_utf8_lossy(&ran.stdout), shown);
+    }
+}
