@@ -119,6 +119,14 @@ fn a_download_is_needed_once_and_only_control_planes_get_a_secret() {
 }
 
 #[test]
+fn the_same_chart_from_two_repositories_gets_a_warning() {
+    let other = r#""chart": "pg", "repository": "https://other.example", "version": "1.2.3""#;
+    let config = TWO.replace(r#""manifest": "app.yaml""#, other);
+    let said = changes(&Lab::<Addons>::new(with(&config, world())));
+    assert!(said.contains("db gets its chart from the repository of app"));
+}
+
+#[test]
 fn a_new_secret_upgrades_only_its_addon() {
     let mut lab = Lab::<Addons>::new(with(TWO, installed()).secret("word", "other"));
     assert_eq!(

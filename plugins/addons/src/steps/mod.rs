@@ -29,6 +29,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
     if cluster.config.is_empty() {
         return Ok(());
     }
+    warn_of_shared_downloads(&cluster.config, plan);
     let top = plan.directory("folder", leader, FOLDER, 0o700);
     let secrets = secrets::plan(cluster, addon, &top, plan)?;
     let mut programs = helm::install(cluster, leader, (HELM, &facts.helm), &top, plan);
@@ -55,5 +56,19 @@ fn warn_of_unlisted(config: &Config, addon: Addon<'_>, revisions: &[Revision], p
             "the add-on {namespace}/{name} still runs, but is not in the cluster file; to remove it with its claims, run on {node}: {HELM} --kubeconfig {kubeconfig} --namespace {namespace} uninstall {name}"
         );
         plan.warn(problem("addons.unlisted", message));
+    }
+}
+
+/// The name of a download lacks its repository, so the last add-on with this chart and version decides.
+fn warn_of_shared_downloads(config: &Config, plan: &mut Plan) {
+    for entry in config.iter() {
+        let last = config.iter().rfind(|it| it.artifact() == entry.artifact());
+        if let Some(last) = last.filter(|it| it.repository != entry.repository) {
+            let message = format!(
+                "the add-on {} gets its chart from the repository of {}, because name and version are the same; if the charts differ, run `helm pull`, and write the file as `chart`",
+                entry.name, last.name
+            );
+            plan.warn(problem("addons.same-chart", message));
+        }
     }
 }
