@@ -61,7 +61,7 @@ fn warn_of_unlisted(config: &Config, addon: Addon<'_>, revisions: &[Revision], p
 
 /// The name of a download lacks its repository, so the last add-on with this chart and version decides.
 fn warn_of_shared_downloads(config: &Config, plan: &mut Plan) {
-    for entry in config.iter() {
+    for entry in config {
         let last = config.iter().rfind(|it| it.artifact() == entry.artifact());
         if let Some(last) = last.filter(|it| it.repository != entry.repository) {
             let message = format!(
