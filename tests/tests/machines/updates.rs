@@ -39,7 +39,7 @@ const NEEDRESTART: [&str; 6] = [
     "libterm-readkey-perl",
 ];
 
-/// The last scene reboots k2 and k3, so all their pods need a controller.
+/// The last scenes reboot the nodes, so all pods need a controller.
 pub fn scenes(world: &World, checkout: &Checkout<'_>, scenes: &mut Scenes) -> Result<()> {
     let users = Users::on(world, "k1")?;
     let claim = Claim::disk(&users, "updated", "64Mi")?;
@@ -85,7 +85,12 @@ pub fn scenes(world: &World, checkout: &Checkout<'_>, scenes: &mut Scenes) -> Re
         updates_and_reboots(world, checkout)
     });
     users.node.sh("rm -f /srv/shared/lines")?;
-    claim.delete()
+    claim.delete()?;
+    scenes.play("the control plane that runs `kubectl` reboots", || {
+        let words = ["node", "reboot", "--yes", "k1"];
+        checkout.run(&words, LIMIT)?.code(0).map(drop)
+    });
+    Ok(())
 }
 
 fn under_a_writer(

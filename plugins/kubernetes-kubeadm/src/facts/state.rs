@@ -245,12 +245,27 @@ impl<'a> State<'a> {
     }
 
     /// The same state, with the first of these control planes that knows the cluster as leader.
-    pub fn led_by(mut self, mut nodes: impl Iterator<Item = &'a Node>) -> Option<Self> {
-        self.leader = nodes.find(|node| self.knows_nodes(node))?;
+    pub fn led_by(self, mut nodes: impl Iterator<Item = &'a Node>) -> Option<Self> {
+        let leader = nodes.find(|node| self.knows_nodes(node))?;
+        Some(self.with_leader(leader))
+    }
+
+    /// The same state, with another leader than `node` if there is one. A node that is starting would take the lead in
+    /// the middle of a run, and the steps are approved only for the first leader.
+    pub fn beside(self, node: &Node) -> Self {
+        let mut members = self.members.iter().copied();
+        match members.find(|it| it.name != node.name && self.runs_etcd(it)) {
+            Some(leader) => self.with_leader(leader),
+            None => self,
+        }
+    }
+
+    fn with_leader(mut self, leader: &'a Node) -> Self {
+        self.leader = leader;
         let seen = self.planes.of(self.leader);
         self.listed = by_name(&seen.listed);
         self.etcd = api::parsed(seen.etcd.clone(), etcd::members, self.leader);
-        Some(self)
+        self
     }
 
     /// Whether the API answers this control plane.

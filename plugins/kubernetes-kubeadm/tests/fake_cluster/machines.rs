@@ -97,6 +97,15 @@ fn a_rebooted_node_gets_pods_again_and_waits_for_them() {
 }
 
 #[test]
+fn the_oldest_control_plane_does_not_lead_its_own_return() {
+    let mut lab = installed();
+    lab.before_reboot("k1");
+    lab.converge().unwrap();
+    lab.after_reboot("k1");
+    assert_eq!(lab.step("uncordon:k1").node, "k2");
+}
+
+#[test]
 fn iptables_does_not_depend_on_the_kubelets_package() {
     let lab = installed();
     assert!(lab.world().at("w1").packages.contains_key("iptables"));

@@ -28,7 +28,7 @@ pub fn after(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<
     if !layout::runs_pods(node) {
         return Ok(());
     }
-    let state = State::look(cluster, Endpoint::of(cluster)?);
+    let state = State::look(cluster, Endpoint::of(cluster)?).beside(node);
     let expect = format!("{} is Ready", node.name);
     let back = plan.wait(
         "rebooted",
