@@ -116,7 +116,7 @@ impl Board {
     /// Prints a line about a node, unless `first` other nodes have had one with this subject.
     fn say_of(&mut self, node: &str, subject: &str, first: usize, line: Safe, clock: &str) {
         let first = if self.all_steps { usize::MAX } else { first };
-        if let Some(line) = self.repeats.add(node, subject, first, line) {
+        if let Some(line) = self.repeats.add(node, subject, first, clock, line) {
             self.say(clock, line);
         }
     }
@@ -124,8 +124,8 @@ impl Board {
     /// Prints how many nodes have had the lines that [`Board::say_of`] left out.
     pub fn summarise(&mut self, clock: &str) {
         self.said = Instant::now();
-        for line in self.repeats.summaries(self.paint) {
-            self.say(clock, line);
+        for (time, line) in self.repeats.summaries(clock, self.paint) {
+            self.say(&time, line);
         }
     }
 
