@@ -36,13 +36,17 @@ pub async fn run_plan(
     mode: PlanMode,
 ) -> Result<Ran, Fault> {
     let console = &context.console;
+    let is_restore = matches!(mode, PlanMode::Restore(_));
     let preview = session.read_only(session.engine.plan_for(mode)).await?;
     session.pause();
     console.report("plan", &saved::as_json(&preview));
     if preview.is_empty() && preview.blocked.is_empty() {
         return Ok(Ran::NoChanges);
     }
-    console.say(output::plan::plan(&preview, false, context.err()));
+    console.say(match is_restore {
+        true => output::plan::restore(&preview, context.err()),
+        false => output::plan::plan(&preview, false, context.err()),
+    });
     if let Some(fault) = preview.refusal().or_else(|| preview.standstill()) {
         return Err(fault);
     }

@@ -33,6 +33,17 @@ pub fn plan(preview: &PlanPreview, diff: bool, view: View) -> Safe {
         .unwrap_or_else(|| with_detail(preview, Detail::Shortest, view))
 }
 
+/// Shows the plan of a restore, with all warnings and their help. They name the work that is left for the operator, and
+/// no later command repeats them.
+pub fn restore(preview: &PlanPreview, mut view: View) -> Safe {
+    let mut preview = preview.clone();
+    let all = std::mem::take(&mut preview.warnings);
+    let mut text = plan(&preview, false, view);
+    view.details = true;
+    text.push(&warnings(&all, view));
+    text
+}
+
 /// Shows the steps about which a run asks again.
 pub fn known_now(part: &PlanPreview, view: View) -> Safe {
     let mut text = Safe::new();
@@ -509,6 +520,9 @@ mod tests {
         assert_eq!(count(View::DETAILS, "no IPIP"), 5);
         assert_eq!(count(View::DETAILS, "help: install one"), 3);
         assert_eq!(count(View::DETAILS, "refuses connections"), 5);
+        let restored = restore(&all, View::PAGE);
+        assert_eq!(restored.as_str().matches("no IPIP").count(), 5);
+        assert!(restored.as_str().contains("help: install one"));
     }
 
     #[test]
