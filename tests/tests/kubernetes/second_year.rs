@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use arcus_lab::{World, nodes_of};
+use arcus_lab::{NodeSpec, World, nodes_of};
 use arcus_tests::{Checkout, Scenes, bare};
 
 use super::access;
@@ -17,9 +17,9 @@ const LIMIT: Duration = Duration::from_secs(900);
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long updates"]
 fn updates_and_more_storage_stop_no_application() -> Result<()> {
-    on_a_new_cluster(|world, checkout, scenes| {
+    on_a_new_cluster(growth::kubernetes::machines(), |world, checkout, scenes| {
         updates::scenes(world, checkout, scenes)?;
-        growth::scenes(world, checkout, scenes);
+        growth::kubernetes::scenes(world, checkout, scenes);
         Ok(())
     })
 }
@@ -27,7 +27,7 @@ fn updates_and_more_storage_stop_no_application() -> Result<()> {
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long operators"]
 fn several_operators_learn_the_cause_of_each_fault() -> Result<()> {
-    on_a_new_cluster(|world, checkout, scenes| {
+    on_a_new_cluster(Vec::new(), |world, checkout, scenes| {
         health::scenes(world, checkout, scenes);
         causes::scenes(world, checkout, scenes);
         access::scenes(world, checkout, scenes);
@@ -35,9 +35,12 @@ fn several_operators_learn_the_cause_of_each_fault() -> Result<()> {
     })
 }
 
-fn on_a_new_cluster(play: fn(&World, &Checkout<'_>, &mut Scenes) -> Result<()>) -> Result<()> {
+fn on_a_new_cluster(
+    others: Vec<NodeSpec>,
+    play: fn(&World, &Checkout<'_>, &mut Scenes) -> Result<()>,
+) -> Result<()> {
     let file = promises::example();
-    let world = bare(&nodes_of(&file)?, |options| options)?;
+    let world = bare(&[nodes_of(&file)?, others].concat(), |options| options)?;
     let checkout = Checkout::new(&world, &file)?;
     let mut scenes = Scenes::default();
     scenes.require("build the cluster", || checkout.applied(&[], LIMIT));

@@ -1,11 +1,13 @@
 //! Real GlusterFS grows and is repaired from the cluster file, under a writer. Each run is killed once.
 
+pub mod kubernetes;
+
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use arcus_lab::{Node, NodeSpec, World, wait_until};
-use arcus_tests::{Checkout, Scenes, bare, component, relaxed, stage};
+use arcus_tests::{Checkout, bare, component, relaxed, stage};
 
 use crate::machines::prepared::Disk;
 
@@ -66,35 +68,6 @@ fn the_storage_grows_and_is_repaired_under_a_writer() -> Result<()> {
     app.sh("systemctl restart grdata.mount && grep -q '^10.99.0.32:/data /grdata' /proc/mounts")?;
     operator.converged(&[], LIMIT)?;
     world.stop()
-}
-
-/// For `examples/kubernetes`, which has the volume for disks and a fence. The cluster keeps its second replica set.
-pub fn scenes(world: &World, operator: &Checkout<'_>, scenes: &mut Scenes) {
-    scenes.play("new shards go to a new replica set", || {
-        let (k1, k2) = (world.node("k1")?, world.node("k2")?);
-        let sets = "sets: [{ nodes: [k1, k2, k3] }, { nodes: [k1, k2, k3], brick: /data/second }]";
-        operator.replace(
-            "\n    brick: /data/brick",
-            &format!("\n    {sets}\n    brick: /data/brick"),
-        )?;
-        // Links have only the sticky bit.
-        let find = |test: &str| {
-            k1.sh(&format!(
-                "find /data/second-shards/.shard -type f {test} | grep ."
-            ))
-        };
-        under_a_writer(&k2, &k1, "/srv/arcus-disks/log", 16 << 20, || {
-            kill_and_resume(operator, APPLY, "send new shards")?;
-            wait_until("the new set has a shard", LIMIT / 10, || {
-                Ok(find("! -perm 1000").is_ok())
-            })?;
-            find("-perm 1000")
-                .map(drop)
-                .context("old shards have no links")
-        })?;
-        k1.sh("rm /srv/arcus-disks/log*")?;
-        operator.verified(LIMIT)
-    });
 }
 
 /// Also bricks that have survived a restart of glusterd. The witness stops after glusterd, and before the network.
