@@ -188,9 +188,9 @@ fn deleted<'a>(directories: impl Iterator<Item = (&'a str, &'a Directory)>) -> F
         match kept {
             Unknown(problem) => return unknown(problem.message.clone()),
             Known(Some(kept)) if kept.entries > 0 => found.push(format!(
-                "{path}/deleted-claims has a folder for each day with deleted claims: {}, with {}",
+                "{path}/deleted-claims has the files of deleted claims (folders: {}, size: {})",
                 kept.entries,
-                (counted.known().map(Space::of)).map_or("unknown size".into(), |it| it
+                (counted.known().map(Space::of)).map_or("unknown".into(), |it| it
                     .amount("deleted-claims", it.deleted))
             )),
             Known(_) => {}

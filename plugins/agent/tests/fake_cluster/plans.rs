@@ -128,7 +128,7 @@ fn verify_finds_each_part_that_does_not_work() {
     finds(
         &lab,
         ("deleted-claims", None),
-        "claims: 1, with 0 MiB;",
+        "(folders: 1, size: 0 MiB);",
         |world| {
             world.directory("k1", "/srv/shared/deleted-claims/2026-12-26");
         },

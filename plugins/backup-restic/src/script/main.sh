@@ -23,6 +23,7 @@ noted() {
   rm -rf error kubernetes
   if [ "$result" != 0 ]; then reason said >error; fi
   write_metrics
+  if [ "$result" = 0 ] && [ "$task" = now ]; then echo 'the backup is saved' >&2; fi
   exit "$result"
 }
 

@@ -52,7 +52,7 @@ fn deleted_claims(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, checks:
     let found = cluster.ask_one(kubernetes.leader, probe::directory(&deleted));
     (checks.of_cluster("deleted-claims")).evaluate(&found, |found| match found {
         Some(found) if found.entries > 0 => warned(format!(
-            "{deleted} has a folder for each day with deleted claims: {}; remove those that nobody needs",
+            "{deleted} has the files of deleted claims (folders: {}); remove those that nobody needs",
             found.entries
         )),
         _ => passed("none"),

@@ -55,6 +55,10 @@ pub fn plan(
             }
         }
     }
+    if last.is_some() {
+        let message = "healing continues after the repair; stop no other storage node until `arcus verify` passes";
+        plan.warn(problem("gluster.heals-later", message));
+    }
     last
 }
 
