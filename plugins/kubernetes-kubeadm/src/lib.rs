@@ -57,6 +57,9 @@ impl Plugin for Kubeadm {
         node: &Node,
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
+        if !layout::runs_pods(node) {
+            return Ok(());
+        }
         certificates::remove_timer(cluster, node, plan);
         remove_node::plan(cluster, node, plan)
     }

@@ -92,7 +92,9 @@ impl Plugin for Routes {
         node: &Node,
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
-        remove_node::plan(&cluster.config, node, plan);
+        if cluster.pod_nodes().contains(&node) {
+            remove_node::plan(&cluster.config, node, plan);
+        }
         Ok(())
     }
 

@@ -16,9 +16,14 @@ const LIMIT: Duration = Duration::from_secs(900);
 
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long updates"]
-fn updates_and_more_storage_stop_no_application() -> Result<()> {
+fn updates_stop_no_application() -> Result<()> {
+    on_a_new_cluster(Vec::new(), updates::scenes)
+}
+
+#[test]
+#[ignore = "needs root and time: cargo xtask test --long growth"]
+fn new_storage_nodes_get_data_and_keep_the_fence() -> Result<()> {
     on_a_new_cluster(growth::kubernetes::machines(), |world, checkout, scenes| {
-        updates::scenes(world, checkout, scenes)?;
         growth::kubernetes::scenes(world, checkout, scenes);
         Ok(())
     })

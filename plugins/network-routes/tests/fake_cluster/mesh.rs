@@ -552,6 +552,13 @@ fn a_new_node_does_not_interrupt_the_tunnels_of_others() {
 }
 
 #[test]
+fn a_node_without_pods_leaves_without_a_step() {
+    let mut lab = Lab::<Routes>::new(fixture(converged_world()));
+    lab.removing("storage01");
+    assert!(lab.steps().is_empty());
+}
+
+#[test]
 fn a_removed_node_has_no_tunnels_and_no_files() {
     let mut lab = Lab::<Routes>::new(fixture(converged_world()));
     lab.removing("compute02");

@@ -21,7 +21,7 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("faults", 38, "repairs of Kubernetes; hardening; a volume through a migration"),
     ("fence", 35, "real faults against MariaDB; no false alarm; planted faults"),
     ("firewalls", 31, "firewalls, reboots and a reset on Debian 13"),
-    ("growth", 3, "GlusterFS gets more nodes and disks, a new disk and a new node, under a writer"),
+    ("growth", 11, "GlusterFS gets more nodes and disks, a new disk and a new node, under a writer"),
     ("installation", 45, "plain Cargo in a fresh clone, without root"),
     ("lab", 3, "the lab itself"),
     ("machines", 6, "firewalls, time and a reset on Debian 12; a load balancer and a proxy"),
@@ -42,7 +42,7 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("real-rainbond", 25, "the real Rainbond: closed, an application, three power losses"),
     ("releases", 17, "clusters that earlier releases have built"),
     (SIMULATION, 36, "the simulation of the engine, and planted bugs"),
-    ("updates", 18, "restarts, needrestart, `node reboot --update` and a second replica set, under a writer"),
+    ("updates", 12, "restarts, needrestart and `node reboot --update`, under a writer"),
     ("vm", 76, "a virtual machine in a cluster: swap, metrics, a disk that grows, a reboot, a power loss"),
     (WORKERS, 5, "100 workers on the fake cluster: the limits of plugins, and one more worker"),
 ];

@@ -12,9 +12,6 @@ use arcus_sdk::prelude::*;
 
 /// Plans the removal. `Err`: the node must stay.
 pub fn plan(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(), Vec<Problem>> {
-    if !layout::all(cluster).iter().any(|own| own.name == node.name) {
-        return Ok(());
-    }
     let state = State::look(cluster, Endpoint::of(cluster)?);
     let others = layout::control_planes(cluster)
         .into_iter()
