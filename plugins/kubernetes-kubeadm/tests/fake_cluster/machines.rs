@@ -107,7 +107,7 @@ fn the_oldest_control_plane_does_not_lead_its_own_return() {
 
 #[test]
 fn a_storage_node_leaves_without_a_probe_or_a_step() {
-    let nodes = [&FEW[..], &[("s1", "10.99.0.31", "storage")]].concat();
+    let nodes = [&FEW[..], &[("s1", "10.99.0.31", &["storage"][..])]].concat();
     let mut lab = Lab::<Kubeadm>::new(with(r#"{"version": "1.34.3"}"#, world(&nodes)));
     lab.removing("s1");
     assert!(lab.steps().is_empty());

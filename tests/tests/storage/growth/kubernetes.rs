@@ -11,12 +11,28 @@ use arcus_tests::{Checkout, Scenes};
 use super::{APPLY, LIMIT, kill_and_resume, run, under_a_writer};
 use crate::storage::promises::{CUT_API, OVERLAP, RESTORE_API};
 
+/// With these modes, the claim is a folder, and the node of its pod needs a fence.
 const CLAIM: &str = "
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: { name: grown }
-spec: { accessModes: [ReadWriteMany], resources: { requests: { storage: 1Gi } } }
+spec: { accessModes: [ReadWriteOnce, ReadOnlyMany], resources: { requests: { storage: 1Gi } } }
+---
+apiVersion: v1
+kind: Pod
+metadata: { name: grown }
+spec:
+  nodeName: k3
+  terminationGracePeriodSeconds: 0
+  volumes: [{ name: files, persistentVolumeClaim: { claimName: grown } }]
+  containers:
+    - name: sleep
+      image: busybox
+      command: [sleep, infinity]
+      volumeMounts: [{ name: files, mountPath: /files }]
 ";
+/// The new replica set, after the replacement.
+const SET: [&str; 3] = ["s1", "s2", "s4"];
 const FOLDER: &str = "claims/default_grown_*";
 
 /// The further machines that the scenes need.
@@ -80,30 +96,35 @@ fn fence_is_whole(world: &World) -> Result<()> {
         world.node("s4")?,
     );
     users.apply(CLAIM)?;
-    users.until("get pvc grown", |it| it.contains("Bound"))?;
-    k3.sh(&format!("cd /srv/shared/{FOLDER} && touch $(seq 40)"))?;
+    users.until("exec grown -- sh -c 'cd /files && touch $(seq 40)'", |_| {
+        true
+    })?;
     let files = s4.sh(&format!("cd /data/brick && ls -d {FOLDER}/*"))?;
     let file = files.lines().next().context("the new set has no file")?;
     k3.sh(&format!(
         "systemd-run --unit late-writer sh -c \
          'while sleep 0.2; do date | dd of=/srv/shared/{file} oflag=append conv=notrunc,fsync; done'"
     ))?;
+    // The largest copy counts, because healing can still enlarge the others.
+    let size = || {
+        SET.iter().try_fold(0, |most: u64, name| -> Result<u64> {
+            let own = world
+                .node(name)?
+                .sh(&format!("wc -c </data/brick/{file}"))?;
+            Ok(most.max(own.trim().parse()?))
+        })
+    };
     let grows = || -> Result<bool> {
-        let size = |name| world.node(name)?.sh(&format!("wc -c /data/brick/{file}"));
-        let sizes = || Result::<Vec<_>>::from_iter(["s1", "s2", "s4"].map(size));
-        let before = sizes()?;
+        let before = size()?;
         sleep(OVERLAP);
-        Ok(sizes()? != before)
+        Ok(size()? > before)
     };
     ensure!(grows()?, "the writer does not work");
-    users
-        .node
-        .kubectl("delete events -A --field-selector reason=NodeFenced")?;
     k3.sh(CUT_API)?;
     let fenced = "get events -A --field-selector reason=NodeFenced,involvedObject.name=k3";
     users.until(fenced, |it| it.contains("NodeFenced"))?;
     ensure!(!grows()?, "a fenced node writes to the new set");
-    for name in ["s1", "s2", "s4"] {
+    for name in SET {
         (world.node(name)?).sh("nft list table inet arcus_fence | grep 10.99.0.13")?;
     }
     k3.sh(&format!("systemctl stop late-writer && {RESTORE_API}"))?;
