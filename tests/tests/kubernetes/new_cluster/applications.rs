@@ -141,7 +141,7 @@ pub fn keep_the_files_of_a_deleted_claim(users: &Users<'_>, checkout: &Checkout<
     ensure!(kept == "shop\n", "{kept}");
     let verified = checkout.run(&["verify"], SOON)?.code(0)?;
     verified
-        .says("/srv/arcus-disks/deleted-claims has a folder")
+        .says("/srv/arcus-disks/deleted-claims has the files")
         .map(drop)
 }
 
