@@ -1,6 +1,6 @@
 //! Shows errors: what happened, where, the last output of the node, and what to do.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use arcus_cluster::{Diagnostic, Severity};
 use arcus_engine::{ErrorDetail, Fault};
@@ -23,6 +23,7 @@ pub fn fault(fault: &Fault, paint: Paint, terminal: Terminal) -> Safe {
     let mut text = snippet::draw(&fault.diagnostics, paint, terminal);
     let mut similar = SimilarProblems::default();
     let mut equal: BTreeMap<_, (&ErrorDetail, Vec<&str>)> = BTreeMap::new();
+    let mut shown = BTreeSet::new();
     for one in &fault.troubles {
         if let Some(node) = one.node.as_deref() {
             let subject = for_any_node(one.message.lines().next().unwrap_or_default(), node);
@@ -34,7 +35,11 @@ pub fn fault(fault: &Fault, paint: Paint, terminal: Terminal) -> Safe {
                 continue;
             }
         }
-        text.push(&similar.next(one, "error", paint));
+        // The short form has no step, so it is the same for all steps of a lost node.
+        let next = similar.next(one, "error", paint);
+        if shown.insert(next.as_str().to_owned()) {
+            text.push(&next);
+        }
     }
     for ((_, subject), (one, nodes)) in &equal {
         if nodes.len() > FEW {
@@ -219,6 +224,20 @@ mod tests {
     use arcus_engine::Kind;
 
     use super::*;
+
+    #[test]
+    fn equal_lines_about_many_steps_are_shown_once() {
+        let many = (1..=20).map(|number| ErrorDetail {
+            code: "node.lost".into(),
+            message: "the connection to w1 broke".into(),
+            node: Some("w1".into()),
+            step: Some(format!("step-{number}")),
+            ..ErrorDetail::default()
+        });
+        let all = Fault::many(Kind::Step, many.collect());
+        let text = fault(&all, Paint::new(false), Terminal::none());
+        assert_eq!(text.as_str().matches("broke").count(), 4);
+    }
 
     #[test]
     fn the_same_error_of_many_nodes_is_counted() {
