@@ -16,7 +16,8 @@ use crate::layout::{NEWER_STATE, UNREADABLE_STATE};
 use crate::looks::{Part, Parts};
 use crate::script::{self, Script};
 use crate::{
-    Answer, Batch, Event, Failure, Layout, Link, Lost, Outcome, Report, Sink, Source, tasks,
+    Answer, Batch, Change, Event, Failure, Layout, Link, Lost, Outcome, Report, Sink, Source, Task,
+    tasks,
 };
 
 /// Opens shells on one node.
@@ -116,8 +117,18 @@ const MAX_STDERR: usize = 16 << 20;
 /// Time limit for the first frame. A login shell with a slow `.bashrc` needs long on a busy machine.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 45 });
 
-/// The same for a shell that has answered before.
-const SPARE_TIMEOUT: Duration = Duration::from_secs(20);
+/// Time limit between two tasks.
+const TASK_GAP: Duration = Duration::from_secs(60);
+
+/// Time limit for the first frame of a shell that has answered before. Probes and the lock must notice a lost node soon.
+/// Steps wait longer, because giving up fails the run, and all nodes begin at once, also those that share a hypervisor.
+fn idle_timeout(batch: &Batch) -> Duration {
+    let changes = |it: &Task| !matches!(it.change, Change::Nothing);
+    match batch.fence.is_some() && batch.tasks.iter().any(changes) {
+        true => TASK_GAP,
+        false => Duration::from_secs(20),
+    }
+}
 
 impl ShellLink {
     pub fn new(node: &str, layout: &Layout, shells: Box<dyn Shells>) -> Arc<Self> {
@@ -202,7 +213,7 @@ impl RunningBatch<'_> {
             + if self.outcomes.len() == self.batch.tasks.len() {
                 self.script.look_within
             } else {
-                Duration::from_secs(60)
+                TASK_GAP
             };
     }
 
@@ -521,14 +532,12 @@ impl Link for ShellLink {
         };
         let mut ended = None;
         if let Some(shell) = self.idle_shell.take() {
-            match running.converse(shell, SPARE_TIMEOUT).await? {
+            let limit = idle_timeout(batch);
+            match running.converse(shell, limit).await? {
                 // Something has ended it while it waited. It has run nothing of this script.
                 (End::Closed(_), ..) if !running.greeted => {}
                 (End::Timeout, ..) if !running.greeted => {
-                    let reason = format!(
-                        "the node did not answer within {} s",
-                        SPARE_TIMEOUT.as_secs()
-                    );
+                    let reason = format!("the node did not answer within {} s", limit.as_secs());
                     return Err(running.lost("node.lost", reason));
                 }
                 other => ended = Some(other),
@@ -667,4 +676,37 @@ async fn write(
         }
     }
     Ok(feed)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_change_waits_a_minute_for_a_busy_node() {
+        let seconds = |change| {
+            let task = Task {
+                id: "a".into(),
+                change,
+                timeout: Duration::ZERO,
+            };
+            let fence = Some(crate::Fence {
+                epoch: 1,
+                run: "a".into(),
+            });
+            idle_timeout(&Batch {
+                fence,
+                tasks: vec![task],
+                ..Batch::default()
+            })
+            .as_secs()
+        };
+        let command = Change::Command {
+            argv: vec!["true".into()],
+            stdin: crate::Hidden::new(vec![]),
+            ignore_exit_status: false,
+        };
+        assert_eq!(seconds(command), 60);
+        assert_eq!(seconds(Change::Nothing), 20);
+    }
 }
