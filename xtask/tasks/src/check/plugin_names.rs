@@ -41,7 +41,7 @@ const EXCEPTIONS: [&str; 8] = [
     "moosefs",
     // A program that others may run on a node, whatever the plugins are.
     "then balanced_ports",
-    // The packages of Kubernetes, whoever has installed them.
+    // The packages of Kubernetes, also if Arcus has not installed them.
     "kubeadm kubelet kubectl",
 ];
 
