@@ -1,9 +1,11 @@
 //! Tests how Arcus adopts a cluster that others have built with kubeadm.
 
-use crate::common::{AUTHORITY, CONFIG, KUBELET_CONFIG, NODES, SNAPSHOT, installed, with};
+use crate::common::{
+    AUTHORITY, CONFIG, KUBELET_CONFIG, NODES, SNAPSHOT, assert_resumable, installed, with,
+};
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::actions::Disruption;
-use arcus_sdk::fake::{Lab, Trouble, World, properties};
+use arcus_sdk::fake::{Lab, Trouble, World};
 
 const CONTAINERD: &str = "/etc/containerd/config.toml";
 const MARK: &str = "/var/lib/arcus-kubernetes/cluster";
@@ -89,7 +91,7 @@ fn the_first_plan_warns_without_a_snapshot() {
 
 #[test]
 fn an_adoption_can_be_interrupted_after_any_step() {
-    properties::every_prefix_can_be_resumed::<Kubeadm>(|| with(CONFIG, foreign()));
+    assert_resumable(&with(CONFIG, foreign()));
 }
 
 #[test]

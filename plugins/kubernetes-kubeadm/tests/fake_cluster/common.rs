@@ -7,7 +7,7 @@ use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::checks::Check;
 use arcus_sdk::contract::facts::JobFact;
 use arcus_sdk::contract::inputs::{GatewayOffer, NetworkOffer, StorageOffer};
-use arcus_sdk::fake::{Fixture, Lab, World};
+use arcus_sdk::fake::{Fixture, Lab, World, properties};
 
 pub const MANIFEST: &str = include_str!("../../manifest.toml");
 pub const CONFIG: &str = r#"{"version": "1.34.3"}"#;
@@ -74,6 +74,11 @@ pub fn installed() -> Lab<Kubeadm> {
     let mut lab = Lab::new(bare());
     lab.apply();
     lab
+}
+
+/// Interrupts the apply after each step. Each try gets a copy of `start`, which is faster than a new installation.
+pub fn assert_resumable(start: &Fixture) {
+    properties::every_prefix_can_be_resumed::<Kubeadm>(|| start.clone());
 }
 
 /// The checks that do not pass, without the advice to harden the cluster.

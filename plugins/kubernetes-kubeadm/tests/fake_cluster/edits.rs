@@ -1,8 +1,10 @@
 //! Edits of the cluster file after the installation are applied, or refused with the reason.
 
-use crate::common::{CONFIG, FEW, KUBELET_CONFIG, faults, installed, with, world};
+use crate::common::{
+    CONFIG, FEW, KUBELET_CONFIG, assert_resumable, faults, installed, with, world,
+};
 use arcus_kubernetes_kubeadm::Kubeadm;
-use arcus_sdk::fake::{Fixture, Lab, properties};
+use arcus_sdk::fake::{Fixture, Lab};
 
 const EDITED: &str = r#"{"version": "1.34.3", "names": ["api.corp.example"], "kubelet": {"maxPods": 200},
     "api-server": {"service-node-port-range": "20000-32767"}, "kube-proxy": {"mode": "nftables"},
@@ -50,7 +52,7 @@ fn added_and_removed_settings_give_the_state_of_a_new_installation() {
 
 #[test]
 fn a_change_of_settings_can_be_resumed_after_each_step() {
-    properties::every_prefix_can_be_resumed::<Kubeadm>(|| edited(CONFIG, EDITED));
+    assert_resumable(&edited(CONFIG, EDITED));
 }
 
 #[test]

@@ -1,8 +1,10 @@
 //! Tests how a cluster with one control plane gets a virtual address, and then more control planes.
 
-use crate::common::{ADMIN, CONFIG, FEW, KUBELET, NODES, listed, members, with, world};
+use crate::common::{
+    ADMIN, CONFIG, FEW, KUBELET, NODES, assert_resumable, listed, members, with, world,
+};
 use arcus_kubernetes_kubeadm::Kubeadm;
-use arcus_sdk::fake::{Fixture, Lab, Trouble, World, properties};
+use arcus_sdk::fake::{Fixture, Lab, Trouble, World};
 
 const VIRTUAL: &str = "    server: https://10.99.0.100:6443\n";
 
@@ -84,7 +86,7 @@ fn the_plan_warns_without_a_virtual_address() {
 
 #[test]
 fn a_new_address_can_be_interrupted_after_any_step() {
-    properties::every_prefix_can_be_resumed::<Kubeadm>(|| with(CONFIG, alone(&FEW)));
+    assert_resumable(&with(CONFIG, alone(&FEW)));
 }
 
 #[test]

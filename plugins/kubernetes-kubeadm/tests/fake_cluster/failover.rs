@@ -1,6 +1,6 @@
 //! `failover: fast` in a new cluster, and in one that runs.
 
-use crate::common::{CONFIG, FEW, faults, with, world};
+use crate::common::{CONFIG, FEW, assert_resumable, faults, with, world};
 use arcus_kubernetes::fake::finds;
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::fake::{Fixture, Lab, World};
@@ -57,7 +57,7 @@ fn a_running_cluster_changes_one_control_plane_at_a_time() {
 
 #[test]
 fn the_change_of_a_running_cluster_can_be_resumed_after_each_step() {
-    arcus_sdk::fake::properties::every_prefix_can_be_resumed::<Kubeadm>(running);
+    assert_resumable(&running());
 }
 
 #[test]

@@ -1,11 +1,11 @@
 //! `hardening: cis`, for new and for running clusters.
 
 use crate::common::hardening::{PROTECTED, SERVING};
-use crate::common::{CONFIG, FEW, faults, offer, with, world};
+use crate::common::{CONFIG, FEW, assert_resumable, faults, offer, with, world};
 use crate::edits::edited;
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::checks::Outcome;
-use arcus_sdk::fake::{Fixture, Lab, properties::every_prefix_can_be_resumed};
+use arcus_sdk::fake::{Fixture, Lab};
 
 const HARDENED: &str = r#"{"version": "1.34.3", "hardening": "cis"}"#;
 
@@ -52,8 +52,8 @@ fn a_new_and_a_running_cluster_pass_all_checks() {
 /// The fake refuses an API server that would not reach each kubelet.
 #[test]
 fn adding_and_removing_the_line_can_be_resumed_after_each_step() {
-    every_prefix_can_be_resumed::<Kubeadm>(|| edited(CONFIG, HARDENED));
-    every_prefix_can_be_resumed::<Kubeadm>(|| edited(HARDENED, CONFIG));
+    assert_resumable(&edited(CONFIG, HARDENED));
+    assert_resumable(&edited(HARDENED, CONFIG));
     let removed = applied(edited(HARDENED, &HARDENED.replace("cis", "none")));
     assert_eq!(faults(&removed), []);
     let settings = removed.world().memory["settings"].clone();

@@ -1,11 +1,11 @@
 //! `metrics: true`. The long test `vm` has the real metrics-server.
 
 use crate::common::hardening::SERVING;
-use crate::common::{CONFIG, FEW, faults, installed, with, world};
+use crate::common::{CONFIG, FEW, assert_resumable, faults, installed, with, world};
 use crate::edits::edited;
 use arcus_kubernetes::fake::finds;
 use arcus_kubernetes_kubeadm::Kubeadm;
-use arcus_sdk::fake::{Lab, properties::every_prefix_can_be_resumed};
+use arcus_sdk::fake::Lab;
 
 const METRICS: &str = r#"{"version": "1.34.3", "metrics": true}"#;
 
@@ -25,7 +25,7 @@ fn the_line_brings_certificates_and_the_server_and_takes_both_away() {
                 .insert("metrics".into(), "metrics|False|no endpoints".into());
         },
     );
-    every_prefix_can_be_resumed::<Kubeadm>(|| edited(METRICS, CONFIG));
+    assert_resumable(&edited(METRICS, CONFIG));
     let mut removed = Lab::<Kubeadm>::new(edited(METRICS, CONFIG));
     removed.apply();
     assert!(!removed.world().memory.contains_key("metrics"));

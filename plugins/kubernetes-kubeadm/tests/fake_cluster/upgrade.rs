@@ -1,10 +1,10 @@
 //! Tests upgrades: one node at a time, from any interruption, and only to versions that Kubernetes allows.
 
-use crate::common::{self, FEW, NODES, offer, with, world};
+use crate::common::{self, FEW, NODES, assert_resumable, offer, with, world};
 use arcus_kubernetes::fake::set;
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::types::Problem;
-use arcus_sdk::fake::{Fixture, Lab, Trouble, World, properties};
+use arcus_sdk::fake::{Fixture, Lab, Trouble, World};
 
 const OLD: &str = r#"{"version": "1.33.4", "package-version": "1.33.4-1.1"}"#;
 const NEW: &str = r#"{"version": "1.34.3"}"#;
@@ -66,7 +66,7 @@ fn each_node_is_upgraded_after_the_one_before() {
 
 #[test]
 fn an_upgrade_can_be_interrupted_after_any_step() {
-    properties::every_prefix_can_be_resumed::<Kubeadm>(upgrade);
+    assert_resumable(&upgrade());
 }
 
 /// Arcus and the machine that moves the pods away were switched off in the middle.
