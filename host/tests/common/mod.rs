@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// Nothing that is tested here takes longer, except compiling plugins for the first time.
-const DEADLINE: Duration = Duration::from_secs(120);
+/// With plain Cargo, the first command also compiles the plugins, which takes minutes on a busy machine.
+const DEADLINE: Duration = Duration::from_secs(300);
 
 /// A folder for one test.
 pub struct Folder(tempfile::TempDir);
@@ -191,7 +191,7 @@ impl Terminal {
         let begun = Instant::now();
         while !self.seen().contains(text) {
             assert!(
-                begun.elapsed() < Duration::from_secs(60),
+                begun.elapsed() < DEADLINE,
                 "`{text}` is not shown: {}",
                 self.seen()
             );
@@ -221,7 +221,7 @@ impl Terminal {
             {
                 return status.code().unwrap_or(-1);
             }
-            if begun.elapsed() > Duration::from_secs(60) {
+            if begun.elapsed() > DEADLINE {
                 self.child.kill().unwrap();
                 panic!("it does not end: {}", self.seen());
             }

@@ -139,6 +139,7 @@ mod tests {
         loop {
             let mut bytes = [0; 500];
             let length = stream.read(&mut bytes).unwrap();
+            assert_ne!(length, 0, "the request ends early: {text}");
             text.push_str(std::str::from_utf8(&bytes[..length]).unwrap());
             if let Some((_, body)) = text.split_once("\r\n\r\n")
                 && let Some(number) = body.strip_suffix('\n')
