@@ -78,7 +78,7 @@ pub fn verify(
             Some((0, _)) => passed("0 files"),
             Some((count, _)) => pending(
                 options::after_restore(&cluster.config),
-                format!("{count} files"),
+                status::files(count),
             ),
         });
     checks
@@ -88,7 +88,8 @@ pub fn verify(
             Some((0, silent)) if silent.is_empty() => passed("0 files"),
             Some((0, silent)) => unknown(format!("no answer from {}", silent.join(", "))),
             Some((count, _)) => failed(format!(
-                "{count} files: see `gluster volume heal {name} info split-brain`"
+                "{}: see `gluster volume heal {name} info split-brain`",
+                status::files(count)
             )),
         });
 }

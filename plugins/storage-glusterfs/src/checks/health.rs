@@ -58,7 +58,7 @@ pub fn check(cluster: &Cluster<Config>, layouts: &[Layout], checks: &mut Checks)
         Some(0) => checks.of_cluster("heal").passed("nothing to heal"),
         Some(count) => checks
             .of_cluster("heal")
-            .warned(format!("{count} files need healing")),
+            .warned(status::need_healing(count)),
     }
 
     let used = |it: &Brick| mounts::percent_used(covering(&it.path, vitals(it).mounts.known()?)?);

@@ -5,6 +5,20 @@ use crate::facts::identity::Identity;
 use crate::facts::volume::{self, Listed};
 use arcus_sdk::prelude::*;
 
+/// `1 file`, or `2 files`.
+pub fn files(count: u64) -> String {
+    match count {
+        1 => "1 file".into(),
+        _ => format!("{count} files"),
+    }
+}
+
+/// `1 file needs healing`, or `2 files need healing`.
+pub fn need_healing(count: u64) -> String {
+    let verb = if count == 1 { "needs" } else { "need" };
+    format!("{} {verb} healing", files(count))
+}
+
 /// Bricks whose process runs, from `gluster volume status --xml`. `None` if gluster gave no status, for example because
 /// another command holds the pool's lock.
 pub fn online(output: &Output) -> Option<Vec<Listed>> {

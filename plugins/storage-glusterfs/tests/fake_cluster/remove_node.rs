@@ -73,7 +73,7 @@ fn assert_waits_for_its_file(mut lab: Lab<Gluster>) {
     );
     let ended = format!("{:?}", lab.converge());
     assert!(
-        ended.contains("1 files need healing from storage01"),
+        ended.contains("1 file needs healing from storage01"),
         "{ended}"
     );
     lab.world().remove("storage01", &file);

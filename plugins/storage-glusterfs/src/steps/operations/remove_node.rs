@@ -131,7 +131,10 @@ pub fn is_copied(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         0 => met(),
         _ => remaining(
             count,
-            format!("{count} files need healing from {name}; if its glusterd is down, start it"),
+            format!(
+                "{} from {name}; if its glusterd is down, start it",
+                status::need_healing(count)
+            ),
         ),
     }
 }

@@ -40,7 +40,7 @@ pub fn is_healed(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         _ if backlog > 0 => backlog,
         answer => return answer.and(unmet("cannot read the list of files to heal")),
     };
-    remaining(count, format!("{count} files need healing"))
+    remaining(count, status::need_healing(count))
 }
 
 /// Seconds that healing may go without progress.
