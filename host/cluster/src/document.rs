@@ -46,7 +46,7 @@ pub struct Document {
     pub machines: Option<BTreeMap<String, Value>>,
     /// Plugin for the shared storage.
     pub storage: Option<Section>,
-    /// Plugin for the virtual address.
+    /// Plugin for the virtual IP address (VIP).
     pub gateway: Option<Section>,
     /// Plugin for Kubernetes, if the platform does not bring its own.
     pub kubernetes: Option<Section>,

@@ -299,7 +299,7 @@ pub enum Command {
         after_help = "Example:\n  arcus bundle create cluster.bundle --images-of shop.yaml"
     )]
     Bundle(Bundle),
-    /// Restore one claim, or the whole cluster, from the backup
+    /// Restore one PVC, or the whole cluster, from the backup
     #[command(
         after_help = "Examples:\n  arcus restore --secret backup-password=prompt\n  arcus restore --claim default/shop --before '2026-05-01 10:00'"
     )]
@@ -457,7 +457,7 @@ pub struct CreateBundle {
 
 #[derive(Debug, Args)]
 pub struct Restore {
-    /// Restore only the files of this claim, into the running cluster
+    /// Restore only the files of this PVC, into the running cluster
     #[arg(long, value_name = "NAMESPACE/NAME")]
     pub claim: Option<String>,
     /// Use the last backup before this time, in the time zone of this machine
