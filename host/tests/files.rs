@@ -362,3 +362,23 @@ fn a_log_tells_runs_and_their_steps() {
         3
     );
 }
+
+#[test]
+fn an_error_does_not_show_a_password_from_the_file() {
+    let example = include_str!("../../examples/kubernetes/cluster.yaml");
+    for login in [
+        "{ user: robot, password: x7531902 }",
+        "{ user: robot, password: 7531902 }",
+        "{ user: robot, password: \"x7531902 }",
+        "\n          usr: robot\n          Password: x7531902",
+    ] {
+        let registry =
+            format!("    registries:\n      hub.example:\n        login: {login}\n    mirrors:");
+        let folder = Folder::with(&example.replace("    mirrors:", &registry));
+        for arguments in [&["validate"][..], &["validate", "-o", "json"]] {
+            let ran = folder.run(arguments);
+            assert_eq!(ran.code, 3, "{ran:?}");
+            assert!(!format!("{ran:?}").contains("7531902"), "{ran:?}");
+        }
+    }
+}

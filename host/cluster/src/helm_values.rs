@@ -4,6 +4,7 @@ use arcus_plan::marks::Setting;
 use serde_json::Value;
 
 use crate::Diagnostic;
+use crate::passwords::is_password;
 use crate::positioned_text::PositionedText;
 
 /// An error for each difference below this setting. `section` is the JSON Pointer of its plugin's settings.
@@ -24,14 +25,23 @@ pub fn differences(text: &PositionedText, section: &str, setting: &Setting<'_>) 
         }
         let word = text.written(&at).unwrap_or_default();
         if let Some(helms) = as_helm(word).filter(|it| !is_same(it, own)) {
-            let message = format!(
-                "Arcus reads `{word}` in line {} as {own}, but in a file of values, Helm reads {helms}",
-                line()
+            let line = line();
+            let (message, help) = match is_password(&at) {
+                true => (
+                    format!("Arcus and Helm read the password in line {line} differently"),
+                    "put it into quotes, or write `<secret:NAME>`".to_owned(),
+                ),
+                false => (
+                    format!(
+                        "Arcus reads `{word}` in line {line} as {own}, but in a file of values, Helm reads {helms}"
+                    ),
+                    format!("write `{helms}`, or `{own}` to keep the present value"),
+                ),
+            };
+            found.push(
+                text.diagnose("config.helm-differs", &at, message)
+                    .help(help),
             );
-            let finding = text.diagnose("config.helm-differs", &at, message);
-            found.push(finding.help(format!(
-                "write `{helms}`, or `{own}` to keep the present value"
-            )));
         }
         found.extend(differences(text, section, &child));
     }
@@ -101,6 +111,12 @@ mod tests {
             }],
         )?;
         Ok(cluster.notes)
+    }
+
+    #[test]
+    fn a_difference_does_not_show_a_password() {
+        let shown = check("rootPassword: 0755", "").unwrap()[0].to_string();
+        assert!(!shown.contains("755") && !shown.contains("493"), "{shown}");
     }
 
     /// Helm 4.2.0 has read each of these.

@@ -382,7 +382,7 @@ impl<'a, 't> Check<'a, 't> {
             Some(expected) => expected.clone(),
             None => format!("one of {} forms", likely.len()),
         };
-        let message = format!("expected {expected}, found {}", wording::found(value));
+        let message = format!("expected {expected}, found {}", wording::found(value, at));
         self.find(Finding::new("wrong-form", at, message));
     }
 

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use arcus_plan::schema::{Rule, Schema, Type};
 use serde_json::Value;
 
+use crate::passwords::is_password;
 use crate::pointer;
 
 /// Text in a message: shortened, on one line.
@@ -64,13 +65,15 @@ pub fn did_you_mean<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) ->
     meant(word, known).map(|word| format!("did you mean `{word}`?"))
 }
 
-/// A value, in words.
-pub fn found(value: &Value) -> String {
+/// The value at `at`, in words.
+pub fn found(value: &Value, at: &str) -> String {
     match value {
         Value::Null => "nothing".to_owned(),
         Value::Bool(yes) => format!("`{yes}`"),
+        Value::Number(_) if is_password(at) => "a number".to_owned(),
         Value::Number(number) => format!("the number `{number}`"),
         Value::String(text) if text.is_empty() => "empty text".to_owned(),
+        Value::String(_) if is_password(at) => "other text".to_owned(),
         Value::String(text) => format!("the text {}", quoted(text)),
         Value::Array(items) if items.is_empty() => "an empty list".to_owned(),
         Value::Array(_) => "a list".to_owned(),
@@ -97,7 +100,7 @@ pub fn wrong_type(types: &[Type], at: &str, value: &Value) -> (String, Option<St
         "expected {}{}, found {}",
         any_of(&words),
         for_key(at),
-        found(value)
+        found(value, at)
     );
     let help = match (types, value) {
         ([Type::Integer | Type::Number], Value::String(text)) if text.parse::<f64>().is_ok() => {
@@ -213,7 +216,11 @@ pub fn broken_rule(
 
 fn wrong_form(rule: &Rule, schema: &Schema, value: &Value, at: &str) -> String {
     let expected = expected(schema, std::slice::from_ref(rule));
-    format!("expected {expected}{}, found {}", for_key(at), found(value))
+    format!(
+        "expected {expected}{}, found {}",
+        for_key(at),
+        found(value, at)
+    )
 }
 
 fn are_unique(items: &[Value]) -> bool {
@@ -240,7 +247,7 @@ pub fn not_one_of(options: &[Value], at: &str, value: &Value) -> (String, Option
         "expected {}{}, found {}",
         any_of(&words),
         for_key(at),
-        found(value)
+        found(value, at)
     );
     let texts = options.iter().filter_map(Value::as_str);
     let help = value.as_str().and_then(|text| did_you_mean(text, texts));

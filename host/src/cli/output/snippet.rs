@@ -3,7 +3,7 @@
 use std::fmt;
 use std::ops::Range;
 
-use arcus_cluster::{Diagnostic, Severity, Source, Span};
+use arcus_cluster::{Diagnostic, Severity, Source, Span, password_start};
 use miette::{
     GraphicalReportHandler, GraphicalTheme, LabeledSpan, MietteError, MietteSpanContents,
     SourceCode, SourceSpan, SpanContents,
@@ -194,8 +194,9 @@ impl View {
     }
 }
 
-/// The range of bytes of a line that is shown. `start` is the offset of the line in the file.
+/// The range of bytes of a line that is shown. It ends before a password. `start` is the offset of the line in the file.
 fn window(line: &str, start: usize, around: Option<usize>) -> Range<usize> {
+    let line = password_start(line).map_or(line, |end| &line[..end]);
     let characters: Vec<usize> = line
         .char_indices()
         .map(|(at, _)| at)
