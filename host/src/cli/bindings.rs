@@ -223,7 +223,7 @@ mod tests {
     fn incomplete_archives_are_errors() {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("image"), vec![1; 20_000]).unwrap();
-        for name in ["images.tar", "images.tar.gz", "images.tar.zst"] {
+        for name in ["images.tar", "images.tar.gz"] {
             let mut tar = Command::new("tar");
             // The bytes of the archive must not depend on the machine: a few incomplete gzip archives are not noticed.
             tar.current_dir(folder.path())
@@ -235,6 +235,12 @@ mod tests {
                 ])
                 .args(["--auto-compress", "-cf", name, "image"]);
             assert!(tar.status().unwrap().success());
+        }
+        // The same command wrote this one. A fresh Debian has no zstd.
+        let zstd = include_bytes!("../../../tests/cases/images.tar.zst");
+        std::fs::write(folder.path().join("images.tar.zst"), zstd).unwrap();
+
+        for name in ["images.tar", "images.tar.gz", "images.tar.zst"] {
             let path = folder.path().join(name);
             let artifact = format!("images={}", path.display());
             assert!(bindings_of(&[&artifact], &[], &[]).is_ok(), "{name}");
