@@ -26,7 +26,8 @@ pub fn differences(text: &PositionedText, section: &str, setting: &Setting<'_>) 
         let word = text.written(&at).unwrap_or_default();
         if let Some(helms) = as_helm(word).filter(|it| !is_same(it, own)) {
             let line = line();
-            let (message, help) = match is_password(&at) {
+            let is_switch = helms.parse::<bool>().is_ok();
+            let (message, help) = match is_password(&at) && !is_switch {
                 true => (
                     format!("Arcus and Helm read the password in line {line} differently"),
                     "put it into quotes, or write `<secret:NAME>`".to_owned(),
@@ -124,6 +125,7 @@ mod tests {
     fn each_difference_is_a_warning_and_with_an_edition_an_error() {
         for (values, helms) in [
             ("guests: no", "false"),
+            ("usePassword: no", "false"),
             ("a: [{ b: On }]", "true"),
             ("mode: 0755", "493"),
             ("a: 1_000", "1000"),
