@@ -11,7 +11,7 @@ use wit_parser::{Resolve, SourceMap, TypeDefKind};
 use crate::page::wit;
 
 /// The folder of each released contract and the SHA-256 of its files, oldest first.
-const FROZEN: [(&str, &str); 4] = [
+const FROZEN: [(&str, &str); 5] = [
     (
         "v0.1-release-1",
         "f49054b760df727bc657b3fec1a3f3fd371d72360a06e6940fa23c87760865b7",
@@ -27,6 +27,10 @@ const FROZEN: [(&str, &str); 4] = [
     (
         "v0.3",
         "7a37a313e342bfb8128423c470a41cba37ea55167a15aeb8a6f28e5b15546a1a",
+    ),
+    (
+        "v0.4",
+        "2e24932096e36a9ff52d4a295511ea9c329f1e49375ff3564d98b29bdf75a5a5",
     ),
 ];
 
