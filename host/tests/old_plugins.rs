@@ -7,11 +7,12 @@ use std::path::{Path, PathBuf};
 use crate::common::{Folder, Ran};
 
 /// Each release with its two plugins. The operator approved the first, and an approver signed the second.
-const RELEASES: [(u8, [&str; 2]); 4] = [
+const RELEASES: [(u8, [&str; 2]); 5] = [
     (1, ["storage-frozen", "network-mesh"]),
     (2, ["storage-share", "network-mesh"]),
     (3, ["storage-share", "network-mesh"]),
     (4, ["gateway-fixed", "network-mesh"]),
+    (5, ["ingress-class", "network-mesh"]),
 ];
 
 fn fixtures(release: u8) -> PathBuf {

@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 /// Release 1 has other fixtures, and its tests are in `release_1.rs`.
-const RELEASES: [u8; 3] = [2, 3, 4];
+const RELEASES: [u8; 4] = [2, 3, 4, 5];
 /// The releases that have `arcus bundle`.
-const WITH_BUNDLES: [u8; 2] = [3, 4];
+const WITH_BUNDLES: [u8; 3] = [3, 4, 5];
 const LAST: u8 = RELEASES[RELEASES.len() - 1];
 const APPLIED: &str = ".arcus/applied-5d1f7c32-9b64-4e0a-8c27-3a6e1f0b9d44.yaml";
 

@@ -164,9 +164,9 @@ pub fn not_simulated() -> Problem {
 }
 
 /// The text of a file in `tests/fixtures/release-N`, for each release since the second.
-pub fn released(name: &str) -> [String; 3] {
+pub fn released(name: &str) -> [String; 4] {
     let folder = env!("CARGO_MANIFEST_DIR");
-    [2, 3, 4].map(|release| {
+    [2, 3, 4, 5].map(|release| {
         let path = format!("{folder}/../../tests/fixtures/release-{release}/{name}");
         std::fs::read_to_string(&path).expect(&path)
     })

@@ -9,7 +9,7 @@ use arcus_contract::facts::{Fact, Probe};
 use arcus_node::{Batch, Change, Fence, LockOwner, Look, Quiet, Seen};
 
 /// Each release, and the node with jobs in its fixture `migration`.
-const RELEASES: [(u8, &str); 3] = [(2, "one"), (3, "m1"), (4, "one")];
+const RELEASES: [(u8, &str); 4] = [(2, "one"), (3, "m1"), (4, "one"), (5, "one")];
 /// A node of the small cluster.
 const SMALL: &str = "small/nodes/one.json";
 

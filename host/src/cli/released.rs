@@ -1,6 +1,6 @@
-//! Tests that every name of a release still exists: commands, flags, settings and check ids.
+//! Tests that every name of a release still exists: commands, flags, settings and check ids. Its editions must be unchanged.
 //!
-//! The stored lists are in `tests/fixtures/release-N/names`. Additions need no entry there. `xtask/contract/src/codes.rs`
+//! The stored lists are in `tests/fixtures/release-N/names`. New names need no entry there. `xtask/contract/src/codes.rs`
 //! tests the problem codes.
 
 use std::collections::BTreeSet;
@@ -10,7 +10,9 @@ use std::path::{Path, PathBuf};
 use arcus_plan::manifest::Manifest;
 use serde_json::Value;
 
-const RELEASES: [u8; 3] = [2, 3, 4];
+const RELEASES: [u8; 4] = [2, 3, 4, 5];
+/// Each released edition, with the first release that had it.
+const EDITIONS: [(u32, u8); 1] = [(2027, 5)];
 
 type Names = BTreeSet<String>;
 
@@ -18,18 +20,26 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// Fails with the lines of a stored list that are not among today's.
-///
-/// With `ARCUS_RECORD_NAMES=FOLDER`, also writes today's list there, for the next release.
-fn require(list: &str, today: &Names) {
+/// With `ARCUS_RECORD_NAMES=FOLDER`, writes today's list there, for the next release.
+fn record(list: &str, today: &Names) {
     if let Some(folder) = std::env::var_os("ARCUS_RECORD_NAMES") {
         let lines: Vec<&str> = today.iter().map(String::as_str).collect();
         fs::write(Path::new(&folder).join(list), lines.join("\n") + "\n").unwrap();
     }
+}
+
+fn stored(release: u8, list: &str) -> String {
+    let path = root().join(format!("tests/fixtures/release-{release}/names/{list}"));
+    let stored = fs::read_to_string(path).unwrap();
+    assert!(!stored.is_empty(), "{list} is empty");
+    stored
+}
+
+/// Fails with the lines of a stored list that are not among today's.
+fn require(list: &str, today: &Names) {
+    record(list, today);
     for release in RELEASES {
-        let path = root().join(format!("tests/fixtures/release-{release}/names/{list}"));
-        let stored = fs::read_to_string(path).unwrap();
-        assert!(!stored.is_empty(), "{list} is empty");
+        let stored = stored(release, list);
         let lost: Vec<&str> = stored
             .lines()
             .filter(|line| !today.contains(*line))
@@ -146,6 +156,30 @@ fn settings_remain() {
         names.extend(all.map(|(kind, name)| format!("{plugin} {kind} {name}")));
     }
     require("settings", &names);
+}
+
+/// An added entry fails too, because it would change the clusters that have this edition.
+#[test]
+fn released_editions_remain_unchanged() {
+    for (year, release) in EDITIONS {
+        let mut today = Names::new();
+        for manifest in manifests() {
+            for entry in arcus_plan::edition::of(&manifest.defaults, year) {
+                let entry = serde_json::to_string(entry).unwrap();
+                today.insert(format!("{} {entry}", manifest.name));
+            }
+        }
+        let list = format!("edition-{year}");
+        record(&list, &today);
+        let then = Names::from_iter(stored(release, &list).lines().map(String::from));
+        let lost = then.difference(&today).map(|line| format!("- {line}\n"));
+        let added = today.difference(&then).map(|line| format!("+ {line}\n"));
+        assert!(
+            today == then,
+            "release {release} has published `defaults: {year}`; undo these changes to `[[defaults]]`, or move them to a later edition:\n{}",
+            String::from_iter(lost.chain(added))
+        );
+    }
 }
 
 /// A plugin can report only the checks of its manifest.

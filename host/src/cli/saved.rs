@@ -311,7 +311,7 @@ mod tests {
 
     #[test]
     fn plans_of_the_releases_open() {
-        for release in [2, 3, 4] {
+        for release in [2, 3, 4, 5] {
             let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures");
             let path = fixtures.join(format!("release-{release}/small/plan.json"));
             let mut cluster = cluster();

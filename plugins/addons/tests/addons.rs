@@ -407,48 +407,63 @@ fn each_mistake_has_its_place() {
     }
 }
 
-const RELEASE_4: &str = concat!(
-    env!("CARGO_MANIFEST_DIR"),
-    "/../../tests/fixtures/release-4/addons"
-);
-/// The add-ons in that folder, each with the file of its chart or manifest.
-const RELEASED: [(&str, &str); 2] = [("shop", "addon-shop.tgz"), ("notes", "manifest.yaml")];
+/// Each release, and the number of `values-files` of its add-on `shop`.
+const RELEASES: [(u8, usize); 2] = [(4, 0), (5, 1)];
 
-fn released(name: &str) -> String {
-    std::fs::read_to_string(format!("{RELEASE_4}/{name}")).unwrap()
+/// The add-ons of a release, each with the file of its chart or manifest, and its number of `values-files`.
+fn released_addons(values_files: usize) -> [(&'static str, &'static str, usize); 2] {
+    [
+        ("shop", "addon-shop.tgz", values_files),
+        ("notes", "manifest.yaml", 0),
+    ]
+}
+
+fn released_path(release: u8, name: &str) -> String {
+    let own = env!("CARGO_MANIFEST_DIR");
+    format!("{own}/../../tests/fixtures/release-{release}/addons/{name}")
+}
+
+fn released(release: u8, name: &str) -> String {
+    std::fs::read_to_string(released_path(release, name)).unwrap()
 }
 
 /// With one other byte in these files, the first apply of a newer Arcus would upgrade the add-on.
 #[test]
-fn the_files_of_release_4_are_written_unchanged() {
-    let fixture = with(&released("section.json"), world());
-    let mut lab = Lab::<Addons>::new(fixture.secret("word", "xxxxxxxx"));
-    lab.apply();
-    let today = |path: &str| lab.world().text("k1", &format!("/var/lib/{path}"));
-    let mut paths = vec!["arcus-addons/secrets/word".to_owned()];
-    for (name, chart) in RELEASED {
-        let path = |file: &str| format!("arcus-addons/releases/{name}/{file}");
-        assert!(today(&path(chart)).is_some(), "{chart}");
-        paths.extend(["values.yaml", "secrets.yaml"].map(path));
-    }
-    for path in paths {
-        assert_eq!(today(&path), Some(released(&path)), "{path}");
+fn the_files_of_a_release_are_written_unchanged() {
+    for (release, values_files) in RELEASES {
+        let fixture = with(&released(release, "section.json"), world());
+        let mut lab = Lab::<Addons>::new(fixture.secret("word", "xxxxxxxx"));
+        lab.apply();
+        let today = |path: &str| lab.world().text("k1", &format!("/var/lib/{path}"));
+        let mut paths = vec!["arcus-addons/secrets/word".to_owned()];
+        for (name, chart, count) in released_addons(values_files) {
+            let path = |file: &str| format!("arcus-addons/releases/{name}/{file}");
+            assert!(today(&path(chart)).is_some(), "{chart}");
+            assert_eq!(today(&path("values-0.yaml")).is_some(), count > 0);
+            paths.extend(["values.yaml", "secrets.yaml"].map(path));
+        }
+        for path in paths {
+            assert_eq!(today(&path), Some(released(release, &path)), "{path}");
+        }
     }
 }
 
 /// Runs the real script. It prints the digest, and then ends because the stored folder has no Helm.
 #[test]
-fn the_marks_of_release_4_have_the_digests_of_its_files() {
-    let program = format!("{RELEASE_4}/arcus-addons/addon");
-    for (name, chart) in RELEASED {
-        let ran = Command::new("sh")
-            .args(["-c", include_str!("../src/addon.sh"), &program])
-            .args(["state", name, "default", chart, "/dev/null"])
-            .output()
-            .unwrap();
-        let digest = String::from_utf8_lossy(&ran.stdout);
-        let line = format!("default/{name} 1 deployed {}-1\n", digest.trim());
-        assert!(released("releases").contains(&line), "{ran:?}");
+fn the_marks_of_a_release_have_the_digests_of_its_files() {
+    for (release, values_files) in RELEASES {
+        let program = released_path(release, "arcus-addons/addon");
+        for (name, chart, count) in released_addons(values_files) {
+            let ran = Command::new("sh")
+                .args(["-c", include_str!("../src/addon.sh"), &program])
+                .args(["state", name, "default", chart, "/dev/null"])
+                .arg(count.to_string())
+                .output()
+                .unwrap();
+            let digest = String::from_utf8_lossy(&ran.stdout);
+            let line = format!("default/{name} 1 deployed {}-1\n", digest.trim());
+            assert!(released(release, "releases").contains(&line), "{ran:?}");
+        }
     }
 }
 
@@ -457,14 +472,16 @@ fn the_marks_of_release_4_have_the_digests_of_its_files() {
 fn an_error_of_helm_does_not_show_a_stored_secret() {
     let programs = "kubectl() { :; }; timeout() { echo \"'xxxxxxxx' is too short\" >&2; false; }\n";
     let script = [programs, include_str!("../src/addon.sh")].concat();
-    let ran = Command::new("sh")
-        .args(["-c", &script, &format!("{RELEASE_4}/arcus-addons/addon")])
-        .args(["state", "shop", "default", "addon-shop.tgz", "/dev/null"])
-        .output()
-        .unwrap();
-    assert!(!ran.status.success());
-    let said = String::from_utf8_lossy(&ran.stderr);
-    assert_eq!(said, "'(secret)' is too short\n");
+    for (release, _) in RELEASES {
+        let ran = Command::new("sh")
+            .args(["-c", &script, &released_path(release, "arcus-addons/addon")])
+            .args(["state", "shop", "default", "addon-shop.tgz", "/dev/null"])
+            .output()
+            .unwrap();
+        assert!(!ran.status.success());
+        let said = String::from_utf8_lossy(&ran.stderr);
+        assert_eq!(said, "'(secret)' is too short\n");
+    }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use crate::status::{Kind, Status, last};
 use arcus_sdk::prelude::*;
 use std::process::Command;
 
-const RELEASES: [u8; 2] = [3, 4];
+const RELEASES: [u8; 3] = [3, 4, 5];
 
 fn folder(release: u8) -> String {
     let own = env!("CARGO_MANIFEST_DIR");

@@ -147,7 +147,7 @@ mod tests {
     #[test]
     fn the_notes_of_a_release_are_undone() {
         let script = include_str!("../queries/installed.sh");
-        for release in [3, 4] {
+        for release in [3, 4, 5] {
             let folder = format!("../../tests/fixtures/release-{release}/reset");
             let script = script.replace("/var/lib/arcus/<uuid>", &folder);
             let ran = std::process::Command::new("sh")

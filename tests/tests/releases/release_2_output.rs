@@ -15,7 +15,7 @@ use arcus_lab::{World, nodes_of, wait_until};
 use arcus_tests::{Checkout, releases, root};
 use serde_json::Value;
 
-const RELEASES: [u8; 3] = [2, 3, 4];
+const RELEASES: [u8; 4] = [2, 3, 4, 5];
 const LAST: u8 = RELEASES[RELEASES.len() - 1];
 /// Longest time for a command, on a busy machine.
 const LIMIT: Duration = Duration::from_secs(900);

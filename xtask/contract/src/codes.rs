@@ -15,7 +15,7 @@ use syn::{Attribute, BinOp, Expr, FnArg, Ident, Item, Member, Meta, Pat, Signatu
 
 use crate::root;
 
-const RELEASES: [u8; 3] = [2, 3, 4];
+const RELEASES: [u8; 4] = [2, 3, 4, 5];
 
 /// Folders of a release, and where a part of their code is now.
 const MOVED: [(&str, &str); 2] = [

@@ -3,10 +3,11 @@
 use crate::common::*;
 
 /// Each release, its recorded node, and the source of its new storage.
-const RELEASES: [(u8, &str, &str); 3] = [
+const RELEASES: [(u8, &str, &str); 4] = [
     (2, "one", "10.94.0.13:/new"),
     (3, "m1", "10.94.0.22:/new"),
     (4, "one", "10.94.0.13:/new"),
+    (5, "one", "10.94.0.13:/new"),
 ];
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fixtures");
 

@@ -107,7 +107,8 @@ impl TestCluster {
         Self::with_repository(&self.sandbox.pipe("tar -c -C /srv/nas .", b""))
     }
 
-    fn with_repository(archive: &[u8]) -> Self {
+    /// A new node with an empty storage. The tar archive has the repository as `backups`.
+    pub fn with_repository(archive: &[u8]) -> Self {
         let cluster = Self::without_repository();
         cluster.sandbox.pipe("tar -x -C /srv/nas", archive);
         cluster

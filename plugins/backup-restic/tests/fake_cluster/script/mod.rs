@@ -6,6 +6,7 @@ mod disks;
 mod hooks;
 mod marks;
 mod plugins;
+mod released;
 mod restore;
 mod round_trip;
 mod sandbox;

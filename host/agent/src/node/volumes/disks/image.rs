@@ -174,24 +174,35 @@ pub fn grow(file: &Path, device: &Device, bytes: u64) -> Result<()> {
 mod tests {
     use super::*;
 
-    /// The shared directory was recorded while k1 had the disk mounted.
+    fn unpacked(release: u8, name: &str) -> tempfile::TempDir {
+        let own = env!("CARGO_MANIFEST_DIR");
+        let archive = format!("{own}/../../tests/fixtures/release-{release}/disk/{name}.tar.gz");
+        let folder = tempfile::tempdir().unwrap();
+        run("tar", &["-xzf", archive.as_str(), "-C"], folder.path()).unwrap();
+        folder
+    }
+
     #[test]
     fn a_disk_of_release_4_opens_and_is_free_after_the_fence_of_its_node() {
-        let archive = concat!(
-            env!("CARGO_MANIFEST_DIR"),
-            "/../../tests/fixtures/release-4/disk/shared.tar.gz"
-        );
-        let shared = tempfile::tempdir().unwrap();
-        let shared = shared.path();
-        run("tar", &["-xzf", archive, "-C"], shared).unwrap();
-        let mut claims = fs::read_dir(shared.join(folders::CLAIMS)).unwrap();
+        let (shared, place) = (unpacked(4, "shared"), tempfile::tempdir().unwrap());
+        assert_disk_of_k1(shared.path(), place.path(), shared.path());
+    }
+
+    #[test]
+    fn a_disk_of_release_5_opens_and_is_free_after_the_fence_of_its_node() {
+        let (shared, place) = (unpacked(5, "shared"), unpacked(5, "arcus-disks"));
+        assert_disk_of_k1(shared.path(), place.path(), place.path());
+    }
+
+    /// The directories were recorded while k1 had the disk mounted. `home` is the one that has its file.
+    fn assert_disk_of_k1(shared: &Path, place: &Path, home: &Path) {
+        let mut claims = fs::read_dir(home.join(folders::CLAIMS)).unwrap();
         let volume = claims.next().unwrap().unwrap().file_name();
         let volume = volume.to_str().unwrap();
 
-        let place = tempfile::tempdir().unwrap();
         let places = Places {
             shared,
-            disks: Some(place.path()),
+            disks: Some(place),
         };
         let disk = File::open(places.open(volume, |_, _| unreachable!()).unwrap()).unwrap();
         assert_eq!(disk.metadata().unwrap().len(), 32 << 20);
