@@ -5,6 +5,7 @@ pub mod identity;
 pub mod marks;
 pub mod mounts;
 pub mod pool;
+pub mod repairs;
 pub mod server;
 pub mod state;
 pub mod status;

@@ -1,12 +1,12 @@
 //! The facts of one storage node.
 
 use crate::config::disks::{self, Managed};
-use crate::config::layout::Layout;
+use crate::config::layout::{Brick, Layout};
 use crate::config::offers::UNIT;
 use crate::config::{Config, sets, shards};
 use crate::facts::pool::{self, Peer};
 use crate::facts::volume::{self, Volume, VolumeInfo};
-use crate::facts::{identity, marks};
+use crate::facts::{identity, marks, repairs};
 use arcus_sdk::prelude::*;
 
 /// glusterd's state directory. It shows whether a node is in a pool, even if glusterd does not run.
@@ -21,11 +21,13 @@ probes! {
         pub mounts: Observed<Vec<Mounted>> = probe::mounts(),
         pub service: Observed<Option<ServiceFact>> = probe::service(UNIT),
         /// In the order of [`Layout::on`].
-        pub bricks: Vec<Place> = Vec::from_iter(layout.on(node).map(|it| Place::ask(&it.path))),
+        pub bricks: Vec<Place> = Vec::from_iter(layout.on(node).map(|it| Place::ask(layout, it))),
         /// Marks of gluster on bricks, and on directories above them.
         pub marks: Vec<marks::Mark> = marks::ask(layout, node),
         /// The record that Arcus tried to create the volume. On the first node only.
         pub attempt: Observed<Option<FileFact>> = marks::ask_attempt(layout),
+        /// The record of an unfinished repair.
+        pub repair: Observed<Option<FileFact>> = repairs::ask_record(),
         /// Id of its glusterd, if it has one already.
         pub uuid: Observed<Option<String>> = identity::ask_uuid(),
         /// `None` if gluster is not installed or not running.
@@ -43,10 +45,11 @@ probes! {
     }
 
     /// The directory of a brick.
-    pub struct Place(path: &str) {
-        pub directory: Observed<Option<DirectoryFact>> = probe::directory(path),
+    pub struct Place(layout: &Layout, brick: &Brick) {
+        pub directory: Observed<Option<DirectoryFact>> = probe::directory(&brick.path),
         /// gluster's own directory in it.
-        pub inner: Observed<Option<DirectoryFact>> = marks::ask_folder(path),
+        pub inner: Observed<Option<DirectoryFact>> = marks::ask_folder(&brick.path),
+        pub reset: Observed<Option<JobFact>> = repairs::ask_reset(layout, brick),
     }
 
     /// A disk that Arcus formats.
@@ -79,6 +82,15 @@ impl Server<'_> {
             Known(Some(VolumeInfo::Found(volume))) => Some(volume),
             _ => None,
         }
+    }
+
+    /// Whether it knows no pool, or has not yet got its whole place back.
+    pub fn lacks_state(&self) -> bool {
+        self.knows_peers == Known(false) || self.repair.is_known_and(Option::is_some)
+    }
+
+    pub fn has_mark(&self, brick: &Brick) -> bool {
+        self.marks.iter().any(|mark| mark.path == brick.path)
     }
 
     /// Peers that the node reports, if any.

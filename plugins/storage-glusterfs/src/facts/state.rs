@@ -4,6 +4,7 @@ use crate::config::layout::{Brick, Layout, storage};
 use crate::config::{Config, sets, shards};
 use crate::facts::change::Change;
 use crate::facts::identity::Identity;
+use crate::facts::repairs;
 use crate::facts::server::{Place, Server, ServerFacts};
 use crate::facts::volume::{Volume, VolumeInfo};
 use arcus_sdk::{DISK_DIRECTORY, prelude::*};
@@ -130,12 +131,15 @@ impl<'a> State<'a> {
         self.existence == Existence::Missing || new.any(|it| it == brick)
     }
 
-    /// Whether the directory is a brick. gluster also leaves its mark when a command fails, but no files.
+    /// Whether the directory is a brick. gluster also leaves its mark when a command fails, but no files. An intact brick
+    /// can still lack files, and only the other bricks know that.
     pub fn is_intact(&self, brick: &Brick) -> bool {
         let (server, place) = self.place(brick);
         let is_unused = matches!(&place.inner, Known(Some(it)) if it.entries == 0)
-            && server.volume().is_some_and(Volume::is_started);
-        server.marks.iter().any(|mark| mark.path == brick.path) && !is_unused
+            && self.driver().volume().is_some_and(Volume::is_started);
+        let record = server.repair.known().and_then(Option::as_ref);
+        let reset = place.reset.known().and_then(Option::as_ref);
+        server.has_mark(brick) && !is_unused && !repairs::awaits_reset(&brick.path, record, reset)
     }
 
     /// The bricks whose disk is unmounted, broken or new, on the nodes that answered.

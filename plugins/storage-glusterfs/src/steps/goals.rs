@@ -1,8 +1,8 @@
 //! The function that evaluates each goal.
 
 use crate::config::Config;
-use crate::steps::operations::{new_disk, remove_node, repair, reset};
-use crate::steps::servers::{clones, daemon, disk, peers, unit};
+use crate::steps::operations::{refill, remove_node, repair, reset};
+use crate::steps::servers::{clones, daemon, disk, old_copy, peers, unit};
 use crate::steps::volumes::{
     access, bricks, create, growth, healing, mounting, placement, tls, tuning,
 };
@@ -26,19 +26,21 @@ pub fn all() -> Goals<Config> {
         "tls" => tls::is_set,
         "reset" => tuning::is_reset,
         "unmark" => tuning::is_unmarked,
-        "restore" => repair::is_online,
+        "restore" => refill::is_online,
+        "accepted" => refill::is_accepted,
         "start" => create::is_started,
         "brick-start" => bricks::none_is_starting,
         "stop-brick" => bricks::has_port_or_is_stopped,
         "brick" => bricks::are_online,
         "mount" => mounting::is_mounted,
         "fstab" => mounting::is_in_fstab,
+        "move-aside" => old_copy::is_moved,
         "retire" => growth::is_retired,
         "replace" => growth::has_brick,
         "add" => growth::has_brick,
         "online" => healing::are_online,
-        "vacate" => new_disk::is_vacant,
-        "refill" => new_disk::is_refilled,
+        "vacate" => refill::is_vacant,
+        "refill" => refill::is_refilled,
         "released" => shared::is_released,
         "served" => mounting::is_served,
         "healed" => healing::is_healed,

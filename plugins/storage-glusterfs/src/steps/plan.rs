@@ -6,7 +6,7 @@ use crate::config::layout::Layout;
 use crate::facts::state::State;
 use crate::steps::refusals::conflicts;
 use crate::steps::servers::daemon::{self, Repositories};
-use crate::steps::servers::{disk, failover, peers};
+use crate::steps::servers::{disk, failover, old_copy, peers};
 use crate::steps::volumes::{bricks, create, growth, mounting, tls};
 use arcus_sdk::prelude::*;
 
@@ -15,7 +15,10 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
     let mut states = State::observe(cluster, layouts)?;
     let mut repositories = Repositories::default();
 
-    let disks = disk::plan(cluster, &mut states[0], |_| true, plan);
+    let mut disks = disk::plan(cluster, &mut states[0], |_| true, plan);
+    for state in &mut states {
+        old_copy::plan(state, &mut disks, plan);
+    }
     conflicts::report(cluster, &states, plan);
     let daemons = daemon::plan(&cluster.config, &states[0], &disks, &mut repositories, plan);
     let mut pool = peers::plan(cluster, &states[0], &daemons, plan);

@@ -10,6 +10,7 @@ mod programs;
 mod properties;
 mod remove_node;
 mod repair;
+mod replacement;
 mod reset;
 mod shards;
 mod verify;

@@ -1,7 +1,7 @@
 //! Simulates GlusterFS on the fake cluster: daemons, pools and volumes. The behaviour and the errors are those of
 //! version 10.
 
-use arcus_sdk::contract::facts::{Fact, Mounted, Output, Probe};
+use arcus_sdk::contract::facts::{Fact, Mounted, Output, Probe, Reachability};
 use arcus_sdk::fake::{Invocation, Package, World};
 use std::collections::BTreeSet;
 
@@ -70,10 +70,22 @@ pub fn simulate(world: &mut World) {
     world.simulate(others);
     world.on_start(|world, node, unit| {
         if unit == UNIT {
+            let mut bricks = volume_of(world, node, "data")
+                .into_iter()
+                .flat_map(|it| it.bricks);
+            if bricks.any(|it| world.read(node, &brick_file("data", &it)).is_none()) {
+                return Err("Unable to restore volume: data".into());
+            }
             create_uuid(world, node);
             rejoin(world, node);
         }
         Ok(())
+    });
+    world.on_probe(|world, node, probe| match probe {
+        Probe::Reach((_, 54008)) if !is_fenced(world, node) => {
+            Some(Fact::Reach(Reachability::Open))
+        }
+        _ => None,
     });
     // /proc/mounts and fstab use different names for the type.
     world.on_probe(|world, node, probe| {
@@ -133,6 +145,14 @@ pub fn simulate(world: &mut World) {
     });
 }
 
+/// The memory has the time at which the agent lifts the fence.
+fn is_fenced(world: &World, node: &str) -> bool {
+    let end = world
+        .memory
+        .get(&format!("fenced {}", address_of(world, node)));
+    end.is_some_and(|it| world.now < it.parse().unwrap())
+}
+
 /// The output of `ps` for the bricks that glusterd lists as online.
 fn processes(world: &World, node: &str) -> String {
     let volumes = ["data", "data-disks"].map(|it| volume_of(world, node, it));
@@ -158,6 +178,14 @@ fn others(world: &mut World, run: &Invocation) -> Option<Output> {
             let line = program
                 .map(|it| format!("0 0 {node}:49150 {host}:54008 users:(({it:?},pid=7,fd=9))\n"));
             return Some(run.prints(line.unwrap_or_default()));
+        }
+        ["mv", .., from, to] => {
+            for (rest, file) in world.below(node, from) {
+                world.remove(node, &format!("{from}{rest}"));
+                world.write(node, &format!("{to}{rest}"), file.content);
+            }
+            let folders = &mut world.machine(node).directories;
+            folders.retain(|path, _| !std::path::Path::new(path).starts_with(from));
         }
         ["umount", .., path] => world
             .machine(node)
@@ -264,12 +292,15 @@ fn node_of(world: &World, host: &str) -> Option<String> {
 fn address_of(world: &World, node: &str) -> String {
     let found = world.nodes.iter().find(|known| known.name == node);
     // A peer outside the cluster file has no address there.
-    let former = || node.replace("storage0", "10.99.0.3");
+    let former = || match world.machines.get(node) {
+        Some(machine) => machine.interfaces[1].addresses[0].replace("/24", ""),
+        None => node.replace("storage0", "10.99.0.3"),
+    };
     found.map_or_else(former, |known| known.address.clone())
 }
 
 /// The UUID of a node's glusterd.
-fn uuid_of(world: &World, node: &str) -> String {
+pub fn uuid_of(world: &World, node: &str) -> String {
     let stored = world
         .machines
         .contains_key(node)
@@ -277,7 +308,7 @@ fn uuid_of(world: &World, node: &str) -> String {
         .flatten();
     match stored.as_deref().and_then(|text| text.lines().next()) {
         Some(line) => line.trim_start_matches("UUID=").to_owned(),
-        None => new_uuid(node),
+        None => first_uuid(world, node),
     }
 }
 
@@ -293,6 +324,12 @@ fn is_marked(world: &World, node: &str, path: &str) -> bool {
             .is_some_and(|marked| marked == path)
 }
 
+/// The UUID under which the pool knows, or will know, this node.
+fn first_uuid(world: &World, node: &str) -> String {
+    let chosen = world.memory.get(&format!("uuid {node}"));
+    chosen.cloned().unwrap_or_else(|| new_uuid(node))
+}
+
 fn new_uuid(seed: &str) -> String {
     let number = seed.bytes().fold(7_u32, |sum, byte| {
         sum.wrapping_mul(31).wrapping_add(u32::from(byte))
@@ -302,7 +339,7 @@ fn new_uuid(seed: &str) -> String {
 
 fn create_uuid(world: &mut World, node: &str) {
     if world.text(node, INFO).is_none() {
-        let uuid = new_uuid(node);
+        let uuid = first_uuid(world, node);
         world.write(
             node,
             INFO,
@@ -315,7 +352,7 @@ fn create_uuid(world: &mut World, node: &str) {
 /// stays offline if it has no mark.
 fn rejoin(world: &mut World, node: &str) {
     world.machine(node).memory.remove("imported");
-    if !peers_of(world, node).is_empty() || uuid_of(world, node) != new_uuid(node) {
+    if !peers_of(world, node).is_empty() || uuid_of(world, node) != first_uuid(world, node) {
         return;
     }
     let has_file = |peer: &&String| {
@@ -359,7 +396,25 @@ fn reset_brick(world: &mut World, run: &Invocation, brick: &str) -> Output {
         return run.fails(1, "Source brick must be stopped.\n");
     }
     world.write(&node, &format!("{path}/.glusterfs/health_check"), "");
+    // The brick has its id by now. Through a mount, gluster then tells the others that it lacks their files.
+    if is_fenced(world, &node) || world.memory.remove("reset-fails").is_some() {
+        world.remove(&node, &brick_file("data", brick));
+        return run.fails(
+            1,
+            "volume reset-brick: failed: Commit failed on localhost\n",
+        );
+    }
+    fill(world, &node, path);
     run.prints("volume reset-brick: success\n")
+}
+
+/// Heals the file `cold`, which no client touches.
+fn fill(world: &mut World, node: &str, brick: &str) {
+    let path = format!("{brick}/cold");
+    let mut others = world.machines.keys().filter(|it| up(world, it));
+    if let Some(text) = others.find_map(|it| world.text(it, &path)) {
+        world.write(node, &path, text);
+    }
 }
 
 fn up(world: &World, node: &str) -> bool {
@@ -425,10 +480,20 @@ fn remember_peers(world: &mut World, node: &str, peers: BTreeSet<String>) {
     world.machine(node).memory.insert("peers".into(), text);
 }
 
+fn brick_file(volume: &str, brick: &str) -> String {
+    format!(
+        "/var/lib/glusterd/vols/{volume}/bricks/{}",
+        brick.replace('/', "-")
+    )
+}
+
 pub fn put_volume(world: &mut World, node: &str, name: &str, volume: &Volume) {
     for member in pool_of(world, node) {
         let directory = format!("/var/lib/glusterd/vols/{name}");
-        world.directory(&member, &directory);
+        world.directory(&member, &format!("{directory}/bricks"));
+        for brick in &volume.bricks {
+            world.write(&member, &brick_file(name, brick), "");
+        }
         let bricks = volume
             .bricks
             .iter()
@@ -818,7 +883,10 @@ fn change_bricks(
     for brick in words.iter().filter(|it| **it != "force") {
         assert!(!volume.bricks.iter().any(|it| it == brick));
         match stage(world, run, brick, words.contains(&"force"), &[]) {
-            Ok((node, path)) => world.write(&node, &format!("{path}/.glusterfs/health_check"), ""),
+            Ok((node, path)) => {
+                world.write(&node, &format!("{path}/.glusterfs/health_check"), "");
+                fill(world, &node, path);
+            }
             Err(why) => return run.fails(1, why),
         }
         match volume.bricks.iter_mut().find(|it| Some(it.as_str()) == old) {

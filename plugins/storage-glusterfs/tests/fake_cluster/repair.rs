@@ -51,7 +51,7 @@ fn each_reinstalled_node_is_restored_with_consent() {
         reinstall(&mut lab, node);
         assert!(lab.steps().iter().all(|step| step.node == node));
         assert_eq!(
-            lab.step(&format!("restore:{node}")).disrupts,
+            lab.step(&format!("refill:{node}")).disrupts,
             [Disruption::Data]
         );
         lab.apply();
@@ -139,7 +139,7 @@ fn both_volumes_return_also_after_an_interruption() {
         let mut lab = Lab::<Gluster>::new(fixture.clone());
         reinstall(&mut lab, "storage01");
         assert_eq!(
-            lab.step("disks-restore:storage01").disrupts,
+            lab.step("disks-refill:storage01").disrupts,
             [Disruption::Data]
         );
         lab.crash_after(Some(steps));

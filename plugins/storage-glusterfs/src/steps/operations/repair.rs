@@ -1,29 +1,27 @@
 //! Gives a reinstalled storage node its place back: its UUID, its peers, its bricks and its mounts.
 
 use crate::config::Config;
-use crate::config::layout::{Layout, gluster, storage};
+use crate::config::layout::{Layout, storage};
 use crate::config::offers::UNIT;
-use crate::facts::identity::{self, Identity};
+use crate::facts::identity;
 use crate::facts::pool::{self, Peer};
+use crate::facts::repairs::{self, KEPT, RECORD};
 use crate::facts::server::{self, FOLDER, Server};
 use crate::facts::state::State;
-use crate::facts::status;
-use crate::facts::volume::{self, Listed, Volume, VolumeInfo};
-use crate::steps::operations::new_disk;
-use crate::steps::refusals::{conflicts, places};
+use crate::facts::volume::{self, Volume, VolumeInfo};
+use crate::steps::operations::refill;
+use crate::steps::refusals::conflicts;
 use crate::steps::servers::daemon::{self, Repositories};
-use crate::steps::servers::peers;
+use crate::steps::servers::{disk, peers};
 use crate::steps::volumes::{mounting, tls};
 use arcus_sdk::prelude::*;
 
-/// Exists on a node from the first change of its repair to the last, so that an interrupted repair continues.
-const RECORD: &str = "/var/lib/glusterd/arcus-repair";
 const PEERS: &str = "/var/lib/glusterd/peers";
 
 probes! {
     struct Signs() {
         knows_peers: Observed<bool> = server::has_entries(PEERS.into()),
-        record: Observed<Option<FileFact>> = probe::file(RECORD),
+        record: Observed<Option<FileFact>> = repairs::ask_record(),
         info: Observed<Option<FileFact>> = identity::ask(),
     }
 }
@@ -32,6 +30,8 @@ struct Repair<'a> {
     cluster: &'a Cluster<Config>,
     /// Of the first volume, for the pool.
     state: &'a State<'a>,
+    /// A node that has kept its state.
+    driver: &'a Server<'a>,
     /// The volumes that the driver has.
     volumes: Vec<(&'a State<'a>, &'a Volume)>,
     /// glusterd.info of the driver.
@@ -51,60 +51,116 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
         Err(_) if !storage(cluster).into_iter().any(is_suspect) => return Ok(()),
         states => states?,
     };
-    let refilled = new_disk::plan(cluster, &mut states, |it| !is_suspect(it), plan);
-    let state = &states[0];
-    // The driver must be a node that has kept its state.
-    let driver = state.driver_among(|server| !is_suspect(server.node));
-    let Some((driver, Known(Some(info)))) =
-        driver.map(|driver| (driver, &seen.of(driver.node).info))
+    let Some(driver) = states[0]
+        .driver_among(|it| !it.lacks_state())
+        .map(|it| it.node)
     else {
         return Ok(());
     };
-    let listed = |node: &Node| {
-        driver
-            .known_peers()
-            .iter()
-            .find(|peer| state.identity.is(peer, node))
-    };
-    let suspects = state
-        .servers
-        .iter()
-        .filter(|server| is_suspect(server.node));
-    let lost: Vec<_> = suspects
-        .filter_map(|server| Some((server, listed(server.node)?)))
-        .collect();
-
-    if lost.is_empty() {
+    let Known(Some(info)) = &seen.of(driver).info else {
         return Ok(());
-    }
+    };
+    let mut nodes = storage(cluster);
+    nodes.retain(|node| match is_suspect(node) {
+        true => as_peer(&states[0], driver, node).is_some(),
+        false => states
+            .iter()
+            .any(|it| !refill::lost_on(it, node).is_empty()),
+    });
+    let disks = disk::plan(cluster, &mut states[0], |it| nodes.contains(&it), plan);
+    let volumes = states
+        .iter()
+        .filter_map(|it| Some((it, it.server(driver).volume()?)));
     let mut repair = Repair {
         cluster,
-        state,
-        volumes: states
-            .iter()
-            .filter_map(|it| Some((it, it.server(driver.node).volume()?)))
-            .collect(),
+        state: &states[0],
+        driver: states[0].server(driver),
+        volumes: volumes.collect(),
         info,
         repositories: Repositories::default(),
     };
-    let keys = tls::keys(cluster, state, plan);
-    let mut before = Vec::from_iter(refilled);
-    for (server, peer) in &lost {
-        repair.report_obstacles(server, plan);
-        before.push(
-            repair
-                .rejoin(driver, server, peer, plan)
-                .after(keys.get(&server.node.name)),
-        );
-    }
-    // One node after another, because the commands lock the volume.
-    for (server, _) in &lost {
-        before = vec![repair.restore(driver, server, &before, plan)];
+    let mut before = repair.complete_pool(&nodes, &Vec::from_iter(disks.into_values()), plan);
+    before.extend(refill::plan(cluster, &states, &nodes, &before, plan));
+    for node in nodes.into_iter().filter(|it| is_suspect(it)) {
+        repair.finish(node, &before, plan);
     }
     Ok(())
 }
 
+/// The node as the driver lists it.
+fn as_peer<'s>(state: &'s State, driver: &Node, node: &Node) -> Option<&'s Peer> {
+    let mut peers = state.server(driver).known_peers().iter();
+    peers.find(|peer| state.identity.is(peer, node))
+}
+
 impl Repair<'_> {
+    /// Runs glusterd on these nodes, with all bricks that have their files. `disks`: the steps that mount their disks.
+    fn complete_pool(
+        &mut self,
+        nodes: &[&Node],
+        disks: &[Planned],
+        plan: &mut Plan,
+    ) -> Vec<Planned> {
+        let (cluster, state) = (self.cluster, self.state);
+        let servers = nodes.iter().map(|it| state.server(it));
+        let (reinstalled, members): (Vec<_>, Vec<_>) = servers.partition(|it| it.lacks_state());
+        let mut done = disks.to_vec();
+        for node in nodes {
+            done.extend(self.describe_bricks(node, plan));
+        }
+        let prepared = done.clone();
+        for server in members {
+            done.extend(daemon::directories(
+                &cluster.config,
+                state.layout,
+                server,
+                plan,
+            ));
+            if server.peers == Known(None) {
+                done.push(daemon::run(server, plan).after(&done));
+            }
+        }
+        if reinstalled.is_empty() {
+            return done;
+        }
+        let keys = tls::keys(cluster, state, plan);
+        for server in &reinstalled {
+            self.report_obstacles(server, plan);
+            let peer = as_peer(state, self.driver.node, server.node);
+            let joined = peer.map(|it| self.rejoin(server, it, &prepared, plan));
+            done.extend(joined.map(|it| it.after(keys.get(&server.node.name))));
+        }
+        for server in reinstalled {
+            done.push(self.receive_volumes(server.node, &done, plan));
+        }
+        done
+    }
+
+    /// A failed reset deletes glusterd's file about the brick. Without it, glusterd does not start again.
+    fn describe_bricks(&self, node: &Node, plan: &mut Plan) -> Vec<Planned> {
+        let mut steps = Vec::new();
+        for (state, _) in &self.volumes {
+            let layout = state.layout;
+            for (brick, word) in refill::lost_on(state, node) {
+                let path = format!(
+                    "{FOLDER}/vols/{}/bricks/{}",
+                    layout.volume,
+                    word.replace('/', "-")
+                );
+                if state.server(node).knows_volume == Known(true)
+                    && self.cluster.ask_one(node, probe::file(&path)) == Known(None)
+                {
+                    let copy = file(&path).from_node(self.driver.node, &path).mode(0o600);
+                    steps.push(
+                        plan.file(&layout.id("describe"), node, copy)
+                            .of(repairs::subject(layout, brick)),
+                    );
+                }
+            }
+        }
+        steps
+    }
+
     /// Reports why the node cannot get its place back.
     fn report_obstacles(&self, server: &Server, plan: &mut Plan) {
         let (node, name) = (server.node, &server.node.name);
@@ -120,30 +176,43 @@ impl Repair<'_> {
             plan.problem(problem("gluster.two-pools", message).on(node).help(help));
         }
         for (state, volume) in &self.volumes {
-            self.report_bricks(state, volume, node, plan);
+            let (identity, layout) = (&state.identity, state.layout);
+            let differences = volume.differences(identity, layout);
+            if !differences.is_empty() {
+                plan.problem(conflicts::differs(layout, identity, volume, &differences));
+            }
         }
     }
 
-    /// Reports why a brick of the node cannot be filled again.
-    fn report_bricks(&self, state: &State, volume: &Volume, node: &Node, plan: &mut Plan) {
-        let (config, layout) = (&self.cluster.config, state.layout);
-
-        let differences = volume.differences(&state.identity, layout);
-        if !differences.is_empty() {
-            return plan.problem(conflicts::differs(
-                layout,
-                &state.identity,
-                volume,
-                &differences,
-            ));
+    /// Notes the bricks that have survived. Later, a reset that has failed would look the same.
+    fn record_kept(&self, server: &Server, plan: &mut Plan) -> Option<Planned> {
+        let (node, mut kept) = (server.node, Vec::new());
+        for (state, _) in &self.volumes {
+            let intact = state.layout.on(node).filter(|it| state.is_intact(it));
+            kept.extend(intact.map(|it| it.path.as_str()));
         }
-        for brick in layout.on(node).filter(|it| !state.is_intact(it)) {
-            places::report_lost(config, state, brick, plan);
-        }
+        let mounted = refill::are_mounted(self.state, self.state.layout.on(node));
+        server.repair.is_known_and(Option::is_none).then(|| {
+            plan.line(
+                KEPT,
+                node,
+                RECORD,
+                KEPT,
+                format!("{KEPT}={}", kept.join(",")),
+            )
+            .title("record which bricks still have their files")
+            .known(&mounted)
+        })
     }
 
     /// Starts glusterd with its old UUID and peers. They then send it the volume.
-    fn rejoin(&mut self, driver: &Server, server: &Server, own: &Peer, plan: &mut Plan) -> Planned {
+    fn rejoin(
+        &mut self,
+        server: &Server,
+        own: &Peer,
+        disks: &[Planned],
+        plan: &mut Plan,
+    ) -> Planned {
         let node = server.node;
         let mut before = daemon::install(
             &self.cluster.config,
@@ -153,9 +222,14 @@ impl Repair<'_> {
             plan,
         );
         let folder = plan.directory("folder", node, FOLDER, 0o755).after(&before);
+        let kept = self
+            .record_kept(server, plan)
+            .map(|it| it.after(disks).after([&folder]));
         let record = plan.line("record", node, RECORD, "uuid", format!("uuid={}", own.uuid));
         let record = record
             .title(format!("record the repair in {RECORD}"))
+            .after(disks)
+            .after(&kept)
             .after([&folder]);
         // glusterd can refuse to start if the directory of a brick is missing.
         for (state, _) in &self.volumes {
@@ -175,7 +249,7 @@ impl Repair<'_> {
         let files = if has_joined {
             Vec::new()
         } else {
-            self.state_files(driver, own)
+            self.state_files(own)
         };
         if !has_joined {
             before.push(plan.directory("peers", node, PEERS, 0o755).after([&record]));
@@ -193,12 +267,12 @@ impl Repair<'_> {
             .until([pool::ask().on(node)], "glusterd answers", pool::CONNECT_S)
             .title(format!("run glusterd with the old UUID of {}", node.name))
             .disrupts(Disruption::Data)
-            .after(before.iter().chain([&record]))
+            .after(before.iter().chain(disks).chain([&record]))
     }
 
     /// Paths and contents of the files from which glusterd reads its UUID and its peers.
-    fn state_files(&self, driver: &Server, own: &Peer) -> Vec<(String, String)> {
-        let text = self.info.text();
+    fn state_files(&self, own: &Peer) -> Vec<(String, String)> {
+        let (driver, text) = (self.driver, self.info.text());
         let mut info = format!("UUID={}\n", own.uuid);
         // Without it, glusterd assumes the oldest version, and its peers refuse it.
         if let Some(version) = parse::assignments(&text, "operating-version").last() {
@@ -232,15 +306,9 @@ impl Repair<'_> {
         files
     }
 
-    /// Waits until the node is in the pool, then restores its bricks and its mounts. Returns the last step.
-    fn restore(
-        &mut self,
-        driver: &Server,
-        server: &Server,
-        before: &[Planned],
-        plan: &mut Plan,
-    ) -> Planned {
-        let (cluster, node) = (self.cluster, server.node);
+    /// Waits until the node is in the pool, and runs the bricks that it has kept. Returns the last step.
+    fn receive_volumes(&self, node: &Node, before: &[Planned], plan: &mut Plan) -> Planned {
+        let (cluster, driver) = (self.cluster, self.driver);
         let name = &cluster.config.volume;
         let mut requests = pool::ask_all(cluster, driver.node);
         requests.extend(
@@ -267,87 +335,33 @@ impl Repair<'_> {
                 .title(format!("restart glusterd with the volume {name}"))
                 .disrupts(Disruption::Data)
                 .after([&received]);
-            last = self.restore_volumes(node, last, plan);
         }
-        plan.absent("repaired", node, RECORD).after([&last])
-    }
-
-    /// Restores all bricks of the node, and then its mounts. Returns the last step.
-    fn restore_volumes(&mut self, node: &Node, mut last: Planned, plan: &mut Plan) -> Planned {
-        for (state, volume) in &self.volumes {
-            let bricks = volume
-                .bricks
-                .iter()
-                .filter(|brick| state.identity.keeper(brick) == Some(&node.name));
-            for (place, brick) in bricks.enumerate() {
-                last = Self::restore_brick(state.layout, state.server(node), brick, place, plan)
-                    .after([&last]);
-            }
-        }
-        // `apply` would take a storage node without its mount for one whose roles have changed.
-        if let Some(client) = self
-            .state
-            .clients
-            .iter()
-            .find(|client| client.node.name == node.name)
-        {
-            let installed = mounting::install_client(
-                &self.cluster.config,
-                client,
-                &mut self.repositories,
-                plan,
-            );
-            for (state, _) in &self.volumes {
-                last = mounting::mount_volume(self.cluster, state, client, &installed, &last, plan);
+        for (state, _) in &self.volumes {
+            for brick in state.layout.on(node) {
+                let mounted = refill::are_mounted(self.state, [brick]);
+                if state.is_intact(brick) || mounted.known().is_none() {
+                    let online = refill::wait_until_online(state.layout, node, brick, plan);
+                    last = online.known(&mounted).after([&last]);
+                }
             }
         }
         last
     }
 
-    /// glusterd starts a brick whose disk has survived. An empty one is reset: the others then count it as out of date,
-    /// so no client reads from it, and GlusterFS copies all files to it.
-    fn restore_brick(
-        layout: &Layout,
-        server: &Server,
-        brick: &Listed,
-        place: usize,
-        plan: &mut Plan,
-    ) -> Planned {
-        let (node, path, name) = (server.node, &brick.path, layout.volume.as_str());
-        let requests = [
-            probe::query("bricks", [name]).on(node),
-            identity::ask().on(node),
-        ];
-        let step = if server.marks.iter().any(|mark| mark.path == *path) {
-            plan.wait(&layout.id("restore"), node, requests, &online(path), 60)
-        } else {
-            let word = format!("{}:{path}", brick.host);
-            let argv = gluster(&[
-                "volume",
-                "reset-brick",
-                name,
-                &word,
-                &word,
-                "commit",
-                "force",
-            ]);
-            plan.command(&layout.id("restore"), node, argv)
-                .until(requests, online(path), 60)
-                .title(format!(
-                    "reset the brick {path}, and heal it from the other copies"
-                ))
-                .disrupts(Disruption::Data)
-                .timeout_s(180)
-        };
-        match place {
-            0 => step,
-            _ => step.of(format!("brick-{}@{}", place + 1, node.name)),
+    /// Mounts the volumes, and ends the repair. `apply` would take a storage node without its mount for one whose roles
+    /// have changed.
+    fn finish(&mut self, node: &Node, before: &[Planned], plan: &mut Plan) {
+        let mut last = plan.join("bricks-restored", node, before);
+        let client = self.state.clients.iter().find(|it| it.node == node);
+        if let Some(client) = client.filter(|_| !self.volumes.is_empty()) {
+            let config = &self.cluster.config;
+            let installed = mounting::install_client(config, client, &mut self.repositories, plan);
+            for (state, _) in &self.volumes {
+                last = mounting::mount_volume(self.cluster, state, client, &installed, &last, plan);
+            }
         }
+        plan.absent("repaired", node, RECORD).after([&last]);
     }
-}
-
-pub fn online(path: &str) -> String {
-    format!("the brick {path} is online")
 }
 
 /// Evaluates `rejoined` and `restart`: the node is connected to its peers, and has the volumes that the goal asks for.
@@ -361,26 +375,4 @@ pub fn has_rejoined(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         }
     }
     met()
-}
-
-/// Evaluates `restore`: the brick that the goal names runs on the node that was asked.
-pub fn is_online(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match runs(cluster, case, online)? {
-        true => met(),
-        false => unmet("the brick is not online"),
-    }
-}
-
-/// Whether the brick of a goal runs. `describe` gives the text of the goal from the path of the brick.
-pub fn runs(
-    cluster: &Cluster<Config>,
-    case: &Case<'_>,
-    describe: fn(&str) -> String,
-) -> GoalResult<bool> {
-    let bricks = status::online(case.query("bricks")?).unwrap_or_default();
-    let node = case.raw(0).map(|(request, _)| request.node.as_str());
-    let identity = Identity::of_case(cluster, case);
-    Ok(bricks
-        .iter()
-        .any(|it| identity.keeper(it) == node && describe(&it.path) == case.expect))
 }

@@ -85,6 +85,10 @@ fn connected_to(cluster: &Cluster<Config>, state: &State, host: &str) -> Option<
 fn report_pools(state: &State, plan: &mut Plan) {
     let (identity, driver) = (&state.identity, state.driver());
     for server in &state.servers {
+        if server.repair.is_known_and(Option::is_some) {
+            plan.problem(half_repaired(server.node));
+            continue;
+        }
         let Known(Some(own)) = &driver.peers else {
             continue;
         };
@@ -146,7 +150,12 @@ fn report_clients(cluster: &Cluster<Config>, state: &State, plan: &mut Plan) {
         }
     }
     if state.existence == Existence::Exists && layout.purpose == Purpose::Shared {
-        let nodes = state.servers.iter().map(|server| server.node);
+        // A node that is being repaired gets its mount last.
+        let nodes = state
+            .servers
+            .iter()
+            .filter(|it| !it.lacks_state())
+            .map(|it| it.node);
         let keepers: Vec<&Node> = nodes
             .filter(|node| layout.on(node).any(|it| !state.is_new(it)))
             .collect();
@@ -163,6 +172,13 @@ fn reinstalled(node: &Node) -> Problem {
         "{name} is in the GlusterFS pool, but its own glusterd knows no pool; perhaps the machine was reinstalled"
     );
     problem("gluster.reinstalled", message).on(node).help(format!("mount the disk of its brick, then restore its place: `arcus repair --accept data-loss:{name}`"))
+}
+
+fn half_repaired(node: &Node) -> Problem {
+    let name = &node.name;
+    let message = format!("the repair of {name} is not finished");
+    let help = format!("continue it: `arcus repair --accept data-loss:{name}`");
+    problem("gluster.reinstalled", message).on(node).help(help)
 }
 
 fn warn_of_risks(state: &State, plan: &mut Plan) {

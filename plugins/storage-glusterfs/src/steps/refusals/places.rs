@@ -44,7 +44,8 @@ pub fn report(cluster: &Cluster<Config>, state: &State, plan: &mut Plan) {
         }
     }
     for (_, new) in state.change.iter().flat_map(|it| &it.moved) {
-        require_copy(state, new, plan);
+        // The apply starts stopped bricks before it replaces one.
+        require_copy(state, new, |_| true, plan);
     }
 }
 
@@ -69,7 +70,7 @@ pub fn report_lost(config: &Config, state: &State, brick: &Brick, plan: &mut Pla
             plan.problem(problem.on(node));
         }
     }
-    if holds_something(place) {
+    if holds_something(place) && !server.has_mark(brick) {
         let message = format!("{path} on {name} is not empty, and is not a brick");
         let help = "move its files away, then run `arcus repair`";
         plan.problem(
@@ -78,24 +79,50 @@ pub fn report_lost(config: &Config, state: &State, brick: &Brick, plan: &mut Pla
                 .help(help),
         );
     }
-    require_copy(state, brick, plan);
 }
 
-/// Another brick of its replica set must have the content of the files.
-fn require_copy(state: &State, brick: &Brick, plan: &mut Plan) {
+/// Refuses to fill a brick while another one of its set is away. The remaining one may not be healed yet, and only the
+/// absent one would know. Two bricks without the files would then have the quorum.
+pub fn require_copy(state: &State, brick: &Brick, runs: impl Fn(&Brick) -> bool, plan: &mut Plan) {
     let Brick { node, path, .. } = brick;
-    if !state
-        .copies_of(brick)
-        .any(|it| !it.arbiter && state.is_intact(it))
-    {
-        let message = format!("no node that answers has a full copy of {path} on {node}");
-        let help = "start the other storage nodes and mount the disks of their bricks, then run this command again";
-        plan.problem(
-            problem("gluster.no-copy", message)
-                .on(node.as_str())
-                .help(help),
-        );
-    }
+    let copies = || state.copies_of(brick);
+    let only = |other: &Brick, sign: &str| {
+        format!(
+            "{} {sign}, and may have the only full copy of {path} on {node}",
+            other.node
+        )
+    };
+    let (message, first) =
+        if let Some(other) = copies().find(|it| state.place(it).0.os.known().is_none()) {
+            (
+                only(other, "does not answer"),
+                format!(
+                    "start {}, or reinstall it if its files are lost",
+                    other.node
+                ),
+            )
+        } else if !copies().any(|it| !it.arbiter && state.is_intact(it)) {
+            (
+                format!("no node that answers has a full copy of {path} on {node}"),
+                "mount the disks of the other storage nodes".into(),
+            )
+        } else if let Some(other) = copies().find(|it| state.is_intact(it) && !runs(it)) {
+            (
+                only(other, "has a brick that is not online"),
+                format!(
+                    "check the network of {}, and run `systemctl restart glusterd` there",
+                    other.node
+                ),
+            )
+        } else {
+            return;
+        };
+    let help = format!("{first}; then run this command again");
+    plan.problem(
+        problem("gluster.no-copy", message)
+            .on(node.as_str())
+            .help(help),
+    );
 }
 
 /// The next step for a new brick that has files.

@@ -4,5 +4,6 @@ pub mod clones;
 pub mod daemon;
 pub mod disk;
 pub mod failover;
+pub mod old_copy;
 pub mod peers;
 pub mod unit;
