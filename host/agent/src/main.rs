@@ -10,9 +10,9 @@ mod compat;
 mod config;
 mod controller;
 mod credentials;
+mod lift;
 mod metrics;
 mod node;
-mod replaced;
 mod state;
 
 use std::process::ExitCode;
@@ -22,7 +22,7 @@ use anyhow::{Result, bail};
 
 use crate::config::Config;
 
-const USAGE: &str = "usage: arcus-agent controller NODE | node NODE | pause | resume | export VOLUME | repair VOLUME | trim | credentials write|check KUBECONFIG | replaced NODE KUBECONFIG";
+const USAGE: &str = "usage: arcus-agent controller NODE | node NODE | pause | resume | export VOLUME | repair VOLUME | trim | credentials write|check KUBECONFIG | replaced NODE KUBECONFIG | restored KUBECONFIG";
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
@@ -53,7 +53,8 @@ async fn run(arguments: &[&str]) -> Result<()> {
         ["trim"] => node::volumes::disks::trim::all(&Config::load()?),
         ["credentials", "write", kubeconfig] => credentials::write(kubeconfig).await,
         ["credentials", "check", kubeconfig] => credentials::check(kubeconfig).await,
-        ["replaced", name, kubeconfig] => replaced::forget(name, kubeconfig).await,
+        ["replaced", name, kubeconfig] => lift::replaced(&Config::load()?, name, kubeconfig).await,
+        ["restored", kubeconfig] => lift::restored(kubeconfig).await,
         _ => bail!(USAGE),
     }
 }

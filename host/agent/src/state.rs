@@ -36,6 +36,8 @@ pub const FORMAT: u32 = 1;
 pub struct State {
     /// By the name of the node.
     pub lost: BTreeMap<String, Lost>,
+    /// The time of each node's last fence, also after its end: [`Lost::since`].
+    pub last_fences: BTreeMap<String, String>,
     /// Folders of deleted volumes, each with the node that moves it away.
     pub deleted: BTreeMap<String, String>,
     /// Folders of new volumes, each with the node that creates it.
@@ -63,6 +65,12 @@ pub struct Lost {
     pub declared: bool,
     /// It is no longer in the cluster file, so it never rejoins.
     pub removed: bool,
+    /// A new machine has its place, and has not joined yet.
+    pub replaced: bool,
+    /// Its fence is from before a restore of etcd. Kubernetes no longer knows that its pods were replaced.
+    pub recovered: bool,
+    /// Only on a server of the storage: [`State::last_fences`] has had this fence. Earlier releases note none.
+    pub noted: bool,
     /// Ids of the pods that were deleted after the fence.
     pub pods: BTreeSet<String>,
     /// It gives no sign at all. A node that has only lost the API is not silent.
@@ -114,9 +122,29 @@ impl State {
         );
         Ok(Self {
             lost: field(map, "lost")?,
+            last_fences: field(map, "last-fences")?,
             deleted: field(map, "deleted")?,
             new: field(map, "new")?,
         })
+    }
+
+    /// Replaces the lost nodes, and notes their fences.
+    pub fn write_lost(map: &mut ConfigMap, lost: &BTreeMap<String, Lost>) -> Result<()> {
+        let mut last: BTreeMap<String, String> = field(map, "last-fences")?;
+        let fences = lost.iter().filter(|(_, it)| it.is_blocked());
+        last.extend(fences.map(|(node, it)| (node.clone(), it.since.clone())));
+        let data = map.data.get_or_insert_default();
+        data.insert("format".into(), FORMAT.to_string());
+        data.insert("lost".into(), serde_json::to_string(lost)?);
+        data.insert("last-fences".into(), serde_json::to_string(&last)?);
+        Ok(())
+    }
+
+    /// Whether this state has, or has had, this fence. One from an older snapshot of etcd has not, and cannot lift it.
+    pub fn knows(&self, node: &str, fence: &Lost) -> bool {
+        self.last_fences
+            .get(node)
+            .is_some_and(|last| *last >= fence.since)
     }
 }
 
@@ -135,6 +163,9 @@ pub struct Report {
     pub addresses: BTreeSet<IpAddr>,
     /// Fences that it enforces, also after a reboot: [`Lost::id`].
     pub fences: BTreeSet<String>,
+    /// Those of them that a restore of etcd has removed from the state, by node.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub forgotten: BTreeMap<String, Lost>,
     /// It has ended these pods and its mount: [`Lost::cleanup_id`].
     pub cleaned: Option<String>,
     /// The shared directory and the place for disks work.

@@ -4,6 +4,7 @@ mod addresses;
 mod config;
 mod drill_app;
 mod drills;
+mod lift;
 mod lost;
 mod objects;
 mod outage_limits;
@@ -40,7 +41,8 @@ impl Plugin for Agent {
             .on("issue", plan::is_issued)
             .on("works", plan::works)
             .on("declare-off", lost::is_declared_off)
-            .on("replaced", lost::is_forgotten)
+            .on("replaced", lift::is_lifted)
+            .on("restored", lift::is_restored)
             .on("repair-disk", volumes::is_repaired)
             .on("placed", drills::are_placed)
             .on("moved", drills::have_moved)
@@ -53,8 +55,24 @@ impl Plugin for Agent {
     }
 
     fn repair(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        let lifted = lift::repair(cluster, plan)?;
+        if !lifted.is_empty() {
+            // The controller of release 5 would fence the new machine for a pod that the old one has left.
+            let updated = plan::update_controllers(cluster, plan);
+            for step in lifted {
+                step.after(&updated);
+            }
+        }
         volumes::repair(cluster, plan);
         Ok(())
+    }
+
+    fn restore(
+        cluster: &Cluster<Config>,
+        request: &RestoreRequest,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        Ok(lift::restore(cluster, request, plan)?)
     }
 
     fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
@@ -108,4 +126,4 @@ impl Plugin for Agent {
     }
 }
 
-arcus_sdk::export!(agent + requirements + membership + fencing + pending + drills + downloads + maintenance + health: Agent);
+arcus_sdk::export!(agent + requirements + membership + fencing + pending + drills + downloads + maintenance + restore + health: Agent);

@@ -1,8 +1,7 @@
 //! Lost nodes: shows them in `arcus status`, and lets the operator declare that one is off.
 
 use crate::config::Config;
-use crate::state::{Lost, State};
-use crate::units::PROGRAM;
+use crate::state::State;
 use arcus_kubernetes::addon::Addon;
 use arcus_kubernetes::{api, layout};
 use arcus_sdk::prelude::*;
@@ -24,50 +23,6 @@ pub fn pending(cluster: &Cluster<Config>) -> Result<Vec<Problem>, Vec<Problem>> 
 
 pub fn look(cluster: &Cluster<Config>, addon: Addon<'_>) -> Observed<State> {
     cluster.ask_node(addon.leader, State::ask())
-}
-
-/// Lifts the fences that would keep these machines from mounting. They have no agent, so they are not the fenced ones.
-/// `installed`: the step after which the leader has the program.
-pub fn forget_replaced(
-    cluster: &Cluster<Config>,
-    addon: Addon<'_>,
-    bare: &[&Node],
-    installed: &Planned,
-    plan: &mut Plan,
-) {
-    let Known(state) = look(cluster, addon) else {
-        return;
-    };
-    let is_replaced = |lost: &Lost| {
-        bare.iter()
-            .any(|node| lost.addresses.contains(&node.address))
-    };
-    for (name, _) in state
-        .lost
-        .iter()
-        .filter(|(_, lost)| lost.is_fenced() && is_replaced(lost))
-    {
-        let requests = State::requests(addon.leader);
-        plan.command(
-            "replaced",
-            addon.leader,
-            [PROGRAM, "replaced", name, &addon.offer.kubeconfig],
-        )
-        .until(requests, format!("{name} has no fence"), 10)
-        .of(name)
-        .title(format!(
-            "lift the fence of {name}, whose address a new machine has"
-        ))
-        .after([installed]);
-    }
-}
-
-/// Evaluates `replaced`.
-pub fn is_forgotten(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match State::of_goal(case)?.lost.get(case.subject()) {
-        Some(lost) if lost.is_fenced() => unmet("it is fenced"),
-        _ => met(),
-    }
 }
 
 /// Without its node, Kubernetes would replace the pods that wait for a fence.

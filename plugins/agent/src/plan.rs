@@ -3,7 +3,7 @@
 use crate::config::Config;
 use crate::state::State;
 use crate::units::{self, AGENT, CONTROLLER, FOLDER, PROGRAM, VOLUMES};
-use crate::{lost, objects, settings, verify};
+use crate::{lift, objects, settings, verify};
 use arcus_kubernetes::addon::Addon;
 use arcus_kubernetes::{api, layout};
 use arcus_sdk::{DISK_DIRECTORY, prelude::*};
@@ -82,14 +82,19 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
         problem("agent.outside", message).help("give it the role `control-plane`")
     })?;
     let issued = create_accounts(cluster, addon, own, plan);
-    let mut bare = nodes.clone();
-    bare.retain(|node| agents.of(node).is_known_and(Option::is_none));
-    if !bare.is_empty() && !bare.contains(&leader) {
-        lost::forget_replaced(cluster, addon, &bare, own, plan);
-    }
+    let bare = lift::without_agent(cluster, agents);
+    let controllers = nodes.iter().zip(&installed).filter(|(node, _)| {
+        layout::is_control_plane(node) && systems.of(node).known().is_some() && !bare.contains(node)
+    });
+    let controllers = Vec::from_iter(controllers.map(|(_, step)| step.clone()));
+    let lifted = lift::replaced(cluster, addon, &bare, Some(&controllers), plan)?;
     for (node, installed) in nodes.iter().zip(&installed) {
         let is_new = !(agents.of(node)).is_known_and(|it| it.as_ref().is_some_and(|it| it.enabled));
         let started = run(cluster, leader, node, is_new, [installed, &issued], plan);
+        // A new agent would end the fence that has its name.
+        for step in started.iter().filter(|_| is_new) {
+            step.clone().after(&lifted);
+        }
         let requests = State::requests(leader);
         let works = plan
             .wait("works", node, requests, "the agent reports", WORKS_S)
@@ -194,15 +199,25 @@ fn volumes_switched_off(cluster: &Cluster<Config>, facts: &Facts) -> Option<Prob
     Some(refusal.at("/volumes").help(help))
 }
 
-/// Copies the program and the settings. Returns the last step.
-fn install(
-    cluster: &Cluster<Config>,
-    node: &Node,
-    os: &Observed<Os>,
-    has_agent: bool,
-    settings: &str,
-    plan: &mut Plan,
-) -> Planned {
+/// Gives the running controllers today's program, and leaves their settings as they are.
+pub fn update_controllers(cluster: &Cluster<Config>, plan: &mut Plan) -> Vec<Planned> {
+    let nodes = layout::control_planes(cluster);
+    let running = cluster.ask_each(nodes.clone(), probe::service(CONTROLLER));
+    let systems = cluster.ask_each(nodes.clone(), probe::os());
+    let runs = |node: &&Node| {
+        running
+            .of(node)
+            .is_known_and(|it| it.as_ref().is_some_and(|it| it.active))
+    };
+    Vec::from_iter(nodes.into_iter().filter(runs).map(|node| {
+        let copied = copy_program(node, systems.of(node), plan);
+        plan.service("run-controller", node, CONTROLLER)
+            .newer_than([PROGRAM])
+            .after([&copied])
+    }))
+}
+
+fn copy_program(node: &Node, os: &Observed<Os>, plan: &mut Plan) -> Planned {
     let artifact = match os.known().map(|os| os.arch.as_str()) {
         Some("aarch64") => "agent-arm64",
         Some("x86_64") | None => "agent-amd64",
@@ -217,8 +232,20 @@ fn install(
         }
     };
     let program = file(PROGRAM).artifact(artifact).mode(0o755);
+    plan.file("program", node, program).known(os).timeout_s(600)
+}
+
+/// Copies the program and the settings. Returns the last step.
+fn install(
+    cluster: &Cluster<Config>,
+    node: &Node,
+    os: &Observed<Os>,
+    has_agent: bool,
+    settings: &str,
+    plan: &mut Plan,
+) -> Planned {
     let mut done = vec![
-        plan.file("program", node, program).known(os).timeout_s(600),
+        copy_program(node, os, plan),
         plan.directory("folder", node, FOLDER, 0o755),
     ];
     // An older node may be offline, with a bundle that lacks the package. It then rejects no connections to lost pods.

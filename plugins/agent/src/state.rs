@@ -40,7 +40,7 @@ pub struct State {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct Lost {
-    since: String,
+    pub since: String,
     phase: String,
     reason: String,
     waits: String,
@@ -182,6 +182,11 @@ impl State {
 impl Lost {
     pub fn is_fenced(&self) -> bool {
         self.phase == "fenced"
+    }
+
+    /// The storage refuses it, or is about to.
+    pub fn is_blocked(&self) -> bool {
+        self.is_fenced() || self.phase == "fencing"
     }
 
     /// It has left the cluster, and stays fenced. Nothing waits for it.

@@ -21,7 +21,7 @@ use super::pods::{self, Leaves, Placed};
 use super::{Controller, attachments, now, removed, together};
 use crate::client::answer;
 use crate::config::{Config, Member};
-use crate::state::{FORMAT, Lost, Phase, Report, STATE, State};
+use crate::state::{Lost, Phase, Report, STATE, State};
 
 /// After an outage of the API, nodes get this time to report again.
 const SETTLE: Duration = Duration::from_secs(3);
@@ -40,7 +40,7 @@ struct Round<'a> {
 pub async fn reconcile(own: &Controller) -> Result<()> {
     let maps = Api::<ConfigMap>::default_namespaced(own.client.clone());
     let mut map = answer(maps.get(STATE)).await?;
-    let before = State::of(&map)?.lost;
+    let before = with_forgotten(own, State::of(&map)?);
     // Without an `await` in between: each node must be either removed or a member.
     let (mut after, members) = (removed::decide(own, &before), own.config.pod_nodes());
     let holders = attachments::holders(own);
@@ -58,17 +58,37 @@ pub async fn reconcile(own: &Controller) -> Result<()> {
         forget_moved_addresses(own, &mut after).await;
     }
     if !(before.is_empty() && after.is_empty()) {
-        let data = map.data.get_or_insert_default();
-        data.insert("format".into(), FORMAT.to_string());
-        data.insert("lost".into(), serde_json::to_string(&after)?);
+        State::write_lost(&mut map, &after)?;
         answer(maps.replace(STATE, &PostParams::default(), &map)).await?;
     }
     let act = async |round: &Round<'_>| {
         let name = &round.member.name;
         round.announce(own, before.get(name));
+        // A node that has joined again has a new object, whose taints do not show the placeholder.
+        if round.lost.is_none() && before.contains_key(name) {
+            nodes::vacate(&own.client, name).await?;
+        }
         round.act(own).await.context(name.clone())
     };
     together(rounds.iter().map(act)).await.map(drop)
+}
+
+/// The lost nodes, with the fences that servers have kept through a restore of etcd. These need a new confirmation.
+fn with_forgotten(own: &Controller, mut state: State) -> BTreeMap<String, Lost> {
+    let servers = own
+        .config
+        .nodes
+        .iter()
+        .filter(|it| own.config.is_server(&it.name));
+    let reports = servers.filter_map(|it| own.cache.report(&it.name));
+    for (node, mut lost) in reports.flat_map(|it| it.forgotten) {
+        if !state.knows(&node, &lost) {
+            (lost.phase, lost.recovered) = (Phase::Fencing, true);
+            state.last_fences.insert(node.clone(), lost.since.clone());
+            state.lost.insert(node, lost);
+        }
+    }
+    state.lost
 }
 
 /// Some pod networks let a pod take its address to another node. Each round looks at the pods of one such node.
@@ -160,6 +180,8 @@ impl<'a> Round<'a> {
             is_silent: loss.is_some() && node.is_some() && own.detector.is_silent(name),
             loss,
             declared_off,
+            is_replaced: lost.as_ref().is_some_and(|it| it.replaced),
+            is_recovered: lost.as_ref().is_some_and(|it| it.recovered),
             needs_fence: has_volumes || has(Leaves::AfterFence),
             has_foreign_volumes: has(Leaves::AfterOperator),
             refused_by: enforced_by.iter().filter(runs).cloned().collect(),
@@ -218,6 +240,7 @@ impl<'a> Round<'a> {
             lost.pods.extend(self.released().map(|pod| pod.uid.clone()));
         }
         lost.blocks_pods = match phase {
+            Phase::Lost if lost.replaced => false,
             Phase::Lost | Phase::Fencing => facts.needs_fence || facts.has_foreign_volumes,
             Phase::Fenced => facts.has_foreign_volumes && !facts.declared_off,
             Phase::Rejoining => false,
@@ -292,7 +315,7 @@ impl<'a> Round<'a> {
             false => Ok(()),
         };
         if let Some(node) = &self.node {
-            nodes::mark(own, node, &marks).await?;
+            nodes::mark(&own.client, node, &marks).await?;
             if is_fenced && is_lost && !marks.out_of_service {
                 nodes::release_volumes(own, node).await?;
             }

@@ -15,7 +15,7 @@ mod gauges;
 mod host_paths;
 mod links;
 mod local;
-mod nodes;
+pub mod nodes;
 mod phases;
 mod pods;
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use k8s_openapi::api::core::v1::{Node, Pod, Taint};
 use kube::api::{DeleteParams, Patch, PatchParams, PostParams};
-use kube::{Api, ResourceExt as _};
+use kube::{Api, Client, ResourceExt as _};
 use serde_json::json;
 
 use super::Controller;
@@ -74,7 +74,7 @@ pub async fn release_volumes(own: &Controller, node: &Node) -> Result<()> {
 }
 
 /// Sets and removes the agent's taints. Fails if the node has changed in between.
-pub async fn mark(own: &Controller, node: &Node, marks: &Marks) -> Result<()> {
+pub async fn mark(client: &Client, node: &Node, marks: &Marks) -> Result<()> {
     let taint = |key: &str, value: &str| Taint {
         key: key.into(),
         value: Some(value.into()),
@@ -98,24 +98,25 @@ pub async fn mark(own: &Controller, node: &Node, marks: &Marks) -> Result<()> {
     let name = node.name_any();
     // Before the taint goes, because only the taint shows that there may be a placeholder.
     if marks.unavailable.is_none() {
-        let pods = Api::<Pod>::default_namespaced(own.client.clone());
-        done(pods.delete(
-            &placeholder(&name),
-            &DeleteParams::default().grace_period(0),
-        ))
-        .await?;
+        vacate(client, &name).await?;
     }
     let patch = Patch::Merge(json!({
         "metadata": { "resourceVersion": node.resource_version() },
         "spec": { "taints": wanted },
     }));
-    let nodes = Api::<Node>::all(own.client.clone());
+    let nodes = Api::<Node>::all(client.clone());
     answer(nodes.patch(&name, &PatchParams::default(), &patch)).await?;
     Ok(())
 }
 
 fn placeholder(node: &str) -> String {
     format!("unavailable-{node}")
+}
+
+/// Deletes the pod of [`occupy`].
+pub async fn vacate(client: &Client, node: &str) -> Result<()> {
+    let pods = Api::<Pod>::default_namespaced(client.clone());
+    done(pods.delete(&placeholder(node), &DeleteParams::default().grace_period(0))).await
 }
 
 /// Keeps also those pods away that tolerate all taints. The scheduler would prefer this node for them, because it is

@@ -16,6 +16,10 @@ pub struct Facts {
     pub is_silent: bool,
     /// The operator has declared that it is off.
     pub declared_off: bool,
+    /// A new machine has its place. It cannot write before it has joined.
+    pub is_replaced: bool,
+    /// Its fence is from before a restore of etcd, so its old pods must end even if it seems healthy.
+    pub is_recovered: bool,
     /// It has pods or volumes that must not be in two places.
     pub needs_fence: bool,
     /// It has pods whose volumes no fence of Arcus covers.
@@ -36,9 +40,11 @@ pub struct Facts {
 pub fn next(phase: Phase, facts: &Facts, fence: Option<&Fence>) -> Option<Phase> {
     let is_lost = facts.loss.is_some();
     Some(match phase {
+        Phase::Lost if facts.is_replaced && is_lost => Phase::Lost,
         Phase::Lost | Phase::Fencing if facts.declared_off => Phase::Fenced,
         // Also if it is back: its pods have lost their locks.
         Phase::Fencing if holds(fence, &facts.enforced_by) => Phase::Fenced,
+        Phase::Fencing if facts.is_recovered => Phase::Fencing,
         // Later phases ignore it: only a node whose fence is lifted can find out that its link is back.
         Phase::Lost | Phase::Fencing if facts.lacks_storage && fence.is_some() => Phase::Fencing,
         Phase::Lost | Phase::Fencing if !is_lost => return None,
@@ -67,6 +73,7 @@ pub fn waits(name: &str, lost: &Lost, facts: &Facts, fence: Option<&Fence>) -> S
         false => format!("if it is off, run `arcus node fence {name}`"),
     };
     match lost.phase {
+        Phase::Lost if facts.is_replaced => "it has a new machine, which `arcus apply` adds".into(),
         Phase::Lost if facts.needs_fence => {
             format!("pods with state wait, because the storage has no fence; {decide}")
         }
@@ -145,6 +152,19 @@ mod tests {
         assert!(why.contains("no fence") && why.contains("`arcus node fence k1`"));
         facts.declared_off = true;
         assert_eq!(next(Phase::Lost, &facts, None), Some(Fenced));
+    }
+
+    #[test]
+    fn a_new_machine_is_not_fenced_for_the_pods_of_the_old_one() {
+        let fence = Config::example("k1").fence;
+        let mut facts = Facts {
+            is_replaced: true,
+            declared_off: true,
+            ..lost_with(&[])
+        };
+        assert_eq!(next(Phase::Lost, &facts, fence.as_ref()), Some(Phase::Lost));
+        (facts.loss, facts.declared_off) = (None, false);
+        assert_eq!(next(Phase::Lost, &facts, fence.as_ref()), None);
     }
 
     /// All combinations of facts.

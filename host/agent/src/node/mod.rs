@@ -131,7 +131,7 @@ impl Agent {
     async fn exchange(&mut self) -> Result<()> {
         let state = self.read_state().await?;
         self.unreachable.set(&state.lost);
-        let (fences, lost) = (self.fences, state.lost.clone());
+        let (fences, lost) = (self.fences, self.fences.wanted(&state));
         let enforced = spawn_blocking(move || fences.set(lost)).await?;
         let own = &self.config.own;
         let report = self.report(&state);
@@ -191,6 +191,7 @@ impl Agent {
         };
         Report {
             fences: self.fences.enforced(),
+            forgotten: self.fences.forgotten(state),
             cleaned: cleaned.map(state::Lost::cleanup_id),
             mounted: self.mount.health().is_ok(),
             disconnected: self.mount.is_disconnected(),

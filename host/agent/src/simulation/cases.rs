@@ -45,6 +45,15 @@ fn a_fence_holds_when_a_server_loses_its_rules() {
 }
 
 #[test]
+fn a_restore_of_etcd_lifts_no_fence() {
+    // The node returns long after the restore, or with it.
+    for end in [40, 26] {
+        let scenario = Scenario::new(Deployment, K1).with(ApiCut, K1, 4..end);
+        survives(scenario.with(OldState, K1, 26..30));
+    }
+}
+
+#[test]
 fn a_removed_node_stays_fenced() {
     // After its fence, and before it counts as lost.
     for removal in [20..21, 6..7] {

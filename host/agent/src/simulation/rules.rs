@@ -4,7 +4,9 @@ use std::net::IpAddr;
 
 use super::links::{self, CUT, History};
 use super::objects::Resource;
-use super::scenario::Kind::{AgentStop, ControllerStop, DiskFull, Migration, Removal, SlowApi};
+use super::scenario::Kind::{
+    AgentStop, ControllerStop, DiskFull, Migration, OldState, Removal, SlowApi,
+};
 use super::scenario::{Millis, NAMES, SECOND, SERVERS, Writer};
 use super::storage::is_quorum;
 use super::workloads::App;
@@ -155,7 +157,8 @@ impl Rules {
 
     fn keeps_old_mount(&mut self, world: &World, node: usize) -> bool {
         let (old, now) = (&mut self.fenced_mounts[node], world.nodes[node].mounts);
-        if world.phase(node) == Some(Phase::Fenced) {
+        // After a restore, only the servers know the fence for a moment.
+        if world.phase(node) == Some(Phase::Fenced) || world.has(node, OldState) {
             old.get_or_insert(now);
             return false;
         }

@@ -170,6 +170,18 @@ impl World {
             (ForeignVolume, true) => self.create_pod(App::Foreign, index),
             (ForeignVolume, false) => self.remove_pods(index, App::Foreign),
             (ForceDelete, true) => self.remove_pods(index, App::Writer),
+            (OldState, true) => {
+                let mut map = self
+                    .objects
+                    .get(Resource::ConfigMaps, STATE)
+                    .unwrap()
+                    .value
+                    .clone();
+                map["data"] = serde_json::json!({});
+                self.objects
+                    .replace(Resource::ConfigMaps, STATE, map)
+                    .unwrap();
+            }
             _ => {}
         }
     }

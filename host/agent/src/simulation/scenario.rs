@@ -61,6 +61,8 @@ pub enum Kind {
     DiskBrickDown,
     /// The agent's test of its mounts hangs.
     SlowStorage,
+    /// At the start, the controller's decisions return to those of a new cluster, as in a restore of etcd.
+    OldState,
 }
 
 use Kind::*;

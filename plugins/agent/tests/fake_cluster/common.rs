@@ -21,7 +21,11 @@ fn nodes(world: &World) -> Vec<Value> {
     let off = json!({ "key": "node.kubernetes.io/out-of-service", "value": "nodeshutdown", "effect": "NoSchedule" });
     let node = |node: &Node| {
         let taints = (world.memory.get("off") == Some(&node.name)).then_some(&off);
-        json!({ "metadata": { "name": node.name }, "spec": { "taints": Vec::from_iter(taints) } })
+        let boot = world
+            .memory
+            .get("boot id")
+            .unwrap_or(&world.at(&node.name).os.boot_id);
+        json!({ "metadata": { "name": node.name }, "spec": { "taints": Vec::from_iter(taints) }, "status": { "nodeInfo": { "bootID": boot } } })
     };
     world.nodes.iter().map(node).collect()
 }

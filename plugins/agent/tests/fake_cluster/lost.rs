@@ -135,19 +135,3 @@ fn verify_names_a_claim_whose_folder_is_missing() {
     lab.world().memory.insert("folders".into(), "web\n".into());
     assert_eq!(lab.bad_checks()[0].1.detail, "missing: claims/db of a/db");
 }
-
-#[test]
-fn a_new_machine_lifts_only_the_fence_of_its_address() {
-    for is_same in [false, true] {
-        let mut lab = installed(4);
-        let own = lab.world().nodes[3].address.clone();
-        let lost = json!({ "old": { "phase": "fenced", "addresses": [if is_same { &own } else { "192.0.2.1" }] } });
-        lab.world().memory.insert("lost".into(), lost.to_string());
-        assert!(
-            lab.apply().performed().is_empty(),
-            "the fenced machine itself has an agent"
-        );
-        *lab.world().machine("w1") = world(4).at("w1").clone();
-        assert_eq!(lab.apply().performed().contains(&"replaced:old"), is_same);
-    }
-}

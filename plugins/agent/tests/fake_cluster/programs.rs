@@ -35,6 +35,12 @@ fn kubectl(world: &mut World, run: &Invocation) -> Option<String> {
     Some(match () {
         () if has("date") => NOW.into(),
         () if has("replaced") => world.memory.remove("lost").map(|_| String::new())?,
+        () if has("restored") => {
+            world.write(&run.node, "/etc/arcus-agent/restored", "");
+            world.memory.remove("lost").unwrap_or_default()
+        }
+        () if run.stdin.starts_with(b"# booted") => "60\n".into(),
+        () if run.stdin.starts_with(b"# ago") => kept("booted"),
         () if has("repair") => world.machine(&run.node).memory.remove("failed")?,
         () if has("sh") && String::from_utf8_lossy(&run.stdin).contains("# space") => {
             let is_place = String::from_utf8_lossy(&run.stdin).contains(arcus_sdk::DISK_DIRECTORY);

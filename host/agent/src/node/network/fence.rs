@@ -13,7 +13,7 @@ use crate::config::{Config, Group};
 use crate::node::system::FOLDER;
 use crate::node::system::directory::Presence;
 use crate::node::system::machine::Machine;
-use crate::state::{Lost, Phase};
+use crate::state::{Lost, Phase, State};
 
 const TABLE: &str = "inet arcus_fence";
 /// A reload of the firewall can remove the rules. They are back after this time.
@@ -84,6 +84,23 @@ impl Fences {
             it.phase == Phase::Fenced && !it.declared && *node != self.config.own
         });
         known.into_keys().collect()
+    }
+
+    /// The fences of this server that the state has lost in a restore of etcd.
+    pub fn forgotten(&self, state: &State) -> ByNode {
+        let mut known = lock(&self.known).clone();
+        known.retain(|node, it| it.noted && !state.knows(node, it));
+        known
+    }
+
+    /// The lost nodes of the state, and those that it has forgotten.
+    pub fn wanted(&self, state: &State) -> ByNode {
+        let mut lost = state.lost.clone();
+        for (node, it) in &mut lost {
+            it.noted = self.config.is_server(&self.config.own) && state.knows(node, it);
+        }
+        lost.extend(self.forgotten(state));
+        lost
     }
 
     /// Enforces the fences of these nodes, and no others.

@@ -1,0 +1,3 @@
+#!/bin/sh
+# ago
+date --utc --date='<ident> seconds ago' +%FT%TZ
