@@ -162,24 +162,12 @@ impl<'a> Savers<'a> {
         })
     }
 
-    /// Refuses passwords that differ between the nodes, unless the operator gives them again.
-    pub fn compare(&self, seen: &PerNode<Vec<Written>>) -> Result<(), Problem> {
-        for (place, name) in NAMES.into_iter().enumerate() {
-            let kept = self.all().into_iter().filter_map(|node| {
-                let found = seen.of(node).get(place)?;
-                (found.matches.problem()?.code == "file.content-unknown")
-                    .then_some((node, &found.exists))
-            });
-            copies::holder(Kept::Secret(name), kept)?;
-        }
-        Ok(())
-    }
-
-    /// Adds the steps for restic, the program and its settings. A node keeps a password that the operator does not give again.
+    /// Adds the steps for restic, the program and its settings. A password that the operator does not give again stays, or
+    /// is copied from another node. Refuses copies that differ.
     pub fn install(
         &self,
         node: &Node,
-        seen: &[Written],
+        seen: &PerNode<Vec<Written>>,
         plan: &mut Plan,
     ) -> Result<Vec<Planned>, Problem> {
         let folder = plan.directory("folder", node, FOLDER, 0o700);
@@ -190,19 +178,29 @@ impl<'a> Savers<'a> {
             plan.package("install", node, "restic"),
             plan.file("program", node, program()),
         ];
-        for ((name, wanted), found) in NAMES.into_iter().zip(self.wanted(node)).zip(seen) {
-            match (&found.matches, &found.exists) {
-                (Unknown(why), Known(there)) if why.code == "file.content-unknown" => {
-                    let missing = problem(
+        for (place, (name, mut wanted)) in NAMES.into_iter().zip(self.wanted(node)).enumerate() {
+            let found = &seen.of(node)[place];
+            if let (Unknown(why), Known(own)) = (&found.matches, &found.exists)
+                && why.code == "file.content-unknown"
+            {
+                let all = self.all().into_iter();
+                let copies = all.filter_map(|it| Some((it, &seen.get(&it.name)?[place].exists)));
+                let holder = copies::holder(Kept::Secret(name), copies)?.ok_or_else(|| {
+                    let help =
+                        format!("add `--secret {name}=prompt`, or `--secret {name}=file:PATH`");
+                    problem(
                         "backup.no-password",
                         format!("{} needs the secret `{name}`", node.name),
-                    );
-                    there.as_ref().ok_or(missing.help(format!(
-                        "add `--secret {name}=prompt`, or `--secret {name}=file:PATH`"
-                    )))?;
+                    )
+                    .help(help)
+                })?;
+                if own.is_some() {
+                    continue;
                 }
-                _ => steps.push(plan.file(name, node, wanted).after([&folder])),
+                let path = File::from(wanted).path;
+                wanted = file(&path).from_node(holder, &path).mode(0o600);
             }
+            steps.push(plan.file(name, node, wanted).after([&folder]));
         }
         if self.cluster.config.user.is_none() {
             steps.push(plan.absent("no-login", node, format!("{WANTED}/login")));

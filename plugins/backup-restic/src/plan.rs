@@ -22,7 +22,6 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
         plan.warn(problem("backup.restoring", message).help("run `arcus restore` again"));
         return Ok(());
     }
-    savers.compare(&seen.written)?;
     let is_owner = |node: &&Node| seen.status.of(node).is_known_and(Status::is_owner);
     let owner = savers.all().into_iter().find(is_owner);
     if owner.is_none() && seen.status.known().any(|(_, it)| it.is_earlier()) {
@@ -31,7 +30,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
     let (mut connected, mut prepared, mut saved) = (Vec::new(), Vec::new(), Vec::new());
     for node in savers.all() {
         let status = seen.status.of(node);
-        let installed = savers.install(node, seen.written.of(node), plan)?;
+        let installed = savers.install(node, &seen.written, plan)?;
         let first = connected.first().map(|(_, step)| step);
         let opened = connect(&savers, node, first, plan).after(&installed);
         let joined = join(node, status, owner, &opened, plan);

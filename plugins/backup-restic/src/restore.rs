@@ -20,6 +20,8 @@ pub fn plan(
         let is_usable = |(node, status): &(&Node, Observed<Status>)| {
             savers.saves(node, Kind::Volumes) && status.known().is_some()
         };
+        // A reinstalled node has neither the password nor the volumes.
+        seen.sort_by_key(|(_, status)| !status.is_known_and(Status::is_connected));
         seen = Vec::from_iter(seen.into_iter().find(is_usable));
     }
     let seen = seen
@@ -38,7 +40,7 @@ pub fn plan(
             let nodes = seen.iter().map(|(node, _)| *node);
             let written = cluster.survey(savers.written(nodes.collect()));
             for (node, _) in &seen {
-                let installed = savers.install(node, written.of(node), plan)?;
+                let installed = savers.install(node, &written, plan)?;
                 let opened = run(
                     &["open", &request.id],
                     node,

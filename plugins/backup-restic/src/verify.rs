@@ -85,8 +85,16 @@ fn check_age<'a>(
         .iter()
         .find_map(|it| it.backups(kind).pop().filter(|it| it.is_future));
     let last = status::last(known.iter().copied(), kind);
-    // Nodes read the list of backups once an hour, so the one that does not answer can have saved a newer one.
+    // Nodes read the list of backups once an hour. So one that does not answer, or was reinstalled, can have saved a newer one.
+    let has_gap =
+        known.iter().any(|it| it.is_connected()) && !known.iter().all(|it| it.is_connected());
+    let old_list = problem(
+        "backup.old-list",
+        "one node has no list of the backups, and those of the others can be an hour old",
+    )
+    .help("run `arcus apply`, which reads the list on that node");
     let silent = own.iter().find_map(|it| it.problem());
+    let silent = silent.or((has_gap && last.is_none()).then_some(&old_list));
     let is_old = last
         .as_ref()
         .is_none_or(|it| it.behind.is_none() && it.is_late(config));

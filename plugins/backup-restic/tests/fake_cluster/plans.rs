@@ -169,3 +169,26 @@ fn passwords_that_differ_must_be_given_again() {
     let found = Lab::<Restic>::new(fixture).refusal();
     assert!(found[0].message.ends_with("k1, w1, w2; another on k2"));
 }
+
+#[test]
+fn a_reinstalled_node_gets_the_password_of_the_others_and_their_old_list_proves_nothing() {
+    let mut fixture = bare().without_secret("backup-password");
+    fixture.world = applied().world().clone();
+    *fixture.world.machine("k1") = world().at("k1").clone();
+    fixture.world.memory.remove("catalog");
+    let mut lab = Lab::<Restic>::new(fixture);
+    let age = lab
+        .health()
+        .unwrap()
+        .into_iter()
+        .find(|it| it.id == "kubernetes");
+    assert_eq!(age.unwrap().outcome.word(), "unknown");
+    lab.apply();
+    let [new, old] = ["k1", "k2"].map(|it| {
+        lab.world()
+            .read(it, "/var/lib/arcus-backup/wanted/password")
+            .cloned()
+            .unwrap()
+    });
+    assert_eq!((new.content, new.mode), (old.content, 0o600));
+}
