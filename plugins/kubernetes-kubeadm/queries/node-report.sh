@@ -2,7 +2,9 @@
 # node-report
 date -u '+now %Y%m%d%H%M%S%nseconds %s'
 sed 's/^/key /' /etc/apt/keyrings/arcus-kubeadm.asc
+[ ! -d /var/lib/arcus-restore ] || echo 'restoring yes'
 sed 's/^/saved /' /var/lib/arcus-restore/version
+sed 's/^/saved-node /' /var/lib/arcus-restore/nodes
 [ ! -e /etc/debian_version ] || [ -e /etc/ssl/certs/ca-certificates.crt ] || echo 'no-authorities found'
 echo "certificate $(sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/{/^-/!p;}' /var/lib/kubelet/pki/kubelet-client-current.pem | tr -d '\n')"
 file=$(sed -n 's/^resolvConf: "*\([^"]*\).*/\1/p' /var/lib/kubelet/config.yaml)

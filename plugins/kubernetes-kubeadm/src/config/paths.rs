@@ -48,6 +48,8 @@ pub const ETCD: &str = "/etc/kubernetes/manifests/etcd.yaml";
 pub const DATA: &str = "/var/lib/etcd/member";
 /// Restores a snapshot of etcd, that of the operator.
 pub const RESTORE: &str = "/var/lib/arcus-kubernetes/restore";
+/// The operator's labels, taints and cordon of this node, while it joins again.
+pub const NODE_MARKS: &str = "/var/lib/arcus-kubernetes/node-marks.json";
 pub const SNAPSHOT_COPY: &str = "/var/lib/arcus-kubernetes/etcd-snapshot.db";
 /// SHA-256 of the snapshot that was read last, beside the new data.
 pub const READ: &str = "/var/lib/arcus-kubernetes/etcd-new/snapshot";

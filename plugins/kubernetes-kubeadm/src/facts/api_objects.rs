@@ -13,7 +13,14 @@ object! {
     /// A Deployment or a DaemonSet.
     pub struct Workload in "apps/v1/deployments" {
         pub replicas: usize = "spec.replicas",
+        pub image: String = "spec.template.spec.containers[0].image",
         pub environment: Vec<Variable> = "spec.template.spec.containers[0].env",
+    }
+
+    /// Kubernetes notes who has set a field, until that field is removed.
+    pub struct Cordon in "v1/nodes" {
+        pub node: String = "metadata.name",
+        pub of_arcus: Option<String> = "metadata.managedFields[manager=arcus-cordon].manager",
     }
 
     pub struct MetricsApi in "apiregistration.k8s.io/v1/apiservices" {

@@ -4,7 +4,7 @@ use crate::config::layout::{self, Endpoint};
 use crate::config::version::Version;
 use crate::config::{Config, paths};
 use crate::facts::answers::{Answers, ControlPlane, NodeFacts};
-use crate::facts::api_objects::Addon;
+use crate::facts::api_objects::{Addon, Cordon};
 use crate::facts::etcd::{self, Member};
 use crate::facts::installed::{self, Installed};
 use crate::facts::node_report::NodeReport;
@@ -29,6 +29,8 @@ pub struct State<'a> {
     planes: PerNode<ControlPlane>,
     /// Nodes as the API lists them, sorted by name.
     pub listed: Observed<Vec<Listed>>,
+    /// Read only if a node is cordoned.
+    cordons: Vec<Cordon>,
     /// Members of etcd.
     pub etcd: Observed<Vec<Member>>,
     /// Settings of the cluster.
@@ -72,7 +74,14 @@ impl<'a> State<'a> {
         };
         let leader = (members.iter().copied().min_by_key(age)).unwrap_or(endpoint.first);
         let seen = planes.of(leader);
+        let has_cordon = seen
+            .listed
+            .is_known_and(|all| all.iter().any(|it| it.cordoned));
+        let cordons = has_cordon.then(|| cluster.ask_node(leader, probe::list::<Cordon>()));
         State {
+            cordons: cordons
+                .and_then(|it| it.or_problem().ok())
+                .unwrap_or_default(),
             listed: by_name(&seen.listed),
             etcd: api::parsed(seen.etcd.clone(), etcd::members, leader),
             installed: Installed::seen(&seen.installed, leader),
@@ -119,7 +128,9 @@ impl<'a> State<'a> {
     pub fn founder(&self) -> Option<&'a Node> {
         let first = self.endpoint.first;
         let is_member = self.members.iter().any(|node| node.name == first.name);
-        (self.members.is_empty() || is_member).then_some(first)
+        // Its new machine has the files of a member before `kubeadm join` has ended.
+        let still_joins = self.members.len() > 1 && self.failed_to_join(first);
+        (self.members.is_empty() || is_member && !still_joins).then_some(first)
     }
 
     /// Control planes that belong to the cluster, by name.
@@ -195,7 +206,7 @@ impl<'a> State<'a> {
         self.addon(name).workload.is_known_and(Option::is_some)
     }
 
-    /// Whether the last attempt to join has failed, so the node has never worked.
+    /// Whether the last attempt to join has failed or still runs, so the node has never worked.
     fn failed_to_join(&self, node: &Node) -> bool {
         let failed = |job: &Option<JobFact>| job.as_ref().is_some_and(|job| job.status != Some(0));
         self.machine(node).join.is_known_and(failed)
@@ -231,12 +242,31 @@ impl<'a> State<'a> {
 
     /// Whether Arcus keeps new pods away from this node.
     pub fn is_closed(&self, node: &Node) -> bool {
-        self.machine(node).closed.is_known_and(Option::is_some)
+        // A restored cluster has the cordon, but no machine has the note.
+        let is_restored = || self.has_own_cordon(node) && self.has_joined(node);
+        self.machine(node)
+            .closed
+            .is_known_and(|note| note.is_some() || is_restored())
+    }
+
+    fn has_own_cordon(&self, node: &Node) -> bool {
+        self.cordons
+            .iter()
+            .any(|it| it.node == node.name && it.of_arcus.is_some())
+    }
+
+    /// Whether `arcus restore` is building the cluster from a backup.
+    pub fn is_restoring(&self) -> bool {
+        self.report(self.endpoint.first)
+            .first("restoring")
+            .is_some()
     }
 
     /// Whether others keep new pods away from this node. That stays so.
     pub fn stays_closed(&self, node: &Node) -> bool {
-        self.entry(node).is_some_and(|it| it.cordoned) && !self.is_closed(node)
+        self.entry(node).is_some_and(|it| it.cordoned)
+            && !self.is_closed(node)
+            && !self.has_own_cordon(node)
     }
 
     /// Whether Arcus has changed the address of the API in the kubelet's kubeconfig.

@@ -6,9 +6,10 @@ use crate::steps::components::{change_endpoint, component_repair, failover, hard
 use crate::steps::keys::{certificates, serving};
 use crate::steps::machine::{containerd, kernel, programs, repository};
 use crate::steps::nodes::{
-    init, invitation, join, kubelet, labels_and_volumes, rejoin, reset, taints, upgrade,
+    cordon, init, invitation, join, kubelet, labels_and_volumes, marks, rejoin, reset, taints,
+    upgrade,
 };
-use crate::steps::recovery::{repair, restore};
+use crate::steps::recovery::{backup, repair, restore};
 use crate::steps::shared::{membership, snapshot};
 use arcus_kubernetes::{admin, test_app};
 use arcus_sdk::prelude::*;
@@ -73,6 +74,9 @@ pub fn all() -> Goals<Config> {
         .on("uncordon", upgrade::is_uncordoned)
         // addons/
         .on("apply-metrics", arcus_kubernetes::addon::is_applied)
+        .on("cordon", cordon::is_set)
+        .on("restore-marks", marks::are_restored)
+        .on("prune", backup::is_pruned)
         .on("name-servers", coredns::have_settled)
         .on("spread-name-servers", coredns::are_spread)
         .on("metrics", metrics::is_ready)

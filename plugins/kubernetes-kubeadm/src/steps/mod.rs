@@ -42,9 +42,15 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     let changed = phases.change_settings(plan);
     let created = phases.create_cluster(plan);
     let joined = phases.join_nodes(created.as_ref(), &changed, plan);
-    let upgraded = phases.upgrade(changed.done, plan);
+    let mut upgraded = phases.upgrade(changed.done, plan);
+    if component_repair::newer_addons(&state).is_some() {
+        upgraded.extend(repaired.iter().cloned());
+    }
     let tuned = phases.harden_and_tune(created, &joined, upgraded, plan);
-    phases.settle_addons(tuned, joined, repaired, plan);
+    // These must not keep the data from returning. The apply at the end of a restore has them.
+    if !state.is_restoring() {
+        phases.settle_addons(tuned, joined, repaired, plan);
+    }
     Ok(())
 }
 
@@ -68,6 +74,7 @@ impl<'a> Phases<'a> {
         let nodes = layout::all(cluster);
         let mut refused = state.foreign(cluster, &nodes);
         refused.extend(state.split());
+        refused.extend(backup::other_version(version, state));
         refused.extend(nodes.iter().filter_map(|it| obstacles::of_node(state, it)));
         refused.extend(certificates::expired(state));
         refused.extend(adopt::problems(cluster, version, state));

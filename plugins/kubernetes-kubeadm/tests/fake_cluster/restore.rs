@@ -1,6 +1,6 @@
 //! Tests how a snapshot of etcd is restored after its data is lost.
 
-use crate::common::{CONFIG, NODES, installed, listed, members, with, world};
+use crate::common::{CONFIG, NODES, installed, interrupted, listed, members, with, world};
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::actions::Disruption;
 use arcus_sdk::fake::{Fixture, Lab, Trouble, World};
@@ -198,4 +198,31 @@ fn an_adopted_cluster_whose_only_control_plane_is_down_is_restored_and_not_creat
     lab.apply();
     lab.planning();
     assert!(!lab.apply().performed().contains(&"init:k1"));
+}
+
+#[test]
+fn a_new_machine_with_another_address_replaces_the_member_that_has_its_name() {
+    let mut lab = installed();
+    *lab.world().machine("k2") = world(&NODES).at("k2").clone();
+    let old = [("member k2", "7"), ("address of member 7", "10.99.0.99")];
+    (lab.world().memory).extend(old.map(|(key, value)| (key.into(), value.into())));
+    assert!(
+        lab.apply()
+            .performed()
+            .iter()
+            .any(|it| it.starts_with("expel:k2"))
+    );
+    assert_eq!(members(&lab.world()), ["k1", "k2", "k3"]);
+}
+
+#[test]
+fn the_token_stays_until_a_new_first_control_plane_has_joined() {
+    for is_running in [true, false] {
+        let lab = installed();
+        let mut job = interrupted();
+        job.running = is_running;
+        lab.world().machine("k1").jobs.insert("join:k1".into(), job);
+        lab.world().memory.remove("node k1");
+        assert!(lab.step("revoke:k2").after.contains(&"member:k1".into()));
+    }
 }

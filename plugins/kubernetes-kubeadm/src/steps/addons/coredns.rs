@@ -4,6 +4,7 @@
 use crate::config::{Config, layout};
 use crate::facts::api_objects::{self, Workload};
 use crate::facts::state::{Standing, State};
+use arcus_kubernetes::api::Listed;
 use arcus_kubernetes::pods::{self, Pod};
 use arcus_sdk::prelude::*;
 
@@ -39,6 +40,7 @@ pub fn plan(
     let requests = [
         api_objects::dns::<Workload>().on(state.leader),
         api_objects::dns::<Pod>().on(state.leader),
+        probe::list::<Listed>().on(state.leader),
     ];
     // The scheduler also avoids nodes with pods that are ending. So new ones could all get the one node without any.
     let settled = plan
@@ -98,11 +100,35 @@ pub fn have_settled(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
 }
 
+/// Whether the node accepts no name server, and will not in a moment.
+fn is_closed(node: &Listed) -> bool {
+    let harmless = [
+        "node-role.kubernetes.io/",
+        "node.kubernetes.io/not-ready",
+        "CriticalAddonsOnly",
+        ":PreferNoSchedule",
+    ];
+    node.cordoned
+        || node
+            .taints
+            .iter()
+            .any(|taint| !harmless.iter().any(|it| taint.contains(it)))
+}
+
 /// Evaluates `spread-name-servers`.
-pub fn are_spread(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+pub fn are_spread(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let (wanted, pods) = (replicas(&case.objects()?), pods::active(case.objects()?));
     if wanted < 2 {
         // None or one is the operator's decision.
+        return met();
+    }
+    // With two open nodes, a restart moves all name servers to the other one. A later apply spreads them.
+    let listed = case.objects::<Listed>()?;
+    let closed = listed
+        .iter()
+        .filter(|it| cluster.node(&it.name).is_some() && is_closed(it))
+        .count();
+    if closed > 0 && layout::all(cluster).len() < closed + 3 {
         return met();
     }
     // An old pod runs until its successor is ready.

@@ -12,13 +12,25 @@ use arcus_kubernetes::yaml;
 use arcus_sdk::prelude::*;
 
 const GROUP: &str = "parts";
+const ALL_RUN: &str = "all of them run";
 
-/// Add-ons that were deleted. If their ConfigMap is gone too, somebody has replaced them on purpose.
+/// The version that the add-ons need, if the backup is from the middle of an upgrade. kubeadm upgrades them last.
+pub fn newer_addons(state: &State<'_>) -> Option<Version> {
+    let running = proxy_version(state.addon("kube-proxy").workload.known()?.as_ref()?)?;
+    let wanted = state.installed.known()?.version;
+    (running < wanted && state.is_restoring()).then_some(wanted)
+}
+
+fn proxy_version(addon: &Workload) -> Option<Version> {
+    Version::parse(addon.image.split_once("/kube-proxy:")?.1)
+}
+
+/// Add-ons that were deleted, or restored in an old version. If their ConfigMap is gone too, somebody has replaced them on purpose.
 pub fn deleted_addons(config: &Config, state: &State<'_>) -> Vec<&'static str> {
     let is_deleted = |name: &&str| {
         let addon = state.addon(name);
         addon.config_map.is_known_and(Option::is_some)
-            && addon.workload.is_known_and(Option::is_none)
+            && (addon.workload.is_known_and(Option::is_none) || newer_addons(state).is_some())
             && !config.skip_phases.contains(&format!("addon/{name}"))
     };
     api_objects::ADDONS.into_iter().filter(is_deleted).collect()
@@ -137,8 +149,9 @@ fn manifests_and_addons(
     let mut requests = vec![probe::query("parts", []).on(node)];
     requests.extend(addons.iter().map(|it| api_objects::workload(it).on(node)));
     let title = format!("restore {}", [programs, addons].concat().join(", "));
+    let version = newer_addons(state).map_or(String::new(), |it| format!(" with {it}"));
     Some(
-        job.until(requests, "all of them run", 180)
+        job.until(requests, format!("{ALL_RUN}{version}"), 180)
             .title(title)
             .group(GROUP)
             .after(&written),
@@ -162,8 +175,13 @@ pub fn faults(parts: &NodeReport, names: &[&str]) -> Option<String> {
 /// Evaluates `parts`.
 pub fn are_restored(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     for addon in case.places(|it| matches!(it.probe, Probe::Objects(_))) {
-        if case.object::<Workload>(addon)?.is_none() {
+        let Some(addon) = case.object::<Workload>(addon)? else {
             return unmet("an add-on was deleted");
+        };
+        let is_other =
+            |it: &Version| case.expect != ALL_RUN && !case.expect.ends_with(&it.to_string());
+        if let Some(old) = proxy_version(&addon).filter(is_other) {
+            return unmet(format!("kube-proxy has the version {old}"));
         }
     }
     faults(&NodeReport::of(case.query("parts")?), &PARTS[..3]).map_or(met(), unmet)

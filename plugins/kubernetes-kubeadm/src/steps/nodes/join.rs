@@ -6,6 +6,7 @@ use crate::facts::state::{Standing, State};
 use crate::facts::{answers, api_objects, etcd};
 use crate::steps::components::change_endpoint::Change;
 use crate::steps::keys::{encryption, serving};
+use crate::steps::nodes::marks::{self, Marks};
 use crate::steps::nodes::{invitation, rejoin};
 use crate::steps::shared::{Prepared, kubeadm_config, membership};
 use arcus_kubernetes::{job, objects};
@@ -86,6 +87,9 @@ pub fn plan<'a>(
         let gate = if is_new { &invited } else { &gate };
         joined.insert(&node.name, join(node, standing, gate, plan));
     }
+    for node in layout::all(cluster) {
+        marks::restore(state, node, joined.get(node.name.as_str()), plan);
+    }
     let settled = objects::settled(state.returning(cluster));
     invitation::revoke(state, &joined, created, &settled, plan);
     joined
@@ -153,6 +157,7 @@ fn join(
             version,
             node,
             &state.report(node),
+            &Marks::of(state, node).unwrap_or_default().taints,
         ))
         .mode(0o600);
     let settings = plan

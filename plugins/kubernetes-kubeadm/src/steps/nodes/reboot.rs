@@ -4,8 +4,8 @@ use crate::config::layout::{self, Endpoint};
 use crate::config::names::KUBELET_UNIT;
 use crate::config::{Config, paths};
 use crate::facts::state::State;
-use crate::steps::nodes::upgrade;
-use arcus_kubernetes::{admin, budgets};
+use crate::steps::nodes::{cordon, upgrade};
+use arcus_kubernetes::budgets;
 use arcus_sdk::prelude::*;
 
 pub fn before(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(), Vec<Problem>> {
@@ -18,8 +18,7 @@ pub fn before(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result
     if !blocking.is_empty() && !state.is_closed(node) && !state.stays_closed(node) {
         return Err(blocking);
     }
-    let closed = (!state.stays_closed(node)).then(|| admin::close(node, "reboot", &[], plan));
-    let drained = state.admin().drain(node, closed.as_slice(), plan);
+    let drained = cordon::drain(&state, node, "reboot", &[], plan);
     upgrade::others_are_healthy(cluster, "others-before-restart", node, &[drained], plan);
     Ok(())
 }

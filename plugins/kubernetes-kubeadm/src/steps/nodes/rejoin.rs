@@ -3,7 +3,7 @@
 use crate::config::{Config, layout, paths};
 use crate::facts::api_objects;
 use crate::facts::state::{Standing, State};
-use crate::steps::nodes::{kubelet, reset};
+use crate::steps::nodes::{cordon, kubelet, marks, reset};
 use crate::steps::shared::membership;
 use arcus_sdk::prelude::*;
 
@@ -20,10 +20,10 @@ pub fn leave(
     if !replaced && *standing != Standing::Left {
         return before;
     }
+    before.extend(marks::save(state, node, &before, plan));
     if works(state, node, standing) {
         plan.warn(joins_again(state, node));
-        let stays_closed = state.stays_closed(node);
-        before.push(state.admin().empty(node, stays_closed, &before, plan));
+        before.push(cordon::drain(state, node, "removal", &before, plan));
     }
     if let Some(mut expelled) = membership::expel(state, node, &before, plan) {
         if replaced {
@@ -50,9 +50,12 @@ pub fn leave(
     before
 }
 
-/// Whether the node works, but must join again to get its new role.
+/// Whether the node works, but must join again to get its new role. In the restore of a cluster, no application runs
+/// yet, and a disruption budget would block the drain for ever.
 fn works(state: &State<'_>, node: &Node, standing: &Standing) -> bool {
-    *standing == Standing::Left && state.entry(node).is_some_and(|it| it.not_ready.is_none())
+    *standing == Standing::Left
+        && !state.is_restoring()
+        && state.entry(node).is_some_and(|it| it.not_ready.is_none())
 }
 
 /// Waits until a node that worked before is Ready again: the pods of the next one need a place.

@@ -5,7 +5,7 @@ use crate::config::names::KUBELET_UNIT;
 use crate::config::{Config, paths};
 use crate::facts::etcd::{self, Member};
 use crate::facts::state::State;
-use crate::steps::nodes::reset;
+use crate::steps::nodes::{cordon, reset};
 use crate::steps::shared::{membership, snapshot};
 use arcus_kubernetes::{api, mark};
 use arcus_sdk::prelude::*;
@@ -42,8 +42,7 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(
     }
     // The pods of a dead machine cannot end. They are deleted with its record.
     if state.answers(node) && api::find(listed, &node.name).is_some() {
-        let stays_closed = state.stays_closed(node);
-        before.push(state.admin().empty(node, stays_closed, &before, plan));
+        before.push(cordon::drain(&state, node, "removal", &before, plan));
     }
     before.extend(membership::expel(&state, node, &before, plan));
     // A kubelet that still runs would register its node again.

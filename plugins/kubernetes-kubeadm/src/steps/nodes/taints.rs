@@ -24,13 +24,18 @@ fn wanted(config: &Config, node: &Node) -> Vec<String> {
     }
 }
 
+/// The taints that Arcus has set, with spaces.
+pub fn recorded(listed: &Listed) -> &str {
+    listed.annotations.get(RECORD).map_or("", String::as_str)
+}
+
 /// How a node differs.
 fn difference(config: &Config, node: &Node, listed: Option<&Listed>) -> Option<String> {
     let Some(listed) = listed else {
         return Some(format!("the API does not list {}", node.name));
     };
     let wanted = wanted(config, node);
-    let recorded = listed.annotations.get(RECORD).map_or("", String::as_str);
+    let recorded = recorded(listed);
     let is_kept_free = listed
         .taints
         .contains(&format!("{CONTROL_PLANE}:NoSchedule"));

@@ -7,6 +7,7 @@ use crate::facts::api_objects;
 use crate::facts::installed::{self, Installed};
 use crate::facts::state::State;
 use crate::steps::machine::programs;
+use crate::steps::nodes::cordon;
 use crate::steps::nodes::upgrade_scope::{self, Upgrade};
 use crate::steps::shared::{Prepared, kubeadm_config, membership, snapshot};
 use arcus_kubernetes::api::Listed;
@@ -109,7 +110,11 @@ fn programs(
         .timeout_s(UPGRADE_S)
         .rolling(GROUP)
         .after(&ready);
-    let drained = state.admin().drain(node, &[upgraded], plan).rolling(GROUP);
+    let closed = cordon::set(state, node, std::slice::from_ref(&upgraded), plan).rolling(GROUP);
+    let drained = state
+        .admin()
+        .drain(node, &[upgraded, closed], plan)
+        .rolling(GROUP);
     let kubelet = ["kubelet", "kubectl"].map(|name| {
         programs::program(config, node, name, Some(version), plan)
             .rolling(GROUP)

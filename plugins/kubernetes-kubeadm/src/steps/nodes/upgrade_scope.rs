@@ -93,7 +93,8 @@ impl<'a> Upgrade<'a> {
 /// Whether the node runs an old API or kubelet.
 pub fn needs_programs(version: Version, state: &State<'_>, node: &Node) -> bool {
     let kubelet = state.entry(node).and_then(|it| Version::parse(&it.version));
-    (kubelet.into_iter().chain(state.version(node))).any(|it| it < version)
+    // A restored etcd has the versions of the old machines, until the new ones report.
+    !state.is_restoring() && (kubelet.into_iter().chain(state.version(node))).any(|it| it < version)
 }
 
 /// Settings that are fixed when the cluster is created. `driver`: what limits the resources of containers now.

@@ -1,11 +1,13 @@
 //! Lets a backup plugin save the cluster, and builds it again from what was saved.
 
 use crate::config::layout::{self, Endpoint};
+use crate::config::version::Version;
 use crate::config::{Config, paths};
 use crate::facts::state::State;
 use crate::steps::keys::encryption;
 use crate::steps::recovery::restore::{self, Source};
 use crate::steps::shared::Prepared;
+use arcus_kubernetes::api::Listed;
 use arcus_sdk::backup::{RESTORING, SAVE};
 use arcus_sdk::prelude::*;
 
@@ -75,15 +77,78 @@ pub fn restore(
         RestoreStage::Keys if member.is_none() => keys(first, plan),
         RestoreStage::Keys if !has_begun => {}
         // If it has begun, it must end before the next apply, which needs the API.
-        RestoreStage::Keys | RestoreStage::Data => restore::plan(
-            cluster,
-            &State::look(cluster, endpoint),
-            Source::Backup,
-            plan,
-        )?,
+        RestoreStage::Keys | RestoreStage::Data => {
+            let state = State::look(cluster, endpoint);
+            let restored = restore::plan(cluster, &state, Source::Backup, plan)?;
+            prune(cluster, &state, first, &restored, plan);
+        }
         RestoreStage::Open | RestoreStage::Close => {}
     }
     Ok(())
+}
+
+/// Refuses to build another version than the backup has. The backups of release 5 and earlier have no list of nodes, and
+/// only the version of the node that saved them.
+pub fn other_version(version: Version, state: &State<'_>) -> Option<Problem> {
+    let report = state.report(state.endpoint.first);
+    let saved = Version::parse(report.first("saved")?)?;
+    let nodes = Vec::from_iter(report.all("saved-node")).join(", ");
+    let message =
+        format!("the backup has Kubernetes {saved} on {nodes}, and the cluster file has {version}");
+    let help = format!(
+        "write `version: {saved}`, and run `arcus restore` again; you can upgrade afterwards"
+    );
+    (saved != version && !nodes.is_empty()).then(|| {
+        problem("restore.other-version", message)
+            .at("/version")
+            .help(help)
+    })
+}
+
+/// Deletes the nodes that only the backup has, such as one that was being removed. Their pods would wait for them.
+fn prune(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    first: &Node,
+    restored: &Planned,
+    plan: &mut Plan,
+) {
+    let names = Vec::from_iter(layout::all(cluster).iter().map(|it| it.name.as_str()));
+    let report = state.report(first);
+    let missing =
+        Vec::from_iter(report.all("saved-node").filter(|it| !names.contains(it))).join(", ");
+    if !missing.is_empty() {
+        let message = format!(
+            "the backup also has {missing}; the restored cluster gets only the nodes of the cluster file"
+        );
+        let help = "keep those machines off; if pods need such a node, reinstall it, add its line after the restore, and run `arcus apply`";
+        plan.warn(problem("restore.other-nodes", message).help(help));
+    }
+    let requests = [
+        probe::file(paths::RESTORED).on(first),
+        probe::list::<Listed>().on(first),
+    ];
+    plan.command(
+        "prune",
+        first,
+        [paths::RESTORE, "prune"].into_iter().chain(names),
+    )
+    .until(requests, "the API lists no other nodes", 30)
+    .title("delete the nodes of the backup that the cluster file lacks")
+    .timeout_s(300)
+    .after([restored]);
+}
+
+/// Evaluates `prune`.
+pub fn is_pruned(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    if case.file(paths::RESTORED)?.is_none() {
+        return unmet("the snapshot is not restored");
+    }
+    let is_other = |it: &&Listed| !cluster.node(&it.name).is_some_and(layout::runs_pods);
+    match case.objects()?.iter().find(is_other) {
+        Some(other) => unmet(format!("the API lists {}", other.name)),
+        None => met(),
+    }
 }
 
 fn keys(first: &Node, plan: &mut Plan) {

@@ -25,12 +25,8 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
         .iter()
         .any(|name| name == names::SNAPSHOT_ARTIFACT)
     {
-        return Ok(restore::plan(
-            cluster,
-            &state,
-            restore::Source::Operator,
-            plan,
-        )?);
+        restore::plan(cluster, &state, restore::Source::Operator, plan)?;
+        return Ok(());
     }
     if certificates::expired(&state).is_some() {
         certificates::plan(cluster, &state, plan);

@@ -24,13 +24,13 @@ pub enum Source {
     Backup,
 }
 
-/// Adds the steps. `Err`: no control plane can get the data.
+/// Adds the steps, and returns the last one. `Err`: no control plane can get the data.
 pub fn plan(
     cluster: &Cluster<Config>,
     state: &State<'_>,
     source: Source,
     plan: &mut Plan,
-) -> Result<(), Problem> {
+) -> Result<Planned, Problem> {
     let Some((&first, others)) = state.members().split_first() else {
         let message =
             "no control plane that answers has Kubernetes, so a snapshot cannot be restored";
@@ -78,16 +78,15 @@ pub fn plan(
             .after(&saved);
         before.push(stopped);
     }
-    start(source, first, &before, plan);
     let silent = layout::control_planes(cluster).into_iter();
     for node in silent.filter(|node| !state.answers(node)) {
         plan.warn(old_member(node));
     }
-    Ok(())
+    Ok(start(source, first, &before, plan))
 }
 
 /// Starts etcd with the data of the snapshot.
-fn start(source: Source, first: &Node, before: &[Planned], plan: &mut Plan) {
+fn start(source: Source, first: &Node, before: &[Planned], plan: &mut Plan) -> Planned {
     // `arcus apply` needs the API at its address, which must first move here.
     let answers = [
         probe::query("etcd-health", []).on(first),
@@ -104,8 +103,9 @@ fn start(source: Source, first: &Node, before: &[Planned], plan: &mut Plan) {
         .title("replace the data of etcd by the snapshot")
         .timeout_s(1800)
         .after(before);
-    if source == Source::Operator {
-        restored.disrupts(Disruption::Data);
+    match source {
+        Source::Operator => restored.disrupts(Disruption::Data),
+        Source::Backup => restored,
     }
 }
 

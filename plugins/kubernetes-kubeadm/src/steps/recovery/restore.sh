@@ -4,6 +4,7 @@
 # `restore read-backup` first takes it from the download of a backup.
 # `restore stop` stops the API and etcd on another control plane, and moves its data aside.
 # `restore start` does the same here, and starts both with the data of the snapshot.
+# `restore prune NODE...` deletes all other nodes from the API.
 set -eu
 folder=/var/lib/arcus-kubernetes
 snapshot=$folder/etcd-snapshot.db
@@ -110,8 +111,16 @@ start() {
   rm -rf "$new" "$given"
 }
 
+prune() {
+  export KUBECONFIG=/etc/kubernetes/admin.conf
+  listed=$(kubectl get nodes --output 'jsonpath={.items[*].metadata.name}')
+  for name in $listed; do
+    case " $* " in *" $name "*) ;; *) kubectl delete node "$name" ;; esac
+  done
+}
+
 case $1 in
   read) read_snapshot ;;
   read-backup) read_backup ;;
-  *) "$1" ;;
+  *) "$@" ;;
 esac

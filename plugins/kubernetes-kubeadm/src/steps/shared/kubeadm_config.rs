@@ -126,6 +126,7 @@ pub fn join(
     version: Version,
     node: &Node,
     report: &NodeReport,
+    more_taints: &[String],
 ) -> Vec<Piece> {
     let mut join = json!({
         "apiVersion": version.config(),
@@ -136,6 +137,25 @@ pub fn join(
         },
         "nodeRegistration": registration(cluster, version, node, harmless(report)),
     });
+    if !more_taints.is_empty() {
+        let taints = &mut join["nodeRegistration"]["taints"];
+        let default =
+            json!({ "key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule" });
+        let mut all = taints.as_array().cloned().unwrap_or(vec![default]);
+        for taint in more_taints
+            .iter()
+            .filter_map(|it| requirements::parse_taint(it))
+        {
+            // The API refuses two with the same key and effect.
+            if all
+                .iter()
+                .all(|it| (&it["key"], &it["effect"]) != (&taint["key"], &taint["effect"]))
+            {
+                all.push(taint);
+            }
+        }
+        *taints = all.into();
+    }
     if layout::is_control_plane(node) {
         join["controlPlane"] = json!({
             "certificateKey": yaml::secret("certificate-key"),

@@ -2,7 +2,7 @@
 
 use crate::config::{Config, layout};
 use crate::facts::etcd;
-use crate::facts::state::State;
+use crate::facts::state::{Standing, State};
 use arcus_kubernetes::api;
 use arcus_sdk::prelude::*;
 
@@ -26,6 +26,11 @@ const ETCD: [&str; 13] = [
     "https://127.0.0.1:2379/v3/cluster/member/remove",
 ];
 
+/// The machine that a node had before can have had another address.
+fn member_of<'a>(members: &'a [etcd::Member], node: &Node) -> Option<&'a etcd::Member> {
+    etcd::find(members, &node.address).or(members.iter().find(|it| it.name == node.name))
+}
+
 /// Removes the member of this node from etcd, if it has one.
 pub fn expel(
     state: &State<'_>,
@@ -34,7 +39,10 @@ pub fn expel(
     plan: &mut Plan,
 ) -> Option<Planned> {
     let members = state.etcd.known()?;
-    let member = etcd::find(members, &node.address)?;
+    let member = match state.standing(node) {
+        Standing::Bare { .. } => member_of(members, node)?,
+        _ => etcd::find(members, &node.address)?,
+    };
     let expelled = plan
         .command("expel", state.leader, ETCD)
         .stdin(text![format!("{{\"ID\":\"{}\"}}", member.id)])
@@ -53,7 +61,7 @@ pub fn expel(
 /// Evaluates `expel`.
 pub fn is_expelled(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let node = case.node()?;
-    match etcd::find(&etcd::members_of(case)?, &node.address) {
+    match member_of(&etcd::members_of(case)?, node) {
         Some(_) => unmet(format!("{} is still a member of etcd", node.name)),
         None => met(),
     }

@@ -83,6 +83,14 @@ pub fn simulate(world: &mut World) {
             ["/var/lib/arcus-kubernetes/change-endpoint", what] => {
                 Some(change_endpoint(world, run, what))
             }
+            ["/var/lib/arcus-kubernetes/restore", "prune", kept @ ..] => {
+                let stays = |key: &str| {
+                    key.strip_prefix("node ")
+                        .is_none_or(|it| kept.contains(&it))
+                };
+                world.memory.retain(|key, _| stays(key));
+                Some(run.prints(""))
+            }
             ["/var/lib/arcus-kubernetes/restore", what] => Some(restore(world, run, what)),
             ["curl", .., "--dump-header", "-", url] => {
                 let answers = url.contains("registry.k8s.io/") || url.contains("docker.io/");
@@ -304,6 +312,10 @@ fn etcd(world: &mut World, run: &Invocation, url: &str) -> Option<Output> {
                 return None;
             }
             let address = &world.nodes.iter().find(|own| own.name == node)?.address;
+            let address = world
+                .memory
+                .get(&format!("address of member {id}"))
+                .unwrap_or(address);
             let urls = [format!("https://{address}:2380")];
             match kind {
                 "member" => Some(json!({ "ID": id, "name": node, "peerURLs": urls })),
@@ -484,6 +496,24 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
     match words.as_slice() {
         [.., "rollout", "restart", "deployment", "coredns"] => {
             (world.memory).insert("spread".into(), String::new());
+            run.prints("")
+        }
+        ["patch", "node", name, .., patch] => {
+            let patch: Value = world
+                .text(&node, patch)
+                .as_deref()
+                .unwrap_or(patch)
+                .parse()
+                .unwrap();
+            fake::set(
+                world,
+                name,
+                "cordoned",
+                patch["spec"]["unschedulable"].clone(),
+            );
+            if let Some(labels) = patch.pointer("/metadata/labels") {
+                fake::set(world, name, "labels", labels.clone());
+            }
             run.prints("")
         }
         ["--server", url, "get", "--raw", "/version"] => {
