@@ -203,6 +203,13 @@ impl Engine {
             .await
     }
 
+    /// Never connects to this node again, because its address now belongs to `successor`.
+    pub fn mark_replaced(&self, node: &str, successor: &str) {
+        let message = format!("its address now belongs to {successor}");
+        let why = arcus_contract::types::Problem::new("node.replaced", message).on(node);
+        self.site.fleet.mark_replaced(node, why.retryable());
+    }
+
     /// Stores a copy of the applied cluster file, to find the nodes that the operator deletes from it.
     pub fn keep_file(&self) {
         keep_file(&self.site);

@@ -227,7 +227,9 @@ impl ClusterSession {
     /// Closes the connections and the progress display. Returns the totals and records them for the exit code.
     pub async fn end(&self, context: &Context) -> RunSummary {
         let summary = self.close().await;
-        if summary.missing.iter().any(|node| !self.is_off(node)) {
+        // A node that has left had a session of its own, which has recorded its result.
+        let counts = |node: &String| self.cluster.node(node).is_some() && !self.is_off(node);
+        if summary.missing.iter().any(counts) {
             context.console.cause(Kind::Unreachable);
         }
         if summary.performed > 0 {

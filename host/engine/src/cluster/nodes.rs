@@ -33,6 +33,8 @@ pub(crate) const PATIENCE_S: u32 = 120;
 struct NodeConnection {
     endpoint: Endpoint,
     link: AsyncMutex<Option<Result<Arc<dyn Link>, Problem>>>,
+    /// See [`Fleet::mark_replaced`].
+    gone: OnceLock<Problem>,
 }
 
 impl Fleet {
@@ -48,6 +50,7 @@ impl Fleet {
                 NodeConnection {
                     endpoint,
                     link: AsyncMutex::new(None),
+                    gone: OnceLock::new(),
                 },
             )
         };
@@ -83,6 +86,9 @@ impl Fleet {
             return Err(Problem::new("node.unknown", message).on(node).retryable());
         };
         let mut slot = connection.link.lock().await;
+        if let Some(why) = connection.gone.get() {
+            *slot = Some(Err(why.clone()));
+        }
         match slot.as_ref() {
             Some(Ok(link)) if !link.is_lost() => return Ok(link.clone()),
             Some(Err(problem)) => return Err(problem.clone()),
@@ -134,6 +140,13 @@ impl Fleet {
     pub async fn forget(&self, node: &str) {
         if let Some(connection) = self.connections.get(node) {
             *connection.link.lock().await = None;
+        }
+    }
+
+    /// Treats a node as off from now on, because another machine answers at its address.
+    pub fn mark_replaced(&self, node: &str, why: Problem) {
+        if let Some(connection) = self.connections.get(node) {
+            connection.gone.get_or_init(|| why);
         }
     }
 

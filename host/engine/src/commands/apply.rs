@@ -87,6 +87,15 @@ impl Apply<'_> {
             Err(fault) if fault.kind == Kind::Step && approved.mode == PlanMode::Plan => {
                 Err(self.repair_membership(fault, options, &run).await)
             }
+            // An apply would not continue their work.
+            Err(fault)
+                if matches!(
+                    approved.mode,
+                    PlanMode::Repair | PlanMode::Reset(_) | PlanMode::Migrate(_)
+                ) =>
+            {
+                Err(fault.continued_by(&approved.mode.verb()))
+            }
             result => result,
         };
         run.end(match &result {

@@ -55,6 +55,15 @@ pub struct ErrorDetail {
 }
 
 impl Fault {
+    /// Names this command where the advice is to apply again.
+    #[must_use]
+    pub fn continued_by(mut self, command: &str) -> Self {
+        for help in self.troubles.iter_mut().filter_map(|it| it.help.as_mut()) {
+            *help = help.replace("`arcus apply` again", &format!("`arcus {command}` again"));
+        }
+        self
+    }
+
     /// A fault with these errors.
     pub fn many(kind: Kind, troubles: Vec<ErrorDetail>) -> Self {
         Self {

@@ -204,7 +204,7 @@ fn record_results(
             NodeEnd::Blocked(_) => console.cause(Kind::Pending),
         }
     }
-    if !preview.missing.is_empty() {
+    if preview.missing.keys().any(|node| !session.is_off(node)) {
         console.cause(Kind::Unreachable);
     }
 }

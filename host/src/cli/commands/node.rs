@@ -52,10 +52,22 @@ pub async fn leave(
     session: &ClusterSession,
     node: &str,
 ) -> Result<(), Fault> {
-    let last = match session.cluster.node(node) {
+    let mut last = match session.cluster.node(node) {
         Some(_) => None,
         None => session.last_applied(context).await?,
     };
+    // A new node can have its address. The steps that clean the old machine must not run there.
+    if let Some(last) = &mut last
+        && let Some(old) = last.cluster.node(node)
+        && let Some(new) = session
+            .cluster
+            .nodes
+            .iter()
+            .find(|it| it.node.address == old.node.address)
+    {
+        last.engine.mark_replaced(node, &new.node.name);
+        last.off = Some(node.to_owned());
+    }
     let known = last.as_ref().unwrap_or(session);
     if let Some(fault) = unknown_node(known, &[node.to_owned()]) {
         return Err(fault);

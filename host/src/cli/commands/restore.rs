@@ -130,11 +130,8 @@ async fn refuse_missing_secrets(session: &ClusterSession) -> Result<(), Fault> {
 }
 
 /// An apply would build an empty cluster instead.
-fn as_restore(mut fault: Fault) -> Fault {
-    for help in fault.troubles.iter_mut().filter_map(|it| it.help.as_mut()) {
-        *help = help.replace("`arcus apply` again", "`arcus restore` again");
-    }
-    fault
+fn as_restore(fault: Fault) -> Fault {
+    fault.continued_by("restore")
 }
 
 /// Without a namespace, `default` as for kubectl.
