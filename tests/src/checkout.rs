@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -16,9 +16,11 @@ use crate::program::{Ended, Running};
 pub struct Checkout<'w> {
     world: &'w World,
     arcus: PathBuf,
-    folder: tempfile::TempDir,
+    folder: PathBuf,
     /// The operator's state outside of the folder: approvals.
-    side: tempfile::TempDir,
+    side: PathBuf,
+    /// Deletes both at the end.
+    temporary: Vec<tempfile::TempDir>,
     login: Vec<OsString>,
     grctl: &'static str,
     artifacts: Vec<OsString>,
@@ -60,6 +62,27 @@ impl<'w> Checkout<'w> {
             .prefix("arcus-operator-")
             .permissions(fs::Permissions::from_mode(0o700))
             .tempdir()?;
+        let mut this = Self::at(world, folder.path().into(), side.path().into())?;
+        this.temporary.extend([folder, side]);
+        Ok(this)
+    }
+
+    /// A folder that lasts as long as the lab, so that a later test finds it again.
+    ///
+    /// # Errors
+    /// As [`Checkout::empty`].
+    pub fn of_lab(world: &'w World) -> Result<Self> {
+        let [folder, side] = ["operator", "operator-state"].map(|it| world.dir().join(it));
+        for path in [&folder, &side] {
+            fs::DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(path)?;
+        }
+        Self::at(world, folder, side)
+    }
+
+    fn at(world: &'w World, folder: PathBuf, side: PathBuf) -> Result<Self> {
         let login = [
             "--identity".into(),
             world.key().into_os_string(),
@@ -71,6 +94,7 @@ impl<'w> Checkout<'w> {
             arcus: crate::arcus()?,
             folder,
             side,
+            temporary: Vec::new(),
             login,
             grctl: "grctl-5.1",
             artifacts: Vec::new(),
@@ -115,19 +139,19 @@ impl<'w> Checkout<'w> {
 
     #[must_use]
     pub fn folder(&self) -> &Path {
-        self.folder.path()
+        &self.folder
     }
 
     /// The operator's `XDG_STATE_HOME`, with approvals and accepted host keys.
     #[must_use]
     pub fn state_home(&self) -> &Path {
-        self.side.path()
+        &self.side
     }
 
     /// The cluster file.
     #[must_use]
     pub fn file(&self) -> PathBuf {
-        self.folder.path().join("cluster.yaml")
+        self.folder().join("cluster.yaml")
     }
 
     /// The content of the cluster file.
@@ -168,7 +192,6 @@ impl<'w> Checkout<'w> {
         fs::copy(
             component,
             self.folder
-                .path()
                 .join(name.split_once('-').map_or(name, |(_, own)| own))
                 .with_extension("wasm"),
         )
@@ -187,7 +210,7 @@ impl<'w> Checkout<'w> {
     /// # Errors
     /// If it does not exist or cannot be removed.
     pub fn forget(&self) -> Result<()> {
-        fs::remove_dir_all(self.folder.path().join(".arcus")).context("removing .arcus")
+        fs::remove_dir_all(self.folder().join(".arcus")).context("removing .arcus")
     }
 
     /// An `arcus` command in this folder, in the lab's network.
@@ -198,10 +221,10 @@ impl<'w> Checkout<'w> {
         let mut command = self.world.operator(&self.arcus);
         let grctl = standin(self.grctl)?;
         command
-            .current_dir(self.folder.path())
+            .current_dir(self.folder())
             .env_remove("SSH_AUTH_SOCK")
             .env("XDG_CACHE_HOME", cache())
-            .env("XDG_STATE_HOME", self.side.path())
+            .env("XDG_STATE_HOME", &self.side)
             .envs(self.variables.iter().copied())
             .env("NO_COLOR", "1");
         // Tests wait for single steps. `-v` would also change the reports.

@@ -53,10 +53,14 @@ pub fn arcus() -> Result<PathBuf> {
     built("arcus")
 }
 
+/// Cargo's target folder.
+#[must_use]
+pub fn target() -> PathBuf {
+    std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from)
+}
+
 fn built(program: &str) -> Result<PathBuf> {
-    let target =
-        std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from);
-    let program = target.join("debug").join(program);
+    let program = target().join("debug").join(program);
     ensure!(
         program.exists(),
         "{} does not exist; run `cargo xtask build`",

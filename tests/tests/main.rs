@@ -3,6 +3,7 @@
 mod backup;
 mod commands;
 mod kubernetes;
+mod life;
 mod machines;
 mod network;
 mod platform;

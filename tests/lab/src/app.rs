@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 
 use crate::node::{KUBECTL, Node};
+use crate::users::LONGEST_PAUSE;
 use crate::wait::wait_until;
 use crate::world::World;
 
@@ -40,10 +41,10 @@ pub struct Availability {
 }
 
 impl Availability {
-    /// Prints the outage. Tests never assert it, because it depends on the machine.
+    /// Prints the outage.
     ///
     /// # Errors
-    /// If the application never answered.
+    /// If the application never answered, or paused for more than [`LONGEST_PAUSE`].
     pub fn report(&self) -> Result<()> {
         eprintln!(
             "          {} of {} requests failed; longest gap {:.1} s",
@@ -54,6 +55,10 @@ impl Availability {
         ensure!(
             self.failed < self.requests,
             "the application never answered"
+        );
+        ensure!(
+            self.longest_gap <= LONGEST_PAUSE,
+            "the application paused for more than {LONGEST_PAUSE:?}"
         );
         Ok(())
     }

@@ -18,7 +18,7 @@ pub struct NodeSpec {
     pub name: String,
     /// The address in the lab's network.
     pub address: Ipv4Addr,
-    /// The roles. A node with the role `storage` has a data disk at `/data`.
+    /// The roles. A node with the role `storage` has a data disk at `/data`, and with `second-disk` one at `/bricks/2`.
     pub roles: Vec<String>,
     /// The operating system.
     #[serde(default)]

@@ -150,13 +150,32 @@ impl Node<'_> {
     /// Replaces the machine by a bare one with the same name and address, and another host key. Returns the time that it
     /// took to boot.
     pub fn reinstall(&self) -> Result<Duration> {
+        self.erase()?;
+        self.power_on()
+    }
+
+    /// As [`Node::reinstall`], but with the data disks of `old`, which is off. That can be this node.
+    pub fn reinstall_with_disks_of(&self, old: &Node<'_>) -> Result<Duration> {
+        self.world
+            .inside("move_disks", [old.name(), ".shelf"], "")?;
+        self.erase()?;
+        self.world
+            .inside("move_disks", [".shelf", self.name()], "")?;
+        self.power_on()
+    }
+
+    /// The path by which this process reads a file of the running node.
+    pub fn path(&self, inside: &str) -> Result<PathBuf> {
+        Ok(format!("/proc/{}/root{inside}", self.init()?).into())
+    }
+
+    fn erase(&self) -> Result<()> {
         if self.is_on() {
             self.power_off()?;
         }
         let address = self.address().to_string();
         self.world.inside("discard", [self.name(), &address], "")?;
-        self.world.create_disks(std::slice::from_ref(self.spec))?;
-        self.power_on()
+        self.world.create_disks(std::slice::from_ref(self.spec))
     }
 
     /// Kills all processes of the node at once. Its kernel continues, so its addresses still answer pings, also virtual

@@ -12,6 +12,8 @@ use crate::world::World;
 
 /// The virtual address of the examples.
 pub const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 100);
+/// No application may pause longer while the cluster changes. It is a deadline: the benchmarks measure the outages.
+pub const LONGEST_PAUSE: Duration = Duration::from_secs(120);
 /// Longest time for a request.
 const ANSWER: Duration = Duration::from_secs(2);
 /// Longest time until a pod runs, or a node has rejoined, on a busy machine.
@@ -106,10 +108,14 @@ impl<'w> Users<'w> {
 
 /// The page at the virtual address, if its status is 200. Call it in [`World::in_network`].
 pub fn get(port: u16, host: &str) -> Option<String> {
-    let address = SocketAddr::from((ADDRESS, port));
+    get_from(SocketAddr::from((ADDRESS, port)), host, "/", ANSWER)
+}
+
+/// As [`get`], for any address and path.
+pub fn get_from(address: SocketAddr, host: &str, path: &str, limit: Duration) -> Option<String> {
     let mut stream = TcpStream::connect_timeout(&address, ANSWER).ok()?;
-    stream.set_read_timeout(Some(ANSWER)).ok()?;
-    let request = format!("GET / HTTP/1.0\r\nHost: {host}\r\n\r\n");
+    stream.set_read_timeout(Some(limit)).ok()?;
+    let request = format!("GET {path} HTTP/1.0\r\nHost: {host}\r\n\r\n");
     stream.write_all(request.as_bytes()).ok()?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer).ok()?;

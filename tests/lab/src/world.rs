@@ -601,6 +601,12 @@ impl World {
         if self.spec(name)?.is("storage") {
             command.arg(format!("--bind={}:/data", disks.join("data").display()));
         }
+        if self.spec(name)?.is("second-disk") {
+            command.arg(format!(
+                "--bind={}:/bricks/2",
+                disks.join("data2").display()
+            ));
+        }
         if self.spec(name)?.system.runs_containers() {
             // runc creates session keys and device rules, kubelet reads the kernel's log, and the layers of images
             // cannot be on the node's overlay.

@@ -1,5 +1,5 @@
 //! A real Kubernetes on three bare machines, each with every role. Arcus is killed while it builds the cluster.
-//! Ordinary applications run there, survive the loss of a machine, and get their files back from a backup.
+//! Ordinary applications run there, survive the replacement of a machine, and get their files back from a backup.
 
 mod applications;
 pub mod hardening;
@@ -40,29 +40,62 @@ exec /usr/bin/curl.real "$@"
 #[test]
 #[ignore = "needs root and system packages: cargo xtask test --lab"]
 fn builds_kubernetes_for_an_application_that_stays_up() {
-    // In CI, the demo has already switched a machine off.
-    play(|_, _| {});
+    play(Level::Ci);
 }
 
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long drills"]
 fn applications_survive_drills() {
-    play(|cluster, scenes| {
-        scenes.play(
-            "killed during a drill: `drill restore` removes its application",
-            || cluster.forgets_its_application(),
-        );
-        let power = Power::new(cluster.world).expect("a power hook");
-        power.while_serving(|| {
-            scenes.play("applications survive the loss of a machine", || {
-                cluster.stays_up(&power.hook())
-            });
+    play(Level::Long);
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Level {
+    Ci,
+    Long,
+}
+
+/// Scenes for which CI has no time. They need the ordinary application.
+fn details(cluster: &Cluster<'_>, users: &Users<'_>, scenes: &mut Scenes) {
+    scenes.play(
+        "broken connections to the API do not change the plan",
+        || cluster.repeats_broken_queries(),
+    );
+    scenes.play("one late health check does not change the plan", || {
+        cluster.repeats_a_late_check()
+    });
+    scenes.play("a plan reads the API through one `kubectl`", || {
+        cluster.reads_together()
+    });
+    scenes.play("a node gets a certificate only for its own names", || {
+        hardening::approves_only_own_names(cluster.world, &cluster.checkout)
+    });
+    scenes.play("its Ingress gets TLS from a Secret", || {
+        applications::get_tls_from_a_secret(users)
+    });
+    scenes.play("no Service takes a used port", || {
+        applications::never_take_a_used_port(users)
+    });
+    scenes.play("the controller cannot change the image of a pod", || {
+        applications::keep_their_image(users)
+    });
+}
+
+fn drills(cluster: &Cluster<'_>, scenes: &mut Scenes) {
+    scenes.play(
+        "killed during a drill: `drill restore` removes its application",
+        || cluster.forgets_its_application(),
+    );
+    let power = Power::new(cluster.world).expect("a power hook");
+    power.while_serving(|| {
+        scenes.play("applications survive the loss of a machine", || {
+            cluster.stays_up(&power.hook())
         });
     });
 }
 
-/// Builds the cluster and plays its scenes, with `drills` before the backup and the fence.
-fn play(drills: fn(&Cluster<'_>, &mut Scenes)) {
+/// Builds the cluster and plays its scenes.
+fn play(level: Level) {
     let world = promises::lab(&[]).expect("a lab");
     hardening::remove_user_etcd(&world).expect("bare machines");
     let cluster = Cluster {
@@ -104,53 +137,38 @@ fn play(drills: fn(&Cluster<'_>, &mut Scenes)) {
         || cluster.checkout.converged(&[], APPLY),
     );
     scenes.play("all nodes are Ready in one cluster", || cluster.is_ready());
-    scenes.play(
-        "broken connections to the API do not change the plan",
-        || cluster.repeats_broken_queries(),
-    );
-    scenes.play("one late health check does not change the plan", || {
-        cluster.repeats_a_late_check()
-    });
-    scenes.play("a plan reads the API through one `kubectl`", || {
-        cluster.reads_together()
-    });
     scenes.play("the operator uses `kubectl` with a kubeconfig file", || {
         cluster.gives_access()
     });
     scenes.play("the cluster passes the checks of CIS", || {
         hardening::holds(&world)
     });
-    scenes.play("a node gets a certificate only for its own names", || {
-        hardening::approves_only_own_names(&world, &cluster.checkout)
-    });
     let users = Users::on(&world, "k2").expect("a node");
     scenes.play("an ordinary application runs unchanged", || {
         applications::run_unchanged(&users)
     });
-    scenes.play("its Ingress gets TLS from a Secret", || {
-        applications::get_tls_from_a_secret(&users)
-    });
-    scenes.play("no Service takes a used port", || {
-        applications::never_take_a_used_port(&users)
-    });
-    scenes.play("the controller cannot change the image of a pod", || {
-        applications::keep_their_image(&users)
-    });
+    if level == Level::Long {
+        details(&cluster, &users, &mut scenes);
+    }
     scenes.play("a claim is mounted on one node during a rollout", || {
         applications::write_on_one_node_at_a_time(&users)
     });
     scenes.play("delete the application", || applications::delete(&users));
-    scenes.play("the files of a deleted claim stay", || {
-        applications::keep_the_files_of_a_deleted_claim(&users, &cluster.checkout)
-    });
-    drills(&cluster, &mut scenes);
+    if level == Level::Long {
+        scenes.play("the files of a deleted claim stay", || {
+            applications::keep_the_files_of_a_deleted_claim(&users, &cluster.checkout)
+        });
+        drills(&cluster, &mut scenes);
+    }
     scenes.play("a claim returns from its backup", || {
         promises::add_backups(&world, &cluster.checkout)?;
         promises::claim_returns_from_its_backup(&world, &users, &cluster.checkout)
     });
-    scenes.play("Prometheus can watch the agent", || {
-        applications::are_watched(&world, &users)
-    });
+    if level == Level::Long {
+        scenes.play("Prometheus can watch the agent", || {
+            applications::are_watched(&world, &users)
+        });
+    }
     scenes.play("a claim with mixed modes has one writer", || {
         promises::mixed_modes_have_one_writer(&users)
     });
@@ -158,6 +176,11 @@ fn play(drills: fn(&Cluster<'_>, &mut Scenes)) {
         "a fenced node writes nothing, although its writer lives",
         || promises::fence_stops_a_living_writer(&world),
     );
+    if level == Level::Ci {
+        scenes.play("a dead machine is replaced, and no write is lost", || {
+            crate::life::replace_a_dead_machine(&world, &cluster.checkout)
+        });
+    }
     scenes.end();
     world.stop().expect("the end of the lab");
 }

@@ -86,10 +86,6 @@ pub fn scenes(world: &World, checkout: &Checkout<'_>, scenes: &mut Scenes) -> Re
     });
     users.node.sh("rm -f /srv/shared/lines")?;
     claim.delete()?;
-    scenes.play("the control plane that runs `kubectl` reboots", || {
-        let words = ["node", "reboot", "--yes", "k1"];
-        checkout.run(&words, LIMIT)?.code(0).map(drop)
-    });
     Ok(())
 }
 

@@ -268,10 +268,7 @@ impl Cluster<'_> {
     }
 
     fn sql(&self, statement: &str) -> Result<String> {
-        let client = format!(
-            "timeout 30 mariadb --no-defaults --connect-timeout=10 -N -h {ADDRESS} -P 13306"
-        );
-        self.users()?.node.sh(&format!("{client} -e '{statement}'"))
+        promises::sql(&self.users()?.node, ADDRESS, statement)
     }
 
     fn eventually(&self, statement: &str) -> Result<String> {

@@ -78,6 +78,13 @@ pub fn writer() -> Result<&'static str> {
     WRITERS.splitn(3, "---\n").nth(2).context("no writer")
 }
 
+/// Sends a statement from this machine to the MariaDB at the virtual address.
+pub fn sql(client: &Node<'_>, address: Ipv4Addr, statement: &str) -> Result<String> {
+    client.sh(&format!(
+        "timeout 30 mariadb --no-defaults --connect-timeout=10 -N -h {address} -P 13306 -e '{statement}'"
+    ))
+}
+
 /// A file that is being written always seems to need healing, so `verify` needs this.
 pub fn stop_the_writers(users: &Users<'_>) -> Result<()> {
     users.until(
@@ -166,7 +173,7 @@ fn lines(users: &Users<'_>) -> Result<String> {
 }
 
 /// Waits until a present pod other than `not` has written. Returns its name.
-fn writes(users: &Users<'_>, not: &str) -> Result<String> {
+pub fn writes(users: &Users<'_>, not: &str) -> Result<String> {
     let pods = users.until(
         "get pods -l app=writer -o jsonpath='{.items[*].metadata.name}'",
         |_| true,
@@ -182,12 +189,11 @@ fn writes(users: &Users<'_>, not: &str) -> Result<String> {
     Ok(found.unwrap_or_default().to_owned())
 }
 
-/// Fails if a writer has added a line after its successor began, or if the present one has written none.
-pub fn one_writer_at_a_time(users: &Users<'_>) -> Result<()> {
-    let lines = lines(users)?;
+/// Fails if a writer has added a line after its successor began. Each line is the name of its writer. Returns the last one.
+pub fn last_of_one_at_a_time<'a>(lines: impl Iterator<Item = &'a str>) -> Result<&'a str> {
     let mut writers: Vec<&str> = Vec::new();
     let mut late = 0;
-    for line in lines.lines() {
+    for line in lines {
         match writers.iter().position(|writer| *writer == line) {
             None => writers.push(line),
             Some(place) => late += usize::from(place + 1 < writers.len()),
@@ -197,8 +203,14 @@ pub fn one_writer_at_a_time(users: &Users<'_>) -> Result<()> {
         late == 0,
         "{TWO_WRITERS}: an old one has added {late} lines"
     );
+    Ok(writers.pop().unwrap_or("nobody"))
+}
+
+/// Fails if two writers overlap, or if the present one has written no line.
+pub fn one_writer_at_a_time(users: &Users<'_>) -> Result<()> {
+    let lines = lines(users)?;
+    let last = last_of_one_at_a_time(lines.lines())?;
     let pods = users.until("get pods -l app=writer -o name", |_| true)?;
-    let last = writers.last().unwrap_or(&"nobody");
     ensure!(pods.contains(last), "{last} wrote last, not {pods}");
     Ok(())
 }

@@ -49,6 +49,11 @@ pub enum Lab {
         /// Node
         node: String,
     },
+    /// Replace a node by a bare machine with the same address
+    Reinstall {
+        /// Node
+        node: String,
+    },
     /// Disconnect a node from the network
     Cut {
         /// Node
@@ -113,6 +118,7 @@ pub fn run(root: &Path, lab: Lab) -> Result<()> {
         Lab::Ssh { node } => bail!("running ssh: {}", World::attach(&dir)?.ssh(&node)?.exec()),
         Lab::PowerOff { node } => on(&dir, &node, |node| node.power_off()),
         Lab::PowerOn { node } => on(&dir, &node, |node| node.power_on().map(drop)),
+        Lab::Reinstall { node } => on(&dir, &node, |node| node.reinstall().map(drop)),
         Lab::Cut { node } => on(&dir, &node, |node| node.cut()),
         Lab::Heal { node } => on(&dir, &node, |node| node.heal()),
         Lab::Slow { node, kbit: 0 } => on(&dir, &node, |node| node.unslow()),

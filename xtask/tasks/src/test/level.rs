@@ -29,7 +29,7 @@ impl Level {
 }
 
 /// The tests that the developer has asked for.
-#[derive(clap::Args)]
+#[derive(clap::Args, Default)]
 pub struct Wanted {
     /// Only tests whose name, or that of their crate, contains one of these words, also those of --lab; with --long, also names of parts
     pub words: Vec<String>,
@@ -39,6 +39,12 @@ pub struct Wanted {
     /// Run long tests instead; without a word, list their parts
     #[arg(long)]
     pub long: bool,
+    /// For the part `life`: only these operations, with commas, in this order
+    #[arg(long, requires = "long", value_name = "NAMES")]
+    pub operations: Option<String>,
+    /// For the parts `life*`: leave the lab up, or use the one that is
+    #[arg(long, requires = "long")]
+    pub keep: bool,
 }
 
 impl Wanted {
@@ -115,6 +121,7 @@ mod tests {
                 words: words.map(String::from).collect(),
                 lab: line.contains("--lab"),
                 long: line.contains("--long"),
+                ..Wanted::default()
             };
             let has = |level| wanted.has("arcus-agent: disks::grow", level);
             assert_eq!(levels.each_ref().map(has), chosen, "{line}");

@@ -24,6 +24,9 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("growth", 11, "GlusterFS gets more nodes and disks, a new disk and a new node, under a writer"),
     ("installation", 45, "plain Cargo in a fresh clone, without root"),
     ("lab", 3, "the lab itself"),
+    ("life", 75, "the cluster of `arcus init` under one workload: a dead machine, upgrades, growth, restores"),
+    ("life-replacements", 45, "other kinds of new machines; a restore and growth in another order"),
+    ("life-restores", 35, "etcd beside a fence; a backup from the middle of an upgrade and a removal"),
     ("machines", 6, "firewalls, time and a reset on Debian 12; a load balancer and a proxy"),
     ("migration", 32, "from one storage to another, with kills"),
     ("nfs", 44, "folders and disks on NFS; a NAS; on kernels of their own"),
@@ -40,7 +43,7 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("real-networks", 33, "the real Calico, a reset, and the real flannel"),
     ("real-policies", 5, "the real kube-router against a model"),
     ("real-rainbond", 25, "the real Rainbond: closed, an application, three power losses"),
-    ("releases", 17, "clusters that earlier releases have built"),
+    ("releases", 26, "clusters that earlier releases have built"),
     (SIMULATION, 36, "the simulation of the engine, and planted bugs"),
     ("updates", 12, "restarts, needrestart and `node reboot --update`, under a writer"),
     ("vm", 76, "a virtual machine in a cluster: swap, metrics, a disk that grows, a reboot, a power loss"),
@@ -81,9 +84,9 @@ pub fn seeded(name: &str) -> Option<&'static Seeded> {
 }
 
 pub fn print() {
-    println!("{:<15} {:>7}  TESTS", "PART", "MINUTES");
+    println!("{:<17} {:>7}  TESTS", "PART", "MINUTES");
     for (name, minutes, what) in PARTS {
-        println!("{name:<15} {minutes:>7}  {what}");
+        println!("{name:<17} {minutes:>7}  {what}");
     }
     println!(
         "\nrun them with `cargo xtask test --long PART...`; CONTRIBUTING.md says which ones a change needs"

@@ -28,11 +28,12 @@ pub struct Suite<'a> {
     pub needs: Needs,
     pub tests: Vec<String>,
     program: &'a Program,
+    wanted: &'a Wanted,
     pub seeds: Option<&'static str>,
 }
 
 /// The suites with the wanted tests of these programs.
-pub fn all<'a>(programs: &'a [Program], wanted: &Wanted) -> Result<Vec<Suite<'a>>> {
+pub fn all<'a>(programs: &'a [Program], wanted: &'a Wanted) -> Result<Vec<Suite<'a>>> {
     let mut suites = Vec::new();
     for program in programs {
         let seeds = wanted.seeds(&program.package);
@@ -41,6 +42,7 @@ pub fn all<'a>(programs: &'a [Program], wanted: &Wanted) -> Result<Vec<Suite<'a>
             needs,
             tests,
             program,
+            wanted,
             seeds,
         };
         let (mut plain, mut system) = (Vec::new(), Vec::new());
@@ -105,6 +107,13 @@ impl Suite<'_> {
         command.env_remove("ARCUS_LINTS");
         command.args(["--quiet", "--include-ignored", "--exact"]);
         command.args(&self.tests);
+        command.envs(
+            self.wanted
+                .operations
+                .as_ref()
+                .map(|it| ("ARCUS_OPERATIONS", it)),
+        );
+        command.envs(self.wanted.keep.then_some(("ARCUS_LAB_KEEP", "1")));
         if std::env::var_os("ARCUS_SEEDS").is_none() {
             command.envs(self.seeds.map(|seeds| ("ARCUS_SEEDS", seeds)));
         }

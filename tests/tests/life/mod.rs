@@ -1,0 +1,109 @@
+//! The life of the cluster that `arcus init` writes: one workload, a list of operations, and the same validation after each.
+
+mod cluster;
+mod operations;
+mod traffic;
+mod validation;
+mod workload;
+
+use anyhow::{Context, Result};
+use arcus_lab::World;
+use arcus_tests::{Checkout, Scenes, bare, target};
+
+use cluster::Cluster;
+use operations::Operation;
+
+const LIFE: &str = "power-loss,replace-machine,upgrade,update-systems,add-worker,remove-worker,grow-storage,\
+    replace-disk,change-vip,restore-pvc,restore-everything";
+const REPLACEMENTS: &str = "replace-half-repaired,restore-everything,grow-storage,replace-keeping-disks,\
+    replace-elsewhere,replace-moving-disks";
+const RESTORES: &str = "add-worker,restore-etcd,restore-unfinished";
+
+#[test]
+#[ignore = "needs root and time: cargo xtask test --long life"]
+fn no_acknowledged_write_is_lost_in_the_life_of_a_cluster() -> Result<()> {
+    live(&std::env::var("ARCUS_OPERATIONS").unwrap_or(LIFE.into()))
+}
+
+#[test]
+#[ignore = "needs root and time: cargo xtask test --long life-replacements"]
+fn each_kind_of_new_machine_replaces_a_dead_one() -> Result<()> {
+    live(REPLACEMENTS)
+}
+
+#[test]
+#[ignore = "needs root and time: cargo xtask test --long life-restores"]
+fn restores_work_whatever_the_cluster_was_doing() -> Result<()> {
+    live(RESTORES)
+}
+
+#[test]
+fn each_operation_is_in_a_part_and_in_the_guide() -> Result<()> {
+    let used = operations::named(&[LIFE, REPLACEMENTS, RESTORES].join(","))?;
+    for Operation { name, .. } in operations::ALL {
+        assert!(used.iter().any(|it| it.name == *name), "{name}");
+        assert!(
+            include_str!("README.md").contains(&format!("`{name}`")),
+            "{name}"
+        );
+    }
+    let unknown = operations::named("upgrade,other")
+        .err()
+        .context("it was accepted")?;
+    assert!(
+        unknown
+            .to_string()
+            .contains("`other`; choose from power-loss,")
+    );
+    Ok(())
+}
+
+/// For the cluster of another test, which needs a backup.
+pub fn replace_a_dead_machine(world: &World, checkout: &Checkout<'_>) -> Result<()> {
+    let cluster = Cluster::open(world, checkout)?;
+    workload::start(&cluster)?;
+    perform(&cluster, operations::named("replace-machine")?[0])
+}
+
+/// `names`: the operations, with commas.
+fn live(names: &str) -> Result<()> {
+    let operations = operations::named(names)?;
+    let world = lab()?;
+    let checkout = Checkout::of_lab(&world)?.with_artifact("helm", &world.helm()?);
+    let cluster = Cluster::open(&world, &checkout)?;
+    let mut scenes = Scenes::default();
+    if cluster.ledger.is_empty() {
+        scenes.require("build the cluster", || cluster.build());
+        scenes.require("start the workload", || workload::start(&cluster));
+    }
+    for operation in operations {
+        scenes.require(operation.name, || perform(&cluster, operation));
+    }
+    scenes.end();
+    Ok(())
+}
+
+/// With `ARCUS_LAB_KEEP`, the lab of `cargo xtask lab`, which is started if necessary and stays up.
+fn lab() -> Result<World> {
+    if std::env::var_os("ARCUS_LAB_KEEP").is_none() {
+        return bare(&cluster::machines(), |options| options);
+    }
+    let dir = target().join("lab");
+    if World::attach(&dir).is_err() {
+        World::end(&dir)?;
+        let kept = |options| arcus_lab::Options {
+            dir: Some(dir.clone()),
+            keep: true,
+            ..options
+        };
+        bare(&cluster::machines(), kept)?.leave();
+    }
+    World::attach(&dir)
+}
+
+fn perform(cluster: &Cluster<'_>, operation: &Operation) -> Result<()> {
+    operation.check_needs(cluster)?;
+    let pauses = traffic::during(cluster, || (operation.run)(cluster))?;
+    validation::check(cluster)?;
+    validation::check_pauses(&pauses, operation.stops_everything)
+}

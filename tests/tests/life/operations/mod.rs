@@ -1,0 +1,118 @@
+//! What happens to a cluster, and what its operator then types. Each operation begins and ends with a healthy cluster.
+
+mod maintenance;
+mod replace;
+mod restore;
+mod storage;
+
+use anyhow::{Context, Result, ensure};
+
+use super::cluster::{Cluster, OLD_VERSION};
+
+type Action = fn(&Cluster<'_>) -> Result<()>;
+
+pub struct Operation {
+    pub name: &'static str,
+    /// Each fails with the name of what is missing.
+    needs: &'static [Action],
+    pub run: Action,
+    /// Writers may pause for any time.
+    pub stops_everything: bool,
+}
+
+pub const ALL: &[Operation] = &[
+    new("power-loss", &[], maintenance::power_loss),
+    new("replace-machine", &[], replace::machine),
+    new("replace-half-repaired", &[], replace::half_repaired),
+    new("replace-keeping-disks", &[], replace::keeping_disks),
+    new("replace-elsewhere", &[spare], replace::elsewhere),
+    new("replace-moving-disks", &[spare], replace::moving_disks),
+    new("upgrade", &[old_version], maintenance::upgrade),
+    new("update-systems", &[], maintenance::update_systems),
+    new("add-worker", &[no_worker, spare], maintenance::add_worker),
+    new("remove-worker", &[worker], maintenance::remove_worker),
+    new("change-vip", &[], maintenance::change_vip),
+    new("grow-storage", &[one_set], storage::grow),
+    new("replace-disk", &[], storage::replace_disk),
+    new("restore-pvc", &[], restore::pvc),
+    new("restore-etcd", &[worker], restore::etcd),
+    new("restore-everything", &[], restore::everything).with_outage(),
+    new(
+        "restore-unfinished",
+        &[old_version, worker],
+        restore::unfinished,
+    )
+    .with_outage(),
+];
+
+const fn new(name: &'static str, needs: &'static [Action], run: Action) -> Operation {
+    Operation {
+        name,
+        needs,
+        run,
+        stops_everything: false,
+    }
+}
+
+/// `names`: with commas.
+pub fn named(names: &str) -> Result<Vec<&'static Operation>> {
+    let known = Vec::from_iter(ALL.iter().map(|it| it.name)).join(", ");
+    let find = |name: &str| {
+        let found = ALL.iter().find(|it| it.name == name.trim());
+        found.with_context(|| format!("there is no operation `{name}`; choose from {known}"))
+    };
+    names.split(',').map(find).collect()
+}
+
+impl Operation {
+    const fn with_outage(self) -> Self {
+        Self {
+            stops_everything: true,
+            ..self
+        }
+    }
+
+    pub fn check_needs(&self, cluster: &Cluster<'_>) -> Result<()> {
+        let mut all = self.needs.iter().chain([&(health as Action)]);
+        all.try_for_each(|need| need(cluster))
+            .with_context(|| format!("`{}` needs", self.name))
+    }
+}
+
+fn health(cluster: &Cluster<'_>) -> Result<()> {
+    let said = cluster.arcus("status --health");
+    said.map(drop)
+        .context("a healthy cluster; repair it, or run `cargo xtask lab down`")
+}
+
+fn spare(cluster: &Cluster<'_>) -> Result<()> {
+    cluster.spare().map(drop)
+}
+
+fn worker(cluster: &Cluster<'_>) -> Result<()> {
+    cluster.worker().map(drop)
+}
+
+fn no_worker(cluster: &Cluster<'_>) -> Result<()> {
+    ensure!(
+        cluster.worker().is_err(),
+        "a cluster without a worker; run `remove-worker` first"
+    );
+    Ok(())
+}
+
+fn old_version(cluster: &Cluster<'_>) -> Result<()> {
+    ensure!(
+        cluster.checkout.text()?.contains(OLD_VERSION),
+        "Kubernetes {OLD_VERSION}; start a new lab"
+    );
+    Ok(())
+}
+
+fn one_set(cluster: &Cluster<'_>) -> Result<()> {
+    ensure!(
+        !cluster.checkout.text()?.contains("/bricks/2"),
+        "unused disks; start a new lab"
+    );
+    Ok(())
+}
