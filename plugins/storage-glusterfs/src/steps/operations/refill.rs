@@ -196,7 +196,9 @@ pub fn is_accepted(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `vacate`.
 pub fn is_vacant(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match runs(cluster, case, stopped)? && !is_reset(case)? {
+    // A glusterd that does not answer yet starts each brick that has the id of its volume.
+    let may_run = status::online(case.query("bricks")?).is_none() || runs(cluster, case, stopped)?;
+    match may_run && !is_reset(case)? {
         true => unmet("it runs without its files"),
         false => met(),
     }
