@@ -178,7 +178,12 @@ mod tests {
         let own = env!("CARGO_MANIFEST_DIR");
         let archive = format!("{own}/../../tests/fixtures/release-{release}/disk/{name}.tar.gz");
         let folder = tempfile::tempdir().unwrap();
-        run("tar", &["-xzf", archive.as_str(), "-C"], folder.path()).unwrap();
+        run(
+            "tar",
+            &["--no-same-owner", "-xzf", archive.as_str(), "-C"],
+            folder.path(),
+        )
+        .unwrap();
         folder
     }
 
