@@ -75,6 +75,7 @@ pub fn all() -> Goals<Config> {
         // addons/
         .on("apply-metrics", arcus_kubernetes::addon::is_applied)
         .on("cordon", cordon::is_set)
+        .on("release", cordon::has_released)
         .on("restore-marks", marks::are_restored)
         .on("prune", backup::is_pruned)
         .on("name-servers", coredns::have_settled)

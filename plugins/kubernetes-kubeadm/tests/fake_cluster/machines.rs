@@ -79,7 +79,7 @@ fn a_rebooted_node_gets_pods_again_and_waits_for_them() {
     lab.before_reboot("w1");
     assert_eq!(
         lab.converge().unwrap().performed(),
-        ["closed:w1", "drain:w1"]
+        ["closed:w1", "cordon:w1", "drain:w1"]
     );
     let now = lab.world().now;
     lab.world().machine("w1").unit("kubelet.service").started = now;

@@ -93,9 +93,14 @@ pub fn add_worker(cluster: &Cluster<'_>) -> Result<()> {
 
 pub fn remove_worker(cluster: &Cluster<'_>) -> Result<()> {
     let old = cluster.worker()?;
+    workload::move_to(cluster, &old)?;
     cluster.checkout.replace(&worker_line(&old), "")?;
     let applied = cluster.arcus(&format!("{APPLY} --accept data-loss:{}", old.name))?;
     applied.says("is no longer in the cluster file")?;
+    ensure!(
+        cluster.refuses(&old.machine).is_err(),
+        "its volumes have needed a fence"
+    );
     let is_clean = "[ ! -e /etc/kubernetes/kubelet.conf ] && ! systemctl -q is-active kubelet && ! grep glusterfs /proc/mounts";
     old.machine.sh(is_clean).map(drop)
 }

@@ -22,6 +22,11 @@ fn new_name(cluster: &Cluster<'_>) -> Result<String> {
 
 /// Writes the new node in place of the old one, also in `sets`, and accepts its host key.
 fn write_in_place(cluster: &Cluster<'_>, old: &Member<'_>, new: &Member<'_>) -> Result<()> {
+    // A real installation takes longer than that. Arcus removes no node that still counts as Ready.
+    let node = format!("get node {}", old.name);
+    cluster
+        .users()?
+        .until(&node, |it| it.contains("NotReady"))?;
     let mut text = cluster.checkout.text()?.replace(&old.line(), &new.line());
     for end in [",", "]"] {
         text = text.replace(&(old.name.clone() + end), &(new.name.clone() + end));

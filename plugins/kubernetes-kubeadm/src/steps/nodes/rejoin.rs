@@ -23,7 +23,7 @@ pub fn leave(
     before.extend(marks::save(state, node, &before, plan));
     if works(state, node, standing) {
         plan.warn(joins_again(state, node));
-        before.push(cordon::drain(state, node, "removal", &before, plan));
+        before.push(cordon::empty(state, node, &before, plan));
     }
     if let Some(mut expelled) = membership::expel(state, node, &before, plan) {
         if replaced {

@@ -42,7 +42,7 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(
     }
     // The pods of a dead machine cannot end. They are deleted with its record.
     if state.answers(node) && api::find(listed, &node.name).is_some() {
-        before.push(cordon::drain(&state, node, "removal", &before, plan));
+        before.push(cordon::empty(&state, node, &before, plan));
     }
     before.extend(membership::expel(&state, node, &before, plan));
     // A kubelet that still runs would register its node again.

@@ -65,13 +65,18 @@ pub fn plan(
         before.push(snapshot::save(state, snapshot::FRESH, &before, plan));
     }
     let saved = before.clone();
+    // Empty machines have no pods, and should start none before they join again.
+    let task = match source {
+        Source::Operator => "leave",
+        Source::Backup => "stop",
+    };
     for node in others {
         let left = [
             probe::directory(paths::DATA).on(node),
             probe::file(paths::ETCD).on(node),
         ];
         let stopped = plan
-            .job("stop-etcd", node, [paths::RESTORE, "stop"])
+            .job("stop-etcd", node, [paths::RESTORE, task])
             .until(requests(source, first, left), "its data is moved aside", 10)
             .title("stop the API and etcd, and move the data of etcd aside")
             .timeout_s(600)

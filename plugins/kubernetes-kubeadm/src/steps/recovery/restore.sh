@@ -3,7 +3,8 @@
 # `restore read` reads the snapshot, while everything still runs.
 # `restore read-backup` first takes it from the download of a backup.
 # `restore stop` stops the API and etcd on another control plane, and moves its data aside.
-# `restore start` does the same here, and starts both with the data of the snapshot.
+# `restore leave` also sends its kubelet to the address of the cluster.
+# `restore start` stops them here, and starts both with the data of the snapshot.
 # `restore prune NODE...` deletes all other nodes from the API.
 set -eu
 folder=/var/lib/arcus-kubernetes
@@ -89,6 +90,16 @@ stop() {
     mv /var/lib/etcd/* "$old"
     echo "the old data is in $old"
   fi
+}
+
+# A kubelet that asks only its own API would keep the pods that the snapshot lacks, beside their replacements.
+leave() {
+  server=$(sed -n 's/^ *server: //p' /etc/kubernetes/admin.conf)
+  if [ -n "$server" ] && [ -e /etc/kubernetes/kubelet.conf ]; then
+    sed -i "s|^\( *server:\).*|\1 $server|" /etc/kubernetes/kubelet.conf
+    systemctl restart kubelet
+  fi
+  stop
 }
 
 start() {
