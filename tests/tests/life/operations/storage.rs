@@ -27,7 +27,7 @@ pub fn replace_disk(cluster: &Cluster<'_>) -> Result<()> {
     broken
         .machine
         .sh("pkill -KILL -f 'brick-name /dat[a]/' && sleep 1 && rm -r /data/*")?;
-    cluster.try_arcus("plan")?.says("arcus repair")?;
+    cluster.try_arcus("status --health")?.says("arcus repair")?;
     let repair = format!("repair --yes --accept data-loss:{}", broken.name);
     other.machine.sh("systemctl stop ssh")?;
     let refused = cluster.try_arcus(&format!("{repair} --despite-unreachable"));

@@ -471,7 +471,7 @@ fn install(world: &mut World, node: &str, is_plane: bool) {
         });
     }
     scripts::installed(world, node, is_plane);
-    let pod = "evicting pod default/web (dry run)\n";
+    let pod = "evicting pod default/app (dry run)\n";
     world.memory.insert(format!("pods {node}"), pod.into());
     restart_kubelet(world, node);
 }
