@@ -94,7 +94,7 @@ impl<'a> Upgrade<'a> {
 pub fn needs_programs(version: Version, state: &State<'_>, node: &Node) -> bool {
     let kubelet = state.entry(node).and_then(|it| Version::parse(&it.version));
     // A restored etcd has the versions of the old machines, until the new ones report.
-    !state.is_restoring() && (kubelet.into_iter().chain(state.version(node))).any(|it| it < version)
+    (kubelet.into_iter().chain(state.version(node))).any(|it| it < version) && !state.is_restoring()
 }
 
 /// Settings that are fixed when the cluster is created. `driver`: what limits the resources of containers now.
