@@ -124,7 +124,14 @@ pub fn move_to(cluster: &Cluster<'_>, Member { name, .. }: &Member<'_>) -> Resul
             "{app} has not moved"
         );
     }
-    cluster.kubectl(&format!("uncordon {others}")).map(drop)
+    // If a power loss hits Kubernetes while it removes the taint of a cordon, it tries again only after five minutes.
+    wait_until("the end of the cordons", SOON, || {
+        cluster.kubectl(&format!("uncordon {others}"))?;
+        Ok(!cluster
+            .kubectl("get nodes -o jsonpath='{.items[*].spec}'")?
+            .contains("unschedulable"))
+    })
+    .map(drop)
 }
 
 /// Waits until the node is fenced, and its pods run elsewhere.

@@ -77,8 +77,21 @@ try_volume() {
   fi
 }
 
+# was_deleted PATH: whether both the volume and its claim have gone since this run began.
+was_deleted() {
+  case $1 in . | dump/*) return 1 ;; esac
+  (enter "$shared" && volumes && placed_disks) >still-present 2>/dev/null && ! grep -qxF "$1" still-present || return 1
+  ask_kubernetes
+  ! grep -qxF "$1" bound
+}
+
 save_volume() {
   said=$(try_volume "$1" 2>&1 </dev/null) && return 0
+  if was_deleted "$1" </dev/null; then
+    grep -vxF "$1" wanted >still-wanted
+    mv still-wanted wanted
+    return
+  fi
   printf '%s\n' "error: $1 is not saved: ${said#error: }" | head -n 1 >&2
   return 1
 }

@@ -77,6 +77,15 @@ fn a_claim_whose_folder_is_lost_keeps_its_last_backup() {
     );
 }
 
+#[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
+fn a_claim_that_is_deleted_during_a_backup_does_not_fail_it() {
+    let cluster = with_hook();
+    cluster.install("/srv/hook", "mv /srv/shared/claims/shop_web_2 /srv/away");
+    assert!(cluster.save_now());
+    assert_eq!(restored(&cluster), "shop_db_1/rows:one");
+}
+
 fn with_dump(command: &str) -> TestCluster {
     let cluster = with_hook();
     cluster.install("/srv/pods", "shop db Running hooks=dump claim=data\n");
