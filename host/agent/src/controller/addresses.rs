@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use k8s_openapi::api::core::v1::{LoadBalancerIngress, Service};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, Time};
 use kube::api::{Patch, PatchParams};
 use kube::{Api, ResourceExt as _};
 use serde_json::json;
@@ -33,7 +33,9 @@ pub async fn reconcile(own: &Controller) -> Result<()> {
             |it: &LoadBalancerIngress| addresses.iter().any(|own| it.ip.as_ref() == Some(own));
         // Others serve a Service with a class, or with another address.
         spec.is_some_and(|spec| spec.load_balancer_class.is_none())
-            && (has_further(service) || ingress(service).iter().all(is_own))
+            && (has_further(service)
+                || was_assigned(service)
+                || ingress(service).iter().all(is_own))
     });
     let mut taken = Taken::new();
     let mut ipvs = false;
@@ -61,6 +63,22 @@ fn has_further(service: &Service) -> bool {
         .iter()
         .flat_map(|it| it.conditions.iter().flatten());
     conditions.any(|it| it.type_ == FURTHER)
+}
+
+/// Whether a controller of Arcus has given the address, which can be an earlier virtual one. No release sends its name,
+/// so the API notes it as `unknown`. Other load balancers send theirs.
+fn was_assigned(service: &Service) -> bool {
+    let is_writer = |it: &&ManagedFieldsEntry| {
+        it.fields_v1
+            .as_ref()
+            .is_some_and(|it| it.0.pointer("/f:status/f:loadBalancer/f:ingress").is_some())
+    };
+    let writer = service
+        .managed_fields()
+        .iter()
+        .find(is_writer)
+        .and_then(|it| it.manager.as_deref());
+    writer == Some("unknown") && ingress(service).iter().all(|it| it.ports.is_some())
 }
 
 fn address_of(service: &Service) -> Option<&str> {
@@ -203,6 +221,16 @@ mod tests {
             "status": { "loadBalancer": { "ingress": ingress } },
         });
         Arc::new(serde_json::from_value(value).unwrap())
+    }
+
+    #[test]
+    fn only_its_own_services_follow_a_new_virtual_address() {
+        for (manager, follows) in [("unknown", true), ("kube-vip", false)] {
+            let mut service = Service::clone(&service("old", 0, 80, Some(80)));
+            let fields = json!([{ "manager": manager, "fieldsV1": { "f:status": { "f:loadBalancer": { "f:ingress": {} } } } }]);
+            service.metadata.managed_fields = serde_json::from_value(fields).unwrap();
+            assert_eq!(was_assigned(&service), follows);
+        }
     }
 
     #[test]

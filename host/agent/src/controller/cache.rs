@@ -108,7 +108,10 @@ where
     let (store, writer) = reflector::store();
     let events = watcher(api, watcher::Config::default().page_size(PAGE))
         .modify(move |object| {
-            object.meta_mut().managed_fields = None;
+            // Those of a Service show who has given it its address.
+            if K::kind(&()) != "Service" {
+                object.meta_mut().managed_fields = None;
+            }
             trim(object);
         })
         .reflect(writer);
