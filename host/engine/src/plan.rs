@@ -13,6 +13,7 @@ pub(crate) mod explain;
 pub mod missing_secrets;
 pub mod prefetch;
 mod refresh;
+mod repair;
 mod restarts;
 mod routine;
 mod selected;

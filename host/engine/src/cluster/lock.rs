@@ -17,6 +17,9 @@ use crate::model::operator::Operator;
 const STALE_AFTER_S: u32 = 60;
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
 
+/// The way out if the lock has no majority.
+pub const NEW_MACHINES: &str = "if they are gone for good, install new machines with their names, accept each with `arcus trust --replace NAME`, and run `arcus repair`";
+
 /// Who holds the lock, as reported by the managers.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Holder {
@@ -218,7 +221,7 @@ impl Lock<'_> {
                 managers.len()
             );
             return Err(Fault::new(Kind::Unreachable, "lock.no-majority", message)
-                .help("check this machine's network, and the lock nodes that did not answer"));
+                .help(format!("check this machine's network, and the lock nodes that did not answer; {NEW_MACHINES}")));
         }
         let mut stale_run = None;
         if let Some(holder) = holder {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::cluster::lock::NEW_MACHINES;
 use crate::cluster::site::Site;
 use crate::commands::drill::Drills;
 use crate::local::applied;
@@ -145,6 +146,10 @@ impl Apply<'_> {
         if preview.is_empty() && preview.blocked.is_empty() {
             return fault;
         }
+        // No repair of a membership causes an outage, and the operator has not seen this plan.
+        if preview.risks().iter().any(|risk| risk == "outage") {
+            return fault;
+        }
         let mut risks = preview.risks().into_iter();
         let loss =
             risks.find(|risk| risk.starts_with("data-loss:") && !options.accept.contains(risk));
@@ -216,8 +221,11 @@ impl Apply<'_> {
                 missing.len(),
                 names.join(", ")
             );
-            let mut fault = Fault::new(Kind::Unreachable, "apply.cut-off", message)
-                .help("to apply anyway, add --despite-unreachable");
+            let mut help = "to apply anyway, add --despite-unreachable".to_owned();
+            if unreachable * 2 >= managers.len() {
+                help = format!("start the nodes that are down; {NEW_MACHINES}");
+            }
+            let mut fault = Fault::new(Kind::Unreachable, "apply.cut-off", message).help(help);
             fault.troubles.extend(
                 missing
                     .into_values()

@@ -89,7 +89,7 @@ impl Planner<'_> {
         maintenance::refuse(self.site, mode)?;
         let mut plans = self.plans(mode, &probes).await;
         if let (PlanMode::Repair, Ok(plans)) = (mode, &mut plans) {
-            self.prepare_machines(plans, &probes).await?;
+            self.complete_repair(plans, &probes).await?;
         }
         // If no plugin needed a probe, the files and secrets requested above are not read yet.
         let _ = arcus_plugin::Fetch::fetch(&*observer, Vec::new()).await;
@@ -370,35 +370,6 @@ impl Planner<'_> {
             }
         }
         fault.into_result().map(|()| plans)
-    }
-
-    /// A repair installs packages on a reinstalled machine. That needs its bundle or proxy first, and its firewall.
-    async fn prepare_machines(
-        &self,
-        plans: &mut [Desired],
-        probes: &ProbeBatch,
-    ) -> Result<(), Fault> {
-        let steps = plans.iter().flat_map(|it| &it.steps);
-        let installs = steps.filter(|it| matches!(it.action, Action::Package(_)));
-        let nodes = BTreeSet::from_iter(installs.map(|it| it.node.clone()));
-        let mut fault = Fault::many(Kind::Input, vec![]);
-        for (instance, desired) in self.site.plugins.instances.iter().zip(plans) {
-            if nodes.is_empty() || instance.plugin.manifest().concern != Concern::Machines {
-                continue;
-            }
-            match instance.plugin.plan(probes.handle(), &instance.input).await {
-                Ok(Desired { mut steps, .. }) => {
-                    steps.retain(|it| nodes.contains(&it.node));
-                    let ids = BTreeSet::from_iter(steps.iter().map(|it| it.id.clone()));
-                    for step in &mut steps {
-                        step.after.retain(|it| ids.contains(it));
-                    }
-                    desired.steps.extend(steps);
-                }
-                Err(failure) => self.site.blame(instance, failure, &mut fault),
-            }
-        }
-        fault.into_result()
     }
 
     fn vet(&self, plans: &[Desired]) -> Result<(), Fault> {

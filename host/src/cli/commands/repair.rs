@@ -1,6 +1,8 @@
 //! `arcus repair`: repairs what `apply` cannot, such as an interrupted membership change.
 
-use arcus_engine::{Fault, PlanMode};
+use std::collections::BTreeSet;
+
+use arcus_engine::{Fault, PlanMode, PlanPreview};
 
 use crate::cli::args::ApplyFlags;
 use crate::cli::session::ClusterSession;
@@ -10,12 +12,60 @@ use crate::safe;
 pub async fn run(context: &Context, flags: &ApplyFlags) -> Result<(), Fault> {
     prompts::check_risks(&flags.accept)?;
     let session = ClusterSession::open(context).await?;
-    let result = run_plan(context, flags, &session, PlanMode::Repair).await;
+    let result = repair(context, flags, &session).await;
     commands::apply::end(context, &session).await;
     if result? == Ran::NoChanges {
         context.console.data(safe!("nothing to repair"));
     }
     Ok(())
+}
+
+/// One repair can uncover the next: only a running API shows which kubelets need a certificate. Each gets its own plan.
+async fn repair(
+    context: &Context,
+    flags: &ApplyFlags,
+    session: &ClusterSession,
+) -> Result<Ran, Fault> {
+    let plan = async || {
+        session
+            .read_only(session.engine.plan_for(PlanMode::Repair))
+            .await
+    };
+    let (mut preview, mut flags, mut shown) = (plan().await?, flags.clone(), BTreeSet::new());
+    let accepted = flags.accept.clone();
+    loop {
+        let result = show_and_apply(context, &flags, session, &preview).await;
+        let may_go_on = match &result {
+            Ok(ran) => *ran == Ran::Applied,
+            Err(fault) => fault.troubles.iter().all(|it| it.code == "plan.outside"),
+        };
+        if !may_go_on || session.is_stopped() {
+            return result;
+        }
+        shown.extend(step_ids(&preview));
+        session.resume();
+        match plan().await {
+            Ok(next) if next.runnable > 0 && !step_ids(&next).is_subset(&shown) => preview = next,
+            // Services can still be starting. The next command reports a fault that stays.
+            _ => return result,
+        }
+        flags.accept = preview.risks();
+        flags.accept.retain(|it| accepted.contains(it));
+    }
+}
+
+fn step_ids(preview: &PlanPreview) -> BTreeSet<String> {
+    let later = preview
+        .later
+        .iter()
+        .chain(&preview.blocked)
+        .map(|it| (&it.plugin, &it.id));
+    let all = preview
+        .steps
+        .iter()
+        .map(|it| (&it.plugin, &it.id))
+        .chain(later);
+    all.map(|(plugin, id)| format!("{plugin}/{id}")).collect()
 }
 
 /// How a plan ended.
@@ -35,17 +85,25 @@ pub async fn run_plan(
     session: &ClusterSession,
     mode: PlanMode,
 ) -> Result<Ran, Fault> {
-    let console = &context.console;
-    let is_restore = matches!(mode, PlanMode::Restore(_));
     let preview = session.read_only(session.engine.plan_for(mode)).await?;
+    show_and_apply(context, flags, session, &preview).await
+}
+
+async fn show_and_apply(
+    context: &Context,
+    flags: &ApplyFlags,
+    session: &ClusterSession,
+    preview: &PlanPreview,
+) -> Result<Ran, Fault> {
+    let console = &context.console;
     session.pause();
-    console.report("plan", &saved::as_json(&preview));
+    console.report("plan", &saved::as_json(preview));
     if preview.is_empty() && preview.blocked.is_empty() {
         return Ok(Ran::NoChanges);
     }
-    console.say(match is_restore {
-        true => output::plan::restore(&preview, context.err()),
-        false => output::plan::plan(&preview, false, context.err()),
+    console.say(match preview.mode {
+        PlanMode::Restore(_) | PlanMode::Repair => output::plan::restore(preview, context.err()),
+        _ => output::plan::plan(preview, false, context.err()),
     });
     if let Some(fault) = preview.refusal().or_else(|| preview.standstill()) {
         return Err(fault);
@@ -53,6 +111,6 @@ pub async fn run_plan(
     if flags.dry_run {
         return preview.conflicts().map_or(Ok(Ran::DryRun), Err);
     }
-    commands::apply::apply_plan(context, flags, session, &preview, flags.yes).await?;
+    commands::apply::apply_plan(context, flags, session, preview, flags.yes).await?;
     Ok(Ran::Applied)
 }

@@ -33,7 +33,7 @@ pub fn plan(preview: &PlanPreview, diff: bool, view: View) -> Safe {
         .unwrap_or_else(|| with_detail(preview, Detail::Shortest, view))
 }
 
-/// Shows the plan of a restore, with all warnings and their help. They name the work that is left for the operator, and
+/// Shows the plan of a restore or repair, with all warnings and their help. They name the work that is left for the operator, and
 /// no later command repeats them.
 pub fn restore(preview: &PlanPreview, mut view: View) -> Safe {
     let mut preview = preview.clone();

@@ -126,6 +126,18 @@ impl Artifacts {
         found.copied().filter(|_| !self.paths.contains_key(name))
     }
 
+    /// The time since the operator's file has changed.
+    pub fn age(&self, name: &str) -> Option<std::time::Duration> {
+        self.paths
+            .get(name)?
+            .metadata()
+            .ok()?
+            .modified()
+            .ok()?
+            .elapsed()
+            .ok()
+    }
+
     /// The whole content.
     pub fn content(&self, name: &str) -> Option<Vec<u8>> {
         if let Some((bundle, part)) = self.part(name) {

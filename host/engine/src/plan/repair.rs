@@ -1,0 +1,88 @@
+//! Adds to the repairs of the plugins what they need from each other.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use arcus_cluster::Concern;
+use arcus_contract::actions::{Action, Desired, Disruption, Step};
+use arcus_contract::files::{Content, File};
+use arcus_plugin::ProbeBatch;
+
+use crate::model::error::{Fault, Kind};
+use crate::plan::Planner;
+
+impl Planner<'_> {
+    pub(super) async fn complete_repair(
+        &self,
+        plans: &mut [Desired],
+        probes: &ProbeBatch,
+    ) -> Result<(), Fault> {
+        let repairs = Vec::from_iter(plans.iter().flat_map(|it| it.steps.clone()));
+        let mut fault = Fault::many(Kind::Input, vec![]);
+        for (instance, desired) in self.site.plugins.instances.iter().zip(&mut *plans) {
+            let concern = instance.plugin.manifest().concern;
+            let is_needed = |node: &str| repairs.iter().any(|it| needs(it, concern, node));
+            if !desired.steps.is_empty()
+                || !self
+                    .site
+                    .cluster
+                    .nodes
+                    .iter()
+                    .any(|it| is_needed(it.name()))
+            {
+                continue;
+            }
+            match instance.plugin.plan(probes.handle(), &instance.input).await {
+                Ok(Desired { mut steps, .. }) => {
+                    steps.retain(|it| is_needed(&it.node));
+                    let ids = BTreeSet::from_iter(steps.iter().map(|it| it.id.clone()));
+                    for step in &mut steps {
+                        step.after.retain(|it| ids.contains(it));
+                    }
+                    desired.steps = steps;
+                }
+                Err(failure) => self.site.blame(instance, failure, &mut fault),
+            }
+        }
+        // A plugin that has nothing to repair has reached its milestones.
+        let provided = BTreeSet::from_iter(
+            plans
+                .iter()
+                .flat_map(|it| &it.steps)
+                .flat_map(|it| it.provides.clone()),
+        );
+        for step in plans.iter_mut().flat_map(|it| &mut it.steps) {
+            step.needs.retain(|it| provided.contains(&it.milestone));
+            if let Action::File(File {
+                content: Content::Artifact(name),
+                ..
+            }) = &step.action
+                && let Some(age) = self.site.store.artifacts.age(name)
+            {
+                step.title += &format!(" (the file is {} old)", in_words(age));
+            }
+        }
+        fault.into_result()
+    }
+}
+
+/// Whether this step of a repair needs what `apply` does for a concern on a node.
+fn needs(step: &Step, concern: Concern, node: &str) -> bool {
+    match concern {
+        // Packages need the bundle or the proxy. What starts again after an outage also needs the firewalls of the others.
+        Concern::Machines => {
+            matches!(step.action, Action::Package(_)) && step.node == node
+                || step.disrupts.contains(&Disruption::Outage)
+        }
+        Concern::Gateway => step.needs.iter().any(|it| it.milestone.starts_with("vip.")),
+        _ => false,
+    }
+}
+
+fn in_words(age: Duration) -> String {
+    match age.as_secs() / 60 {
+        minutes @ ..120 => format!("{minutes} min"),
+        minutes @ ..2880 => format!("{} hours", minutes / 60),
+        minutes => format!("{} days", minutes / 1440),
+    }
+}
