@@ -10,6 +10,7 @@ mod objects;
 mod outage_limits;
 mod pending;
 mod plan;
+mod repair;
 mod reset;
 mod settings;
 mod space;
@@ -41,6 +42,7 @@ impl Plugin for Agent {
             .on("issue", plan::is_issued)
             .on("works", plan::works)
             .on("declare-off", lost::is_declared_off)
+            .on("give-up", repair::is_given_up)
             .on("replaced", lift::is_lifted)
             .on("restored", lift::is_restored)
             .on("repair-disk", volumes::is_repaired)
@@ -55,16 +57,7 @@ impl Plugin for Agent {
     }
 
     fn repair(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
-        let lifted = lift::repair(cluster, plan)?;
-        if !lifted.is_empty() {
-            // The controller of release 5 would fence the new machine for a pod that the old one has left.
-            let updated = plan::update_controllers(cluster, plan);
-            for step in lifted {
-                step.after(&updated);
-            }
-        }
-        volumes::repair(cluster, plan);
-        Ok(())
+        Ok(repair::plan(cluster, plan)?)
     }
 
     fn restore(

@@ -11,8 +11,8 @@ use arcus_sdk::prelude::*;
 const RESTORED: &str = "/etc/arcus-agent/restored";
 
 object! {
-    struct Boot in "v1/nodes" {
-        id: String = "status.nodeInfo.bootID",
+    pub struct Boot in "v1/nodes" {
+        pub id: String = "status.nodeInfo.bootID",
     }
 }
 
@@ -38,15 +38,6 @@ pub fn without_agent<'a>(cluster: &'a Cluster<Config>, agents: &Agents) -> Vec<&
 fn ask_without_agent(cluster: &Cluster<Config>) -> Vec<&Node> {
     let agents = cluster.ask_each(settings::nodes(cluster), probe::service(AGENT));
     without_agent(cluster, &agents)
-}
-
-/// The storage repairs a reinstalled node through a mount on that node.
-pub fn repair(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<Vec<Planned>, Problem> {
-    let bare = ask_without_agent(cluster);
-    let Some(Ok(addon)) = bare.first().map(|it| Addon::find(cluster, Some(it))) else {
-        return Ok(Vec::new());
-    };
-    replaced(cluster, addon, &bare, None, plan)
 }
 
 /// Lifts the fences that would keep the `bare` machines from mounting, and returns the steps. `settings`: the steps after
@@ -80,17 +71,27 @@ pub fn replaced(
             (None, None) => continue,
         };
         require_boot(cluster, leader, node, name, lost)?;
-        let lifted = plan
-            .command(
-                "replaced",
-                leader,
-                [PROGRAM, "replaced", name, &addon.offer.kubeconfig],
-            )
-            .until(State::requests(leader), format!("{name} has no fence"), 10)
-            .of(name);
-        steps.push(lifted.title(title).after(settings.unwrap_or_default()));
+        steps.push(
+            step(addon, name, plan)
+                .title(title)
+                .after(settings.unwrap_or_default()),
+        );
     }
     Ok(steps)
+}
+
+pub fn step(addon: Addon<'_>, name: &str, plan: &mut Plan) -> Planned {
+    plan.command(
+        "replaced",
+        addon.leader,
+        [PROGRAM, "replaced", name, &addon.offer.kubeconfig],
+    )
+    .until(
+        State::requests(addon.leader),
+        format!("{name} has no fence"),
+        10,
+    )
+    .of(name)
 }
 
 /// Old pods and mounts outlive the removal of the agent, but no boot.

@@ -7,7 +7,7 @@ use arcus_kubernetes::{api, layout};
 use arcus_sdk::prelude::*;
 
 /// The operator's word that the machine is off. Kubernetes defines the key, and the agent follows it.
-const TAINT: &str = "node.kubernetes.io/out-of-service=nodeshutdown:NoSchedule";
+pub const TAINT: &str = "node.kubernetes.io/out-of-service=nodeshutdown:NoSchedule";
 /// Time in seconds until the controller has noticed it.
 const FENCED_S: u32 = 60;
 

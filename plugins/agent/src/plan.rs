@@ -21,17 +21,18 @@ object! {
 
 survey! {
     /// `has_place`: the storage offers a place for disks.
-    struct Facts(cluster: &Cluster<Config>, leader: &Node, has_place: bool) {
+    struct Facts(cluster: &Cluster<Config>, addon: Addon<'_>, has_place: bool) {
+        credentials: Observed<Output> = survey::one(addon.leader, addon.query("credentials")),
         systems: PerNode<Observed<Os>> = survey::each(settings::nodes(cluster), probe::os()),
         agents: PerNode<Observed<Option<ServiceFact>>> = survey::each(settings::nodes(cluster), probe::service(AGENT)),
-        volumes: Observed<Option<ServiceFact>> = survey::one(leader, probe::service(VOLUMES)),
-        classes: Observed<Vec<Class>> = survey::one(leader, probe::list::<Class>()),
+        volumes: Observed<Option<ServiceFact>> = survey::one(addon.leader, probe::service(VOLUMES)),
+        classes: Observed<Vec<Class>> = survey::one(addon.leader, probe::list::<Class>()),
         tools: PerNode<Observed<Output>> =
             survey::each(layout::all(cluster).into_iter().filter(|_| cluster.config.disks), probe::query("disk-tools", [])),
         settings: PerNode<Observed<Option<FileFact>>> =
             survey::each(layout::all(cluster).into_iter().filter(|_| has_place), probe::content(units::SETTINGS, 65536)),
         mounts: PerNode<Observed<Vec<Mounted>>> =
-            survey::each((!has_place && shared::attached(cluster).is_some()).then_some(leader), probe::mounts()),
+            survey::each((!has_place && shared::attached(cluster).is_some()).then_some(addon.leader), probe::mounts()),
     }
 }
 
@@ -39,7 +40,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     let addon = Addon::with_file(cluster, OBJECTS)?;
     let (leader, nodes) = (addon.leader, settings::nodes(cluster));
     let has_place = settings::disk_directory(cluster).is_some();
-    let facts = cluster.survey(Facts::ask(cluster, leader, has_place));
+    let facts = cluster.survey(Facts::ask(cluster, addon, has_place));
     let mut refusals = Vec::from_iter(hidden_place(&facts.mounts));
     refusals.extend(lacks_tools(&facts.tools));
     refusals.extend(other_default_class(cluster, &facts));
@@ -88,9 +89,22 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     });
     let controllers = Vec::from_iter(controllers.map(|(_, step)| step.clone()));
     let lifted = lift::replaced(cluster, addon, &bare, Some(&controllers), plan)?;
+    // After a restore of etcd, a node and the leader can have the same invalid token.
+    let tokens = match facts.credentials.is_known_and(|it| !it.is_ok()) {
+        true => Unknown(problem("agent.later", "the tokens are saved")),
+        false => Known(()),
+    };
     for (node, installed) in nodes.iter().zip(&installed) {
         let is_new = !(agents.of(node)).is_known_and(|it| it.as_ref().is_some_and(|it| it.enabled));
-        let started = run(cluster, leader, node, is_new, [installed, &issued], plan);
+        let started = run(
+            cluster,
+            leader,
+            node,
+            is_new,
+            &tokens,
+            [installed, &issued],
+            plan,
+        );
         // A new agent would end the fence that has its name.
         for step in started.iter().filter(|_| is_new) {
             step.clone().after(&lifted);
@@ -199,25 +213,7 @@ fn volumes_switched_off(cluster: &Cluster<Config>, facts: &Facts) -> Option<Prob
     Some(refusal.at("/volumes").help(help))
 }
 
-/// Gives the running controllers today's program, and leaves their settings as they are.
-pub fn update_controllers(cluster: &Cluster<Config>, plan: &mut Plan) -> Vec<Planned> {
-    let nodes = layout::control_planes(cluster);
-    let running = cluster.ask_each(nodes.clone(), probe::service(CONTROLLER));
-    let systems = cluster.ask_each(nodes.clone(), probe::os());
-    let runs = |node: &&Node| {
-        running
-            .of(node)
-            .is_known_and(|it| it.as_ref().is_some_and(|it| it.active))
-    };
-    Vec::from_iter(nodes.into_iter().filter(runs).map(|node| {
-        let copied = copy_program(node, systems.of(node), plan);
-        plan.service("run-controller", node, CONTROLLER)
-            .newer_than([PROGRAM])
-            .after([&copied])
-    }))
-}
-
-fn copy_program(node: &Node, os: &Observed<Os>, plan: &mut Plan) -> Planned {
+pub fn copy_program(node: &Node, os: &Observed<Os>, plan: &mut Plan) -> Planned {
     let artifact = match os.known().map(|os| os.arch.as_str()) {
         Some("aarch64") => "agent-arm64",
         Some("x86_64") | None => "agent-amd64",
@@ -257,7 +253,7 @@ fn install(
 }
 
 /// The part of a unit's name that its steps have as their verb.
-fn verb(unit: &str) -> &str {
+pub fn verb(unit: &str) -> &str {
     unit.trim_start_matches("arcus-")
         .trim_end_matches(".service")
 }
@@ -268,6 +264,7 @@ fn run(
     leader: &Node,
     node: &Node,
     is_new: bool,
+    tokens: &Observed<()>,
     after: [&Planned; 2],
     plan: &mut Plan,
 ) -> Vec<Planned> {
@@ -290,7 +287,11 @@ fn run(
         if let Some((path, account)) = token {
             let token = file(path).from_node(leader, format!("{FOLDER}/issued/{account}.json"));
             let copied = plan.file(&format!("{verb}-token"), node, token.mode(0o600));
-            before.push(copied.after(after));
+            before.push(
+                copied
+                    .known(if is_new { &Known(()) } else { tokens })
+                    .after(after),
+            );
         }
         let mut runs = plan
             .service(&format!("run-{verb}"), node, unit)

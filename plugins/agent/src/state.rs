@@ -47,6 +47,8 @@ pub struct Lost {
     pub blocks_pods: bool,
     pub addresses: Vec<String>,
     removed: bool,
+    /// A new machine has its place.
+    pub replaced: bool,
     /// It runs, but does not reach the storage.
     pub without_storage: bool,
 }

@@ -89,6 +89,11 @@ impl Plugin for Restic {
         vec![found]
     }
 
+    fn repair(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        verify::name_last_backup(cluster, plan);
+        Ok(())
+    }
+
     fn remove_node(
         cluster: &Cluster<Config>,
         node: &Node,

@@ -50,6 +50,39 @@ pub fn health(cluster: &Cluster<Config>, checks: &mut Checks) {
     }
 }
 
+/// If most machines are new, the operator chooses between the data of the others and the backup.
+pub fn name_last_backup(cluster: &Cluster<Config>, plan: &mut Plan) {
+    let seen = cluster.ask_each(Savers::of(cluster).all(), Status::ask());
+    let (old, new): (Vec<_>, Vec<_>) = seen
+        .known()
+        .map(|(_, it)| it)
+        .partition(|it| it.is_connected());
+    if old.is_empty() || new.len() < old.len() {
+        return;
+    }
+    let times = Kind::ALL.map(|kind| {
+        let last = old
+            .iter()
+            .flat_map(|it| it.backups(kind))
+            .filter(|it| !it.is_future)
+            .map(|it| it.time)
+            .max();
+        format!(
+            "{}: {}",
+            kind.title(),
+            last.map_or("none".into(), |it| format!("{it} UTC"))
+        )
+    });
+    let message = format!(
+        "the last backup that the remaining nodes know: {}",
+        times.join("; ")
+    );
+    plan.warn(
+        problem("backup.last", message)
+            .help("to use a backup instead, reinstall all machines, and run `arcus restore`"),
+    );
+}
+
 fn check_run(node: &Node, status: &Observed<Status>, checks: &mut Checks) {
     checks.on(node, "run").evaluate(status, |status| match status.error() {
         _ if status.is_restoring() => failed("a restore is not finished; run `arcus restore` again"),

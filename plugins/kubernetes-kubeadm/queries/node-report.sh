@@ -28,4 +28,23 @@ ls /var/lib/etcd | sed 's/^/etcd-file /'
   $1 == "-N" && $2 ~ /^KUBE-SVC-/ { empty[$2]; empty["PREROUTING"]; empty["OUTPUT"]; empty["POSTROUTING"] }
   $1 == "-A" && ($2 ~ /^KUBE-/ || $NF ~ /^KUBE-(SERVICES|POSTROUTING)$/) { delete empty[$2] }
   END { for (chain in empty) { print "flushed", chain; exit } }'
+flags=/var/lib/kubelet/kubeadm-flags.env
+if [ -e /etc/kubernetes/kubelet.conf ] && [ -e $flags ]; then
+  grep -q -e --hostname-override= $flags || echo "named-after $(uname -n)"
+  own=$(grep -ohE -e '--(node-ip|advertise-address)=[0-9.]+' $flags /etc/kubernetes/manifests/kube-apiserver.yaml | sed 's/.*=//; q')
+  if [ -n "$own" ] && all=$(ip -o address); then case $all in *" $own"[/\ ]*) ;; *) echo "old-address $own" ;; esac; fi
+  # Its database is a file of bbolt. Only the log shows that this is why containerd does not work.
+  timeout 5 ctr --connect-timeout 1s namespaces list >/dev/null || journalctl --boot --unit containerd --lines 600 --output cat | awk '
+    /starting containerd/ { earlier = found; found = panic = "" }
+    /^panic: |^fatal error: / && !panic { panic = $0 }
+    /bbolt/ && panic { found = panic }
+    match($0, /invalid database|checksum error|file size too small/) { found = substr($0, RSTART, RLENGTH) }
+    /successfully booted/ { earlier = "" }
+    END { if (found earlier != "") print "damaged-runtime", substr(found != "" ? found : earlier, 1, 200) }'
+fi
+cd /var/lib/arcus-kubernetes || exit 0
+[ ! -e runtime-unfinished ] || echo 'damaged-runtime its repair is not finished'
+for name in moves stays revision joined; do
+  [ ! -e rebuild/$name ] || echo "rebuild-$name $(head -n 1 rebuild/$name)"
+done
 exit 0

@@ -39,9 +39,15 @@ impl Plugin for Routes {
         Ok(plan::plan(cluster, &layout::read(cluster)?, plan)?)
     }
 
+    fn repair(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        plan::repair(cluster, &layout::read(cluster)?, plan);
+        Ok(())
+    }
+
     fn goals() -> Goals<Config> {
         Goals::new()
             .on("mesh", kernel::is_meshed)
+            .on("old-bridge", plan::has_no_old_bridge)
             .on("rules", firewall::has_rules)
             .on("apply", arcus_kubernetes::addon::is_applied)
             .on("mark", policies::is_marked)

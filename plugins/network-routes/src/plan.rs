@@ -32,9 +32,7 @@ pub fn plan(
     plan: &mut Plan,
 ) -> Result<(), Problem> {
     let config = &cluster.config;
-    let probes =
-        (layout.endpoints.iter()).map(|it| (it.node, Seen::ask(files::unit(cluster, layout, it))));
-    let nodes = cluster.survey(survey::pairs(probes));
+    let nodes = observe(cluster, layout);
     for endpoint in &layout.endpoints {
         let (node, seen) = (endpoint.node, nodes.of(endpoint.node));
         check_node(cluster, layout, endpoint, seen, plan);
@@ -54,6 +52,73 @@ pub fn plan(
     let mut closed = cluster.pod_nodes();
     closed.retain(|node| nodes.of(node).open_program.is_known_and(Option::is_some));
     policies::remove(cluster, &closed, plan)
+}
+
+fn observe(cluster: &Cluster<Config>, layout: &Layout<'_>) -> PerNode<Seen> {
+    let probes =
+        (layout.endpoints.iter()).map(|it| (it.node, Seen::ask(files::unit(cluster, layout, it))));
+    cluster.survey(survey::pairs(probes))
+}
+
+/// Whether the tunnels end at an address that the machine no longer has.
+fn has_moved(seen: &Seen) -> bool {
+    let unit = seen
+        .unit
+        .known()
+        .and_then(|it| Some(it.as_ref()?.text()))
+        .unwrap_or_default();
+    let old = unit
+        .split(" local ")
+        .nth(1)
+        .and_then(|it| it.split(' ').next());
+    old.is_some_and(|old| {
+        seen.interfaces
+            .is_known_and(|it| it.with_address(old).is_none())
+    })
+}
+
+/// Follows machines to their new addresses. The block of a node depends on its address, so its pods must start again.
+pub fn repair(cluster: &Cluster<Config>, layout: &Layout<'_>, plan: &mut Plan) {
+    let nodes = observe(cluster, layout);
+    if !nodes.iter().any(|(_, seen)| has_moved(seen)) {
+        return;
+    }
+    for endpoint in &layout.endpoints {
+        let (node, seen) = (endpoint.node, nodes.of(endpoint.node));
+        if !seen.unit.is_known_and(Option::is_some) {
+            continue;
+        }
+        check_node(cluster, layout, endpoint, seen, plan);
+        let unit = plan_tunnels(cluster, layout, endpoint, &[], seen, plan);
+        if has_moved(seen) {
+            let written = plan_pods(&cluster.config, endpoint, plan);
+            let deleted = plan
+                .command("old-bridge", node, ["ip", "link", "delete", BRIDGE])
+                .until(
+                    [probe::interfaces().on(node)],
+                    "no pod has an old address",
+                    10,
+                )
+                .title("disconnect the pods with old addresses")
+                .disrupts(Disruption::Outage)
+                .after([&written])
+                .provides(milestone::NETWORK_READY);
+            // The old unit shows that an interrupted repair must continue.
+            unit.after([&written, &deleted]);
+        }
+    }
+}
+
+/// Evaluates `old-bridge`.
+pub fn has_no_old_bridge(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let layout =
+        crate::layout::read(cluster).or_else(|_| unmet("the cluster file has mistakes"))?;
+    let gateway = layout.of(case.subject())?.gateway().to_string();
+    let interfaces = case.fact(probe::interfaces())?;
+    match interfaces.named(BRIDGE).is_some() && interfaces.with_address(&gateway).is_none() {
+        true => unmet(format!("{BRIDGE} has an old address")),
+        false => met(),
+    }
 }
 
 /// Folders of the CNI programs in the distributions' package. Upstream's packages of Kubernetes bring their own.
@@ -83,6 +148,7 @@ fn needs_restart(seen: &Seen) -> bool {
     })
 }
 
+/// Returns the step that writes the unit.
 fn plan_tunnels(
     cluster: &Cluster<Config>,
     layout: &Layout<'_>,
@@ -90,7 +156,7 @@ fn plan_tunnels(
     programs: &[Planned],
     seen: &Seen,
     plan: &mut Plan,
-) {
+) -> Planned {
     let (config, node) = (&cluster.config, endpoint.node);
     let folder = plan.directory("folder", node, FOLDER, 0o755);
     let peers = plan
@@ -141,9 +207,10 @@ fn plan_tunnels(
             .after([&mesh])
             .provides(milestone::NETWORK_READY);
     }
+    unit
 }
 
-fn plan_pods(config: &Config, endpoint: &Endpoint<'_>, plan: &mut Plan) {
+fn plan_pods(config: &Config, endpoint: &Endpoint<'_>, plan: &mut Plan) -> Planned {
     let node = endpoint.node;
     plan.sysctl("forward", node, "net.ipv4.ip_forward", "1")
         .title("forward IPv4 packets")
@@ -156,7 +223,7 @@ fn plan_pods(config: &Config, endpoint: &Endpoint<'_>, plan: &mut Plan) {
     plan.file("cni", node, files::cni(config, endpoint))
         .after([&parent])
         .title(format!("give pods addresses of {}", endpoint.block))
-        .provides(milestone::NETWORK_READY);
+        .provides(milestone::NETWORK_READY)
 }
 
 /// Reports everything on a node that prevents the pod network.
@@ -298,6 +365,9 @@ fn other_bridge(layout: &Layout<'_>, endpoint: &Endpoint<'_>, seen: &Seen) -> Op
             "; to keep its addresses, write `blocks: {{ {}: {number} }}`",
             node.name
         );
+    }
+    if has_moved(seen) {
+        help = "the machine has a new address; run `arcus repair`, then `arcus apply`".into();
     }
     Some(problem("routes.other-bridge", message).on(node).help(help))
 }

@@ -227,6 +227,16 @@ impl<'a> Round<'a> {
             };
             lost.addresses.insert(self.member.address);
         }
+        // The fence follows a machine that gets a new address, and leaves an old one that another node has now.
+        if !lost.replaced {
+            lost.addresses.extend(&self.report.addresses);
+            lost.addresses.retain(|address| {
+                config
+                    .nodes
+                    .iter()
+                    .all(|it| it.address != *address || it.name == *name)
+            });
+        }
         if facts.is_silent && !lost.silent {
             (lost.pod_addresses).extend(self.pods.iter().filter_map(|pod| pod.address));
         }

@@ -90,3 +90,26 @@ fn an_old_controller_is_updated_before_the_fence_is_lifted() {
         ["program:k3", "run-controller:k3", "replaced:k2"]
     );
 }
+
+#[test]
+fn most_machines_are_given_up_only_if_they_are_not_those_that_kubernetes_knows() {
+    let mut lab = installed(3);
+    for name in ["k1", "k2"] {
+        *lab.world().machine(name) = world(3).at(name).clone();
+    }
+    lab.repairing();
+    assert_eq!(lab.steps(), [], "an interrupted apply looks like this");
+    set(&lab, "boot id", "that of the old machine");
+    for name in ["k1", "k2"] {
+        let step = lab.step(&format!("give-up:{name}"));
+        assert_eq!(
+            (&*step.node, &*step.disrupts),
+            ("k3", &[Disruption::Data][..])
+        );
+        assert!(
+            lab.step(&format!("replaced:{name}"))
+                .after
+                .contains(&step.id)
+        );
+    }
+}

@@ -48,6 +48,8 @@ pub const ETCD: &str = "/etc/kubernetes/manifests/etcd.yaml";
 pub const DATA: &str = "/var/lib/etcd/member";
 /// Restores a snapshot of etcd, that of the operator.
 pub const RESTORE: &str = "/var/lib/arcus-kubernetes/restore";
+/// Exists while the node moves to another address, or its etcd is rebuilt.
+pub const REBUILD: &str = "/var/lib/arcus-kubernetes/rebuild";
 /// The operator's labels, taints and cordon of this node, while it joins again.
 pub const NODE_MARKS: &str = "/var/lib/arcus-kubernetes/node-marks.json";
 pub const SNAPSHOT_COPY: &str = "/var/lib/arcus-kubernetes/etcd-snapshot.db";

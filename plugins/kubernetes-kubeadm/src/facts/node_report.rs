@@ -2,6 +2,7 @@
 
 use crate::facts::expiry;
 use arcus_sdk::prelude::*;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 /// The programs of a control plane.
 pub const PARTS: [&str; 4] = [
@@ -10,6 +11,16 @@ pub const PARTS: [&str; 4] = [
     "kube-scheduler",
     "etcd",
 ];
+
+/// How far a node is in a rebuild.
+#[derive(Default)]
+pub struct Rebuild {
+    /// Some machine has a new address.
+    pub moves: bool,
+    /// Of its etcd, once that has stopped. 0: it has no readable data.
+    pub revision: Option<u64>,
+    pub has_joined: bool,
+}
 
 #[derive(Debug, Clone, Default)]
 pub struct NodeReport(String);
@@ -59,6 +70,44 @@ impl NodeReport {
         let end = expiry::end(self.first("certificate")?)?;
         let day = format!("{}-{}-{}", &end[..4], &end[4..6], &end[6..8]);
         Some((day, *end < *self.first("now")?))
+    }
+
+    pub fn has_expired(&self) -> bool {
+        self.expiry().is_some_and(|(_, has_expired)| has_expired)
+    }
+
+    /// The name of this machine in Kubernetes, from the kubelet's certificate.
+    pub fn node_name(&self) -> Option<String> {
+        let (der, prefix) = (
+            BASE64_STANDARD.decode(self.first("certificate")?).ok()?,
+            b"system:node:",
+        );
+        // The byte before a text is its length.
+        let start = der.windows(prefix.len()).position(|it| it == prefix)?;
+        let end = start + usize::from(*der.get(start.checked_sub(1)?)?);
+        String::from_utf8(der.get(start + prefix.len()..end)?.to_vec()).ok()
+    }
+
+    /// The address that Kubernetes has for this machine, if no interface has it any more.
+    pub fn old_address(&self) -> Option<&str> {
+        self.first("old-address")
+    }
+
+    /// What containerd says about its database.
+    pub fn damaged_runtime(&self) -> Option<&str> {
+        self.first("damaged-runtime")
+    }
+
+    /// `None`: the node takes part in no rebuild.
+    pub fn rebuild(&self) -> Option<Rebuild> {
+        let moves = self.first("rebuild-moves").is_some();
+        (moves || self.first("rebuild-stays").is_some()).then(|| Rebuild {
+            moves,
+            revision: self
+                .first("rebuild-revision")
+                .and_then(|it| it.parse().ok()),
+            has_joined: self.first("rebuild-joined").is_some(),
+        })
     }
 
     /// How much of its limit the database of etcd takes, in percent.

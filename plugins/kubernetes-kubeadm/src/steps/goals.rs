@@ -4,12 +4,12 @@ use crate::config::Config;
 use crate::steps::addons::{coredns, metrics, system_pods};
 use crate::steps::components::{change_endpoint, component_repair, failover, hardening, settings};
 use crate::steps::keys::{certificates, serving};
-use crate::steps::machine::{containerd, kernel, programs, repository};
+use crate::steps::machine::{containerd, kernel, node_name, programs, repository};
 use crate::steps::nodes::{
     cordon, init, invitation, join, kubelet, labels_and_volumes, marks, rejoin, reset, taints,
     upgrade,
 };
-use crate::steps::recovery::{backup, repair, restore};
+use crate::steps::recovery::{backup, kubelet_certificates, rebuild, repair, restore, runtime};
 use crate::steps::shared::{membership, snapshot};
 use arcus_kubernetes::{admin, test_app};
 use arcus_sdk::prelude::*;
@@ -33,6 +33,7 @@ pub fn all() -> Goals<Config> {
         .on("mask-swap", kernel::is_swap_masked)
         .on("swapoff", kernel::is_without_swap)
         .on("old-mirror-folder", containerd::has_no_folder)
+        .on("node-name", node_name::is_fixed)
         .on("hold", programs::are_held)
         .on("repository", repository::is_offered)
         .on("docker-repository", repository::is_offered)
@@ -87,7 +88,13 @@ pub fn all() -> Goals<Config> {
         // recovery/
         .on("move-data", repair::is_moved)
         .on("shrink", repair::has_space)
-        .on("bootstrap", repair::has_certificate)
+        .on("bootstrap", kubelet_certificates::has_certificate)
+        .on("sign", kubelet_certificates::has_certificate)
+        .on("prepare-rebuild", rebuild::has_run)
+        .on("rebuild", rebuild::has_run)
+        .on("finish-rebuild", rebuild::has_run)
+        .on("rebuilt", rebuild::is_listed)
+        .on("runtime", runtime::works)
         .on("read-snapshot", restore::is_read)
         .on("stop-etcd", restore::is_stopped)
         .on("restore", restore::is_restored)

@@ -21,6 +21,7 @@ use crate::steps::keys::{certificates, encryption, serving};
 use crate::steps::machine::programs::Programs;
 use crate::steps::nodes::upgrade_scope::Upgrade;
 use crate::steps::nodes::{init, join, kubelet, labels_and_volumes, upgrade};
+use crate::steps::recovery::rebuild_scope::Scope;
 use crate::steps::recovery::{backup, repair};
 use crate::steps::shared::{Prepared, adopt, obstacles, snapshot};
 use arcus_kubernetes::checks::still_there;
@@ -72,6 +73,12 @@ impl<'a> Phases<'a> {
         plan: &mut Plan,
     ) -> Result<Self, Vec<Problem>> {
         let nodes = layout::all(cluster);
+        if let Some(scope) = Scope::of(cluster, state) {
+            return Err(scope
+                .describe(state)
+                .help("run `arcus repair`, then `arcus apply`")
+                .into());
+        }
         let mut refused = state.foreign(cluster, &nodes);
         refused.extend(state.split());
         refused.extend(backup::other_version(version, state));
@@ -79,6 +86,13 @@ impl<'a> Phases<'a> {
         refused.extend(certificates::expired(state));
         refused.extend(adopt::problems(cluster, version, state));
         refused.extend(serving::problems(cluster, state));
+        if refused.is_empty() {
+            refused.extend(
+                nodes
+                    .iter()
+                    .filter_map(|it| obstacles::other_name(state, it)),
+            );
+        }
         if !refused.is_empty() {
             return Err(refused);
         }

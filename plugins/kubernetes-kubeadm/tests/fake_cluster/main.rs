@@ -5,6 +5,7 @@ mod backup;
 mod common;
 mod drills;
 mod edits;
+mod emergencies;
 mod endpoint;
 mod failover;
 mod faults;

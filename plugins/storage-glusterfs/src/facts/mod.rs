@@ -4,6 +4,7 @@ pub mod change;
 pub mod identity;
 pub mod marks;
 pub mod mounts;
+pub mod moves;
 pub mod pool;
 pub mod repairs;
 pub mod server;

@@ -1,10 +1,10 @@
 //! The function that evaluates each goal.
 
 use crate::config::Config;
-use crate::steps::operations::{refill, remove_node, repair, reset};
+use crate::steps::operations::{new_addresses, one_copy, refill, remove_node, repair, reset};
 use crate::steps::servers::{clones, daemon, disk, old_copy, peers, unit};
 use crate::steps::volumes::{
-    access, bricks, create, growth, healing, mounting, placement, tls, tuning,
+    acceptance, access, bricks, create, growth, healing, mounting, placement, tls, tuning,
 };
 use arcus_sdk::prelude::*;
 
@@ -27,7 +27,7 @@ pub fn all() -> Goals<Config> {
         "reset" => tuning::is_reset,
         "unmark" => tuning::is_unmarked,
         "restore" => refill::is_online,
-        "accepted" => refill::is_accepted,
+        "accepted" => acceptance::is_accepted,
         "start" => create::is_started,
         "brick-start" => bricks::none_is_starting,
         "stop-brick" => bricks::has_port_or_is_stopped,
@@ -39,6 +39,8 @@ pub fn all() -> Goals<Config> {
         "replace" => growth::has_brick,
         "add" => growth::has_brick,
         "online" => healing::are_online,
+        "guard" => one_copy::is_set,
+        "unguard" => one_copy::is_set,
         "vacate" => refill::is_vacant,
         "refill" => refill::is_refilled,
         "released" => shared::is_released,
@@ -49,6 +51,8 @@ pub fn all() -> Goals<Config> {
     goals
         .on("glusterd", daemon::answers)
         .on("unit-loaded", unit::is_loaded)
+        .on("move", new_addresses::has_run)
+        .on("finish-move", new_addresses::has_run)
         .on("detach", growth::is_detached)
         .on("disks-place", placement::is_placed)
         .on("format", disk::is_formatted)

@@ -3,7 +3,9 @@
 
 use crate::config::Config;
 use crate::config::layout::Layout;
+use crate::facts::moves;
 use crate::facts::state::State;
+use crate::steps::operations::one_copy;
 use crate::steps::refusals::conflicts;
 use crate::steps::servers::daemon::{self, Repositories};
 use crate::steps::servers::{disk, failover, old_copy, peers};
@@ -12,7 +14,12 @@ use arcus_sdk::prelude::*;
 
 /// Adds the desired state to the plan, or problems if it conflicts with existing pools, volumes or mounts.
 pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> Result<(), Problem> {
+    let moves = moves::find(cluster, &layouts[0]);
+    if !moves.is_empty() {
+        return Err(moves::describe(&moves).help("run `arcus repair`, then `arcus apply`"));
+    }
     let mut states = State::observe(cluster, layouts)?;
+    one_copy::refusal(&states)?;
     let mut repositories = Repositories::default();
 
     let mut disks = disk::plan(cluster, &mut states[0], |_| true, plan);

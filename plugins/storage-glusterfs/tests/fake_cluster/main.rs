@@ -5,6 +5,7 @@ mod common;
 mod drills;
 mod failover;
 mod growth;
+mod moves;
 mod plans;
 mod programs;
 mod properties;

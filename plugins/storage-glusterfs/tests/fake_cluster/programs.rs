@@ -230,6 +230,9 @@ fn others(world: &mut World, run: &Invocation) -> Option<Output> {
             };
             mounts.push(noted);
         }
+        ["sh"] if run.stdin.starts_with(b"# hosts") && world.memory.contains_key("moves") => {
+            return None;
+        }
         ["sh"] | ["/usr/local/sbin/arcus-storage-fence"] => {}
         _ => return None,
     }

@@ -85,7 +85,7 @@ fn fence(lab: &Lab<Gluster>, seconds: u64) {
 }
 
 /// Runs the command to its end. If `is_killed`, it is started again after every two steps.
-fn finish(lab: &mut Lab<Gluster>, is_killed: bool) {
+pub fn finish(lab: &mut Lab<Gluster>, is_killed: bool) {
     let is_done = (0..40).any(|_| {
         lab.crash_after(is_killed.then_some(2));
         match lab.converge() {
@@ -182,4 +182,49 @@ fn two_empty_bricks_never_outvote_a_copy_that_is_away() {
         *lab.world().machine("storage02") = healthy;
         assert_returns(&mut lab, OLD, false);
     }
+}
+
+#[test]
+fn two_new_bricks_have_no_quorum_until_they_are_healed() {
+    let mut lab = replaced(
+        &built().provided("agent.running", &[OLD]),
+        OLD,
+        ADDRESS,
+        false,
+    );
+    for path in [COLD, MARK] {
+        lab.world().remove("storage02", path);
+    }
+    lab.repairing();
+    let mut whole = Lab::<Gluster>::new(lab.fixture().clone());
+    *whole.world() = lab.world().clone();
+    whole.repairing();
+    let report = whole.apply();
+    let place = |id| {
+        report
+            .performed()
+            .iter()
+            .position(|it| *it == id)
+            .expect(id)
+    };
+    assert!(
+        [
+            "guard:storage02",
+            "refill:storage01",
+            "refill:storage02",
+            "unguard:storage02"
+        ]
+        .map(place)
+        .is_sorted()
+    );
+    lab.crash_after(Some(place("refill:storage02") + 1));
+    assert!(lab.converge().is_err());
+    assert!(
+        lab.step("unguard:storage02")
+            .after
+            .contains(&"healed:storage02".into())
+    );
+    lab.planning();
+    assert_eq!(lab.refusal()[0].code, "gluster.one-copy");
+    assert_returns(&mut lab, OLD, true);
 }

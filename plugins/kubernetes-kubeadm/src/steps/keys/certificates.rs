@@ -59,43 +59,43 @@ pub fn remove_timer(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) {
 
 /// Adds steps for control planes whose certificates expire soon, one after the other.
 pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
-    // After they have expired, etcd has no majority, so the first one could not become healthy alone.
-    let is_one_at_a_time = expired(state).is_none();
     let mut before = Vec::new();
     for node in layout::control_planes(cluster) {
-        let days = state
-            .plane(node)
-            .certificates
-            .known()
-            .and_then(expiry::days_left);
-        if days.is_none_or(|days| days >= RENEW_DAYS) {
-            continue;
-        }
-        let program = plan.file_once("renewal", node, program(), &before);
-        let renewed = plan
-            .job("renew", node, [paths::RENEW])
-            .until(
-                [probe::query("certificates", []).on(node)],
-                format!("the certificates are valid for {RENEW_DAYS} days or more"),
-                10,
-            )
-            .title("renew the certificates, and restart the control plane")
-            .timeout_s(300)
-            // The program is usually in sync, and would not pass on the failure of another node.
-            .after(before.iter().chain([&program]));
-        let healthy = plan
-            .wait(
+        if let Some(renewed) = renew(state, node, &before, plan) {
+            let expect = format!("{} is a healthy member of etcd", node.name);
+            let healthy = plan.wait(
                 "member",
                 node,
                 membership::member_probes(state.leader, node),
-                &format!("{} is a healthy member of etcd", node.name),
+                &expect,
                 RESTART_S,
-            )
-            .after([&renewed]);
-        if is_one_at_a_time {
-            before = vec![healthy];
+            );
+            before = vec![healthy.after([&renewed])];
         }
     }
+}
+
+/// `None`: they are valid for long enough.
+pub fn renew(
+    state: &State<'_>,
+    node: &Node,
+    before: &[Planned],
+    plan: &mut Plan,
+) -> Option<Planned> {
+    expiry::days_left(state.plane(node).certificates.known()?).filter(|days| *days < RENEW_DAYS)?;
+    let program = plan.file_once("renewal", node, program(), before);
+    let renewed = plan
+        .job("renew", node, [paths::RENEW])
+        .until(
+            [probe::query("certificates", []).on(node)],
+            format!("the certificates are valid for {RENEW_DAYS} days or more"),
+            10,
+        )
+        .title("renew the certificates, and restart the control plane")
+        .timeout_s(300)
+        // The program is usually in sync, and would not pass on the failure of another node.
+        .after(before.iter().chain([&program]));
+    Some(renewed)
 }
 
 /// Refuses a cluster that has stopped with expired certificates. Most steps of an apply would fail without its API.
@@ -103,7 +103,10 @@ pub fn expired(state: &State<'_>) -> Option<Problem> {
     let has_expired = |output: &Output| Expiry::of(output).is_some_and(|it| it.seconds_left <= 0);
     let members = state.members().iter();
     let names: Vec<&str> = members
-        .filter(|node| state.plane(node).certificates.is_known_and(has_expired))
+        .filter(|node| {
+            state.plane(node).certificates.is_known_and(has_expired)
+                || state.report(node).has_expired()
+        })
         .map(|node| node.name.as_str())
         .collect();
     if names.is_empty() || state.members().iter().any(|node| state.knows_nodes(node)) {

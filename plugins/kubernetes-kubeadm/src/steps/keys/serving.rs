@@ -97,14 +97,34 @@ pub fn plan(
     prepared: &Prepared,
     plan: &mut Plan,
 ) -> Vec<Planned> {
-    let waits = |node: &&Node| {
-        let answer = state.machine(node).serving.as_ref();
-        answer.is_some_and(|it| it.is_known_and(|it| UNTRUSTED.contains(&it.status)))
-            && state.has_joined(node)
-            && !applied::changes_kubelet(&cluster.config, state, node)
-    };
-    let waiting = layout::all(cluster).into_iter().filter(waits);
+    let waiting = layout::all(cluster)
+        .into_iter()
+        .filter(|it| waits(cluster, state, it));
     Vec::from_iter(waiting.map(|node| approve(state, node, prepared, plan)))
+}
+
+/// As [`plan`], in a repair. The timer would approve them within an hour.
+pub fn repair(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
+    if let Some(program) = program(cluster)
+        && layout::all(cluster)
+            .iter()
+            .any(|it| waits(cluster, state, it))
+    {
+        let written = vec![plan.file("approver", state.leader, program)];
+        self::plan(
+            cluster,
+            state,
+            &[(state.leader.name.clone(), written)].into(),
+            plan,
+        );
+    }
+}
+
+fn waits(cluster: &Cluster<Config>, state: &State<'_>, node: &Node) -> bool {
+    let answer = state.machine(node).serving.as_ref();
+    answer.is_some_and(|it| it.is_known_and(|it| UNTRUSTED.contains(&it.status)))
+        && state.has_joined(node)
+        && !applied::changes_kubelet(&cluster.config, state, node)
 }
 
 pub fn has_certificate(answer: &Output) -> Result<(), String> {

@@ -80,7 +80,7 @@ fn configure(
 }
 
 /// Writes a file for each registry, and removes those that Arcus no longer needs.
-fn mirrors(
+pub fn mirrors(
     cluster: &Cluster<Config>,
     state: &State<'_>,
     node: &Node,

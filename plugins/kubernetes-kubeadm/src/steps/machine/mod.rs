@@ -3,6 +3,7 @@
 pub mod containerd;
 pub mod images;
 pub mod kernel;
+pub mod node_name;
 pub mod programs;
 pub mod repository;
 pub mod shutdown;
@@ -47,6 +48,12 @@ pub fn plan(
     }
     let marked = mark::write(cluster, node, state.is_adopted(node), &folder, plan);
     shutdown::plan(cluster, node, std::slice::from_ref(&marked), plan);
+    done.extend(node_name::plan(
+        state,
+        node,
+        std::slice::from_ref(&marked),
+        plan,
+    ));
     done.push(marked);
     if cluster.config.image_bundle {
         done.push(images::plan(node, &folder, &runtime, plan));

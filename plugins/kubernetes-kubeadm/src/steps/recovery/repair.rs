@@ -1,19 +1,20 @@
-//! Repairs an interrupted membership change: a control plane that failed to join leaves etcd, so that it does not count
-//! for the majority. With a snapshot from the operator, restores that. Also renews expired certificates, replaces a
-//! damaged member of etcd, and frees its space.
+//! Chooses the repair. It removes a control plane that failed to join from etcd, replaces a damaged member, and frees
+//! the space of etcd. The other files here have the larger repairs.
 
 use crate::config::layout::{self, Endpoint};
 use crate::config::{Config, names, paths};
+use crate::facts::etcd;
 use crate::facts::node_report::NodeReport;
 use crate::facts::state::{Standing, State};
-use crate::facts::{etcd, releases};
-use crate::steps::keys::certificates;
-use crate::steps::nodes::invitation;
-use crate::steps::recovery::restore;
-use crate::steps::shared::{kubeadm_config, membership, snapshot};
+use crate::steps::keys::{certificates, serving};
+use crate::steps::machine::node_name;
+use crate::steps::recovery::rebuild_scope::Scope;
+use crate::steps::recovery::{kubelet_certificates, rebuild, restore, runtime};
+use crate::steps::shared::{membership, obstacles, programs, snapshot};
 use arcus_sdk::prelude::*;
 
-const PROGRAM: &str = include_str!("repair.sh");
+/// Time in seconds until the API answers with new certificates.
+const START_S: u32 = 360;
 /// From this percentage of its limit on, etcd should be compacted.
 pub const NEARLY_FULL: f64 = 80.0;
 
@@ -28,15 +29,37 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
         restore::plan(cluster, &state, restore::Source::Operator, plan)?;
         return Ok(());
     }
-    if certificates::expired(&state).is_some() {
-        certificates::plan(cluster, &state, plan);
+    for node in layout::all(cluster) {
+        if let Some(problem) = obstacles::other_name(&state, node) {
+            return Err(problem.into());
+        }
+        if node_name::is_lost(&state, node) {
+            node_name::plan(&state, node, &[], plan);
+        }
+    }
+    // Each of these needs those before it. `arcus repair` plans again after each.
+    let scope = Scope::of(cluster, &state);
+    if runtime::plan(cluster, &state, scope.is_none(), plan) {
         return Ok(());
     }
+    if certificates::expired(&state).is_some() {
+        renew_all(&state, scope.is_none(), plan);
+        return Ok(());
+    }
+    if let Some(scope) = scope {
+        return rebuild::plan(cluster, &state, &scope, plan);
+    }
     if let Some(problem) = without_majority(cluster, &state) {
-        return Err(problem.into());
+        if !kubelet_certificates::were_just_signed(cluster, &state, START_S) {
+            return Err(problem.into());
+        }
+        // Arcus was interrupted, and the control planes are still starting. Only the waits are left.
+        renew_all(&state, true, plan);
+        return Ok(());
     }
     free_space(cluster, &state, plan);
-    new_certificates(cluster, &state, plan)?;
+    kubelet_certificates::request(cluster, &state, plan)?;
+    serving::repair(cluster, &state, plan);
     let nodes = half_joined(cluster, &state);
     if nodes.is_empty()
         && let Some(node) = state.members().iter().find(|node| is_damaged(&state, node))
@@ -51,6 +74,37 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
         before.extend(membership::expel(&state, node, &before, plan));
     }
     Ok(())
+}
+
+/// All control planes at once: etcd has no majority, so none becomes healthy alone. `can_start`: it needs no rebuild.
+fn renew_all(state: &State<'_>, can_start: bool, plan: &mut Plan) {
+    let mut done = Vec::new();
+    for node in state.members() {
+        let renewed = certificates::renew(state, node, &[], plan);
+        done.extend(kubelet_certificates::sign(state, node, plan).map(|it| it.after(&renewed)));
+        done.extend(renewed);
+    }
+    for node in state.members().iter().filter(|_| can_start) {
+        let expect = format!("{} is a healthy member of etcd", node.name);
+        let serves = plan
+            .wait(
+                "member",
+                node,
+                membership::member_probes(node, node),
+                &expect,
+                START_S,
+            )
+            .after(&done);
+        let asked = [probe::query("ready", []).on(node)];
+        plan.wait(
+            "reach",
+            node,
+            asked,
+            "the API answers at its address",
+            START_S,
+        )
+        .after([&serves]);
+    }
 }
 
 /// What the operator can do if the API answers nowhere.
@@ -76,7 +130,7 @@ pub fn without_majority(cluster: &Cluster<Config>, state: &State<'_>) -> Option<
         false => "the API answers on no control plane".into(),
     };
     Some(problem("kubernetes.no-quorum", message).retryable().help(format!(
-        "start the control planes that are down; if their data is lost, restore a snapshot: `arcus repair --artifact {}=FILE`, with a file of `.arcus/kept`",
+        "start the control planes that are down; if they are gone for good, install new machines with their names, accept each with `arcus trust --replace NAME`, and run `arcus repair`; if no control plane has the data, restore a snapshot: `arcus repair --artifact {}=FILE`, with a file of `.arcus/kept`",
         names::SNAPSHOT_ARTIFACT
     )))
 }
@@ -108,7 +162,7 @@ fn replace_member(state: &State<'_>, node: &Node, plan: &mut Plan) {
     let saved = snapshot::save(state, snapshot::FRESH, &[], plan);
     let expelled =
         membership::expel(state, node, &[saved], plan).map(|step| step.disrupts(Disruption::Data));
-    let program = restore::program(node, plan).after(&expelled);
+    let program = programs::restore(node, plan).after(&expelled);
     plan.job("move-data", node, [paths::RESTORE, "stop"])
         .until(
             [probe::query("node-report", []).on(node)],
@@ -136,11 +190,6 @@ pub fn is_moved(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
 }
 
-fn program(verb: &str, node: &Node, plan: &mut Plan) -> Planned {
-    let program = file(paths::REPAIR).content(PROGRAM).mode(0o700);
-    plan.file_once(verb, node, program, &[])
-}
-
 /// Compacts etcd, defragments one member at a time, and ends the alarm.
 fn free_space(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
     let is_full = |node: &&Node| {
@@ -156,7 +205,7 @@ fn free_space(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
     }
     let mut done = Vec::new();
     for node in state.members().iter().filter(|node| state.runs_etcd(node)) {
-        let written = program("shrink-program", node, plan);
+        let written = programs::repair("shrink-program", node, &[], plan);
         let shrunk = plan.job("shrink", node, [paths::REPAIR, "shrink"]).until(
             [probe::query("parts", []).on(node)],
             "etcd has free space",
@@ -186,75 +235,5 @@ pub fn has_space(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
             "etcd takes {used:.0} % of its limit; delete objects, or raise `quota-backend-bytes`"
         )),
         None => unmet("etcd does not report its size"),
-    }
-}
-
-/// Gives kubelets whose certificate has expired a token, with which they ask for a new one.
-fn new_certificates(
-    cluster: &Cluster<Config>,
-    state: &State<'_>,
-    plan: &mut Plan,
-) -> Result<(), Problem> {
-    let all = layout::all(cluster);
-    let has_expired = |node: &&Node| {
-        state
-            .report(node)
-            .expiry()
-            .is_some_and(|(_, has_expired)| has_expired)
-    };
-    let expired: Vec<&Node> = all.iter().copied().filter(has_expired).collect();
-    if expired.is_empty() {
-        let has_token = || {
-            cluster
-                .ask_one(state.leader, probe::file(paths::INVITATION))
-                .is_known_and(Option::is_some)
-        };
-        if all
-            .iter()
-            .all(|node| state.standing(node) == Standing::Joined)
-            && has_token()
-        {
-            invitation::revoke(state, &Default::default(), None, &Known(()), plan);
-        }
-        return Ok(());
-    }
-    let gate = invitation::invite(
-        cluster,
-        releases::version(cluster, state)?,
-        state,
-        false,
-        &[],
-        plan,
-    );
-    for node in expired {
-        let kubeconfig = file(paths::BOOTSTRAP)
-            .content(kubeadm_config::bootstrap(state.endpoint))
-            .mode(0o600);
-        let written = [
-            plan.file("bootstrap-file", node, kubeconfig).after(&gate),
-            program("bootstrap-program", node, plan),
-        ];
-        plan.job("bootstrap", node, [paths::REPAIR, "bootstrap"])
-            .until(
-                [probe::query("node-report", []).on(node)],
-                "its certificate is valid",
-                10,
-            )
-            .title("give the kubelet a new certificate")
-            .after(&written);
-    }
-    let later = Unknown(problem(
-        "kubernetes.changes",
-        "the kubelets have their certificates",
-    ));
-    invitation::revoke(state, &Default::default(), None, &later, plan);
-    Ok(())
-}
-
-/// Evaluates `bootstrap`.
-pub fn has_certificate(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match NodeReport::of(case.get(0)?).expiry() {
-        Some((_, false)) => met(),
-        _ => unmet("its certificate has expired"),
     }
 }

@@ -4,14 +4,13 @@
 use crate::config::{Config, layout, names, paths};
 use crate::facts::etcd;
 use crate::facts::state::State;
-use crate::steps::shared::snapshot;
+use crate::steps::shared::{programs, snapshot};
 use arcus_kubernetes::api;
 use arcus_sdk::contract::facts::Request;
 use arcus_sdk::prelude::*;
 
 /// The key of its Secrets, if the cluster has another one.
 const KEY: &str = "encryption-key";
-const PROGRAM: &str = include_str!("restore.sh");
 /// Time in seconds until the API answers with the restored data.
 const START_S: u32 = 300;
 
@@ -40,7 +39,7 @@ pub fn plan(
     let programs: Vec<Planned> = state
         .members()
         .iter()
-        .map(|node| program(node, plan))
+        .map(|node| programs::restore(node, plan))
         .collect();
     let (task, copied) = match source {
         Source::Operator => ("read", copy(cluster, first, plan)),
@@ -130,12 +129,6 @@ fn copy(cluster: &Cluster<Config>, first: &Node, plan: &mut Plan) -> Vec<Planned
         ));
     }
     steps
-}
-
-/// Writes the program `restore` to a control plane.
-pub fn program(node: &Node, plan: &mut Plan) -> Planned {
-    let program = file(paths::RESTORE).content(PROGRAM).mode(0o700);
-    plan.file("restore-program", node, program)
 }
 
 /// A control plane that returns with the old data would look like the cluster.

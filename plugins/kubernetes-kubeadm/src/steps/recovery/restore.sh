@@ -50,8 +50,7 @@ read_backup() {
   read_snapshot
 }
 
-read_snapshot() {
-  rm -rf "$new" "$new.part"
+choose_tool() {
   tool=etcdutl image=$(setting 'image: ')
   # Images of 3.6 before 3.6.5 have no program that restores.
   case $image in *:3.6.[0-4]-*)
@@ -62,8 +61,15 @@ read_snapshot() {
   esac
   # Before version 3.5, there was only one program.
   in_image etcdutl version >/dev/null 2>&1 || tool=etcdctl
+}
+
+# read_snapshot [OPTION...]
+# shellcheck disable=SC2120 # rebuild.sh has an option.
+read_snapshot() {
+  rm -rf "$new" "$new.part"
+  choose_tool
   # The token gives the cluster a new id. Otherwise, control planes with the old data would count as its members.
-  set -- "$tool" snapshot restore "$snapshot" --data-dir "$new.part" --initial-cluster-token "arcus-$(date +%s)"
+  set -- "$tool" snapshot restore "$snapshot" --data-dir "$new.part" --initial-cluster-token "arcus-$(date +%s)" "$@"
   # Otherwise, programs that have seen later changes would ignore new ones.
   case $(in_image "$tool" snapshot restore --help 2>&1) in
     *bump-revision*) set -- "$@" --bump-revision 1000000000 --mark-compacted ;;
@@ -75,7 +81,7 @@ read_snapshot() {
   mv "$new.part" "$new"
 }
 
-stop() {
+halt() {
   mkdir -p "$stopped"
   # The kubelet ends programs whose manifest is gone.
   for name in kube-apiserver etcd; do
@@ -84,6 +90,10 @@ stop() {
   # Until it notices, it can start them again.
   sleep 2
   while on_host pgrep kube-apiserver || on_host pgrep -f 'etcd.* --data-dir=/var/lib/etcd'; do sleep 1; done >/dev/null
+}
+
+stop() {
+  halt
   if [ -e /var/lib/etcd/member ]; then
     old=/var/lib/etcd-$(date +%Y%m%d-%H%M%S)
     mkdir -m 700 "$old"
@@ -130,7 +140,14 @@ prune() {
   done
 }
 
+# <rebuild.sh>
+
 case $1 in
+  # The snapshot replaces a rebuild that has found no data.
+  start | leave)
+    "$1"
+    [ ! -d "$folder/rebuild" ] || finish
+    ;;
   read) read_snapshot ;;
   read-backup) read_backup ;;
   *) "$@" ;;

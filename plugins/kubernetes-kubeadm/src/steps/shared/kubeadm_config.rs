@@ -262,8 +262,11 @@ fn cluster_configuration(
 /// How kubeadm registers a node.
 fn registration(cluster: &Cluster<Config>, version: Version, node: &Node, left: &[&str]) -> Value {
     let config = &cluster.config;
-    // The kubelet could choose the virtual address.
-    let arguments_of_kubelet = BTreeMap::from([("node-ip".to_owned(), node.address.clone())]);
+    // The kubelet would follow a new host name, and could choose the virtual address.
+    let arguments_of_kubelet = [
+        ("hostname-override".to_owned(), node.name.clone()),
+        ("node-ip".to_owned(), node.address.clone()),
+    ];
     let mut value = json!({
         "name": node.name,
         "criSocket": paths::SOCKET,

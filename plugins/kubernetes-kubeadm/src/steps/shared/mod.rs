@@ -4,6 +4,7 @@ pub mod adopt;
 pub mod kubeadm_config;
 pub mod membership;
 pub mod obstacles;
+pub mod programs;
 pub mod reconfigure;
 pub mod snapshot;
 

@@ -13,6 +13,18 @@ pub fn fixed(what: &str, old: &str, new: &str) -> Problem {
     problem("kubernetes.fixed", message).help(format!("change it back to {old}"))
 }
 
+/// A machine that needs its name or address written, but is another node. This needs no API.
+pub fn other_name(state: &State<'_>, node: &Node) -> Option<Problem> {
+    let (report, Node { name, address, .. }) = (state.report(node), node);
+    report.old_address().or(report.first("named-after"))?;
+    let real = report.node_name().filter(|it| it != name)?;
+    let message =
+        format!("the machine at {address} is {real} in Kubernetes, and cannot become {name}");
+    Some(problem("kubernetes.fixed", message).help(format!(
+        "in the cluster file, write this address for {real}"
+    )))
+}
+
 /// Nodes that the cluster file describes in another way than the cluster knows them, and data of an earlier etcd.
 pub fn of_node(state: &State<'_>, node: &Node) -> Option<Problem> {
     let (name, address) = (&node.name, &node.address);
@@ -24,6 +36,14 @@ pub fn of_node(state: &State<'_>, node: &Node) -> Option<Problem> {
                 .on(node)
                 .help("move that folder away, then plan again")
         });
+    }
+    if let Some(said) = state.report(node).damaged_runtime() {
+        let message = format!("the database of containerd on {name} is damaged: {said}");
+        return Some(
+            problem("kubernetes.damaged-runtime", message)
+                .on(node)
+                .help("run `arcus repair`"),
+        );
     }
     let nodes = state
         .listed

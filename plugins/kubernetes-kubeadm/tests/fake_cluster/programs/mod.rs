@@ -3,6 +3,7 @@
 mod failover;
 pub mod hardening;
 mod objects;
+mod rebuild;
 pub mod scripts;
 
 use arcus_kubernetes::fake::{self, names};
@@ -49,6 +50,7 @@ pub fn simulate(world: &mut World) {
     world.simulate(fake::pods);
     world.simulate(failover::simulate);
     world.simulate(hardening::simulate);
+    world.simulate(rebuild::simulate);
     world.simulate(scripts::simulate);
     world.simulate(|world, run| {
         let words: Vec<&str> = run.argv.iter().map(String::as_str).collect();
@@ -91,7 +93,10 @@ pub fn simulate(world: &mut World) {
                 world.memory.retain(|key, _| stays(key));
                 Some(run.prints(""))
             }
-            ["/var/lib/arcus-kubernetes/restore", what] => Some(restore(world, run, what)),
+            [
+                "/var/lib/arcus-kubernetes/restore",
+                what @ ("read" | "read-backup" | "stop" | "leave" | "start"),
+            ] => Some(restore(world, run, what)),
             ["curl", .., "--dump-header", "-", url] => {
                 let answers = url.contains("registry.k8s.io/") || url.contains("docker.io/");
                 Some(match answers {

@@ -98,7 +98,7 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
         return Some(run.fails(1, "out of memory\n"));
     }
     let text = match (&words[..], stdin.lines().next().unwrap_or_default()) {
-        (["sh"], "# node-report") => signs(world, node),
+        (["sh"], "# node-report") => signs(world, node) + &super::rebuild::report(world, node),
         (["sh"], "# offered") => {
             let version = stdin.split_once("version='")?.1.split('\'').next()?;
             let has = own("repository").and_then(|it| Some(it.split_once(' ')?.0.to_owned()));
@@ -210,7 +210,10 @@ fn change(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Output>
         ["pkill", ..] => memory.remove("signs"),
         [program, "shrink"] if program.ends_with("/repair") => memory.remove("parts"),
         [program, "disarm"] if program.ends_with("/repair") => memory.remove("sick"),
-        [program, "bootstrap"] if program.ends_with("/repair") => memory.remove("kubelet expires"),
+        [program, "runtime" | "name", ..] if program.ends_with("/repair") => memory.remove("signs"),
+        [program, "bootstrap" | "sign", ..] if program.ends_with("/repair") => {
+            memory.remove("kubelet expires")
+        }
         [program, task] if program.ends_with("/reconfigure") => {
             let text = world
                 .text(node, &format!("{program}.{task}"))

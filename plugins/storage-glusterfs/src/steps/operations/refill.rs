@@ -8,10 +8,8 @@ use crate::facts::state::State;
 use crate::facts::volume::Listed;
 use crate::facts::{marks, repairs, status};
 use crate::steps::refusals::places;
+use crate::steps::volumes::acceptance;
 use arcus_sdk::prelude::*;
-
-/// Seconds in which the other nodes lift the fence of a replaced machine.
-const ACCEPTED_S: u32 = 180;
 
 /// Adds the steps for these nodes, one after another, because the commands lock a volume. Returns the last one.
 pub fn plan(
@@ -41,7 +39,8 @@ pub fn plan(
             }
             let copies = state.copies_of(brick).filter(|it| state.is_intact(it));
             let copies = copies.filter_map(|it| Some((state.place(it).0.node, port(it)?)));
-            let accepted = wait_for_access(state.layout, server.node, copies, plan);
+            // A reset mounts the volume on the node of the brick.
+            let accepted = acceptance::wait(state.layout, server.node, copies, plan);
             let subject = repairs::subject(state.layout, brick);
             let [stopped, mut reset] = reset(state.layout, server.node, brick, &word, plan);
             // One consent covers all bricks of a reinstalled node.
@@ -53,10 +52,6 @@ pub fn plan(
                 last = Some(step.known(&server.mounts).after(before).after(&last));
             }
         }
-    }
-    if last.is_some() {
-        let message = "healing continues after the repair; stop no other storage node until `arcus verify` passes";
-        plan.warn(problem("gluster.heals-later", message));
     }
     last
 }
@@ -91,19 +86,6 @@ pub fn lost_on<'a>(state: &State<'a>, node: &Node) -> Vec<(&'a Brick, String)> {
 
 fn ask_status(layout: &Layout) -> Ask<Output> {
     probe::query("bricks", [layout.volume.as_str()])
-}
-
-/// A reset mounts the volume on the node of the brick, so it fails behind a fence.
-fn wait_for_access<'a>(
-    layout: &Layout,
-    node: &Node,
-    copies: impl Iterator<Item = (&'a Node, u16)>,
-    plan: &mut Plan,
-) -> Planned {
-    let mut requests = vec![probe::os().on(node)];
-    requests.extend(copies.map(|(other, port)| probe::reach(&other.address, port).on(node)));
-    let expect = format!("the other bricks of {} accept {}", layout.volume, node.name);
-    plan.wait(&layout.id("accepted"), node, requests, &expect, ACCEPTED_S)
 }
 
 /// After the reset, the other bricks count this one as out of date. So no client reads from it until it is healed.
@@ -174,24 +156,6 @@ fn is_reset(case: &Case<'_>) -> GoalResult<bool> {
         Some(Some(DirectoryFact { entries: 1.., .. }))
     );
     Ok(is_brick && case.job()?.as_ref().is_some_and(|it| it.status == Some(0)))
-}
-
-/// Evaluates `accepted`.
-pub fn is_accepted(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    for place in 0..case.len() {
-        if let Some((
-            Request {
-                probe: Probe::Reach((address, port)),
-                ..
-            },
-            _,
-        )) = case.raw(place)
-            && *case.get::<Reachability>(place)? != Reachability::Open
-        {
-            return unmet(format!("a fence or a firewall closes {address}:{port}"));
-        }
-    }
-    met()
 }
 
 /// Evaluates `vacate`.

@@ -3,13 +3,13 @@
 use crate::config::Config;
 use crate::config::layout::{Layout, storage};
 use crate::config::offers::UNIT;
-use crate::facts::identity;
 use crate::facts::pool::{self, Peer};
 use crate::facts::repairs::{self, KEPT, RECORD};
 use crate::facts::server::{self, FOLDER, Server};
 use crate::facts::state::State;
 use crate::facts::volume::{self, Volume, VolumeInfo};
-use crate::steps::operations::refill;
+use crate::facts::{identity, moves};
+use crate::steps::operations::{new_addresses, one_copy, refill};
 use crate::steps::refusals::conflicts;
 use crate::steps::servers::daemon::{self, Repositories};
 use crate::steps::servers::{disk, peers};
@@ -41,6 +41,10 @@ struct Repair<'a> {
 
 /// Adds no step unless a brick is lost, or the pool lists a node that has lost its state, or whose repair was interrupted.
 pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> Result<(), Problem> {
+    let moves = moves::find(cluster, &layouts[0]);
+    if !moves.is_empty() {
+        return new_addresses::plan(cluster, layouts, &moves, plan);
+    }
     let seen = cluster.ask_each(storage(cluster), Signs::ask());
     let is_suspect = |node: &Node| {
         let own = seen.of(node);
@@ -79,8 +83,31 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
         info,
         repositories: Repositories::default(),
     };
-    let mut before = repair.complete_pool(&nodes, &Vec::from_iter(disks.into_values()), plan);
-    before.extend(refill::plan(cluster, &states, &nodes, &before, plan));
+    let mut before = Vec::from_iter(disks.into_values());
+    // The driver changes when a brick is reset, but a step must stay on its node.
+    let mut members = states[0].servers.iter().filter(|it| !it.lacks_state());
+    let driver = members
+        .find(|it| it.volume().is_some())
+        .map_or(driver, |it| it.node);
+    let endangered = Vec::from_iter(states.iter().filter(|it| one_copy::is_needed(it)));
+    // The agent fences the old machines for a moment, and must know that the disks need a check.
+    let guard = |state: &&State| {
+        one_copy::guard(state, driver, plan).needs_anywhere(milestone::AGENT_RUNNING)
+    };
+    before.extend(endangered.iter().map(guard));
+    before = repair.complete_pool(&nodes, &before, plan);
+    let refilled = refill::plan(cluster, &states, &nodes, &before, plan);
+    if refilled.is_some() && endangered.is_empty() {
+        let message = "healing continues after the repair; stop no other storage node until `arcus verify` passes";
+        plan.warn(problem("gluster.heals-later", message));
+    }
+    before.extend(refilled);
+    let released = Vec::from_iter(
+        endangered
+            .iter()
+            .map(|it| one_copy::release(cluster, it, driver, &before, plan)),
+    );
+    before.extend(released);
     for node in nodes.into_iter().filter(|it| is_suspect(it)) {
         repair.finish(node, &before, plan);
     }
@@ -339,7 +366,8 @@ impl Repair<'_> {
         for (state, _) in &self.volumes {
             for brick in state.layout.on(node) {
                 let mounted = refill::are_mounted(self.state, [brick]);
-                if state.is_intact(brick) || mounted.known().is_none() {
+                let is_kept = state.is_intact(brick) && state.place(brick).1.reset == Known(None);
+                if is_kept || mounted.known().is_none() {
                     let online = refill::wait_until_online(state.layout, node, brick, plan);
                     last = online.known(&mounted).after([&last]);
                 }

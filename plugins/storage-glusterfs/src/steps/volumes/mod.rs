@@ -1,5 +1,6 @@
 //! Steps for each volume.
 
+pub mod acceptance;
 pub mod access;
 pub mod bricks;
 pub mod create;

@@ -5,7 +5,7 @@ use crate::config::layout::Layout;
 use crate::facts::state::{Client, State};
 use crate::facts::{mounts, volume};
 use crate::steps::servers::daemon::Repositories;
-use crate::steps::volumes::tls;
+use crate::steps::volumes::{acceptance, tls};
 use arcus_sdk::prelude::*;
 
 /// Evaluates `mount`: a volume of this name is mounted. The plan has refused those of other pools.
@@ -49,7 +49,9 @@ pub fn plan(
     for client in &states[0].clients {
         let installed = install_client(&cluster.config, client, repositories, plan);
         for (state, started) in states.iter().zip(started) {
-            let step = mount_volume(cluster, state, client, &installed, started, plan);
+            let accepted = acceptance::of_client(cluster, state, client, plan);
+            let step =
+                mount_volume(cluster, state, client, &installed, started, plan).after(&accepted);
             mounted.push(step.after(keys.get(&client.node.name)));
         }
     }
@@ -89,8 +91,7 @@ pub fn mount_volume(
     if let Some(old) = found.and_then(|it| mounts::outdated(layout, &state.identity, path, it)) {
         // The running client also knows the other servers.
         if old.live && !tls::changes(config, state) {
-            let line = format!("{source} {path} glusterfs {} 0 0", options.join(","));
-            return rewrite_fstab(layout, node, &line, plan).after([installed, ready]);
+            return rewrite_fstab(layout, node, path, plan).after([installed, ready]);
         }
         spec = spec.over_mount(&old.source);
     }
@@ -108,10 +109,12 @@ pub fn mount_volume(
         .provides(milestone::STORAGE_MOUNTED)
 }
 
-fn rewrite_fstab(layout: &Layout, node: &Node, line: &str, plan: &mut Plan) -> Planned {
+pub fn rewrite_fstab(layout: &Layout, node: &Node, path: &str, plan: &mut Plan) -> Planned {
+    let (source, options) = layout.mounted();
+    let line = format!("{source} {path} glusterfs {} 0 0", options.join(","));
     let program = file(FSTAB_PROGRAM).content(include_str!("fstab.sh"));
-    let program = plan.file(&layout.id("fstab-program"), node, program.mode(0o700));
-    plan.command(&layout.id("fstab"), node, [FSTAB_PROGRAM, line])
+    let program = plan.file_once("fstab-program", node, program.mode(0o700), &[]);
+    plan.command(&layout.id("fstab"), node, [FSTAB_PROGRAM, &line])
         .until(
             [probe::mounts().on(node)],
             "the next mount uses the present servers",

@@ -1,12 +1,14 @@
 //! Checks a disk with e2fsck, and tells damage from a storage that fails. Only safe repairs run here.
 
 use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
 use super::{Damaged, header, image};
+use crate::node::system::FOLDER;
 
 /// What e2fsck prints if it cannot reach the disk, or may not use it. Its status is then the same as for damage.
 const NO_ACCESS: [&str; 11] = [
@@ -60,6 +62,23 @@ pub fn safely(e2fsck: Command, volume: &str, disk: &Path) -> Result<()> {
             "e2fsck has ended with status {status}; see `journalctl -u arcus-agent` on this node"
         ),
     }
+}
+
+/// When `arcus repair` last asked for a check of all disks; 0 if never. The storage is down then, so it writes a file on
+/// each node. Later nodes get the time from the storage.
+pub fn demanded(shared: &Path) -> Result<u64> {
+    let own = fs::metadata(Path::new(FOLDER).join("check-disks"))
+        .map_or(0, |it| it.mtime().unsigned_abs());
+    let note = image::work(shared, "check-disks")?;
+    let noted = fs::read_to_string(&note)
+        .ok()
+        .and_then(|it| it.parse().ok())
+        .unwrap_or(0);
+    if own > noted {
+        // A full storage must not keep the disk from its pod.
+        let _ = fs::write(note, own.to_string());
+    }
+    Ok(own.max(noted))
 }
 
 /// Has the fingerprint of a damaged disk, and the finding. While it matches, no node writes to the disk.

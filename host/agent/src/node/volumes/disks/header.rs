@@ -69,6 +69,8 @@ pub struct Header {
     /// Size of the file system.
     pub bytes: u64,
     has_errors: bool,
+    /// Time of the last check, or of its creation.
+    pub checked: u64,
     sequence: u64,
     /// When the protection was last renewed, and by which host.
     pub renewed: (u64, Vec<u8>),
@@ -87,6 +89,7 @@ impl Header {
             mount: format!("{} {}", number(&top[0x2c..0x30]), number(&top[0x34..0x36])),
             bytes: (number(&top[0x150..0x154]) << 32 | number(&top[4..8])).saturating_mul(BLOCK),
             has_errors: top[0x3a] & 2 != 0 || number(&top[0x194..0x198]) > 0,
+            checked: number(&top[0x40..0x44]),
             sequence: number(&guard[4..8]),
             renewed: (number(&guard[8..16]), host.unwrap_or_default().into()),
         })

@@ -136,7 +136,7 @@ pub fn prepare(
     let is_small = !can_grow_mounted()
         && header.is_smaller_than(bytes, file.metadata()?.len())
         && bytes / 1024 <= header.bytes;
-    if has_failed || header.needs_check() || is_small {
+    if has_failed || header.needs_check() || is_small || header.checked < check::demanded(shared)? {
         check::safely(Command::new("e2fsck"), volume, &device.path())?;
     }
     if is_small {

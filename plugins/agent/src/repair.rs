@@ -1,0 +1,260 @@
+//! The agent's part in a repair: new machines, new addresses, and damaged disks.
+
+use crate::config::Config;
+use crate::lift::{self, Boot};
+use crate::state::State;
+use crate::units::{self, AGENT, CONTROLLER, PROGRAM};
+use crate::{lost, plan as apply, settings, volumes};
+use arcus_kubernetes::addon::Addon;
+use arcus_kubernetes::layout;
+use arcus_sdk::prelude::*;
+use serde_json::Value;
+
+const STATE: &str = "/var/lib/arcus-agent";
+/// The agent checks each disk whose last check is older than this file.
+const CHECK_DISKS: &str = "/var/lib/arcus-agent/check-disks";
+/// Time in seconds until a controller leads again, and has fenced a node.
+const FENCED_S: u32 = 180;
+
+survey! {
+    struct Facts(nodes: Vec<&Node>) {
+        systems: PerNode<Observed<Os>> = survey::each(nodes.clone(), probe::os()),
+        interfaces: PerNode<Observed<Vec<NetworkInterface>>> = survey::each(nodes.clone(), probe::interfaces()),
+        agents: PerNode<Observed<Option<ServiceFact>>> = survey::each(nodes.clone(), probe::service(AGENT)),
+        settings: PerNode<Observed<Option<FileFact>>> = survey::each(nodes, probe::content(units::SETTINGS, 65_536)),
+    }
+}
+
+#[derive(serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
+struct Stored {
+    name: String,
+    address: String,
+    control_plane: bool,
+}
+
+impl Facts {
+    /// The nodes in the settings on `keeper`.
+    fn stored(&self, keeper: &Node) -> Vec<Stored> {
+        let read = || {
+            let mut all: Value = self
+                .settings
+                .of(keeper)
+                .known()?
+                .as_ref()?
+                .text()
+                .parse()
+                .ok()?;
+            serde_json::from_value(all.get_mut("nodes")?.take()).ok()
+        };
+        read().unwrap_or_default()
+    }
+
+    fn stored_address(&self, keeper: &Node, node: &Node) -> Option<String> {
+        Some(
+            self.stored(keeper)
+                .into_iter()
+                .find(|it| it.name == node.name)?
+                .address,
+        )
+    }
+
+    fn has_moved(&self, node: &Node) -> bool {
+        let old = self
+            .stored_address(node, node)
+            .filter(|it| *it != node.address);
+        old.is_some_and(|old| {
+            self.interfaces
+                .of(node)
+                .is_known_and(|it| it.with_address(&old).is_none())
+        })
+    }
+}
+
+pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
+    let mut running = settings::nodes(cluster);
+    let facts = cluster.survey(Facts::ask(running.clone()));
+    let bare = lift::without_agent(cluster, &facts.agents);
+    running.retain(|it| facts.agents.of(it).known().is_some() && !bare.contains(it));
+    let Some(&leader) = running.iter().find(|it| layout::is_control_plane(it)) else {
+        return Ok(());
+    };
+    let (addon, planes) = (Addon::find(cluster, None)?, layout::control_planes(cluster));
+    let mut gone = planes.clone();
+    gone.retain(|it| bare.contains(it));
+    // A node leaves the cluster only while a majority of the old ones answers.
+    let renamed = facts
+        .stored(leader)
+        .into_iter()
+        .find(|it| it.control_plane && cluster.node(&it.name).is_none());
+    if let Some(Stored { name, .. }) = renamed.filter(|_| gone.len() * 2 >= planes.len()) {
+        let message = format!("most control planes are new machines, and none has the name {name}");
+        return Err(problem("agent.renamed", message)
+            .help("in the cluster file, give the new machines the old names"));
+    }
+    gone.retain(|it| facts.stored_address(leader, it).is_some());
+    let (lacks_majority, moves) = (
+        gone.len() * 2 >= planes.len(),
+        running.iter().any(|it| facts.has_moved(it)),
+    );
+    let addon = if lacks_majority || bare.contains(&addon.leader) {
+        Addon { leader, ..addon }
+    } else {
+        addon
+    };
+    // The storage repairs a reinstalled node through a mount on that node, so its fence must go.
+    let steps = match lacks_majority {
+        true => give_up(cluster, addon, &facts, &gone, plan),
+        false => lift::replaced(cluster, addon, &bare, None, plan)?,
+    };
+    // The controller of release 5 would fence a new machine for a pod that the old one has left, and its agent checks no disks.
+    let updated: &[&str] = if moves || lacks_majority {
+        &[AGENT, CONTROLLER]
+    } else {
+        &[CONTROLLER]
+    };
+    let written = moves.then(|| settings::Settings::new(cluster, &addon.offer.api));
+    for node in running.iter().filter(|_| moves || !steps.is_empty()) {
+        let mut own = units::of(cluster, node);
+        own.retain(|it| updated.contains(it));
+        let restarted = update(node, &facts, &own, written.as_ref(), plan);
+        for step in &steps {
+            step.clone().after(&restarted);
+        }
+    }
+    volumes::repair(cluster, plan);
+    Ok(())
+}
+
+/// Runs these units with today's program. Without `written`, the settings stay as they are.
+fn update(
+    node: &Node,
+    facts: &Facts,
+    own: &[&str],
+    written: Option<&settings::Settings>,
+    plan: &mut Plan,
+) -> Vec<Planned> {
+    if own.is_empty() {
+        return Vec::new();
+    }
+    let (mut files, mut paths) = (
+        vec![apply::copy_program(node, facts.systems.of(node), plan)],
+        vec![PROGRAM],
+    );
+    if let Some(written) = written {
+        files.push(plan.file(
+            "settings",
+            node,
+            file(units::SETTINGS).content(written.text.as_str()),
+        ));
+        files.push(
+            plan.file(
+                "at-start",
+                node,
+                file(units::AT_START).content(written.at_start(node)),
+            )
+            .after(&files),
+        );
+        paths.extend([units::SETTINGS, units::AT_START]);
+    }
+    Vec::from_iter(own.iter().map(|unit| {
+        plan.service(&format!("run-{}", apply::verb(unit)), node, *unit)
+            .newer_than(paths.clone())
+            .after(&files)
+            .provides(milestone::AGENT_RUNNING)
+    }))
+}
+
+/// Releases the pods of the machines that are `gone`. The controller never does that by itself for most of the nodes.
+fn give_up(
+    cluster: &Cluster<Config>,
+    addon: Addon<'_>,
+    facts: &Facts,
+    gone: &[&Node],
+    plan: &mut Plan,
+) -> Vec<Planned> {
+    let (leader, state) = (addon.leader, lost::look(cluster, addon));
+    let (mut steps, mut machines) = (Vec::new(), String::new());
+    for node in gone {
+        let (name, Known(os)) = (&node.name, facts.systems.of(node)) else {
+            continue;
+        };
+        let old = cluster.ask_node(leader, probe::get::<Boot>(name));
+        // An interrupted apply was adding this node.
+        if old.is_known_and(|it| it.as_ref().is_none_or(|it| it.id == os.boot_id)) {
+            continue;
+        }
+        machines += &format!("{name} {}\n", os.boot_id);
+        let declared = plan
+            .command(
+                "give-up",
+                leader,
+                addon.kubectl(&["taint", "--overwrite", "node", name, lost::TAINT]),
+            )
+            .until(
+                State::requests(leader),
+                format!("{name} is fenced"),
+                FENCED_S,
+            )
+            .about(node)
+            .title(format!(
+                "declare that the old {name} is off, and release its volumes"
+            ))
+            .disrupts(Disruption::Data)
+            .known(&later_unless(old.known().is_some(), "the API answers"));
+        if facts.stored_address(leader, node).as_ref() == Some(&node.address) {
+            let is_ready = state.is_known_and(|it| is_released(it, name));
+            let lifted = lift::step(addon, name, plan)
+                .title(format!("lift the fence of {name} for its new machine"));
+            steps.push(
+                lifted
+                    .known(&later_unless(is_ready, "the old machine is fenced"))
+                    .after([&declared]),
+            );
+        }
+        steps.push(declared);
+    }
+    if !steps.is_empty() && cluster.config.disks {
+        for node in layout::all(cluster)
+            .into_iter()
+            .filter(|it| facts.systems.of(it).known().is_some())
+        {
+            let folder = plan.directory("state-folder", node, STATE, 0o755);
+            let noted = plan
+                .file(
+                    "check-disks",
+                    node,
+                    file(CHECK_DISKS).content(machines.as_str()),
+                )
+                .after([&folder]);
+            steps.push(noted.title("check each disk before its next pod starts"));
+        }
+    }
+    Vec::from_iter(steps.into_iter().map(|it| {
+        it.needs_anywhere(milestone::KUBERNETES_INITIALISED)
+            .provides(milestone::AGENT_RUNNING)
+    }))
+}
+
+fn later_unless(is_known: bool, what: &str) -> Observed<()> {
+    if is_known {
+        Known(())
+    } else {
+        Unknown(problem("agent.later", what))
+    }
+}
+
+fn is_released(state: &State, node: &str) -> bool {
+    state
+        .lost
+        .get(node)
+        .is_some_and(|it| it.is_fenced() || it.replaced)
+}
+
+/// Evaluates `give-up`.
+pub fn is_given_up(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match is_released(&State::of_goal(case)?, case.subject()) {
+        true => met(),
+        false => unmet("no controller has fenced it yet"),
+    }
+}
