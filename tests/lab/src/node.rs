@@ -84,7 +84,23 @@ impl Node<'_> {
     }
 
     pub fn address(&self) -> Ipv4Addr {
-        self.spec.address
+        let changed = std::fs::read_to_string(self.address_file()).ok();
+        changed
+            .and_then(|it| it.parse().ok())
+            .unwrap_or(self.spec.address)
+    }
+
+    fn address_file(&self) -> PathBuf {
+        self.world.dir().join(format!("{}.address", self.name()))
+    }
+
+    /// Gives the machine another address, whether it is on or off. Only the first address is in the lab's `known_hosts`.
+    pub fn set_address(&self, new: Ipv4Addr) -> Result<()> {
+        if self.is_on() {
+            let gateway = self.world.operator_address()?;
+            self.sh(&format!("ip -4 address flush eth0 && ip address add {new}/24 dev eth0 && ip route add default via {gateway}"))?;
+        }
+        Ok(std::fs::write(self.address_file(), new.to_string())?)
     }
 
     pub fn spec(&self) -> &NodeSpec {

@@ -436,7 +436,7 @@ impl World {
 
     /// An `ssh` command to a node as root, with its host key. The node's shell parses the arguments.
     pub fn ssh(&self, node: &str) -> Result<Command> {
-        let address = self.spec(node)?.address;
+        let address = self.node(node)?.address();
         let mut command = self.operator("ssh");
         command.args(self.ssh_args()).arg(format!("root@{address}"));
         Ok(command)
@@ -468,7 +468,7 @@ impl World {
     pub fn wait_ssh(&self, names: &[&str], limit: Duration) -> Result<Duration> {
         let addresses: Vec<(String, Ipv4Addr)> = names
             .iter()
-            .map(|name| Ok(((*name).to_owned(), self.spec(name)?.address)))
+            .map(|name| Ok(((*name).to_owned(), self.node(name)?.address())))
             .collect::<Result<_>>()?;
         let began = Instant::now();
         self.in_network(|| -> Result<()> {
@@ -520,7 +520,7 @@ impl World {
             lines += &format!(
                 "{name} {} {}/24 {gateway}\n",
                 self.number(name),
-                self.spec(name)?.address
+                self.node(name)?.address()
             );
         }
         self.inside::<&str>("plug", [], &lines)

@@ -142,6 +142,21 @@ impl<'w> Cluster<'w> {
         Ok(ended)
     }
 
+    /// The repair with the consents that Arcus asks for, and the plan that it has shown.
+    pub fn proposed_repair(&self, options: &str) -> Result<(String, Ended)> {
+        let line = format!("repair --yes{options}");
+        let refused = self.try_arcus(&line)?.says("apply.unaccepted")?;
+        let help = refused
+            .stderr
+            .rsplit("apply.unaccepted")
+            .next()
+            .unwrap_or_default();
+        let words = Vec::from_iter(help.split_whitespace());
+        let risks = words.windows(2).filter(|it| it[0] == "--accept");
+        let flags = String::from_iter(risks.map(|it| format!(" --accept {}", it[1])));
+        Ok((line + &flags, refused))
+    }
+
     /// Kills a command when it begins the step with this title.
     pub fn kill_at(&self, line: &str, title: &str) -> Result<()> {
         let mut running = self.checkout.start(&Vec::from_iter(line.split(' ')))?;
@@ -192,14 +207,16 @@ impl<'w> Cluster<'w> {
         found.context("a worker; run `add-worker` first")
     }
 
-    pub fn spare(&self) -> Result<Node<'w>> {
+    pub fn spares(&self) -> Result<Vec<Node<'w>>> {
         let used = Vec::from_iter(self.all()?.iter().map(|it| it.machine.address()));
-        let is_spare = |it: &Node<'_>| it.spec().is("storage") && !used.contains(&it.address());
-        self.world
-            .nodes()
-            .into_iter()
-            .find(is_spare)
-            .context("a spare machine; run `remove-worker` first")
+        let mut all = self.world.nodes();
+        all.retain(|it| it.spec().is("storage") && !used.contains(&it.address()));
+        Ok(all)
+    }
+
+    pub fn spare(&self) -> Result<Node<'w>> {
+        let first = self.spares()?.first().copied();
+        first.context("a spare machine; run `remove-worker` first")
     }
 
     /// On the last control plane that is on and has Kubernetes.

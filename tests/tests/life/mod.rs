@@ -18,6 +18,8 @@ const LIFE: &str = "power-loss,replace-machine,upgrade,update-systems,add-worker
 const REPLACEMENTS: &str = "replace-half-repaired,restore-everything,grow-storage,replace-keeping-disks,\
     replace-elsewhere,replace-moving-disks";
 const RESTORES: &str = "add-worker,restore-etcd,restore-unfinished";
+const EMERGENCIES: &str = "lose-two-snapshot,lose-two,lose-two-elsewhere,add-worker,rename-host,damage-runtime,\
+    expire-certificates,move-one,move-all";
 
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long life"]
@@ -38,8 +40,14 @@ fn restores_work_whatever_the_cluster_was_doing() -> Result<()> {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long life-emergencies"]
+fn each_emergency_of_the_machines_has_a_way_out() -> Result<()> {
+    live(EMERGENCIES)
+}
+
+#[test]
 fn each_operation_is_in_a_part_and_in_the_guide() -> Result<()> {
-    let used = operations::named(&[LIFE, REPLACEMENTS, RESTORES].join(","))?;
+    let used = operations::named(&[LIFE, REPLACEMENTS, RESTORES, EMERGENCIES].join(","))?;
     for Operation { name, .. } in operations::ALL {
         assert!(used.iter().any(|it| it.name == *name), "{name}");
         assert!(
@@ -105,5 +113,11 @@ fn perform(cluster: &Cluster<'_>, operation: &Operation) -> Result<()> {
     operation.check_needs(cluster)?;
     let pauses = traffic::during(cluster, || (operation.run)(cluster))?;
     validation::check(cluster)?;
+    // As the manual says. The disks of the lab are small.
+    for member in cluster.all()? {
+        member
+            .machine
+            .sh("rm -rf /var/lib/etcd-2* /var/lib/containerd/damaged-*")?;
+    }
     validation::check_pauses(&pauses, operation.stops_everything)
 }

@@ -26,11 +26,20 @@ pub fn power_loss(cluster: &Cluster<'_>) -> Result<()> {
     cluster.users()?.until(&taints, str::is_empty).map(drop)
 }
 
+/// Kills a command while it drains this node. A pod that takes its time to end keeps the drain from being skipped.
+pub fn kill_in_drain(cluster: &Cluster<'_>, line: &str, node: &str) -> Result<()> {
+    let spec = format!(r#"{{"spec":{{"nodeName":"{node}","terminationGracePeriodSeconds":5}}}}"#);
+    cluster.kubectl(&format!(
+        "run slow-{node} --image=busybox --overrides='{spec}' --command -- sleep 9999"
+    ))?;
+    cluster.kill_at(line, &format!("move the pods of {node} to other nodes"))
+}
+
 /// Kills Arcus while the pods leave the first node.
 pub fn begin_upgrade(cluster: &Cluster<'_>) -> Result<()> {
     let [Member { name, .. }, ..] = cluster.planes()?;
     cluster.checkout.replace(OLD_VERSION, NEW_VERSION)?;
-    cluster.kill_at(APPLY, &format!("move the pods of {name} to other nodes"))?;
+    kill_in_drain(cluster, APPLY, &name)?;
     cluster
         .try_arcus("status")?
         .says(&format!("the upgrade of {name} has not finished"))
@@ -113,6 +122,11 @@ pub fn change_vip(cluster: &Cluster<'_>) -> Result<()> {
         .replace(&format!("vip: {old}"), &format!("vip: {new}"))?;
     cluster.arcus(&format!("{APPLY} --accept outage"))?;
     ensure!(cluster.world.holder(old).is_err(), "a node still has {old}");
+    services_follow_the_vip(cluster)
+}
+
+pub fn services_follow_the_vip(cluster: &Cluster<'_>) -> Result<()> {
+    let new = cluster.vip()?;
     let shown = "get service/database ingress/disk -o jsonpath='{..loadBalancer.ingress[*].ip}'";
     cluster
         .users()?

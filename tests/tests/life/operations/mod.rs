@@ -1,6 +1,9 @@
 //! What happens to a cluster, and what its operator then types. Each operation begins and ends with a healthy cluster.
 
+mod addresses;
+mod broken_part;
 mod maintenance;
+mod majority;
 mod replace;
 mod restore;
 mod storage;
@@ -43,6 +46,19 @@ pub const ALL: &[Operation] = &[
         restore::unfinished,
     )
     .with_outage(),
+    new("lose-two", &[], majority::same_addresses).with_outage(),
+    new("lose-two-elsewhere", &[no_worker], majority::elsewhere).with_outage(),
+    new(
+        "lose-two-snapshot",
+        &[no_worker, old_version],
+        majority::from_snapshot,
+    )
+    .with_outage(),
+    new("move-all", &[], addresses::all).with_outage(),
+    new("move-one", &[], addresses::one),
+    new("expire-certificates", &[], broken_part::certificates).with_outage(),
+    new("damage-runtime", &[], broken_part::runtime).with_outage(),
+    new("rename-host", &[], broken_part::host_name),
 ];
 
 const fn new(name: &'static str, needs: &'static [Action], run: Action) -> Operation {

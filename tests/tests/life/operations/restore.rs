@@ -109,9 +109,10 @@ pub fn unfinished(cluster: &Cluster<'_>) -> Result<()> {
     let (worker, [.., last]) = (cluster.worker()?, cluster.planes()?);
     workload::move_to(cluster, &last)?;
     let name = &worker.name;
-    cluster.kill_at(
+    maintenance::kill_in_drain(
+        cluster,
         &format!("node remove {name} --yes --accept data-loss:{name}"),
-        "move the pods",
+        name,
     )?;
     maintenance::begin_upgrade(cluster)?;
     let saved = save(cluster)?;

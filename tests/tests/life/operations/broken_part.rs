@@ -1,0 +1,71 @@
+//! Certificates, the database of containerd, or a host name.
+
+use anyhow::{Result, ensure};
+use arcus_lab::wait_until;
+
+use super::maintenance::APPLY;
+use crate::life::cluster::{Cluster, Member, SOON};
+use crate::life::workload;
+
+/// As after more than a year without power.
+pub fn certificates(cluster: &Cluster<'_>) -> Result<()> {
+    let (all, [first, ..]) = (cluster.all()?, cluster.planes()?);
+    for Member { machine, .. } in &all {
+        std::fs::copy(
+            first.machine.path("/etc/kubernetes/pki/ca.key")?,
+            machine.path("/run/ca.key")?,
+        )?;
+        machine.sh(include_str!("expire.sh"))?;
+    }
+    all.iter().try_for_each(|it| it.machine.power_off())?;
+    all.iter()
+        .try_for_each(|it| it.machine.power_on().map(drop))?;
+    cluster
+        .try_arcus("plan")?
+        .says("run `arcus repair`, which renews them")?;
+    cluster.kill_at("repair --yes", "give the kubelet a new certificate")?;
+    cluster.arcus("repair --yes").map(drop)
+}
+
+/// Without a power loss, the old containers keep writing. That is the harder case.
+pub fn runtime(cluster: &Cluster<'_>) -> Result<()> {
+    let [.., broken] = cluster.planes()?;
+    workload::move_to(cluster, &broken)?;
+    let writers = broken.machine.sh("pgrep -d , mariadbd")?;
+    broken.machine.sh(
+        "systemctl stop containerd && cd /var/lib/containerd/io.containerd.metadata.v1.bolt && size=$(stat -c %s meta.db) && \
+         truncate -s 8192 meta.db && truncate -s $size meta.db && ! systemctl start containerd",
+    )?;
+    cluster
+        .try_arcus("plan")?
+        .says("is damaged: panic: ")?
+        .says("run `arcus repair`")?;
+    let (repair, plan) = cluster.proposed_repair("")?;
+    plan.says("also those of other programs")?;
+    cluster.kill_at(&repair, "end all containers")?;
+    cluster.arcus(&repair)?;
+    let line = format!("ls /var/lib/containerd/damaged-*/*.bolt/meta.db && ! ps -p {writers}");
+    broken.machine.sh(&line).map(drop)
+}
+
+/// The first node has the arguments that release 5 gave its kubelet.
+pub fn host_name(cluster: &Cluster<'_>) -> Result<()> {
+    let [old, new, _] = cluster.planes()?;
+    old.machine
+        .sh("sed -i 's/--hostname-override=[^ \"]* *//' /var/lib/kubelet/kubeadm-flags.env")?;
+    for Member { name, machine } in [&old, &new] {
+        machine.sh(&format!("echo srv-{name} >/etc/hostname && hostname srv-{name} && echo 127.0.1.1 srv-{name} >>/etc/hosts && systemctl restart kubelet"))?;
+    }
+    let is_lost = |it: &Member<'_>| {
+        Ok(cluster
+            .kubectl(&format!("get node {}", it.name))?
+            .contains("NotReady"))
+    };
+    wait_until("the loss of the node", SOON, || is_lost(&old))?;
+    ensure!(
+        !is_lost(&new)?,
+        "the name of {} depends on its host name",
+        new.name
+    );
+    cluster.arcus(APPLY).map(drop)
+}
