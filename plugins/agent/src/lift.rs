@@ -94,8 +94,8 @@ pub fn step(addon: Addon<'_>, name: &str, plan: &mut Plan) -> Planned {
     .of(name)
 }
 
-/// Old pods and mounts outlive the removal of the agent, but no boot.
-fn require_boot(
+/// Old pods and mounts outlive the removal of the agent and a change of address, but no boot.
+pub fn require_boot(
     cluster: &Cluster<Config>,
     leader: &Node,
     node: &Node,
@@ -122,7 +122,7 @@ fn require_boot(
     }
     let name = &node.name;
     let message = format!(
-        "{name} has no agent, and has not booted since the fence of {}, so old pods may still write there",
+        "{name} has not booted since the fence of {}, so old pods may still write there",
         lost.since
     );
     // It names no node, so that it stops the whole plan: new settings would lift the fence of a removed node.

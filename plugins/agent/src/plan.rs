@@ -116,7 +116,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
             .after(&started);
         // The objects are in sync while a node joins again, so their step does not delay this one.
         if layout::runs_pods(node) {
-            works.needs(milestone::KUBERNETES_JOINED, [*node]);
+            works.needs(milestone::KUBERNETES_JOINED, [*node, leader]);
         }
     }
     Ok(())

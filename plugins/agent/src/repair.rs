@@ -2,13 +2,14 @@
 
 use crate::config::Config;
 use crate::lift::{self, Boot};
-use crate::state::State;
+use crate::state::{Lost, State};
 use crate::units::{self, AGENT, CONTROLLER, PROGRAM};
 use crate::{lost, plan as apply, settings, volumes};
 use arcus_kubernetes::addon::Addon;
 use arcus_kubernetes::layout;
 use arcus_sdk::prelude::*;
 use serde_json::Value;
+use std::collections::BTreeMap;
 
 const STATE: &str = "/var/lib/arcus-agent";
 /// The agent checks each disk whose last check is older than this file.
@@ -102,6 +103,9 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
     } else {
         addon
     };
+    for node in running.iter().filter(|it| facts.has_moved(it)) {
+        require_no_writer(cluster, addon.leader, node)?;
+    }
     // The storage repairs a reinstalled node through a mount on that node, so its fence must go.
     let steps = match lacks_majority {
         true => give_up(cluster, addon, &facts, &gone, plan),
@@ -124,6 +128,27 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
     }
     volumes::repair(cluster, plan);
     Ok(())
+}
+
+/// The repair opens the storage for the new address. A fence follows only when the machine reports to the API again, and
+/// its old pods would write in between.
+fn require_no_writer(
+    cluster: &Cluster<Config>,
+    leader: &Node,
+    moved: &Node,
+) -> Result<(), Problem> {
+    let files = cluster.ask_each(
+        settings::nodes(cluster),
+        probe::content(format!("{STATE}/fences.json"), 65_536),
+    );
+    let fence = files.known().find_map(|(_, file)| {
+        let mut all: BTreeMap<String, Lost> = serde_json::from_str(&file.as_ref()?.text()).ok()?;
+        all.remove(&moved.name)
+            .filter(|it| !it.addresses.contains(&moved.address))
+    });
+    fence.map_or(Ok(()), |it| {
+        lift::require_boot(cluster, leader, moved, &moved.name, &it)
+    })
 }
 
 /// Runs these units with today's program. Without `written`, the settings stay as they are.

@@ -1,6 +1,6 @@
 //! The rounds of an apply. [`arcus_plan::rounds`] has the rules that the fake cluster shares.
 
-use arcus_contract::actions::{Disruption, Step};
+use arcus_contract::actions::{Action, Disruption, Step};
 use arcus_plan::envelope::{Envelope, Outside};
 use arcus_plan::rounds::{MAX_ROUNDS, Repeats, hold_back_incomplete_groups};
 use arcus_plan::sequence::State;
@@ -186,6 +186,10 @@ fn check_approved_scope(
             item.state == State::Waiting && planner.site.scope.is_selected(&item.plugin)
         })
     {
+        // It changes nothing. A plugin can add one while the API is away for a moment.
+        if item.step.action == Action::Wait {
+            continue;
+        }
         let mut reasons = Vec::new();
         let mut help = "`arcus plan` shows the current plan";
         let mut step = item.step.clone();
@@ -250,8 +254,6 @@ fn check_convergence(evaluated: &EvaluatedPlan, repeats: &Repeats) -> Result<(),
 
 #[cfg(test)]
 mod tests {
-    use arcus_contract::actions::Action;
-
     use super::*;
 
     #[test]

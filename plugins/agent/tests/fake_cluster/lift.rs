@@ -113,3 +113,23 @@ fn most_machines_are_given_up_only_if_they_are_not_those_that_kubernetes_knows()
         );
     }
 }
+
+#[test]
+fn a_fenced_machine_moves_only_after_a_boot() {
+    const SETTINGS: &str = "/etc/arcus-agent/config.json";
+    let mut lab = installed(3);
+    fence(&lab, "k2", OTHER);
+    {
+        let mut world = lab.world();
+        let (settings, fences) = (
+            world.text("k2", SETTINGS).unwrap(),
+            world.memory["lost"].clone(),
+        );
+        world.write("k2", SETTINGS, settings.replace(OWN, OTHER));
+        world.write("k3", "/var/lib/arcus-agent/fences.json", fences);
+    }
+    lab.repairing();
+    assert_eq!(lab.refusal()[0].code, "agent.not-rebooted");
+    set(&lab, "booted", "2026-12-26T09:30:00Z");
+    assert!(lab.apply().performed().contains(&"settings:k2"));
+}

@@ -61,6 +61,15 @@ pub fn one(cluster: &Cluster<'_>) -> Result<()> {
     workload::move_to(cluster, &first)?;
     let moved = change(cluster, &first, plus(first.machine.address(), 10))?;
     cluster.arcus("trust --accept host-keys")?;
+    workload::fails_over(cluster, &first)?;
+    // Unless its agent still reaches the API: then the fence has followed it.
+    if cluster.refuses(&first.machine).is_err() {
+        cluster
+            .try_arcus("repair --yes")?
+            .says(&format!("run `reboot` on {}", first.name))?;
+        first.machine.power_off()?;
+        first.machine.power_on()?;
+    }
     let (repair, plan) = cluster.proposed_repair("")?;
     plan.says(&moved)?.never_says("data-loss")?;
     cluster.arcus(&repair)?;

@@ -86,7 +86,9 @@ pub fn plan(
             let changed = plan
                 .file(&verb, node, changed)
                 .title(format!("point {name} to the new address of the API"))
-                .after([&reached]);
+                .after([&reached])
+                // A step of another plugin that waits for the old address would keep this one from running.
+                .provides(milestone::KUBERNETES_JOINED);
             if is_kubelet {
                 change.kubelets.insert(node.name.clone(), changed);
             }

@@ -18,7 +18,7 @@ note() {
   mv "$work/note" "$work/$1"
 }
 retry() {
-  for _ in $(seq 150); do "$@" && return || sleep 2; done
+  for _ in $(seq 150); do if "$@"; then return; else sleep 2; fi; done
   echo "error: etcd has not accepted this member ($1); see its log in /var/log/containers, and run the repair again" >&2
   exit 1
 }

@@ -112,11 +112,11 @@ impl Move<'_> {
             .keys()
             .filter(|old| nodes.iter().all(|it| it.address != **old))
         {
-            if self
+            // Its firewall accepts only the nodes that it knows.
+            let answers = self
                 .cluster
-                .ask_one(nodes[0], probe::reach(old, GLUSTERD_PORT))
-                == Known(Reachability::Open)
-            {
+                .ask_each(storage(self.cluster), probe::reach(old, GLUSTERD_PORT));
+            if answers.known().any(|(_, it)| *it == Reachability::Open) {
                 let help = "write its address into the cluster file again; or switch it off, and reinstall it before its next start";
                 return Err(problem(
                     "gluster.old-node-runs",

@@ -28,13 +28,31 @@ pub fn plan(
         let answer = cluster.ask_one(state.driver().node, ask_status(state.layout));
         let ports = answer.known().map(status::ports).unwrap_or_default();
         let port = |brick: &Brick| ports.iter().find(|it| is(state, &it.0, brick))?.1;
+        // A glusterd that has started without any peer starts its bricks when the first one returns.
+        let is_alone = state.servers.iter().filter(|it| !it.lacks_state()).count() == 1;
+        for brick in state
+            .layout
+            .bricks
+            .iter()
+            .filter(|it| is_alone && state.is_intact(it))
+        {
+            let (server, _) = state.place(brick);
+            if !server.lacks_state() {
+                last = Some(
+                    wait_until_online(state.layout, server.node, brick, plan)
+                        .after(before)
+                        .after(&last),
+                );
+            }
+        }
         for (brick, word) in lost {
             let (server, place) = state.place(brick);
             let mounted = are_mounted(&states[0], state.layout.set_of(brick));
             if mounted.known().is_some() {
                 places::report_lost(&cluster.config, state, brick, plan);
                 // An earlier step starts the bricks that a reinstalled node has kept.
-                let runs = |it: &Brick| port(it).is_some() || state.place(it).0.lacks_state();
+                let runs =
+                    |it: &Brick| is_alone || port(it).is_some() || state.place(it).0.lacks_state();
                 places::require_copy(state, brick, runs, plan);
             }
             let copies = state.copies_of(brick).filter(|it| state.is_intact(it));
