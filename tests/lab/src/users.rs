@@ -56,9 +56,18 @@ impl<'w> Users<'w> {
         last
     }
 
+    /// Repeats it if the connection breaks: a node that has returned takes the virtual address back.
     pub fn apply(&self, objects: &str) -> Result<()> {
         let words = format!("apply -f - <<'END'\n{objects}\nEND");
-        self.node.kubectl(&words).map(drop)
+        let mut last = Ok(());
+        let waited = wait_until("a connection to the API", self.limit, || {
+            last = self.node.kubectl(&words).map(drop);
+            let said = format!("{last:?}");
+            Ok(!["read tcp ", "dial tcp ", "connection lost"]
+                .iter()
+                .any(|it| said.contains(it)))
+        });
+        last.and(waited.map(drop))
     }
 
     /// Waits until a pod with this label is ready on another node than `not`. Returns its node.

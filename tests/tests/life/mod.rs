@@ -7,7 +7,7 @@ mod validation;
 mod workload;
 
 use anyhow::{Context, Result};
-use arcus_lab::World;
+use arcus_lab::{World, wait_until};
 use arcus_tests::{Checkout, Scenes, bare, target};
 
 use cluster::Cluster;
@@ -70,6 +70,10 @@ fn each_operation_is_in_a_part_and_in_the_guide() -> Result<()> {
 pub fn replace_a_dead_machine(world: &World, checkout: &Checkout<'_>) -> Result<()> {
     let cluster = Cluster::open(world, checkout)?;
     workload::start(&cluster)?;
+    // The node of an earlier scene may still be returning.
+    wait_until("a healthy cluster", cluster::SOON, || {
+        Ok(cluster.arcus("status --health").is_ok())
+    })?;
     perform(&cluster, operations::named("replace-machine")?[0])
 }
 

@@ -206,7 +206,7 @@ fn a_wait_begins_after_its_node_has_joined() {
         wait.needs[0].milestone,
         arcus_sdk::milestone::KUBERNETES_JOINED
     );
-    assert_eq!(wait.needs[0].nodes, ["k2"]);
+    assert_eq!(wait.needs[0].nodes, ["k2", "k1"], "k1 asks the API");
 }
 
 #[test]
