@@ -90,12 +90,10 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     let controllers = Vec::from_iter(controllers.map(|(_, step)| step.clone()));
     let lifted = lift::replaced(cluster, addon, &bare, Some(&controllers), plan)?;
     // After a restore of etcd, a node and the leader can have the same invalid token.
-    let tokens = match facts.credentials.is_known_and(|it| !it.is_ok()) {
-        true => Unknown(problem("agent.later", "the tokens are saved")),
-        false => Known(()),
-    };
+    let has_old_tokens = facts.credentials.is_known_and(|it| !it.is_ok());
     for (node, installed) in nodes.iter().zip(&installed) {
         let is_new = !(agents.of(node)).is_known_and(|it| it.as_ref().is_some_and(|it| it.enabled));
+        let tokens = later_unless(is_new || !has_old_tokens, "the tokens are saved");
         let started = run(
             cluster,
             leader,
@@ -120,6 +118,15 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
         }
     }
     Ok(())
+}
+
+/// For `Planned::known`: the step waits for the round after `what`.
+pub fn later_unless(is_known: bool, what: &str) -> Observed<()> {
+    if is_known {
+        Known(())
+    } else {
+        Unknown(problem("agent.later", what))
+    }
 }
 
 /// Applies the objects, and saves the tokens on the leader. Returns the last step.
@@ -287,11 +294,7 @@ fn run(
         if let Some((path, account)) = token {
             let token = file(path).from_node(leader, format!("{FOLDER}/issued/{account}.json"));
             let copied = plan.file(&format!("{verb}-token"), node, token.mode(0o600));
-            before.push(
-                copied
-                    .known(if is_new { &Known(()) } else { tokens })
-                    .after(after),
-            );
+            before.push(copied.known(tokens).after(after));
         }
         let mut runs = plan
             .service(&format!("run-{verb}"), node, unit)

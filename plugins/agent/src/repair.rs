@@ -94,17 +94,16 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
             .help("in the cluster file, give the new machines the old names"));
     }
     gone.retain(|it| facts.stored_address(leader, it).is_some());
-    let (lacks_majority, moves) = (
-        gone.len() * 2 >= planes.len(),
-        running.iter().any(|it| facts.has_moved(it)),
-    );
+    let mut moved = running.clone();
+    moved.retain(|it| facts.has_moved(it));
+    let (lacks_majority, moves) = (gone.len() * 2 >= planes.len(), !moved.is_empty());
     let addon = if lacks_majority || bare.contains(&addon.leader) {
         Addon { leader, ..addon }
     } else {
         addon
     };
-    for node in running.iter().filter(|it| facts.has_moved(it)) {
-        require_no_writer(cluster, addon.leader, node)?;
+    if moves {
+        require_no_writer(cluster, addon.leader, &moved)?;
     }
     // The storage repairs a reinstalled node through a mount on that node, so its fence must go.
     let steps = match lacks_majority {
@@ -135,20 +134,22 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
 fn require_no_writer(
     cluster: &Cluster<Config>,
     leader: &Node,
-    moved: &Node,
+    moved: &[&Node],
 ) -> Result<(), Problem> {
     let files = cluster.ask_each(
         settings::nodes(cluster),
         probe::content(format!("{STATE}/fences.json"), 65_536),
     );
-    let fence = files.known().find_map(|(_, file)| {
-        let mut all: BTreeMap<String, Lost> = serde_json::from_str(&file.as_ref()?.text()).ok()?;
-        all.remove(&moved.name)
-            .filter(|it| !it.addresses.contains(&moved.address))
-    });
-    fence.map_or(Ok(()), |it| {
-        lift::require_boot(cluster, leader, moved, &moved.name, &it)
-    })
+    let read = |file: &Option<FileFact>| serde_json::from_str(&file.as_ref()?.text()).ok();
+    let stored: Vec<BTreeMap<String, Lost>> =
+        files.known().filter_map(|(_, it)| read(it)).collect();
+    for node in moved {
+        let mut fences = stored.iter().filter_map(|it| it.get(&node.name));
+        if let Some(fence) = fences.find(|it| !it.addresses.contains(&node.address)) {
+            lift::require_boot(cluster, leader, node, &node.name, fence)?;
+        }
+    }
+    Ok(())
 }
 
 /// Runs these units with today's program. Without `written`, the settings stay as they are.
@@ -226,14 +227,17 @@ fn give_up(
                 "declare that the old {name} is off, and release its volumes"
             ))
             .disrupts(Disruption::Data)
-            .known(&later_unless(old.known().is_some(), "the API answers"));
+            .known(&apply::later_unless(
+                old.known().is_some(),
+                "the API answers",
+            ));
         if facts.stored_address(leader, node).as_ref() == Some(&node.address) {
             let is_ready = state.is_known_and(|it| is_released(it, name));
             let lifted = lift::step(addon, name, plan)
                 .title(format!("lift the fence of {name} for its new machine"));
             steps.push(
                 lifted
-                    .known(&later_unless(is_ready, "the old machine is fenced"))
+                    .known(&apply::later_unless(is_ready, "the old machine is fenced"))
                     .after([&declared]),
             );
         }
@@ -259,14 +263,6 @@ fn give_up(
         it.needs_anywhere(milestone::KUBERNETES_INITIALISED)
             .provides(milestone::AGENT_RUNNING)
     }))
-}
-
-fn later_unless(is_known: bool, what: &str) -> Observed<()> {
-    if is_known {
-        Known(())
-    } else {
-        Unknown(problem("agent.later", what))
-    }
 }
 
 fn is_released(state: &State, node: &str) -> bool {

@@ -47,6 +47,8 @@ pub struct Backup<'a> {
 
 /// The last backup that is not from the future.
 pub struct Last<'a> {
+    /// As in [`Backup`].
+    pub time: &'a str,
     seconds: u64,
     /// Seconds since its oldest part was saved. `None`: a volume was never saved.
     pub age_s: Option<u64>,
@@ -183,6 +185,7 @@ impl Status {
         let last = self.backups(kind).into_iter().rfind(|it| !it.is_future)?;
         let (oldest, path) = self.oldest(last.id).unzip();
         Some(Last {
+            time: last.time,
             seconds: last.seconds,
             age_s: (oldest != Some(0))
                 .then_some(self.now()?.saturating_sub(oldest.unwrap_or(last.seconds))),

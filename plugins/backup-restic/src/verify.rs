@@ -61,12 +61,7 @@ pub fn name_last_backup(cluster: &Cluster<Config>, plan: &mut Plan) {
         return;
     }
     let times = Kind::ALL.map(|kind| {
-        let last = old
-            .iter()
-            .flat_map(|it| it.backups(kind))
-            .filter(|it| !it.is_future)
-            .map(|it| it.time)
-            .max();
+        let last = status::last(old.iter().copied(), kind).map(|it| it.time);
         format!(
             "{}: {}",
             kind.title(),

@@ -93,6 +93,11 @@ impl NodeReport {
         self.first("old-address")
     }
 
+    /// The host name, if the kubelet takes its name from there.
+    pub fn named_after(&self) -> Option<&str> {
+        self.first("named-after")
+    }
+
     /// What containerd says about its database.
     pub fn damaged_runtime(&self) -> Option<&str> {
         self.first("damaged-runtime")

@@ -6,7 +6,7 @@ use crate::facts::answers::{self, Election};
 use crate::facts::api_objects::{self, Variable, Workload};
 use crate::facts::installed::Installed;
 use crate::facts::state::{Standing, State};
-use crate::steps::shared::{kubeadm_config, reconfigure};
+use crate::steps::shared::{kubeadm_config, programs};
 use arcus_kubernetes::job;
 use arcus_sdk::prelude::*;
 
@@ -123,7 +123,7 @@ fn store(
 }
 
 fn program(node: &Node, after: &[Planned], plan: &mut Plan) -> Planned {
-    let text = reconfigure::with_replace(PROGRAM).replace("<arguments>", &arguments().join(" "));
+    let text = programs::with_parts(PROGRAM).replace("<arguments>", &arguments().join(" "));
     let program = file(paths::FAILOVER).content(text).mode(0o700);
     plan.file_once("failover-program", node, program, after)
 }

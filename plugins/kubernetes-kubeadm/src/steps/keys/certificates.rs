@@ -62,14 +62,7 @@ pub fn plan(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
     let mut before = Vec::new();
     for node in layout::control_planes(cluster) {
         if let Some(renewed) = renew(state, node, &before, plan) {
-            let expect = format!("{} is a healthy member of etcd", node.name);
-            let healthy = plan.wait(
-                "member",
-                node,
-                membership::member_probes(state.leader, node),
-                &expect,
-                RESTART_S,
-            );
+            let healthy = membership::wait(state.leader, node, RESTART_S, plan);
             before = vec![healthy.after([&renewed])];
         }
     }

@@ -6,19 +6,16 @@ use crate::facts::state::State;
 use crate::steps::shared::programs;
 use arcus_sdk::prelude::*;
 
-/// The host name, if the kubelet takes its name from there.
-const HOST_NAME: &str = "named-after";
-
 pub fn is_lost(state: &State<'_>, node: &Node) -> bool {
     state
         .report(node)
-        .first(HOST_NAME)
+        .named_after()
         .is_some_and(|it| !it.eq_ignore_ascii_case(&node.name))
 }
 
 /// The kubelet restarts only if the host name has already changed.
 pub fn plan(state: &State<'_>, node: &Node, after: &[Planned], plan: &mut Plan) -> Option<Planned> {
-    state.report(node).first(HOST_NAME)?;
+    state.report(node).named_after()?;
     let program = programs::repair("name-program", node, after, plan);
     let named = plan
         .job(
@@ -41,7 +38,7 @@ pub fn plan(state: &State<'_>, node: &Node, after: &[Planned], plan: &mut Plan) 
 /// Evaluates `node-name`.
 pub fn is_fixed(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     NodeReport::of(case.get(0)?)
-        .first(HOST_NAME)
+        .named_after()
         .map_or(met(), |name| {
             unmet(format!("it uses the host name, {name}"))
         })

@@ -65,15 +65,7 @@ pub fn plan<'a>(
             download_images(node, settings, &prepared[&node.name], plan);
         }
         let last = join(node, standing, &gate, plan);
-        let member = plan
-            .wait(
-                "member",
-                node,
-                membership::member_probes(state.leader, node),
-                &format!("{} is a healthy member of etcd", node.name),
-                MEMBER_S,
-            )
-            .after([&last]);
+        let member = membership::wait(state.leader, node, MEMBER_S, plan).after([&last]);
         if *standing != Standing::Unknown {
             // The next control plane joins after this one.
             gate.push(member.clone());

@@ -60,11 +60,12 @@ pub fn plan(
                 .provides(milestone::KUBERNETES_INITIALISED),
         );
     }
+    let known = have_stopped(state, scope);
     for node in &scope.nodes {
         plan.command("finish-rebuild", node, [paths::RESTORE, "finish"])
             .until([report(node)], "the repair has ended", 10)
             .title("move the old settings and certificates aside")
-            .known(&have_stopped(state, scope))
+            .known(&known)
             .after(&done);
     }
     Ok(())
@@ -207,17 +208,7 @@ fn start_members(
         if scope.is_whole(state) {
             started = started.disrupts(Disruption::Data);
         }
-        let expect = format!("{} is a healthy member of etcd", node.name);
-        done.push(
-            plan.wait(
-                "member",
-                node,
-                membership::member_probes(node, node),
-                &expect,
-                START_S,
-            )
-            .after([&started]),
-        );
+        done.push(membership::wait(node, node, START_S, plan).after([&started]));
     }
     Ok(done)
 }

@@ -85,16 +85,7 @@ fn renew_all(state: &State<'_>, can_start: bool, plan: &mut Plan) {
         done.extend(renewed);
     }
     for node in state.members().iter().filter(|_| can_start) {
-        let expect = format!("{} is a healthy member of etcd", node.name);
-        let serves = plan
-            .wait(
-                "member",
-                node,
-                membership::member_probes(node, node),
-                &expect,
-                START_S,
-            )
-            .after(&done);
+        let serves = membership::wait(node, node, START_S, plan).after(&done);
         let asked = [probe::query("ready", []).on(node)];
         plan.wait(
             "reach",

@@ -51,15 +51,7 @@ pub fn plan(
         )
         .after(&rebuilt);
         if layout::is_control_plane(node) {
-            let asked = membership::member_probes(node, node);
-            plan.wait(
-                "member",
-                node,
-                asked,
-                &format!("{} is a healthy member of etcd", node.name),
-                START_S,
-            )
-            .after(&rebuilt);
+            membership::wait(node, node, START_S, plan).after(&rebuilt);
         }
     }
     !nodes.is_empty()

@@ -67,6 +67,18 @@ pub fn is_expelled(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
 }
 
+/// Waits until the control plane [`serves`]. `leader` lists the members.
+pub fn wait(leader: &Node, node: &Node, within_s: u32, plan: &mut Plan) -> Planned {
+    let expect = format!("{} is a healthy member of etcd", node.name);
+    plan.wait(
+        "member",
+        node,
+        member_probes(leader, node),
+        &expect,
+        within_s,
+    )
+}
+
 /// Evaluates `member`, from [`member_probes`]: the control plane is a healthy member of etcd, and its API answers.
 pub fn serves(case: &Case<'_>) -> GoalResult {
     let node = case.node()?;

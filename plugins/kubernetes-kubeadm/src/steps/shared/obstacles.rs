@@ -16,7 +16,7 @@ pub fn fixed(what: &str, old: &str, new: &str) -> Problem {
 /// A machine that needs its name or address written, but is another node. This needs no API.
 pub fn other_name(state: &State<'_>, node: &Node) -> Option<Problem> {
     let (report, Node { name, address, .. }) = (state.report(node), node);
-    report.old_address().or(report.first("named-after"))?;
+    report.old_address().or(report.named_after())?;
     let real = report.node_name().filter(|it| it != name)?;
     let message =
         format!("the machine at {address} is {real} in Kubernetes, and cannot become {name}");

@@ -1,4 +1,4 @@
-//! Writes the programs `repair` and `restore` to a node.
+//! Joins scripts from their parts, and writes the programs `repair` and `restore` to a node.
 
 use crate::config::paths;
 use arcus_sdk::prelude::*;
@@ -22,15 +22,18 @@ pub fn restore(node: &Node, plan: &mut Plan) -> Planned {
     )
 }
 
-fn with_parts(script: &str) -> String {
-    let body = |part: &'static str| part.trim_start_matches("#!/bin/sh\n");
-    script
-        .replace(
-            "# <rebuild.sh>\n",
-            body(include_str!("../recovery/rebuild.sh")),
-        )
-        .replace(
-            "# <containers.sh>\n",
-            body(include_str!("../recovery/containers.sh")),
-        )
+/// Replaces each line `# <NAME>` with that part. A part can name a later one.
+pub fn with_parts(script: &str) -> String {
+    let mut text = script.to_owned();
+    for (name, part) in [
+        ("replace.sh", include_str!("replace.sh")),
+        ("rebuild.sh", include_str!("../recovery/rebuild.sh")),
+        ("containers.sh", include_str!("../recovery/containers.sh")),
+    ] {
+        text = text.replace(
+            &format!("# <{name}>\n"),
+            part.trim_start_matches("#!/bin/sh\n"),
+        );
+    }
+    text
 }

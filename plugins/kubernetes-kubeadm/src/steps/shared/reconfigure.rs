@@ -1,15 +1,9 @@
 //! Runs the program `reconfigure` on a node, with its input.
 
 use crate::config::paths;
-use crate::steps::shared::Prepared;
+use crate::steps::shared::{Prepared, programs};
 use arcus_sdk::CommandStep;
 use arcus_sdk::prelude::*;
-
-/// The script with the functions of `replace.sh` in it.
-pub fn with_replace(script: &str) -> String {
-    let functions = include_str!("replace.sh").trim_start_matches("#!/bin/sh\n");
-    script.replace("# <replace.sh>\n", functions)
-}
 
 /// Writes the program and the input of a task, and adds the job, whose verb is the task. `input`: texts by name.
 /// `each` sets what the input and the job have in common. The job needs it too, after its goal.
@@ -25,7 +19,8 @@ pub fn job(
         .iter()
         .map(|(name, text)| format!("=== {name}\n{}\n", text.trim_end()))
         .collect();
-    let program = file(paths::RECONFIGURE).content(with_replace(include_str!("reconfigure.sh")));
+    let program =
+        file(paths::RECONFIGURE).content(programs::with_parts(include_str!("reconfigure.sh")));
     let (verb, after) = (format!("{task}-program"), &prepared[&node.name]);
     let input = file(format!("{}.{task}", paths::RECONFIGURE))
         .content(text)

@@ -1,8 +1,8 @@
 //! Gives the members of the pool new addresses. All bricks keep their files.
 
-use crate::config::Config;
 use crate::config::layout::{Layout, storage};
 use crate::config::offers::UNIT;
+use crate::config::{Config, requirements};
 use crate::facts::moves::{self, Facts};
 use crate::facts::pool;
 use crate::facts::server::FOLDER;
@@ -12,7 +12,6 @@ use std::collections::BTreeMap;
 
 const PROGRAM: &str = "/usr/local/sbin/arcus-gluster-move";
 const WORK: &str = "/var/lib/glusterd/arcus-move";
-const GLUSTERD_PORT: u16 = 24007;
 /// Seconds until all bricks run again. A node that was fenced must first end its old pods.
 const ONLINE_S: u32 = 300;
 
@@ -115,7 +114,7 @@ impl Move<'_> {
             // Its firewall accepts only the nodes that it knows.
             let answers = self
                 .cluster
-                .ask_each(storage(self.cluster), probe::reach(old, GLUSTERD_PORT));
+                .ask_each(storage(self.cluster), probe::reach(old, requirements::PORT));
             if answers.known().any(|(_, it)| *it == Reachability::Open) {
                 let help = "write its address into the cluster file again; or switch it off, and reinstall it before its next start";
                 return Err(problem(
