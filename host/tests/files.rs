@@ -292,8 +292,8 @@ fn a_plugin_shows_everything_it_asks_for() {
         for import in plugin["imports"].as_array().unwrap() {
             assert!(
                 [
-                    "arcus:plugin/log@0.4.0#emit",
-                    "arcus:plugin/observe@0.4.0#ask"
+                    "arcus:plugin/log@0.5.0#emit",
+                    "arcus:plugin/observe@0.5.0#ask"
                 ]
                 .contains(&import.as_str().unwrap()),
                 "{name}: {import}"

@@ -172,7 +172,7 @@ fn a_plugin_without_the_sdk_is_one_like_any_other() {
         .json();
     assert_eq!(
         inspected["imports"],
-        serde_json::json!(["arcus:plugin/observe@0.4.0#ask"])
+        serde_json::json!(["arcus:plugin/observe@0.5.0#ask"])
     );
     // Its world is guessed from its manifest: ten machines, of each role.
     let tried = desk.run(&["plugin", "test", "storage-wat.wasm"]);
@@ -226,13 +226,13 @@ fn a_plugin_without_the_sdk_is_one_like_any_other() {
 /// Its offer is a network of its own, and Rainbond's installer brings one always: `validate` knows, whatever the plugin is called.
 #[test]
 fn what_a_platform_cannot_use_of_the_others_offers_is_told_before_any_node_is_asked() {
-    const OFFER: &str = "(func (export \"arcus:plugin/storage@0.4.0#offer\")";
+    const OFFER: &str = "(func (export \"arcus:plugin/storage@0.5.0#offer\")";
     let source = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../tests/wat-plugin");
     let (module, manifest) = ["plugin.wat", "manifest.toml"]
         .map(|name| std::fs::read_to_string(source.join(name)).unwrap())
         .into();
     let other = "(data (i32.const 256) \"mesh\") (data (i32.const 264) \"10.244.0.0/16\")
-      (func (export \"arcus:plugin/network@0.4.0#offer\") (param $input i32) (result i32)
+      (func (export \"arcus:plugin/network@0.5.0#offer\") (param $input i32) (result i32)
         (call $text (i32.add (global.get $result) (i32.const 4)) (i32.const 256) (i32.const 4))
         (call $text (i32.add (global.get $result) (i32.const 12)) (i32.const 264) (i32.const 13))
         (i32.store8 offset=20 (global.get $result) (i32.const BROUGHT))
@@ -299,7 +299,7 @@ fn a_backup_plugin_that_would_miss_the_offered_disks_is_refused() {
     const MODULE: &str = include_str!("../../tests/wat-plugin/plugin.wat");
     const MANIFEST: &str = include_str!("../../tests/wat-plugin/manifest.toml");
     // `ok` and `some`, with source and fstype.
-    const DISKS: &str = r#"(func (export "arcus:plugin/disks@0.4.0#offer") (param i32) (result i32)
+    const DISKS: &str = r#"(func (export "arcus:plugin/disks@0.5.0#offer") (param i32) (result i32)
         (i32.store8 offset=4 (global.get $result) (i32.const 1))
         (call $text (i32.add (global.get $result) (i32.const 16)) (i32.const 192) (i32.const 19))
         (call $text (i32.add (global.get $result) (i32.const 24)) (i32.const 224) (i32.const 4))
@@ -323,8 +323,8 @@ fn a_backup_plugin_that_would_miss_the_offered_disks_is_refused() {
     assert_eq!(valid.code, 0, "{valid:?}");
 
     install(
-        &format!("{lifecycle})").replace("@0.4", "@0.3"),
-        &MANIFEST.replace("storage", "backup").replace("0.4", "0.3"),
+        &format!("{lifecycle})").replace("@0.5", "@0.3"),
+        &MANIFEST.replace("storage", "backup").replace("0.5", "0.3"),
     );
     desk.folder
         .write("cluster.yaml", &format!("{FILE}backup: {{ use: wat }}\n"));

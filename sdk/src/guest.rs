@@ -96,6 +96,19 @@ pub fn restore<P: Plugin>(input: Input, request: RestoreRequest) -> Result<Desir
     )
 }
 
+/// `restore.undelete`.
+pub fn undelete<P: Plugin>(
+    input: Input,
+    request: RestoreRequest,
+    copy: Option<String>,
+) -> Result<Desired, Problems> {
+    planned(
+        input,
+        move |cluster, plan| P::undelete(cluster, &request, copy.as_deref(), plan),
+        P::goals,
+    )
+}
+
 /// `maintenance.before-reboot`.
 pub fn before_reboot<P: Plugin>(input: Input, node: String) -> Result<Desired, Problems> {
     planned_for::<P>(input, &node, P::before_reboot)
@@ -297,6 +310,7 @@ export!(Plugin: maintenance::maintenance {
 });
 export!(Plugin: restore::restore {
     restore(input: Input, request: RestoreRequest) -> Result<Desired, Problems>;
+    undelete(input: Input, request: RestoreRequest, copy: Option<String>) -> Result<Desired, Problems>;
 });
 export!(Plugin: downloads::downloads {
     downloads(input: Input) -> Result<DownloadSet, Problems>;

@@ -92,6 +92,7 @@ mod ask;
 pub mod backup;
 pub mod bundle;
 mod checks;
+pub mod claims;
 mod cluster;
 mod content;
 pub mod copies;

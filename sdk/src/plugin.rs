@@ -122,6 +122,17 @@ pub trait Plugin: Sized + 'static {
         Ok(())
     }
 
+    /// `+ restore`: adds the steps that give the claim the files of a deleted volume. `copy` is the operator's choice.
+    fn undelete(
+        cluster: &Cluster<Self::Config>,
+        request: &RestoreRequest,
+        copy: Option<&str>,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        let _ = (cluster, request, copy, plan);
+        Ok(())
+    }
+
     /// `+ downloads`: what a bundle needs besides the packages of the manifest. As [`Storage::offer`].
     fn downloads(cluster: &Cluster<Self::Config>) -> Result<DownloadSet, Vec<Problem>> {
         let _ = cluster;

@@ -3,7 +3,7 @@
 ;; How values lie in memory is the canonical ABI's: fields in order, each aligned; a list or text is address and length; a variant is its
 ;; case and then what it holds. Every call gets a fresh instance, so memory that nobody wrote to is zero: none, false, empty, ok.
 (module
-  (import "arcus:plugin/observe@0.4.0" "ask" (func $ask (param i32 i32 i32)))
+  (import "arcus:plugin/observe@0.5.0" "ask" (func $ask (param i32 i32 i32)))
   (memory (export "memory") 2)
 
   (data (i32.const 16) "directory:")
@@ -55,7 +55,7 @@
   (func $count (param $input i32) (result i32) (i32.load offset=28 (local.get $input)))
 
   ;; A step for each node: `directory:NAME`, satisfied when /srv/wat is a directory of root's with mode 0755.
-  (func (export "arcus:plugin/lifecycle@0.4.0#plan") (param $input i32) (result i32)
+  (func (export "arcus:plugin/lifecycle@0.5.0#plan") (param $input i32) (result i32)
     (local $left i32) (local $node i32) (local $step i32) (local $id i32) (local $length i32)
     (local.set $left (call $count (local.get $input)))
     (local.set $node (call $nodes (local.get $input)))
@@ -90,7 +90,7 @@
     (global.get $result))
 
   ;; Asks each node for the directory, all at once, and makes a check of each answer.
-  (func (export "arcus:plugin/lifecycle@0.4.0#verify") (param $input i32) (result i32)
+  (func (export "arcus:plugin/lifecycle@0.5.0#verify") (param $input i32) (result i32)
     (local $left i32) (local $node i32) (local $request i32) (local $requests i32) (local $answer i32) (local $check i32)
     (local.set $left (call $count (local.get $input)))
     (local.set $node (call $nodes (local.get $input)))
@@ -146,7 +146,7 @@
     (global.get $result))
 
   ;; ok: no servers, then source and fstype; no options, nobody local
-  (func (export "arcus:plugin/storage@0.4.0#offer") (param $input i32) (result i32)
+  (func (export "arcus:plugin/storage@0.5.0#offer") (param $input i32) (result i32)
     (call $text (i32.add (global.get $result) (i32.const 12)) (i32.const 192) (i32.const 19))
     (call $text (i32.add (global.get $result) (i32.const 20)) (i32.const 224) (i32.const 4))
     (global.get $result)))

@@ -22,7 +22,7 @@ use anyhow::{Result, bail};
 
 use crate::config::Config;
 
-const USAGE: &str = "usage: arcus-agent controller NODE | node NODE | pause | resume | export VOLUME | repair VOLUME | trim | credentials write|check KUBECONFIG | replaced NODE KUBECONFIG | restored KUBECONFIG";
+const USAGE: &str = "usage: arcus-agent controller NODE | node NODE | pause | resume | export VOLUME | repair VOLUME | undelete COPY VOLUME | trim | credentials write|check KUBECONFIG | replaced NODE KUBECONFIG | restored KUBECONFIG";
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
@@ -50,6 +50,9 @@ async fn run(arguments: &[&str]) -> Result<()> {
         ["resume"] => node::system::pause::end(),
         ["export", volume] => node::volumes::disks::export::print(&Config::load()?, volume),
         ["repair", volume] => node::volumes::disks::salvage::repair(&Config::load()?, volume),
+        ["undelete", copy, volume] => {
+            node::volumes::disks::undelete::run(&Config::load()?, copy, volume)
+        }
         ["trim"] => node::volumes::disks::trim::all(&Config::load()?),
         ["credentials", "write", kubeconfig] => credentials::write(kubeconfig).await,
         ["credentials", "check", kubeconfig] => credentials::check(kubeconfig).await,

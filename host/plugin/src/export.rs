@@ -29,10 +29,11 @@ pub enum Export {
     Downloads,
     OfferDisks,
     Health,
+    Undelete,
 }
 
 impl Export {
-    pub(crate) const ALL: [Self; 26] = [
+    pub(crate) const ALL: [Self; 27] = [
         Self::Plan,
         Self::EvaluateGoals,
         Self::Pending,
@@ -59,6 +60,7 @@ impl Export {
         Self::Downloads,
         Self::OfferDisks,
         Self::Health,
+        Self::Undelete,
     ];
 
     /// Interface and function, as in the contract.
@@ -87,6 +89,7 @@ impl Export {
             Self::BeforeReboot => ("maintenance", "before-reboot"),
             Self::AfterReboot => ("maintenance", "after-reboot"),
             Self::Restore => ("restore", "restore"),
+            Self::Undelete => ("restore", "undelete"),
             Self::Downloads => ("downloads", "downloads"),
             Self::OfferDisks => ("disks", "offer"),
             Self::Health => ("health", "health"),

@@ -306,6 +306,27 @@ impl Plugin {
         self.at_most(Export::Restore, self.settle(Export::Restore, given)?)
     }
 
+    /// The steps that give a claim the files of a deleted volume.
+    pub async fn undelete(
+        &self,
+        asker: impl Asker + 'static,
+        input: &Input,
+        request: &RestoreRequest,
+        copy: &Option<String>,
+    ) -> Result<Desired, Failure> {
+        if !self.exports(Export::Undelete) {
+            return Ok(Desired::default());
+        }
+        let (given,): Given<Desired> = self
+            .call(
+                Export::Undelete,
+                Some(Arc::new(asker)),
+                (input, request, copy),
+            )
+            .await?;
+        self.at_most(Export::Undelete, self.settle(Export::Undelete, given)?)
+    }
+
     /// The steps of a function that concerns one node. None if the plugin does not export it.
     pub async fn for_node(
         &self,

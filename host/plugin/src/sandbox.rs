@@ -489,6 +489,10 @@ fn typecheck(export: Export, ty: &ComponentFunc, pre: &InstancePre<Guest>) -> wa
         Export::Restore => {
             ty.typecheck::<(&Input, &RestoreRequest), (Result<Desired, Problems>,)>(types)
         }
+        Export::Undelete => ty
+            .typecheck::<(&Input, &RestoreRequest, &Option<String>), (Result<Desired, Problems>,)>(
+                types,
+            ),
         Export::Downloads => ty.typecheck::<(&Input,), (Result<DownloadSet, Problems>,)>(types),
         Export::Openings => ty.typecheck::<(&Input,), (Result<Vec<Opening>, Problems>,)>(types),
         Export::RemoveNode | Export::FenceNode | Export::BeforeReboot | Export::AfterReboot => {

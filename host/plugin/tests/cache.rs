@@ -154,7 +154,7 @@ async fn changed_manifest_in_the_cache_is_not_used() {
         .windows(manifest.len())
         .position(|window| window == manifest)
         .unwrap();
-    let import = b"arcus:plugin/observe@0.4.0";
+    let import = b"arcus:plugin/observe@0.5.0";
     let imports = good
         .windows(import.len())
         .rposition(|window| window == import)

@@ -9,8 +9,13 @@ use arcus_contract::facts::{Answer, Fact, Request};
 use arcus_plan::manifest::Manifest;
 use arcus_plugin::{Asker, Failure, Kind, Source, componentize, inspect};
 
-/// The contracts of releases 2 to 4: their folder below `wit/`, and their version.
-const CONTRACTS: [(&str, &str); 3] = [("v0.1", "@0.1.0"), ("v0.2", "@0.2.0"), ("v0.3", "@0.3.0")];
+/// The contracts of releases 2 to 5: their folder below `wit/`, and their version.
+const CONTRACTS: [(&str, &str); 4] = [
+    ("v0.1", "@0.1.0"),
+    ("v0.2", "@0.2.0"),
+    ("v0.3", "@0.3.0"),
+    ("v0.4", "@0.4.0"),
+];
 
 #[tokio::test]
 async fn a_plugin_of_a_release_gets_answers() {

@@ -38,16 +38,16 @@ fn inspection_lists_manifest_imports_and_exports() {
     assert_eq!(
         inspection.imports,
         [
-            "arcus:plugin/log@0.4.0#emit",
-            "arcus:plugin/observe@0.4.0#ask"
+            "arcus:plugin/log@0.5.0#emit",
+            "arcus:plugin/observe@0.5.0#ask"
         ]
     );
     assert_eq!(
         inspection.exports,
         [
-            "arcus:plugin/lifecycle@0.4.0#plan",
-            "arcus:plugin/lifecycle@0.4.0#verify",
-            "arcus:plugin/storage@0.4.0#offer"
+            "arcus:plugin/lifecycle@0.5.0#plan",
+            "arcus:plugin/lifecycle@0.5.0#verify",
+            "arcus:plugin/storage@0.5.0#offer"
         ]
     );
 }
@@ -148,7 +148,7 @@ async fn unreadable_files_are_reported() {
 #[tokio::test]
 async fn unsupported_contract_version_is_reported() {
     let sandbox = Bench::new().sandbox();
-    let guest = Guest::new("(unreachable)").wit("arcus:plugin@0.4.0", "arcus:plugin@0.9.0");
+    let guest = Guest::new("(unreachable)").wit("arcus:plugin@0.5.0", "arcus:plugin@0.9.0");
     let fault = refused(&sandbox, &guest.raw(&[&section()])).await;
     assert_eq!(fault.code, "plugin.contract-version");
     assert!(
@@ -160,14 +160,14 @@ async fn unsupported_contract_version_is_reported() {
     assert!(
         fault
             .message
-            .ends_with("this version of Arcus supports 0.4.0 and all earlier versions"),
+            .ends_with("this version of Arcus supports 0.5.0 and all earlier versions"),
         "{fault}"
     );
 }
 
 #[tokio::test]
 async fn other_patch_version_of_the_contract_is_supported() {
-    let guest = Guest::new(&echo()).wit("arcus:plugin@0.4.0", "arcus:plugin@0.4.7");
+    let guest = Guest::new(&echo()).wit("arcus:plugin@0.5.0", "arcus:plugin@0.5.7");
     let plugin = Bench::new().load(&guest).await;
     assert_eq!(
         plugin
@@ -198,8 +198,8 @@ async fn forbidden_imports_are_listed() {
     );
     for (import, named) in [
         (
-            r#"(import "arcus:plugin/log@0.4.0" (instance (export "shout" (func))))"#,
-            "`arcus:plugin/log@0.4.0#shout`",
+            r#"(import "arcus:plugin/log@0.5.0" (instance (export "shout" (func))))"#,
+            "`arcus:plugin/log@0.5.0#shout`",
         ),
         (
             r#"(import "evil:corp/run@1.0.0" (instance (export "sh" (func))))"#,
@@ -455,7 +455,7 @@ mod fuzz {
             &[&good, &other],
             &[
                 "arcus:manifest",
-                "arcus:plugin/observe@0.4.0",
+                "arcus:plugin/observe@0.5.0",
                 "wasi:cli/environment@0.2.6",
                 "\0asm",
                 "\u{d}\0\u{1}\0",

@@ -463,6 +463,14 @@ pub struct Restore {
     /// Use the last backup before this time, in the time zone of this machine
     #[arg(long, value_name = "TIME")]
     pub before: Option<String>,
+    /// Take the files of the PVC from deleted-claims instead of the backup. If there are several copies, name one
+    #[arg(
+        long,
+        value_name = "COPY",
+        requires = "claim",
+        conflicts_with = "before"
+    )]
+    pub deleted: Option<Option<String>>,
     #[command(flatten)]
     pub flags: ApplyFlags,
 }

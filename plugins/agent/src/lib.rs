@@ -2,6 +2,7 @@
 
 mod addresses;
 mod config;
+mod deleted;
 mod drill_app;
 mod drills;
 mod lift;
@@ -46,6 +47,9 @@ impl Plugin for Agent {
             .on("replaced", lift::is_lifted)
             .on("restored", lift::is_restored)
             .on("repair-disk", volumes::is_repaired)
+            .on("undelete", deleted::has_moved)
+            .on("unused", deleted::is_unused)
+            .on("still-unused", deleted::is_unused)
             .on("placed", drills::are_placed)
             .on("moved", drills::have_moved)
             .on("rejoined", drills::has_rejoined)
@@ -65,7 +69,19 @@ impl Plugin for Agent {
         request: &RestoreRequest,
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
+        if let (Some(claim), RestoreStage::Data) = (&request.claim, request.stage) {
+            deleted::mention(cluster, claim, plan);
+        }
         Ok(lift::restore(cluster, request, plan)?)
+    }
+
+    fn undelete(
+        cluster: &Cluster<Config>,
+        request: &RestoreRequest,
+        copy: Option<&str>,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        Ok(deleted::undelete(cluster, request, copy, plan)?)
     }
 
     fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {

@@ -130,7 +130,7 @@ pub fn later_unless(is_known: bool, what: &str) -> Observed<()> {
 }
 
 /// Applies the objects, and saves the tokens on the leader. Returns the last step.
-fn create_accounts(
+pub fn create_accounts(
     cluster: &Cluster<Config>,
     addon: Addon<'_>,
     after: &Planned,
@@ -265,6 +265,25 @@ pub fn verb(unit: &str) -> &str {
         .trim_end_matches(".service")
 }
 
+/// The path of this unit's token, and the step that copies it from `leader`.
+pub fn copy_token(
+    unit: &str,
+    leader: &Node,
+    node: &Node,
+    plan: &mut Plan,
+) -> Option<(&'static str, Planned)> {
+    let (path, account) = match unit {
+        AGENT => (units::NODE_TOKEN, objects::account(node)),
+        CONTROLLER => (units::CONTROLLER_TOKEN, objects::CONTROLLER.to_owned()),
+        _ => return None,
+    };
+    let token = file(path).from_node(leader, format!("{FOLDER}/issued/{account}.json"));
+    Some((
+        path,
+        plan.file(&format!("{}-token", verb(unit)), node, token.mode(0o600)),
+    ))
+}
+
 /// Copies the tokens from `leader`, and runs the units.
 fn run(
     cluster: &Cluster<Config>,
@@ -278,22 +297,14 @@ fn run(
     let storage = settings::fence(cluster).map_or(&[][..], |fence| &fence.units);
     let mut started = Vec::new();
     for unit in units::of(cluster, node) {
-        let (text, token) = match unit {
-            AGENT => (
-                units::agent(node, storage),
-                Some((units::NODE_TOKEN, objects::account(node))),
-            ),
-            CONTROLLER => (
-                units::controller(node),
-                Some((units::CONTROLLER_TOKEN, objects::CONTROLLER.to_owned())),
-            ),
-            _ => (units::volumes(), None),
+        let text = match unit {
+            AGENT => units::agent(node, storage),
+            CONTROLLER => units::controller(node),
+            _ => units::volumes(),
         };
         let verb = verb(unit);
         let mut before = vec![plan.file(&format!("{verb}-unit"), node, text.file(unit))];
-        if let Some((path, account)) = token {
-            let token = file(path).from_node(leader, format!("{FOLDER}/issued/{account}.json"));
-            let copied = plan.file(&format!("{verb}-token"), node, token.mode(0o600));
+        if let Some((_, copied)) = copy_token(unit, leader, node, plan) {
             before.push(copied.known(tokens).after(after));
         }
         let mut runs = plan

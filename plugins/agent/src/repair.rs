@@ -1,10 +1,10 @@
-//! The agent's part in a repair: new machines, new addresses, and damaged disks.
+//! The agent's part in a repair: new machines, new addresses, and volumes.
 
 use crate::config::Config;
 use crate::lift::{self, Boot};
 use crate::state::{Lost, State};
 use crate::units::{self, AGENT, CONTROLLER, PROGRAM};
-use crate::{lost, plan as apply, settings, volumes};
+use crate::{deleted, lost, plan as apply, settings, space, volumes};
 use arcus_kubernetes::addon::Addon;
 use arcus_kubernetes::layout;
 use arcus_sdk::prelude::*;
@@ -117,15 +117,37 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
         &[CONTROLLER]
     };
     let written = moves.then(|| settings::Settings::new(cluster, &addon.offer.api));
+    // A snapshot of etcd can be older than the accounts of the agent. Without them, no controller fences the old machines.
+    let issued = (lacks_majority && !steps.is_empty()).then(|| {
+        let folder = plan.directory("folder", leader, units::FOLDER, 0o755);
+        let answers = lost::look(cluster, addon).known().is_some();
+        let folder = folder.known(&apply::later_unless(answers, "the API answers"));
+        apply::create_accounts(cluster, addon, &folder, plan)
+    });
     for node in running.iter().filter(|_| moves || !steps.is_empty()) {
         let mut own = units::of(cluster, node);
         own.retain(|it| updated.contains(it));
-        let restarted = update(node, &facts, &own, written.as_ref(), plan);
+        let restarted = update(
+            node,
+            &facts,
+            &own,
+            written.as_ref(),
+            issued.as_ref().map(|it| (leader, it)),
+            plan,
+        );
         for step in &steps {
             step.clone().after(&restarted);
         }
     }
     volumes::repair(cluster, plan);
+    // The other repairs come first: they can restart the API, and end the mounts.
+    if !moves
+        && steps.is_empty()
+        && let Some(stored) = space::Stored::look(cluster, addon.leader)
+    {
+        stored.name_largest(plan);
+        deleted::repair(cluster, addon.leader, &stored, plan);
+    }
     Ok(())
 }
 
@@ -152,12 +174,14 @@ fn require_no_writer(
     Ok(())
 }
 
-/// Runs these units with today's program. Without `written`, the settings stay as they are.
+/// Runs these units with today's program. Without `written`, the settings stay as they are. `issued`: the node
+/// with new tokens, and the step that saves them.
 fn update(
     node: &Node,
     facts: &Facts,
     own: &[&str],
     written: Option<&settings::Settings>,
+    issued: Option<(&Node, &Planned)>,
     plan: &mut Plan,
 ) -> Vec<Planned> {
     if own.is_empty() {
@@ -184,8 +208,14 @@ fn update(
         paths.extend([units::SETTINGS, units::AT_START]);
     }
     Vec::from_iter(own.iter().map(|unit| {
+        let token = issued.and_then(|(leader, issued)| {
+            let (path, copied) = apply::copy_token(unit, leader, node, plan)?;
+            Some((path, copied.after([issued])))
+        });
+        let (path, copied) = token.unzip();
         plan.service(&format!("run-{}", apply::verb(unit)), node, *unit)
-            .newer_than(paths.clone())
+            .newer_than(paths.iter().copied().chain(path))
+            .after(&copied)
             .after(&files)
             .provides(milestone::AGENT_RUNNING)
     }))
@@ -200,14 +230,28 @@ fn give_up(
     plan: &mut Plan,
 ) -> Vec<Planned> {
     let (leader, state) = (addon.leader, lost::look(cluster, addon));
-    let (mut steps, mut machines) = (Vec::new(), String::new());
+    let (mut steps, mut lifts, mut machines) = (Vec::new(), Vec::new(), String::new());
     for node in gone {
         let (name, Known(os)) = (&node.name, facts.systems.of(node)) else {
             continue;
         };
+        let lift_after = |has_happened, what, plan: &mut Plan| {
+            (facts.stored_address(leader, node).as_ref() == Some(&node.address)).then(|| {
+                lift::step(addon, name, plan)
+                    .title(format!("lift the fence of {name} for its new machine"))
+                    .known(&apply::later_unless(has_happened, what))
+            })
+        };
         let old = cluster.ask_node(leader, probe::get::<Boot>(name));
-        // An interrupted apply was adding this node.
+        // An interrupted apply was adding this node, or a snapshot is older than it.
         if old.is_known_and(|it| it.as_ref().is_none_or(|it| it.id == os.boot_id)) {
+            // The storage nodes can still remember its fence, and tell the controller.
+            let leads = state.is_known_and(|it| it.leader().is_some());
+            let is_blocked =
+                state.is_known_and(|it| it.lost.get(name).is_some_and(Lost::is_blocked));
+            if !leads || is_blocked {
+                lifts.extend(lift_after(leads, "a controller leads", plan));
+            }
             continue;
         }
         machines += &format!("{name} {}\n", os.boot_id);
@@ -231,16 +275,11 @@ fn give_up(
                 old.known().is_some(),
                 "the API answers",
             ));
-        if facts.stored_address(leader, node).as_ref() == Some(&node.address) {
-            let is_ready = state.is_known_and(|it| is_released(it, name));
-            let lifted = lift::step(addon, name, plan)
-                .title(format!("lift the fence of {name} for its new machine"));
-            steps.push(
-                lifted
-                    .known(&apply::later_unless(is_ready, "the old machine is fenced"))
-                    .after([&declared]),
-            );
-        }
+        let is_fenced = state.is_known_and(|it| is_released(it, name));
+        steps.extend(
+            lift_after(is_fenced, "the old machine is fenced", plan)
+                .map(|it| it.after([&declared])),
+        );
         steps.push(declared);
     }
     if !steps.is_empty() && cluster.config.disks {
@@ -259,7 +298,7 @@ fn give_up(
             steps.push(noted.title("check each disk before its next pod starts"));
         }
     }
-    Vec::from_iter(steps.into_iter().map(|it| {
+    Vec::from_iter(steps.into_iter().chain(lifts).map(|it| {
         it.needs_anywhere(milestone::KUBERNETES_INITIALISED)
             .provides(milestone::AGENT_RUNNING)
     }))

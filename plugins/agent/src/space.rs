@@ -76,6 +76,7 @@ impl Space {
         if place.free < self.free {
             (self.size, self.free) = (place.size, place.free);
         }
+        self.deleted += place.deleted;
         self.claims.extend(place.claims);
         self.leftovers.extend(place.leftovers);
         self.unfinished.extend(place.unfinished);
@@ -107,21 +108,34 @@ impl Space {
         format!("{more}{}", size(bytes))
     }
 
-    fn finding(&self, volumes: &[Volume]) -> Finding {
-        let used = |it: &Volume| self.claims.get(&it.folder).copied().unwrap_or_default();
-        let mut largest = Vec::from_iter(volumes.iter().filter(|it| used(it) > 0));
-        largest.sort_by_key(|it| std::cmp::Reverse(used(it)));
+    fn used(&self, volume: &Volume) -> u64 {
+        self.claims.get(&volume.folder).copied().unwrap_or_default()
+    }
+
+    fn is_almost_full(&self) -> bool {
+        self.free * 100 < self.size * (100 - FULL)
+    }
+
+    /// The free space, and the largest claims.
+    fn summary(&self, volumes: &[Volume]) -> String {
+        let mut largest = Vec::from_iter(volumes.iter().filter(|it| self.used(it) > 0));
+        largest.sort_by_key(|it| std::cmp::Reverse(self.used(it)));
         let largest = largest.iter().take(NAMED);
         let largest = Vec::from_iter(
-            largest.map(|it| format!("{} {}", it.claim(), self.amount("claims", used(it)))),
+            largest.map(|it| format!("{} {}", it.claim(), self.amount("claims", self.used(it)))),
         );
         let mut text = format!("{} of {} are free", size(self.free), size(self.size));
         if !largest.is_empty() {
             text += &format!("; largest claims: {}", largest.join(", "));
         }
+        text
+    }
+
+    fn finding(&self, volumes: &[Volume]) -> Finding {
+        let text = self.summary(volumes);
         let promised: u64 = volumes
             .iter()
-            .filter_map(|it| Some(it.bytes()?.saturating_sub(used(it))))
+            .filter_map(|it| Some(it.bytes()?.saturating_sub(self.used(it))))
             .sum();
         match () {
             () if self.size == 0 => unknown("the shared directory does not answer"),
@@ -129,7 +143,7 @@ impl Space {
                 "the disks can still grow by {}, but only {text}",
                 size(promised)
             )),
-            () if self.free * 100 < self.size * (100 - FULL) => warned(format!("only {text}")),
+            () if self.is_almost_full() => warned(format!("only {text}")),
             () => passed(text),
         }
     }
@@ -171,6 +185,68 @@ fn of_place(counted: &Observed<Output>, node: &Node) -> Observed<Space> {
             )
         }
         place => place,
+    }
+}
+
+/// The volumes in use, and what the storage has of them. For a repair.
+pub struct Stored {
+    volumes: Vec<Volume>,
+    /// The entries of `claims` in the shared directory.
+    names: String,
+    space: Space,
+}
+
+impl Stored {
+    /// `None`: the API or the storage does not answer, which other repairs may mend.
+    pub fn look(cluster: &Cluster<Config>, leader: &Node) -> Option<Self> {
+        let shared = &arcus_sdk::shared::attached(cluster)?.path;
+        let mut volumes = cluster
+            .ask_node(leader, probe::list::<Volume>())
+            .or_problem()
+            .ok()?;
+        let seen = cluster.ask_node(
+            leader,
+            Facts::ask(shared, settings::disk_directory(cluster)),
+        );
+        let mut space = Space::of(seen.shared.counted.known()?);
+        if let Some(place) = &seen.place {
+            space.add(
+                of_place(&place.counted, leader).or_problem().ok()?,
+                &BTreeSet::new(),
+                None,
+            );
+        }
+        volumes.retain(Volume::is_in_use);
+        let names = seen.folders.known().filter(|it| !it.truncated)?.text();
+        (space.size > 0 && !space.is_bare).then_some(Self {
+            volumes,
+            names,
+            space,
+        })
+    }
+
+    pub fn missing(&self) -> Vec<&Volume> {
+        let names = BTreeSet::from_iter(self.names.lines());
+        let exists = |it: &str| names.contains(it) || self.space.disks.contains_key(it);
+        self.volumes
+            .iter()
+            .filter(|it| !exists(&it.folder))
+            .collect()
+    }
+
+    /// Warns if the storage is almost full.
+    pub fn name_largest(&self, plan: &mut Plan) {
+        let Self { space, volumes, .. } = self;
+        if space.is_almost_full() {
+            let deleted = space.amount("deleted-claims", space.deleted);
+            let message = format!(
+                "only {}; `deleted-claims` has {deleted}",
+                space.summary(volumes)
+            );
+            plan.warn(problem("agent.almost-full", message).help(
+                "stop the pods that fill it. After deleting files in a disk, run `arcus-agent trim` on the node of its pod; after deleting a claim, remove its files from `deleted-claims`",
+            ));
+        }
     }
 }
 

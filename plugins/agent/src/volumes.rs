@@ -137,7 +137,7 @@ pub fn repair(cluster: &Cluster<Config>, plan: &mut Plan) {
 }
 
 /// The id of a step has no slash.
-fn subject(claim: &str) -> String {
+pub fn subject(claim: &str) -> String {
     claim.replace('/', "_").chars().take(SUBJECT).collect()
 }
 

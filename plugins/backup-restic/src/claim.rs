@@ -2,7 +2,7 @@
 
 use crate::status::{Kind, Status};
 use crate::{Config, marks, restore};
-use arcus_sdk::{objects::List, prelude::*};
+use arcus_sdk::{claims, prelude::*};
 
 /// The driver of the agent, whose volumes are in `claims` of the shared directory.
 const DRIVER: &str = "volumes.arcus";
@@ -11,15 +11,9 @@ const RAINBOND: &str = "/var/lib/arcus-volumes/";
 /// Longest argument that the manifest allows.
 const WORD: usize = 128;
 
-/// The goal, before the name of the claim.
-const UNUSED: &str = "no pod uses ";
+const IN_USE: &str = "backup.claim-in-use";
 
 object! {
-    struct Pod in "v1/pods" {
-        name: String = "metadata.name",
-        claims: Vec<String> = "spec.volumes[*].persistentVolumeClaim.claimName",
-    }
-
     struct Volume in "v1/persistentvolumes" {
         namespace: String = "spec.claimRef.namespace",
         claim: String = "spec.claimRef.name",
@@ -33,13 +27,9 @@ object! {
 
 probes! {
     struct Facts(namespace: &str) {
-        pods: Observed<Vec<Pod>> = active_pods(namespace),
+        pods: Observed<Vec<claims::User>> = claims::ask_users(namespace),
         volumes: Observed<Vec<Volume>> = probe::list::<Volume>(),
     }
-}
-
-fn active_pods(namespace: &str) -> List<Pod> {
-    (probe::list().namespace(namespace)).matching("status.phase!=Succeeded,status.phase!=Failed")
 }
 
 pub fn plan(
@@ -53,9 +43,7 @@ pub fn plan(
     let backup = restore::last(status, Kind::Volumes, request)?;
     let claim = format!("{namespace}/{name}");
     let (leader, seen) = look(cluster, namespace)?;
-    if let Some(problem) = in_use(&seen.pods.or_problem()?, namespace, name) {
-        return Err(problem);
-    }
+    claims::require_unused(IN_USE, &seen.pods.or_problem()?, &claim)?;
     let volumes = seen.volumes.or_problem()?;
     let shared = (cluster.requirements.shared.as_ref()).map_or("", |it| &it.path);
     let mut own = (volumes.iter()).filter(|it| it.namespace == *namespace && it.claim == *name);
@@ -86,9 +74,7 @@ pub fn plan(
         .title(format!("download {claim} as on {} UTC", backup.time));
     // A pod that starts meanwhile would write to the folder that is replaced.
     let unused = |verb, after: &Planned, plan: &mut Plan| {
-        let pods = [active_pods(namespace).on(leader)];
-        plan.wait(verb, node, pods, &format!("{UNUSED}{claim}"), 30)
-            .after([after])
+        claims::wait(verb, (node, leader), &claim, plan).after([after])
     };
     let checked = unused("unused", &fetched, plan);
     words[0] = "claim";
@@ -126,19 +112,9 @@ fn check_download(inspected: &str, claim: &str, plan: &mut Plan) -> Result<(), P
     Ok(())
 }
 
-fn in_use(pods: &[Pod], namespace: &str, name: &str) -> Option<Problem> {
-    let pod = (pods.iter()).find(|pod| pod.claims.iter().any(|it| it == name))?;
-    let message = format!("the pod {} uses {namespace}/{name}", pod.name);
-    Some(problem("backup.claim-in-use", message).help(format!(
-        "stop its application first, for example: kubectl --namespace {namespace} scale deployment NAME --replicas=0"
-    )))
-}
-
 /// Evaluates `unused` and `still-unused`.
 pub fn is_unused(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let claim = case.expect.trim_start_matches(UNUSED);
-    let (namespace, name) = claim.split_once('/').unwrap_or_default();
-    in_use(&case.objects()?, namespace, name).map_or(met(), will_fail)
+    claims::is_unused(IN_USE, case)
 }
 
 /// The first control plane whose API works, and its answers.

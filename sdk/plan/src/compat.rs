@@ -7,7 +7,7 @@ use crate::marks;
 use crate::schema::Schema;
 
 /// Earlier values of `contract` in a manifest.
-pub(crate) const CONTRACTS: [&str; 3] = ["0.1", "0.2", "0.3"];
+pub(crate) const CONTRACTS: [&str; 4] = ["0.1", "0.2", "0.3", "0.4"];
 
 /// Release 1's name for `permissions`, in manifests, lock files and approvals.
 pub const GRANT: &str = "grant";
@@ -16,7 +16,7 @@ pub const GRANT: &str = "grant";
 pub(crate) fn marked_schema(manifest: &Manifest) -> Option<Value> {
     let offers = marks::offers(manifest.concern).iter();
     Some(match manifest.concern {
-        _ if !CONTRACTS.contains(&manifest.contract.as_str()) => return None,
+        _ if !CONTRACTS[..3].contains(&manifest.contract.as_str()) => return None,
         Concern::Gateway => json!({ "properties": { "vip": { "x-address": true } } }),
         Concern::Agent | Concern::Machines => {
             json!({ "properties": Value::from_iter(offers.map(|it| (*it, json!({ "x-offer": it })))) })

@@ -16,7 +16,7 @@ use crate::schema::{self, Schema};
 pub const SECTION: &str = "arcus:manifest";
 
 /// The contract version of this build.
-pub const CONTRACT: &str = "0.4";
+pub const CONTRACT: &str = "0.5";
 
 /// Identity, settings and permissions of a plugin.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -28,7 +28,7 @@ pub struct Manifest {
     pub version: String,
     /// What the plugin is for; decides which functions it exports.
     pub concern: Concern,
-    /// Version of the contract, such as `0.4`.
+    /// Version of the contract, such as `0.5`.
     pub contract: String,
     /// One sentence for `arcus plugin list`.
     pub summary: String,

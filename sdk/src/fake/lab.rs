@@ -452,6 +452,17 @@ impl<P: Plugin> Lab<P> {
         self.plan = Rc::new(move |input| guest::restore::<P>(input, request.clone()));
     }
 
+    /// From now on, plans come from [`Plugin::undelete`].
+    pub fn undeleting(
+        &mut self,
+        request: arcus_contract::inputs::RestoreRequest,
+        copy: Option<&str>,
+    ) {
+        let copy = copy.map(str::to_owned);
+        self.plan =
+            Rc::new(move |input| guest::undelete::<P>(input, request.clone(), copy.clone()));
+    }
+
     /// From now on, plans come from [`Plugin::before_reboot`] for this node.
     pub fn before_reboot(&mut self, node: &str) {
         let node = node.to_owned();

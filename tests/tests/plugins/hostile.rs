@@ -824,8 +824,8 @@ fn embedded_plugins_import_only_log_and_observe() {
             .collect();
         assert!(
             imports.iter().all(|import| [
-                "arcus:plugin/log@0.4.0#emit",
-                "arcus:plugin/observe@0.4.0#ask"
+                "arcus:plugin/log@0.5.0#emit",
+                "arcus:plugin/observe@0.5.0#ask"
             ]
             .contains(import)),
             "{name}: {imports:?}"

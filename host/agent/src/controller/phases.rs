@@ -40,7 +40,8 @@ pub struct Facts {
 pub fn next(phase: Phase, facts: &Facts, fence: Option<&Fence>) -> Option<Phase> {
     let is_lost = facts.loss.is_some();
     Some(match phase {
-        Phase::Lost if facts.is_replaced && is_lost => Phase::Lost,
+        // The declaration was about the old machine. After a restore of etcd, Kubernetes can still list that as Ready.
+        Phase::Lost if facts.is_replaced && (is_lost || facts.declared_off) => Phase::Lost,
         Phase::Lost | Phase::Fencing if facts.declared_off => Phase::Fenced,
         // Also if it is back: its pods have lost their locks.
         Phase::Fencing if holds(fence, &facts.enforced_by) => Phase::Fenced,
@@ -163,7 +164,9 @@ mod tests {
             ..lost_with(&[])
         };
         assert_eq!(next(Phase::Lost, &facts, fence.as_ref()), Some(Phase::Lost));
-        (facts.loss, facts.declared_off) = (None, false);
+        facts.loss = None;
+        assert_eq!(next(Phase::Lost, &facts, fence.as_ref()), Some(Phase::Lost));
+        facts.declared_off = false;
         assert_eq!(next(Phase::Lost, &facts, fence.as_ref()), None);
     }
 

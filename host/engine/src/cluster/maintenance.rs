@@ -22,7 +22,7 @@ pub fn refuse(site: &Site, mode: &PlanMode) -> Result<(), Fault> {
             let help = "to remove one node, run `arcus node remove NODE`";
             return Err(Fault::new(Kind::Input, "reset.partial", message).help(help));
         }
-        PlanMode::Restore(_) if !site.scope.is_whole() => {
+        PlanMode::Restore(_) | PlanMode::Undelete(..) if !site.scope.is_whole() => {
             let message = "`arcus restore` takes neither --limit nor --only";
             let help = "to restore one volume, run `arcus restore --claim NAMESPACE/NAME`";
             return Err(Fault::new(Kind::Input, "restore.partial", message).help(help));

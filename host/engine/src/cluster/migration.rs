@@ -110,6 +110,7 @@ pub fn refuse(cluster: &Cluster, mode: &PlanMode) -> Result<(), Fault> {
             | PlanMode::Leave(_)
             | PlanMode::Reset(_)
             | PlanMode::Restore(_)
+            | PlanMode::Undelete(..)
             | PlanMode::Prepare
             | PlanMode::Rebuild
             | PlanMode::BeforeReboot(_)

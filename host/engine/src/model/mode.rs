@@ -23,6 +23,8 @@ pub enum PlanMode {
     AfterReboot(String),
     /// One stage of a restore from a backup.
     Restore(RestoreRequest),
+    /// Gives a claim the files of a deleted volume: of this copy, or else of the only one.
+    Undelete(RestoreRequest, Option<String>),
     /// Gives the empty machines of a restore what the other plugins need there before pods start.
     Prepare,
     /// Builds the empty cluster that a restore fills.
@@ -60,6 +62,7 @@ impl PlanMode {
             Self::Reset(_)
                 | Self::BeforeReboot(_)
                 | Self::Restore(_)
+                | Self::Undelete(..)
                 | Self::Prepare
                 | Self::Rebuild
         )
@@ -71,7 +74,9 @@ impl PlanMode {
             Self::Plan => "apply".into(),
             Self::Repair => "repair".into(),
             Self::Reset(_) => "reset".into(),
-            Self::Restore(_) | Self::Prepare | Self::Rebuild => "restore".into(),
+            Self::Restore(_) | Self::Undelete(..) | Self::Prepare | Self::Rebuild => {
+                "restore".into()
+            }
             Self::BeforeReboot(_) | Self::AfterReboot(_) => "node reboot".into(),
             Self::Leave(node) => format!("node remove {node}"),
             Self::Fence(node) => format!("node fence {node}"),

@@ -207,7 +207,10 @@ impl Planner<'_> {
                 plugins.reverse();
                 sequence.take_turns(&plugins)
             }
-            PlanMode::Prepare | PlanMode::Fence(_) | PlanMode::Migrate(_) => Ok(()),
+            PlanMode::Prepare
+            | PlanMode::Undelete(..)
+            | PlanMode::Fence(_)
+            | PlanMode::Migrate(_) => Ok(()),
         };
         ordered.map_err(|error| tangled(&error))?;
         Ok(Some(EvaluatedPlan {
@@ -320,6 +323,9 @@ impl Planner<'_> {
                         plugin.plan(handle, input).await
                     }
                     PlanMode::Restore(request) => plugin.restore(handle, input, request).await,
+                    PlanMode::Undelete(request, copy) => {
+                        plugin.undelete(handle, input, request, copy).await
+                    }
                     PlanMode::Prepare => match restore::is_prepared(plugin.manifest().concern) {
                         true => plugin.plan(handle, input).await.map(restore::preparation),
                         false => Ok(Desired::default()),

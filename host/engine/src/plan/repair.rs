@@ -6,6 +6,7 @@ use std::time::Duration;
 use arcus_cluster::Concern;
 use arcus_contract::actions::{Action, Desired, Disruption, Step};
 use arcus_contract::files::{Content, File};
+use arcus_contract::types::Problem;
 use arcus_plugin::ProbeBatch;
 
 use crate::model::error::{Fault, Kind};
@@ -53,16 +54,27 @@ impl Planner<'_> {
         );
         for step in plans.iter_mut().flat_map(|it| &mut it.steps) {
             step.needs.retain(|it| provided.contains(&it.milestone));
+        }
+        plans.iter_mut().for_each(|it| self.warn_of_age(it));
+        fault.into_result()
+    }
+
+    /// Names the age of each file of the operator that replaces data, such as a snapshot.
+    fn warn_of_age(&self, Desired { steps, warnings }: &mut Desired) {
+        let loses_data = steps
+            .iter()
+            .any(|it| it.disrupts.contains(&Disruption::Data));
+        for step in steps.iter().filter(|_| loses_data) {
             if let Action::File(File {
                 content: Content::Artifact(name),
                 ..
             }) = &step.action
                 && let Some(age) = self.site.store.artifacts.age(name)
             {
-                step.title += &format!(" (the file is {} old)", in_words(age));
+                let message = format!("the file for {name} is {} old", in_words(age));
+                warnings.push(Problem::new("repair.artifact-age", message));
             }
         }
-        fault.into_result()
     }
 }
 

@@ -15,7 +15,7 @@ use crate::Fault;
 /// An imported or exported function, or another item that gives access to something.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Item {
-    /// For example `arcus:plugin/log@0.4.0`. For an item outside any interface, its own name.
+    /// For example `arcus:plugin/log@0.5.0`. For an item outside any interface, its own name.
     pub interface: String,
     /// For example `emit`. None for an item outside any interface.
     pub function: Option<String>,

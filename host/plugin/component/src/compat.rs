@@ -20,6 +20,8 @@ pub enum Contract {
     Release3,
     /// `wit/v0.3/`.
     Release4,
+    /// `wit/v0.4/`.
+    Release5,
     /// `wit/`.
     Current,
 }
@@ -33,7 +35,7 @@ impl Contract {
             let Some(name) = InterfaceName::parse(interface) else {
                 continue;
             };
-            for release in [Self::Release3, Self::Release4] {
+            for release in [Self::Release3, Self::Release4, Self::Release5] {
                 if name.has_version(release.version()) && found == Self::Current {
                     found = release;
                 }
@@ -56,6 +58,7 @@ impl Contract {
             Self::Release1 | Self::Release2 => "0.1.0",
             Self::Release3 => "0.2.0",
             Self::Release4 => "0.3.0",
+            Self::Release5 => "0.4.0",
             Self::Current => CONTRACT_VERSION,
         }
     }
@@ -66,6 +69,7 @@ impl Contract {
             Self::Release2 => include!(concat!(env!("OUT_DIR"), "/v0.1.rs")),
             Self::Release3 => include!(concat!(env!("OUT_DIR"), "/v0.2.rs")),
             Self::Release4 => include!(concat!(env!("OUT_DIR"), "/v0.3.rs")),
+            Self::Release5 => include!(concat!(env!("OUT_DIR"), "/v0.4.rs")),
             Self::Current => include!(concat!(env!("OUT_DIR"), "/current.rs")),
         }
     }
@@ -125,6 +129,7 @@ pub(crate) fn build_help(manifest: &Manifest) -> Option<String> {
         (None, "0.1") => "03c990eb",
         (None, "0.2") => "cfc33e9a",
         (None, "0.3") => "eacc5290",
+        (None, "0.4") => "536950c3",
         (None, _) => return None,
     };
     Some(format!(

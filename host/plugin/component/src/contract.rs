@@ -6,7 +6,7 @@ use arcus_plan::manifest::Concern;
 pub(crate) const PACKAGE: &str = "arcus:plugin";
 
 /// The version of this build's contract.
-pub const CONTRACT_VERSION: &str = "0.4.0";
+pub const CONTRACT_VERSION: &str = "0.5.0";
 
 /// The only functions that a plugin may import, as (interface, function).
 pub const EXPECTED_IMPORTS: [(&str, &str); 2] = [("log", "emit"), ("observe", "ask")];

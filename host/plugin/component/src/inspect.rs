@@ -29,7 +29,7 @@ pub struct Inspection {
     pub digest: String,
     /// Size of the file, in bytes.
     pub size: usize,
-    /// The contract's functions that it imports, sorted, for example `arcus:plugin/observe@0.4.0#ask`.
+    /// The contract's functions that it imports, sorted, for example `arcus:plugin/observe@0.5.0#ask`.
     pub imports: Vec<String>,
     /// WASI interfaces that its language's standard library imports. A call of their functions ends the plugin's call.
     pub withheld: Vec<String>,

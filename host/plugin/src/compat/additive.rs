@@ -1,8 +1,8 @@
-//! The contracts of releases 3 and 4. They have the same functions, and today's contract only adds to them.
+//! The contracts of releases 3 to 5. Today's contract only adds to them.
 
-/// The adapter for the WIT in this folder.
+/// The adapter for the WIT in this folder. The last arguments are the results of functions that release 3 lacks.
 macro_rules! release {
-    ($contract:ident, $path:tt, $world:tt) => {
+    ($contract:ident, $path:tt, $world:tt $(, $export:ident => $result:ty)*) => {
         use arcus_component::Contract;
 
         use self::frozen::arcus::plugin::{actions, checks, facts, inputs, types};
@@ -72,7 +72,8 @@ macro_rules! release {
                     (Input, inputs::RestoreRequest),
                     Result<actions::Desired, Problems>,
                 >(names),
-                Export::OfferDisks | Export::Health => return None,
+                $(Export::$export => returning::<$result>(names),)*
+                _ => return None,
             })
         }
     };
@@ -91,5 +92,15 @@ pub(super) mod release_4 {
         Release4,
         "../../wit/v0.3",
         "package arcus:frozen; world types { import arcus:plugin/checks@0.3.0; import arcus:plugin/inputs@0.3.0; }"
+    );
+}
+
+pub(super) mod release_5 {
+    release!(
+        Release5,
+        "../../wit/v0.4",
+        "package arcus:frozen; world types { import arcus:plugin/checks@0.4.0; import arcus:plugin/inputs@0.4.0; }",
+        OfferDisks => Option<inputs::StorageOffer>,
+        Health => Vec<checks::Check>
     );
 }

@@ -25,7 +25,7 @@ use serde::de::DeserializeOwned;
 use wasmtime::component::types::ComponentFunc;
 use wasmtime::component::{ComponentNamedList, InstancePre, Lift, Linker, Lower};
 
-use self::additive::{release_3, release_4};
+use self::additive::{release_3, release_4, release_5};
 use self::convert::Conversion;
 pub(crate) use self::value::Error;
 use self::value::Value;
@@ -106,6 +106,7 @@ impl Release {
             Contract::Release2 => Some(&release_2::RELEASE),
             Contract::Release3 => Some(&release_3::RELEASE),
             Contract::Release4 => Some(&release_4::RELEASE),
+            Contract::Release5 => Some(&release_5::RELEASE),
             Contract::Current => None,
         }
     }

@@ -93,6 +93,7 @@ fn function(export: Export) -> Option<Function> {
         | Export::Reset
         | Export::Downloads
         | Export::Restore
+        | Export::Undelete
         | Export::BeforeReboot
         | Export::AfterReboot => return None,
     })

@@ -72,6 +72,7 @@ fn function(export: Export) -> Option<Function> {
         | Export::Reset
         | Export::Downloads
         | Export::Restore
+        | Export::Undelete
         | Export::BeforeReboot
         | Export::AfterReboot => return None,
     })

@@ -10,7 +10,7 @@ use wit_parser::{Resolve, Type, TypeDefKind};
 
 use super::convert::Conversion;
 use super::value::{Error, Value};
-use super::{Release, release_1, release_2, release_3, release_4};
+use super::{Release, release_1, release_2, release_3, release_4, release_5};
 use crate::export::Export;
 
 /// Enough for every case of every variant.
@@ -49,6 +49,10 @@ impl Samples {
 
     fn release_4() -> Self {
         Self::new(&release_4::RELEASE, "v0.3")
+    }
+
+    fn release_5() -> Self {
+        Self::new(&release_5::RELEASE, "v0.4")
     }
 
     fn next(&mut self, limit: usize) -> usize {
@@ -158,6 +162,7 @@ fn results_of_all_releases_lose_nothing() {
         Samples::release_2(),
         Samples::release_3(),
         Samples::release_4(),
+        Samples::release_5(),
     ] {
         samples.reaches_host::<today::Request>("request");
         samples.reaches_host::<today::Desired>("desired");
@@ -171,7 +176,11 @@ fn results_of_all_releases_lose_nothing() {
     Samples::release_1().reaches_host::<today::RequirementSet>("platform-demand");
     Samples::release_2().reaches_host::<today::RequirementSet>("requirement-set");
     Samples::release_2().reaches_host::<today::KubernetesOffer>("kubernetes-offer");
-    for mut samples in [Samples::release_3(), Samples::release_4()] {
+    for mut samples in [
+        Samples::release_3(),
+        Samples::release_4(),
+        Samples::release_5(),
+    ] {
         samples.reaches_host::<today::RequirementSet>("requirement-set");
         samples.reaches_host::<today::KubernetesOffer>("kubernetes-offer");
         samples.reaches_host::<today::FenceOffer>("fence-offer");
@@ -186,6 +195,7 @@ fn arguments_of_all_releases_lose_nothing() {
     use release_2::old as second;
     use release_3::old as third;
     use release_4::old as fourth;
+    use release_5::old as fifth;
     let mut samples = Samples::release_1();
     samples.reaches_plugin::<today::Observation, first::checks::Seen>("seen");
     samples.reaches_plugin::<today::GoalInput, first::checks::Weighing>("weighing");
@@ -208,6 +218,12 @@ fn arguments_of_all_releases_lose_nothing() {
     samples.reaches_plugin::<today::Input, fourth::inputs::Input>("input");
     samples
         .reaches_plugin::<today::RestoreRequest, fourth::inputs::RestoreRequest>("restore-request");
+    let mut samples = Samples::release_5();
+    samples.reaches_plugin::<today::Observation, fifth::checks::Observation>("observation");
+    samples.reaches_plugin::<today::GoalInput, fifth::checks::GoalInput>("goal-input");
+    samples.reaches_plugin::<today::Input, fifth::inputs::Input>("input");
+    samples
+        .reaches_plugin::<today::RestoreRequest, fifth::inputs::RestoreRequest>("restore-request");
 }
 
 #[test]

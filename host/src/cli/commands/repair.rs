@@ -99,10 +99,16 @@ async fn show_and_apply(
     session.pause();
     console.report("plan", &saved::as_json(preview));
     if preview.is_empty() && preview.blocked.is_empty() {
+        // They name what a repair cannot mend.
+        if preview.mode == PlanMode::Repair && !preview.warnings.is_empty() {
+            console.say(output::plan::all_warnings(preview, context.err()));
+        }
         return Ok(Ran::NoChanges);
     }
     console.say(match preview.mode {
-        PlanMode::Restore(_) | PlanMode::Repair => output::plan::restore(preview, context.err()),
+        PlanMode::Restore(_) | PlanMode::Undelete(..) | PlanMode::Repair => {
+            output::plan::restore(preview, context.err())
+        }
         _ => output::plan::plan(preview, false, context.err()),
     });
     if let Some(fault) = preview.refusal().or_else(|| preview.standstill()) {

@@ -1,4 +1,4 @@
-//! `arcus restore`: brings one claim or the whole cluster back from the backup.
+//! `arcus restore`: brings one claim or the whole cluster back from the backup, or a claim from its deleted volume.
 
 use arcus_contract::inputs::{RestoreRequest, RestoreStage};
 use arcus_engine::{Fault, Kind, MayDownload, PlanMode};
@@ -9,6 +9,8 @@ use crate::cli::args::{Apply, ApplyFlags, Restore};
 use crate::cli::commands::repair::{Ran, run_plan};
 use crate::cli::session::ClusterSession;
 use crate::cli::{Context, commands, prompts};
+
+const CLAIM_IS_RESTORED: &str = "the files of the claim are restored; start its pods again";
 
 pub async fn run(context: &Context, args: &Restore) -> Result<(), Fault> {
     prompts::check_risks(&args.flags.accept)?;
@@ -22,9 +24,37 @@ pub async fn run(context: &Context, args: &Restore) -> Result<(), Fault> {
         claim: args.claim.as_deref().map(claim).transpose()?,
     };
     let session = ClusterSession::open(context).await?;
-    let result = restore(context, &args.flags, &request, &session).await;
+    let result = match &args.deleted {
+        Some(copy) => {
+            let stage = RestoreStage::Data;
+            let mode = PlanMode::Undelete(RestoreRequest { stage, ..request }, copy.clone());
+            undelete(context, &args.flags, mode, &session).await
+        }
+        None => restore(context, &args.flags, &request, &session).await,
+    };
     commands::apply::end(context, &session).await;
     result
+}
+
+async fn undelete(
+    context: &Context,
+    flags: &ApplyFlags,
+    mode: PlanMode,
+    session: &ClusterSession,
+) -> Result<(), Fault> {
+    match run_plan(context, flags, session, mode)
+        .await
+        .map_err(as_restore)?
+    {
+        Ran::NoChanges => {
+            let message = "no plugin of this cluster keeps deleted volumes";
+            let help = "only the agent does, with `volumes: true`; without --deleted, the files come from the backup";
+            return Err(Fault::new(Kind::Input, "restore.no-deleted", message).help(help));
+        }
+        Ran::Applied if !session.is_stopped() => context.console.data(CLAIM_IS_RESTORED),
+        Ran::Applied | Ran::DryRun => {}
+    }
+    Ok(())
 }
 
 async fn restore(
@@ -39,7 +69,10 @@ async fn restore(
             "restore.no-backup",
             "the cluster file has no section `backup`",
         );
-        return Err(fault.help("add the section with which the backup was made"));
+        return Err(fault.help(match request.claim {
+            Some(_) => "for the files of a deleted PVC, add --deleted; otherwise, add the section with which the backup was made",
+            None => "add the section with which the backup was made",
+        }));
     }
     let stage = |stage| {
         PlanMode::Restore(RestoreRequest {
@@ -98,9 +131,7 @@ async fn restore(
     }
     if request.claim.is_some() {
         session.pause();
-        context
-            .console
-            .data("the files of the claim are restored; start its pods again");
+        context.console.data(CLAIM_IS_RESTORED);
         return Ok(());
     }
     context

@@ -35,13 +35,18 @@ pub fn plan(preview: &PlanPreview, diff: bool, view: View) -> Safe {
 
 /// Shows the plan of a restore or repair, with all warnings and their help. They name the work that is left for the operator, and
 /// no later command repeats them.
-pub fn restore(preview: &PlanPreview, mut view: View) -> Safe {
-    let mut preview = preview.clone();
-    let all = std::mem::take(&mut preview.warnings);
-    let mut text = plan(&preview, false, view);
-    view.details = true;
-    text.push(&warnings(&all, view));
+pub fn restore(preview: &PlanPreview, view: View) -> Safe {
+    let mut steps = preview.clone();
+    steps.warnings.clear();
+    let mut text = plan(&steps, false, view);
+    text.push(&all_warnings(preview, view));
     text
+}
+
+/// Shows each warning with its help.
+pub fn all_warnings(preview: &PlanPreview, mut view: View) -> Safe {
+    view.details = true;
+    warnings(&preview.warnings, view)
 }
 
 /// Shows the steps about which a run asks again.

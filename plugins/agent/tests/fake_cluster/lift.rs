@@ -1,6 +1,6 @@
 //! The fence of a machine that was replaced, and those in a backup.
 
-use crate::common::{ALL, installed, with, world};
+use crate::common::{ALL, APPLIED, installed, with, world};
 use arcus_agent_plugin::Agent;
 use arcus_sdk::fake::Lab;
 use arcus_sdk::prelude::*;
@@ -111,6 +111,28 @@ fn most_machines_are_given_up_only_if_they_are_not_those_that_kubernetes_knows()
                 .after
                 .contains(&step.id)
         );
+    }
+}
+
+#[test]
+fn the_survivor_gets_its_accounts_back_before_the_old_machines_are_given_up() {
+    let mut lab = installed(3);
+    for name in ["k1", "k2"] {
+        *lab.world().machine(name) = world(3).at(name).clone();
+    }
+    set(&lab, "boot id", "that of the old machine");
+    // As in a snapshot of the first apply.
+    lab.world().memory.remove(APPLIED);
+    lab.world()
+        .write("k3", "/etc/arcus-agent/controller.json", "invalid");
+    lab.repairing();
+    for (step, before) in [
+        ("issue:k3", "apply:k3"),
+        ("controller-token:k3", "issue:k3"),
+        ("run-controller:k3", "controller-token:k3"),
+        ("give-up:k1", "run-controller:k3"),
+    ] {
+        assert!(lab.step(step).after.contains(&before.into()), "{step}");
     }
 }
 

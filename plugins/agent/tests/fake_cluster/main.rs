@@ -1,6 +1,7 @@
 //! Tests the plugin on the fake cluster. `host/agent` has the tests of the program itself.
 
 mod common;
+mod deleted;
 mod lift;
 mod lost;
 mod plans;

@@ -41,6 +41,20 @@ fn kubectl(world: &mut World, run: &Invocation) -> Option<String> {
         }
         () if run.stdin.starts_with(b"# booted") => "60\n".into(),
         () if run.stdin.starts_with(b"# ago") => kept("booted"),
+        () if run.stdin.starts_with(b"# deleted") => kept("deleted"),
+        () if has("undelete") => {
+            let (copy, target) = (&run.argv[2], run.argv[3].rsplit('/').next()?);
+            let (all, folders) = (kept("deleted"), kept("folders"));
+            let others = all
+                .split_inclusive('\n')
+                .filter(|it| !it.ends_with(&format!("{copy}\n")));
+            world.memory.insert("deleted".into(), others.collect());
+            world
+                .memory
+                .insert("folders".into(), format!("{folders}{target}\n"));
+            world.memory.insert("undeleted".into(), copy.clone());
+            String::new()
+        }
         () if has("repair") => world.machine(&run.node).memory.remove("failed")?,
         () if has("sh") && String::from_utf8_lossy(&run.stdin).contains("# space") => {
             let is_place = String::from_utf8_lossy(&run.stdin).contains(arcus_sdk::DISK_DIRECTORY);

@@ -55,6 +55,10 @@ fn a_snapshot_is_restored_on_one_control_plane_and_the_others_join_it() {
     assert_eq!(members(&lab.world()), ["k1", "k2", "k3"]);
     // The same snapshot is not restored again: the data is newer now.
     lab.repairing();
+    assert_eq!(
+        lab.plan().unwrap().warnings[0].code,
+        "kubernetes.restored-before"
+    );
     assert!(lab.apply().performed().is_empty());
 }
 

@@ -243,7 +243,7 @@ const RETURNED: [(&str, &str, &str); 3] = [
 /// These components are written in WebAssembly text, because an SDK would not create them.
 pub fn returned(rows: &mut Vec<String>) -> Result<()> {
     const HEAD: &str =
-        "(func (export \"arcus:plugin/lifecycle@0.4.0#plan\") (param $input i32) (result i32)";
+        "(func (export \"arcus:plugin/lifecycle@0.5.0#plan\") (param $input i32) (result i32)";
     let text = fs::read_to_string(root().join("tests/wat-plugin/plugin.wat"))?;
     ensure!(text.matches(HEAD).count() == 1, "the plugin has changed");
     for (what, stopped, body) in RETURNED {

@@ -13,7 +13,7 @@ use crate::compat::HOST_PATHS;
 
 /// Only root can enter these two. Pods get their own folder as a mount.
 pub const CLAIMS: &str = "claims";
-const DELETED: &str = "deleted-claims";
+pub const DELETED: &str = "deleted-claims";
 /// How the folders of `arcus drill` begin. They have only test data.
 const OF_DRILLS: &str = "arcus-drill_";
 
@@ -52,7 +52,7 @@ pub fn open(shared: &Path, name: &str) -> Result<PathBuf> {
     ensure!(
         path.try_exists()
             .with_context(|| format!("cannot read {shown}"))?,
-        "the folder of this volume is missing; move it back to {shown}, or run `arcus restore --claim`; to begin with no files, run `mkdir -m 777 {shown}`"
+        "the folder of this volume is missing; run `arcus repair`, which looks for it in `deleted-claims`, or `arcus restore --claim`; to begin with no files, run `mkdir -m 777 {shown}`"
     );
     Ok(path)
 }
@@ -75,14 +75,17 @@ pub fn create(shared: &Path, name: &str) -> Result<()> {
     Ok(())
 }
 
-/// The folder with today's date in `deleted-claims`.
-pub fn deleted_today(root: &Path) -> Result<PathBuf> {
-    let day = root
-        .join(DELETED)
-        .join(Timestamp::now().strftime("%F").to_string());
-    private(&root.join(DELETED))?;
+/// A free path with this name, in a folder of `deleted-claims` with today's date.
+pub fn deleted_today(root: &Path, name: &str) -> Result<PathBuf> {
+    let (all, now) = (root.join(DELETED), Timestamp::now());
+    let mut day = all.join(now.strftime("%F").to_string());
+    // A restore of etcd brings a volume back, so it can be deleted twice.
+    if path(&day, name)?.try_exists()? {
+        day = all.join(now.strftime("%F-%H%M%S%3f").to_string());
+    }
+    private(&all)?;
     private(&day)?;
-    Ok(day)
+    Ok(day.join(name))
 }
 
 /// Moves the folder of a deleted volume to a folder with today's date.
@@ -103,8 +106,8 @@ pub fn archive(shared: &Path, name: &str) -> Result<()> {
         };
         return remove(&path).with_context(|| format!("cannot remove {}", path.display()));
     }
-    let day = deleted_today(shared)?;
-    fs::rename(&path, day.join(name)).with_context(|| format!("cannot move {}", path.display()))
+    fs::rename(&path, deleted_today(shared, name)?)
+        .with_context(|| format!("cannot move {}", path.display()))
 }
 
 #[cfg(test)]
@@ -136,6 +139,21 @@ mod tests {
             missing.contains("is missing") && !folder.exists(),
             "{missing}"
         );
+    }
+
+    #[test]
+    fn a_second_deletion_on_the_same_day_keeps_the_first() {
+        let shared = tempfile::tempdir().unwrap();
+        let shared = shared.path();
+        private(&shared.join(CLAIMS)).unwrap();
+        for content in ["first", "second"] {
+            fs::write(shared.join(CLAIMS).join("db"), content).unwrap();
+            archive(shared, "db").unwrap();
+        }
+        let days = shared.join(DELETED).read_dir().unwrap().flatten();
+        let mut kept = Vec::from_iter(days.map(|it| fs::read(it.path().join("db")).unwrap()));
+        kept.sort();
+        assert_eq!(kept, [&b"first"[..], b"second"]);
     }
 
     #[test]

@@ -81,21 +81,15 @@ pub fn plan(
         format!("{} {role} {}\n", node.name, wanted(config, node).join(" "))
     };
     let input = [("nodes", nodes.iter().map(line).collect())];
-    let (job, written) = reconfigure::job(
-        "taints",
-        state.leader,
-        &input,
-        prepared,
-        |step| step.after(joined),
-        plan,
-    );
+    let (job, written) =
+        reconfigure::job("taints", state.leader, &input, prepared, |step| step, plan);
     job.until(
         [probe::list::<Listed>().on(state.leader)],
         "all nodes have their taints",
         30,
     )
     .title("set the taints and roles of nodes")
-    .after(&written);
+    .after(written.iter().chain(joined));
 }
 
 /// Evaluates `taints`.

@@ -58,9 +58,17 @@ pub fn plan(
             .after(&programs)
             .after(&copied),
     ];
-    // The API answers, so its data can be newer than the snapshot.
-    if source == Source::Operator && state.listed.known().is_some() && !has_snapshot(cluster, first)
-    {
+    if source == Source::Operator && has_snapshot(cluster, first) {
+        let message = format!(
+            "{} has restored this snapshot before, and keeps its newer data",
+            first.name
+        );
+        plan.warn(problem("kubernetes.restored-before", message).help(format!(
+            "to restore it once more, run `rm {}` there, and then this command",
+            paths::RESTORED
+        )));
+    } else if source == Source::Operator && state.listed.known().is_some() {
+        // The API answers, so its data can be newer than the snapshot.
         before.push(snapshot::save(state, snapshot::FRESH, &before, plan));
     }
     let saved = before.clone();

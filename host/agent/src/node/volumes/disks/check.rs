@@ -25,6 +25,9 @@ const NO_ACCESS: [&str; 11] = [
     "fsck being run",
 ];
 
+/// What e2fsck prints for a file that is being copied. Releases up to 5 have noted that as damage.
+const CUT_OFF: &str = "Either the superblock or the partition table";
+
 /// Runs a full check. Returns its status and output, unless it has failed to read or write.
 pub fn run(mut e2fsck: Command, answers: &str, disk: &Path) -> Result<(i32, String)> {
     let output = e2fsck
@@ -92,7 +95,8 @@ pub fn noted_damage(note: &Path, disk: &File) -> Result<Option<Damaged>> {
         return Ok(None);
     }
     let (text, start) = (fs::read_to_string(note)?, header::fingerprint(disk)? + " ");
-    Ok(text.strip_prefix(&start).map(|it| Damaged(it.into())))
+    let finding = text.strip_prefix(&start).filter(|it| !it.contains(CUT_OFF));
+    Ok(finding.map(|it| Damaged(it.into())))
 }
 
 /// Does the work unless the disk is known to be damaged. Notes the damage that the work finds.

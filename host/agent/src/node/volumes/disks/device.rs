@@ -126,6 +126,16 @@ impl Device {
         )
     }
 
+    /// Ends its mounts on the node. Running containers keep theirs.
+    pub fn unmount(&self) {
+        for mounted in self.mounts("self").iter().rev() {
+            let _ = unmount(
+                &mounted.target,
+                UnmountFlags::DETACH | UnmountFlags::NOFOLLOW,
+            );
+        }
+    }
+
     /// The root of its file system. No path leads there, so the mount ends with the last program that uses it.
     pub fn open_root(&self, flags: MountFlags) -> Result<File> {
         let target = note(&format!(".{}", self.0))?;

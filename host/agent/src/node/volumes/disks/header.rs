@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs::File;
+use std::io::{Seek as _, SeekFrom};
 use std::os::unix::fs::FileExt as _;
 
 use anyhow::{Context, Result, ensure};
@@ -33,6 +34,33 @@ fn superblock(disk: &File) -> Result<[u8; 1024]> {
 
 fn number(bytes: &[u8]) -> u64 {
     bytes.iter().rfold(0, |sum, it| sum << 8 | u64::from(*it))
+}
+
+/// The CRC32C that ends a superblock, from the bytes before it.
+pub fn checksum(bytes: &[u8]) -> [u8; 4] {
+    let mut sum = u32::MAX;
+    for byte in bytes {
+        sum ^= u32::from(*byte);
+        for _ in 0..8 {
+            sum = (sum >> 1) ^ ((sum & 1) * 0x82f6_3b78);
+        }
+    }
+    sum.to_le_bytes()
+}
+
+/// The size of the file system.
+fn bytes(top: &[u8; 1024]) -> u64 {
+    (number(&top[0x150..0x154]) << 32 | number(&top[4..8])).saturating_mul(BLOCK)
+}
+
+/// Whether the disk ends before its file system, as while somebody copies it. A damaged superblock proves nothing.
+pub fn is_cut_off(mut disk: &File) -> Result<bool> {
+    let length = disk.seek(SeekFrom::End(0))?;
+    if length < BLOCK {
+        return Ok(true);
+    }
+    let top = superblock(disk)?;
+    Ok(checksum(&top[..1020]) == top[1020..] && length < bytes(&top))
 }
 
 /// Changes when anybody mounts the disk for writing, repairs it, or replaces it.
@@ -87,7 +115,7 @@ impl Header {
         let host = guard[16..].split(|it| *it == 0).next();
         Ok(Self {
             mount: format!("{} {}", number(&top[0x2c..0x30]), number(&top[0x34..0x36])),
-            bytes: (number(&top[0x150..0x154]) << 32 | number(&top[4..8])).saturating_mul(BLOCK),
+            bytes: bytes(&top),
             has_errors: top[0x3a] & 2 != 0 || number(&top[0x194..0x198]) > 0,
             checked: number(&top[0x40..0x44]),
             sequence: number(&guard[4..8]),

@@ -39,6 +39,11 @@ pub fn path_of(folder: &File) -> PathBuf {
 
 /// The file of a disk, or the folder of a volume that has none. For commands beside the running agent.
 pub fn find(config: &Config, volume: &str) -> Result<PathBuf> {
+    Places::of(volume, places::shared(config)?, place(config))?.find(volume)
+}
+
+/// The place for disks, if the storage in use has one. Fails unless it is mounted.
+pub fn place(config: &Config) -> Result<Option<&Path>> {
     let mounted = |path| {
         ensure!(
             kernel::mount_at(path).is_some(),
@@ -49,8 +54,7 @@ pub fn find(config: &Config, volume: &str) -> Result<PathBuf> {
     };
     let is_current = |path: &&Path| mounting::presence(config, path) != Presence::Migrated;
     let disks = config.disk_directory.as_deref().filter(is_current);
-    let disks = disks.map(mounted).transpose();
-    Places::of(volume, places::shared(config)?, disks)?.find(volume)
+    disks.map(mounted).transpose()
 }
 
 /// Makes `new` a disk of `bytes` with the files of a folder.

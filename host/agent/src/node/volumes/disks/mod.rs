@@ -14,6 +14,7 @@ pub mod salvage;
 #[cfg(test)]
 mod tests;
 pub mod trim;
+pub mod undelete;
 
 use std::collections::BTreeSet;
 use std::ffi::CString;
@@ -153,6 +154,10 @@ fn in_places<T>(
 fn attach(mount: &Mount, volume: &str, file: &Path) -> Result<(Device, fs::File)> {
     let shared = mount.usable()?;
     let (device, disk) = Device::attach(file, Some(volume))?;
+    ensure!(
+        !header::is_cut_off(&disk)?,
+        "the file of the disk is incomplete; wait until it is copied, or stop its pod and run `arcus restore --claim`, with --deleted if it came from `deleted-claims`"
+    );
     let (note, mut ended) = (
         repair::failure_note(volume)?,
         mount.fences.confirmed_others(),
@@ -220,7 +225,11 @@ fn cover(
         }
     }
     if let Some((file, disk)) = disk {
-        image::note_holder(shared, volume, mount.node, &disk)?;
+        // Backups need the note, and no later try would write it.
+        if let Err(error) = image::note_holder(shared, volume, mount.node, &disk) {
+            device.unmount();
+            return Err(error);
+        }
         // An error that was only in the journal shows now.
         ensure!(
             !device.has_errors(),

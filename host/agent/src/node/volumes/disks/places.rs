@@ -27,7 +27,7 @@ pub fn shared(config: &Config) -> Result<&Path> {
         .context("this cluster has no shared directory")
 }
 
-fn claim(root: &Path, volume: &str) -> Result<PathBuf> {
+pub fn claim(root: &Path, volume: &str) -> Result<PathBuf> {
     folders::path(&root.join(folders::CLAIMS), volume)
 }
 
@@ -95,7 +95,7 @@ impl<'a> Places<'a> {
     }
 
     /// In the order of the lookup.
-    fn all(self) -> impl Iterator<Item = &'a Path> {
+    pub fn all(self) -> impl Iterator<Item = &'a Path> {
         [self.shared].into_iter().chain(self.disks)
     }
 

@@ -7,7 +7,6 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
-use rustix::mount::{UnmountFlags, unmount};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::device::{self, Device};
@@ -114,12 +113,7 @@ fn repair(mount: &Mount, volume: &str) -> Result<()> {
         eprintln!("{volume}: the disk has failed; ending its containers");
         fs::write(failure_note(volume)?, "")?;
         // Also each `subPath`: the kubelet binds that again when the container starts.
-        for mounted in device.mounts("self").iter().rev() {
-            let _ = unmount(
-                &mounted.target,
-                UnmountFlags::DETACH | UnmountFlags::NOFOLLOW,
-            );
-        }
+        device.unmount();
         let users = kernel::processes().filter(|id| recovery::is_container(*id));
         let users = users.filter(|id| !device.mounts(&id.to_string()).is_empty());
         for id in users.filter_map(Pid::from_raw) {

@@ -59,7 +59,7 @@ pub fn repair(config: &Config, volume: &str) -> Result<()> {
     let log = repaired().inspect_err(|_| _ = fs::remove_file(&copy))?;
 
     let name = format!("{volume}.damaged-{}", Timestamp::now().strftime("%H%M%S"));
-    let kept = folders::deleted_today(root)?.join(&name);
+    let kept = folders::deleted_today(root, &name)?;
     fs::write(kept.with_file_name(name + ".log"), log)?;
     fs::rename(&copy, image::work(root, &format!("{volume}{REPAIRED}"))?)?;
     fs::rename(&file, &kept)?;

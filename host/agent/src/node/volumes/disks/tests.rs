@@ -88,14 +88,7 @@ impl Node {
     fn note_error(&self) {
         let mut top = fs::read(self.file()).unwrap()[1024..2044].to_vec();
         top[0x3a] |= 2;
-        let mut sum = u32::MAX;
-        for byte in &top {
-            sum ^= u32::from(*byte);
-            for _ in 0..8 {
-                sum = (sum >> 1) ^ ((sum & 1) * 0x82f6_3b78);
-            }
-        }
-        top.extend(sum.to_le_bytes());
+        top.extend(header::checksum(&top));
         self.overwrite(1024, &top);
     }
 
@@ -137,6 +130,7 @@ fn disks_are_repaired_enlarged_and_trimmed() {
             a_damaged_disk_waits_for_its_repair,
             a_lost_superblock_is_repaired_from_its_copy,
             a_restored_disk_is_no_longer_damaged,
+            a_half_copied_disk_is_neither_checked_nor_marked,
             a_smaller_disk_grows_and_a_larger_one_stays,
             a_trim_frees_deleted_files_and_skips_unused_groups,
         ] {
@@ -215,6 +209,27 @@ fn a_restored_disk_is_no_longer_damaged(node: &Node) {
     node.assert_damaged("Root inode");
     node.stop();
     fs::write(node.file(), saved).unwrap();
+    node.start(32).unwrap();
+    assert_eq!(node.count("db"), 100);
+}
+
+fn a_half_copied_disk_is_neither_checked_nor_marked(node: &Node) {
+    node.fill();
+    let whole = fs::read(node.file()).unwrap();
+    let note = check::damage_note(node.mount.usable().unwrap(), &node.volume).unwrap();
+    for length in [0, 1024, whole.len() / 2, whole.len() / 2] {
+        fs::write(node.file(), &whole[..length]).unwrap();
+        let error = node.start(32).unwrap_err();
+        assert!(error.to_string().contains("is incomplete"), "{error:#}");
+        assert!(!note.exists() && fs::read(node.file()).unwrap() == whole[..length]);
+    }
+    // As release 5 did.
+    let disk = File::open(node.file()).unwrap();
+    let marked = check::unless_damaged(&note, &disk, || {
+        check::safely(Command::new("e2fsck"), &node.volume, &node.file())
+    });
+    assert!(marked.unwrap_err().is::<Damaged>() && note.exists());
+    node.overwrite(whole.len() as u64 / 2, &whole[whole.len() / 2..]);
     node.start(32).unwrap();
     assert_eq!(node.count("db"), 100);
 }
