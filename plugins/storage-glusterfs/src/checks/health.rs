@@ -5,7 +5,7 @@ use crate::checks::space;
 use crate::config::Config;
 use crate::config::layout::{Brick, Layout, storage};
 use crate::facts::mounts::{self, covering};
-use crate::facts::status;
+use crate::facts::{room, status};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
@@ -67,9 +67,11 @@ pub fn check(cluster: &Cluster<Config>, layouts: &[Layout], checks: &mut Checks)
             .of_cluster("space")
             .passed(format!("fullest disk at {percent} %"));
     }
+    let full = room::full(cluster, layouts, |node| &servers.of(node).mounts);
     for node in storage(cluster) {
         let mounts = &servers.of(node).mounts;
-        (checks.on(node, "space")).evaluate(mounts, |it| space::finding(&layouts[0], node, it));
+        (checks.on(node, "space"))
+            .evaluate(mounts, |it| space::finding(&layouts[0], node, it, &full));
     }
     for (layout, seen) in layouts.iter().zip(&mounted) {
         let (nodes, path) = clients::of(cluster, layout);

@@ -1,15 +1,15 @@
 //! Checks the mounts and the free space of the disks that hold the bricks.
 
+use crate::config::Config;
 use crate::config::disks::Managed;
 use crate::config::layout::Layout;
 use crate::facts::mounts::{self, covering};
+use crate::facts::room::{self, Room};
+use crate::facts::volume::Volume;
 use arcus_sdk::{Finding, prelude::*};
 
-/// GlusterFS refuses writes to the last percent of a disk (`storage.reserve`).
-const FULL: u128 = 99;
-
-/// Reports the fullest disk with a brick of the node.
-pub fn finding(layout: &Layout, node: &Node, mounts: &[Mounted]) -> Finding {
+/// Reports the fullest disk with a brick of the node. `full`: the bricks of all nodes that refuse writes.
+pub fn finding(layout: &Layout, node: &Node, mounts: &[Mounted], full: &[Room]) -> Finding {
     let disks = layout.on(node).filter_map(|brick| {
         let disk = covering(&brick.path, mounts)?;
         Some((mounts::percent_used(disk)?, disk, &brick.path))
@@ -23,9 +23,20 @@ pub fn finding(layout: &Layout, node: &Node, mounts: &[Mounted]) -> Finding {
     );
     let usage = format!("{percent} % used, {} MiB free", disk.free_bytes >> 20);
     match percent {
-        FULL.. => failed(format!("{place}, is full: {usage}")),
+        _ if full.iter().any(|it| it.brick.node == node.name) => {
+            failed(format!("{place}, is full: {usage}"))
+        }
         mounts::ALMOST_FULL.. => warned(format!("{place}, is almost full: {usage}")),
         _ => passed(format!("{percent} % of {} used", disk.target)),
+    }
+}
+
+pub fn verify_reserve(config: &Config, volumes: &[Volume], checks: &mut Checks) {
+    if volumes.iter().any(|it| room::lacks_reserve(config, it)) {
+        checks.of_cluster("reserve").warned(format!(
+            "the storage lacks its reserve; `arcus apply` sets it when all disks are less than {} % full",
+            mounts::ALMOST_FULL
+        ));
     }
 }
 

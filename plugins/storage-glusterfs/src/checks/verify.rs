@@ -6,15 +6,15 @@ use crate::checks::{copies, space};
 use crate::config::layout::{Layout, Purpose, storage};
 use crate::config::offers::UNIT;
 use crate::config::{Config, disks, options};
+use crate::facts::description::Description;
 use crate::facts::identity::{self, Identity};
+use crate::facts::room::{self, Room};
+use crate::facts::versions::{self, PACKAGE};
 use crate::facts::volume::{self, Volume, VolumeInfo};
 use crate::facts::{pool, server, state};
 use crate::steps::refusals::conflicts;
 use crate::steps::volumes::{access, placement, tls, tuning};
 use arcus_sdk::{Finding, prelude::*, startup_time_left};
-
-/// Its version is that of GlusterFS, on every system.
-const PACKAGE: &str = "glusterfs-server";
 
 /// Time in seconds in which a started glusterd connects to its peers, and starts its bricks.
 const START_S: u64 = 20;
@@ -26,6 +26,7 @@ probes! {
         volumes: Vec<Observed<Output>> = Vec::from_iter(layouts.iter().map(volume::ask)),
         uuid: Observed<Option<String>> = identity::ask_uuid(),
         version: Observed<Option<String>> = probe::package(PACKAGE),
+        description: Observed<Description> = Description::ask(),
         mounts: Observed<Vec<Mounted>> = probe::mounts(),
         has_unlisted_disks: bool = server::has_unlisted_disks(cluster),
         watchdog: Option<Watchdog> = cluster.fast_failover.then(Watchdog::ask),
@@ -43,7 +44,8 @@ pub fn verify(cluster: &Cluster<Config>, layouts: &[Layout], checks: &mut Checks
     let (config, servers) = (&cluster.config, storage(cluster));
     let Facts { seen, mounted } = cluster.survey(Facts::ask(cluster, layouts));
     let mut identity = identify(cluster, &servers, &seen);
-    verify_servers(&identity, &servers, &layouts[0], &seen, checks);
+    let full = room::full(cluster, layouts, |node| &seen.of(node).mounts);
+    verify_servers(&identity, &servers, &layouts[0], &seen, &full, checks);
     verify_volumes(cluster, &identity, layouts, &seen, checks);
     if seen.iter().any(|(_, it)| it.has_unlisted_disks) {
         let problem = state::unlisted_disks(config);
@@ -64,7 +66,7 @@ fn verify_servers(
     servers: &[&Node],
     layout: &Layout,
     seen: &PerNode<OnServer>,
-
+    full: &[Room],
     checks: &mut Checks,
 ) {
     for node in servers {
@@ -83,12 +85,42 @@ fn verify_servers(
         checks.on(node, "peers").evaluate(&own.peers, |output| {
             in_pool(identity, servers, node, output).pending_for(starts(seen))
         });
-        checks
-            .on(node, "space")
-            .evaluate(&own.mounts, |mounts| space::finding(layout, node, mounts));
+        checks.on(node, "space").evaluate(&own.mounts, |mounts| {
+            space::finding(layout, node, mounts, full)
+        });
         if let Some(watchdog) = &own.watchdog {
             fences::verify(node, watchdog, checks);
         }
+    }
+    verify_agreement(servers, seen, checks);
+}
+
+fn verify_agreement(servers: &[&Node], seen: &PerNode<OnServer>, checks: &mut Checks) {
+    let rejections = |node: &&&Node| {
+        let peers = seen.of(node).peers.known().and_then(pool::peers);
+        peers.iter().flatten().filter(|it| it.is_rejected()).count()
+    };
+    let worst = servers.iter().rev().max_by_key(rejections);
+    if let Some(node) = worst.filter(|it| rejections(it) > 0) {
+        (checks.on(node, "rejected")).failed(format!("the pool rejects it, {}", pool::REJECTED));
+    }
+    let all = servers
+        .iter()
+        .map(|it| (it.name.as_str(), &seen.of(it).version));
+    let Some(listed) = versions::mixed(all) else {
+        return;
+    };
+    (checks.of_cluster("versions")).warned(format!("GlusterFS has different versions: {listed}"));
+    // Version 11 cannot get a change that it has missed from version 10.
+    let changes = |node: &Node| seen.of(node).description.known().map(|it| it.changes);
+    let newest = servers.iter().filter_map(|it| changes(it)).max();
+    for node in servers
+        .iter()
+        .filter(|it| changes(it).is_some() && changes(it) < newest)
+    {
+        checks
+            .on(node, "outdated")
+            .failed("it has missed a change of a volume");
     }
 }
 
@@ -167,6 +199,7 @@ fn verify_volumes(
         })
         .unzip();
     fences::verify_last_write(&layouts[0], &volumes, checks);
+    space::verify_reserve(&cluster.config, &volumes, checks);
     for (layout, copies) in existing
         .iter()
         .zip(copies::ask(cluster, &existing, speaker))
@@ -245,14 +278,16 @@ fn in_pool(identity: &Identity, servers: &[&Node], node: &Node, output: &Output)
         return failed(pool::error_line(output));
     };
     let others = servers.iter().filter(|other| other.name != node.name);
+    // A rejection has its own check.
+    let answers = |peer: &pool::Peer| peer.is_connected() || peer.is_rejected();
     // A peer can know a node by an unknown name. The number of connected peers is then enough.
-    let connected = peers.iter().filter(|peer| peer.is_connected()).count();
+    let connected = peers.iter().filter(|peer| answers(peer)).count();
     let missing: Vec<String> = others
         .clone()
         .filter(|other| {
             !peers
                 .iter()
-                .any(|peer| identity.is(peer, other) && peer.is_connected())
+                .any(|peer| identity.is(peer, other) && answers(peer))
         })
         .map(
             |other| match peers.iter().find(|peer| identity.is(peer, other)) {

@@ -9,6 +9,10 @@ use arcus_sdk::prelude::*;
 /// meanwhile. A name server that does not answer costs 10 s for each lookup.
 pub const CONNECT_S: u32 = 180;
 
+/// Why a peer is rejected, for messages.
+pub const REJECTED: &str =
+    "because their descriptions of a volume differ, as between versions 10 and 11";
+
 /// A peer as another member of the pool reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Peer {
@@ -24,6 +28,11 @@ impl Peer {
     /// Whether the peer is a member and reachable.
     pub fn is_connected(&self) -> bool {
         self.state == "Peer in Cluster (Connected)"
+    }
+
+    /// Whether the peer runs, but has another description of a volume.
+    pub fn is_rejected(&self) -> bool {
+        self.state == "Peer Rejected (Connected)"
     }
 }
 

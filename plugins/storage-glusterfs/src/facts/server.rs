@@ -4,9 +4,10 @@ use crate::config::disks::{self, Managed};
 use crate::config::layout::{Brick, Layout};
 use crate::config::offers::UNIT;
 use crate::config::{Config, sets, shards};
+use crate::facts::description::Description;
 use crate::facts::pool::{self, Peer};
 use crate::facts::volume::{self, Volume, VolumeInfo};
-use crate::facts::{identity, marks, repairs};
+use crate::facts::{identity, marks, repairs, versions};
 use arcus_sdk::prelude::*;
 
 /// glusterd's state directory. It shows whether a node is in a pool, even if glusterd does not run.
@@ -20,6 +21,8 @@ probes! {
         pub os: Observed<Os> = probe::os(),
         pub mounts: Observed<Vec<Mounted>> = probe::mounts(),
         pub service: Observed<Option<ServiceFact>> = probe::service(UNIT),
+        pub version: Observed<Option<String>> = probe::package(versions::PACKAGE),
+        pub description: Observed<Description> = Description::ask(),
         /// In the order of [`Layout::on`].
         pub bricks: Vec<Place> = Vec::from_iter(layout.on(node).map(|it| Place::ask(layout, it))),
         /// Marks of gluster on bricks, and on directories above them.

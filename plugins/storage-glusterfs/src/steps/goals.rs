@@ -2,9 +2,9 @@
 
 use crate::config::Config;
 use crate::steps::operations::{new_addresses, one_copy, refill, remove_node, repair, reset};
-use crate::steps::servers::{clones, daemon, disk, old_copy, peers, unit};
+use crate::steps::servers::{agreement, clones, daemon, disk, old_copy, peers, unit};
 use crate::steps::volumes::{
-    acceptance, access, bricks, create, growth, healing, mounting, placement, tls, tuning,
+    acceptance, access, bricks, create, growth, healing, mounting, placement, reserve, tls, tuning,
 };
 use arcus_sdk::prelude::*;
 
@@ -26,6 +26,8 @@ pub fn all() -> Goals<Config> {
         "tls" => tls::is_set,
         "reset" => tuning::is_reset,
         "unmark" => tuning::is_unmarked,
+        "reserve" => reserve::is_kept,
+        "release" => reserve::is_released,
         "restore" => refill::is_online,
         "accepted" => acceptance::is_accepted,
         "start" => create::is_started,
@@ -61,6 +63,8 @@ pub fn all() -> Goals<Config> {
         .on("unfence", reset::has_no_fences)
         .on("new-id", clones::is_unique)
         .on("peer", peers::has_joined)
+        .on("pack", agreement::is_packed)
+        .on("take", agreement::is_taken)
         .on("tls-key", tls::has_certificate)
         .on("rejoined", repair::has_rejoined)
         .on("restart", repair::has_rejoined)

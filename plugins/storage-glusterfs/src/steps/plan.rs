@@ -2,14 +2,15 @@
 //! second time.
 
 use crate::config::Config;
-use crate::config::layout::Layout;
+use crate::config::layout::{Layout, storage};
 use crate::facts::moves;
-use crate::facts::state::State;
+use crate::facts::state::{Existence, State};
 use crate::steps::operations::one_copy;
 use crate::steps::refusals::conflicts;
+use crate::steps::servers::agreement::{self, Agreement};
 use crate::steps::servers::daemon::{self, Repositories};
 use crate::steps::servers::{disk, failover, old_copy, peers};
-use crate::steps::volumes::{bricks, create, growth, mounting, tls};
+use crate::steps::volumes::{bricks, create, growth, mounting, reserve, tls};
 use arcus_sdk::prelude::*;
 
 /// Adds the desired state to the plan, or problems if it conflicts with existing pools, volumes or mounts.
@@ -20,6 +21,7 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
     }
     let mut states = State::observe(cluster, layouts)?;
     one_copy::refusal(&states)?;
+    agreement::refusal(&states[0])?;
     let mut repositories = Repositories::default();
 
     let mut disks = disk::plan(cluster, &mut states[0], |_| true, plan);
@@ -29,6 +31,18 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
     conflicts::report(cluster, &states, plan);
     let daemons = daemon::plan(&cluster.config, &states[0], &disks, &mut repositories, plan);
     let mut pool = peers::plan(cluster, &states[0], &daemons, plan);
+    // The next round has the steps for a volume that this one creates.
+    let exist = states.iter().all(|it| it.existence == Existence::Exists);
+    if exist {
+        let Agreement { packed, taken } = agreement::plan(&states, &storage(cluster), plan)?;
+        let packed = packed.map(|it| it.after(&daemons));
+        // The first is the driver's own daemon.
+        for joined in &pool[1..] {
+            joined.clone().after(&packed);
+        }
+        let taken = Vec::from_iter(taken.into_iter().map(|it| it.after(&pool)));
+        pool.extend(taken);
+    }
     let keys = tls::keys(cluster, &states[0], plan);
     let mut started = Vec::new();
     // One volume after the other, because they share the daemon that heals.
@@ -43,5 +57,10 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
     pool.extend(mounted.into_iter().chain(keys.into_values()));
     started.extend(growth::plan(cluster, &states, &pool, plan));
     failover::run_watchdog(cluster, &states, &started, plan);
+    pool.extend(started);
+    if !exist {
+        agreement::after_creation(&states[0], &pool, plan);
+    }
+    reserve::keep(cluster, layouts, &states, &pool, plan);
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! Tests the plugin on the fake cluster. One program builds faster than one for each file.
 
 mod access;
+mod agreement;
 mod common;
 mod drills;
 mod failover;
@@ -12,6 +13,7 @@ mod properties;
 mod remove_node;
 mod repair;
 mod replacement;
+mod reserve;
 mod reset;
 mod shards;
 mod verify;

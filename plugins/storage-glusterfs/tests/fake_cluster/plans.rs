@@ -390,6 +390,7 @@ fn volume_built_by_hand_is_adopted() {
         "mount:compute01",
         "mount:manage01",
         "options:data",
+        "reserve:data",
     ];
     let mut performed = report.performed();
     performed.retain(|id| !id.starts_with("unit"));
@@ -445,6 +446,7 @@ fn pool_with_other_host_names_is_adopted() {
             "mount:compute01",
             "mount:manage01",
             "options:data",
+            "reserve:data",
         ]
     );
     let checks = lab.verify().unwrap().checks;

@@ -6,6 +6,7 @@ use arcus_sdk::fake::{Invocation, Package, World};
 use std::collections::BTreeSet;
 
 const UNIT: &str = "glusterd.service";
+const ARCHIVE: &str = "/var/lib/glusterd/arcus-description.tar.gz";
 const INFO: &str = "/var/lib/glusterd/glusterd.info";
 
 /// A name in a memory, for this volume or brick. Those for the volume of disks begin with `disks-`.
@@ -233,10 +234,106 @@ fn others(world: &mut World, run: &Invocation) -> Option<Output> {
         ["sh"] if run.stdin.starts_with(b"# hosts") && world.memory.contains_key("moves") => {
             return None;
         }
+        ["sh"] if run.stdin.starts_with(b"# room") => return Some(run.prints(room(world, run)?)),
+        ["sh"] if run.stdin.starts_with(b"# description") => {
+            let own = description(world, node);
+            let is_packed = world.text(node, ARCHIVE).as_ref() == Some(&own);
+            return Some(run.prints(own + if is_packed { "packed\n" } else { "" }));
+        }
+        [
+            "/usr/local/sbin/arcus-gluster-description",
+            "pack",
+            ref without @ ..,
+        ] => {
+            if !without.is_empty() && !world.memory.contains_key("used-nfs") {
+                for peer in pool_of(world, node) {
+                    if peer == *node || !is_version_11(world, &peer) {
+                        world
+                            .machine(&peer)
+                            .memory
+                            .insert("no-nfs".into(), String::new());
+                    }
+                }
+            }
+            world.write(node, ARCHIVE, description(world, node));
+        }
+        ["/usr/local/sbin/arcus-gluster-description", "take"] => {
+            let packed = world.text(node, ARCHIVE)?;
+            world.remove(node, ARCHIVE);
+            let memory = &mut world.machine(node).memory;
+            memory.retain(|key, _| !["rejected", "outdated"].contains(&key.as_str()));
+            memory
+                .extend((!packed.contains("unused-nfs")).then(|| ("no-nfs".into(), String::new())));
+        }
         ["sh"] | ["/usr/local/sbin/arcus-storage-fence"] => {}
         _ => return None,
     }
     Some(run.prints(""))
+}
+
+/// The answer to the query `room`.
+fn room(world: &World, run: &Invocation) -> Option<String> {
+    let disk = world
+        .at(&run.node)
+        .mounts
+        .iter()
+        .find(|it| it.target == "/data")?;
+    let is_second = String::from_utf8_lossy(&run.stdin).contains("data-disks");
+    let volume = volume_of(
+        world,
+        &run.node,
+        if is_second { "data-disks" } else { "data" },
+    );
+    let mut options = volume.into_iter().flat_map(|it| it.options);
+    let reserve = options
+        .find(|it| it.0 == "storage.reserve")
+        .unwrap_or_default()
+        .1;
+    Some(format!(
+        "1 {} {}\n{reserve}\n",
+        disk.size_bytes, disk.free_bytes
+    ))
+}
+
+fn is_version_11(world: &World, node: &str) -> bool {
+    let version = world
+        .machines
+        .get(node)
+        .and_then(|it| it.packages.get("glusterfs-server"));
+    version.is_some_and(|it| it.starts_with("11"))
+}
+
+/// The answer to that query. In the machine's memory, `rejected` is another checksum, and `outdated` an older version.
+fn description(world: &World, node: &str) -> String {
+    if !world.machines.contains_key(node) || volume_of(world, node, "data").is_none() {
+        return String::new();
+    }
+    let has = |key| world.at(node).memory.contains_key(key);
+    let nfs = match world.memory.contains_key("used-nfs") {
+        _ if has("no-nfs") || is_version_11(world, node) => "",
+        true => "used-nfs",
+        false => "unused-nfs",
+    };
+    let version = 5 + u8::from(has("no-nfs")) - 2 * u8::from(has("outdated"));
+    format!("volume {version} {nfs}{} data\n{nfs}\n", has("rejected"))
+}
+
+/// Whether two peers have different checksums for the same version. They compare them only after a restart.
+fn rejects(world: &World, one: &str, other: &str) -> bool {
+    let has = |node: &str, key| {
+        world
+            .machines
+            .get(node)
+            .is_some_and(|it| it.memory.contains_key(key))
+    };
+    if ![one, other]
+        .iter()
+        .any(|it| has(it, "rejected") || has(it, "upgraded"))
+    {
+        return false;
+    }
+    let [one, other] = [one, other].map(|it| description(world, it));
+    one != other && one.split(' ').nth(1) == other.split(' ').nth(1)
 }
 
 /// A volume as glusterd stores it.
@@ -667,8 +764,12 @@ fn peer_status(world: &World, run: &Invocation) -> Output {
         } else {
             "Disconnected"
         };
+        let state = match rejects(world, &run.node, peer) {
+            true => "Rejected",
+            false => "in Cluster",
+        };
         text.push_str(&format!(
-            "\nHostname: {host}\nUuid: {}\nState: Peer in Cluster ({word})\n",
+            "\nHostname: {host}\nUuid: {}\nState: Peer {state} ({word})\n",
             uuid_of(world, peer)
         ));
     }

@@ -5,7 +5,7 @@ use arcus_sdk::contract::actions::{Action, Disruption};
 use arcus_sdk::fake::Lab;
 use arcus_storage_glusterfs::Gluster;
 
-fn reinstall(lab: &mut Lab<Gluster>, node: &str) {
+pub fn reinstall(lab: &mut Lab<Gluster>, node: &str) {
     for file in [".glusterfs/health_check", "notes"] {
         lab.world().remove(node, &format!("/data/brick/{file}"));
         lab.world()

@@ -86,7 +86,7 @@ fn changed_or_missing_volume_fails() {
     assert_eq!(stopped, ["volume", "bricks"]);
     assert_eq!(
         breaks(|world| volume(world, |volume| volume.options.clear())),
-        ["options"]
+        ["options", "reserve"]
     );
     let gone = breaks(|world| {
         for node in ["storage01", "storage02", "storage03"] {

@@ -11,9 +11,10 @@ use crate::facts::volume::{self, Volume, VolumeInfo};
 use crate::facts::{identity, moves};
 use crate::steps::operations::{new_addresses, one_copy, refill};
 use crate::steps::refusals::conflicts;
+use crate::steps::servers::agreement::{self, Agreement};
 use crate::steps::servers::daemon::{self, Repositories};
 use crate::steps::servers::{disk, peers};
-use crate::steps::volumes::{mounting, tls};
+use crate::steps::volumes::{mounting, reserve, tls};
 use arcus_sdk::prelude::*;
 
 const PEERS: &str = "/var/lib/glusterd/peers";
@@ -37,9 +38,10 @@ struct Repair<'a> {
     /// glusterd.info of the driver.
     info: &'a FileFact,
     repositories: Repositories,
+    agreement: Agreement,
 }
 
-/// Adds no step unless a brick is lost, or the pool lists a node that has lost its state, or whose repair was interrupted.
+/// Adds no step unless a brick is lost or full, a peer is rejected, or the pool lists a node that has lost its state, or whose repair was interrupted.
 pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> Result<(), Problem> {
     let moves = moves::find(cluster, &layouts[0]);
     if !moves.is_empty() {
@@ -82,6 +84,7 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
         volumes: volumes.collect(),
         info,
         repositories: Repositories::default(),
+        agreement: agreement::plan(&states, &nodes, plan)?,
     };
     let mut before = Vec::from_iter(disks.into_values());
     // The driver changes when a brick is reset, but a step must stay on its node.
@@ -96,6 +99,7 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
     };
     before.extend(endangered.iter().map(guard));
     before = repair.complete_pool(&nodes, &before, plan);
+    before.extend(reserve::release(cluster, layouts, &states, &before, plan));
     let refilled = refill::plan(cluster, &states, &nodes, &before, plan);
     if refilled.is_some() && endangered.is_empty() {
         let message = "healing continues after the repair; stop no other storage node until `arcus verify` passes";
@@ -147,16 +151,22 @@ impl Repair<'_> {
                 done.push(daemon::run(server, plan).after(&done));
             }
         }
-        if reinstalled.is_empty() {
-            return done;
-        }
-        let keys = tls::keys(cluster, state, plan);
+        let keys = match reinstalled.is_empty() {
+            true => tls::Keys::new(),
+            false => tls::keys(cluster, state, plan),
+        };
         for server in &reinstalled {
             self.report_obstacles(server, plan);
             let peer = as_peer(state, self.driver.node, server.node);
             let joined = peer.map(|it| self.rejoin(server, it, &prepared, plan));
             done.extend(joined.map(|it| it.after(keys.get(&server.node.name))));
         }
+        let taken = self
+            .agreement
+            .taken
+            .iter()
+            .map(|it| it.clone().after(&done));
+        done.extend(Vec::from_iter(taken));
         for server in reinstalled {
             done.push(self.receive_volumes(server.node, &done, plan));
         }
@@ -211,7 +221,7 @@ impl Repair<'_> {
         }
     }
 
-    /// Notes the bricks that have survived. Later, a reset that has failed would look the same.
+    /// Begins the record of the repair with the bricks that have survived. Later, a reset that has failed would look the same.
     fn record_kept(&self, server: &Server, plan: &mut Plan) -> Option<Planned> {
         let (node, mut kept) = (server.node, Vec::new());
         for (state, _) in &self.volumes {
@@ -248,16 +258,17 @@ impl Repair<'_> {
             &mut self.repositories,
             plan,
         );
+        before.extend(
+            self.agreement
+                .packed
+                .clone()
+                .map(|it| it.after(&before).after(disks)),
+        );
         let folder = plan.directory("folder", node, FOLDER, 0o755).after(&before);
-        let kept = self
-            .record_kept(server, plan)
-            .map(|it| it.after(disks).after([&folder]));
-        let record = plan.line("record", node, RECORD, "uuid", format!("uuid={}", own.uuid));
-        let record = record
-            .title(format!("record the repair in {RECORD}"))
-            .after(disks)
-            .after(&kept)
-            .after([&folder]);
+        let record = match self.record_kept(server, plan) {
+            Some(recorded) => recorded.after(disks).after([&folder]),
+            None => folder,
+        };
         // glusterd can refuse to start if the directory of a brick is missing.
         for (state, _) in &self.volumes {
             let bricks = state.layout.on(node).zip(&state.server(node).bricks);
@@ -348,12 +359,18 @@ impl Repair<'_> {
             .wait("rejoined", node, requests.clone(), &expect, pool::CONNECT_S)
             .after(before);
         if !self.volumes.is_empty() {
+            // Two steps of one round cannot change the same file.
+            let is_recorded = match self.state.server(node).repair {
+                Known(Some(_)) => Known(()),
+                _ => Unknown(problem("gluster.reinstalled", "the repair has begun")),
+            };
             // `reset-brick` knows a brick only after glusterd has read the volume from its own disk.
             let received = plan.line("received", node, RECORD, "volume", format!("volume={name}"));
             let received = received
                 .title(format!(
                     "record that glusterd has received the volume {name}"
                 ))
+                .known(&is_recorded)
                 .after([&last]);
             last = plan
                 .service("restart", node, UNIT)

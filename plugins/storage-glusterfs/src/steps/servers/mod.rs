@@ -1,5 +1,6 @@
 //! Steps on each storage node, up to the pool.
 
+pub mod agreement;
 pub mod clones;
 pub mod daemon;
 pub mod disk;

@@ -8,6 +8,7 @@ pub mod growth;
 pub mod healing;
 pub mod mounting;
 pub mod placement;
+pub mod reserve;
 pub mod tls;
 pub mod tuning;
 

@@ -1,0 +1,50 @@
+#!/bin/sh
+# Written by Arcus. Copies the description of the volumes from one glusterd to another. Bricks keep running.
+# `pack` writes it to an archive.
+# `pack without-nfs` first drops the options of an unused NFS server. GlusterFS 11 forgets them, and no command removes them.
+# `take` reads that archive. The old description is kept.
+set -eu
+umask 077
+cd /var/lib/glusterd
+archive=arcus-description.tar.gz
+
+stop() {
+  systemctl stop glusterd.service
+  trap 'sync -f . && systemctl start glusterd.service' EXIT
+}
+
+# replace FILE: with the input.
+replace() {
+  dd of=arcus-new conv=fsync status=none
+  mv arcus-new "$1"
+}
+
+pack() {
+  for info in vols/*/info; do
+    if [ $# = 0 ] || ! grep -qx 'nfs.disable=on' "$info"; then continue; fi
+    stop
+    # With a higher version, peers take it over instead of comparing checksums.
+    awk -F = '$1 == "version" { $0 = "version=" ($2 + 1) } $1 !~ /^nfs[.]/' "$info" | replace "$info"
+  done
+  tar -czf arcus-new vols/*/*info vols/*/bricks
+  sync arcus-new
+  mv arcus-new $archive
+}
+
+take() {
+  work=arcus-description-$(date +%Y%m%d-%H%M%S)
+  mkdir -p "$work/new" vols
+  tar -xzf $archive -C "$work/new"
+  stop
+  cp -a vols "$work"
+  # The files of this node's own bricks stay, because they have their ports.
+  (cd "$work/new" && find vols -type f) | while read -r file; do
+    mkdir -p "${file%/*}"
+    if [ ! -e "$file" ] || [ "${file##*/}" = info ]; then replace "$file" <"$work/new/$file"; fi
+  done
+  # As after an update: this writes the files for bricks and clients. It then ends by its own signal.
+  glusterd --xlator-option '*.upgrade=on' --no-daemon || [ $? = 15 ]
+  rm -r "$work/new" $archive
+}
+
+"$@"
