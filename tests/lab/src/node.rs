@@ -166,7 +166,16 @@ impl Node<'_> {
     /// Replaces the machine by a bare one with the same name and address, and another host key. Returns the time that it
     /// took to boot.
     pub fn reinstall(&self) -> Result<Duration> {
-        self.erase()?;
+        self.reinstall_as(self.spec.system)
+    }
+
+    /// As [`Node::reinstall`], but this time with another system. Both must be containers of the same kind.
+    pub fn reinstall_as(&self, system: System) -> Result<Duration> {
+        let kind = |it: System| (it == System::Vm, it.runs_containers());
+        if kind(system) != kind(self.spec.system) {
+            bail!("{} cannot run {system:?}", self.name());
+        }
+        self.erase(system)?;
         self.power_on()
     }
 
@@ -174,7 +183,7 @@ impl Node<'_> {
     pub fn reinstall_with_disks_of(&self, old: &Node<'_>) -> Result<Duration> {
         self.world
             .inside("move_disks", [old.name(), ".shelf"], "")?;
-        self.erase()?;
+        self.erase(self.spec.system)?;
         self.world
             .inside("move_disks", [".shelf", self.name()], "")?;
         self.power_on()
@@ -185,13 +194,13 @@ impl Node<'_> {
         Ok(format!("/proc/{}/root{inside}", self.init()?).into())
     }
 
-    fn erase(&self) -> Result<()> {
+    fn erase(&self, system: System) -> Result<()> {
         if self.is_on() {
             self.power_off()?;
         }
         let address = self.address().to_string();
         self.world.inside("discard", [self.name(), &address], "")?;
-        self.world.create_disks(std::slice::from_ref(self.spec))
+        self.world.create_disks(&[self.spec.clone().like(system)])
     }
 
     /// Kills all processes of the node at once. Its kernel continues, so its addresses still answer pings, also virtual

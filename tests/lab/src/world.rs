@@ -202,7 +202,12 @@ impl World {
             } else {
                 "0"
             };
-            let below = self.saved.base.below(node.system)?;
+            let base = self
+                .saved
+                .base
+                .clone()
+                .with(node.system, &mut |line| eprintln!("{line}"))?;
+            let below = base.below(node.system)?;
             disks += &format!(
                 "{} {} {data} {}\n",
                 node.name,

@@ -19,7 +19,8 @@ const REPLACEMENTS: &str = "replace-half-repaired,restore-everything,grow-storag
     replace-elsewhere,replace-moving-disks";
 const RESTORES: &str = "add-worker,restore-etcd,restore-unfinished";
 const EMERGENCIES: &str = "lose-two-snapshot,lose-two,lose-two-elsewhere,add-worker,rename-host,damage-runtime,\
-    expire-certificates,move-one,move-all";
+    damage-runtime-offline,expire-certificates,move-one,move-all";
+const STORAGE: &str = "undelete-pvcs,fill-storage,reject-peer,move-to-debian-13";
 
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long life"]
@@ -46,8 +47,14 @@ fn each_emergency_of_the_machines_has_a_way_out() -> Result<()> {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long life-storage"]
+fn each_emergency_of_the_storage_has_a_way_out() -> Result<()> {
+    live(STORAGE)
+}
+
+#[test]
 fn each_operation_is_in_a_part_and_in_the_guide() -> Result<()> {
-    let used = operations::named(&[LIFE, REPLACEMENTS, RESTORES, EMERGENCIES].join(","))?;
+    let used = operations::named(&[LIFE, REPLACEMENTS, RESTORES, EMERGENCIES, STORAGE].join(","))?;
     for Operation { name, .. } in operations::ALL {
         assert!(used.iter().any(|it| it.name == *name), "{name}");
         assert!(

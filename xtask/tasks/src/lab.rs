@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
-use arcus_lab::{Base, Folder, Node, Options, World, nodes_of, standin};
+use arcus_lab::{Base, Folder, Node, Options, System, World, nodes_of, standin};
 use clap::Subcommand;
 
 /// Commands of `cargo xtask lab`.
@@ -53,6 +53,9 @@ pub enum Lab {
     Reinstall {
         /// Node
         node: String,
+        /// Install Debian 13 on a node of Kubernetes
+        #[arg(long)]
+        debian_13: bool,
     },
     /// Disconnect a node from the network
     Cut {
@@ -118,7 +121,10 @@ pub fn run(root: &Path, lab: Lab) -> Result<()> {
         Lab::Ssh { node } => bail!("running ssh: {}", World::attach(&dir)?.ssh(&node)?.exec()),
         Lab::PowerOff { node } => on(&dir, &node, |node| node.power_off()),
         Lab::PowerOn { node } => on(&dir, &node, |node| node.power_on().map(drop)),
-        Lab::Reinstall { node } => on(&dir, &node, |node| node.reinstall().map(drop)),
+        Lab::Reinstall { node, debian_13 } => on(&dir, &node, |node| match debian_13 {
+            true => node.reinstall_as(System::Debian13).map(drop),
+            false => node.reinstall().map(drop),
+        }),
         Lab::Cut { node } => on(&dir, &node, |node| node.cut()),
         Lab::Heal { node } => on(&dir, &node, |node| node.heal()),
         Lab::Slow { node, kbit: 0 } => on(&dir, &node, |node| node.unslow()),

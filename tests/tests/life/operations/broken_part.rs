@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use arcus_lab::wait_until;
+use arcus_tests::offline;
 
 use super::maintenance::APPLY;
 use crate::life::cluster::{Cluster, Member, SOON};
@@ -29,6 +30,32 @@ pub fn certificates(cluster: &Cluster<'_>) -> Result<()> {
 
 /// Without a power loss, the old containers keep writing. That is the harder case.
 pub fn runtime(cluster: &Cluster<'_>) -> Result<()> {
+    rebuild_runtime(cluster, "")
+}
+
+/// The node reaches no registry until its repair has ended.
+pub fn runtime_offline(cluster: &Cluster<'_>) -> Result<()> {
+    let (connected, [.., broken]) = (cluster.spare()?, cluster.planes()?);
+    connected.reinstall()?;
+    let helm = cluster.checkout.folder().join("helm");
+    std::fs::copy(cluster.world.helm()?, &helm)?;
+    offline::bundle(
+        &connected,
+        cluster.checkout,
+        "./arcus bundle create --artifact helm=helm",
+    )?;
+    workload::move_to(cluster, &broken)?;
+    let rule = "to 10.99.0.1 ipproto tcp dport 5000 prohibit";
+    broken.machine.sh(&format!("ip rule add {rule}"))?;
+    rebuild_runtime(cluster, " --bundle cluster.bundle")?;
+    broken.machine.sh(&format!("ip rule del {rule}"))?;
+    std::fs::remove_file(helm)?;
+    Ok(std::fs::remove_file(
+        cluster.checkout.folder().join("cluster.bundle"),
+    )?)
+}
+
+fn rebuild_runtime(cluster: &Cluster<'_>, options: &str) -> Result<()> {
     let [.., broken] = cluster.planes()?;
     workload::move_to(cluster, &broken)?;
     let writers = broken.machine.sh("pgrep -d , mariadbd")?;
@@ -40,7 +67,7 @@ pub fn runtime(cluster: &Cluster<'_>) -> Result<()> {
         .try_arcus("plan")?
         .says("is damaged: panic: ")?
         .says("run `arcus repair`")?;
-    let (repair, plan) = cluster.proposed_repair("")?;
+    let (repair, plan) = cluster.proposed_repair(options)?;
     plan.says("also those of other programs")?;
     cluster.kill_at(&repair, "end all containers")?;
     cluster.arcus(&repair)?;

@@ -102,9 +102,17 @@ pub fn from_snapshot(cluster: &Cluster<'_>) -> Result<()> {
         " --artifact etcd-snapshot={}",
         oldest.path().display()
     ))?;
-    plan.says(" old)")?;
+    plan.says("the file for etcd-snapshot is ")?;
     cluster.arcus(&repair)?;
     cluster.arcus(APPLY)?;
+    // As `verify` advises. These volumes are younger than the snapshot, so Kubernetes does not know them.
+    cluster
+        .arcus("verify")?
+        .says("it has no PersistentVolume")?;
+    cluster
+        .users()?
+        .node
+        .sh("rm -r /srv/shared/claims/* /srv/arcus-disks/claims/*")?;
     for store in Store::ALL {
         cluster.ledger.roll_back(store, 0);
     }

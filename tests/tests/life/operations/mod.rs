@@ -2,8 +2,11 @@
 
 mod addresses;
 mod broken_part;
+mod deleted;
+mod full;
 mod maintenance;
 mod majority;
+mod pool;
 mod replace;
 mod restore;
 mod storage;
@@ -58,7 +61,17 @@ pub const ALL: &[Operation] = &[
     new("move-one", &[], addresses::one),
     new("expire-certificates", &[], broken_part::certificates).with_outage(),
     new("damage-runtime", &[], broken_part::runtime).with_outage(),
+    new(
+        "damage-runtime-offline",
+        &[spare],
+        broken_part::runtime_offline,
+    )
+    .with_outage(),
     new("rename-host", &[], broken_part::host_name),
+    new("fill-storage", &[one_set], full::fill).with_outage(),
+    new("undelete-pvcs", &[], deleted::claims).with_outage(),
+    new("reject-peer", &[], pool::rejection),
+    new("move-to-debian-13", &[], pool::move_to_debian_13),
 ];
 
 const fn new(name: &'static str, needs: &'static [Action], run: Action) -> Operation {

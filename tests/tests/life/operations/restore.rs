@@ -5,6 +5,7 @@ use std::thread::sleep;
 use anyhow::{Result, ensure};
 use arcus_lab::backups;
 
+use super::deleted;
 use super::maintenance::{self, APPLY};
 use crate::life::cluster::{Cluster, NEW_VERSION, OLD_VERSION};
 use crate::life::traffic;
@@ -32,10 +33,11 @@ pub fn pvc(cluster: &Cluster<'_>) -> Result<()> {
         .map(drop)
 }
 
-/// The snapshot is older than the fence of a node whose writer still runs.
+/// The snapshot is older than the fence of a node whose writer still runs, and than the deletion of a namespace.
 pub fn etcd(cluster: &Cluster<'_>) -> Result<()> {
     let (worker, [first, ..]) = (cluster.worker()?, cluster.planes()?);
     workload::move_to(cluster, &worker)?;
+    deleted::start_notes(cluster)?;
     first
         .machine
         .sh("mkdir -p /root/saved && /var/lib/arcus-kubernetes/save /root/saved")?;
@@ -43,9 +45,12 @@ pub fn etcd(cluster: &Cluster<'_>) -> Result<()> {
         first.machine.path("/root/saved/etcd.db")?,
         cluster.checkout.folder().join("etcd.db"),
     )?;
+    deleted::delete_notes(cluster)?;
     worker.machine.sh(CUT_API)?;
     workload::fails_over(cluster, &worker)?;
-    cluster.arcus("repair --yes --artifact etcd-snapshot=etcd.db --accept data-loss:etcd")?;
+    cluster
+        .arcus("repair --yes --artifact etcd-snapshot=etcd.db --accept data-loss:etcd")?
+        .says("give notes/notes its files (deleted on ")?;
     cluster.refuses(&worker.machine)?;
     workload::fails_over(cluster, &worker)?;
     sleep(OVERLAP);
@@ -54,7 +59,9 @@ pub fn etcd(cluster: &Cluster<'_>) -> Result<()> {
     worker.machine.sh("pgrep -f 'of=/data/line[s]'")?;
     promises::one_writer_at_a_time(&cluster.users()?)?;
     worker.machine.sh(RESTORE_API)?;
-    cluster.arcus(APPLY).map(drop)
+    cluster.arcus(APPLY)?;
+    deleted::notes_are_back(cluster)?;
+    deleted::delete_notes(cluster)
 }
 
 /// Reinstalls all machines. Returns the command for the restore.
