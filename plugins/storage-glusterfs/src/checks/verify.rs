@@ -27,6 +27,7 @@ probes! {
         uuid: Observed<Option<String>> = identity::ask_uuid(),
         version: Observed<Option<String>> = probe::package(PACKAGE),
         description: Observed<Description> = Description::ask(),
+        is_too_old_for_reserve: bool = room::ask_too_old(),
         mounts: Observed<Vec<Mounted>> = probe::mounts(),
         has_unlisted_disks: bool = server::has_unlisted_disks(cluster),
         watchdog: Option<Watchdog> = cluster.fast_failover.then(Watchdog::ask),
@@ -199,7 +200,9 @@ fn verify_volumes(
         })
         .unzip();
     fences::verify_last_write(&layouts[0], &volumes, checks);
-    space::verify_reserve(&cluster.config, &volumes, checks);
+    if !seen.of(speaker).is_too_old_for_reserve {
+        space::verify_reserve(&cluster.config, &volumes, checks);
+    }
     for (layout, copies) in existing
         .iter()
         .zip(copies::ask(cluster, &existing, speaker))

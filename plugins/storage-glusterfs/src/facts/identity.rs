@@ -32,6 +32,13 @@ pub fn uuid(info: &FileFact) -> Option<String> {
     Some(uuid)
 }
 
+/// Reads the pool's `op-version` from the answer to [`ask`]. It does not rise when GlusterFS is updated.
+pub fn level(info: &FileFact) -> Option<u32> {
+    let text = info.text();
+    let level = parse::assignments(&text, "operating-version").last()?;
+    level.parse().ok()
+}
+
 /// Names of storage nodes, by UUID and by host name or address.
 #[derive(Debug, Default)]
 pub struct Identity {

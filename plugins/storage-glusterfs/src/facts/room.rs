@@ -2,6 +2,7 @@
 
 use crate::config::Config;
 use crate::config::layout::{Brick, Layout};
+use crate::facts::identity;
 use crate::facts::mounts::{self, covering};
 use crate::facts::volume::Volume;
 use arcus_sdk::prelude::*;
@@ -93,6 +94,14 @@ fn read(text: &str) -> Option<[u64; 3]> {
         None => value,
     };
     Some([size, block.checked_mul(free)?, reserve as u64])
+}
+
+/// Whether the pool works like a GlusterFS before 3.13, and would refuse the option.
+pub fn ask_too_old() -> Asks<bool> {
+    identity::ask().convert(|info| {
+        let level = info.known().and_then(|it| identity::level(it.as_ref()?));
+        level.is_some_and(|it| it < 31_300)
+    })
 }
 
 /// Whether the cluster file has its own reserve. GlusterFS also accepts the short name.

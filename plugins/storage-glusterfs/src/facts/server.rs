@@ -7,7 +7,7 @@ use crate::config::{Config, sets, shards};
 use crate::facts::description::Description;
 use crate::facts::pool::{self, Peer};
 use crate::facts::volume::{self, Volume, VolumeInfo};
-use crate::facts::{identity, marks, repairs, versions};
+use crate::facts::{identity, marks, repairs, room, versions};
 use arcus_sdk::prelude::*;
 
 /// glusterd's state directory. It shows whether a node is in a pool, even if glusterd does not run.
@@ -23,6 +23,7 @@ probes! {
         pub service: Observed<Option<ServiceFact>> = probe::service(UNIT),
         pub version: Observed<Option<String>> = probe::package(versions::PACKAGE),
         pub description: Observed<Description> = Description::ask(),
+        pub is_too_old_for_reserve: bool = room::ask_too_old(),
         /// In the order of [`Layout::on`].
         pub bricks: Vec<Place> = Vec::from_iter(layout.on(node).map(|it| Place::ask(layout, it))),
         /// Marks of gluster on bricks, and on directories above them.

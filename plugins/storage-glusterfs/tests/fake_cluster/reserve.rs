@@ -95,6 +95,18 @@ fn a_volume_of_release_5_gets_no_reserve_that_could_stop_it() {
 }
 
 #[test]
+fn a_pool_from_before_the_option_is_not_asked_for_it() {
+    let mut lab = converged();
+    set_by_hand(&lab, None);
+    for node in ["storage01", "storage02"] {
+        let (path, mut world) = ("/var/lib/glusterd/glusterd.info", lab.world());
+        let info = world.text(node, path).unwrap().replace("=100000", "=31202");
+        world.write(node, path, info);
+    }
+    assert!(lab.apply().performed().is_empty() && lab.bad_checks().is_empty());
+}
+
+#[test]
 fn the_operators_own_reserve_stays() {
     let mut lab = converged();
     set_by_hand(&lab, Some("2"));

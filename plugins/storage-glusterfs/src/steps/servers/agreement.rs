@@ -268,13 +268,10 @@ pub fn is_packed(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
                 .map(|it| (node, it)),
         );
     }
-    let info = case.file(identity::INFO)?.as_ref().map(|it| it.text());
-    let level = info.and_then(|it| {
-        parse::assignments(&it, "operating-version")
-            .last()?
-            .parse::<u32>()
-            .ok()
-    });
+    let level = case
+        .file(identity::INFO)?
+        .as_ref()
+        .and_then(identity::level);
     let needed = level.unwrap_or_default() / 10_000;
     for (node, major) in majors
         .into_iter()

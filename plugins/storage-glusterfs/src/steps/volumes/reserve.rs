@@ -38,7 +38,8 @@ pub fn keep(
         plan.warn(describe(room).help("run `arcus repair` first, which releases a reserve"));
     }
     let is_tight = |it| room::is_almost_full(it, &first.place(it).0.mounts);
-    if room::is_chosen(&cluster.config) || first.layout.bricks.iter().any(is_tight) {
+    let is_too_old = first.servers.iter().any(|it| it.is_too_old_for_reserve);
+    if is_too_old || room::is_chosen(&cluster.config) || first.layout.bricks.iter().any(is_tight) {
         return;
     }
     let (all_answer, mut last) = (
