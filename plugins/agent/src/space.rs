@@ -197,7 +197,7 @@ pub struct Stored {
 }
 
 impl Stored {
-    /// `None`: the API or the storage does not answer, which other repairs may mend.
+    /// `None`: the API or the storage does not answer, which other repairs may solve.
     pub fn look(cluster: &Cluster<Config>, leader: &Node) -> Option<Self> {
         let shared = &arcus_sdk::shared::attached(cluster)?.path;
         let mut volumes = cluster

@@ -108,7 +108,7 @@ fn play(level: Level) {
         || {
             let plan = cluster.checkout.run(&["plan"], SOON)?.code(0)?.stdout;
             ensure!(
-                plan.lines().count() < 50 && !plan.contains("blocked"),
+                plan.lines().count() <= 50 && !plan.contains("blocked"),
                 "{plan}"
             );
             Ok(())

@@ -99,7 +99,7 @@ async fn show_and_apply(
     session.pause();
     console.report("plan", &saved::as_json(preview));
     if preview.is_empty() && preview.blocked.is_empty() {
-        // They name what a repair cannot mend.
+        // They name what a repair cannot solve.
         if preview.mode == PlanMode::Repair && !preview.warnings.is_empty() {
             console.say(output::plan::all_warnings(preview, context.err()));
         }

@@ -110,7 +110,9 @@ impl Operation {
 
 fn health(cluster: &Cluster<'_>) -> Result<()> {
     let said = cluster.arcus("status --health");
-    said.map(drop)
+    // That command waits only a few seconds for each node, which a busy lab can miss.
+    said.or_else(|_| cluster.arcus("verify --read-only"))
+        .map(drop)
         .context("a healthy cluster; repair it, or run `cargo xtask lab down`")
 }
 

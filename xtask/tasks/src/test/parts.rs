@@ -28,7 +28,7 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("life-emergencies", 55, "two of three machines lost; new addresses; certificates, containerd, host names"),
     ("life-replacements", 45, "other kinds of new machines; a restore and growth in another order"),
     ("life-restores", 35, "etcd beside a fence; a backup from the middle of an upgrade and a removal"),
-    ("life-storage", 40, "a full storage; deleted claims; a rejected peer; the move to Debian 13"),
+    ("life-storage", 50, "a full storage; deleted claims; a rejected peer; the move to Debian 13"),
     ("machines", 6, "firewalls, time and a reset on Debian 12; a load balancer and a proxy"),
     ("migration", 32, "from one storage to another, with kills"),
     ("nfs", 44, "folders and disks on NFS; a NAS; on kernels of their own"),

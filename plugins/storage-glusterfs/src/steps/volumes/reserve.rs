@@ -52,7 +52,7 @@ pub fn keep(
             let name = &state.layout.volume;
             let words = ["set", name, RESERVE, KEPT];
             let step = volumes::change(state, "reserve", &words, "the volume has a reserve", plan)
-                .title(format!("keep {KEPT} % of the space of {name} as a reserve"));
+                .title(format!("keep {KEPT} % of the storage as a reserve"));
             last = Some(step.after(before).after(&last));
         }
     }
