@@ -32,7 +32,8 @@ pub fn same_addresses(cluster: &Cluster<'_>) -> Result<()> {
         .says("the last backup that")?
         .says("will be reinstalled")?;
     cluster.kill_at(&repair, "start etcd with its own data")?;
-    cluster.kill_at(&repair, "wait until every brick is online")?;
+    // The first volume has its new bricks by now. Its few files can be healed before the wait for that begins.
+    cluster.kill_at(&repair, "reset the brick /data/brick-shards")?;
     survivor.machine.sh("pkill -KILL -x glusterfsd")?;
     let written = survivor
         .machine
