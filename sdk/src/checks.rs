@@ -10,6 +10,7 @@ use arcus_contract::types::{Node, Problem};
 pub struct Finding {
     outcome: Outcome,
     detail: String,
+    remedy: Option<String>,
 }
 
 impl Finding {
@@ -18,9 +19,19 @@ impl Finding {
     #[must_use]
     pub fn pending_for(self, seconds: Option<u32>) -> Self {
         match (&self.outcome, seconds) {
-            (Outcome::Failed, Some(seconds)) => pending(seconds, self.detail),
+            (Outcome::Failed, Some(seconds)) => Self {
+                outcome: Outcome::Pending(seconds),
+                ..self
+            },
             _ => self,
         }
+    }
+
+    /// The next step for this cause, instead of the `remedy` of the manifest. Its commands have real names and paths.
+    #[must_use]
+    pub fn help(mut self, remedy: impl Into<String>) -> Self {
+        self.remedy = Some(remedy.into());
+        self
     }
 }
 
@@ -37,6 +48,7 @@ fn finding(outcome: Outcome, detail: impl Into<String>) -> Finding {
     Finding {
         outcome,
         detail: detail.into(),
+        remedy: None,
     }
 }
 /// The check passes. `detail` says what was observed.
@@ -151,6 +163,7 @@ impl Checking<'_> {
             node,
             outcome: finding.outcome,
             detail: finding.detail,
+            remedy: finding.remedy,
         });
     }
     /// Sets the outcome from a fact. Without a fact the outcome is unknown.

@@ -29,6 +29,7 @@
 //! may start its unit before it is configured; a run can stop after any step; a node may not answer; jobs continue
 //! without a connection; a mount hides the files below it; time passes only during waits.
 
+mod advice;
 mod answer;
 mod direct;
 mod edits;
@@ -45,6 +46,7 @@ mod report;
 pub mod subject;
 mod world;
 
+pub use advice::Advice;
 pub use edits::every_edit_is_applied_or_refused;
 pub use expect::{with_nodes, with_pointers};
 pub use fixture::Fixture;

@@ -107,6 +107,7 @@ mod goal;
 #[doc(hidden)]
 pub mod guest;
 mod host;
+pub mod inodes;
 pub mod kernel;
 pub mod milestone;
 pub mod net;

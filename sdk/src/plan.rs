@@ -645,6 +645,14 @@ impl Planned {
         })
     }
 
+    /// Defers this step to a later round, unless `is_met`. `what` ends the sentence "known after".
+    pub fn later_unless(self, is_met: bool, what: &str) -> Self {
+        match is_met {
+            true => self,
+            false => self.known::<()>(&Observed::Unknown(problem("plan.later", what))),
+        }
+    }
+
     /// Packages only: installs exactly this version.
     pub fn version(self, version: impl Into<String>) -> Self {
         let version = version.into();

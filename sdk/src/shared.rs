@@ -1,6 +1,8 @@
 //! The shared directory on its nodes: its mount after a reboot, who reaches its servers, and how a node leaves the cluster.
 
-use crate::{Case, Checks, Cluster, Finding, GoalResult, Plan, failed, met, passed, probe, unmet};
+use crate::{
+    Case, Checks, Cluster, Finding, GoalResult, Plan, failed, inodes, met, passed, probe, unmet,
+};
 use arcus_contract::facts::{FileUser, Mounted};
 use arcus_contract::inputs::{SharedDirectory, StorageOffer};
 use arcus_contract::types::Node;
@@ -100,6 +102,17 @@ pub fn health<C>(
     }
     if let Some(space) = space {
         checks.of_cluster("space").is(space);
+    }
+}
+
+/// Adds the check `inodes` for the shared directory, as the first of these nodes that answers sees it. See [`crate::inodes`].
+pub fn check_inodes<C>(cluster: &Cluster<C>, nodes: &[&Node], checks: &mut Checks) {
+    let Some(SharedDirectory { path, .. }) = attached(cluster) else {
+        return;
+    };
+    let seen = cluster.ask_each(nodes.iter().copied().take(3), inodes::ask(path));
+    if let Some(finding) = seen.iter().find_map(|(_, it)| inodes::finding(path, it)) {
+        checks.of_cluster("inodes").is(finding);
     }
 }
 

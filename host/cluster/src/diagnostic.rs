@@ -3,8 +3,9 @@
 use std::collections::HashSet;
 use std::fmt;
 
-use crate::pointer;
+use crate::passwords::{password_start, without_logins};
 use crate::source::{Source, Span};
+use crate::{pointer, wording};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -64,7 +65,7 @@ impl Diagnostic {
         Self {
             code: code.to_owned(),
             severity: Severity::Error,
-            message: message.into(),
+            message: without_logins(&message.into()),
             help: None,
             pointer: String::new(),
             span: None,
@@ -77,7 +78,7 @@ impl Diagnostic {
     /// Adds what the operator can do.
     #[must_use]
     pub fn help(mut self, help: impl Into<String>) -> Self {
-        self.help = Some(help.into());
+        self.help = Some(without_logins(&help.into()));
         self
     }
 
@@ -113,7 +114,19 @@ impl Diagnostic {
     /// Sets its position in the source.
     #[must_use]
     pub(crate) fn at(mut self, bytes: std::ops::Range<usize>) -> Self {
-        self.span = Some(self.source.span(bytes));
+        let span = self.source.span(bytes);
+        self.span = Some(span);
+        let text = self.source.text();
+        let start = text[..span.offset].rfind('\n').map_or(0, |it| it + 1);
+        let (value, end) = (&text[span.offset..][..span.len], span.offset + span.len);
+        // A message about a secret can quote it, such as a number that is too large.
+        let quoted = wording::quoted(value.trim_matches(['"', '\'']));
+        if self.message.contains(&quoted)
+            && password_start(&text[..start], &text[start..end])
+                .is_some_and(|it| start + it <= span.offset)
+        {
+            self.message = self.message.replace(&quoted, "`…`");
+        }
         self
     }
 }

@@ -5,12 +5,13 @@ use std::collections::HashSet;
 use arcus_plan::schema::{Rule, Schema, Type};
 use serde_json::Value;
 
-use crate::passwords::is_password;
+use crate::passwords::{is_password, is_public, without_secrets};
 use crate::pointer;
 
 /// Text in a message: shortened, on one line.
 pub fn quoted(text: &str) -> String {
     const LONGEST: usize = 40;
+    let text = without_secrets(text);
     let one_line: String = text
         .chars()
         .take(LONGEST)
@@ -73,7 +74,7 @@ pub fn found(value: &Value, at: &str) -> String {
         Value::Number(_) if is_password(at) => "a number".to_owned(),
         Value::Number(number) => format!("the number `{number}`"),
         Value::String(text) if text.is_empty() => "empty text".to_owned(),
-        Value::String(_) if is_password(at) => "other text".to_owned(),
+        Value::String(text) if is_password(at) && !is_public(text) => "other text".to_owned(),
         Value::String(text) => format!("the text {}", quoted(text)),
         Value::Array(items) if items.is_empty() => "an empty list".to_owned(),
         Value::Array(_) => "a list".to_owned(),

@@ -62,4 +62,4 @@ pub use model::mode::{Direction, PlanMode};
 pub use model::operator::Operator;
 pub use model::preview::{Diff, PlanPreview, PlannedLater, PlannedStep};
 pub use model::time::now;
-pub use model::verified::{CheckReport, NodeFacts, Verified};
+pub use model::verified::{CheckName, CheckReport, NodeFacts, Verified};

@@ -126,6 +126,7 @@ impl Plugin {
             remedy: None,
             log: None,
             health: None,
+            depends_on: Vec::new(),
         })
     }
 

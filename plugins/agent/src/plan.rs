@@ -93,13 +93,12 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     let has_old_tokens = facts.credentials.is_known_and(|it| !it.is_ok());
     for (node, installed) in nodes.iter().zip(&installed) {
         let is_new = !(agents.of(node)).is_known_and(|it| it.as_ref().is_some_and(|it| it.enabled));
-        let tokens = later_unless(is_new || !has_old_tokens, "the tokens are saved");
         let started = run(
             cluster,
             leader,
             node,
             is_new,
-            &tokens,
+            is_new || !has_old_tokens,
             [installed, &issued],
             plan,
         );
@@ -118,15 +117,6 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
         }
     }
     Ok(())
-}
-
-/// For `Planned::known`: the step waits for the round after `what`.
-pub fn later_unless(is_known: bool, what: &str) -> Observed<()> {
-    if is_known {
-        Known(())
-    } else {
-        Unknown(problem("agent.later", what))
-    }
 }
 
 /// Applies the objects, and saves the tokens on the leader. Returns the last step.
@@ -290,7 +280,7 @@ fn run(
     leader: &Node,
     node: &Node,
     is_new: bool,
-    tokens: &Observed<()>,
+    has_tokens: bool,
     after: [&Planned; 2],
     plan: &mut Plan,
 ) -> Vec<Planned> {
@@ -305,7 +295,11 @@ fn run(
         let verb = verb(unit);
         let mut before = vec![plan.file(&format!("{verb}-unit"), node, text.file(unit))];
         if let Some((_, copied)) = copy_token(unit, leader, node, plan) {
-            before.push(copied.known(tokens).after(after));
+            before.push(
+                copied
+                    .later_unless(has_tokens, "the tokens are saved")
+                    .after(after),
+            );
         }
         let mut runs = plan
             .service(&format!("run-{verb}"), node, unit)

@@ -121,7 +121,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
     let issued = (lacks_majority && !steps.is_empty()).then(|| {
         let folder = plan.directory("folder", leader, units::FOLDER, 0o755);
         let answers = lost::look(cluster, addon).known().is_some();
-        let folder = folder.known(&apply::later_unless(answers, "the API answers"));
+        let folder = folder.later_unless(answers, "the API answers");
         apply::create_accounts(cluster, addon, &folder, plan)
     });
     for node in running.iter().filter(|_| moves || !steps.is_empty()) {
@@ -239,7 +239,7 @@ fn give_up(
             (facts.stored_address(leader, node).as_ref() == Some(&node.address)).then(|| {
                 lift::step(addon, name, plan)
                     .title(format!("lift the fence of {name} for its new machine"))
-                    .known(&apply::later_unless(has_happened, what))
+                    .later_unless(has_happened, what)
             })
         };
         let old = cluster.ask_node(leader, probe::get::<Boot>(name));
@@ -271,10 +271,7 @@ fn give_up(
                 "declare that the old {name} is off, and release its volumes"
             ))
             .disrupts(Disruption::Data)
-            .known(&apply::later_unless(
-                old.known().is_some(),
-                "the API answers",
-            ));
+            .later_unless(old.known().is_some(), "the API answers");
         let is_fenced = state.is_known_and(|it| is_released(it, name));
         steps.extend(
             lift_after(is_fenced, "the old machine is fenced", plan)

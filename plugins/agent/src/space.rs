@@ -227,11 +227,7 @@ impl Stored {
 
     pub fn missing(&self) -> Vec<&Volume> {
         let names = BTreeSet::from_iter(self.names.lines());
-        let exists = |it: &str| names.contains(it) || self.space.disks.contains_key(it);
-        self.volumes
-            .iter()
-            .filter(|it| !exists(&it.folder))
-            .collect()
+        without_files(&self.volumes, &names, Some(&self.space))
     }
 
     /// Warns if the storage is almost full.
@@ -250,12 +246,28 @@ impl Stored {
     }
 }
 
-fn missing(volumes: &[Volume], exists: impl Fn(&str) -> bool) -> Finding {
-    let missing = volumes.iter().filter(|it| !exists(&it.folder));
-    match Vec::from_iter(missing.map(|it| format!("claims/{} of {}", it.folder, it.claim()))) {
-        missing if missing.is_empty() => passed(format!("{} of {0}", volumes.len())),
-        missing => pending(10, format!("missing: {}", missing.join(", "))),
-    }
+/// `names`: the folders of the shared directory. `place` has the disks.
+fn without_files<'a>(
+    volumes: &'a [Volume],
+    names: &BTreeSet<&str>,
+    place: Option<&Space>,
+) -> Vec<&'a Volume> {
+    let exists =
+        |it: &str| names.contains(it) || place.is_some_and(|own| own.disks.contains_key(it));
+    volumes.iter().filter(|it| !exists(&it.folder)).collect()
+}
+
+fn folders_finding(all: usize, missing: &[&Volume]) -> Finding {
+    let Some(first) = missing.first() else {
+        return passed(format!("{all} of {all}"));
+    };
+    let names = missing
+        .iter()
+        .map(|it| format!("claims/{} of {}", it.folder, it.claim()));
+    pending(10, format!("missing: {}", Vec::from_iter(names).join(", "))).help(format!(
+        "run `arcus repair`, which looks for the files in `deleted-claims`; `arcus restore --claim {}` takes them from the backup",
+        first.claim()
+    ))
 }
 
 fn deleted<'a>(directories: impl Iterator<Item = (&'a str, &'a Directory)>) -> Finding {
@@ -310,10 +322,10 @@ pub fn verify(
         .of_cluster("folders")
         .evaluate(folders, |_| match (listed, &place) {
             (Unknown(problem), _) | (_, Some(Unknown(problem))) => unknown(problem.message.clone()),
-            (_, Some(Known(place))) => missing(&volumes, |it| {
-                names.contains(it) || place.disks.contains_key(it)
-            }),
-            (_, None) => missing(&volumes, |it| names.contains(it)),
+            _ => {
+                let disks = place.as_ref().and_then(Observed::known);
+                folders_finding(volumes.len(), &without_files(&volumes, &names, disks))
+            }
         });
     let mut space = seen.shared.counted.as_ref().map(Space::of);
     match (&mut space, place) {

@@ -144,7 +144,10 @@ fn lost(cluster: &Cluster<Config>, state: &State, none: &str) -> Finding {
     match Vec::from_iter(lost.iter().map(|(node, lost)| lost.describe(node))).join("; ") {
         text if text.is_empty() => passed(format!("{none}{over}")),
         text if lost.iter().all(|(name, _)| is_back(name)) => pending(START_S, text),
-        text => failed(text),
+        text => failed(text).help(format!(
+            "start the node; if it stays off, run `arcus node fence {}` to move its pods",
+            lost.iter().find(|it| !is_back(it.0)).map_or("", |it| it.0)
+        )),
     }
 }
 

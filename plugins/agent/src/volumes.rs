@@ -69,8 +69,14 @@ pub fn finding(state: &State, volumes: &[Volume], small: &[String]) -> Finding {
         let claim = claim_of(volumes, &it.folder);
         format!("{claim} on {}: {}", it.node, it.cause)
     });
-    match Vec::from_iter(all).join(". ") {
-        text if failures.iter().any(|it| it.damaged) => failed(text),
+    let text = Vec::from_iter(all).join(". ");
+    if let Some(damaged) = failures.iter().find(|it| it.damaged) {
+        return failed(text).help(format!(
+            "run `arcus repair`; or take its last backup with `arcus restore --claim {}`",
+            claim_of(volumes, &damaged.folder)
+        ));
+    }
+    match text {
         text if !text.is_empty() => pending(MOUNTED_S, text),
         _ if !small.is_empty() => warned(format!(
             "{}; if a disk does not grow within minutes, start or restart its pod",

@@ -172,5 +172,13 @@ pub fn check(
     let troubles = troubles.into_iter().map(|(_, message)| message);
     let count = names.len();
     let fine = format!("{count} of {count} are valid for {WARNING_DAYS} days or more");
-    check.is(of_applications(troubles.collect(), fine));
+    let finding = of_applications(troubles.collect(), fine);
+    let has_flaw = |it: &&Site<'_>| !it.secret.is_empty() && flaws.contains_key(&it.server_name());
+    check.is(match all.iter().find(has_flaw) {
+        Some(Site { ingress, secret, .. }) => finding.help(format!(
+            "store a valid certificate with `kubectl --namespace {} create secret tls {secret} --cert FILE --key FILE --dry-run=client -o yaml | kubectl apply -f -`; with cert-manager, read `kubectl describe certificates -A`",
+            ingress.namespace
+        )),
+        None => finding,
+    });
 }

@@ -41,7 +41,10 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Prob
     }
     let mut others = objects.classes.iter().filter(|it| !conflicts::is_own(it));
     if let Some(class) = others.find(|it| it.default == "true") {
-        (checks.of_cluster("default-class")).warned(conflicts::second_default(&class.name).message);
+        let name = &class.name;
+        (checks.of_cluster("default-class")).is(warned(conflicts::second_default(name).message).help(format!(
+            "turn that off in the values of its chart, or run `kubectl annotate ingressclass {name} ingressclass.kubernetes.io/is-default-class-`"
+        )));
     }
     // All gateways read the same Secrets.
     let works = |node: &&Node| seen.gateways.state(node).is_known_and(Result::is_ok);

@@ -82,7 +82,13 @@ impl Objects {
             Some(format!("{}: {why}", name(ingress)))
         });
         let served = format!("Traefik serves {}", self.served().count());
-        checks::of_applications(troubles.collect(), served)
+        let finding = checks::of_applications(troubles.collect(), served);
+        match (self.ingresses.iter()).find(|it| self.trouble(it, is_strict).is_some()) {
+            Some(Ingress { namespace, name, .. }) => finding.help(format!(
+                "correct or delete each one, beginning with `kubectl --namespace {namespace} edit ingress {name}`"
+            )),
+            None => finding,
+        }
     }
 
     fn trouble(&self, ingress: &Ingress, is_strict: bool) -> Option<String> {

@@ -3,7 +3,8 @@
 use crate::{Config, ROLE};
 use arcus_kubernetes::api::{self, Listed};
 use arcus_kubernetes::checks::{certificates, succeeded};
-use arcus_kubernetes::machines;
+use arcus_kubernetes::vitals::{self, Vitals};
+use arcus_kubernetes::{machines, obstacles::Obstacles};
 use arcus_sdk::{Finding, prelude::*};
 
 /// Roles of the machines that run pods.
@@ -26,6 +27,7 @@ probes! {
         listed: Observed<Vec<Listed>> = probe::list::<Listed>(),
         connection: Observed<Output> = probe::query("certificate", [format!("{}/", config.api).as_str()]),
         now: Observed<Output> = probe::query("now", []),
+        vitals: Vitals = Vitals::ask(None),
     }
 }
 
@@ -56,6 +58,12 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
     if let Some((node, plane)) = seen.planes.iter().min_by_key(|(_, it)| it.view.gaps()) {
         plane.view.check(node, checks);
         (checks.of_cluster("version")).evaluate(&plane.version, |it| same_minor(config, it));
+        if let Some(node) = cluster
+            .node(node)
+            .filter(|_| plane.view.listed.known().is_some())
+        {
+            (cluster.ask_node(node, Obstacles::ask())).check(cluster, node, checks);
+        }
     }
 }
 
@@ -85,6 +93,7 @@ impl View {
         (checks.of_cluster("nodes")).evaluate(&api::answered(self.listed.as_ref()), |it| {
             it.as_ref().map_or_else(failed, |it| ready(it))
         });
+        vitals::check([&self.vitals], checks);
     }
 }
 

@@ -10,6 +10,14 @@ echo "certificate $(sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/{/^-/!p;}' /var
 file=$(sed -n 's/^resolvConf: "*\([^"]*\).*/\1/p' /var/lib/kubelet/config.yaml)
 [ -e /var/lib/kubelet/config.yaml ] || [ ! -e /run/systemd/resolve/resolv.conf ] || file=/run/systemd/resolve/resolv.conf
 grep -HE '^nameserver[[:space:]]+(127\.|::1)' "${file:-/etc/resolv.conf}" | sed 's/^/loopback /'
+# A pod gets a copy of that file when it starts.
+for pid in $(pgrep -x -f '/coredns -conf /etc/coredns/Corefile'); do
+  copy=/proc/$pid/root/etc/resolv.conf
+  grep -q 'forward \. /etc/resolv\.conf' "/proc/$pid/root/etc/coredns/Corefile" || continue
+  [ -n "$(find -H "${file:-/etc/resolv.conf}" -cnewer "$copy"; find "${file:-/etc/resolv.conf}" -cnewer "$copy")" ] || continue
+  awk '$1 != "nameserver" { next } FILENAME == ARGV[1] { own[$2]; any = 1; next } any && !($2 in own) { print "old-name-server", $2 }' \
+    "${file:-/etc/resolv.conf}" "$copy"
+done
 grep -E '^[^#[:space:]]+[[:space:]]+[^[:space:]]+[[:space:]]+swap' /etc/fstab | grep -v noauto | sed 's/^/swap /'
 # systemd also turns on what fstab does not have: partitions of the type for swap, and zram.
 systemctl show --property=Wants --property=Requires swap.target | grep -o '[^ =]*[.]swap' | sed 's/^/swap /'

@@ -1,9 +1,10 @@
-//! The quick checks of `arcus status`: one round trip, and only to the servers.
+//! The quick checks of `arcus status`: one round trip to the servers, while the cluster is healthy.
 
 use crate::config::Config;
 use crate::{certificates, verify};
 use arcus_kubernetes::api::{self, Listed};
-use arcus_kubernetes::{checks::check_all_ready, layout};
+use arcus_kubernetes::vitals::{self, Vitals};
+use arcus_kubernetes::{checks::check_all_ready, layout, pressure};
 use arcus_sdk::prelude::*;
 
 probes! {
@@ -11,6 +12,7 @@ probes! {
         /// RKE2's kubeconfig names the API server of the node itself.
         listed: Observed<Vec<Listed>> = probe::list::<Listed>(),
         certificates: Observed<Output> = probe::query("certificates", []),
+        vitals: Vitals = Vitals::ask(None),
     }
 }
 
@@ -29,6 +31,12 @@ pub fn check(cluster: &Cluster<Config>, checks: &mut Checks) {
         check_all_ready(cluster, listed, checks);
         (checks.of_cluster("etcd-members")).evaluate(listed, |it| verify::members(&servers, it));
     }
+    if let Some((node, listed)) =
+        (servers.iter()).find_map(|it| Some((it, seen.of(it).listed.known()?)))
+    {
+        pressure::check(cluster, node, listed, checks);
+    }
+    vitals::check(seen.iter().map(|(_, it)| &it.vitals), checks);
     let expiry = |it: &Facts| certificates::first_expiry(it.certificates.known()?);
     let expiries = (seen.iter()).filter_map(|(node, it)| Some((expiry(it)?, node)));
     if let Some(((time, _), node)) = expiries.min() {

@@ -9,7 +9,8 @@ use crate::{machine, paths, programs};
 use arcus_kubernetes::api::{self, Listed};
 use arcus_kubernetes::checks::{API_START_S, check_ready, reached, runs, succeeded, unlisted};
 use arcus_kubernetes::layout::{self, Endpoint, PORT};
-use arcus_kubernetes::{machines, registry::pull, test_pod::Test};
+use arcus_kubernetes::vitals::{self, Vitals};
+use arcus_kubernetes::{machines, obstacles::Obstacles, pressure, registry::pull, test_pod::Test};
 use arcus_sdk::prelude::*;
 use arcus_sdk::{Finding, files, startup_time_left};
 
@@ -33,6 +34,8 @@ survey! {
         test_pods: Option<Observed<Output>> = survey::one(state.leader, test.map(Test::start)),
         nodes: PerNode<Running> = survey::each_of(layout::all(cluster), |it| Running::ask(cluster, state, it)),
         servers: PerNode<Server> = survey::each(layout::control_planes(cluster), Server::ask(state.endpoint)),
+        vitals: Vitals = survey::one(state.leader, Vitals::ask(None)),
+        obstacles: Obstacles = survey::one(state.leader, Obstacles::ask()),
         images: Observed<Vec<pull::Images>> = survey::one(state.leader, probe::list::<pull::Images>()),
         dns: Observed<Vec<api::Name>> = survey::one(
             state.leader,
@@ -91,6 +94,11 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         images: facts.images.known().map_or(&[], Vec::as_slice),
     };
     pulls.verify(cluster, &all, checks);
+    vitals::check([&facts.vitals], checks);
+    if let Known(listed) = listed {
+        pressure::check(cluster, state.leader, listed, checks);
+        facts.obstacles.check(cluster, state.leader, checks);
+    }
     Ok(())
 }
 

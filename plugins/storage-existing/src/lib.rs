@@ -53,7 +53,9 @@ impl Plugin for Existing {
     fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         if let Some(directory) = shared::attached(cluster) {
             let is_ours = |it: &Mounted| mounting::same_source(&it.source, &cluster.config.source);
-            shared::health(cluster, &cluster.named(&directory.nodes), checks, is_ours);
+            let nodes = cluster.named(&directory.nodes);
+            shared::health(cluster, &nodes, checks, is_ours);
+            shared::check_inodes(cluster, &nodes, checks);
         }
         Ok(())
     }

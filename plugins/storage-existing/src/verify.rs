@@ -33,6 +33,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
             .on(node, "fstab")
             .evaluate(mounts, |mounts| fstab_finding(config, path, mounts));
     }
+    shared::check_inodes(cluster, &nodes, checks);
     checks.witness("shared", nodes.iter().copied(), path);
     // A server can allow writes as root for one node only.
     for node in nodes.iter().skip(1) {

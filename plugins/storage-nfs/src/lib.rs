@@ -48,6 +48,7 @@ impl Plugin for Nfs {
             // The server may have other names. Only `verify` resolves them.
             let is_ours = |it: &Mounted| mounting::server(it, &share).is_some();
             shared::health(cluster, &clients, checks, is_ours);
+            shared::check_inodes(cluster, &clients, checks);
         }
         Ok(())
     }

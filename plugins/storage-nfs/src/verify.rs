@@ -110,6 +110,8 @@ pub fn verify(cluster: &Cluster<Config>, share: &Share, checks: &mut Checks) {
         }
     }
 
+    let usable = Vec::from_iter(clients.iter().copied().filter(is_usable));
+    shared::check_inodes(cluster, &usable, checks);
     // The server sees the same files.
     let all: Vec<&Node> = clients.iter().copied().chain(local).collect();
     checks.witness("shared", all.iter().copied(), path);

@@ -202,6 +202,9 @@ pub struct Check {
     /// What was found.
     #[cfg_attr(feature = "host", component(name = "detail"))]
     pub detail: String,
+    /// The next step for this cause, with real names and paths. None: the `remedy` of the manifest.
+    #[cfg_attr(feature = "host", component(name = "remedy"))]
+    pub remedy: Option<String>,
 }
 
 /// A test of shared storage. The host writes a new file on one node, reads it on the others, and removes it. The results are

@@ -55,7 +55,19 @@ pub fn check_all_ready<C>(
         count +=
             usize::from(api::find(listed, &node.name).is_some_and(|it| it.not_ready.is_none()));
     }
-    (checks.of_cluster("ready")).passed(format!("{count} of {} ready", nodes.len()));
+    let summary = format!("{count} of {} ready", nodes.len());
+    let workers = nodes.iter().filter(|it| it.has_role(layout::WORKER));
+    let workers = Vec::from_iter(workers.filter_map(|it| api::find(listed, &it.name)));
+    checks.of_cluster("ready").is(match workers.first() {
+        Some(first) if workers.iter().all(|it| it.cordoned) => {
+            failed(format!("{summary}, but no worker accepts new pods")).help(uncordon(&first.name))
+        }
+        _ => passed(summary),
+    });
+}
+
+fn uncordon(node: &str) -> String {
+    format!("when its maintenance has ended, run `kubectl uncordon {node}`")
 }
 
 /// Whether the node is Ready. `starts`: seconds that its kubelet still has to start.
@@ -66,7 +78,9 @@ fn ready(nodes: &[Listed], node: &Node, starts: Option<u32>) -> Finding {
     match (&listed.not_ready, listed.pressure()) {
         (Some(why), _) => failed(why.clone()).pending_for(starts),
         (None, Some(why)) => failed(format!("{why}, so Kubernetes stops pods there")),
-        (None, None) if listed.cordoned => warned("Ready, but it accepts no new pods"),
+        (None, None) if listed.cordoned => {
+            warned("Ready, but it accepts no new pods").help(uncordon(&node.name))
+        }
         (None, None) => passed(format!("Ready, {}", listed.version)),
     }
 }
@@ -118,8 +132,12 @@ pub fn unlisted<C>(cluster: &Cluster<C>, nodes: &[Listed]) -> Finding {
     match names.is_empty() {
         true => passed(format!("all {} are in the cluster file", nodes.len())),
         false => warned(format!(
-            "not in the cluster file: {}; add them, or run `kubectl delete node`",
+            "not in the cluster file: {}",
             names.join(", ")
+        ))
+        .help(format!(
+            "add them to the cluster file; if their machines are gone, run `kubectl delete node {}`",
+            names.join(" ")
         )),
     }
 }

@@ -132,6 +132,8 @@ pub fn pods(world: &mut World, run: &Invocation) -> Option<Output> {
         (_, Some("# storage-from-pod")) => run.prints(own("open storage").unwrap_or_default()),
         (_, Some("# pull")) => pull(&own("registries").unwrap_or_default(), run),
         (_, Some("# dead-mounts")) => run.prints(own("dead mounts").unwrap_or_default()),
+        (_, Some("# usage")) => run.prints(world.memory.get("usage").cloned().unwrap_or_default()),
+        (["date", "+%s"], _) => run.prints(format!("{}\n", world.now)),
         ([.., "logs", _] | [.., "job", "arcus-verify", _, _], _) => run.prints(""),
         _ => return None,
     })

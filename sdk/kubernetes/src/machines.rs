@@ -109,6 +109,7 @@ fn disk(mounts: &[Mounted]) -> Finding {
         .max_by_key(|mount| used(mount));
     match fullest {
         None => unknown("no file system has a size"),
+        Some(mount) if used(mount) == 100 => failed(format!("{} is full", mount.target)),
         Some(mount) if used(mount) > FULL => warned(format!(
             "{} is {} % full; from 85 % on, Kubernetes deletes images, and then stops pods: free space, or enlarge it",
             mount.target,

@@ -96,16 +96,34 @@ pub struct Title {
     /// does not need this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub preflight: bool,
-    /// What to do if the check fails: a next step that works. The SDK's tests try one that begins with "run `arcus apply`".
+    /// What to do if the check fails: a next step that works. `NODE` stands for the node of the check. The SDK's tests
+    /// try one that begins with "run `arcus apply`".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remedy: Option<String>,
-    /// A systemd unit. If the check fails on a node, Arcus shows the last line that this unit logged there.
+    /// A systemd unit. If the check fails on a node, Arcus shows the line of its log there that says why it has failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log: Option<String>,
     /// The check is quick and only reads, so the function `health` may return it. The value names its line in
     /// `arcus status`: `nodes`, `etcd`, `address`, `storage`, `volumes`, `backup`, `certificates`, or another word. Needs `remedy`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health: Option<String>,
+    /// Checks whose failure makes this one fail too: `ID` in this plugin, or `CONCERN/ID`. Arcus then shows only the cause.
+    #[serde(default, rename = "depends-on", skip_serializing_if = "Vec::is_empty")]
+    pub depends_on: Vec<String>,
+}
+
+impl Title {
+    /// The next step for a check on this node. `own`: the remedy that the check has returned.
+    pub fn advice(&self, own: Option<&str>, node: Option<&str>) -> Option<String> {
+        let general = || {
+            Some(
+                self.remedy
+                    .as_ref()?
+                    .replace("NODE", node.unwrap_or("NODE")),
+            )
+        };
+        own.map(String::from).or_else(general)
+    }
 }
 
 /// What people check by hand when they accept a cluster, with the checks that prove it. Checks that the cluster does not
@@ -574,6 +592,18 @@ impl Manifest {
             {
                 let reason =
                     format!("`health` of {id:?} must be a lower-case word, and needs `remedy`");
+                return wrong("checks", reason);
+            }
+            let exists = |name: &&String| match name.split_once('/') {
+                Some((concern, id)) => {
+                    serde_json::from_value::<Concern>(concern.into()).is_ok() && !id.is_empty()
+                }
+                None => *name != id && self.checks.contains_key(*name),
+            };
+            if let Some(name) = title.depends_on.iter().find(|it| !exists(it)) {
+                let reason = format!(
+                    "{id:?} depends on {name:?}, which is neither another of its checks nor `CONCERN/ID`"
+                );
                 return wrong("checks", reason);
             }
         }

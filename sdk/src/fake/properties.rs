@@ -430,7 +430,7 @@ fn assert_noticed<P: Subject>(lab: &mut Lab<P>, what: &str) {
         lab.name()
     );
     let titles = lab.fixture().manifest.checks.clone();
-    let remedy = |check: &Check| titles.get(&check.id)?.remedy.as_ref();
+    let remedy = |check: &Check| titles.get(&check.id)?.advice(check.remedy.as_deref(), None);
     let names_apply =
         |check: &Check| remedy(check).is_some_and(|remedy| remedy.starts_with("run `arcus apply`"));
     let Some(first) = checks
@@ -440,7 +440,7 @@ fn assert_noticed<P: Subject>(lab: &mut Lab<P>, what: &str) {
         return;
     };
     // Another check can name something that the operator must do first.
-    let comes_later = |remedy: &String| {
+    let comes_later = |remedy: String| {
         remedy.contains("then `arcus apply`") || remedy.contains("then run `arcus apply`")
     };
     let mut bad = checks.iter().filter(|check| !is_good(check));

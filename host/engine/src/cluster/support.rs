@@ -16,6 +16,7 @@ pub struct Ended {
 impl Ended {
     pub fn check(&self) -> Check {
         Check {
+            remedy: None,
             id: "maintained".into(),
             node: None,
             outcome: Outcome::Warned,

@@ -14,8 +14,9 @@ use crate::cluster::on_nodes::refuse_unreadable;
 use crate::cluster::plugins::PluginInstance;
 use crate::cluster::site::Site;
 use crate::commands::verify::batches::Batches;
-use crate::commands::verify::causes::{add_logs, blame};
+use crate::commands::verify::causes::{blame, trace};
 use crate::commands::verify::checks::report;
+use crate::commands::verify::logs::add_logs;
 use crate::model::error::{ErrorDetail, Fault};
 use crate::model::health::Health;
 use crate::model::verified::CheckReport;
@@ -45,6 +46,7 @@ pub async fn health(site: &Site) -> Result<Health, Fault> {
     }
     let members = silent.keys().filter_map(|node| site.cluster.node(node));
     blame(&mut checks, members.map(|member| &member.node));
+    trace(site, &mut checks);
     add_logs(site, &mut checks).await;
 
     let mut lines = BTreeMap::<String, Vec<CheckReport>>::new();

@@ -5,6 +5,7 @@ pub mod causes;
 pub mod checks;
 mod deadlines;
 pub mod facts;
+pub mod logs;
 mod witness;
 
 use std::time::{Duration, Instant};
@@ -20,10 +21,11 @@ use crate::cluster::site::Site;
 use crate::cluster::support;
 use crate::commands::preflight::new_nodes;
 use crate::commands::verify::batches::Batches;
-use crate::commands::verify::causes::{add_logs, blame};
+use crate::commands::verify::causes::{blame, trace};
 use crate::commands::verify::checks::{deny_untitled, mark_defaults, report};
 use crate::commands::verify::deadlines::{CheckKey, Deadlines};
 use crate::commands::verify::facts::{asset, node_facts};
+use crate::commands::verify::logs::add_logs;
 use crate::commands::verify::witness::witness_all;
 use crate::local::verification;
 use crate::model::error::{Fault, Kind};
@@ -62,7 +64,7 @@ pub async fn verify(site: &Site, options: VerifyOptions) -> Result<Verified, Fau
                     .iter()
                     .filter(|check| check.result == "pending")
                     .collect();
-                if let Some(check) = pending.first() {
+                if let Some(check) = pending.iter().min_by_key(|it| it.is_consequence()) {
                     site.emit(Event::Waiting(format!(
                         "{} pending checks, at most {} s: {}: {}",
                         pending.len(),
@@ -136,6 +138,7 @@ async fn verify_once(
             .filter_map(|node| site.cluster.node(node))
             .map(|member| &member.node),
     );
+    trace(site, &mut checks);
     // Waiting does not bring a node back.
     waits.retain(|((plugin, id, node), _)| {
         let is_same =

@@ -47,18 +47,36 @@ pub struct CheckReport {
     pub result: String,
     /// The value seen.
     pub detail: String,
-    /// What to do about a failure or a warning, from the plugin's manifest.
+    /// What to do about a failure or a warning.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remedy: Option<String>,
-    /// The last line that the program of a failed check logged.
+    /// The line of a program's log that explains the failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log: Option<String>,
     /// A node that was not reached, if that explains the result.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
+    /// A check that this one depends on, if its failure explains the result.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follows_from: Option<CheckName>,
     /// It only warns that a setting is off, and the newest edition would turn that on.
     #[serde(skip)]
     pub needs_edition: bool,
+}
+
+/// Tells a check from all others.
+#[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct CheckName {
+    pub plugin: String,
+    pub id: String,
+    pub node: Option<String>,
+}
+
+impl CheckReport {
+    /// Whether a node that was not reached, or another check, explains the result.
+    pub fn is_consequence(&self) -> bool {
+        self.cause.is_some() || self.follows_from.is_some()
+    }
 }
 
 impl Verified {

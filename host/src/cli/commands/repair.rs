@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use arcus_engine::{Fault, PlanMode, PlanPreview};
+use arcus_engine::{Fault, Health, HealthResult, PlanMode, PlanPreview};
 
 use crate::cli::args::ApplyFlags;
+use crate::cli::safe::Safe;
 use crate::cli::session::ClusterSession;
 use crate::cli::{Context, commands, output, prompts, saved};
 use crate::safe;
@@ -13,11 +14,27 @@ pub async fn run(context: &Context, flags: &ApplyFlags) -> Result<(), Fault> {
     prompts::check_risks(&flags.accept)?;
     let session = ClusterSession::open(context).await?;
     let result = repair(context, flags, &session).await;
+    let health = match result {
+        Ok(Ran::NoChanges) => session.read_only(session.engine.health(None)).await.ok(),
+        _ => None,
+    };
     commands::apply::end(context, &session).await;
     if result? == Ran::NoChanges {
-        context.console.data(safe!("nothing to repair"));
+        context.console.data(unsolved(health, context));
     }
     Ok(())
+}
+
+/// What `repair` says if it has no step.
+fn unsolved(health: Option<Health>, context: &Context) -> Safe {
+    let Some(health) = health.filter(|it| it.result > HealthResult::Warned) else {
+        return safe!("nothing to repair");
+    };
+    context.console.report("health", &health);
+    let mut text =
+        safe!("nothing to repair, but the cluster is not healthy; this needs another step:\n");
+    text.push(&output::health::problems(&health, context.out()));
+    text
 }
 
 /// One repair can uncover the next: only a running API shows which kubelets need a certificate. Each gets its own plan.

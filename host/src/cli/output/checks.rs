@@ -34,30 +34,38 @@ pub fn checks(verified: &Verified, relaxed: &[String], view: View) -> Safe {
     let mut rows = rows(
         others.into_iter().chain(&off).filter(|check| {
             view.details
-                || check.id == WEB_ADDRESS && check.cause.is_none()
-                || (check.result != "passed" && !is_relaxed(check) && check.cause.is_none())
+                || check.id == WEB_ADDRESS && !check.is_consequence()
+                || (check.result != "passed" && !is_relaxed(check) && !check.is_consequence())
         }),
         view,
     );
     rows.sort_by_key(|row| position(&row.first.result));
     let mut text = missing(&verified.missing, view);
-    let consequences = verified
-        .checks
-        .iter()
-        .filter(|check| check.cause.is_some())
-        .count();
-    if consequences > 0 && !view.details {
-        text.line(&safe!(
-            "  because of that, {} did not pass (-v)",
-            count(consequences, "check", "checks")
-        ));
-    }
+    let line = consequences(verified.checks.iter(), view);
+    // It stands below the causes. With a node that was not reached, that is usually the only one.
+    let (above, below) = match verified.missing.is_empty() {
+        true => (Safe::new(), line),
+        false => (line, Safe::new()),
+    };
+    text.push(&above);
     for row in rows {
         text.push(&row.shown(view));
     }
+    text.push(&below);
     text.push(&super::plan::relaxed(relaxed, view));
     text.line(&summary(verified, view));
     text
+}
+
+/// One line that counts the checks that a cause explains. Empty if there are none, or if they are shown.
+pub fn consequences<'a>(checks: impl Iterator<Item = &'a CheckReport>, view: View) -> Safe {
+    match checks.filter(|it| it.is_consequence()).count() {
+        number if number == 0 || view.details => Safe::new(),
+        number => safe!(
+            "  because of that, {} did not pass (-v)\n",
+            count(number, "check", "checks")
+        ),
+    }
 }
 
 /// The text of each row of these checks, the worst first.
@@ -342,6 +350,25 @@ mod tests {
             checks(&Verified::default(), &[], View::PAGE).as_str(),
             "0 checks, which counts as a failure\n"
         );
+    }
+
+    #[test]
+    fn the_consequences_of_a_check_share_one_line() {
+        let follows = |id| CheckReport {
+            follows_from: Some(arcus_engine::CheckName::default()),
+            ..check(id, Some("k3"), "failed", "a symptom")
+        };
+        let cause = check("runtime", Some("k3"), "failed", "stopped");
+        let verified = Verified {
+            checks: vec![follows("pod"), cause, follows("ready")],
+            ..Verified::default()
+        };
+        let text = |view| checks(&verified, &[], view).as_str().to_owned();
+        assert_eq!(
+            text(View::PAGE),
+            "failed  The runtime: k3\n        stopped\n  because of that, 2 checks did not pass (-v)\n3 checks, 3 failed\n"
+        );
+        assert_eq!(text(View::DETAILS).matches("a symptom").count(), 2);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use arcus_engine::{Health, HealthResult};
 
 use crate::cli::output::View;
-use crate::cli::output::checks::worst_first;
+use crate::cli::output::checks::{consequences, worst_first};
 use crate::cli::output::fault::missing;
 use crate::cli::output::wrap::paragraph;
 use crate::cli::safe::Safe;
@@ -46,11 +46,11 @@ pub fn health(cluster: &str, health: &Health, view: View) -> Safe {
     text
 }
 
-/// Without `-v`, leaves out what follows from a node that was not reached: the next step is to bring that node back.
-fn problems(health: &Health, view: View) -> Safe {
-    let checks = health.lines.iter().flat_map(|line| &line.checks);
+/// Without `-v`, shows only the causes: nodes that were not reached, and checks that follow from nothing else.
+pub fn problems(health: &Health, view: View) -> Safe {
+    let all = health.lines.iter().flat_map(|line| &line.checks);
     let mut checks =
-        checks.filter(|it| view.details || it.result != "passed" && it.cause.is_none());
+        (all.clone()).filter(|it| view.details || it.result != "passed" && !it.is_consequence());
     let rows = worst_first(checks.clone(), view);
     let shown = if view.details { rows.len() } else { PROBLEMS };
     let mut text = missing(&health.missing, view);
@@ -60,6 +60,7 @@ fn problems(health: &Health, view: View) -> Safe {
     if rows.len() > shown {
         text.line(&safe!("and {} more (-v)", rows.len() - shown));
     }
+    text.push(&consequences(all, view));
     if checks.any(|check| check.result == "unknown") {
         let help = "`arcus verify --read-only` waits longer for results";
         text.push(&paragraph(&view.paint.cyan("help:"), help, 6, view));

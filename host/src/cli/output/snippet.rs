@@ -172,7 +172,11 @@ impl View {
                 .iter()
                 .any(|span| span.line.abs_diff(number) <= CONTEXT);
             if near {
-                let window = window(line, start, in_line.first().map(|(_, span)| span.offset));
+                let window = window(
+                    &source.text()[..start],
+                    line,
+                    in_line.first().map(|(_, span)| span.offset),
+                );
                 let found = escape_window(line, start, &window, &in_line, &mut text);
                 for (range, (index, _)) in found.into_iter().zip(&in_line) {
                     ranges[*index] = Some(range);
@@ -194,9 +198,9 @@ impl View {
     }
 }
 
-/// The range of bytes of a line that is shown. It ends before a password. `start` is the offset of the line in the file.
-fn window(line: &str, start: usize, around: Option<usize>) -> Range<usize> {
-    let line = password_start(line).map_or(line, |end| &line[..end]);
+/// The range of bytes of a line that is shown. It ends before a password. `above`: the text before the line.
+fn window(above: &str, line: &str, around: Option<usize>) -> Range<usize> {
+    let line = password_start(above, line).map_or(line, |end| &line[..end]);
     let characters: Vec<usize> = line
         .char_indices()
         .map(|(at, _)| at)
@@ -207,7 +211,7 @@ fn window(line: &str, start: usize, around: Option<usize>) -> Range<usize> {
         return 0..line.len();
     }
     let around = around.map_or(0, |offset| {
-        characters.partition_point(|at| *at < offset.saturating_sub(start))
+        characters.partition_point(|at| *at < offset.saturating_sub(above.len()))
     });
     let from = around.saturating_sub(BEFORE).min(count - WINDOW);
     characters[from]..characters[from + WINDOW]

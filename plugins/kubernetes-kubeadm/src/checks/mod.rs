@@ -14,8 +14,11 @@ use crate::config::Config;
 use crate::config::layout::{self, Endpoint};
 use crate::facts::state::State;
 use arcus_kubernetes::checks::unlisted;
+use arcus_kubernetes::obstacles::Obstacles;
+use arcus_kubernetes::pressure;
 use arcus_kubernetes::registry::pull;
 use arcus_kubernetes::test_pod::Test;
+use arcus_kubernetes::vitals::{self, Vitals};
 use arcus_sdk::prelude::*;
 
 survey! {
@@ -27,6 +30,8 @@ survey! {
         planes: PerNode<control_plane::Facts> =
             survey::each_of(layout::control_planes(cluster), |it| control_plane::Facts::ask(cluster, it)),
         addons: addons::Facts = survey::one(state.leader, addons::Facts::ask(&cluster.config)),
+        vitals: Vitals = survey::one(state.leader, Vitals::ask(None)),
+        obstacles: Obstacles = survey::one(state.leader, Obstacles::ask()),
         images: Observed<Vec<pull::Images>> = survey::one(state.leader, probe::list::<pull::Images>()),
         benchmark: PerNode<Observed<Output>> = survey::each(layout::all(cluster), probe::query("hardening", [])),
     }
@@ -71,6 +76,11 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     check_pulls(cluster, state, &facts.images, checks);
     benchmark::verify(cluster, &facts.benchmark, checks);
     addons::verify(cluster, state, facts.addons, checks);
+    vitals::check([&facts.vitals], checks);
+    if let Known(listed) = &state.listed {
+        pressure::check(cluster, state.leader, listed, checks);
+        facts.obstacles.check(cluster, state.leader, checks);
+    }
     (checks.of_cluster("unlisted")).evaluate(&state.listed, |it| unlisted(cluster, it));
     control_plane::check_snapshot(cluster, state, checks);
     Ok(())

@@ -77,11 +77,11 @@ pub fn check_services(
     checks: &mut Checks,
 ) {
     let images = facts.images.as_ref().map(|it| ("images", IMAGES_UNIT, it));
-    let always = [
-        ("containerd", CONTAINERD_UNIT, &facts.containerd),
-        ("kubelet", KUBELET_UNIT, &facts.kubelet),
-    ];
-    for (id, unit, service) in always.into_iter().chain(images) {
+    (checks.on(node, "containerd")).evaluate(&facts.containerd, |it| {
+        runtime(it.as_ref(), &state.report(node))
+    });
+    let kubelet = ("kubelet", KUBELET_UNIT, &facts.kubelet);
+    for (id, unit, service) in [kubelet].into_iter().chain(images) {
         (checks.on(node, id)).evaluate(service, |it| runs(unit, it.as_ref()));
     }
     checks.on(node, "api-reached").evaluate(&facts.api, |it| {
@@ -98,6 +98,14 @@ pub fn check_services(
     }
 }
 
+/// The check `containerd`.
+pub fn runtime(service: Option<&ServiceFact>, report: &NodeReport) -> Finding {
+    match report.damaged_runtime() {
+        Some(said) => failed(format!("its database is damaged: {said}")).help("run `arcus repair`"),
+        None => runs(CONTAINERD_UNIT, service),
+    }
+}
+
 /// Checks what no service and no condition of the node shows.
 pub fn check_report(
     cluster: &Cluster<Config>,
@@ -109,6 +117,12 @@ pub fn check_report(
     checks
         .on(node, "resolver")
         .evaluate(seen, preflight::resolver);
+    (checks.on(node, "outside-names")).evaluate(seen, |_| match report.old_name_server() {
+        Some(old) => failed(format!(
+            "CoreDNS still asks {old}, which the node no longer uses, so pods can fail to find outside names"
+        )),
+        None => passed("those of the node"),
+    });
     checks
         .on(node, "service-rules")
         .evaluate(seen, |_| match report.lacks_rules() {

@@ -98,6 +98,12 @@ impl NodeReport {
         self.first("named-after")
     }
 
+    /// A name server that CoreDNS on this node still asks, although the node has others. With a loopback address among
+    /// those, a new CoreDNS would ask itself.
+    pub fn old_name_server(&self) -> Option<&str> {
+        (self.first("old-name-server")).filter(|_| self.first("loopback").is_none())
+    }
+
     /// What containerd says about its database.
     pub fn damaged_runtime(&self) -> Option<&str> {
         self.first("damaged-runtime")

@@ -1,5 +1,6 @@
 //! Checks the mounts of the volumes.
 
+use crate::checks::links;
 use crate::config::Config;
 use crate::config::layout::Layout;
 use crate::facts::identity::Identity;
@@ -10,6 +11,7 @@ probes! {
     pub struct Attached(path: &str) {
         mounts: Observed<Vec<Mounted>> = probe::mounts(),
         directory: Observed<Option<DirectoryFact>> = probe::directory(path),
+        links: Observed<Output> = links::ask(path),
     }
 }
 
@@ -22,6 +24,12 @@ pub fn of<'a>(cluster: &'a Cluster<Config>, layout: &Layout) -> (Vec<&'a Node>, 
 pub fn ask(cluster: &Cluster<Config>, layouts: &[Layout]) -> Survey<Vec<PerNode<Attached>>> {
     let all = layouts.iter().map(|it| of(cluster, it));
     survey::all(all.map(|(nodes, path)| survey::each(nodes, Attached::ask(path))))
+}
+
+/// The node of each mount, with the answer about its connections.
+pub fn links(all: &[PerNode<Attached>]) -> impl Iterator<Item = (&str, &Observed<Output>)> {
+    let mounts = all.iter().flat_map(PerNode::iter);
+    mounts.map(|(node, it)| (node, &it.links))
 }
 
 pub fn verify(

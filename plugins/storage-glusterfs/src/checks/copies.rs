@@ -1,16 +1,30 @@
 //! Checks the processes of the bricks, healing and split-brain.
 
-use crate::config::layout::Layout;
+use crate::config::layout::{Brick, Layout, Purpose};
 use crate::config::{Config, offers, options};
 use crate::facts::identity::Identity;
 use crate::facts::volume::Listed;
 use crate::facts::{pool, status};
-use arcus_sdk::prelude::*;
+use arcus_sdk::{Finding, prelude::*};
 
 pub struct Copies {
     bricks: Observed<Output>,
     heal: Observed<Output>,
     split: Observed<Output>,
+}
+
+impl Copies {
+    /// The bricks that glusterd does not list as online.
+    pub fn down<'a>(&self, identity: &Identity, layout: &'a Layout) -> Vec<&'a Brick> {
+        let online = self
+            .bricks
+            .known()
+            .and_then(status::online)
+            .unwrap_or_default();
+        let all = layout.bricks.iter();
+        all.filter(|it| !status::runs(identity, it, &online))
+            .collect()
+    }
 }
 
 probes! {
@@ -60,11 +74,9 @@ pub fn verify(
                         Some(why) => failed(why).pending_for(starts),
                         None => passed(format!("{} of {}", online.len(), layout.bricks.len())),
                     },
-                    offline => failed(format!(
-                        "not online: {}; if the nodes run, use `arcus apply`",
-                        offline.join(", ")
-                    ))
-                    .pending_for(starts),
+                    offline => {
+                        failed(format!("not online: {}", offline.join(", "))).pending_for(starts)
+                    }
                 },
             }
         });
@@ -79,7 +91,11 @@ pub fn verify(
             Some((count, _)) => pending(
                 options::after_restore(&cluster.config),
                 status::files(count),
-            ),
+            )
+            .help(format!(
+                "bring all bricks online, with free space; `gluster volume heal {name}` on {} then starts healing at once",
+                speaker.name
+            )),
         });
     checks
         .of_cluster(layout.id("split-brain"))
@@ -87,11 +103,57 @@ pub fn verify(
             None => unknown(format!("{}: {}", speaker.name, first_line(output))),
             Some((0, silent)) if silent.is_empty() => passed("0 files"),
             Some((0, silent)) => unknown(format!("no answer from {}", silent.join(", "))),
-            Some((count, _)) => failed(format!(
-                "{}: see `gluster volume heal {name} info split-brain`",
-                status::files(count)
-            )),
+            Some(_) => split_brain(layout, output),
         });
+}
+
+/// For `arcus status`: adds `split-brain` if there is one. A long list of files to heal takes too long; `verify` waits for it.
+pub fn check_quickly(
+    cluster: &Cluster<Config>,
+    layouts: &[&Layout],
+    speaker: &Node,
+    checks: &mut Checks,
+) {
+    let asked = layouts
+        .iter()
+        .map(|it| probe::query("split-brain", [it.volume.as_str()]));
+    for (layout, answer) in layouts
+        .iter()
+        .zip(cluster.ask_node(speaker, Vec::from_iter(asked)))
+    {
+        let has_files = |it: &&Output| status::entries(it).is_some_and(|it| it.0 > 0);
+        if let Some(output) = answer.known().filter(has_files) {
+            (checks.of_cluster(layout.id("split-brain"))).is(split_brain(layout, output));
+        }
+    }
+}
+
+/// `list` has the files of each brick, by their path or as `<gfid:ID>`.
+fn split_brain(layout: &Layout, list: &Output) -> Finding {
+    let (text, mut brick, mut files) = (list.text(), "", Vec::new());
+    for line in text.lines() {
+        brick = line.strip_prefix("Brick ").unwrap_or(brick);
+        if line.starts_with(['/', '<']) && files.iter().take(99).all(|(_, it)| *it != line) {
+            files.push((brick, line));
+        }
+    }
+    let (name, Some((brick, first))) = (&layout.volume, files.first()) else {
+        return failed("the copies of some files contradict each other");
+    };
+    let more = if files.len() > 1 { " and others" } else { "" };
+    let file = first
+        .strip_prefix('<')
+        .map_or(*first, |it| it.trim_end_matches('>'));
+    let first_step = match layout.purpose {
+        Purpose::Disks => {
+            "stop the pod of the disk, and keep the same node's copy of all its shards"
+        }
+        _ => "compare its copies in the bricks, and choose one",
+    };
+    failed(format!("{first}{more} in the volume {name} cannot be read: the copies contradict each other")).help(format!(
+        "{first_step}; for example, `gluster volume heal {name} split-brain source-brick {brick} '{}'` keeps that of this brick",
+        file.replace('\'', "'\\''")
+    ))
 }
 
 /// A brick that runs, but that clients cannot find, or that no fence would close.

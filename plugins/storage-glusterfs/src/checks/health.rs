@@ -1,7 +1,7 @@
-//! The quick checks of `arcus status`. They run no command of gluster, which would wait for a node that is off.
+//! The quick checks of `arcus status`. They run a command of gluster only while all bricks serve: it would wait for a node that is off.
 
 use crate::checks::clients::{self, Attached};
-use crate::checks::space;
+use crate::checks::{copies, links, space};
 use crate::config::Config;
 use crate::config::layout::{Brick, Layout, storage};
 use crate::facts::mounts::{self, covering};
@@ -13,6 +13,7 @@ probes! {
     struct Vitals(layouts: &[Layout], node: &Node) {
         processes: Observed<Output> = probe::query("processes", []),
         mounts: Observed<Vec<Mounted>> = probe::mounts(),
+        inodes: Vec<Observed<Output>> = space::ask_inodes(&layouts[0], node),
         /// By the path of the brick.
         backlogs: BTreeMap<String, Observed<Option<DirectoryFact>>> = BTreeMap::from_iter(
             layouts.iter().flat_map(|it| it.on(node)).map(|it| (it.path.clone(), status::ask_backlog(it))),
@@ -37,13 +38,12 @@ pub fn check(cluster: &Cluster<Config>, layouts: &[Layout], checks: &mut Checks)
     let bricks = || layouts.iter().flat_map(|it| &it.bricks);
 
     let faults = Vec::from_iter(bricks().filter_map(|it| fault(it, vitals(it))));
-    let (all, copies) = (
-        bricks().count(),
-        layouts[0].replica - usize::from(layouts[0].arbiter),
-    );
+    let all = bricks().count();
+    let is_down = |it: &Brick| fault(it, vitals(it)).is_some();
+    links::check(layouts, clients::links(&mounted), is_down, checks);
     let summary = format!("{} of {all} bricks run", all - faults.len());
     checks.of_cluster("bricks").is(match faults.is_empty() {
-        true => passed(format!("{copies} copies, {summary}")),
+        true => passed(summary),
         false => failed(format!("{summary}: {}", faults.join("; "))),
     });
 
@@ -56,9 +56,16 @@ pub fn check(cluster: &Cluster<Config>, layouts: &[Layout], checks: &mut Checks)
     {
         None => {}
         Some(0) => checks.of_cluster("heal").passed("nothing to heal"),
-        Some(count) => checks
-            .of_cluster("heal")
-            .warned(status::need_healing(count)),
+        Some(count) => (checks.of_cluster("heal")).is(warned(status::need_healing(count)).help(
+            "wait, because GlusterFS heals them by itself; `arcus verify` says if it cannot",
+        )),
+    }
+    // A file in split-brain waits for healing, too.
+    let waiting = layouts
+        .iter()
+        .filter(|it| it.bricks.iter().any(|it| backlog(it) > Some(0)));
+    if let (true, Some(speaker)) = (faults.is_empty(), storage(cluster).first()) {
+        copies::check_quickly(cluster, &Vec::from_iter(waiting), speaker, checks);
     }
 
     let used = |it: &Brick| mounts::percent_used(covering(&it.path, vitals(it).mounts.known()?)?);
@@ -72,6 +79,7 @@ pub fn check(cluster: &Cluster<Config>, layouts: &[Layout], checks: &mut Checks)
         let mounts = &servers.of(node).mounts;
         (checks.on(node, "space"))
             .evaluate(mounts, |it| space::finding(&layouts[0], node, it, &full));
+        space::check_inodes(&layouts[0], node, &servers.of(node).inodes, checks);
     }
     for (layout, seen) in layouts.iter().zip(&mounted) {
         let (nodes, path) = clients::of(cluster, layout);

@@ -5,6 +5,7 @@ pub mod copies;
 pub mod drills;
 pub mod fences;
 pub mod health;
+pub mod links;
 pub mod preflight;
 pub mod space;
 pub mod verify;

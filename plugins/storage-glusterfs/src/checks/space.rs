@@ -6,7 +6,20 @@ use crate::config::layout::Layout;
 use crate::facts::mounts::{self, covering};
 use crate::facts::room::{self, Room};
 use crate::facts::volume::Volume;
-use arcus_sdk::{Finding, prelude::*};
+use arcus_sdk::{Finding, inodes, prelude::*};
+
+/// One probe for each brick of the node. All volumes are on the file systems of this one.
+pub fn ask_inodes(layout: &Layout, node: &Node) -> Vec<Ask<Output>> {
+    layout.on(node).map(|it| inodes::ask(&it.path)).collect()
+}
+
+pub fn check_inodes(layout: &Layout, node: &Node, seen: &[Observed<Output>], checks: &mut Checks) {
+    for (brick, answer) in layout.on(node).zip(seen) {
+        if let Some(finding) = inodes::finding(&brick.path, answer) {
+            checks.on(node, "inodes").is(finding);
+        }
+    }
+}
 
 /// Reports the fullest disk with a brick of the node. `full`: the bricks of all nodes that refuse writes.
 pub fn finding(layout: &Layout, node: &Node, mounts: &[Mounted], full: &[Room]) -> Finding {

@@ -2,8 +2,8 @@
 
 use crate::checks::clients::{self, Attached};
 use crate::checks::fences::{self, Watchdog};
-use crate::checks::{copies, space};
-use crate::config::layout::{Layout, Purpose, storage};
+use crate::checks::{copies, links, space};
+use crate::config::layout::{Brick, Layout, Purpose, storage};
 use crate::config::offers::UNIT;
 use crate::config::{Config, disks, options};
 use crate::facts::description::Description;
@@ -20,7 +20,7 @@ use arcus_sdk::{Finding, prelude::*, startup_time_left};
 const START_S: u64 = 20;
 
 probes! {
-    struct OnServer(cluster: &Cluster<Config>, layouts: &[Layout]) {
+    struct OnServer(cluster: &Cluster<Config>, layouts: &[Layout], node: &Node) {
         service: Observed<Option<ServiceFact>> = probe::service(UNIT),
         peers: Observed<Output> = pool::ask(),
         volumes: Vec<Observed<Output>> = Vec::from_iter(layouts.iter().map(volume::ask)),
@@ -29,6 +29,7 @@ probes! {
         description: Observed<Description> = Description::ask(),
         is_too_old_for_reserve: bool = room::ask_too_old(),
         mounts: Observed<Vec<Mounted>> = probe::mounts(),
+        inodes: Vec<Observed<Output>> = space::ask_inodes(&layouts[0], node),
         has_unlisted_disks: bool = server::has_unlisted_disks(cluster),
         watchdog: Option<Watchdog> = cluster.fast_failover.then(Watchdog::ask),
     }
@@ -36,7 +37,7 @@ probes! {
 
 survey! {
     struct Facts(cluster: &Cluster<Config>, layouts: &[Layout]) {
-        seen: PerNode<OnServer> = survey::each(storage(cluster), OnServer::ask(cluster, layouts)),
+        seen: PerNode<OnServer> = survey::each_of(storage(cluster), |it| OnServer::ask(cluster, layouts, it)),
         mounted: Vec<PerNode<Attached>> = clients::ask(cluster, layouts),
     }
 }
@@ -47,7 +48,14 @@ pub fn verify(cluster: &Cluster<Config>, layouts: &[Layout], checks: &mut Checks
     let mut identity = identify(cluster, &servers, &seen);
     let full = room::full(cluster, layouts, |node| &seen.of(node).mounts);
     verify_servers(&identity, &servers, &layouts[0], &seen, &full, checks);
-    verify_volumes(cluster, &identity, layouts, &seen, checks);
+    if let Some(down) = verify_volumes(cluster, &identity, layouts, &seen, checks) {
+        links::check(
+            layouts,
+            clients::links(&mounted),
+            |it| down.contains(&it),
+            checks,
+        );
+    }
     if seen.iter().any(|(_, it)| it.has_unlisted_disks) {
         let problem = state::unlisted_disks(config);
         checks.of_cluster("disks-volume").failed(problem.message);
@@ -89,6 +97,7 @@ fn verify_servers(
         checks.on(node, "space").evaluate(&own.mounts, |mounts| {
             space::finding(layout, node, mounts, full)
         });
+        space::check_inodes(layout, node, &own.inodes, checks);
         if let Some(watchdog) = &own.watchdog {
             fences::verify(node, watchdog, checks);
         }
@@ -97,12 +106,9 @@ fn verify_servers(
 }
 
 fn verify_agreement(servers: &[&Node], seen: &PerNode<OnServer>, checks: &mut Checks) {
-    let rejections = |node: &&&Node| {
-        let peers = seen.of(node).peers.known().and_then(pool::peers);
-        peers.iter().flatten().filter(|it| it.is_rejected()).count()
-    };
-    let worst = servers.iter().rev().max_by_key(rejections);
-    if let Some(node) = worst.filter(|it| rejections(it) > 0) {
+    let peers = |node: &Node| seen.of(node).peers.known().and_then(pool::peers);
+    let counts = (servers.iter()).map(|it| (*it, pool::rejections(&peers(it).unwrap_or_default())));
+    if let Some(node) = pool::rejected(counts) {
         (checks.on(node, "rejected")).failed(format!("the pool rejects it, {}", pool::REJECTED));
     }
     let all = servers
@@ -150,14 +156,14 @@ fn identify(cluster: &Cluster<Config>, servers: &[&Node], seen: &PerNode<OnServe
     identity
 }
 
-/// Checks the pool and the volumes.
-fn verify_volumes(
+/// Checks the pool and the volumes. Returns the bricks that are not online, if the pool answers.
+fn verify_volumes<'a>(
     cluster: &Cluster<Config>,
     identity: &Identity,
-    layouts: &[Layout],
+    layouts: &'a [Layout],
     seen: &PerNode<OnServer>,
     checks: &mut Checks,
-) {
+) -> Option<Vec<&'a Brick>> {
     let servers = storage(cluster);
     // One node answers for the whole pool; prefer one that reports the volume.
     let volume_info = |node: &&Node| seen.of(node).volumes[0].known().map(volume::volume_info);
@@ -176,7 +182,8 @@ fn verify_volumes(
             .iter()
             .find_map(|node| seen.of(node).volumes[0].problem().cloned())
             .unwrap_or_else(|| problem("gluster.silent", "no storage node answered"));
-        return checks.of_cluster("volume").unanswered(&why);
+        checks.of_cluster("volume").unanswered(&why);
+        return None;
     };
     if let Known(output) = &seen.of(speaker).peers
         && let Some(peers) = pool::peers(output)
@@ -186,10 +193,10 @@ fn verify_volumes(
         if extra_peers.is_empty() {
             check.passed(format!("{} members", peers.len() + 1))
         } else {
-            check.failed(format!(
-                "not in the cluster file: {}",
-                extra_peers.join(", ")
-            ))
+            let first = extra_peers[0].split(' ').next().unwrap_or_default();
+            check.is(failed(format!("not in the cluster file: {}", extra_peers.join(", "))).help(format!(
+                "add the machine to the cluster file; if it has no bricks, `gluster peer detach {first}` removes it"
+            )))
         }
     }
     let answers = layouts.iter().zip(&seen.of(speaker).volumes);
@@ -203,10 +210,12 @@ fn verify_volumes(
     if !seen.of(speaker).is_too_old_for_reserve {
         space::verify_reserve(&cluster.config, &volumes, checks);
     }
+    let mut down = Vec::new();
     for (layout, copies) in existing
         .iter()
         .zip(copies::ask(cluster, &existing, speaker))
     {
+        down.extend(copies.down(identity, layout));
         copies::verify(
             cluster,
             identity,
@@ -217,6 +226,7 @@ fn verify_volumes(
             checks,
         );
     }
+    Some(down)
 }
 
 /// Checks the bricks and options that a volume lists. Returns it if it exists.

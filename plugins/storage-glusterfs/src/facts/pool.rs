@@ -36,6 +36,17 @@ impl Peer {
     }
 }
 
+/// How many of a node's peers it rejects, and is rejected by.
+pub fn rejections(peers: &[Peer]) -> usize {
+    peers.iter().filter(|it| it.is_rejected()).count()
+}
+
+/// The node that the pool rejects: the first one with the most [`rejections`].
+pub fn rejected<'a>(all: impl DoubleEndedIterator<Item = (&'a Node, usize)>) -> Option<&'a Node> {
+    let worst = all.rev().max_by_key(|it| it.1)?;
+    (worst.1 > 0).then_some(worst.0)
+}
+
 /// The probe for a node's peers.
 pub fn ask() -> Ask<Output> {
     probe::query("peers", [])

@@ -66,12 +66,25 @@ mod tests {
             node: None,
             outcome: Outcome::Passed,
             detail: String::new(),
+            remedy: None,
         }];
         assert!(quick_checks(&with("").unwrap(), &checks).is_err());
         assert!(with(", health = 'storage'").is_err());
         assert!(with(", health = 'My Storage', remedy = 'mount it'").is_err());
         let marked = with(", health = 'storage', remedy = 'mount it'").unwrap();
         assert_eq!(quick_checks(&marked, &checks), Ok(()));
+    }
+
+    #[test]
+    fn a_check_depends_on_checks_that_can_exist() {
+        let with = |name: &str| {
+            let keys = format!(", depends-on = ['{name}'] }}");
+            Manifest::from_toml(&MANIFEST.replace(" }", &keys)).is_ok()
+        };
+        assert!(with("kubernetes/ready"));
+        for wrong in ["mounted", "fstab", "kubernets/ready", "kubernetes/"] {
+            assert!(!with(wrong), "{wrong}");
+        }
     }
 
     #[test]
@@ -82,6 +95,7 @@ mod tests {
             node: None,
             outcome: Outcome::Passed,
             detail: String::new(),
+            remedy: None,
         };
         let witness = |id: &str| Witness {
             id: id.into(),

@@ -51,7 +51,9 @@ pub fn titled(
     detail: String,
 ) -> CheckReport {
     let title = instance.plugin.title(id, node.as_deref());
-    let remedy = title.as_ref().and_then(|title| title.remedy.clone());
+    let remedy = title
+        .as_ref()
+        .and_then(|title| title.advice(None, node.as_deref()));
     let (title, title_zh) = title.map(|title| (title.en, title.zh)).unwrap_or_default();
     CheckReport {
         id: id.to_owned(),
@@ -82,5 +84,9 @@ pub fn report(instance: &PluginInstance, check: Check, relaxed: &[&str]) -> Chec
     } else {
         check.detail
     };
-    titled(instance, &check.id, check.node, result, detail)
+    let mut report = titled(instance, &check.id, check.node, result, detail);
+    if result != "passed" && check.remedy.is_some() {
+        report.remedy = check.remedy;
+    }
+    report
 }

@@ -1,8 +1,10 @@
 //! Spreads the name servers of Kubernetes over the control planes. kubeadm starts all of them on the first one, because
 //! there is no other node yet. If that one fails, applications would find no service for more than five minutes.
+//! The same restart gives them the nodes' new `resolv.conf`.
 
 use crate::config::{Config, layout};
 use crate::facts::api_objects::{self, Workload};
+use crate::facts::node_report::NodeReport;
 use crate::facts::state::{Standing, State};
 use arcus_kubernetes::api::Listed;
 use arcus_kubernetes::pods::{self, Pod};
@@ -11,7 +13,7 @@ use arcus_sdk::prelude::*;
 /// Time in seconds until the new name servers have their nodes.
 const SPREAD_S: u32 = 180;
 
-/// Adds the step, if there is another control plane. `system_pods.rs` waits until they are ready: as a part of
+/// Adds the step, if there is another control plane or an old name server. `system_pods.rs` waits until they are ready: as a part of
 /// this goal, that would restart them whenever one is not. `joined`: the steps that add nodes. `after`: other steps
 /// that can replace the name servers.
 pub fn plan(
@@ -22,7 +24,9 @@ pub fn plan(
     plan: &mut Plan,
 ) -> Option<Planned> {
     let planes = layout::control_planes(cluster);
-    if planes.len() < 2 {
+    let mut outdated = layout::all(cluster);
+    outdated.retain(|it| state.report(it).old_name_server().is_some());
+    if planes.len() < 2 && outdated.is_empty() {
         return None;
     }
     let argv = state.admin().kubectl(&[
@@ -54,10 +58,21 @@ pub fn plan(
         .needs(milestone::KUBERNETES_JOINED, nodes.clone())
         .after(joined)
         .after(after);
+    let (title, goal) = match outdated.is_empty() {
+        true => (
+            "spread the name servers over the control planes",
+            "the name servers are on several nodes",
+        ),
+        false => (
+            "restart CoreDNS, which asks an old name server",
+            "CoreDNS asks the name servers of its nodes",
+        ),
+    };
+    let reports = probe::query("node-report", []).on_each(outdated);
     let spread = plan
         .command("spread-name-servers", state.leader, argv)
-        .until(requests, "the name servers are on several nodes", SPREAD_S)
-        .title("spread the name servers over the control planes")
+        .until(requests.into_iter().chain(reports), goal, SPREAD_S)
+        .title(title)
         // The wait is skipped if it is in sync.
         .needs(milestone::KUBERNETES_JOINED, nodes)
         .after([&settled]);
@@ -117,8 +132,13 @@ fn is_closed(node: &Listed) -> bool {
 
 /// Evaluates `spread-name-servers`.
 pub fn are_spread(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    for (node, report) in case.answers::<Output>(|it| matches!(it.probe, Probe::Query(_))) {
+        if let Some(old) = NodeReport::of(report?).old_name_server() {
+            return unmet(format!("CoreDNS on {node} asks {old}"));
+        }
+    }
     let (wanted, pods) = (replicas(&case.objects()?), pods::active(case.objects()?));
-    if wanted < 2 {
+    if wanted < 2 || layout::control_planes(cluster).len() < 2 {
         // None or one is the operator's decision.
         return met();
     }

@@ -57,16 +57,12 @@ pub fn release(
     plan: &mut Plan,
 ) -> Planned {
     let healed = healing::wait(cluster, state.layout, driver, plan).after(before);
-    let known = match has_guard(state) {
-        true => Known(()),
-        false => Unknown(problem("gluster.one-copy", "the bricks are healed")),
-    };
     set(state, driver, "unguard", &[TYPE, "auto"], plan)
         .title(format!(
             "let clients use {} with any two bricks again",
             state.layout.volume
         ))
-        .known(&known)
+        .later_unless(has_guard(state), "the bricks are healed")
         .after(before)
         .after([&healed])
 }

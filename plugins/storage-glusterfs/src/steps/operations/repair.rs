@@ -310,10 +310,10 @@ impl Repair<'_> {
 
     /// Paths and contents of the files from which glusterd reads its UUID and its peers.
     fn state_files(&self, own: &Peer) -> Vec<(String, String)> {
-        let (driver, text) = (self.driver, self.info.text());
+        let driver = self.driver;
         let mut info = format!("UUID={}\n", own.uuid);
         // Without it, glusterd assumes the oldest version, and its peers refuse it.
-        if let Some(version) = parse::assignments(&text, "operating-version").last() {
+        if let Some(version) = identity::level(self.info) {
             info += &format!("operating-version={version}\n");
         }
         // The driver does not list itself.
@@ -360,17 +360,14 @@ impl Repair<'_> {
             .after(before);
         if !self.volumes.is_empty() {
             // Two steps of one round cannot change the same file.
-            let is_recorded = match self.state.server(node).repair {
-                Known(Some(_)) => Known(()),
-                _ => Unknown(problem("gluster.reinstalled", "the repair has begun")),
-            };
+            let is_recorded = self.state.server(node).repair.is_known_and(Option::is_some);
             // `reset-brick` knows a brick only after glusterd has read the volume from its own disk.
             let received = plan.line("received", node, RECORD, "volume", format!("volume={name}"));
             let received = received
                 .title(format!(
                     "record that glusterd has received the volume {name}"
                 ))
-                .known(&is_recorded)
+                .later_unless(is_recorded, "the repair has begun")
                 .after([&last]);
             last = plan
                 .service("restart", node, UNIT)

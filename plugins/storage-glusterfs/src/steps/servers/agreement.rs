@@ -27,8 +27,7 @@ const VERBS: [(&str, &str); 4] = [
 const WITHOUT_NFS: u32 = 11;
 
 fn rejections(server: &Server) -> usize {
-    let peers = server.known_peers().iter();
-    peers.filter(|it| it.is_rejected()).count()
+    pool::rejections(server.known_peers())
 }
 
 /// Whether the nodes have different versions, or can get them: a node without GlusterFS has another system.
@@ -46,8 +45,8 @@ fn may_be_mixed(state: &State) -> bool {
 
 /// For an apply, whose commands would fail or leave the node out.
 pub fn refusal(state: &State) -> Result<(), Problem> {
-    let worst = state.servers.iter().rev().max_by_key(|it| rejections(it));
-    let Some(Server { node, .. }) = worst.filter(|it| rejections(it) > 0) else {
+    let Some(node) = pool::rejected(state.servers.iter().map(|it| (it.node, rejections(it))))
+    else {
         return Ok(());
     };
     let message = format!(
@@ -102,7 +101,13 @@ pub fn plan(states: &[State], joining: &[&Node], plan: &mut Plan) -> Result<Agre
     }
     let others = Vec::from_iter(others.into_iter().map(|it| it.node));
     let is_packed = wanted.is_packed && !drops_nfs;
-    Ok(steps(state, (model.node, &others), is_packed, plan))
+    Ok(steps(
+        state,
+        (model.node, &others),
+        is_mixed,
+        is_packed,
+        plan,
+    ))
 }
 
 /// For volumes that this plan creates. Once they exist, [`plan`] has the steps.
@@ -142,6 +147,7 @@ fn require_same_bricks(state: &State, node: &Node, model: &Node) -> Result<(), P
 fn steps(
     state: &State,
     (model, others): (&Node, &[&Node]),
+    is_mixed: bool,
     is_packed: bool,
     plan: &mut Plan,
 ) -> Agreement {
@@ -149,14 +155,16 @@ fn steps(
         let program = file(PROGRAM).content(include_str!("description.sh"));
         plan.file("description-program", node, program.mode(0o700))
     };
-    let (argv, title) = match may_be_mixed(state) {
+    let (argv, title, goal) = match is_mixed {
         true => (
             &[PROGRAM, "pack", "without-nfs"][..],
             "describe the volumes in a form that GlusterFS 10 and 11 accept",
+            WITHOUT,
         ),
         false => (
             &[PROGRAM, "pack"][..],
             "pack the description of the volumes",
+            "it is packed",
         ),
     };
     let mut requests = ask_pool(state, model);
@@ -164,32 +172,19 @@ fn steps(
     let written = program(model, plan);
     let packed = plan
         .job("pack", model, argv.iter().copied())
-        .until(
-            requests,
-            if argv.len() == 3 {
-                WITHOUT
-            } else {
-                "it is packed"
-            },
-            pool::CONNECT_S,
-        )
+        .until(requests, goal, pool::CONNECT_S)
         .title(title)
         .after([&written]);
     // Only the next plan sees the archive, and which nodes have received the description by themselves.
-    let known = match is_packed {
-        true => Known(()),
-        false => Unknown(problem("gluster.rejected", "the description is packed")),
-    };
+    let later = |step: Planned| step.later_unless(is_packed, "the description is packed");
     let taken = others.iter().map(|node| {
         let archive = file(ARCHIVE).from_node(model, ARCHIVE).mode(0o600);
-        let copied = plan
-            .file("description", node, archive)
-            .known(&known)
-            .after([&packed]);
+        let copied = later(plan.file("description", node, archive)).after([&packed]);
         let written = program(node, plan);
         let mut requests = vec![description::ask().on(model)];
         requests.extend(ask_pool(state, node));
-        plan.job("take", node, [PROGRAM, "take"])
+        let taken = plan
+            .job("take", node, [PROGRAM, "take"])
             .until(
                 requests,
                 "its peers accept its description",
@@ -200,9 +195,8 @@ fn steps(
                 model.name
             ))
             // With a group, it is probed again just before it runs.
-            .group("description")
-            .known(&known)
-            .after([&copied, &written])
+            .group("description");
+        later(taken).after([&copied, &written])
     });
     let taken = taken.collect();
     Agreement {
