@@ -132,10 +132,17 @@ fn trouble((unit, found): (&&str, &Observed<Option<ServiceFact>>)) -> Option<Fin
 /// `none`: the text if no node is lost.
 fn lost(cluster: &Cluster<Config>, state: &State, none: &str) -> Finding {
     let (over, lost): (Vec<_>, Vec<_>) = state.lost.iter().partition(|(_, lost)| lost.is_over());
-    let is_back = |name: &String| {
-        let is_cut =
-            |node: &Node| state.lost[name].without_storage && state.report(node).disconnected;
-        (cluster.node(name)).is_some_and(|node| state.reports(node) && !is_cut(node))
+    let reporting = |name: &String| cluster.node(name).filter(|node| state.reports(node));
+    let is_cut =
+        |node: &Node| state.lost[&node.name].without_storage && state.report(node).disconnected;
+    let help = |name: &String| match reporting(name) {
+        None => Some(format!(
+            "start the node; if it stays off, run `arcus node fence {name}` to move its pods"
+        )),
+        Some(node) if is_cut(node) => Some(format!(
+            "restore the connection from {name} to the servers of the storage"
+        )),
+        Some(_) => None,
     };
     let over = String::from_iter(
         over.iter()
@@ -143,11 +150,11 @@ fn lost(cluster: &Cluster<Config>, state: &State, none: &str) -> Finding {
     );
     match Vec::from_iter(lost.iter().map(|(node, lost)| lost.describe(node))).join("; ") {
         text if text.is_empty() => passed(format!("{none}{over}")),
-        text if lost.iter().all(|(name, _)| is_back(name)) => pending(START_S, text),
-        text => failed(text).help(format!(
-            "start the node; if it stays off, run `arcus node fence {}` to move its pods",
-            lost.iter().find(|it| !is_back(it.0)).map_or("", |it| it.0)
-        )),
+        text => match lost.iter().find_map(|(name, _)| help(name)) {
+            Some(help) => failed(text).help(help),
+            None => pending(START_S, text)
+                .help("wait until the node has rejoined, then run `arcus verify` again"),
+        },
     }
 }
 

@@ -211,8 +211,8 @@ impl Facts {
         match (self.rules.of(node), &self.pods, &self.marks) {
             (Known(rules), Known(listed), Known(marks)) => {
                 match (has_marks(endpoint, marks), enforces(node, listed, rules)) {
-                    (Err(why), _) => check.failed(why),
-                    (_, Err(why)) => check.pending(pods::START_S, why),
+                    (Err(why), _) => check.is(failed(why).help("run `arcus apply`")),
+                    (_, Err(why)) => check.is(pending(pods::START_S, why).help("run `arcus apply`; `kubectl -n kube-system logs -l app=arcus-policies` shows why kube-router ends")),
                     _ => check.passed("kube-router enforces them"),
                 }
             }

@@ -1,14 +1,23 @@
 //! Lost nodes: what the operator sees and decides, and the drills.
 
-use crate::common::{ALL, DRILL, VOLUMES, class, installed, volume, with, world};
+use crate::common::{ALL, DRILL, VOLUMES, class, installed, only, volume, with, world};
 use arcus_agent_plugin::Agent;
 use arcus_sdk::contract::checks::Outcome;
 use arcus_sdk::fake::Lab;
 use serde_json::json;
 
+/// The node answers and reaches the storage, so the controller takes it back.
+fn rejoin_w1(lab: &mut Lab<Agent>) {
+    let mut world = lab.world();
+    world.machine("w1").reachable = true;
+    world.machine("w1").memory.remove("no-storage");
+    world.memory.remove("lost");
+}
+
 #[test]
 fn status_and_verify_say_why_pods_wait() {
-    let lab = installed(4);
+    let mut lab = installed(4);
+    let whole = lab.world().clone();
     let lost = json!({ "w1": { "since": "10:00", "phase": "lost", "reason": "silent", "waits": "no fence" } });
     lab.world().memory.insert("lost".into(), lost.to_string());
     let says = "w1 is lost: no fence (since 10:00: silent)";
@@ -23,18 +32,28 @@ fn status_and_verify_say_why_pods_wait() {
     assert!(matches!(check().outcome, Outcome::Pending(_)));
     lab.world().machine("w1").reachable = false;
     assert_eq!((check().outcome, &*check().detail), (Outcome::Failed, says));
+    let off = std::mem::replace(&mut *lab.world(), whole);
+    lab.advice("lost", says, |world| *world = off)
+        .by_hand("start the node", rejoin_w1)
+        .follow();
 }
 
 #[test]
 fn a_node_without_the_storage_fails_verify_and_is_not_off() {
     let mut lab = installed(4);
     let lost = json!({ "w1": { "phase": "rejoining", "without-storage": true } });
-    lab.world().memory.insert("lost".into(), lost.to_string());
-    (lab.world().machine("w1").memory).insert("no-storage".into(), String::new());
-    let (_, check) = lab.checks().into_iter().find(|it| it.0 == "lost").unwrap();
-    assert_eq!(check.outcome, Outcome::Failed);
-    lab.fencing("w1");
-    assert_eq!(lab.refusal()[0].code, "agent.still-runs");
+    lab.advice("lost", "w1", |world| {
+        world.memory.insert("lost".into(), lost.to_string());
+        (world.machine("w1").memory).insert("no-storage".into(), String::new());
+    })
+    .by_hand("restore the connection from w1", |lab| {
+        let (_, check) = lab.checks().into_iter().find(|it| it.0 == "lost").unwrap();
+        assert_eq!(check.outcome, Outcome::Failed);
+        lab.fencing("w1");
+        assert_eq!(lab.refusal()[0].code, "agent.still-runs");
+        rejoin_w1(lab);
+    })
+    .follow();
 }
 
 #[test]
@@ -127,11 +146,18 @@ fn the_fence_of_a_removed_node_is_no_problem() {
 
 #[test]
 fn verify_names_a_claim_whose_folder_is_missing() {
-    let lab = installed(3);
+    let mut lab = installed(3);
     let mut all = ["new", "old", "db", "web"].map(|it| volume(it, "ReadWriteMany", None));
     all[0]["metadata"]["annotations"] = json!({});
     all[1]["status"]["phase"] = json!("Released");
     lab.world().serve(VOLUMES, move |_| all.to_vec());
-    lab.world().memory.insert("folders".into(), "web\n".into());
-    assert_eq!(lab.bad_checks()[0].1.detail, "missing: claims/db of a/db");
+    lab.world()
+        .memory
+        .insert("folders".into(), "db\nweb\n".into());
+    only(&mut lab, "folders", "missing: claims/db of a/db", |world| {
+        let copy = "d 2026-12-21 10:00 /srv/shared/deleted-claims/21/db\n";
+        world.memory.insert("deleted".into(), copy.into());
+        world.memory.insert("folders".into(), "web\n".into());
+    })
+    .follow();
 }

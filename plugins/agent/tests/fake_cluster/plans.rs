@@ -1,8 +1,7 @@
 //! Installation, refusals and verification.
 
-use crate::common::{ALL, APPLIED, CLASSES, class, installed, with, world};
+use crate::common::{ALL, APPLIED, CLASSES, class, installed, only, with, world};
 use arcus_agent_plugin::Agent;
-use arcus_kubernetes::fake::finds;
 use arcus_sdk::contract::inputs::Offers;
 use arcus_sdk::fake::{Fixture, Lab, Trouble};
 use serde_json::{Value, json};
@@ -118,26 +117,35 @@ fn without_a_fence_the_operator_learns_that_pods_will_wait() {
 
 #[test]
 fn verify_finds_each_part_that_does_not_work() {
-    let lab = installed(4);
-    finds(&lab, ("driver", Some("w1")), "does not know", |world| {
+    let lab = &mut installed(4);
+    only(lab, "driver@w1", "does not know", |world| {
         (world.machine("w1").memory).insert("no-driver".into(), String::new());
-    });
-    finds(&lab, ("objects", None), "v1.Namespace..a", |world| {
+    })
+    .by_hand("`systemctl restart arcus-agent` on w1", |lab| {
+        lab.world().machine("w1").memory.remove("no-driver");
+    })
+    .follow();
+    only(lab, "objects", "v1.Namespace..a", |world| {
         world.memory.remove(APPLIED);
-    });
-    finds(
-        &lab,
-        ("deleted-claims", None),
+    })
+    .follow();
+    let day = "/srv/shared/deleted-claims/2026-12-26";
+    only(
+        lab,
+        "deleted-claims",
         "(folders: 1, size: 0 MiB);",
-        |world| {
-            world.directory("k1", "/srv/shared/deleted-claims/2026-12-26");
-        },
-    );
+        |world| world.directory("k1", day),
+    )
+    .by_hand("remove the folders", |lab| {
+        lab.world().machine("k1").directories.remove(day);
+    })
+    .follow();
 }
 
 #[test]
 fn verify_gives_the_newest_reason_of_each_service_and_claim_that_waits() {
-    let lab = installed(3);
+    let mut lab = installed(3);
+    let whole = lab.world().clone();
     let put = |resource: &str, name: &str, mut object: Value| {
         object["metadata"] = json!({ "namespace": "a", "name": name, "uid": name });
         lab.world().put_object(resource, object);
@@ -166,10 +174,16 @@ fn verify_gives_the_newest_reason_of_each_service_and_claim_that_waits() {
         let event = json!({ "involvedObject": { "kind": kind, "uid": uid }, "reason": reason, "lastTimestamp": time, "message": message });
         put("v1/events", message, event);
     }
-    let checks = lab.verify().unwrap().checks;
-    let check = checks.iter().find(|it| it.id == "pending").unwrap();
+    let waiting = std::mem::replace(&mut *lab.world(), whole);
     let says = "Service a/web: port 80 is used; PersistentVolumeClaim a/disk: no class";
-    assert_eq!(check.detail, says);
+    lab.advice("pending", says, |world| *world = waiting)
+        .by_hand("delete each one", |lab| {
+            assert_eq!(lab.bad_checks()[0].1.detail, says);
+            lab.world().delete_object("v1/services", "a/web");
+            lab.world()
+                .delete_object("v1/persistentvolumeclaims", "a/disk");
+        })
+        .follow();
 }
 
 #[test]

@@ -1,8 +1,7 @@
 //! Disks, the space of volumes, and further addresses.
 
-use crate::common::{VOLUMES, installed, volume, with, world};
+use crate::common::{VOLUMES, installed, only, volume, with, world};
 use arcus_agent_plugin::Agent;
-use arcus_kubernetes::fake::finds;
 use arcus_sdk::contract::inputs::AgentOffer;
 use arcus_sdk::fake::{Lab, Trouble, World};
 use arcus_sdk::prelude::*;
@@ -29,17 +28,27 @@ fn a_node_without_the_programs_for_disks_is_refused() {
 
 #[test]
 fn verify_warns_of_folders_without_a_limit_and_of_disks_without_space() {
-    finds(
-        &installed(3),
-        ("disks", None),
+    only(
+        &mut installed(3),
+        "disks",
         "such as a/db are folders",
         |world| has(world, "ReadWriteOnce", None, ""),
-    );
+    )
+    .by_hand("write `disks: true`", |lab| {
+        lab.fixture().config = r#"{"volumes": true, "load-balancer": true, "disks": true}"#.into();
+    })
+    .follow();
     let says = "can still grow by 3072 MiB, but only 1954 MiB of 3907 MiB are free; largest claims: a/db at least 1024 MiB, a/web at least 2 MiB";
-    finds(&installed(3), ("space", None), says, |world| {
+    only(&mut installed(3), "space", says, |world| {
         let space = "claims 2048 web\nclaims 1048576 db\nunfinished claims\n";
         has(world, "", Some(4096), space);
-    });
+    })
+    .by_hand("enlarge the storage", |lab| {
+        lab.world()
+            .memory
+            .insert("space".into(), "storage 4096 4000000 3500000\n".into());
+    })
+    .follow();
 }
 
 fn fails_on_k2(world: &mut World, damaged: bool) {
@@ -64,24 +73,25 @@ fn status_names_failed_volumes_and_silent_agents_while_the_first_node_is_off() {
 
 #[test]
 fn a_failed_mount_is_named_and_only_damage_is_repaired_with_consent() {
-    for damaged in [false, true] {
-        let mut lab = installed(3);
-        finds(
-            &lab,
-            ("volumes", None),
-            "a/db on k2: why; what to do",
-            |world| fails_on_k2(world, damaged),
-        );
+    let says = "a/db on k2: why; what to do";
+    only(&mut installed(3), "volumes", says, |world| {
+        fails_on_k2(world, false)
+    })
+    .by_hand("take the step that the check names", |lab| {
         lab.repairing();
-        let steps = lab.plan().unwrap().steps;
-        assert_eq!(steps.len(), usize::from(damaged));
-        if damaged {
-            assert_eq!([&steps[0].id, &steps[0].node], ["repair-disk:a_db", "k2"]);
-            assert_eq!(steps[0].disrupts, [Disruption::Data]);
-            lab.apply();
-            assert!(lab.bad_checks().is_empty());
-        }
-    }
+        assert!(lab.steps().is_empty());
+        lab.world().machine("k2").memory.remove("failed");
+    })
+    .follow();
+
+    let mut lab = installed(3);
+    only(&mut lab, "volumes", says, |world| fails_on_k2(world, true)).follow();
+    fails_on_k2(&mut lab.world(), true);
+    lab.repairing();
+    let steps = lab.steps();
+    assert_eq!(steps.len(), 1);
+    assert_eq!([&steps[0].id, &steps[0].node], ["repair-disk:a_db", "k2"]);
+    assert_eq!(steps[0].disrupts, [Disruption::Data]);
 }
 
 #[test]
@@ -163,6 +173,18 @@ fn verify_covers_the_place_for_disks() {
         let found = checks.iter().find(|it| it.id == check).unwrap();
         assert!(found.detail.contains(says), "{place}: {found:?}");
     }
+    let place = |world: &mut World, more: &str| {
+        world.memory.insert("folders".into(), String::new());
+        world
+            .memory
+            .insert("place".into(), format!("disk 268435456 db\n{more}"));
+    };
+    place(&mut lab.world(), "");
+    only(&mut lab, "leftovers", "/a/db.new", |world| {
+        place(world, "leftover /a/db.new")
+    })
+    .by_hand("remove those", |lab| place(&mut lab.world(), ""))
+    .follow();
 }
 
 #[test]
@@ -189,13 +211,15 @@ fn further_addresses_are_few_free_and_on_the_gateway() {
     }
     let mut lab = lab("10.99.0.101 - 10.99.0.102");
     lab.apply();
-    lab.world().machine("k1").interfaces[1]
-        .addresses
-        .push("10.99.0.101/32".into());
-    assert!(
-        lab.bad_checks()[0]
-            .1
-            .detail
-            .ends_with("but not 10.99.0.102")
-    );
+    let add = |world: &mut World, last: u8| {
+        (world.machine("k1").interfaces[1].addresses).push(format!("10.99.0.{last}/32"));
+    };
+    add(&mut lab.world(), 101);
+    add(&mut lab.world(), 102);
+    only(&mut lab, "addresses", "but not 10.99.0.102", |world| {
+        world.machine("k1").interfaces[1].addresses.pop();
+    })
+    // In the same run, the plugin of the gateway adds the address.
+    .by_hand("run `arcus apply`", |lab| add(&mut lab.world(), 102))
+    .follow();
 }

@@ -40,10 +40,11 @@ fn flushed_firewall_rules_are_detected_and_restored() {
         ),
     ] {
         let mut lab = installed();
-        lab.world()
-            .machine("compute01")
-            .memory
-            .retain(|rule, _| !rule.contains(chain));
+        let flush = |world: &mut World| {
+            (world.machine("compute01").memory).retain(|rule, _| !rule.contains(chain))
+        };
+        lab.advice("rules@compute01", says, flush).follow();
+        flush(&mut lab.world());
         assert_eq!(
             failure(&lab, "rules"),
             format!("iptables has no rule that {says}")
@@ -189,18 +190,24 @@ fn networkd_keeps_direct_routes() {
             .contains("[Network]\nManageForeignRoutes=no\n")
     );
     assert_eq!(lab.world().text("compute02", path), None);
-    lab.world().remove("compute01", path);
+    let remove = |world: &mut World| world.remove("compute01", path);
+    lab.advice("networkd@compute01", "does not exist", remove)
+        .follow();
+    remove(&mut lab.world());
     assert!(failure(&lab, "networkd").contains("does not exist"));
     assert_eq!(lab.apply().performed(), ["networkd:compute01"]);
 }
 
 #[test]
 fn a_file_that_ends_forwarding_at_boot_is_named() {
-    let lab = installed();
-    lab.world().write(
-        "compute01",
-        "/etc/sysctl.d/99-hardening.conf",
-        "net.ipv4.ip_forward=0\n",
-    );
-    assert!(failure(&lab, "at-boot").contains("/etc/sysctl.d/99-hardening.conf"));
+    let path = "/etc/sysctl.d/99-hardening.conf";
+    installed()
+        .advice("at-boot@compute01", path, |world| {
+            world.write("compute01", path, "net.ipv4.ip_forward=0\n")
+        })
+        .by_hand("remove that line", |lab| {
+            assert!(failure(lab, "at-boot").contains(path));
+            lab.world().write("compute01", path, "");
+        })
+        .follow();
 }

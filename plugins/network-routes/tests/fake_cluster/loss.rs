@@ -20,6 +20,15 @@ fn only_the_nodes_that_lose_packets_are_named() {
     assert_eq!(says(3, &["w2"], 10), [one]);
     let two = says(8, &["w2", "w4"], 10);
     assert_eq!(Vec::from_iter(two.iter().map(|it| &it[..2])), ["w2", "w4"]);
+
+    let mut lab = Lab::<Routes>::new(fixture(workers(3)));
+    lab.advice("packet-loss@w2", one, |world| {
+        (world.machine("w2").memory).insert("loses".into(), "10".into());
+    })
+    .by_hand("check its cable", |lab| {
+        lab.world().machine("w2").memory.remove("loses");
+    })
+    .follow();
 }
 
 #[test]

@@ -359,14 +359,30 @@ fn damaged_kernel_settings_are_detected_and_repaired() {
             .converge()
             .unwrap_or_else(|trouble| panic!("{says}: {trouble}"));
         assert_eq!(report.performed(), ["mesh:compute01"], "{says}");
-        let world = lab.world().clone();
-        assert!(
-            checks(world)
-                .iter()
-                .all(|check| check.outcome == Outcome::Passed),
-            "{says}"
-        );
+        assert_eq!(lab.bad_checks(), [], "{says}");
+        lab.advice("mesh@compute01", says, breaks).follow();
     }
+}
+
+/// The words of the manual step for this failure, and the step. `None`: Arcus needs no help.
+fn manual_step(id: &str, says: &str) -> Option<(&'static str, Break)> {
+    let widen: Break = |world| world.machine("compute01").interfaces[1].mtu = 1500;
+    Some(match id {
+        "alone" => ("remove the other network's", |world| {
+            world.remove("compute02", "/etc/cni/net.d/05-cilium.conflist")
+        }),
+        "underlay" => ("a larger MTU", widen),
+        "packets" if says.ends_with("compute01") => ("packets of this size", widen),
+        "packets" => ("allow the UDP port", |world| {
+            world.machine("compute02").memory.remove("drops");
+        }),
+        "bridge" => ("drain compute01, run `ip link delete cni0`", |world| {
+            let machine = world.machine("compute01");
+            machine.memory.remove("pods");
+            machine.interfaces.retain(|it| it.name != "cni0");
+        }),
+        _ => return None,
+    })
 }
 
 #[test]
@@ -462,6 +478,13 @@ fn every_failure_is_detected() {
             check.outcome == wanted && check.detail.contains(says),
             "{says}: {check:?}"
         );
+        let mut lab = Lab::<Routes>::new(fixture(converged_world()));
+        let name = node.map_or(id.into(), |node| format!("{id}@{node}"));
+        let advice = lab.advice(&name, says, breaks);
+        match manual_step(id, says) {
+            Some((words, step)) => advice.by_hand(words, |lab| step(&mut lab.world())).follow(),
+            None => advice.follow(),
+        }
     }
     let mut world = converged_world();
     world

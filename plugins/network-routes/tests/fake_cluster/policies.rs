@@ -77,9 +77,10 @@ fn only_the_addresses_of_pods_are_closed() {
     let all = ["2/31", "4/30", "8/29", "16/28", "32/27", "64/26", "128/25"]
         .map(|it| format!("10.244.21.{it}"));
     assert_eq!(lab.world().memory["mark w1"], all.join(","));
-    finds(&lab, ("policies", Some("w1")), "lacks the label", |world| {
-        world.memory.remove("mark w1");
-    });
+    let unmark = |world: &mut World| drop(world.memory.remove("mark w1"));
+    lab.advice("policies@w1", "lacks the label", unmark)
+        .follow();
+    finds(&lab, ("policies", Some("w1")), "lacks the label", unmark);
 }
 
 #[test]
@@ -94,15 +95,16 @@ fn without_the_line_all_rules_go_and_each_policy_is_named() {
             .values()
             .all(|it| !it.memory.contains_key("rules"))
     );
-    finds(
-        &lab,
-        ("policies", None),
-        "nothing enforces a/one, b/two;",
-        |world| {
-            for (namespace, name) in [("a", "one"), ("b", "two")] {
-                let policy = json!({ "metadata": { "namespace": namespace, "name": name } });
-                world.put_object("networking.k8s.io/v1/networkpolicies", policy);
-            }
-        },
-    );
+    let before = lab.bad_checks().len();
+    lab.advice("policies", "nothing enforces a/one, b/two;", |world| {
+        for (namespace, name) in [("a", "one"), ("b", "two")] {
+            let policy = json!({ "metadata": { "namespace": namespace, "name": name } });
+            world.put_object("networking.k8s.io/v1/networkpolicies", policy);
+        }
+    })
+    .by_hand("write `policies: true`", |lab| {
+        assert_eq!(lab.bad_checks().len(), before + 1);
+        lab.fixture().config = ON.into();
+    })
+    .follow();
 }
