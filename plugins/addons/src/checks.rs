@@ -1,10 +1,12 @@
 //! The check `addon`: each release is current, and its workloads run as its chart says.
 
 use crate::config::{Config, PROGRAM};
-use crate::facts::{self, history::History};
+use crate::facts::{self, history::History, objects::Object};
 use arcus_kubernetes::addon::Addon;
-use arcus_kubernetes::{api, helm, pods};
+use arcus_kubernetes::pods::{self, Pod};
+use arcus_kubernetes::{api, helm};
 use arcus_sdk::prelude::*;
+use std::collections::BTreeSet;
 
 probes! {
     struct Facts(addon: Addon<'_>, config: &Config) {
@@ -21,6 +23,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Prob
         .evaluate(&facts.revisions, |revisions| {
             let [mut broken, mut waiting, mut edited, mut good]: [Vec<String>; 4] =
                 Default::default();
+            let mut first_namespace = None;
             for (entry, state) in cluster.config.iter().zip(&facts.states) {
                 let say = |what: String| format!("{}: {what}", entry.name);
                 match (revisions.as_ref().map(|all| History::of(entry, all)), state) {
@@ -30,24 +33,46 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Prob
                     (Ok(Some(history)), Known(state)) => match history.is_current(entry, state) {
                         Err(why) => broken.push(say(why)),
                         Ok(state) => {
-                            waiting.extend(state.unready().map(say));
+                            for workload in state.unready() {
+ let namespace = state.namespace_of(workload);
+ first_namespace.get_or_insert_with(|| namespace.to_owned());
+ let listed = cluster.ask_node(addon.leader, probe::list::<Pod>().namespace(namespace));
+ waiting.push(say(unready(workload, listed.or_problem().unwrap_or_default())));
+}
                             edited.extend(state.edited().map(say));
                             good.push(say(format!("revision {}", history.last.number())));
                         }
                     },
                 }
             }
-            match () {
-                () if !broken.is_empty() => failed([broken, waiting].concat().join("; ")),
-                () if !waiting.is_empty() => {
-                    pending(pods::START_S, [waiting, edited].concat().join("; "))
-                }
-                () if !edited.is_empty() => {
-                    warned(edited.join("; ") + "; undo the edit, or write it into the values")
-                }
-                () if good.is_empty() => passed("none"),
-                () => passed(good.join("; ")),
+            match first_namespace {
+                _ if !broken.is_empty() => failed([broken, waiting].concat().join("; ")),
+                Some(namespace) => pending(pods::START_S, [waiting, edited].concat().join("; "))
+                    .help(format!("correct the cause that `kubectl --namespace {namespace} describe pods` shows")),
+                None if !edited.is_empty() => warned(edited.join("; ") + "; undo the edit, or write it into the values")
+                    .help("undo the edit with `kubectl`; or write it into the values, then run `arcus apply`"),
+                None if good.is_empty() => passed("none"),
+                None => passed(good.join("; ")),
             }
         });
     Ok(())
+}
+
+/// Names each node in a statement of its own, so that Arcus can tell which failed nodes explain the check.
+fn unready(workload: &Object, listed: Vec<Pod>) -> String {
+    let prefix = format!("{}-", workload.name);
+    let is_late =
+        |pod: &&Pod| pod.name.starts_with(&prefix) && !pod.is_ready && !pod.node.is_empty();
+    let listed = pods::active(listed);
+    let nodes = BTreeSet::from_iter(listed.iter().filter(is_late).map(|pod| &pod.node));
+    let places = Vec::from_iter(nodes.iter().map(|node| format!("not on {node}")));
+    let count = format!(
+        "{workload} has {} of {} pods ready",
+        workload.ready,
+        workload.pods.unwrap_or_default()
+    );
+    match places.is_empty() {
+        true => count,
+        false => format!("{count} ({})", places.join("; ")),
+    }
 }

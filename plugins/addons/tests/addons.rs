@@ -1,7 +1,7 @@
 //! Add-ons on a fake Kubernetes: their order, their secrets, and mistakes in the section. A model replaces the script.
 
 use arcus_addons::Addons;
-use arcus_kubernetes::fake::{FEW, finds, machines, running};
+use arcus_kubernetes::fake::{FEW, finds, machines, pod, running, waiting};
 use arcus_sdk::contract::actions::Disruption;
 use arcus_sdk::fake::{Fixture, Lab, Trouble, World};
 use serde_json::{Value, json};
@@ -331,12 +331,10 @@ fn a_workload_that_was_scaled_to_0_by_hand_starts_again() {
         );
     };
     let mut lab = Lab::<Addons>::new(with(TWO, installed()));
-    finds(
-        &lab,
-        ("addon", None),
-        "Deployment a is scaled to 0 instead of 2",
-        |world| scale(world, ("v1", "Service")),
-    );
+    let says = "Deployment a is scaled to 0 instead of 2";
+    let stop = |world: &mut World| scale(world, ("v1", "Service"));
+    lab.advice("addon", says, stop).follow();
+    finds(&lab, ("addon", None), says, stop);
     scale(&mut lab.world(), ("keda.sh/v1alpha1", "ScaledObject"));
     assert!(lab.apply().performed().is_empty() && lab.bad_checks().is_empty());
     scale(&mut lab.world(), ("v1", "Service"));
@@ -346,16 +344,23 @@ fn a_workload_that_was_scaled_to_0_by_hand_starts_again() {
 /// The node still has the script of release 4.
 #[test]
 fn verify_finds_pods_that_are_not_ready() {
-    let lab = Lab::<Addons>::new(with(TWO, installed()));
-    finds(
-        &lab,
-        ("addon", None),
-        "db: Deployment web has 0 of 2 pods ready; app",
-        |world| {
-            let pods = "Deployment web 2 <none> <none> <none>\nDaemonSet logs <none> <none> 3 3\n";
-            world.memory.insert("state".into(), pods.into());
-        },
-    );
+    let mut lab = Lab::<Addons>::new(with(TWO, installed()));
+    let says = "db: Deployment web has 0 of 2 pods ready (not on k2; not on w1); app";
+    lab.advice("addon", says, |world| {
+        let pods = "Deployment web 2 <none> <none> <none>\nDaemonSet logs <none> <none> 3 3\n";
+        world.memory.insert("state".into(), pods.into());
+        for (name, node) in [("web-1", "k2"), ("web-2", "w1"), ("other-1", "k1")] {
+            world.put_object(
+                "v1/pods",
+                waiting(pod("default", name, node), "ErrImagePull"),
+            );
+        }
+    })
+    .by_hand("`kubectl --namespace default describe pods`", |lab| {
+        assert!(lab.apply().performed().is_empty());
+        lab.world().memory.remove("state");
+    })
+    .follow();
 }
 
 #[test]

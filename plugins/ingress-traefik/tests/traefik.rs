@@ -1,9 +1,9 @@
 //! Traefik on a fake Kubernetes: installation, what is in its way, and verification.
 
 use arcus_ingress_traefik::Traefik;
-use arcus_kubernetes::fake::{FEW, finds, machines, pod, running, waiting};
+use arcus_kubernetes::fake::{FEW, machines, pod, running, waiting};
 use arcus_sdk::contract::inputs::Machine;
-use arcus_sdk::fake::{Fixture, Lab, World};
+use arcus_sdk::fake::{Advice, Fixture, Lab, World};
 use serde_json::{Value, json};
 
 const INGRESSES: &str = "networking.k8s.io/v1/ingresses";
@@ -65,13 +65,32 @@ fn bare() -> Fixture {
     with("{}", world())
 }
 
+/// As `Lab::advice`, and no other check may report the damage.
+#[track_caller]
+fn only<'a>(
+    lab: &'a mut Lab<Traefik>,
+    name: &str,
+    says: &str,
+    damage: impl FnOnce(&mut World),
+) -> Advice<'a, Traefik> {
+    let check = name
+        .split_once('@')
+        .map_or((name, None), |(id, node)| (id, Some(node)));
+    let whole = lab.world().clone();
+    arcus_kubernetes::fake::finds(lab, check, says, damage);
+    let damaged = std::mem::replace(&mut *lab.world(), whole);
+    lab.advice(name, says, |world| *world = damaged)
+}
+
 arcus_sdk::properties!(Traefik, bare);
 
 #[test]
 fn changed_settings_and_changed_objects_are_applied() {
     let mut lab = Lab::<Traefik>::new(bare());
     lab.apply();
-    lab.world().memory.insert(APPLIED.into(), "edited".into());
+    let edit = |world: &mut World| drop(world.memory.insert(APPLIED.into(), "edited".into()));
+    only(&mut lab, "objects", "", edit).follow();
+    edit(&mut lab.world());
     assert_eq!(lab.apply().performed(), ["apply:k1"]);
 
     let installed = lab.world().clone();
@@ -118,15 +137,19 @@ fn a_default_class_of_an_addon_refuses_no_plan() {
     let mut lab = Lab::<Traefik>::new(bare());
     lab.apply();
     add_class(&mut lab.world(), "traefik", true);
-    finds(&lab, ("default-class", None), "`public`", |world| {
+    only(&mut lab, "default-class", "`public`", |world| {
         add_class(world, "public", true)
-    });
-    let warnings = lab.plan().unwrap().warnings;
-    assert!(
-        warnings
-            .iter()
-            .any(|it| it.code == "traefik.second-default")
-    );
+    })
+    .by_hand("kubectl annotate ingressclass public", |lab| {
+        let warnings = lab.plan().unwrap().warnings;
+        assert!(
+            warnings
+                .iter()
+                .any(|it| it.code == "traefik.second-default")
+        );
+        add_class(&mut lab.world(), "public", false);
+    })
+    .follow();
 }
 
 /// After `kubectl delete node`, Kubernetes forgets the pods of that node before they have ended.
@@ -165,13 +188,17 @@ fn apply_and_verify_name_a_pod_that_does_not_start() {
     };
     let mut lab = Lab::<Traefik>::new(bare());
     lab.apply();
-    finds(&lab, ("traefik", Some("k2")), "ImagePullBackOff", fails);
-    assert!(lab.health().unwrap()[1].detail.contains("ImagePullBackOff"));
-    let (step, why) = lab.failure();
-    assert!(
-        step == "ready:k2" && why.contains("on k2: ImagePullBackOff"),
-        "{why}"
-    );
+    only(&mut lab, "traefik@k2", "ImagePullBackOff", fails)
+        .by_hand("describe pods` shows why", |lab| {
+            assert!(lab.health().unwrap()[1].detail.contains("ImagePullBackOff"));
+            let (step, why) = lab.failure();
+            assert!(
+                step == "ready:k2" && why.contains("on k2: ImagePullBackOff"),
+                "{why}"
+            );
+            lab.world().machine("k2").memory.remove("fails");
+        })
+        .follow();
 }
 
 #[test]
@@ -304,6 +331,13 @@ fn verify_says_why_an_ingress_cannot_work() {
         let said = says(None, none(), &[other, web(exact, "Exact")]);
         assert_eq!(said.starts_with("the prefix"), is_hidden, "{exact}: {said}");
     }
+    only(&mut lab, "ingresses", "no ingress class `alb`", |world| {
+        add(world, Some("alb"), none(), &root)
+    })
+    .by_hand("`kubectl --namespace shop edit ingress one`", |lab| {
+        add(&mut lab.world(), None, none(), &root)
+    })
+    .follow();
 }
 
 #[test]
@@ -312,9 +346,13 @@ fn without_strict_the_objects_stay_and_verify_warns() {
     lab.apply();
     let objects = lab.world().memory[APPLIED].clone();
     assert!(objects.contains("\"traefik:v3.7.1\"") && !objects.contains("nginx"));
-    finds(&lab, ("strict", None), "uploads end after 60 s", |world| {
+    only(&mut lab, "strict", "uploads end after 60 s", |world| {
         add(world, None, json!({}), &[web("/", "Prefix")]);
-    });
+    })
+    .by_hand("write `traefik: { strict: true }`", |lab| {
+        lab.fixture().config = STRICT.into()
+    })
+    .follow();
 }
 
 #[test]
@@ -373,14 +411,34 @@ fn certificates(names: &str) -> String {
 #[test]
 fn verify_names_each_bad_certificate_among_hundreds() {
     let mut world = world();
-    world.simulate(|_, run| {
+    world.simulate(|world, run| {
         let script = String::from_utf8_lossy(&run.stdin);
-        Some(run.prints(certificates(script.split('\'').nth(1)?)))
+        let is_stored = world.memory.contains_key("stored");
+        let served = certificates(script.split('\'').nth(1)?);
+        Some(run.prints(if is_stored {
+            served.replace("DNS:a.test", "DNS:new.test")
+        } else {
+            served
+        }))
     });
     let secret = json!({ "metadata": { "namespace": "a", "name": "tls" } });
     world.put_object("v1/secrets", secret);
     let mut lab = Lab::<Traefik>::new(with(STRICT, world));
     lab.apply();
+    let metadata = json!({ "namespace": "a", "name": "new" });
+    let spec = json!({ "rules": [{ "host": "new.test" }], "tls": [{ "secretName": "new" }] });
+    let ingress = json!({ "metadata": metadata, "spec": spec });
+    only(&mut lab, "certificates", "no Secret `new`", |world| {
+        world.put_object(INGRESSES, ingress.clone())
+    })
+    .by_hand("kubectl --namespace a create secret tls new", |lab| {
+        lab.world()
+            .put_object("v1/secrets", json!({ "metadata": metadata }));
+        lab.world().memory.insert("stored".into(), String::new());
+    })
+    .follow();
+    lab.world().delete_object(INGRESSES, "a/new");
+
     let add = |name: &str, host: &str, tls: Value| {
         let spec = json!({ "rules": [{ "host": host }], "tls": [tls] });
         let ingress = json!({ "metadata": { "namespace": "a", "name": name }, "spec": spec });

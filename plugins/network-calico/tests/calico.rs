@@ -54,7 +54,14 @@ fn standing_world() -> World {
             .enumerate()
             .filter(|(_, other)| world.at(&other.name).runs(UNIT));
         let route = |(place, other): (usize, &Node)| {
-            let (to, proto) = (format!("10.244.0.{}/26", place * 64), "bird".to_owned());
+            let pool = world
+                .memory
+                .get("pool")
+                .map_or("10.244.0.0/16", String::as_str);
+            let (to, proto) = (
+                pool.replace("0/16", &format!("{}/26", place * 64)),
+                "bird".to_owned(),
+            );
             if other.name == node {
                 Route {
                     to,
@@ -361,6 +368,16 @@ fn checks_are_unknown_before_calico_is_installed() {
     }
 }
 
+/// Starts the machine if it is off, and its Calico.
+fn restart_worker(lab: &mut Lab<Calico>) {
+    let mut world = lab.world();
+    let machine = world.machine("worker01");
+    (machine.reachable, machine.unit(UNIT).active) = (true, true);
+    machine.sockets.clear();
+    machine.listen(179, "bird");
+    machine.interfaces.iter_mut().for_each(|it| it.up = true);
+}
+
 #[test]
 fn every_broken_part_fails() {
     type Break = fn(&mut World);
@@ -416,6 +433,26 @@ fn every_broken_part_fails() {
             check.outcome == Outcome::Failed && check.detail.contains(says),
             "{says}: {check:?}"
         );
+        let mut lab = Lab::<Calico>::new(standing());
+        let name = node.map_or(id.into(), |node| format!("{id}@{node}"));
+        let advice = lab.advice(&name, says, breaks);
+        match id {
+            "alone" => advice.by_hand("remove the other network's service", |lab| {
+                lab.world()
+                    .machine("worker01")
+                    .units
+                    .remove("flannel.service");
+            }),
+            "pool" => advice.by_hand("as `pods` in the cluster file", |lab| {
+                lab.fixture().config = r#"{"pods": "10.0.0.0/16"}"#.into();
+            }),
+            "bgp" => advice.by_hand("start Calico on the node", restart_worker),
+            "tunnel" => advice
+                .by_hand("run `arcus apply`", |lab| drop(lab.apply()))
+                .by_hand("`systemctl restart calico` on worker01", restart_worker),
+            _ => advice.by_hand("`systemctl restart calico`", restart_worker),
+        }
+        .follow();
     }
 }
 

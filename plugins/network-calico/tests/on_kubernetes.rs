@@ -2,7 +2,7 @@
 
 use arcus_network::fake::{Names, add_interface, kernel, kubernetes, of, on_kubernetes};
 use arcus_network_calico::Calico;
-use arcus_sdk::fake::{Fixture, Lab};
+use arcus_sdk::fake::{Fixture, Lab, World};
 
 fn bare() -> Fixture {
     let mut world = kubernetes(Names {
@@ -74,11 +74,14 @@ fn network_manager_ignores_the_interfaces_where_it_runs() {
     let path = "/etc/NetworkManager/conf.d/arcus-calico.conf";
     let mut lab = Lab::<Calico>::new(bare());
     lab.apply();
-    lab.world().directory("w1", "/etc/NetworkManager/conf.d");
-    lab.world()
-        .machine("w1")
-        .unit("NetworkManager.service")
-        .active = true;
+    let start = |world: &mut World| {
+        world.directory("w1", "/etc/NetworkManager/conf.d");
+        world.machine("w1").unit("NetworkManager.service").active = true;
+    };
+    let whole = lab.world().clone();
+    lab.advice("network-manager@w1", "", start).follow();
+    *lab.world() = whole;
+    start(&mut lab.world());
     assert_eq!(lab.bad_checks().len(), 1);
     assert_eq!(
         lab.apply().performed(),
@@ -97,17 +100,20 @@ fn network_manager_ignores_the_interfaces_where_it_runs() {
 fn a_file_that_ends_forwarding_at_boot_is_named() {
     let mut lab = Lab::<Calico>::new(bare());
     lab.apply();
-    lab.world().write(
-        "w1",
-        "/etc/sysctl.d/99-hardening.conf",
-        "net.ipv4.ip_forward=0\n",
-    );
-    let checks = lab.verify().unwrap().checks;
-    assert!(
-        of(&checks, "at-boot", Some("w1"))
-            .detail
-            .contains("99-hardening.conf")
-    );
+    let path = "/etc/sysctl.d/99-hardening.conf";
+    lab.advice("at-boot@w1", path, |world| {
+        world.write("w1", path, "net.ipv4.ip_forward=0\n")
+    })
+    .by_hand("remove that line", |lab| lab.world().write("w1", path, ""))
+    .follow();
+}
+
+fn set(world: &mut World, node: &str, key: &str) {
+    world.machine(node).memory.insert(key.into(), String::new());
+}
+
+fn unset(lab: &Lab<Calico>, node: &str, key: &str) {
+    lab.world().machine(node).memory.remove(key);
 }
 
 fn connection(lab: &Lab<Calico>) -> String {
@@ -147,11 +153,11 @@ fn policies_neither_fail_a_healthy_network_nor_hide_a_broken_one() {
 fn silent_pods_are_reported_with_the_ports_of_the_variant() {
     let mut lab = Lab::<Calico>::new(bare());
     lab.apply();
-    lab.world()
-        .machine("w2")
-        .memory
-        .insert("drops".into(), String::new());
-    assert!(connection(&lab).contains("TCP port 179"));
+    let drops = |world: &mut World| set(world, "w2", "drops");
+    lab.advice("pods@k1", "TCP port 179", drops)
+        .by_hand("allow the traffic", |lab| unset(lab, "w2", "drops"))
+        .follow();
+    drops(&mut lab.world());
     add_interface(&mut lab.world(), "k1", "vxlan.calico", 1450);
     let found = connection(&lab);
     assert!(
@@ -193,17 +199,31 @@ fn a_pod_without_its_file_is_restarted_unless_it_is_still_starting() {
             "{state}"
         );
     }
+    let mut lab = Lab::<Calico>::new(bare());
+    lab.apply();
+    lab.advice("files@w1", "nodename is missing", |world| {
+        world.remove("w1", "/var/lib/calico/nodename")
+    })
+    .follow();
 }
 
 #[test]
 fn packet_loss_and_a_crashed_pod_are_found_on_their_node() {
     let mut lab = Lab::<Calico>::new(bare());
     lab.apply();
-    (lab.world().machine("w1").memory).insert("loses".into(), "10".into());
-    let checks = lab.verify().unwrap().checks;
-    assert!((of(&checks, "packet-loss", Some("w1")).detail).contains("10 %"));
-    (lab.world().machine("w1").memory).insert("crashes".into(), String::new());
-    let quick = lab.health().unwrap();
-    assert!((of(&quick, "running", Some("w1")).detail).contains("is not Ready"));
-    assert!((of(&quick, "running", Some("w2")).detail).contains("is Ready"));
+    lab.advice("packet-loss@w1", "10 %", |world| {
+        (world.machine("w1").memory).insert("loses".into(), "10".into());
+    })
+    .by_hand("check its cable", |lab| unset(lab, "w1", "loses"))
+    .follow();
+    lab.advice("running@w1", "is not Ready", |world| {
+        set(world, "w1", "crashes")
+    })
+    .by_hand("describe pods", |lab| {
+        let quick = lab.health().unwrap();
+        assert!((of(&quick, "running", Some("w1")).detail).contains("is not Ready"));
+        assert!((of(&quick, "running", Some("w2")).detail).contains("is Ready"));
+        unset(lab, "w1", "crashes");
+    })
+    .follow();
 }

@@ -15,6 +15,7 @@ use arcus_sdk::startup_time_left;
 const BRIDGE: &str = "cni0";
 /// Seconds until all routes exist after flannel's start.
 const SETTLE: u64 = 60;
+const START_A_POD: &str = "start an application, then run `arcus verify` again";
 
 probes! {
     struct Seen(cni: &str) {
@@ -114,7 +115,13 @@ fn of_node(
     let time_left = startup_time_left(service, SETTLE);
     checks
         .on(node, "running")
-        .evaluate(service, |service| runs(UNIT, service.as_ref()));
+        .evaluate(service, |service| match service {
+            Some(service) => runs(UNIT, Some(service)),
+            None => runs(UNIT, None).help(format!(
+                "install flannel on {} with the platform's installer",
+                node.name
+            )),
+        });
     checks
         .on(node, "subnet")
         .evaluate(&seen.subnet, |file| match subnets::read(file.as_ref()) {
@@ -213,15 +220,18 @@ fn pod_connections(
         let check = checks.of_cluster("pods");
         return match lists.iter().find_map(|(_, list)| list.problem()) {
             Some(problem) => check.unanswered(problem),
-            None => check.warned("no node has pods yet, so nothing was tested"),
+            None => {
+                check.is(warned("no node has pods yet, so nothing was tested").help(START_A_POD))
+            }
         };
     }
     let ping = |from: &str, to: &str| probe::query("ping", [from, to]);
     let answers = cluster.survey(pods::pings(&hosts, ping));
     let Some(reached) = pods::evaluate(&hosts, &answers) else {
-        return checks.of_cluster("pods").warned(format!(
+        return checks.of_cluster("pods").is(warned(format!(
             "none of {count} pod addresses answers on its own node, so nothing was tested"
-        ));
+        ))
+        .help(START_A_POD));
     };
     for Reached {
         host,

@@ -140,6 +140,6 @@ pub fn leases(members: &[&Node], said: &Output) -> Finding {
         false => warned(format!(
             "{}, which is not in the cluster file; the lease of a removed node ends after a day",
             unlisted.join(", ")
-        )),
+        )).help("add the machine to the cluster file; or stop flannel on it, and wait until its lease ends"),
     }
 }

@@ -558,9 +558,57 @@ fn checks_are_unknown_before_flannel_is_installed() {
     }
 }
 
+type Break = fn(&mut World);
+
+/// flannel takes a lease, and writes its subnet.
+fn restart(world: &mut World, node: &str) {
+    let place = number(node);
+    world.write(
+        node,
+        ENV,
+        env("10.244.0.0/16", &format!("10.244.{place}.1/24")),
+    );
+    let machine = world.machine(node);
+    (machine.memory).insert("lease".into(), format!("10.244.{place}.0-24"));
+    let unit = machine.unit(UNIT);
+    (unit.active, unit.enabled, unit.started) = (true, true, 10);
+}
+
+/// The words of the manual step for this failure, and the step. `None`: Arcus needs no help.
+fn manual_step(id: &str, says: &str) -> Option<(&'static str, Break)> {
+    let restart_worker: Break = |world| restart(world, "worker01");
+    Some(match id {
+        "alone" => ("remove the other network's", |world| {
+            world.remove("worker02", "/srv/cni/10-calico.conf")
+        }),
+        "config" => ("correct /kubernetes/network/config", |world| {
+            world.memory.remove("config");
+        }),
+        "leases" => ("on each node without a lease", |world| {
+            restart(world, "worker02")
+        }),
+        "subnets" => ("and restart flannel", |world| restart(world, "control02")),
+        "running" if says == "there is no" => ("install flannel on worker01", restart_worker),
+        "running" | "subnet" => ("`systemctl restart flannel` on worker01", restart_worker),
+        "routes" => ("on each node without a lease", restart_worker),
+        "cni" => ("copy the file", |world| {
+            let text = world.text("worker02", CNI).unwrap();
+            world.write("worker01", CNI, text);
+        }),
+        "bridge" => ("`ip link delete cni0`", |world| {
+            let machine = world.machine("worker01");
+            machine.memory.remove("pods");
+            machine.interfaces.truncate(2);
+        }),
+        "pods" => ("allow packets of the pod range", |world| {
+            world.machine("worker02").memory.remove("drops");
+        }),
+        _ => return None,
+    })
+}
+
 #[test]
 fn every_broken_part_fails() {
-    type Break = fn(&mut World);
     let cases: [(&str, Option<&str>, &str, Break); 18] = [
         ("alone", None, "worker02 has calico", |world| {
             world.write("worker02", "/srv/cni/10-calico.conf", "{}")
@@ -677,6 +725,13 @@ fn every_broken_part_fails() {
             check.outcome == Outcome::Failed && check.detail.contains(says),
             "{says}: {check:?}"
         );
+        let mut lab = Lab::<Flannel>::new(standing());
+        let name = node.map_or(id.into(), |node| format!("{id}@{node}"));
+        let advice = lab.advice(&name, says, breaks);
+        match manual_step(id, says) {
+            Some((words, step)) => advice.by_hand(words, |lab| step(&mut lab.world())).follow(),
+            None => advice.follow(),
+        }
     }
 }
 
@@ -729,28 +784,32 @@ fn without_running_pods_the_connection_test_warns() {
             .retain(|key, _| !key.starts_with("10.244."));
     }
     for world in [none, dead] {
-        let checks = checks(world);
+        let checks = checks(world.clone());
         let check = of(&checks, "pods", None);
         assert!(
             check.outcome == Outcome::Warned && check.detail.contains("nothing was tested"),
             "{check:?}"
         );
+        Lab::<Flannel>::new(standing())
+            .advice("pods", "nothing was tested", |it| *it = world)
+            .by_hand("start an application", |lab| {
+                *lab.world() = standing_world()
+            })
+            .follow();
     }
 }
 
 #[test]
 fn lease_of_an_unknown_machine_is_a_warning() {
-    let mut world = standing_world();
-    world.memory.insert("stranger".into(), "10.99.0.77".into());
-    let checks = checks(world);
-    let check = of(&checks, "leases", None);
-    assert!(
-        check.outcome == Outcome::Warned
-            && check
-                .detail
-                .contains("10.244.99.0/24 belongs to 10.99.0.77"),
-        "{check:?}"
-    );
+    Lab::<Flannel>::new(standing())
+        .advice("leases", "10.244.99.0/24 belongs to 10.99.0.77", |world| {
+            world.memory.insert("stranger".into(), "10.99.0.77".into());
+        })
+        .by_hand("wait until its lease ends", |lab| {
+            assert_eq!(lab.bad_checks()[0].1.outcome, Outcome::Warned);
+            lab.world().memory.remove("stranger");
+        })
+        .follow();
 }
 
 #[test]

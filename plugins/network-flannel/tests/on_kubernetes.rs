@@ -180,17 +180,12 @@ fn another_range_or_backend_is_refused() {
 fn a_file_that_ends_forwarding_at_boot_is_named() {
     let mut lab = Lab::<Flannel>::new(bare());
     lab.apply();
-    lab.world().write(
-        "w1",
-        "/etc/sysctl.d/99-hardening.conf",
-        "net.ipv4.ip_forward=0\n",
-    );
-    let checks = lab.verify().unwrap().checks;
-    assert!(
-        of(&checks, "at-boot", Some("w1"))
-            .detail
-            .contains("99-hardening.conf")
-    );
+    let path = "/etc/sysctl.d/99-hardening.conf";
+    lab.advice("at-boot@w1", path, |world| {
+        world.write("w1", path, "net.ipv4.ip_forward=0\n")
+    })
+    .by_hand("remove that line", |lab| lab.world().write("w1", path, ""))
+    .follow();
 }
 
 #[test]
@@ -275,6 +270,7 @@ fn apply_restarts_the_pod_of_a_node_that_has_lost_a_file() {
         assert!(lab.apply().performed().contains(&"restart:w1"));
         assert!(lab.bad_checks().is_empty());
         assert!(lab.apply().performed().is_empty());
+        lab.advice(&bad[0].0, says, harm).follow();
     };
     for path in FILES {
         repairs(&|world| world.remove("w1", path), path);
@@ -287,18 +283,22 @@ fn set(world: &mut World, node: &str, key: &str) {
     world.machine(node).memory.insert(key.into(), String::new());
 }
 
+fn unset(lab: &Lab<Flannel>, node: &str, key: &str) {
+    lab.world().machine(node).memory.remove(key);
+}
+
 fn connection(lab: &Lab<Flannel>, node: &str) -> Check {
     of(&lab.verify().unwrap().checks, "pods", Some(node)).clone()
 }
 
 #[test]
 fn lost_large_packets_are_named_with_their_size() {
-    let lab = installed_then("{}");
+    let mut lab = installed_then("{}");
     add_interface(&mut lab.world(), "w2", "flannel.1", 1450);
-    set(&mut lab.world(), "w2", "narrow");
     let says = "pods on w2 answer small packets, but not those of 1450 bytes";
-    let found = connection(&lab, "w1");
-    assert!(found.detail.contains(says), "{found:?}");
+    lab.advice("pods@w1", says, |world| set(world, "w2", "narrow"))
+        .by_hand("correct the MTU", |lab| unset(lab, "w2", "narrow"))
+        .follow();
 }
 
 #[test]
@@ -356,11 +356,19 @@ fn a_reset_removes_only_a_flannel_that_arcus_has_installed() {
 fn packet_loss_and_a_crashed_pod_are_found_on_their_node() {
     let mut lab = Lab::<Flannel>::new(bare());
     lab.apply();
-    (lab.world().machine("w1").memory).insert("loses".into(), "10".into());
-    let checks = lab.verify().unwrap().checks;
-    assert!((of(&checks, "packet-loss", Some("w1")).detail).contains("10 %"));
-    (lab.world().machine("w1").memory).insert("crashes".into(), String::new());
-    let quick = lab.health().unwrap();
-    assert!((of(&quick, "running", Some("w1")).detail).contains("is not Ready"));
-    assert!((of(&quick, "running", Some("w2")).detail).contains("is Ready"));
+    lab.advice("packet-loss@w1", "10 %", |world| {
+        (world.machine("w1").memory).insert("loses".into(), "10".into());
+    })
+    .by_hand("check its cable", |lab| unset(lab, "w1", "loses"))
+    .follow();
+    lab.advice("running@w1", "is not Ready", |world| {
+        set(world, "w1", "crashes")
+    })
+    .by_hand("describe pods", |lab| {
+        let quick = lab.health().unwrap();
+        assert!((of(&quick, "running", Some("w1")).detail).contains("is not Ready"));
+        assert!((of(&quick, "running", Some("w2")).detail).contains("is Ready"));
+        unset(lab, "w1", "crashes");
+    })
+    .follow();
 }

@@ -2,7 +2,7 @@
 
 use arcus_network_midonet::Midonet;
 use arcus_sdk::contract::checks::{Check, Outcome};
-use arcus_sdk::fake::{Fixture, Lab, Trouble, World};
+use arcus_sdk::fake::{Advice, Fixture, Lab, Trouble, World};
 use arcus_sdk::prelude::*;
 
 const MANIFEST: &str = include_str!("../manifest.toml");
@@ -253,6 +253,32 @@ fn complete_installation_needs_no_change() {
     );
 }
 
+/// Does the manual step of this check. Arcus installs no part of MidoNet.
+fn install(id: &str, node: &str, advice: Advice<'_, Midonet>) {
+    let whole = standing_world();
+    let (words, step): (_, &dyn Fn(&mut World)) = match id {
+        "agent" => ("`systemctl enable --now midolman`", &|world| {
+            world.machine(node).units.clone_from(&whole.at(node).units);
+        }),
+        "switch" => ("install a kernel", &|world| {
+            (world.machine(node).memory).insert("openvswitch".into(), String::new());
+        }),
+        "cni" => ("copy 10-midonet.conf to worker01", &|world| {
+            world.write(node, CNI, CONF)
+        }),
+        "cni-program" => ("with mode 0755", &|world| {
+            world.write(node, PROGRAM, "program");
+            world.machine(node).files.get_mut(PROGRAM).unwrap().mode = 0o755;
+        }),
+        // The servers outside the cluster.
+        _ => ("start ", &|world| {
+            *world.machine("outside") = whole.at("outside").clone();
+            world.memory.clone_from(&whole.memory);
+        }),
+    };
+    advice.by_hand(words, |lab| step(&mut lab.world())).follow();
+}
+
 #[test]
 fn each_missing_part_is_refused_and_fails() {
     type Break = fn(&mut World);
@@ -374,6 +400,10 @@ fn each_missing_part_is_refused_and_fails() {
         let checks = checks(world);
         let check = of(&checks, id, node, says);
         assert_eq!(check.outcome, Outcome::Failed, "{says}: {check:?}");
+        let mut lab = Lab::<Midonet>::new(standing());
+        let name = node.map_or(id.into(), |node| format!("{id}@{node}"));
+        let advice = lab.advice(&name, says, breaks);
+        install(id, node.unwrap_or_default(), advice);
     }
 }
 

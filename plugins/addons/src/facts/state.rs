@@ -98,11 +98,16 @@ impl State {
     }
 
     /// The workloads that lack ready pods.
-    pub fn unready(&self) -> impl Iterator<Item = String> {
-        self.live.iter().filter_map(|it| {
-            let pods = it.pods.filter(|pods| it.ready < *pods)?;
-            Some(format!("{it} has {} of {pods} pods ready", it.ready))
-        })
+    pub fn unready(&self) -> impl Iterator<Item = &Object> {
+        self.live.iter().filter(|it| it.pods > Some(it.ready))
+    }
+
+    /// The namespace of one of its objects.
+    pub fn namespace_of<'a>(&'a self, object: &'a Object) -> &'a str {
+        match object.namespace.as_str() {
+            "" => &self.namespace,
+            own => own,
+        }
     }
 }
 

@@ -12,6 +12,10 @@ use crate::steps::failover::{certificate, domain};
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 
+const APPLY: &str = "run `arcus apply`";
+/// Arcus edits the files of the installer, but cannot write them anew.
+const COPY: &str = "copy the file from a node with the same roles, and correct the node's own address and id in it; then run `arcus apply`";
+
 survey! {
     pub struct Facts(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>) {
         certificate: Option<certificate::Certificate> = certificate::ask(cluster, bootstrap),
@@ -150,14 +154,29 @@ fn dns_finding(
     for (what, text) in [(paths::DNS, file), (UNIT, unit)] {
         match text.map(|text| names::wrong_records(text, addresses)) {
             Some(Some(wrong)) if wrong.is_empty() => {}
-            Some(Some(wrong)) => return failed(format!("{what}: {}", wrong.join(", "))),
-            Some(None) => return failed(format!("{what} has no records")),
-            None => return failed(format!("there is no {what}")),
+            Some(Some(wrong)) => {
+                return failed(format!("{what}: {}", wrong.join(", "))).help(APPLY);
+            }
+            Some(None) => {
+                return failed(format!("{what} has no records")).help(if what == UNIT {
+                    APPLY
+                } else {
+                    COPY
+                });
+            }
+            None => {
+                return failed(format!("there is no {what}")).help(if what == UNIT {
+                    APPLY
+                } else {
+                    COPY
+                });
+            }
         }
     }
     match service {
         Some(service) if service.active => passed(format!("points to {}", addresses.gateways)),
-        _ => failed(format!("{UNIT} does not run")),
+        _ => failed(format!("{UNIT} does not run"))
+            .help(format!("run `systemctl start {UNIT}` on the node")),
     }
 }
 
@@ -198,11 +217,13 @@ fn lists_finding(
     for (list, text) in lists {
         match text.known().and_then(Option::as_deref) {
             None if list.path == CNI.path && !calico => {}
-            None => return failed(format!("there is no {}", list.path)),
+            None => return failed(format!("there is no {}", list.path)).help(COPY),
             Some(text) => match list.found(text) {
                 Some((_, _, found)) if endpoints::same_members(found, wanted) => {}
                 Some((_, _, found)) => return failed(format!("{} has {found}", list.path)),
-                None => return failed(format!("{} has no list of etcd members", list.path)),
+                None => {
+                    return failed(format!("{} has no list of etcd members", list.path)).help(COPY);
+                }
             },
         }
     }

@@ -135,7 +135,9 @@ fn is_chosen(network: &str, text: Option<&str>) -> Finding {
     };
     match network::chosen(text) {
         Some(found) if found == network => passed(network),
-        Some(other) => failed(format!("{other} is deployed, not {network}")),
+        Some(other) => failed(format!("{other} is deployed, not {network}")).help(format!(
+            "write `network: {{ use: {other} }}` in the cluster file"
+        )),
         None => failed(format!("{} contains no network", paths::NETWORK_CHOICE)),
     }
 }

@@ -66,7 +66,8 @@ pub fn check_etcd_members(
                 (true, false) => failed(format!(
                     "{} is missing in etcd: run `arcus apply`",
                     missing.join(", ")
-                )),
+                ))
+                .help("run `arcus apply`"),
             }
         });
 }
@@ -98,7 +99,7 @@ fn membership(cluster: &Cluster<Config>, first: &Node, node: &Node, nodes: &[Lis
         return failed(format!(
             "it has the roles {} in Rainbond",
             listed.roles_text
-        ));
+        )).help("write these roles in the cluster file; `arcus plan` shows how to change the roles of a node");
     }
     match listed.status.word.as_str() {
         _ if listed.status.is_good() => passed(format!("running as {}", listed.roles_text)),

@@ -30,6 +30,8 @@ fn broken(
     assert!(found.detail.contains(words), "{id}: {}", found.detail);
     assert_eq!(done(lab), corrected_by, "{id}");
     assert_eq!(check(lab, id, node).outcome, Outcome::Passed, "{id} after");
+    *lab.world() = whole.clone();
+    lab.advice(&name(id, node), words, change).follow();
 }
 
 fn replaced(world: &mut World, node: &str, path: &str, from: &str, to: &str) {
@@ -78,6 +80,13 @@ fn only_the_own_data_centre_is_updated_and_undo_restores_it() {
         );
         assert_eq!(done(&mut lab), ["region:rainbond"]);
         assert_eq!(lab.world().memory["region/rainbond"], whole);
+        lab.advice("region", "10.99.0.11", |world| {
+            (world.memory).insert(
+                "region/rainbond".into(),
+                format!("{old}\t10.99.0.100.nip.io"),
+            );
+        })
+        .follow();
     }
     // Without a safe undo, the row is still updated.
     lab.world().memory.insert(
@@ -343,6 +352,29 @@ fn wrong_settings_fail_verify_and_are_corrected() {
 fn files_of_unknown_form_cause_a_warning_and_stay() {
     let mut lab = lab(of_5_1());
     done(&mut lab);
+    for (name, path, says) in [
+        (
+            "dns@manage02",
+            "/opt/rainbond/conf/dns.yaml",
+            "has no records",
+        ),
+        (
+            "etcd-endpoints@manage02",
+            "/opt/rainbond/scripts/start-node.sh",
+            "has no list",
+        ),
+    ] {
+        let text = lab
+            .world()
+            .text("manage03", path)
+            .unwrap()
+            .replace("=10.99.0.13", "=10.99.0.12");
+        lab.advice(name, says, |world| world.write("manage02", path, "\n"))
+            .by_hand("copy the file", |lab| {
+                lab.world().write("manage02", path, text)
+            })
+            .follow();
+    }
     lab.world()
         .write("manage02", "/opt/rainbond/conf/dns.yaml", "services: []\n");
     lab.world().write(
@@ -604,6 +636,7 @@ fn grctl_does_not_keep_an_old_virtual_address() {
             ),
         "{found:?}"
     );
+    let old = lab.world().clone();
     let performed = done(&mut lab);
     for node in ["manage01", "manage02", "manage03"] {
         assert!(performed.contains(&format!("tool:{node}")), "{performed:?}");
@@ -628,6 +661,8 @@ fn grctl_does_not_keep_an_old_virtual_address() {
         Outcome::Passed
     );
     assert!(done(&mut lab).is_empty());
+    lab.advice("tool@manage01", "not an address", |world| *world = old)
+        .follow();
 }
 
 #[test]
@@ -705,6 +740,15 @@ fn a_certificate_for_another_address_causes_a_warning() {
         "10.99.0.200",
     );
     assert_eq!(find_warning(&lab), None);
+    let path = format!("{CERTIFICATES}/server.pem");
+    lab.advice("api-certificate@manage01", "not valid", |world| {
+        world.write("manage01", &path, VIP)
+    })
+    .by_hand("run `arcus plan`", |lab| {
+        assert!(find_warning(lab).is_some());
+        lab.world().write("manage01", &path, "10.99.0.200");
+    })
+    .follow();
     // An unknown certificate is not reported, and 5.0 uses a name.
     lab.world()
         .remove("manage01", &format!("{CERTIFICATES}/server.pem"));

@@ -4,7 +4,7 @@ use crate::common;
 use crate::common::*;
 use arcus_platform_rainbond_5::Rainbond;
 use arcus_sdk::contract::checks::Outcome;
-use arcus_sdk::fake::Lab;
+use arcus_sdk::fake::{Lab, World};
 
 fn bad(lab: &Lab<Rainbond>, id: &str, node: Option<&str>) -> String {
     let found = check(lab, id, node);
@@ -220,6 +220,7 @@ fn a_missing_data_centre_is_an_error() {
 fn a_stopped_gateway_fails_several_checks() {
     let mut lab = lab(of_5_1());
     done(&mut lab);
+    let whole = lab.world().clone();
     lab.world()
         .machine("manage02")
         .unit("rbd-gateway.service")
@@ -237,6 +238,22 @@ fn a_stopped_gateway_fails_several_checks() {
         check(&lab, "gateway", Some("manage01")).outcome,
         Outcome::Passed
     );
+    let stopped = lab.world().clone();
+    for (name, words) in [
+        ("gateway@manage02", "`systemctl restart rbd-gateway`"),
+        ("gateway-reached@manage02", "correct the check `gateway`"),
+        ("cluster-status", "correct the nodes and services"),
+        ("services", "read the journal of each service"),
+    ] {
+        *lab.world() = whole.clone();
+        lab.advice(name, "", |world| *world = stopped.clone())
+            .by_hand(words, |lab| {
+                let mut world = lab.world();
+                world.machine("manage02").unit("rbd-gateway.service").active = true;
+                world.machine("manage02").listen(80, "nginx");
+            })
+            .follow();
+    }
 }
 
 #[test]
@@ -244,89 +261,77 @@ fn every_other_fault_fails_a_check() {
     let mut lab = lab(of_5_1());
     done(&mut lab);
     let whole = lab.world().clone();
-    let broken = |change: &dyn Fn(&mut arcus_sdk::fake::World),
-                  id: &str,
-                  node: Option<&str>,
-                  words: &str| {
+    let mut broken = |change: &dyn Fn(&mut World),
+                      (id, node),
+                      says,
+                      (words, step): (&str, &dyn Fn(&mut World))| {
         *lab.world() = whole.clone();
-        change(&mut lab.world());
-        let detail = bad(&lab, id, node);
-        assert!(detail.contains(words), "{id}: {detail}");
+        lab.advice(&name(id, node), says, change)
+            .by_hand(words, |lab| {
+                assert!(bad(lab, id, node).contains(says));
+                step(&mut lab.world());
+            })
+            .follow();
     };
-    broken(
-        &|world| world.machine("compute01").unit("node.service").active = false,
-        "member",
-        Some("compute01"),
-        "does not run",
-    );
-    broken(
-        &|world| world.machine("manage03").unit("etcd.service").active = false,
-        "etcd",
-        Some("manage03"),
-        "Failed to connect",
-    );
-    broken(
-        &|world| {
-            world
-                .machine("manage03")
-                .sockets
-                .retain(|socket| socket.port != 2379)
-        },
-        "etcd-reached",
-        Some("manage03"),
-        "connection refused",
-    );
-    broken(
-        &|world| {
-            world
-                .machine("manage03")
-                .sockets
-                .retain(|socket| socket.port != 8443)
-        },
-        "api-reached",
-        Some("manage03"),
-        "connection refused",
-    );
-    broken(
-        &|world| {
-            world
-                .machine("manage01")
-                .sockets
-                .retain(|socket| socket.port != 7070)
-        },
-        "console-reached",
-        Some("manage01"),
-        "connection refused",
-    );
+    for (id, node, unit, says, words) in [
+        (
+            "member",
+            "compute01",
+            "node.service",
+            "does not run",
+            "run `systemctl start node` on compute01",
+        ),
+        (
+            "etcd",
+            "manage03",
+            "etcd.service",
+            "Failed to connect",
+            "run `systemctl restart etcd` on manage03",
+        ),
+    ] {
+        let stop = |world: &mut World| world.machine(node).unit(unit).active = false;
+        let start = |world: &mut World| world.machine(node).unit(unit).active = true;
+        broken(&stop, (id, Some(node)), says, (words, &start));
+    }
+    for (id, node, port) in [
+        ("etcd-reached", "manage03", 2379),
+        ("api-reached", "manage03", 8443),
+        ("console-reached", "manage01", 7070),
+    ] {
+        let close = |world: &mut World| world.machine(node).sockets.retain(|it| it.port != port);
+        let open = |world: &mut World| world.machine(node).listen(port, "server");
+        broken(
+            &close,
+            (id, Some(node)),
+            "connection refused",
+            (&format!("open port {port}"), &open),
+        );
+    }
     broken(
         &|world| drop(world.machine("manage01").interfaces[1].addresses.pop()),
-        "traffic-by-vip",
-        None,
+        ("traffic-by-vip", None),
         "no answer",
+        ("those of the virtual address", &|world| {
+            (world.machine("manage01").interfaces[1].addresses).push(format!("{VIP}/24"))
+        }),
     );
+    let is_its_row =
+        |key: &str, value: &str| key.starts_with("node/") && value.contains("10.99.0.22");
     broken(
-        &|world| {
-            world
-                .memory
-                .retain(|key, value| !(key.starts_with("node/") && value.contains("10.99.0.22")));
-        },
-        "member",
-        Some("compute02"),
+        &|world| world.memory.retain(|key, value| !is_its_row(key, value)),
+        ("member", Some("compute02")),
         "does not list",
+        ("then `arcus apply`", &|_| ()),
     );
-    broken(
-        &|world| {
-            for (_, value) in world
-                .memory
-                .iter_mut()
-                .filter(|(key, value)| key.starts_with("node/") && value.contains("10.99.0.22"))
-            {
-                *value = value.replace("compute", "manage");
-            }
-        },
-        "member",
-        Some("compute02"),
-        "has the roles manage",
+    for (_, value) in (lab.world().memory.iter_mut()).filter(|(key, value)| is_its_row(key, value))
+    {
+        *value = value.replace("compute", "manage");
+    }
+    assert!(bad(&lab, "member", Some("compute02")).contains("has the roles manage"));
+    assert!(
+        lab.refusal()
+            .iter()
+            .any(|it| it.code == "rainbond.role-changed")
     );
 }
 
@@ -334,6 +339,7 @@ fn every_other_fault_fails_a_check() {
 fn nodes_that_are_not_in_the_file_fail_a_check() {
     let mut lab = lab(of_5_1());
     done(&mut lab);
+    let whole = lab.world().clone();
     put(
         &mut lab.world(),
         &Row {
@@ -347,6 +353,20 @@ fn nodes_that_are_not_in_the_file_fail_a_check() {
     let check = check(&lab, "unlisted", None);
     assert_eq!(check.outcome, Outcome::Failed);
     assert!(check.detail.contains("10.99.0.77"), "{}", check.detail);
+    let listed = std::mem::replace(&mut *lab.world(), whole);
+    lab.advice("unlisted", "10.99.0.77", |world| *world = listed)
+        .by_hand("run `arcus plan`", |lab| {
+            let warnings = lab.plan().unwrap().warnings;
+            assert!(
+                warnings
+                    .iter()
+                    .any(|it| it.code == "rainbond.unlisted-node")
+            );
+            lab.world()
+                .memory
+                .retain(|_, row| !row.contains("10.99.0.77"));
+        })
+        .follow();
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! The pod network that the installer set up must be the one that the cluster file selects.
 
-use crate::common::{CHOSEN_NETWORK, NETWORK_SERVICES, done, lab, of_5_1};
+use crate::common::{CHOSEN_NETWORK, NETWORK_SERVICES, NODES, done, lab, of_5_1};
 use arcus_platform_rainbond_5::Rainbond;
 use arcus_sdk::contract::checks::Outcome;
 use arcus_sdk::fake::Lab;
@@ -68,6 +68,35 @@ fn verify_finds_another_network() {
             "{check:?}"
         );
     }
+
+    let mut lab = installed();
+    let services = lab.world().text("compute02", NETWORK_SERVICES).unwrap();
+    lab.advice("network-service@compute01", "flannel", |world| {
+        world.write(
+            "compute01",
+            NETWORK_SERVICES,
+            services.replace("calico", "flannel"),
+        )
+    })
+    .by_hand("copy the file", |lab| {
+        lab.world()
+            .write("compute01", NETWORK_SERVICES, services.as_str())
+    })
+    .follow();
+    lab.advice("network", "flannel is deployed", |world| {
+        world.write("manage01", CHOSEN_NETWORK, "CLUSTER_NETWORK: flannel\n");
+        for (node, ..) in NODES {
+            world.write(
+                node,
+                NETWORK_SERVICES,
+                services.replace("calico", "flannel"),
+            );
+        }
+    })
+    .by_hand("`network: { use: flannel }`", |lab| {
+        lab.fixture().given.offers.network.as_mut().unwrap().kind = "flannel".into()
+    })
+    .follow();
 }
 
 #[test]

@@ -531,7 +531,7 @@ fn adding_a_node_does_not_change_the_others() {
 
 #[test]
 fn nodes_that_are_not_in_the_file_cause_a_warning() {
-    let lab = small();
+    let mut lab = small();
     lab.world().nodes.retain(|node| node.name != "compute02");
     let plan = lab.plan().unwrap();
     let warning = plan
@@ -575,6 +575,15 @@ fn nodes_that_are_not_in_the_file_cause_a_warning() {
                 .contains("etcdctl member remove ab"),
         "{warning:?}"
     );
+    let key = "etcd/10.99.0.77";
+    let id = lab.world().memory.remove(key).unwrap();
+    lab.advice("unlisted-members", "ab at 10.99.0.77", |world| {
+        world.memory.insert(key.into(), id);
+    })
+    .by_hand("run `arcus plan`", |lab| {
+        lab.world().memory.remove(key);
+    })
+    .follow();
 }
 
 #[test]

@@ -44,8 +44,14 @@ fn a_bundle_unpacked_by_hand_must_exist() {
             "/opt/rainbond/offline/rainbond.images.tgz"
         };
         assert_eq!(outcome(&lab, "bundle", "manage01"), Outcome::Passed);
-        lab.world().remove("manage01", path);
-        assert_eq!(outcome(&lab, "bundle", "manage01"), Outcome::Failed);
+        lab.advice("bundle@manage01", path, |world| {
+            world.remove("manage01", path)
+        })
+        .by_hand("unpack it", |lab| {
+            assert_eq!(outcome(lab, "bundle", "manage01"), Outcome::Failed);
+            unpacked(&mut lab.world(), "manage01");
+        })
+        .follow();
     }
 }
 
@@ -211,15 +217,25 @@ fn the_password_is_in_no_command_of_the_plan() {
     );
     assert_eq!(lab.world().at("manage01").files["/opt/rainbond/rainbond-ansible/scripts/installer/global.sh"].mode, 0o600);
     assert_eq!(outcome(&lab, "database", "manage01"), Outcome::Passed);
-    lab.world().machine("database").sockets.clear();
-    assert_eq!(
-        outcome(&lab, "database-reached", "manage02"),
-        Outcome::Failed
-    );
-    lab.world()
-        .memory
-        .insert("login-fails".into(), "yes".into());
-    assert_eq!(outcome(&lab, "database", "manage01"), Outcome::Failed);
+    lab.advice("database-reached@manage02", "refuses", |world| {
+        world.machine("database").sockets.clear()
+    })
+    .by_hand("start MySQL", |lab| {
+        assert_eq!(
+            outcome(lab, "database-reached", "manage02"),
+            Outcome::Failed
+        );
+        lab.world().machine("database").listen(3306, "mysqld");
+    })
+    .follow();
+    lab.advice("database@manage01", "Access denied", |world| {
+        world.memory.insert("login-fails".into(), "yes".into());
+    })
+    .by_hand("check that MySQL runs and accepts", |lab| {
+        assert_eq!(outcome(lab, "database", "manage01"), Outcome::Failed);
+        lab.world().memory.remove("login-fails");
+    })
+    .follow();
 }
 
 #[test]

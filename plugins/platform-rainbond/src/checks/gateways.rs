@@ -76,6 +76,7 @@ fn elsewhere(cluster: &Cluster<Config>, pod: &Pod) -> Finding {
         "it has none, and {} has two; run `{remedy}`",
         pod.node
     ))
+    .help(format!("run `{remedy}`"))
 }
 
 /// The gateway's health. If it does not run, another program may use its ports.
@@ -127,7 +128,8 @@ fn open_ports(cluster: &Cluster<Config>, answers: &[Observed<Output>]) -> Option
     let open = open.join(", and ");
     Some(match (open.is_empty(), cluster.config.existing) {
         (true, _) => passed("other machines cannot connect to 9180 and 12379"),
-        (false, true) => warned(format!("{open}; close them in the firewall")),
+        (false, true) => warned(format!("{open}; close them in the firewall"))
+            .help("close the TCP ports 9180 and 12379 in the firewall of each gateway"),
         (false, false) => warned(format!("{open}; run `arcus apply`")),
     })
 }

@@ -42,9 +42,9 @@ impl Facts {
         if let Some((hosts, settings)) = self.hosts.as_ref().zip(settings) {
             let check = checks.on(node, "names");
             match settings {
-                Known(settings) => {
-                    check.evaluate(hosts, |it| foreign_name(it.as_ref(), settings.as_ref()))
-                }
+                Known(settings) => check.evaluate(hosts, |it| {
+                    foreign_name(node, it.as_ref(), settings.as_ref())
+                }),
                 Unknown(problem) => check.unanswered(problem),
             }
         }
@@ -105,22 +105,29 @@ fn volumes(cluster: &Cluster<Config>, link: &Output) -> Finding {
 }
 
 /// Checks the entry of Rainbond's operator, which stays if there is no virtual address.
-fn foreign_name(hosts: Option<&FileFact>, settings: Option<&Settings>) -> Finding {
+fn foreign_name(node: &Node, hosts: Option<&FileFact>, settings: Option<&Settings>) -> Finding {
     let addresses = settings.map(Settings::addresses).unwrap_or_default();
     let Some(wanted) = addresses.last() else {
-        return unknown("Rainbond's settings have no address of a gateway");
+        return unknown("Rainbond's settings have no address of a gateway").help(format!(
+            "add the gateways to `nodesForGateway` with `kubectl -n {} edit rainbondcluster`",
+            layout::NAMESPACE
+        ));
     };
     let hosts = hosts.map(FileText::text).unwrap_or_default();
+    let help = format!(
+        "correct the line of {REGISTRY} in /etc/hosts on {}",
+        node.name
+    );
     match target(&hosts) {
         Some(address) if addresses.contains(&address) => {
             passed(format!("{REGISTRY} leads to {address}"))
         }
         Some(address) => failed(format!(
             "/etc/hosts leads {REGISTRY} to {address}, which is no gateway; replace this line by `{wanted} {REGISTRY}`"
-        )),
+        )).help(help),
         None => failed(format!(
             "/etc/hosts does not have {REGISTRY}; add the line `{wanted} {REGISTRY}`"
-        )),
+        )).help(help),
     }
 }
 

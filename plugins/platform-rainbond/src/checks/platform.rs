@@ -138,8 +138,8 @@ fn registration(cluster: &Cluster<Config>, state: State) -> Finding {
     match (state.has_user, state.registers) {
         (false, _) if cluster.config.existing => warned(format!(
             "the console has no user, and the first becomes its administrator; register now at {url}"
-        )),
-        (false, _) => warned("the console has no administrator yet; run `arcus apply`"),
+        )).help(format!("register at {url}, and switch off the registration in the settings of the platform")),
+        (false, _) => warned("the console has no administrator yet; run `arcus apply`").help("run `arcus apply`"),
         (true, true) => warned(format!(
             "anybody can create an account at {url}; as administrator, switch off the registration in the console's settings"
         )),
@@ -174,6 +174,10 @@ fn copies(all: &[Pod]) -> Finding {
         Some((name, pod)) => warned(format!(
             "all copies of {name} run on {}; move one with `kubectl -n {NAMESPACE} delete pod {}`",
             pod.node, pod.name
+        ))
+        .help(format!(
+            "run `kubectl -n {NAMESPACE} delete pod {}`, and Kubernetes starts it on another node",
+            pod.name
         )),
         None => passed("no node has all copies of a component"),
     }
@@ -187,7 +191,7 @@ fn storage_class(cluster: &Cluster<Config>, classes: &[Class]) -> Finding {
     {
         return failed(format!(
             "there is no storage class {own}, which Rainbond's own volumes need; create it, or correct `storage-class`"
-        ));
+        )).help(format!("create the storage class {own}, or correct `storage-class`"));
     }
     let class = provisioner::CLASS;
     match find(class).map(|it| &it.provisioner) {
@@ -196,10 +200,13 @@ fn storage_class(cluster: &Cluster<Config>, classes: &[Class]) -> Finding {
         }
         Some(other) => warned(format!(
             "volumes of {class} belong to one node each, because {other} creates them: applications with such volumes stop with their node"
-        )),
+        )).help(match cluster.config.has_volumes() {
+            true => format!("run `kubectl delete storageclass {class}`, then `arcus apply`; existing volumes stay on their nodes"),
+            false => format!("replace the storage class {class} by one whose volumes work on all nodes"),
+        }),
         None if !cluster.config.has_volumes() => warned(format!(
             "there is no storage class {class}, which applications use by default"
-        )),
+        )).help(format!("create the storage class {class}, with volumes that work on all nodes")),
         None => failed(format!(
             "there is no storage class {class}; run `arcus apply`"
         )),

@@ -4,7 +4,7 @@ use crate::common::{VALUES, bare, foreign, installed, with, world};
 use crate::operator::{PASSWORD, PORTS};
 use arcus_platform_rainbond::Rainbond;
 use arcus_sdk::contract::checks::Outcome;
-use arcus_sdk::fake::Lab;
+use arcus_sdk::fake::{Lab, World};
 
 /// The outcome and the text of the first check with this id.
 pub fn check(lab: &Lab<Rainbond>, id: &str) -> (Outcome, String) {
@@ -123,6 +123,26 @@ fn an_older_installation_keeps_its_users_and_gets_a_warning() {
     warns(&lab, "registration", "anybody can create an account");
     assert_eq!(check(&lab, "web-address").1, "http://10.99.0.100:7070");
     assert!(lab.world().text("k1", PASSWORD).is_none());
+
+    let mut lab = installed("{}");
+    for name in ["private-ports@k1", "port-rules@k1"] {
+        lab.advice(name, "", |world| {
+            world.machine("k1").unit(PORTS).active = false
+        })
+        .follow();
+    }
+    let console = |world: &mut World, state: &str| {
+        world.memory.insert("console".into(), state.into());
+    };
+    lab.advice("registration", "anybody", |world| console(world, "open"))
+        .by_hand("switch off the registration", |lab| {
+            console(&mut lab.world(), "closed")
+        })
+        .follow();
+    lab.advice("registration", "no administrator", |world| {
+        console(world, "new")
+    })
+    .follow();
 }
 
 #[test]

@@ -117,6 +117,8 @@ pub fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Ou
         [_, _, "delete", "pod", name, _] => {
             world.delete_object("v1/pods", &format!("rbd-system/{name}"));
             world.memory.remove("old gateways");
+            // The next pod starts on the gateway that had none.
+            world.machine("k2").memory.remove("broken gateway");
             run.prints("")
         }
         _ => return None,

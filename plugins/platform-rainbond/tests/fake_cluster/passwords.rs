@@ -115,13 +115,20 @@ fn the_derived_password_outlives_the_node_that_runs_helm() {
 #[test]
 fn a_setting_replaces_the_derived_password() {
     let mut lab = of_release_2("{}", OLD);
-    *lab.fixture() = lab.fixture().clone().secret("hub-password", "Random2");
-    lab.fixture().config = r#"{"hub-password": "generated"}"#.into();
-    lab.apply();
-    assert_eq!(hub_password(&lab), "Random2");
-    // The plugin of Kubernetes writes this file. `verify` names it until then.
-    assert_eq!(warnings(&lab), (false, vec!["w1".into()]));
-    lab.world().remove("w1", MIRROR);
+    let old = std::mem::replace(&mut *lab.world(), installed("{}").world().clone());
+    lab.advice("hub-password@k1", "follows from `cluster.id`", |world| {
+        *world = old
+    })
+    .by_hand("write `hub-password: generated`", |lab| {
+        *lab.fixture() = lab.fixture().clone().secret("hub-password", "Random2");
+        lab.fixture().config = r#"{"hub-password": "generated"}"#.into();
+        lab.apply();
+        assert_eq!(hub_password(lab), "Random2");
+        // The plugin of Kubernetes writes this file. `verify` names it until then.
+        assert_eq!(warnings(lab), (false, vec!["w1".into()]));
+        lab.world().remove("w1", MIRROR);
+    })
+    .follow();
     lab.fixture().config = "{}".into();
     assert_eq!(lab.apply().performed(), [""; 0]);
     assert_eq!(warnings(&lab), (false, vec![]));

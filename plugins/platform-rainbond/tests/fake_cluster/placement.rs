@@ -77,6 +77,7 @@ fn gateways_with_users_restart_only_with_consent() {
 #[test]
 fn apply_moves_the_second_gateway_of_a_node() {
     let mut lab = installed("{}");
+    let whole = lab.world().clone();
     set(&lab, "old gateways", "k1");
     let second = waiting(pod("rbd-system", "rbd-gateway-b", "k1"), "CrashLoopBackOff");
     lab.world().put_object(PODS, second);
@@ -84,13 +85,12 @@ fn apply_moves_the_second_gateway_of_a_node() {
         .machine("k2")
         .memory
         .insert("broken gateway".into(), String::new());
-    let checks = lab.verify().unwrap().checks;
-    assert!(
-        checks
-            .iter()
-            .any(|it| it.detail == "it has none, and k1 has two; run `arcus apply`")
-    );
+    let doubled = lab.world().clone();
     assert!(lab.apply().performed().contains(&"move-gateway:k1"));
+    *lab.world() = whole;
+    let says = "it has none, and k1 has two; run `arcus apply`";
+    lab.advice("gateway@k2", says, |world| *world = doubled)
+        .follow();
 }
 
 #[test]
@@ -108,10 +108,17 @@ fn apply_waits_until_the_console_has_the_new_settings() {
 
 #[test]
 fn verify_warns_of_copies_on_one_node() {
-    let lab = installed("{}");
-    lab.world()
-        .put_object(PODS, pod("rbd-system", "rbd-api-y", "k1"));
-    warns(&lab, "copies", "all copies of rbd-api run on k1");
+    let says = "all copies of rbd-api run on k1";
+    installed("{}")
+        .advice("copies", says, |world| {
+            world.put_object(PODS, pod("rbd-system", "rbd-api-y", "k1"))
+        })
+        .by_hand("`kubectl -n rbd-system delete pod rbd-api-", |lab| {
+            warns(lab, "copies", says);
+            lab.world()
+                .put_object(PODS, pod("rbd-system", "rbd-api-y", "k2"));
+        })
+        .follow();
 }
 
 #[test]
@@ -138,4 +145,11 @@ fn verify_warns_if_the_other_workers_are_too_full() {
         run(node, owner, "memory", &["7Gi"]);
     }
     warns(&lab, "capacity", "7.0 GiB of memory");
+    let full = lab.world().clone();
+    installed("{}")
+        .advice("capacity", "7.0 GiB", |world| *world = full)
+        .by_hand("lower the requests", |lab| {
+            lab.world().put_object(PODS, pod("team", "k1", "k1"))
+        })
+        .follow();
 }

@@ -63,13 +63,19 @@ fn a_folder_in_the_place_of_the_link_is_named() {
 
 #[test]
 fn files_of_deleted_claims_are_reported_unless_the_agent_does_that() {
-    let lab = installed("{}");
+    let mut lab = installed("{}");
     let warns = |lab: &Lab<Rainbond>| lab.bad_checks().iter().any(|it| it.0 == "deleted-claims");
     assert!(!warns(&lab));
-    (lab.world()).directory("k1", "/srv/shared/deleted-claims/2026-12-26");
-    assert!(warns(&lab));
-    let world = lab.world().clone();
-    assert!(!warns(&Lab::new(with_agent(with("{}", world)))));
+    let day = "/srv/shared/deleted-claims/2026-12-26";
+    lab.advice("deleted-claims", "(folders: 1)", |world| {
+        world.directory("k1", day)
+    })
+    .by_hand("remove the folders", |lab| {
+        let world = lab.world().clone();
+        assert!(!warns(&Lab::new(with_agent(with("{}", world)))));
+        lab.world().machine("k1").directories.remove(day);
+    })
+    .follow();
 }
 
 #[test]

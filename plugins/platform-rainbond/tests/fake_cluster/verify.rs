@@ -2,7 +2,7 @@
 
 use crate::api::{CLASSES, PODS, on_port_80, with_field, workload};
 use crate::closed::check;
-use crate::common::{MIRROR, foreign, installed, why_not_ready, with};
+use crate::common::{MIRROR, foreign, installed, only, why_not_ready, with};
 use arcus_kubernetes::fake;
 use arcus_platform_rainbond::Rainbond;
 use arcus_sdk::contract::checks::Outcome;
@@ -10,10 +10,16 @@ use arcus_sdk::contract::facts::Socket;
 use arcus_sdk::fake::{Lab, World};
 use serde_json::json;
 
-/// Breaks something, and expects that only this check reports it.
+/// Breaks something on a node with this key of its memory. The logs that the advice names lead the operator to it.
 #[track_caller]
-fn finds(id: &str, node: Option<&str>, says: &str, damage: impl FnOnce(&mut World)) {
-    fake::finds(&installed("{}"), (id, node), says, damage);
+fn logs_explain(id: &str, says: &str, key: &str, logs: &str) {
+    only(&mut installed("{}"), &format!("{id}@k2"), says, |world| {
+        world.machine("k2").memory.insert(key.into(), String::new());
+    })
+    .by_hand(logs, |lab| {
+        lab.world().machine("k2").memory.remove(key);
+    })
+    .follow();
 }
 
 fn memory(world: &mut World, key: &str, value: &str) {
@@ -22,19 +28,16 @@ fn memory(world: &mut World, key: &str, value: &str) {
 
 #[test]
 fn a_stale_name_of_the_registry() {
-    finds(
-        "names",
-        Some("w1"),
-        "does not lead goodrain.me to 10.99.0.100 only",
-        |world| {
-            let text = world.text("w1", "/etc/hosts").unwrap();
-            world.write(
-                "w1",
-                "/etc/hosts",
-                format!("10.99.0.12 goodrain.me\n{text}"),
-            );
-        },
-    );
+    let says = "does not lead goodrain.me to 10.99.0.100 only";
+    only(&mut installed("{}"), "names@w1", says, |world| {
+        let text = world.text("w1", "/etc/hosts").unwrap();
+        world.write(
+            "w1",
+            "/etc/hosts",
+            format!("10.99.0.12 goodrain.me\n{text}"),
+        );
+    })
+    .follow();
 }
 
 /// Arcus changes nothing here: others have installed Rainbond, and there is no virtual address.
@@ -46,7 +49,7 @@ fn nodes_that_cannot_use_the_registry_of_others() {
         world.write(name, "/etc/hosts", "10.99.0.11 goodrain.me\n");
     }
     let fixture = with(r#"{"existing": true}"#, world);
-    let lab = Lab::<Rainbond>::new(fixture.given(|given| given.offers.gateway = None));
+    let mut lab = Lab::<Rainbond>::new(fixture.given(|given| given.offers.gateway = None));
     let verified = lab.verify().unwrap_or_else(|trouble| panic!("{trouble}"));
     for id in ["names", "registries"] {
         let checks = verified.checks.iter().filter(|check| check.id == id);
@@ -54,27 +57,44 @@ fn nodes_that_cannot_use_the_registry_of_others() {
         assert_eq!(passed.count(), names.len(), "{id}");
     }
 
-    let says = "leads goodrain.me to 10.99.0.9, which is no gateway";
-    fake::finds(&lab, ("names", Some("w1")), says, |world| {
-        let lines = "10.99.0.9 other goodrain.me\n10.99.0.11 goodrain.me\n";
-        world.write("w1", "/etc/hosts", lines);
-    });
-    let says = "add the line `10.99.0.11 goodrain.me`";
-    fake::finds(&lab, ("names", Some("k2")), says, |world| {
-        world.write("k2", "/etc/hosts", "#10.99.0.11 goodrain.me\n");
-    });
+    for (lines, says) in [
+        (
+            "10.99.0.9 other goodrain.me\n10.99.0.11 goodrain.me\n",
+            "leads goodrain.me to 10.99.0.9, which is no gateway",
+        ),
+        (
+            "#10.99.0.11 goodrain.me\n",
+            "add the line `10.99.0.11 goodrain.me`",
+        ),
+    ] {
+        only(&mut lab, "names@w1", says, |world| {
+            world.write("w1", "/etc/hosts", lines)
+        })
+        .by_hand("in /etc/hosts on w1", |lab| {
+            lab.world()
+                .write("w1", "/etc/hosts", "10.99.0.11 goodrain.me\n")
+        })
+        .follow();
+    }
+    let settings = lab.world().text("k2", MIRROR).unwrap();
     let says = "containerd has no settings for goodrain.me";
-    fake::finds(&lab, ("registries", Some("k2")), says, |world| {
-        world.remove("k2", MIRROR);
-    });
+    only(&mut lab, "registries@k2", says, |world| {
+        world.remove("k2", MIRROR)
+    })
+    .by_hand("give containerd the login", |lab| {
+        lab.world().write("k2", MIRROR, settings)
+    })
+    .follow();
 }
 
 #[test]
 fn a_lost_registry() {
-    finds("registry", Some("k2"), "answers with 503", |world| {
-        let memory = &mut world.machine("k2").memory;
-        memory.insert("broken registry".into(), String::new());
-    });
+    logs_explain(
+        "registry",
+        "answers with 503",
+        "broken registry",
+        "logs -l name=rbd-hub",
+    );
 }
 
 #[test]
@@ -94,31 +114,42 @@ fn a_broken_connection_to_the_registry_is_tried_again() {
 
 #[test]
 fn a_gateway_whose_port_is_taken() {
-    finds("gateway", Some("k1"), "nginx uses port 443", |world| {
-        let machine = world.machine("k1");
-        machine
-            .memory
-            .insert("broken gateway".into(), String::new());
-        machine.sockets.push(Socket {
-            tcp: true,
-            address: "*".into(),
-            port: 443,
-            process: "nginx".into(),
-        });
-    });
+    only(
+        &mut installed("{}"),
+        "gateway@k1",
+        "nginx uses port 443",
+        |world| {
+            let machine = world.machine("k1");
+            machine
+                .memory
+                .insert("broken gateway".into(), String::new());
+            machine.sockets.push(Socket {
+                tcp: true,
+                address: "*".into(),
+                port: 443,
+                process: "nginx".into(),
+            });
+        },
+    )
+    .by_hand("stop other programs on the gateway's ports of k1", |lab| {
+        let mut world = lab.world();
+        world.machine("k1").sockets.clear();
+        world.machine("k1").memory.remove("broken gateway");
+    })
+    .follow();
 }
 
 #[test]
 fn another_ingress_controller() {
     let pod = on_port_80(fake::pod("kube-system", "traefik-x", "k2"));
-    finds(
-        "ports",
-        None,
-        "kube-system/traefik-x uses port 80 of k2",
-        |world| {
-            world.put_object(PODS, pod);
-        },
-    );
+    let says = "kube-system/traefik-x uses port 80 of k2";
+    only(&mut installed("{}"), "ports", says, |world| {
+        world.put_object(PODS, pod)
+    })
+    .by_hand("remove the application", |lab| {
+        lab.world().delete_object(PODS, "kube-system/traefik-x")
+    })
+    .follow();
 }
 
 #[test]
@@ -127,9 +158,15 @@ fn pods_that_do_not_start() {
         fake::pod("rbd-system", "rbd-db-0", "k2"),
         "ImagePullBackOff",
     );
-    finds("pods", None, "rbd-db-0 on k2: ImagePullBackOff", |world| {
-        world.put_object(PODS, pod);
-    });
+    let says = "rbd-db-0 on k2: ImagePullBackOff";
+    only(&mut installed("{}"), "pods", says, |world| {
+        world.put_object(PODS, pod)
+    })
+    .by_hand("describe pods", |lab| {
+        lab.world()
+            .put_object(PODS, fake::pod("rbd-system", "rbd-db-0", "k2"))
+    })
+    .follow();
 }
 
 #[test]
@@ -142,65 +179,90 @@ fn components_without_current_copies() {
         api("status.replicas", 3),
         api("status.updatedReplicas", 1),
     ] {
-        finds("components", None, "not ready: rbd-api", |world| {
-            memory(world, "broken api", &workload)
-        });
+        only(
+            &mut installed("{}"),
+            "components",
+            "not ready: rbd-api",
+            |world| memory(world, "broken api", &workload),
+        )
+        .by_hand("describe pods", |lab| {
+            lab.world().memory.remove("broken api");
+        })
+        .follow();
     }
 }
 
 #[test]
 fn a_dead_proxy_beside_a_healthy_ingress_controller() {
-    finds(
+    logs_explain(
         "gateway",
-        Some("k2"),
         "proxy does not answer on port 80",
-        |world| {
-            world
-                .machine("k2")
-                .memory
-                .insert("broken proxy".into(), String::new());
-        },
+        "broken proxy",
+        "logs -l name=rbd-gateway",
     );
 }
 
 #[test]
 fn volumes_that_belong_to_one_node() {
-    finds("storage-class", None, "belong to one node each", |world| {
-        memory(world, "class", "rancher.io/local-path ");
-    });
+    only(
+        &mut installed("{}"),
+        "storage-class",
+        "belong to one node each",
+        |world| memory(world, "class", "rancher.io/local-path "),
+    )
+    .by_hand("run `kubectl delete storageclass local-path`", |lab| {
+        memory(&mut lab.world(), "class", "")
+    })
+    .follow();
 }
 
 #[test]
 fn a_missing_storage_class() {
-    finds("storage-class", None, "run `arcus apply`", |world| {
-        memory(world, "class", "");
-    });
-    let lab = installed(r#"{"storage-class": "nfs"}"#);
-    lab.world()
-        .put_object(CLASSES, json!({ "metadata": { "name": "nfs" } }));
-    let says = "there is no storage class nfs";
-    fake::finds(&lab, ("storage-class", None), says, |world| {
-        world.delete_object(CLASSES, "nfs");
-    });
+    only(
+        &mut installed("{}"),
+        "storage-class",
+        "run `arcus apply`",
+        |world| memory(world, "class", ""),
+    )
+    .follow();
+    let mut lab = installed(r#"{"storage-class": "nfs"}"#);
+    let create = |lab: &mut Lab<Rainbond>| {
+        lab.world()
+            .put_object(CLASSES, json!({ "metadata": { "name": "nfs" } }))
+    };
+    create(&mut lab);
+    only(
+        &mut lab,
+        "storage-class",
+        "there is no storage class nfs",
+        |world| world.delete_object(CLASSES, "nfs"),
+    )
+    .by_hand("create the storage class nfs", create)
+    .follow();
 }
 
 #[test]
 fn a_missing_link_to_the_volumes() {
-    finds(
-        "volumes",
-        Some("w1"),
+    only(
+        &mut installed("{}"),
+        "volumes@w1",
         "pods with volumes cannot start",
         |world| {
             world.machine("w1").memory.remove("link");
         },
-    );
+    )
+    .follow();
 }
 
 #[test]
 fn a_release_that_was_interrupted() {
-    finds("release", None, "it is pending-upgrade", |world| {
-        memory(world, "release", "pending-upgrade");
-    });
+    only(
+        &mut installed("{}"),
+        "release",
+        "it is pending-upgrade",
+        |world| memory(world, "release", "pending-upgrade"),
+    )
+    .follow();
 }
 
 #[test]

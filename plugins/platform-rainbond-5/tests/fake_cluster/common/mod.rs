@@ -113,8 +113,13 @@ pub fn place(performed: &[String], id: &str) -> usize {
         .unwrap_or_else(|| panic!("{id} was not performed: {performed:?}"))
 }
 
+/// The name of a check, for `Lab::advice`.
+pub fn name(id: &str, node: Option<&str>) -> String {
+    node.map_or(id.to_owned(), |node| format!("{id}@{node}"))
+}
+
 pub fn check(lab: &Lab<Rainbond>, id: &str, node: Option<&str>) -> Check {
-    let name = node.map_or(id.to_owned(), |node| format!("{id}@{node}"));
+    let name = name(id, node);
     let found = lab.checks().into_iter().find(|(known, _)| *known == name);
     found.unwrap_or_else(|| panic!("no check {name}")).1
 }
