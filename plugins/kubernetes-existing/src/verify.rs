@@ -136,15 +136,15 @@ fn same_minor(config: &Config, output: &Output) -> Finding {
 }
 
 fn ready(listed: &[Listed]) -> Finding {
-    let broken: Vec<String> = listed
-        .iter()
-        .filter_map(|node| {
-            let why = node.not_ready.as_deref().or_else(|| node.pressure())?;
-            Some(format!("{}: {why}", node.name))
-        })
-        .collect();
-    match broken.is_empty() {
-        true => passed(format!("all {} are Ready", listed.len())),
-        false => failed(broken.join("; ")),
-    }
+    let broken = Vec::from_iter(listed.iter().filter_map(|node| {
+        let why = node.not_ready.as_deref().or_else(|| node.pressure())?;
+        Some((&node.name, why))
+    }));
+    let Some((first, _)) = broken.first() else {
+        return passed(format!("all {} are Ready", listed.len()));
+    };
+    let reasons = Vec::from_iter(broken.iter().map(|(name, why)| format!("{name}: {why}")));
+    failed(reasons.join("; ")).help(format!(
+        "correct what `kubectl describe node {first}` shows; on {first}, `journalctl --unit kubelet` shows more"
+    ))
 }

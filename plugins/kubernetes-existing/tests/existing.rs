@@ -140,13 +140,14 @@ fn status_needs_one_control_plane_and_fails_without_the_api() {
 
 #[test]
 fn failures_are_reported() {
-    for (key, value, id, outcome, says) in [
+    for (key, value, name, outcome, says, step) in [
         (
             "access",
             "no\n",
-            "access",
+            "access@k1",
             Outcome::Failed,
             "may not change",
+            "put a kubeconfig",
         ),
         (
             "version",
@@ -154,6 +155,7 @@ fn failures_are_reported() {
             "version",
             Outcome::Warned,
             "v1.35.0, but `version` is 1.34.3",
+            "write the version",
         ),
         (
             "second",
@@ -161,6 +163,7 @@ fn failures_are_reported() {
             "nodes",
             Outcome::Failed,
             "k2: no network",
+            "`kubectl describe node k2`",
         ),
         (
             "expires",
@@ -168,18 +171,52 @@ fn failures_are_reported() {
             "certificate",
             Outcome::Warned,
             "10 days left; run `kubeadm certs renew all`",
+            "renew it",
         ),
     ] {
-        let lab = Lab::<Existing>::new(fixture());
-        lab.world().memory.insert(key.into(), value.into());
-        let checks = checks(&lab);
-        let found = checks.iter().find(|check| check.id == id);
-        let found = found.unwrap_or_else(|| panic!("no check {id}"));
-        assert!(
-            found.outcome == outcome && found.detail.contains(says),
-            "{found:?}"
-        );
+        let mut lab = Lab::<Existing>::new(fixture());
+        let before = lab.world().memory.clone();
+        lab.advice(name, says, |it| {
+            drop(it.memory.insert(key.into(), value.into()))
+        })
+        .by_hand(step, |lab| {
+            assert_eq!(lab.bad_checks()[0].1.outcome, outcome, "{name}");
+            match key {
+                "version" => lab.fixture().config = CONFIG.replace("1.34.3", "1.35.0"),
+                _ => lab.world().memory = before,
+            }
+        })
+        .follow();
     }
+}
+
+#[test]
+fn a_silent_scheduler_is_an_alarm_and_a_deleted_pvc_a_warning() {
+    let mut lab = Lab::<Existing>::new(fixture());
+    // The nodes print 14:13:20.
+    let renew = |world: &mut World, time: &str| {
+        let metadata = json!({ "namespace": "kube-system", "name": "kube-scheduler" });
+        let spec = json!({ "renewTime": format!("2026-09-21T{time}.000000Z") });
+        world.put_object(
+            "coordination.k8s.io/v1/leases",
+            json!({ "metadata": metadata, "spec": spec }),
+        );
+    };
+    let says = "no kube-scheduler has worked for 80 s";
+    lab.advice("leaders", says, |it| renew(it, "14:12:00"))
+        .by_hand("start them", |lab| {
+            let is_alarm = |it: &Check| it.outcome != Outcome::Passed && it.detail.contains(says);
+            assert!(lab.health().unwrap().iter().any(is_alarm));
+            renew(&mut lab.world(), "14:13:18");
+        })
+        .follow();
+    let claims = "v1/persistentvolumeclaims";
+    lab.advice("claims", "shop/data", |world| {
+        let metadata = json!({ "namespace": "shop", "name": "data", "deletionTimestamp": "2026-09-21T14:00:00Z" });
+        world.put_object(claims, json!({ "metadata": metadata, "spec": { "volumeName": "pv-7" } }));
+    })
+    .by_hand("stop its pods", |lab| lab.world().delete_object(claims, "shop/data"))
+    .follow();
 }
 
 #[test]
@@ -190,14 +227,20 @@ fn a_node_that_does_not_know_the_platforms_registry_is_found() {
         ..fake::registry()
     };
     let fixture = fixture().given(|given| given.requirements.registries = vec![registry]);
-    let lab = Lab::<Existing>::new(fixture);
-    for node in ["k1", "k2"] {
-        lab.world().write(node, FILE, "apps.example.com:5000");
-    }
+    let mut lab = Lab::<Existing>::new(fixture);
+    let write = |lab: &mut Lab<Existing>| {
+        for node in ["k1", "k2"] {
+            lab.world().write(node, FILE, "apps.example.com:5000");
+        }
+    };
     let says = "write them to `registries.yaml`";
-    finds(&lab, ("registries", Some("k2")), says, |world| {
-        world.remove("k2", FILE);
-    });
+    let lose = |world: &mut World| world.remove("k2", FILE);
+    write(&mut lab);
+    finds(&lab, ("registries", Some("k2")), says, lose);
+    write(&mut lab);
+    lab.advice("registries@k2", says, lose)
+        .by_hand("give containerd the login", write)
+        .follow();
 }
 
 /// The settings only describe the cluster, so no edit leaves anything on a node.

@@ -39,7 +39,7 @@ fn check_system_pods(
     };
     let check = checks.of_cluster("system-pods");
     if let Some(name) = component_repair::deleted_addons(&cluster.config, state).first() {
-        return check.failed(format!("{name} was deleted"));
+        return check.is(failed(format!("{name} was deleted")).help("run `arcus apply`"));
     }
     let ready = api::answered(facts.pods).map(|pods| {
         let dns = facts.dns.or_problem().map_err(|it| it.message)?;
@@ -58,15 +58,18 @@ fn check_metrics(config: &Config, facts: &Facts, checks: &mut Checks) {
         checks.of_cluster("metrics").evaluate(&facts.metrics, |it| {
             match it.clone().and_then(|it| metrics::answers(it.as_ref())) {
                 Ok(()) => passed("metrics-server answers"),
+                Err(why) if matches!(it, Ok(None)) => {
+                    pending(pods::START_S, why).help("run `arcus apply`")
+                }
                 Err(why) => pending(pods::START_S, why),
             }
         });
     } else if let (Known(Ok(None)), Some(Known(all))) = (&facts.metrics, &facts.autoscalers)
         && let Some(first) = all.first()
     {
-        checks.of_cluster("metrics").warned(format!(
-            "the autoscaler {first} gets no metrics; write `metrics: true` below `kubeadm`"
-        ));
+        let found = warned(format!("the autoscaler {first} gets no metrics"));
+        let help = "write `metrics: true` below `kubeadm`, and run `arcus apply`";
+        checks.of_cluster("metrics").is(found.help(help));
     }
 }
 

@@ -66,7 +66,8 @@ pub fn check_keys(
     if state.exists() && state.encrypts() {
         let of_leader = &state.plane(state.leader).key;
         (checks.on(node, "encryption")).evaluate(&plane.key, |key| match (key, of_leader) {
-            (None, _) => failed(format!("{KEY} is missing, so the API cannot start again")),
+            (None, _) => failed(format!("{KEY} is missing, so the API cannot start again"))
+                .help("run `arcus apply`, which copies it from another control plane"),
             (Some(key), Known(Some(other))) if other.sha256 != key.sha256 => {
                 failed(format!("{KEY} differs from that on {}", state.leader.name))
             }
@@ -117,8 +118,18 @@ pub fn check_programs(state: &State<'_>, node: &Node, checks: &mut Checks) {
         (_, Some(faults)) => pending(pods::START_S, faults),
         (Some(path), None) => failed(format!(
             "{path} is a second manifest, which the kubelet can run instead of the right one"
-        )),
+        ))
+        .help(format!("move {path} on {} to another folder", node.name)),
         (None, None) => passed("all run"),
+    };
+    let finding = if repair::is_damaged(state, node) {
+        finding.help(
+            "run `arcus repair`, which removes the damaged member of etcd, then `arcus apply`",
+        )
+    } else if !component_repair::broken(&parts).is_empty() {
+        finding.help("run `arcus apply`, which writes the manifest again")
+    } else {
+        finding
     };
     checks.on(node, "parts").evaluate(&plane.parts, |_| finding);
     if let Some(used) = parts.etcd_use() {

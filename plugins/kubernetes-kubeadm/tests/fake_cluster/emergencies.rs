@@ -1,15 +1,11 @@
 //! Lost machines, new addresses, and one broken part.
 
-use crate::common::{CONFIG, NODES, installed, members, with, world};
+use crate::common::{CONFIG, NODES, installed, members, set, with, world};
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::facts::Fact;
 use arcus_sdk::fake::{Lab, Trouble, World};
 use arcus_sdk::prelude::*;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-
-fn set(world: &mut World, node: &str, key: &str, value: &str) {
-    world.machine(node).memory.insert(key.into(), value.into());
-}
 
 /// Also checks that an apply names the repair.
 fn repairing(world: World) -> Lab<Kubeadm> {

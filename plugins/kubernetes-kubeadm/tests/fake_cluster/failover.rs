@@ -1,7 +1,6 @@
 //! `failover: fast` in a new cluster, and in one that runs.
 
-use crate::common::{CONFIG, FEW, assert_resumable, faults, with, world};
-use arcus_kubernetes::fake::finds;
+use crate::common::{CONFIG, FEW, assert_resumable, faults, only, set, with, world};
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::fake::{Fixture, Lab, World};
 
@@ -37,12 +36,10 @@ fn a_new_cluster_starts_with_the_fast_election() {
     assert!(!report.performed().iter().any(|id| id.contains("election")));
     assert!(lab.world().memory["settings"].contains("leader-elect-lease-duration"));
     assert!(faults(&lab).is_empty(), "{:#?}", faults(&lab));
-    finds(&lab, ("election", Some("k2")), "elects slowly", |world| {
-        (world.machine("k2").memory).insert("slow".into(), String::new());
-    });
-    finds(&lab, ("timeouts", None), "coredns waits", |world| {
-        world.memory.remove("env coredns");
-    });
+    let slow = |world: &mut World| set(world, "k2", "slow", "");
+    only(&mut lab, "election@k2", "elects slowly", slow).follow();
+    let edit = |world: &mut World| drop(world.memory.remove("env coredns"));
+    only(&mut lab, "timeouts", "coredns waits", edit).follow();
 }
 
 #[test]

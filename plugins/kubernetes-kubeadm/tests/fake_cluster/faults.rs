@@ -1,7 +1,6 @@
 //! What `verify` finds has a way out, and what would stop an apply is found before the first change.
 
-use crate::common::{CONFIG, DATA, FEW, faults, installed, members, offer, with, world};
-
+use crate::common::{CONFIG, DATA, FEW, installed, members, offer, only, set, unset, with, world};
 use arcus_kubernetes::fake::finds;
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::actions::Disruption;
@@ -12,41 +11,39 @@ const EDITED_BY_HAND: &str = "--- /etc/kubernetes/manifests/kube-apiserver.yaml\
     -    - --encryption-provider-config=/e\n-    - --v=1\n+    - --v=1\n\
     --- /etc/kubernetes/manifests/kube-scheduler.yaml\n+++ new manifest\n-    - --x=1\n";
 
-fn set(world: &mut World, node: &str, key: &str, value: &str) {
-    world.machine(node).memory.insert(key.into(), value.into());
-}
-
 #[test]
 fn apply_restores_what_verify_finds() {
     let mut lab = installed();
-    finds(&lab, ("service-rules", Some("w1")), "flushed", |world| {
-        set(world, "w1", "signs", "flushed KUBE-SVC-X\n")
-    });
-    let broken = "kube-controller-manager down Error: unknown flag: --x\n";
-    finds(&lab, ("parts", Some("k2")), "unknown flag: --x", |world| {
-        set(world, "k2", "parts", broken)
-    });
-    finds(
-        &lab,
-        ("system-pods", None),
-        "coredns was deleted",
-        |world| {
-            world.memory.insert("deleted coredns".into(), String::new());
-        },
-    );
-    finds(
-        &lab,
-        ("at-boot", Some("k3")),
-        "is 0, but it must be 1",
-        |world| {
-            world
-                .machine("k3")
-                .sysctls
-                .insert("net.ipv4.ip_forward".into(), "0".into());
-        },
-    );
-    lab.apply();
-    assert_eq!(faults(&lab), []);
+    let flag = "kube-controller-manager down Error: unknown flag: --x\n";
+    for (id, node, says, key, value) in [
+        (
+            "service-rules",
+            "w1",
+            "flushed",
+            "signs",
+            "flushed KUBE-SVC-X\n",
+        ),
+        ("parts", "k2", "unknown flag: --x", "parts", flag),
+        (
+            "swap",
+            "w1",
+            "the next boot",
+            "signs",
+            "swap /dev/sda2 none swap sw 0 0\n",
+        ),
+    ] {
+        let damage = |world: &mut World| set(world, node, key, value);
+        only(&mut lab, &format!("{id}@{node}"), says, damage).follow();
+    }
+    only(&mut lab, "system-pods", "coredns was deleted", |world| {
+        world.memory.insert("deleted coredns".into(), String::new());
+    })
+    .follow();
+    only(&mut lab, "at-boot@k3", "is 0, but it must be 1", |world| {
+        let sysctls = &mut world.machine("k3").sysctls;
+        sysctls.insert("net.ipv4.ip_forward".into(), "0".into());
+    })
+    .follow();
 }
 
 #[test]
@@ -91,36 +88,20 @@ fn a_query_that_fails_gives_no_consent_and_hides_no_obstacle() {
 }
 
 #[test]
-fn swap_that_returns_with_the_next_boot_is_found_and_ended() {
-    let mut lab = installed();
-    finds(&lab, ("swap", Some("w1")), "the next boot", |world| {
-        set(world, "w1", "signs", "swap /dev/sda2 none swap sw 0 0\n")
-    });
-    lab.apply();
-    assert_eq!(faults(&lab), []);
-}
-
-#[test]
 fn a_failed_run_of_the_renewal_is_found() {
-    finds(
-        &installed(),
-        ("renewal-run", Some("k2")),
-        "failed",
-        |world| {
-            world
-                .machine("k2")
-                .unit("arcus-certificates.service")
-                .failed = true;
-        },
-    );
-}
-
-#[test]
-fn a_test_pod_that_does_not_start_shows_its_event() {
-    let event = "loadFlannelSubnetEnv failed";
-    finds(&installed(), ("test-pod", Some("w2")), event, |world| {
-        set(world, "w2", "sandbox", event);
-    });
+    let run = |world: &mut World, fails| {
+        world
+            .machine("k2")
+            .unit("arcus-certificates.service")
+            .failed = fails
+    };
+    only(&mut installed(), "renewal-run@k2", "failed", |it| {
+        run(it, true)
+    })
+    .by_hand("`systemctl start arcus-certificates`", |lab| {
+        run(&mut lab.world(), false)
+    })
+    .follow();
 }
 
 #[test]
@@ -143,80 +124,117 @@ fn policies_that_deny_everything_only_cause_a_warning() {
 
 #[test]
 fn verify_names_what_only_the_operator_can_change() {
-    let lab = installed();
+    let mut lab = installed();
     let loopback = "loopback /etc/resolv.conf:nameserver 127.0.0.53\n";
-    finds(&lab, ("resolver", Some("w1")), "127.0.0.53", |world| {
-        set(world, "w1", "signs", loopback)
-    });
-    finds(
-        &lab,
-        ("test-pod", Some("w2")),
-        "Could not resolve",
-        |world| set(world, "w2", "pod network", "Could not resolve host"),
-    );
-    finds(
-        &lab,
-        ("at-boot", Some("k1")),
-        "/etc/sysctl.conf sets",
-        |world| world.write("k1", "/etc/sysctl.conf", "net.ipv4.ip_forward=0\n"),
-    );
+    let event = "loadFlannelSubnetEnv failed";
+    let crash = "kube-scheduler down open /etc/own.yaml: no such file\n";
+    let second = "manifest /etc/kubernetes/manifests/etcd.yaml.bak\n";
+    for (id, node, says, key, value, step) in [
+        (
+            "resolver",
+            "w1",
+            "127.0.0.53",
+            "signs",
+            loopback,
+            "write the address of a real name server",
+        ),
+        (
+            "test-pod",
+            "w2",
+            event,
+            "sandbox",
+            event,
+            "correct what `kubectl",
+        ),
+        (
+            "test-pod",
+            "w2",
+            "Could not resolve",
+            "pod network",
+            "Could not resolve host",
+            "allow it in firewalls",
+        ),
+        (
+            "parts",
+            "k2",
+            "/etc/own.yaml",
+            "parts",
+            crash,
+            "correct the error",
+        ),
+        (
+            "parts",
+            "k2",
+            "a second manifest",
+            "signs",
+            second,
+            "etcd.yaml.bak on k2 to another folder",
+        ),
+    ] {
+        let damage = |world: &mut World| set(world, node, key, value);
+        only(&mut lab, &format!("{id}@{node}"), says, damage)
+            .by_hand(step, unset(node, key))
+            .follow();
+    }
+    let write = |world: &mut World, text: &str| world.write("k1", "/etc/sysctl.conf", text);
+    let edit = |world: &mut World| write(world, "net.ipv4.ip_forward=0\n");
+    only(&mut lab, "at-boot@k1", "/etc/sysctl.conf sets", edit)
+        .by_hand("remove a line", |lab| write(&mut lab.world(), ""))
+        .follow();
 }
 
 #[test]
 fn a_kubelet_that_is_newer_than_the_api_is_replaced() {
-    let mut lab = installed();
-    finds(&lab, ("kubelet-version", Some("w1")), "1.35.0", |world| {
-        world
-            .machine("w1")
-            .packages
-            .insert("kubelet".into(), "1.35.0-1.1".into());
+    only(&mut installed(), "kubelet-version@w1", "1.35.0", |world| {
+        let packages = &mut world.machine("w1").packages;
+        packages.insert("kubelet".into(), "1.35.0-1.1".into());
         set(world, "w1", "kubelet", "1.35.0");
-    });
-    lab.fixture().config = r#"{"version": "1.34.3", "package-version": "1.34.3-1.1"}"#.into();
-    assert_eq!(lab.step("older-kubelet:w1").disrupts, [Disruption::Outage]);
-    lab.apply();
-    assert_eq!(faults(&lab), []);
+    })
+    .by_hand("run `arcus apply --accept outage`", |lab| {
+        assert_eq!(lab.step("older-kubelet:w1").disrupts, [Disruption::Outage]);
+    })
+    .follow();
 }
 
 #[test]
 fn a_deleted_node_registers_again_without_a_reset() {
-    let mut lab = installed();
-    lab.world().memory.remove("node k3");
-    let report = lab.apply();
-    let done = report.performed();
-    assert!(
-        done.contains(&"register:k3") && done.contains(&"taints:k1") && !done.contains(&"clean:k3"),
-        "{done:?}"
-    );
+    let delete = |world: &mut World| drop(world.memory.remove("node k3"));
+    installed()
+        .advice("ready@k3", "the API does not list it", delete)
+        .by_hand("run `arcus apply`", |lab| {
+            let report = lab.apply();
+            let done = report.performed();
+            let ran = ["register:k3", "taints:k1", "clean:k3"].map(|it| done.contains(&it));
+            assert_eq!(ran, [true, true, false], "{done:?}");
+        })
+        .follow();
 }
 
 #[test]
 fn the_reset_of_a_working_node_needs_consent() {
-    let lab = installed();
-    lab.world().memory.remove("member k3");
-    assert_eq!(lab.step("clean:k3").disrupts, [Disruption::Data]);
+    let expel = |world: &mut World| drop(world.memory.remove("member k3"));
+    installed()
+        .advice("etcd-members", "k3 is no voting member", expel)
+        .by_hand("run `arcus apply`", |lab| {
+            assert_eq!(lab.step("clean:k3").disrupts, [Disruption::Data]);
+        })
+        .follow();
 }
 
 #[test]
 fn repair_frees_etcd_and_renews_the_certificate_of_a_kubelet() {
     let mut lab = installed();
-    finds(&lab, ("etcd-space", Some("k2")), "90 %", |world| {
-        set(
-            world,
-            "k2",
-            "parts",
-            "etcd_mvcc_db_total_size_in_bytes 1.8e+09\n",
-        )
-    });
-    finds(
-        &lab,
-        ("kubelet-certificate", Some("w1")),
+    let size = "etcd_mvcc_db_total_size_in_bytes 1.8e+09\n";
+    let fill = |world: &mut World| set(world, "k2", "parts", size);
+    only(&mut lab, "etcd-space@k2", "90 %", fill).follow();
+    let expire = |world: &mut World| set(world, "w1", "kubelet expires", "260102");
+    only(
+        &mut lab,
+        "kubelet-certificate@w1",
         "expired on 2026-01-02",
-        |world| set(world, "w1", "kubelet expires", "260102"),
-    );
-    lab.repairing();
-    lab.apply();
-    assert_eq!(faults(&lab), []);
+        expire,
+    )
+    .follow();
     assert!(
         !lab.world()
             .memory
@@ -226,22 +244,26 @@ fn repair_frees_etcd_and_renews_the_certificate_of_a_kubelet() {
 
 #[test]
 fn a_damaged_member_is_replaced_with_consent() {
-    replaces_the_member("etcd down panic: freepages: failed to get all reachable pages\n");
-    replaces_the_member("etcd missing\n");
-}
-
-fn replaces_the_member(parts: &str) {
-    let mut lab = installed();
-    lab.world().machine("k3").memory.remove("etcd");
-    set(&mut lab.world(), "k3", "parts", parts);
-    lab.repairing();
-    assert_eq!(lab.step("expel:k3").disrupts, [Disruption::Data]);
-    lab.apply();
-    lab.world().machine("k3").memory.remove("parts");
-    lab.planning();
-    assert_eq!(lab.step("clean:k3").disrupts, []);
-    lab.apply();
-    assert_eq!(members(&lab.world()), ["k1", "k2", "k3"]);
+    let panic = "etcd down panic: freepages: failed to get all reachable pages\n";
+    for (name, says, parts) in [
+        ("etcd@k3", "not healthy", panic),
+        ("parts@k3", "etcd.yaml is missing", "etcd missing\n"),
+    ] {
+        let mut lab = installed();
+        lab.advice(name, says, |world| {
+            world.machine("k3").memory.remove("etcd");
+            set(world, "k3", "parts", parts);
+        })
+        .by_hand("run `arcus repair`", |lab| {
+            lab.repairing();
+            assert_eq!(lab.step("expel:k3").disrupts, [Disruption::Data]);
+            lab.apply();
+            lab.planning();
+            assert_eq!(lab.step("clean:k3").disrupts, []);
+        })
+        .follow();
+        assert_eq!(members(&lab.world()), ["k1", "k2", "k3"]);
+    }
 }
 
 #[test]
@@ -391,11 +413,16 @@ fn a_program_keeps_its_error_while_it_restarts_with_the_same_manifest() {
 #[test]
 fn the_operator_chooses_between_two_keys_for_secrets() {
     const KEY: &str = "/etc/kubernetes/pki/arcus-encryption.yaml";
-    let mut lab = crate::common::installed();
+    let mut lab = installed();
     let right = lab.world().text("k2", KEY);
-    lab.world().write("k1", KEY, "another");
-    assert!(lab.refusal()[0].message.ends_with("k1; another on k2, k3"));
-    lab.world().remove("k1", KEY);
-    lab.apply();
+    let replace = |world: &mut World| world.write("k1", KEY, "another");
+    lab.advice("encryption@k2", "differs from that on k1", replace)
+        .by_hand("delete the file", |lab| {
+            assert!(lab.refusal()[0].message.ends_with("k1; another on k2, k3"));
+            lab.world().remove("k1", KEY);
+        })
+        .follow();
     assert_eq!(lab.world().text("k1", KEY), right);
+    let lose = |world: &mut World| world.remove("k3", KEY);
+    only(&mut lab, "encryption@k3", "is missing", lose).follow();
 }

@@ -66,10 +66,18 @@ fn adding_and_removing_the_line_can_be_resumed_after_each_step() {
 #[test]
 fn a_lost_certificate_and_open_files_are_found_and_restored() {
     let mut lab = applied(bare());
-    lab.world().machine("k1").memory.remove(SERVING);
-    lab.world().machine("w1").memory.remove(PROTECTED);
-    assert_eq!(bad(&lab).len(), 3, "{:?}", bad(&lab));
-    lab.apply();
+    for (name, node, key, count) in [
+        ("serving-certificate@k1", "k1", SERVING, 1),
+        ("cis-4-1-1@w1", "w1", PROTECTED, 2),
+        ("cis-4-1-9@w1", "w1", PROTECTED, 2),
+        ("cis-1-1-12@k2", "k2", PROTECTED, 3),
+    ] {
+        lab.advice(name, "", |it| drop(it.machine(node).memory.remove(key)))
+            .by_hand("run `arcus apply`", |lab| {
+                assert_eq!(bad(lab).len(), count, "{:?}", bad(lab))
+            })
+            .follow();
+    }
     assert_eq!(lab.bad_checks(), []);
 }
 

@@ -1,6 +1,6 @@
 //! A mirror that is a project of Harbor, with a private authority and a login.
 
-use crate::common::{CONFIG, FEW, faults, with, world};
+use crate::common::{CONFIG, FEW, faults, only, set, unset, with, world};
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::fake::Lab;
 
@@ -43,7 +43,7 @@ fn each_host_gets_only_its_own_path_authority_and_login() {
 
 #[test]
 fn verify_names_why_nothing_can_be_pulled() {
-    let lab = installed();
+    let mut lab = installed();
     for (answers, outcome, says) in [
         (
             "https://harbor.example:8443/v2/k8s/pause/ 404\nhttps 6",
@@ -59,16 +59,13 @@ fn verify_names_why_nothing_can_be_pulled() {
             "come from https://old.example/prefix/v2,",
         ),
     ] {
-        lab.world()
-            .machine("w1")
-            .memory
-            .insert("registries".into(), answers.into());
-        let [(_, check)] = &faults(&lab)[..] else {
-            panic!("{answers}: {:?}", faults(&lab))
-        };
-        assert!(
-            check.outcome.word() == outcome && check.detail.contains(says),
-            "{check:?}"
-        );
+        only(&mut lab, "pull@w1", says, |it| {
+            set(it, "w1", "registries", answers)
+        })
+        .by_hand("or the registry itself", |lab| {
+            assert_eq!(faults(lab)[0].1.outcome.word(), outcome, "{answers}");
+            unset("w1", "registries")(lab);
+        })
+        .follow();
     }
 }

@@ -1,29 +1,56 @@
 //! Tests that `arcus verify` finds what users report.
 
-use crate::common::{FEW, bare, offer, storage, with, world};
-use arcus_kubernetes::fake::{finds, registry};
+use crate::common::{FEW, bare, installed, offer, only, set, storage, unset, with, world};
+use arcus_kubernetes::fake::{self, registry};
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::inputs::SharedDirectory;
-use arcus_sdk::fake::{Lab, Trouble, World};
+use arcus_sdk::fake::{Lab, World};
 
 #[test]
 fn missing_registries_full_disks_and_old_certificates() {
     let fixture = bare().given(|given| given.requirements.registries.push(registry()));
     let mut lab = Lab::<Kubeadm>::new(fixture);
     lab.apply();
+    let hosts = "/etc/containerd/certs.d/apps.example.com/hosts.toml";
     let says = "no settings for apps.example.com";
-    finds(&lab, ("registries", Some("w1")), says, |world| {
-        let hosts = "/etc/containerd/certs.d/apps.example.com/hosts.toml";
-        world.remove("w1", hosts);
-    });
-    finds(&lab, ("disk", Some("k2")), "/ is 90 % full", |world| {
-        world.machine("k2").mounts[0].free_bytes = 50 << 30;
-    });
+    only(&mut lab, "registries@w1", says, |it| it.remove("w1", hosts)).follow();
+    let free = |world: &mut World, gib: u64| world.machine("k2").mounts[0].free_bytes = gib << 30;
+    for (gib, says) in [(50, "/ is 90 % full"), (0, "/ is full")] {
+        only(&mut lab, "disk@k2", says, |it| free(it, gib))
+            .by_hand("free space on k2", |lab| free(&mut lab.world(), 400))
+            .follow();
+    }
     let says = "20 days left; `arcus apply` renews them";
-    finds(&lab, ("certificates", Some("k2")), says, |world| {
-        let memory = &mut world.machine("k2").memory;
-        memory.insert("days".into(), "20".into());
-    });
+    let age = |world: &mut World| set(world, "k2", "days", "20");
+    only(&mut lab, "certificates@k2", says, age).follow();
+}
+
+#[test]
+fn apply_starts_services_and_saves_a_snapshot() {
+    let mut lab = installed();
+    for (name, unit) in [
+        ("kubelet@w1", "kubelet.service"),
+        ("end-pods@w1", "arcus-end-pods.service"),
+        ("renewal@k2", "arcus-certificates.timer"),
+    ] {
+        let stop =
+            |world: &mut World| world.machine(&name[name.len() - 2..]).unit(unit).active = false;
+        lab.advice(name, unit, stop).follow();
+    }
+    let file = "/etc/containerd/config.toml";
+    lab.advice("files@w1", file, |it| it.remove("w1", file))
+        .follow();
+    only(&mut lab, "snapshot", "days old", |it| it.pass(40 * 86_400)).follow();
+}
+
+#[test]
+fn a_node_outside_of_the_cluster_file_is_named() {
+    let join = |world: &mut World| fake::register(world, "old", serde_json::json!({}));
+    only(&mut installed(), "unlisted", "old", join)
+        .by_hand("`kubectl delete node old`", |lab| {
+            lab.world().memory.remove("node old");
+        })
+        .follow();
 }
 
 #[test]
@@ -33,17 +60,16 @@ fn a_pod_that_reaches_the_closed_storage() {
         given.preparation.storage_clients = Some(Vec::new());
     }));
     lab.apply();
-    finds(
-        &lab,
-        ("storage-closed", Some("w1")),
+    let open = |world: &mut World| set(world, "w1", "open storage", "10.99.0.31 port 24007\n");
+    only(
+        &mut lab,
+        "storage-closed@w1",
         "a pod reaches 10.99.0.31",
-        |world| {
-            world
-                .machine("w1")
-                .memory
-                .insert("open storage".into(), "10.99.0.31 port 24007\n".into());
-        },
-    );
+        open,
+    )
+    // The rules of the firewall are steps of the plugin `machines`.
+    .by_hand("run `arcus apply`", unset("w1", "open storage"))
+    .follow();
 }
 
 fn name_server_waits(world: &mut World, why: &str) {
@@ -67,21 +93,18 @@ fn apply_ends_when_the_name_servers_are_ready() {
 
 #[test]
 fn a_name_server_that_does_not_start_is_named_and_not_restarted() {
-    let mut lab = Lab::<Kubeadm>::new(bare());
-    lab.apply();
     let says = "coredns-k2 on k2: ImagePullBackOff";
-    finds(&lab, ("system-pods", None), says, |world| {
-        name_server_waits(world, "ImagePullBackOff");
-    });
-    match lab.converge() {
-        Err(Trouble::Failed { step, why }) => {
+    let wait = |world: &mut World| name_server_waits(world, "ImagePullBackOff");
+    only(&mut installed(), "system-pods", says, wait)
+        .by_hand("correct what stops these pods", |lab| {
+            let (step, why) = lab.failure();
             assert!(
                 step == "system-pods:k1" && why.contains(says),
                 "{step}: {why}"
             );
-        }
-        other => panic!("{other:?}"),
-    }
+            unset("k2", "name server waits")(lab);
+        })
+        .follow();
 }
 
 #[test]
@@ -95,10 +118,10 @@ fn pods_with_a_dead_mount_are_named() {
     let mut lab =
         Lab::<Kubeadm>::new(bare().given(|given| given.requirements.shared = Some(shared)));
     lab.apply();
-    finds(&lab, ("pod-volumes", Some("w1")), "web-1, web-2", |world| {
-        let memory = &mut world.machine("w1").memory;
-        memory.insert("dead mounts".into(), "web-1\nweb-2\n".into());
-    });
+    let die = |world: &mut World| set(world, "w1", "dead mounts", "web-1\nweb-2\n");
+    only(&mut lab, "pod-volumes@w1", "web-1, web-2", die)
+        .by_hand("delete these pods", unset("w1", "dead mounts"))
+        .follow();
 }
 
 #[test]

@@ -84,15 +84,13 @@ fn a_registry_gets_its_authority_and_login_and_is_tested() {
     );
     assert!(text.contains(&access), "{text}");
     assert!(lab.world().read("w1", ca).is_some());
-    arcus_kubernetes::fake::finds(
-        &lab,
-        ("pull", Some("w1")),
-        "v2/hub refuses the login",
-        |world| {
-            let memory = &mut world.machine("w1").memory;
-            memory.insert("registries".into(), "https 401".into());
-        },
-    );
+    let refuse = |world: &mut World| crate::common::set(world, "w1", "registries", "https 401");
+    crate::common::only(&mut lab, "pull@w1", "v2/hub refuses the login", refuse)
+        .by_hand(
+            "or the registry itself",
+            crate::common::unset("w1", "registries"),
+        )
+        .follow();
 }
 
 #[test]
@@ -507,12 +505,18 @@ fn new_nodes_get_iptables_and_the_parser_if_they_use_apparmor() {
         performed(&lab.apply().performed(), &["iptables", "apparmor"]),
         ["iptables:k1", "iptables:k2", "iptables:w1", "apparmor:w1"]
     );
-    arcus_kubernetes::fake::finds(
-        &lab,
-        ("programs", Some("w1")),
+    let packages = lab.world().at("w1").packages.clone();
+    let remove = |world: &mut World| world.machine("w1").packages.clear();
+    crate::common::only(
+        &mut lab,
+        "programs@w1",
         "install iptables and apparmor",
-        |world| world.machine("w1").packages.clear(),
-    );
+        remove,
+    )
+    .by_hand("install the named packages on w1", |lab| {
+        lab.world().machine("w1").packages = packages;
+    })
+    .follow();
 }
 
 #[test]

@@ -1,9 +1,12 @@
 //! Tests what `arcus validate`, `preflight`, `verify` and `status` report.
 
-use crate::common::{CONFIG, FEW, REGISTRIES, bare, installed, with, world};
-use arcus_kubernetes::fake::{finds, registry, set};
+use crate::common::{
+    CONFIG, FEW, REGISTRIES, SETTINGS, alarms, bare, installed, only, set, unset, with, world,
+};
+use arcus_kubernetes::fake::{self, registry};
 use arcus_kubernetes_rke2::Rke2;
-use arcus_sdk::fake::{Lab, Trouble, inspect};
+use arcus_sdk::fake::{Lab, Trouble, World, inspect};
+use serde_json::{Value, json};
 
 #[test]
 fn missing_registries_full_disks_and_old_certificates() {
@@ -11,22 +14,66 @@ fn missing_registries_full_disks_and_old_certificates() {
     let mut lab = Lab::<Rke2>::new(fixture);
     lab.apply();
     let says = "no settings for apps.example.com";
-    finds(&lab, ("registries", Some("w1")), says, |world| {
-        world.remove("w1", REGISTRIES);
-    });
-    finds(&lab, ("disk", Some("k2")), "/ is 90 % full", |world| {
-        world.machine("k2").mounts[0].free_bytes = 50 << 30;
-    });
-    let why = "kubelet has disk pressure";
-    let says = format!("{why}, so Kubernetes stops pods there");
-    finds(&lab, ("ready", Some("k2")), &says, |world| {
-        set(world, "k2", "disk pressure", why.into());
-    });
+    let lose = |world: &mut World| world.remove("w1", REGISTRIES);
+    only(&mut lab, "registries@w1", says, lose).follow();
+    let free = |world: &mut World, gib: u64| world.machine("k2").mounts[0].free_bytes = gib << 30;
+    only(&mut lab, "disk@k2", "/ is 90 % full", |it| free(it, 50))
+        .by_hand("delete files", |lab| free(&mut lab.world(), 400))
+        .follow();
     let says = "`arcus apply` restarts RKE2, which renews them";
-    finds(&lab, ("certificates", Some("k3")), says, |world| {
-        let memory = &mut world.machine("k3").memory;
-        memory.insert("old certificates".into(), String::new());
-    });
+    let age = |world: &mut World| set(world, "k3", "old certificates", "");
+    only(&mut lab, "certificates@k3", says, age).follow();
+}
+
+#[test]
+fn apply_starts_rke2_and_writes_its_files() {
+    let mut lab = installed();
+    let stop = |world: &mut World| world.machine("w1").unit("rke2-agent.service").active = false;
+    lab.advice("rke2@w1", "does not run", stop).follow();
+    let lose = |world: &mut World| world.remove("w1", SETTINGS);
+    lab.advice("files@w1", SETTINGS, lose).follow();
+}
+
+#[test]
+fn disk_pressure_fails_verify_and_status() {
+    let why = "kubelet has disk pressure";
+    let press = |world: &mut World| fake::set(world, "k2", "disk pressure", why.into());
+    installed()
+        .advice("pressure@k2", "its disk is full", press)
+        .by_hand("free space on k2", |lab| {
+            let names = Vec::from_iter(lab.bad_checks().into_iter().map(|it| it.0));
+            assert_eq!(names, ["ready@k2", "pressure@k2"]);
+            let alarm = |id, why| format!("{id}@k2: {why}, so Kubernetes stops pods there");
+            let both = [alarm("ready", why), alarm("pressure", "its disk is full")];
+            assert_eq!(alarms(lab), both);
+            fake::set(&mut lab.world(), "k2", "disk pressure", Value::Null);
+        })
+        .follow();
+}
+
+#[test]
+fn a_silent_scheduler_is_an_alarm_and_a_deleted_pvc_a_warning() {
+    let mut lab = installed();
+    let renew = |world: &mut World, time: &str| {
+        let metadata = json!({ "namespace": "kube-system", "name": "kube-scheduler" });
+        let lease = json!({ "metadata": metadata, "spec": { "renewTime": time } });
+        world.put_object("coordination.k8s.io/v1/leases", lease);
+    };
+    // The clock of the world stays in the first day of 1970.
+    let stop = |world: &mut World| renew(world, "1970-01-01T00:00:00.000000Z");
+    only(&mut lab, "leaders", "no kube-scheduler has worked", stop)
+        .by_hand("`systemctl restart rke2-server`", |lab| {
+            assert!(alarms(lab)[0].starts_with("leaders: "));
+            renew(&mut lab.world(), "1970-01-02T00:00:00.000000Z");
+        })
+        .follow();
+    let claims = "v1/persistentvolumeclaims";
+    only(&mut lab, "claims", "shop/data", |world| {
+        let metadata = json!({ "namespace": "shop", "name": "data", "deletionTimestamp": "1970-01-01T00:00:00Z" });
+        world.put_object(claims, json!({ "metadata": metadata, "spec": { "volumeName": "pv-7" } }));
+    })
+    .by_hand("stop its pods", |lab| lab.world().delete_object(claims, "shop/data"))
+    .follow();
 }
 
 #[test]
@@ -102,16 +149,10 @@ fn preflight_compares_the_address_ranges_on_all_nodes() {
 
 #[test]
 fn a_pod_that_reaches_no_service_is_found() {
-    let lab = crate::common::installed();
-    finds(
-        &lab,
-        ("test-pod", Some("w2")),
-        "Could not resolve",
-        |world| {
-            let memory = &mut world.machine("w2").memory;
-            memory.insert("pod network".into(), "Could not resolve host".into());
-        },
-    );
+    let block = |world: &mut World| set(world, "w2", "pod network", "Could not resolve host");
+    only(&mut installed(), "test-pod@w2", "Could not resolve", block)
+        .by_hand("allow it in firewalls", unset("w2", "pod network"))
+        .follow();
 }
 
 #[test]

@@ -37,7 +37,7 @@ pub fn deleted_addons(config: &Config, state: &State<'_>) -> Vec<&'static str> {
 }
 
 /// Programs whose manifest is missing, or has a flag that they do not know.
-fn broken(parts: &NodeReport) -> Vec<&'static str> {
+pub fn broken(parts: &NodeReport) -> Vec<&'static str> {
     let is_broken = |name: &&str| {
         parts
             .first(name)

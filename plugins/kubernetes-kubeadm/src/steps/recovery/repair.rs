@@ -140,7 +140,7 @@ pub fn half_joined<'a>(cluster: &'a Cluster<Config>, state: &State<'_>) -> Vec<&
 }
 
 /// Whether etcd on this control plane ends at its start or has no manifest, while the others work.
-fn is_damaged(state: &State<'_>, node: &Node) -> bool {
+pub fn is_damaged(state: &State<'_>, node: &Node) -> bool {
     let parts = NodeReport::seen(&state.plane(node).parts);
     let ends = parts
         .first("etcd")

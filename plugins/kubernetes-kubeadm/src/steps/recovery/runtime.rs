@@ -37,6 +37,14 @@ pub fn plan(
             .disrupts(Disruption::Outage)
             .after(mirrors.iter().chain([&program]))
     }));
+    // All nodes get the bundle, also if the cluster was built without one.
+    if !nodes.is_empty() && cluster.preparation.bundle.is_some() {
+        let others = layout::all(cluster).into_iter();
+        for node in others.filter(|it| state.has_joined(it) && !nodes.contains(it)) {
+            let folder = plan.directory("containerd-folder", node, paths::CONTAINERD_FOLDER, 0o755);
+            containerd::mirrors(cluster, state, node, &folder, plan);
+        }
+    }
     for node in nodes
         .iter()
         .filter(|it| can_start && !state.report(it).has_expired())

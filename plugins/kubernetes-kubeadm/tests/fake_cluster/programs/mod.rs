@@ -503,6 +503,9 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
     match words.as_slice() {
         [.., "rollout", "restart", "deployment", "coredns"] => {
             (world.memory).insert("spread".into(), String::new());
+            for machine in world.machines.values_mut() {
+                (machine.memory).retain(|_, it| !it.starts_with("old-name-server "));
+            }
             run.prints("")
         }
         ["patch", "node", name, .., patch] => {

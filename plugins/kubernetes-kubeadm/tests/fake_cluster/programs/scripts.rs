@@ -127,6 +127,7 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
             let machine = world.machine(node);
             machine.directories.remove(DATA);
             machine.memory.remove("etcd");
+            machine.memory.remove("parts");
             machine.sockets.retain(|socket| socket.port != 6443);
             machine.unit("kubelet.service").active = false;
             String::new()
@@ -210,7 +211,14 @@ fn change(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Output>
         ["pkill", ..] => memory.remove("signs"),
         [program, "shrink"] if program.ends_with("/repair") => memory.remove("parts"),
         [program, "disarm"] if program.ends_with("/repair") => memory.remove("sick"),
-        [program, "runtime" | "name", ..] if program.ends_with("/repair") => memory.remove("signs"),
+        [program, "runtime"] if program.ends_with("/repair") => {
+            memory.remove("signs");
+            let now = world.now;
+            let unit = world.machine(node).unit("containerd.service");
+            (unit.active, unit.started) = (true, now);
+            None
+        }
+        [program, "name", ..] if program.ends_with("/repair") => memory.remove("signs"),
         [program, "bootstrap" | "sign", ..] if program.ends_with("/repair") => {
             memory.remove("kubelet expires")
         }
