@@ -79,13 +79,23 @@ pub fn name_last_backup(cluster: &Cluster<Config>, plan: &mut Plan) {
 }
 
 fn check_run(node: &Node, status: &Observed<Status>, checks: &mut Checks) {
-    checks.on(node, "run").evaluate(status, |status| match status.error() {
-        _ if status.is_restoring() => failed("a restore is not finished; run `arcus restore` again"),
-        _ if !status.is_connected() => failed("the repository has not opened with the current settings and password; run `arcus apply`"),
-        _ if status.is_earlier() => failed(crate::EARLIER),
-        Some(error) => warned(error),
-        None => passed("no error"),
-    });
+    checks
+        .on(node, "run")
+        .evaluate(status, |status| match status.error() {
+            _ if status.is_restoring() => {
+                failed("a restore is not finished").help("run `arcus restore` again")
+            }
+            _ if !status.is_connected() => {
+                failed("the repository has not opened with the current settings and password")
+                    .help("run `arcus apply`")
+            }
+            _ if status.is_earlier() => {
+                let (fact, next_step) = crate::EARLIER.split_once("; ").unwrap_or_default();
+                failed(fact).help(next_step)
+            }
+            Some(error) => warned(error),
+            None => passed("no error"),
+        });
     match status.known().and_then(Status::checked) {
         Some(Ok(())) => checks
             .on(node, "repository")
@@ -161,7 +171,10 @@ fn age(
             "the last run could not save {path}, whose backup is {old}{why}"
         )),
         (None, Some(Backup { id, time, .. })) => warned(format!(
-            "{label}{old}; one is dated {time} UTC, and does not count: correct the clocks, then run `arcus-backup restic forget {id}`"
+            "{label}{old}; one is dated {time} UTC, and does not count"
+        ))
+        .help(format!(
+            "correct the clocks, then run `arcus-backup restic forget {id}`"
         )),
         (None, None) => passed(format!("{label}{old}")),
     }

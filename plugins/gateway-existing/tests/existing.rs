@@ -101,6 +101,23 @@ fn backends_need_not_reach_themselves_but_somebody_must_get_an_answer() {
 }
 
 #[test]
+fn the_advice_restores_the_route_and_the_load_balancer() {
+    let mut lab = Lab::<Existing>::new(bare());
+    lab.apply();
+    lab.advice("route@k1", "does not run", |world| {
+        world.machine("k1").unit(UNIT).active = false
+    })
+    .follow();
+    let lose =
+        |world: &mut World| drop((world.machine("w1").memory).insert("lost".into(), String::new()));
+    lab.advice("api@w1", "timed out", lose)
+        .by_hand("forward TCP port 6443", |lab| {
+            lab.world().machine("w1").memory.clear()
+        })
+        .follow();
+}
+
+#[test]
 fn a_node_is_no_load_balancer() {
     let refused = Lab::<Existing>::new(with(&NODES, "10.0.0.3"))
         .gateway_offer()

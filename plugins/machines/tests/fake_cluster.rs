@@ -145,10 +145,35 @@ fn verify_warns_of_a_node_that_needs_a_reboot() {
     let mut lab = Lab::<Machines>::new(bare());
     lab.apply();
     let found = "kernel vmlinuz-6.1.0-9\nreplaced glusterd.service\nreplaced srv-shared.mount\n";
-    (lab.world().machine("b").memory).insert("notes".into(), found.into());
+    let update =
+        |world: &mut World| drop((world.machine("b").memory).insert("notes".into(), found.into()));
     let warning = "updates warned: the kernel 6.1.0-9 was installed after the boot; \
         replaced programs or libraries still run in glusterd.service, srv-shared.mount";
-    assert_eq!(findings(&lab), [warning]);
+    lab.advice("updates@b", "the kernel", update)
+        .by_hand("`arcus node reboot b`", |lab| {
+            assert_eq!(findings(lab), [warning]);
+            lab.world().machine("b").memory.remove("notes");
+        })
+        .follow();
+}
+
+#[test]
+fn an_apply_restores_what_a_node_has_lost() {
+    let mut lab = Lab::<Machines>::new(bare());
+    lab.apply();
+    for (name, path) in [
+        ("firewall@a", RULES),
+        ("needrestart@a", "/etc/needrestart/conf.d/arcus.conf"),
+        ("proxy@a", "/etc/arcus-proxy"),
+        ("time@a", CHRONY),
+    ] {
+        lab.advice(name, "", |world| world.remove("a", path))
+            .follow();
+    }
+    lab.advice("firewall@b", "80/tcp", |world| {
+        world.machine("b").memory.clear()
+    })
+    .follow();
 }
 
 #[test]

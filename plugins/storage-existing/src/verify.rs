@@ -33,7 +33,13 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
             .on(node, "fstab")
             .evaluate(mounts, |mounts| fstab_finding(config, path, mounts));
     }
-    shared::check_inodes(cluster, &nodes, checks);
+    // Without the mount, a node would count the inodes of its own disk.
+    let has_it = |node: &&Node| {
+        seen.of(node)
+            .is_known_and(|it| difference(config, path, it).is_none())
+    };
+    let users = Vec::from_iter(nodes.iter().copied().filter(has_it));
+    shared::check_inodes(cluster, &users, checks);
     checks.witness("shared", nodes.iter().copied(), path);
     // A server can allow writes as root for one node only.
     for node in nodes.iter().skip(1) {
@@ -70,8 +76,11 @@ fn fstab_finding(config: &Config, path: &str, mounts: &[Mounted]) -> Finding {
             ))
         }
         Some((_, options)) if options != config.options() => warned(format!(
-            "options are {}; set them as `options`, so that nodes that the platform adds use them too",
+            "options are {}, but nodes that the platform adds would not use them",
             options.join(",")
+        ))
+        .help(format!(
+            "write `options: {options:?}` in the section of this storage in the cluster file"
         )),
         Some(_) => passed(format!("from {}", config.source)),
     }

@@ -33,6 +33,12 @@ fn with(config: &str) -> Fixture {
     for node in NODES {
         world.machine(node).mounts.push(mounted());
     }
+    world.simulate(|world, run| {
+        run.matches(["stat", "-f"])?;
+        let is_mounted = world.at(&run.node).mounts.iter().any(|it| it.live);
+        let counts = world.memory.get("inodes").filter(|_| is_mounted);
+        Some(run.prints(counts.map_or("1000 900\n", String::as_str)))
+    });
     Fixture::new(include_str!("../manifest.toml"), config, world).given(|given| {
         let nodes = NODES.map(str::to_owned).to_vec();
         given.preparation.storage_clients = Some(vec!["10.0.0.0/8".into()]);
@@ -56,6 +62,10 @@ fn shared<'w>(world: &'w mut World, node: &str) -> &'w mut Mounted {
         .iter_mut()
         .find(|mounted| mounted.target == "/grdata")
         .expect("no mount at /grdata")
+}
+
+fn mount_again(lab: &mut Lab<Existing>) {
+    *lab.world().machine("compute01").mounts.last_mut().unwrap() = mounted();
 }
 
 arcus_sdk::properties!(Existing, fixture);
@@ -155,6 +165,12 @@ fn wrong_mounts_are_refused_on_every_node() {
             .map(|(name, _)| name)
             .collect();
         assert_eq!(failed, ["mounted@manage02", "mounted@compute01"], "{words}");
+        Lab::<Existing>::new(fixture())
+            .advice("mounted@compute01", words, |world| {
+                change(shared(world, "compute01"))
+            })
+            .by_hand("mount the storage on the node", mount_again)
+            .follow();
     }
 }
 
@@ -188,6 +204,32 @@ fn fstab_entry_is_checked() {
     assert_eq!(outcome(CONFIG, Some(&["defaults"])), Some(Outcome::Failed));
     assert_eq!(outcome(silent, Some(&["defaults"])), None);
     assert_eq!(outcome(silent, Some(&["vers=3"])), Some(Outcome::Warned));
+
+    for (says, options) in [
+        ("no entry", None),
+        ("should be", Some(vec!["defaults".into()])),
+    ] {
+        Lab::<Existing>::new(fixture())
+            .advice("fstab@compute01", says, |world| {
+                shared(world, "compute01").fstab = options
+            })
+            .by_hand("write the mount to /etc/fstab", mount_again)
+            .follow();
+    }
+    let set = |world: &mut World, option: &str| {
+        for node in NODES {
+            shared(world, node).fstab = Some(vec![option.into()]);
+        }
+    };
+    let mut lab = Lab::<Existing>::new(with(silent));
+    set(&mut lab.world(), "defaults");
+    lab.advice("fstab@compute01", "options are vers=3", |world| {
+        set(world, "vers=3")
+    })
+    .by_hand(r#"`options: ["vers=3"]`"#, |lab| {
+        lab.fixture().config = silent.replace('}', r#", "options": ["vers=3"]}"#);
+    })
+    .follow();
 }
 
 #[test]
@@ -247,4 +289,42 @@ fn the_health_finds_a_mount_that_is_missing_hangs_or_is_full() {
         problems(|it| (it.fstype, it.size_bytes) = ("gpfs".into(), 0)),
         ""
     );
+}
+
+#[test]
+fn few_free_inodes_warn_and_none_fail() {
+    for (counts, outcome, says) in [
+        (
+            "1000 0\n",
+            Some("failed"),
+            "no file can be created in /grdata",
+        ),
+        ("1000 99\n", Some("warned"), "99 of 1000 inodes are free"),
+        ("1000 100\n", Some("passed"), ""),
+        ("0 0\n", None, ""),
+    ] {
+        let damage = |world: &mut World| drop(world.memory.insert("inodes".into(), counts.into()));
+        let lab = Lab::<Existing>::new(fixture());
+        damage(&mut lab.world());
+        for checks in [lab.health().unwrap(), lab.verify().unwrap().checks] {
+            let found = checks.iter().find(|it| it.id == "inodes");
+            assert_eq!(found.map(|it| it.outcome.word()), outcome, "{counts}");
+        }
+        if !says.is_empty() {
+            Lab::<Existing>::new(fixture())
+                .advice("inodes", says, damage)
+                .by_hand("delete files", |lab| {
+                    drop(lab.world().memory.remove("inodes"))
+                })
+                .follow();
+        }
+    }
+}
+
+#[test]
+fn a_node_without_the_mount_does_not_count_the_inodes() {
+    let lab = Lab::<Existing>::new(fixture());
+    (lab.world().memory).insert("inodes".into(), "1000 0\n".into());
+    lab.world().machine("manage01").mounts.clear();
+    assert!(lab.bad_checks().iter().any(|it| it.0 == "inodes"));
 }

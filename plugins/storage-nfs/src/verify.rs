@@ -58,11 +58,11 @@ pub fn verify(cluster: &Cluster<Config>, share: &Share, checks: &mut Checks) {
         verify_server(cluster, share, node, reached, checks);
         let directory = inside.map(|it| &it.directory);
         checks.on(node, "mounted").evaluate(mounts, |mounts| {
-            mounted(cluster, share, path, mounts, directory)
+            mounted(cluster, share, node, path, mounts, directory)
         });
         checks
             .on(node, "fstab")
-            .evaluate(mounts, |mounts| at_boot(share, path, mounts));
+            .evaluate(mounts, |mounts| at_boot(share, node, path, mounts));
         if let Some(Inside { folder, locked, .. }) = inside {
             let check = checks.on(node, "root");
             match (access::squashed(share, node, folder), folder) {
@@ -71,10 +71,11 @@ pub fn verify(cluster: &Cluster<Config>, share: &Share, checks: &mut Checks) {
                     "root owns {} and can read it",
                     access::directory(cluster)
                 )),
-                (None, Known(None)) => check.failed(format!(
-                    "{} does not exist: run `arcus apply`",
+                (None, Known(None)) => check.is(failed(format!(
+                    "{} does not exist",
                     access::directory(cluster)
-                )),
+                ))
+                .help("run `arcus apply`")),
                 (None, Unknown(problem)) => check.unanswered(problem),
             }
             if let Some(locked) = locked {
@@ -100,7 +101,8 @@ pub fn verify(cluster: &Cluster<Config>, share: &Share, checks: &mut Checks) {
                 check.is(match serving_problem(path, directory, mounts, sockets) {
                     None => warned(format!(
                         "exports {path}; if this node fails, no node has the directory"
-                    )),
+                    ))
+                    .help("move the data to a separate server, a NAS or GlusterFS with `arcus migrate`"),
                     Some(words) => failed(words),
                 })
             }
@@ -153,17 +155,23 @@ fn verify_server(
 fn mounted(
     cluster: &Cluster<Config>,
     share: &Share,
+    node: &Node,
     path: &str,
     mounts: &[Mounted],
     directory: Option<&Observed<Option<DirectoryFact>>>,
 ) -> Finding {
     let Some(found) = mounts.at(path).filter(|found| found.live) else {
-        return failed(format!("nothing is mounted at {path}"));
+        return failed(format!("nothing is mounted at {path}")).help("run `arcus apply`");
     };
+    let name = &node.name;
     if !is_ours(found, share) {
         return failed(format!(
             "{} ({}) is mounted instead of {}",
             found.source, found.fstype, share.source
+        ))
+        .help(format!(
+            "run `umount {path}` on {name}, remove its entry from /etc/fstab, then run `arcus apply`; if you need the data of {}, move it with `arcus migrate` instead",
+            found.source
         ));
     }
     let differences = differences(found, share, cluster.config.locks());
@@ -171,6 +179,9 @@ fn mounted(
         return failed(format!(
             "mounted with wrong options: {}",
             differences.join("; ")
+        ))
+        .help(format!(
+            "stop the users of {path} on {name}, run `umount {path}` there, then run `arcus apply`"
         ));
     }
     match directory {
@@ -179,33 +190,45 @@ fn mounted(
             found.fstype, share.version, found.source
         )),
         // With a stale file handle, the mount is still listed, but every access fails.
-        Some(Unknown(problem)) => failed(format!(
-            "mounted, but cannot be read: {}; {}",
-            problem.message,
-            stale(path)
-        )),
-        Some(Known(None)) => failed(format!("mounted, but cannot be read; {}", stale(path))),
-        None => failed("mounted, but the server does not answer, so every access waits"),
+        Some(Unknown(problem)) => {
+            failed(format!("mounted, but cannot be read: {}", problem.message))
+                .help(stale(node, path))
+        }
+        Some(Known(None)) => failed("mounted, but cannot be read").help(stale(node, path)),
+        None => failed("mounted, but the server does not answer, so every access waits").help(
+            format!("start the NFS server, and open its ports for {name}"),
+        ),
     }
 }
 
-fn at_boot(share: &Share, path: &str, mounts: &[Mounted]) -> Finding {
+fn at_boot(share: &Share, node: &Node, path: &str, mounts: &[Mounted]) -> Finding {
     let line = mounts
         .iter()
         .find(|line| line.target == path && line.fstab.is_some());
+    let other = line.filter(|it| it.source != share.source && !mounting::is_share(it, share));
     let line = line.filter(|line| mounting::is_share(line, share));
     let is_kept = mounting::source(share, path, mounts).is_none();
     let kept = line
         .and_then(|line| line.fstab.as_ref())
         .filter(|_| is_kept);
     let source = line.map_or(&share.source, |line| &line.source);
-    shared::at_boot(path, mounts, source, kept.unwrap_or(&share.options))
+    let finding = shared::at_boot(path, mounts, source, kept.unwrap_or(&share.options));
+    match other {
+        Some(other) => finding.help(format!(
+            "remove the entry for {path} from {} on {}, then run `arcus apply`; if you need the data of {}, move it with `arcus migrate` instead",
+            other.boot_file.as_deref().unwrap_or("/etc/fstab"),
+            node.name,
+            other.source
+        )),
+        None => finding,
+    }
 }
 
 /// What to do about a stale file handle.
-fn stale(path: &str) -> String {
+fn stale(node: &Node, path: &str) -> String {
     format!(
-        "restore the directory on the server; if it is gone for good, stop its users on this node, run `umount -l {path}`, then `arcus apply`"
+        "restore the directory on the server; if it is gone for good, stop its users on {}, run `umount -l {path}` there, then run `arcus apply`",
+        node.name
     )
 }
 

@@ -92,10 +92,18 @@ fn a_late_backup_fails_and_an_apply_saves_one() {
     let mut lab = applied();
     lab.world().now += 26 * 3600;
     assert!(lab.bad_checks().is_empty());
-    lab.world().now += 2 * 3600;
-    assert_eq!(lab.bad_checks().len(), 2);
-    lab.apply();
-    assert!(lab.bad_checks().is_empty());
+    lab.advice("kubernetes", "28 hours old", |world| world.now += 2 * 3600)
+        .follow();
+    lab.advice("volumes", "28 hours old", |world| world.now += 28 * 3600)
+        .follow();
+}
+
+#[test]
+fn an_apply_connects_a_reinstalled_node_and_starts_its_timer() {
+    for (name, says) in [("run@k1", "has not opened"), ("timer@k1", "")] {
+        let reinstall = |all: &mut World| *all.machine("k1") = world().at("k1").clone();
+        applied().advice(name, says, reinstall).follow();
+    }
 }
 
 #[test]

@@ -72,8 +72,10 @@ fn only_gateways_with_selinux_run_the_check_from_libexec() {
     assert_eq!(lab.world().text("manage02", COPY), original);
     assert!(lab.bad_checks().is_empty(), "{:#?}", lab.bad_checks());
 
-    lab.world().write("manage02", COPY, "exit 0");
-    assert!(lab.bad_checks()[0].1.detail.contains(COPY));
+    lab.advice("configuration@manage02", COPY, |world| {
+        world.write("manage02", COPY, "exit 0")
+    })
+    .follow();
 }
 
 fn stopped() -> Fixture {

@@ -1,6 +1,6 @@
-//! Each check fails when the state that it covers is broken. Drills use the current holder of the address.
+//! Each check fails when the state that it covers is broken, and its advice works. Drills use the current holder of the address.
 
-use crate::common::{self, CONF, UNIT, VIP, converged, elect, fixture, ha, holders};
+use crate::common::{self, AUTH, CONF, UNIT, VIP, converged, elect, fixture, ha, holders};
 use arcus_gateway_keepalived::Keepalived;
 use arcus_sdk::contract::checks::{
     AvailabilityCheck, Fault, GoalInput, Observation, Outcome, Verdict,
@@ -8,11 +8,27 @@ use arcus_sdk::contract::checks::{
 use arcus_sdk::contract::facts::{Fact, Output, Probe, Request, ServiceFact, Vrrp};
 use arcus_sdk::fake::{Fixture, Lab, Trouble, World};
 
-fn breaks(change: impl FnOnce(&mut World)) -> Vec<String> {
-    let lab = converged(ha());
+const WITH_PASSWORD: &str = r#"{"vip": "10.99.0.100/24", "version": 2}"#;
+
+fn settled(fixture: Fixture) -> Lab<Keepalived> {
+    let lab = converged(fixture);
     lab.world().pass(100);
-    change(&mut lab.world());
+    lab
+}
+
+fn bad(lab: &Lab<Keepalived>) -> Vec<String> {
     lab.bad_checks().into_iter().map(|(name, _)| name).collect()
+}
+
+/// The checks that notice the damage. The advice of each one must work without a manual step.
+fn breaks(fixture: Fixture, damage: impl Fn(&mut World)) -> Vec<String> {
+    let lab = settled(fixture.clone());
+    damage(&mut lab.world());
+    let names = bad(&lab);
+    for name in &names {
+        settled(fixture.clone()).advice(name, "", &damage).follow();
+    }
+    names
 }
 
 /// Adds the address to a node, without an election.
@@ -63,10 +79,11 @@ fn the_health_names_the_holder_and_what_is_broken() {
 #[test]
 fn changed_files_and_services_fail() {
     assert_eq!(
-        breaks(|world| world.machine("manage02").unit(UNIT).enabled = false),
+        breaks(ha(), |world| world.machine("manage02").unit(UNIT).enabled =
+            false),
         ["keepalived@manage02"]
     );
-    let edited = breaks(|world| world.write("manage02", CONF, "by hand"));
+    let edited = breaks(ha(), |world| world.write("manage02", CONF, "by hand"));
     assert!(
         edited.contains(&"configuration@manage02".into())
             && edited.contains(&"keepalived@manage02".into()),
@@ -74,10 +91,11 @@ fn changed_files_and_services_fail() {
     );
     let check = "/etc/keepalived/arcus-gateway-check";
     assert!(
-        breaks(|world| world.remove("manage03", check)).contains(&"configuration@manage03".into())
+        breaks(ha(), |world| world.remove("manage03", check))
+            .contains(&"configuration@manage03".into())
     );
     // The script is not executable.
-    let check = breaks(|world| {
+    let check = breaks(ha(), |world| {
         let text = world.text("manage03", check).unwrap();
         world.write("manage03", check, text);
     });
@@ -103,44 +121,42 @@ fn other_machine_with_the_router_id_fails() {
             }],
         );
     };
-    assert_eq!(breaks(|world| heard(world, "manage03")), ["unlisted"]);
-    let lab = converged(ha());
-    heard(&mut lab.world(), "manage02");
-    let check = lab
-        .checks()
-        .into_iter()
-        .find(|(name, _)| name == "unlisted")
-        .unwrap()
-        .1;
-    assert_eq!(check.outcome, Outcome::Failed);
-    assert!(
-        check
-            .detail
-            .ends_with(" is also used by 10.99.0.14 (priority 110), heard on manage02"),
-        "{}",
-        check.detail
-    );
+    let sender = " is also used by 10.99.0.14 (priority 110), heard on manage02";
+    settled(ha())
+        .advice("unlisted", sender, |world| heard(world, "manage02"))
+        .by_hand("stop keepalived on the other machine", |lab| {
+            assert_eq!(lab.bad_checks()[0].1.outcome, Outcome::Failed);
+            lab.world().machine("manage02").heard.clear();
+        })
+        .follow();
+    settled(ha())
+        .advice("unlisted", "heard on manage03", |world| {
+            heard(world, "manage03")
+        })
+        .by_hand("set another `vrid`", |lab| {
+            assert_eq!(bad(lab), ["unlisted"]);
+            lab.fixture().config = common::HA.replace('}', r#", "vrid": 7}"#);
+        })
+        .follow();
 }
 
 #[test]
 fn changed_password_fails() {
-    let lab = converged(fixture(2, r#"{"vip": "10.99.0.100/24", "version": 2}"#));
-    assert!(lab.bad_checks().is_empty(), "{:#?}", lab.bad_checks());
-    lab.world().pass(10);
-    lab.world()
-        .write("manage02", "/etc/keepalived/arcus-auth.conf", "another");
-    let names: Vec<String> = lab.bad_checks().into_iter().map(|(name, _)| name).collect();
+    assert_eq!(bad(&converged(fixture(2, WITH_PASSWORD))), [""; 0]);
+    let names = breaks(fixture(2, WITH_PASSWORD), |world| {
+        world.write("manage02", AUTH, "another")
+    });
     assert_eq!(names, ["configuration@manage02", "keepalived@manage02"]);
 }
 
 #[test]
 fn address_without_holder_fails() {
-    let lab = converged(ha());
-    for node in ["manage01", "manage02", "manage03"] {
-        lab.world().machine(node).unit(UNIT).active = false;
-    }
-    lab.world().pass(1);
-    let names: Vec<String> = lab.bad_checks().into_iter().map(|(name, _)| name).collect();
+    let names = breaks(ha(), |world| {
+        for node in ["manage01", "manage02", "manage03"] {
+            world.machine(node).unit(UNIT).active = false;
+        }
+        world.pass(1);
+    });
     assert_eq!(
         names,
         [
@@ -157,22 +173,15 @@ fn address_without_holder_fails() {
 #[test]
 fn two_holders_fail() {
     // With different passwords, both nodes stay master.
-    let lab = converged(fixture(2, r#"{"vip": "10.99.0.100/24", "version": 2}"#));
-    lab.world().machine("manage02").unit(UNIT).loaded.insert(
-        "/etc/keepalived/arcus-auth.conf".into(),
-        b"another".to_vec(),
-    );
-    lab.world().pass(1);
-    assert_eq!(holders(&lab.world()), ["manage01", "manage02"]);
-    let (_, check) = lab
-        .bad_checks()
-        .into_iter()
-        .find(|(name, _)| name == "one-holder")
-        .unwrap();
-    assert_eq!(
-        check.detail,
-        "10.99.0.100 is on manage01 and manage02; see `journalctl -u keepalived` on them"
-    );
+    let says = "10.99.0.100 is on manage01 and manage02; see `journalctl -u keepalived` on them";
+    settled(fixture(2, WITH_PASSWORD))
+        .advice("one-holder", says, |world| {
+            world.write("manage02", AUTH, "another");
+            (world.machine("manage02").unit(UNIT).loaded).insert(AUTH.into(), b"another".to_vec());
+            world.pass(1);
+            assert_eq!(holders(world), ["manage01", "manage02"]);
+        })
+        .follow();
     // Two holders are wrong, even if another gateway does not answer.
     let lab = converged(ha());
     holds(&mut lab.world(), "manage02");
@@ -188,25 +197,19 @@ fn two_holders_fail() {
 
 #[test]
 fn holder_that_is_not_the_best_fails() {
-    let lab = converged(ha());
     // The first gateway is healthy again, but its keepalived does not take the address back.
-    lab.world().machine("manage01").unit(UNIT).loaded.insert(
-        CONF.into(),
-        b"vrrp_version 3\nvirtual_router_id 1\npriority 1\nweight 0\nvirtual_ipaddress {\n10.99.0.100/24\n".to_vec(),
-    );
-    lab.world().pass(1);
-    assert_eq!(holders(&lab.world()).len(), 2);
-    lab.world().machine("manage01").unit(UNIT).active = false;
-    lab.world().pass(1);
-    let (_, check) = lab
-        .bad_checks()
-        .into_iter()
-        .find(|(name, _)| name == "right-holder")
-        .unwrap();
-    assert_eq!(
-        check.detail,
-        "manage02 has 10.99.0.100, but manage01 should have it"
-    );
+    let damage = |world: &mut World| {
+        let text = "vrrp_version 3\nvirtual_router_id 1\npriority 1\nweight 0\nvirtual_ipaddress {\n10.99.0.100/24\n";
+        (world.machine("manage01").unit(UNIT).loaded).insert(CONF.into(), text.into());
+        world.pass(1);
+        assert_eq!(holders(world).len(), 2);
+        world.machine("manage01").unit(UNIT).active = false;
+        world.pass(1);
+    };
+    let says = "manage02 has 10.99.0.100, but manage01 should have it";
+    converged(ha())
+        .advice("right-holder", says, damage)
+        .follow();
 }
 
 #[test]
@@ -232,13 +235,20 @@ fn best_healthy_gateway_is_the_right_holder() {
 
 #[test]
 fn other_machine_that_answers_fails() {
-    let lab = converged(ha());
-    lab.world().on_probe(|_, _, probe| match probe {
-        Probe::Neighbour(_) => Some(Fact::Neighbour(Some("02:aa:00:00:00:01".into()))),
+    let mut lab = converged(ha());
+    lab.world().on_probe(|world, _, probe| match probe {
+        Probe::Neighbour(_) => Some(Fact::Neighbour(Some(world.memory.get("other")?.clone()))),
         _ => None,
     });
-    let names: Vec<String> = lab.bad_checks().into_iter().map(|(name, _)| name).collect();
-    assert_eq!(names, ["answers"]);
+    let mac = "02:aa:00:00:00:01";
+    lab.advice("answers", mac, |world| {
+        drop(world.memory.insert("other".into(), mac.into()))
+    })
+    .by_hand("remove the address from it", |lab| {
+        assert_eq!(bad(lab), ["answers"]);
+        lab.world().memory.remove("other");
+    })
+    .follow();
 }
 
 #[test]
@@ -326,7 +336,7 @@ fn drills_stop_the_current_holder() {
         (&AvailabilityCheck::Connect((VIP.into(), 80)), 7200)
     );
 
-    let slow = converged(fixture(2, r#"{"vip": "10.99.0.100/24", "version": 2}"#));
+    let slow = converged(fixture(2, WITH_PASSWORD));
     assert_eq!(
         slow.drills()
             .unwrap()

@@ -4,7 +4,7 @@ use crate::common::*;
 use arcus_migrate_storage::Migrate;
 use arcus_sdk::contract::actions::Disruption;
 use arcus_sdk::contract::facts::{FileUser, JobFact};
-use arcus_sdk::fake::{Fixture, Lab, Trouble};
+use arcus_sdk::fake::{Fixture, Lab, Trouble, World};
 
 pub fn refused(lab: &Lab<Migrate>) -> Vec<String> {
     let problems = lab.refusal().into_iter();
@@ -374,7 +374,34 @@ fn open_file_stops_the_freeze_and_is_reported() {
         "{}",
         phase.detail
     );
-    assert_home(&back(lab, "a writer"), "a writer");
+    let stuck = lab.world().clone();
+    Lab::<Migrate>::new(served())
+        .advice("phase", "freeze", |world| *world = stuck)
+        .by_hand("`arcus migrate rollback`", |followed| {
+            let home = back(lab, "a writer");
+            assert_home(&home, "a writer");
+            *followed.world() = home.world().clone();
+        })
+        .follow();
+}
+
+#[test]
+fn another_start_restores_the_users_and_the_mount_after_the_switch() {
+    let stop: fn(&mut World) = |world| {
+        let units = world.machine("compute01").units.values_mut();
+        units.for_each(|it| it.active = false);
+    };
+    let unmount: fn(&mut World) =
+        |world| (world.machine("compute01").mounts).retain(|it| it.target != "/grdata");
+    for (name, says, damage) in [
+        ("users@compute01", "not running", stop),
+        ("where@compute01", "does not use", unmount),
+    ] {
+        moved(served())
+            .advice(name, says, damage)
+            .by_hand("`arcus migrate start`", |lab| drop(lab.apply()))
+            .follow();
+    }
 }
 
 #[test]

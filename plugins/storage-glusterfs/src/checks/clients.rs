@@ -49,7 +49,16 @@ pub fn verify(
         verify_mounted(layout, node, path, own, is_volume, checks);
         let check = checks.on(node, layout.id("fstab"));
         check.evaluate(&own.mounts, |it| {
-            shared::at_boot(path, it, &source, &options)
+            let finding = shared::at_boot(path, it, &source, &options);
+            match mounts::found(path, it).1.filter(|it| it.source != source && !is_volume(it)) {
+                Some(other) => finding.help(format!(
+                    "remove the entry for {path} from {} on {}, then run `arcus apply`; if you need the data of {}, move it with `arcus migrate` instead",
+                    other.boot_file.as_deref().unwrap_or("/etc/fstab"),
+                    node.name,
+                    other.source
+                )),
+                None => finding,
+            }
         });
     }
     if !nodes.is_empty() {
@@ -75,6 +84,10 @@ pub fn verify_mounted(
             _ if !is_volume(found) => failed(format!(
                 "{source} ({}) is mounted instead of {wanted}",
                 found.fstype
+            ))
+            .help(format!(
+                "run `umount {path}` on {}, remove its entry from /etc/fstab, then run `arcus apply`; if you need the data of {source}, move it with `arcus migrate` instead",
+                node.name
             )),
             Known(Some(_)) => passed(format!("fuse.glusterfs from {source} at {path}")),
             // After a lost connection, the mount is still listed, but every access fails.

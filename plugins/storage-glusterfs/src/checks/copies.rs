@@ -65,20 +65,17 @@ pub fn verify(
     let name = &layout.volume;
     checks
         .of_cluster(layout.id("bricks"))
-        .evaluate(&bricks, |output| {
-            match status::online(output) {
-                // Another command can hold the pool's lock for a moment.
-                None => pending(15, format!("{}: {}", speaker.name, first_line(output))),
-                Some(online) => match status::offline(identity, layout, &online).as_slice() {
-                    [] => match wrong_port(cluster, output) {
-                        Some(why) => failed(why).pending_for(starts),
-                        None => passed(format!("{} of {}", online.len(), layout.bricks.len())),
-                    },
-                    offline => {
-                        failed(format!("not online: {}", offline.join(", "))).pending_for(starts)
-                    }
+        .evaluate(&bricks, |output| match status::online(output) {
+            None => no_status(speaker, output),
+            Some(online) => match status::offline(identity, layout, &online).as_slice() {
+                [] => match wrong_port(cluster, name, output) {
+                    Some(finding) => finding.pending_for(starts),
+                    None => passed(format!("{} of {}", online.len(), layout.bricks.len())),
                 },
-            }
+                offline => {
+                    failed(format!("not online: {}", offline.join(", "))).pending_for(starts)
+                }
+            },
         });
     checks
         .of_cluster(layout.id("heal"))
@@ -148,7 +145,7 @@ fn split_brain(layout: &Layout, list: &Output) -> Finding {
         Purpose::Disks => {
             "stop the pod of the disk, and keep the same node's copy of all its shards"
         }
-        _ => "compare its copies in the bricks, and choose one",
+        Purpose::Shared => "compare its copies in the bricks, and choose one",
     };
     failed(format!("{first}{more} in the volume {name} cannot be read: the copies contradict each other")).help(format!(
         "{first_step}; for example, `gluster volume heal {name} split-brain source-brick {brick} '{}'` keeps that of this brick",
@@ -156,18 +153,37 @@ fn split_brain(layout: &Layout, list: &Output) -> Finding {
     ))
 }
 
+/// Another command can hold the pool's lock for a moment.
+fn no_status(speaker: &Node, output: &Output) -> Finding {
+    let reason = first_line(output);
+    let finding = pending(15, format!("{}: {reason}", speaker.name));
+    match reason.contains("Another transaction") {
+        true => finding.help("wait until the other command of gluster has ended; if none runs, run `systemctl restart glusterd` on one storage node after the other"),
+        false => finding,
+    }
+}
+
 /// A brick that runs, but that clients cannot find, or that no fence would close.
-fn wrong_port(cluster: &Cluster<Config>, status: &Output) -> Option<String> {
+fn wrong_port(cluster: &Cluster<Config>, volume: &str, status: &Output) -> Option<Finding> {
     let (first, last) = offers::PORTS;
-    status::ports(status).into_iter().find_map(|(Listed { host, path, .. }, port)| match port {
-        None => Some(format!(
-            "{host}:{path} runs without a port; run `arcus apply`, which restarts it"
-        )),
-        Some(port) if cluster.fast_failover && !(first..=last).contains(&port) => Some(format!(
-            "{host}:{path} has port {port}, and a fence closes only {first} to {last}; correct `base-port` and `max-port` in /etc/glusterfs/glusterd.vol"
-        )),
+    let finding = |(Listed { host, path, .. }, port)| {
+        match port {
+        None => Some(
+            failed(format!("{host}:{path} runs without a port"))
+                .help("run `arcus apply`, which restarts the brick"),
+        ),
+        Some(port) if cluster.fast_failover && !(first..=last).contains(&port) => Some(
+            failed(format!(
+                "{host}:{path} has port {port}, and a fence closes only {first} to {last}"
+            ))
+            .help(format!(
+                "correct `base-port` and `max-port` in /etc/glusterfs/glusterd.vol on {host}, and restart glusterd there; when no file needs healing, stop the brick with `gluster volume reset-brick {volume} {host}:{path} start`, then run `arcus apply`"
+            )),
+        ),
         Some(_) => None,
-    })
+    }
+    };
+    status::ports(status).into_iter().find_map(finding)
 }
 
 fn first_line(output: &Output) -> String {

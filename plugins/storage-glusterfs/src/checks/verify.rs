@@ -6,6 +6,7 @@ use crate::checks::{copies, links, space};
 use crate::config::layout::{Brick, Layout, Purpose, storage};
 use crate::config::offers::UNIT;
 use crate::config::{Config, disks, options};
+use crate::facts::change::Change;
 use crate::facts::description::Description;
 use crate::facts::identity::{self, Identity};
 use crate::facts::room::{self, Room};
@@ -320,7 +321,12 @@ fn volume_finding(identity: &Identity, layout: &Layout, volume: &Volume) -> Find
     let name = &layout.volume;
     let differences = volume.differences(identity, layout);
     if !differences.is_empty() {
-        failed(format!("{name}: {}", differences.join("; ")))
+        let finding = failed(format!("{name}: {}", differences.join("; ")));
+        // An apply adds replica sets and replaces nodes, and refuses all other differences.
+        match conflicts::differs(layout, identity, volume, &differences).help {
+            Some(help) if Change::find(volume, identity, layout).is_none() => finding.help(help),
+            _ => finding,
+        }
     } else if volume.is_started() {
         passed(format!("{name}: {}, started", volume.shape()))
     } else {

@@ -1,6 +1,6 @@
 //! Rejected peers, and pools with two versions of GlusterFS.
 
-use crate::common::{converged, ha, install};
+use crate::common::{converged, ha, install, note};
 use crate::repair::reinstall;
 use arcus_sdk::contract::checks::Outcome;
 use arcus_sdk::fake::{Lab, World};
@@ -22,10 +22,11 @@ fn assert_only_warns_of_versions(lab: &mut Lab<Gluster>) {
 fn a_rejected_peer_is_named_and_repaired_also_after_an_interruption() {
     for (node, steps) in [("storage01", 1), ("storage02", 2), ("storage03", 5)] {
         let mut lab = converged();
-        lab.world()
-            .machine(node)
-            .memory
-            .insert("rejected".into(), String::new());
+        let reject = |world: &mut World| note(world, node, "rejected", "");
+        converged()
+            .advice(&format!("rejected@{node}"), "the pool rejects it", reject)
+            .follow();
+        reject(&mut lab.world());
         let bad = Vec::from_iter(lab.bad_checks().into_iter().map(|it| it.0));
         assert_eq!(bad, [format!("rejected@{node}")]);
         assert_eq!(lab.refusal()[0].code, "gluster.rejected");
@@ -68,6 +69,20 @@ fn a_node_that_was_upgraded_in_place_is_accepted_after_a_repair() {
 }
 
 #[test]
+fn the_warning_of_versions_ends_with_the_last_upgrade() {
+    converged()
+        .advice("versions", "11 on storage02", |world| {
+            set_version(world, "storage02", "11.1-6")
+        })
+        .by_hand("move the other storage nodes", |lab| {
+            for node in ["storage01", "storage03"] {
+                set_version(&mut lab.world(), node, "11.1-6");
+            }
+        })
+        .follow();
+}
+
+#[test]
 fn a_new_pool_can_have_both_versions() {
     let mut fixture = ha();
     install(&mut fixture.world, &["storage02"]);
@@ -101,20 +116,10 @@ fn the_pool_changes_before_a_reinstalled_node_joins() {
     assert!(!done.performed().contains(&"take:storage03"));
     assert_only_warns_of_versions(&mut lab);
 
-    let memory = lab
-        .world()
-        .machine("storage02")
-        .memory
-        .insert("outdated".into(), String::new());
-    assert!(
-        memory.is_none()
-            && lab
-                .bad_checks()
-                .iter()
-                .any(|it| it.0 == "outdated@storage02")
-    );
-    lab.repairing();
-    lab.apply();
+    lab.advice("outdated@storage02", "has missed a change", |world| {
+        note(world, "storage02", "outdated", "")
+    })
+    .follow();
     assert_only_warns_of_versions(&mut lab);
 }
 

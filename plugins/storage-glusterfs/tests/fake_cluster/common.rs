@@ -79,6 +79,16 @@ pub fn converged() -> Lab<Gluster> {
     lab
 }
 
+/// Sets a value in the memory of a machine, which the simulated programs read.
+pub fn note(world: &mut World, node: &str, key: &str, value: &str) {
+    world.machine(node).memory.insert(key.into(), value.into());
+}
+
+/// The names of the checks that do not pass.
+pub fn bad(lab: &Lab<Gluster>) -> Vec<String> {
+    lab.bad_checks().into_iter().map(|it| it.0).collect()
+}
+
 /// As [`ha`], but Arcus formats the disk of storage03.
 pub fn with_disk() -> Fixture {
     let mut fixture = fixture(

@@ -1,7 +1,7 @@
 //! `failover: fast`: the fence, the options of the volume, and the watchdog.
 
-use crate::common::{self, converged, volume_of};
-use arcus_sdk::fake::{Fixture, Lab};
+use crate::common::{self, bad, converged, note, volume_of};
+use arcus_sdk::fake::{Fixture, Lab, World};
 use arcus_storage_glusterfs::Gluster;
 
 fn fast() -> Fixture {
@@ -60,21 +60,38 @@ fn a_running_volume_gets_the_options_and_keeps_the_quorum_of_its_clients() {
 fn verify_names_a_brick_that_clients_cannot_find_or_that_no_fence_closes() {
     let mut lab = Lab::<Gluster>::new(fast());
     lab.apply();
-    for (port, says) in [("N/A", "runs without a port"), ("30000", "has port 30000")] {
-        (lab.world().machine("storage02").memory).insert("port".into(), port.into());
-        let [(name, check)] = &lab.bad_checks()[..] else {
-            panic!("{:#?}", lab.bad_checks())
-        };
-        assert!(name == "bricks" && check.detail.contains(says), "{check:?}");
+    let port = |port| move |world: &mut World| note(world, "storage02", "port", port);
+    for wrong in ["N/A", "30000"] {
+        port(wrong)(&mut lab.world());
+        assert_eq!(bad(&lab), ["bricks"]);
     }
+    port("54008")(&mut lab.world());
+    lab.advice("bricks", "runs without a port", port("N/A"))
+        .follow();
+    lab.advice("bricks", "has port 30000", port("30000"))
+        .by_hand("correct `base-port`", |lab| port("54008")(&mut lab.world()))
+        .by_hand(
+            "`gluster volume reset-brick data 10.99.0.32:/data/brick start`",
+            |lab| {
+                note(&mut lab.world(), "storage02", "brick-dead", "");
+            },
+        )
+        .follow();
 }
 
 #[test]
 fn verify_warns_of_a_volume_that_can_lose_its_last_write() {
-    let mut lab = Lab::<Gluster>::new(common::ha().given(|given| given.fast_failover = true));
-    lab.apply();
-    assert_eq!(
-        Vec::from_iter(lab.bad_checks().into_iter().map(|it| it.0)),
-        ["last-write"]
-    );
+    let fixture = || common::ha().given(|given| given.fast_failover = true);
+    let mut installed = Lab::<Gluster>::new(fixture());
+    installed.apply();
+    assert_eq!(bad(&installed), ["last-write"]);
+    let mut lab = Lab::<Gluster>::new(fixture());
+    lab.advice("last-write", "can lose", |world| {
+        *world = installed.world().clone()
+    })
+    .by_hand("add `options: { cluster.post-op-delay-secs: 0 }`", |lab| {
+        lab.fixture().config = fast().config
+    })
+    .follow();
+    assert_eq!(bad(&lab), [""; 0]);
 }

@@ -234,6 +234,11 @@ fn others(world: &mut World, run: &Invocation) -> Option<Output> {
         ["sh"] if run.stdin.starts_with(b"# hosts") && world.memory.contains_key("moves") => {
             return None;
         }
+        ["stat", "-f", ..] => {
+            let counts = world.at(node).memory.get("inodes");
+            return Some(run.prints(counts.map_or("1000 900\n", String::as_str)));
+        }
+        ["sh"] if run.stdin.starts_with(b"# links") => return Some(links(world, run)),
         ["sh"] if run.stdin.starts_with(b"# room") => return Some(run.prints(room(world, run)?)),
         ["sh"] if run.stdin.starts_with(b"# description") => {
             let own = description(world, node);
@@ -269,6 +274,38 @@ fn others(world: &mut World, run: &Invocation) -> Option<Output> {
         _ => return None,
     }
     Some(run.prints(""))
+}
+
+/// The answer to the query `links`. `hidden` in the memory of a server has the clients that its firewall refuses.
+fn links(world: &World, run: &Invocation) -> Output {
+    let script = String::from_utf8_lossy(&run.stdin);
+    let mut mounts = world.at(&run.node).mounts.iter();
+    let found = mounts
+        .find(|it| it.live && script.contains(&format!("{}/.meta", it.target)))
+        .and_then(|it| {
+            let name = it.source.split_once(":/")?.1;
+            let mut servers = world.machines.keys();
+            Some((name, servers.find_map(|it| volume_of(world, it, name))?))
+        });
+    let Some((name, volume)) = found else {
+        return run.fails(2, "sh: 3: cd: can't cd\n");
+    };
+    let mut text = String::new();
+    for (number, brick) in volume.bricks.iter().enumerate() {
+        let (host, path) = brick.split_once(':').unwrap();
+        let server = node_of(world, host).and_then(|it| world.machines.get(&it));
+        let serves = server.is_some_and(|it| {
+            let hides = (it.memory.get("hidden")).is_some_and(|from| from.contains(&run.node));
+            it.reachable && !hides && !it.memory.contains_key(&key(name, "brick-dead"))
+        });
+        let client = format!("./{name}-client-{number}");
+        text += &format!(
+            "{client}/options/remote-host:{host}\n{client}/options/remote-subvolume:{path}\n\
+             {client}/private:connected = {}\n",
+            u8::from(serves && volume.status == "Started")
+        );
+    }
+    run.prints(text)
 }
 
 /// The answer to the query `room`.
@@ -1092,8 +1129,11 @@ fn heal(world: &World, run: &Invocation, name: &str, words: &str, memory: &str) 
         } else {
             ("Transport endpoint is not connected", "-".into())
         };
+        // Each copy lists the names in `split-brain files`.
+        let files = world.memory.get(&key(name, &format!("{memory} files")));
+        let files = files.map_or("", String::as_str);
         text.push_str(&format!(
-            "Brick {brick}\nStatus: {state}\n{words}: {count}\n\n"
+            "Brick {brick}\n{files}Status: {state}\n{words}: {count}\n\n"
         ));
     }
     run.prints(text)

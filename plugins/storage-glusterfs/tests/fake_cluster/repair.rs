@@ -2,16 +2,19 @@
 
 use crate::common::{converged, ha, sharded};
 use arcus_sdk::contract::actions::{Action, Disruption};
-use arcus_sdk::fake::Lab;
+use arcus_sdk::fake::{Lab, World};
 use arcus_storage_glusterfs::Gluster;
 
-pub fn reinstall(lab: &mut Lab<Gluster>, node: &str) {
+fn wipe(world: &mut World, node: &str) {
     for file in [".glusterfs/health_check", "notes"] {
-        lab.world().remove(node, &format!("/data/brick/{file}"));
-        lab.world()
-            .remove(node, &format!("/data/brick-shards/{file}"));
+        world.remove(node, &format!("/data/brick/{file}"));
+        world.remove(node, &format!("/data/brick-shards/{file}"));
     }
-    *lab.world().machine(node) = ha().world.machines[node].clone();
+    *world.machine(node) = ha().world.machines[node].clone();
+}
+
+pub fn reinstall(lab: &mut Lab<Gluster>, node: &str) {
+    wipe(&mut lab.world(), node);
     lab.repairing();
 }
 
@@ -56,6 +59,16 @@ fn each_reinstalled_node_is_restored_with_consent() {
         );
         lab.apply();
         assert_healthy(&mut lab);
+    }
+}
+
+#[test]
+fn the_checks_of_a_reinstalled_node_lead_to_the_repair() {
+    for name in ["glusterd@storage02", "peers@storage01", "bricks"] {
+        converged()
+            .advice(name, "", |world| wipe(world, "storage02"))
+            .by_hand("a reinstalled node", |_| ())
+            .follow();
     }
 }
 

@@ -1,7 +1,7 @@
 //! `shards: true`: the second volume, for the agent's disks.
 
-use crate::common::{self, put_volume, sharded, volume_of};
-use arcus_sdk::fake::{Fixture, Lab};
+use crate::common::{self, bad, note, put_volume, sharded, volume_of};
+use arcus_sdk::fake::{Fixture, Lab, World};
 use arcus_sdk::{DISK_DIRECTORY, prelude::*};
 use arcus_storage_glusterfs::Gluster;
 
@@ -43,10 +43,6 @@ fn set_by_hand(lab: &Lab<Gluster>, name: &str, option: &str, value: Option<&str>
         .options
         .extend(value.map(|it| (option.into(), it.into())));
     put_volume(&mut lab.world(), "storage01", name, &volume);
-}
-
-fn bad(lab: &Lab<Gluster>) -> Vec<String> {
-    lab.bad_checks().into_iter().map(|it| it.0).collect()
 }
 
 fn codes(lab: &Lab<Gluster>) -> Vec<String> {
@@ -249,15 +245,25 @@ fn a_protection_by_hand_that_the_disks_would_lack_is_named() {
 #[test]
 fn faults_of_the_second_volume_are_named_and_its_bricks_restart() {
     let mut lab = applied(sharded());
-    for name in ["disks-heal", "disks-split-brain"] {
-        lab.world().memory.insert(name.into(), "2".into());
-        assert_eq!(bad(&lab), [name]);
-        lab.world().memory.remove(name);
+    let files = "/.shard/0a-1b.7\n";
+    (lab.world().memory).insert("disks-split-brain files".into(), files.into());
+    for (name, step) in [
+        ("disks-heal", "`gluster volume heal data-disks`"),
+        ("disks-split-brain", "stop the pod of the disk"),
+    ] {
+        lab.advice(name, "", |world| {
+            drop(world.memory.insert(name.into(), "2".into()))
+        })
+        .by_hand(step, |lab| {
+            assert_eq!(bad(lab), [name]);
+            lab.world().memory.remove(name);
+        })
+        .follow();
     }
-    lab.world()
-        .machine("storage02")
-        .memory
-        .insert("disks-port".into(), "N/A".into());
+    let lose_port = |world: &mut World| note(world, "storage02", "disks-port", "N/A");
+    lab.advice("disks-bricks", "without a port", lose_port)
+        .follow();
+    lose_port(&mut lab.world());
     assert_eq!(bad(&lab), ["disks-bricks"]);
     assert_eq!(
         lab.apply().performed(),

@@ -71,6 +71,17 @@ fn simulate(world: &mut World) {
     world.offers(Package::new("nfs-common", "1:2.6.2"));
     world.offers(Package::new("nfs-utils", "1:1.3.0"));
     world.simulate(programs);
+    world.simulate(|world, run| {
+        run.matches(["stat", "-f"])?;
+        Some(
+            run.prints(
+                world
+                    .memory
+                    .get("inodes")
+                    .map_or("1000 900\n", String::as_str),
+            ),
+        )
+    });
     world.simulate(|_, run| {
         Some(match run.matches(["getent", "ahosts"])?[0].as_str() {
             "nas.lan" => run.prints("10.99.0.9  STREAM nas.lan\n10.99.0.9  DGRAM\n"),
