@@ -382,3 +382,45 @@ fn an_error_does_not_show_a_password_from_the_file() {
         }
     }
 }
+
+#[test]
+fn an_error_shows_no_login_or_token_but_says_where_it_belongs() {
+    let example = include_str!("../../examples/kubernetes/cluster.yaml");
+    let addon = "addons:\n  - name: shop\n    chart: shop.tgz\n    values:\n";
+    for (text, says) in [
+        (
+            format!(
+                "{example}backup:\n  use: restic\n  restic:\n    repository: rest:https://me:7531902@host/x\n"
+            ),
+            "repository-password",
+        ),
+        (
+            format!("{example}machines:\n  proxy: http://me:7531902@proxy:3128\n"),
+            "A login is not supported",
+        ),
+        (
+            format!("{example}{addon}      apiToken:\n        x7531902\n      a: [\n"),
+            "yaml.",
+        ),
+        (
+            format!("{example}{addon}      token: 75319027531902753190275319027531902\n"),
+            "cannot be stored exactly",
+        ),
+        (
+            format!(
+                "{example}{addon}      secretName: tls\n      a: 1\n      a: 2\n      clientSecret: x7531902\n"
+            ),
+            "secretName: tls",
+        ),
+    ] {
+        let folder = Folder::with(&text);
+        for arguments in [&["validate"][..], &["validate", "-o", "json"]] {
+            let ran = folder.run(arguments);
+            assert_eq!(ran.code, 3, "{ran:?}");
+            assert!(!format!("{ran:?}").contains("7531902"), "{ran:?}");
+        }
+        let words = folder.run(&["validate"]).err;
+        let words = Vec::from_iter(words.split_whitespace()).join(" ");
+        assert!(words.contains(says), "{words}");
+    }
+}

@@ -73,11 +73,21 @@ pub fn health<C>(
     checks: &mut Checks,
     is_ours: impl Fn(&Mounted) -> bool,
 ) {
+    check_mounts(cluster, nodes, checks, is_ours);
+}
+
+/// As [`health`]. Returns the nodes whose mount answers, for [`check_inodes`].
+pub fn check_mounts<'n, C>(
+    cluster: &Cluster<C>,
+    nodes: &[&'n Node],
+    checks: &mut Checks,
+    is_ours: impl Fn(&Mounted) -> bool,
+) -> Vec<&'n Node> {
     let Some(SharedDirectory { path, .. }) = attached(cluster) else {
-        return;
+        return Vec::new();
     };
     let seen = cluster.ask_each(nodes.iter().copied(), probe::mounts());
-    let mut space = None;
+    let (mut space, mut answering) = (None, Vec::new());
     for node in nodes {
         let finding =
             |mounts: &Vec<Mounted>| match mounts.iter().rfind(|it| it.live && it.target == *path) {
@@ -95,6 +105,7 @@ pub fn health<C>(
                 }
                 Some(it) => {
                     space = Some(free_space(it));
+                    answering.push(*node);
                     passed(format!("from {}", it.source))
                 }
             };
@@ -103,9 +114,10 @@ pub fn health<C>(
     if let Some(space) = space {
         checks.of_cluster("space").is(space);
     }
+    answering
 }
 
-/// Adds the check `inodes` for the shared directory, as the first of these nodes that answers sees it. See [`crate::inodes`].
+/// Adds the check `inodes` for the shared directory, which these nodes have mounted. See [`crate::inodes`].
 pub fn check_inodes<C>(cluster: &Cluster<C>, nodes: &[&Node], checks: &mut Checks) {
     let Some(SharedDirectory { path, .. }) = attached(cluster) else {
         return;

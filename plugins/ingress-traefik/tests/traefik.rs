@@ -1,9 +1,10 @@
 //! Traefik on a fake Kubernetes: installation, what is in its way, and verification.
 
 use arcus_ingress_traefik::Traefik;
+use arcus_kubernetes::fake::only;
 use arcus_kubernetes::fake::{FEW, machines, pod, running, waiting};
 use arcus_sdk::contract::inputs::Machine;
-use arcus_sdk::fake::{Advice, Fixture, Lab, World};
+use arcus_sdk::fake::{Fixture, Lab, World};
 use serde_json::{Value, json};
 
 const INGRESSES: &str = "networking.k8s.io/v1/ingresses";
@@ -63,23 +64,6 @@ fn with(config: &str, world: World) -> Fixture {
 
 fn bare() -> Fixture {
     with("{}", world())
-}
-
-/// As `Lab::advice`, and no other check may report the damage.
-#[track_caller]
-fn only<'a>(
-    lab: &'a mut Lab<Traefik>,
-    name: &str,
-    says: &str,
-    damage: impl FnOnce(&mut World),
-) -> Advice<'a, Traefik> {
-    let check = name
-        .split_once('@')
-        .map_or((name, None), |(id, node)| (id, Some(node)));
-    let whole = lab.world().clone();
-    arcus_kubernetes::fake::finds(lab, check, says, damage);
-    let damaged = std::mem::replace(&mut *lab.world(), whole);
-    lab.advice(name, says, |world| *world = damaged)
 }
 
 arcus_sdk::properties!(Traefik, bare);

@@ -34,7 +34,9 @@ pub fn check(cluster: &Cluster<Config>, checks: &mut Checks) {
     if let Some((node, listed)) =
         (servers.iter()).find_map(|it| Some((it, seen.of(it).listed.known()?)))
     {
-        pressure::check(cluster, node, listed, checks);
+        let is_ready =
+            |it: &Node| api::find(listed, &it.name).is_some_and(|it| it.not_ready.is_none());
+        pressure::check(cluster, node, listed, is_ready, checks);
     }
     vitals::check(seen.iter().map(|(_, it)| &it.vitals), checks);
     let expiry = |it: &Facts| certificates::first_expiry(it.certificates.known()?);

@@ -96,11 +96,13 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     pulls.verify(cluster, &all, checks);
     vitals::check([&facts.vitals], checks);
     if let Known(listed) = listed {
-        // For a node that is off, the API keeps the last conditions. They do not prove that it is well.
-        let answers = |name: &str| all.iter().any(|it| it.name == name && state.answers(it));
-        let mut current = listed.clone();
-        current.retain(|it| it.pressure().is_some() || answers(&it.name));
-        pressure::check(cluster, state.leader, &current, checks);
+        pressure::check(
+            cluster,
+            state.leader,
+            listed,
+            |it| state.answers(it),
+            checks,
+        );
         facts.obstacles.check(cluster, state.leader, checks);
     }
     Ok(())

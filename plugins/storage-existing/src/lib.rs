@@ -54,8 +54,8 @@ impl Plugin for Existing {
         if let Some(directory) = shared::attached(cluster) {
             let is_ours = |it: &Mounted| mounting::same_source(&it.source, &cluster.config.source);
             let nodes = cluster.named(&directory.nodes);
-            shared::health(cluster, &nodes, checks, is_ours);
-            shared::check_inodes(cluster, &nodes, checks);
+            let mounted = shared::check_mounts(cluster, &nodes, checks, is_ours);
+            shared::check_inodes(cluster, &mounted, checks);
         }
         Ok(())
     }

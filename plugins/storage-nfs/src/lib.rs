@@ -47,8 +47,8 @@ impl Plugin for Nfs {
             let (clients, _) = plan::members(cluster, &share, directory);
             // The server may have other names. Only `verify` resolves them.
             let is_ours = |it: &Mounted| mounting::server(it, &share).is_some();
-            shared::health(cluster, &clients, checks, is_ours);
-            shared::check_inodes(cluster, &clients, checks);
+            let mounted = shared::check_mounts(cluster, &clients, checks, is_ours);
+            shared::check_inodes(cluster, &mounted, checks);
         }
         Ok(())
     }

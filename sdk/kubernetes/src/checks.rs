@@ -77,7 +77,12 @@ fn ready(nodes: &[Listed], node: &Node, starts: Option<u32>) -> Finding {
     };
     match (&listed.not_ready, listed.pressure()) {
         (Some(why), _) => failed(why.clone()).pending_for(starts),
-        (None, Some(why)) => failed(format!("{why}, so Kubernetes stops pods there")),
+        (None, Some(why)) => {
+            failed(format!("{why}, so Kubernetes stops pods there")).help(format!(
+                "free what runs out on {}; five minutes later, pods start again",
+                node.name
+            ))
+        }
         (None, None) if listed.cordoned => {
             warned("Ready, but it accepts no new pods").help(uncordon(&node.name))
         }

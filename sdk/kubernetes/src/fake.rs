@@ -5,7 +5,7 @@ use arcus_sdk::Plugin;
 use arcus_sdk::contract::checks::{Check, Outcome};
 use arcus_sdk::contract::facts::Output;
 use arcus_sdk::contract::inputs::{GatewayOffer, KubernetesOffer, Registry};
-use arcus_sdk::fake::{Document, Fixture, Invocation, Lab, World};
+use arcus_sdk::fake::{Advice, Document, Fixture, Invocation, Lab, World};
 use arcus_sdk::milestone;
 use serde_json::{Value, json};
 
@@ -67,6 +67,43 @@ pub fn finds<P: Plugin>(
         check.id == id && check.node.as_deref() == node && check.detail.contains(says)
     };
     assert!(found.len() == 1 && is_it(&found[0]), "{found:#?}");
+}
+
+/// As [`Lab::advice`], and no other check may report the damage.
+#[track_caller]
+pub fn only<'a, P: Plugin>(
+    lab: &'a mut Lab<P>,
+    name: &str,
+    says: &str,
+    damage: impl FnOnce(&mut World),
+) -> Advice<'a, P> {
+    let check = (name.split_once('@')).map_or((name, None), |(id, node)| (id, Some(node)));
+    let whole = lab.world().clone();
+    finds(lab, check, says, damage);
+    let damaged = std::mem::replace(&mut *lab.world(), whole);
+    lab.advice(name, says, |world| *world = damaged)
+}
+
+/// Writes to the memory of a machine.
+pub fn remember(world: &mut World, node: &str, key: &str, value: &str) {
+    world.machine(node).memory.insert(key.into(), value.into());
+}
+
+/// A manual step that ends what [`remember`] began.
+pub fn forget<P>(node: &str, key: &str) -> impl FnOnce(&mut Lab<P>) + use<P> {
+    let (node, key) = (node.to_owned(), key.to_owned());
+    move |lab| drop(lab.world().machine(&node).memory.remove(&key))
+}
+
+/// The quick checks that do not pass, as `ID@NODE: DETAIL` or `ID: DETAIL`.
+pub fn alarms<P: Plugin>(lab: &Lab<P>) -> Vec<String> {
+    let mut checks = lab.health().unwrap_or_else(|trouble| panic!("{trouble}"));
+    checks.retain(|it| it.outcome != Outcome::Passed);
+    let line = |it: Check| match it.node {
+        Some(node) => format!("{}@{node}: {}", it.id, it.detail),
+        None => format!("{}: {}", it.id, it.detail),
+    };
+    checks.into_iter().map(line).collect()
 }
 
 /// The registry of a platform.

@@ -27,7 +27,14 @@ probes! {
 }
 
 /// Adds the check `pressure` for each node of the list. Only a full disk costs a round trip, to `leader`.
-pub fn check<C>(cluster: &Cluster<C>, leader: &Node, listed: &[Listed], checks: &mut Checks) {
+/// The API keeps the last conditions of a node that is off, so only a node that `answers` can pass.
+pub fn check<C>(
+    cluster: &Cluster<C>,
+    leader: &Node,
+    listed: &[Listed],
+    answers: impl Fn(&Node) -> bool,
+    checks: &mut Checks,
+) {
     let all = layout::all(cluster).into_iter();
     let all = Vec::from_iter(all.filter_map(|it| Some((it, api::find(listed, &it.name)?))));
     let is_full = |it: &Listed| {
@@ -38,11 +45,13 @@ pub fn check<C>(cluster: &Cluster<C>, leader: &Node, listed: &[Listed], checks: 
     let asked = Vec::from_iter(full.map(|it| Pods::ask(&it.0.name)));
     let mut pods = cluster.ask_node(leader, asked).into_iter();
     for (node, entry) in all {
-        checks.on(node, "pressure").is(match entry.pressure() {
+        let finding = match entry.pressure() {
+            None if !answers(node) => continue,
             None => passed("enough"),
             Some(_) if is_full(entry) => full_disk(&node.name, pods.next()),
             Some(why) => failed(format!("{why}, so Kubernetes stops pods there")),
-        });
+        };
+        checks.on(node, "pressure").is(finding);
     }
 }
 

@@ -83,7 +83,8 @@ impl<P: Plugin> Advice<'_, P> {
     #[track_caller]
     pub fn follow(mut self) {
         let text = &self.text;
-        for command in self.rest.split('`').skip(1).step_by(2) {
+        // Manual words can begin inside a command, so each part between two backticks counts.
+        for command in self.rest.split('`') {
             match Vec::from_iter(command.split(' '))[..] {
                 ["arcus", "apply", ..] => self.lab.planning(),
                 ["arcus", "repair", ..] => self.lab.repairing(),

@@ -21,6 +21,8 @@ const RESTORES: &str = "add-worker,restore-etcd,restore-unfinished";
 const EMERGENCIES: &str = "lose-two-snapshot,lose-two,lose-two-elsewhere,add-worker,rename-host,damage-runtime,\
     damage-runtime-offline,expire-certificates,move-one,move-all";
 const STORAGE: &str = "undelete-pvcs,fill-storage,reject-peer,move-to-debian-13";
+const HEALTH: &str = "stay-healthy,hide-bricks,stop-brick,split-file,use-up-inodes,stop-schedulers,\
+    change-name-server,leave-objects,fill-root-disk";
 
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long life"]
@@ -53,8 +55,15 @@ fn each_emergency_of_the_storage_has_a_way_out() -> Result<()> {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long life-health"]
+fn each_fault_is_named_with_advice_that_works() -> Result<()> {
+    live(HEALTH)
+}
+
+#[test]
 fn each_operation_is_in_a_part_and_in_the_guide() -> Result<()> {
-    let used = operations::named(&[LIFE, REPLACEMENTS, RESTORES, EMERGENCIES, STORAGE].join(","))?;
+    let used =
+        operations::named(&[LIFE, REPLACEMENTS, RESTORES, EMERGENCIES, STORAGE, HEALTH].join(","))?;
     for Operation { name, .. } in operations::ALL {
         assert!(used.iter().any(|it| it.name == *name), "{name}");
         assert!(

@@ -2,9 +2,10 @@
 
 pub use crate::programs::*;
 use arcus_agent_plugin::Agent;
+pub use arcus_kubernetes::fake::only;
 use arcus_kubernetes::fake::{NODES, machines, running};
 use arcus_sdk::contract::inputs::{FenceGroup, FenceOffer, StorageOffer};
-use arcus_sdk::fake::{Advice, Fixture, Lab, World};
+use arcus_sdk::fake::{Fixture, Lab, World};
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
 
@@ -70,21 +71,4 @@ pub fn installed(count: usize) -> Lab<Agent> {
     let mut lab = Lab::new(with(ALL, world(count)));
     lab.apply();
     lab
-}
-
-/// As `Lab::advice`, and no other check may report the damage.
-#[track_caller]
-pub fn only<'a>(
-    lab: &'a mut Lab<Agent>,
-    name: &str,
-    says: &str,
-    damage: impl FnOnce(&mut World),
-) -> Advice<'a, Agent> {
-    let check = name
-        .split_once('@')
-        .map_or((name, None), |(id, node)| (id, Some(node)));
-    let whole = lab.world().clone();
-    arcus_kubernetes::fake::finds(lab, check, says, damage);
-    let damaged = std::mem::replace(&mut *lab.world(), whole);
-    lab.advice(name, says, |world| *world = damaged)
 }

@@ -53,7 +53,8 @@ pub fn check(cluster: &Cluster<Config>, checks: &mut Checks) {
         (planes.iter()).find_map(|it| Some((it, seen.of(it).listed.known()?)))
     {
         check_all_ready(cluster, &seen.of(node).listed, checks);
-        pressure::check(cluster, node, listed, checks);
+        let answers = |it: &Node| services.of(it).kubelet.known().is_some();
+        pressure::check(cluster, node, listed, answers, checks);
     }
     vitals::check(seen.iter().map(|(_, it)| &it.vitals), checks);
     let healthy = (seen.iter()).filter(|(_, it)| it.etcd.is_known_and(etcd::is_healthy));

@@ -78,12 +78,13 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     addons::verify(cluster, state, facts.addons, checks);
     vitals::check([&facts.vitals], checks);
     if let Known(listed) = &state.listed {
-        // For a node that is off, the API keeps the last conditions. They do not prove that it is well.
-        let all = layout::all(cluster);
-        let answers = |name: &str| all.iter().any(|it| it.name == name && state.answers(it));
-        let mut current = listed.clone();
-        current.retain(|it| it.pressure().is_some() || answers(&it.name));
-        pressure::check(cluster, state.leader, &current, checks);
+        pressure::check(
+            cluster,
+            state.leader,
+            listed,
+            |it| state.answers(it),
+            checks,
+        );
         facts.obstacles.check(cluster, state.leader, checks);
     }
     (checks.of_cluster("unlisted")).evaluate(&state.listed, |it| unlisted(cluster, it));

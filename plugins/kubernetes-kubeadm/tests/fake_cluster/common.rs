@@ -3,11 +3,12 @@
 pub use crate::programs::*;
 use arcus_kubernetes::fake::{self};
 pub use arcus_kubernetes::fake::{FEW, NODES};
+pub use arcus_kubernetes::fake::{alarms, forget as unset, only, remember as set};
 use arcus_kubernetes_kubeadm::Kubeadm;
-use arcus_sdk::contract::checks::{Check, Outcome};
+use arcus_sdk::contract::checks::Check;
 use arcus_sdk::contract::facts::JobFact;
 use arcus_sdk::contract::inputs::{GatewayOffer, NetworkOffer, StorageOffer};
-use arcus_sdk::fake::{Advice, Fixture, Lab, World, properties};
+use arcus_sdk::fake::{Fixture, Lab, World, properties};
 
 pub const MANIFEST: &str = include_str!("../../manifest.toml");
 pub const CONFIG: &str = r#"{"version": "1.34.3"}"#;
@@ -86,40 +87,4 @@ pub fn faults(lab: &Lab<Kubeadm>) -> Vec<(String, Check)> {
     let mut bad = lab.bad_checks();
     bad.retain(|(_, check)| check.id != "hardening");
     bad
-}
-
-/// As [`Lab::advice`], and no other check reports the damage.
-#[track_caller]
-pub fn only<'a>(
-    lab: &'a mut Lab<Kubeadm>,
-    name: &str,
-    says: &str,
-    damage: impl Fn(&mut World),
-) -> Advice<'a, Kubeadm> {
-    let check = (name.split_once('@')).map_or((name, None), |(id, node)| (id, Some(node)));
-    let before = lab.world().clone();
-    fake::finds(lab, check, says, &damage);
-    *lab.world() = before;
-    lab.advice(name, says, damage)
-}
-
-/// Writes to the memory of a machine.
-pub fn set(world: &mut World, node: &str, key: &str, value: &str) {
-    world.machine(node).memory.insert(key.into(), value.into());
-}
-
-/// A manual step that ends what [`set`] began.
-pub fn unset(node: &str, key: &str) -> impl FnOnce(&mut Lab<Kubeadm>) {
-    move |lab| drop(lab.world().machine(node).memory.remove(key))
-}
-
-/// The quick checks that do not pass, as `ID@NODE: DETAIL` or `ID: DETAIL`.
-pub fn alarms(lab: &Lab<Kubeadm>) -> Vec<String> {
-    let mut checks = lab.health().unwrap();
-    checks.retain(|it| it.outcome != Outcome::Passed);
-    let line = |it: Check| match it.node {
-        Some(node) => format!("{}@{node}: {}", it.id, it.detail),
-        None => format!("{}: {}", it.id, it.detail),
-    };
-    checks.into_iter().map(line).collect()
 }

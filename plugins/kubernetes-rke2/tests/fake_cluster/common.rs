@@ -2,11 +2,11 @@
 
 use arcus_kubernetes::fake::{self, names};
 pub use arcus_kubernetes::fake::{FEW, NODES};
+pub use arcus_kubernetes::fake::{alarms, forget as unset, only, remember as set};
 use arcus_kubernetes_rke2::Rke2;
-use arcus_sdk::contract::checks::{Check, Outcome};
 use arcus_sdk::contract::facts::Output;
 use arcus_sdk::contract::inputs::GatewayOffer;
-use arcus_sdk::fake::{Advice, Fixture, Invocation, Lab, Machine, Package, World};
+use arcus_sdk::fake::{Fixture, Invocation, Lab, Machine, Package, World};
 use serde_json::{Value, json};
 
 pub const MANIFEST: &str = include_str!("../../manifest.toml");
@@ -300,40 +300,4 @@ pub fn with_server(settings: &str) -> World {
     let unit = world.machine("k1").unit(SERVER);
     (unit.active, unit.enabled, unit.started) = (true, true, now);
     world
-}
-
-/// As [`Lab::advice`], and no other check reports the damage.
-#[track_caller]
-pub fn only<'a>(
-    lab: &'a mut Lab<Rke2>,
-    name: &str,
-    says: &str,
-    damage: impl Fn(&mut World),
-) -> Advice<'a, Rke2> {
-    let check = (name.split_once('@')).map_or((name, None), |(id, node)| (id, Some(node)));
-    let before = lab.world().clone();
-    fake::finds(lab, check, says, &damage);
-    *lab.world() = before;
-    lab.advice(name, says, damage)
-}
-
-/// Writes to the memory of a machine.
-pub fn set(world: &mut World, node: &str, key: &str, value: &str) {
-    world.machine(node).memory.insert(key.into(), value.into());
-}
-
-/// A manual step that ends what [`set`] began.
-pub fn unset(node: &str, key: &str) -> impl FnOnce(&mut Lab<Rke2>) {
-    move |lab| drop(lab.world().machine(node).memory.remove(key))
-}
-
-/// The quick checks that do not pass, as `ID@NODE: DETAIL` or `ID: DETAIL`.
-pub fn alarms(lab: &Lab<Rke2>) -> Vec<String> {
-    let mut checks = lab.health().unwrap();
-    checks.retain(|it| it.outcome != Outcome::Passed);
-    let line = |it: Check| match it.node {
-        Some(node) => format!("{}@{node}: {}", it.id, it.detail),
-        None => format!("{}: {}", it.id, it.detail),
-    };
-    checks.into_iter().map(line).collect()
 }

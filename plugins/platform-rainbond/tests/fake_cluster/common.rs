@@ -2,10 +2,11 @@
 
 use crate::{api, operator};
 use arcus_kubernetes::fake;
+pub use arcus_kubernetes::fake::only;
 use arcus_platform_rainbond::Rainbond;
 use arcus_sdk::contract::facts::Output;
 use arcus_sdk::contract::inputs::{GatewayOffer, KubernetesOffer, SharedDirectory, StorageOffer};
-use arcus_sdk::fake::{Advice, Fixture, Invocation, Lab, Package, World};
+use arcus_sdk::fake::{Fixture, Invocation, Lab, Package, World};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 pub const MANIFEST: &str = include_str!("../../manifest.toml");
@@ -356,21 +357,4 @@ pub fn why_not_ready(lab: &Lab<Rainbond>) -> String {
     let mut steps = lab.plan().unwrap().steps;
     steps.retain(|step| step.id == "ready:k1");
     lab.missing(&steps).concat()
-}
-
-/// As `Lab::advice`, and no other check may report the damage.
-#[track_caller]
-pub fn only<'a>(
-    lab: &'a mut Lab<Rainbond>,
-    name: &str,
-    says: &str,
-    damage: impl FnOnce(&mut World),
-) -> Advice<'a, Rainbond> {
-    let check = name
-        .split_once('@')
-        .map_or((name, None), |(id, node)| (id, Some(node)));
-    let whole = lab.world().clone();
-    arcus_kubernetes::fake::finds(lab, check, says, damage);
-    let damaged = std::mem::replace(&mut *lab.world(), whole);
-    lab.advice(name, says, |world| *world = damaged)
 }

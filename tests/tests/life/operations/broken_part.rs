@@ -4,6 +4,7 @@ use anyhow::{Result, ensure};
 use arcus_lab::wait_until;
 use arcus_tests::offline;
 
+use super::diagnosis;
 use super::maintenance::APPLY;
 use crate::life::cluster::{Cluster, Member, SOON};
 use crate::life::workload;
@@ -67,6 +68,14 @@ fn rebuild_runtime(cluster: &Cluster<'_>, options: &str) -> Result<()> {
         .try_arcus("plan")?
         .says("is damaged: panic: ")?
         .says("run `arcus repair`")?;
+    if options.is_empty() {
+        // Kubernetes needs some time to see the consequences.
+        let words = format!("get node {}", broken.name);
+        cluster
+            .users()?
+            .until(&words, |it| it.contains("NotReady"))?;
+        diagnosis::is_short(cluster, "is damaged: panic: ")?.says("help: run `arcus repair`")?;
+    }
     let (repair, plan) = cluster.proposed_repair(options)?;
     plan.says("also those of other programs")?;
     cluster.kill_at(&repair, "end all containers")?;

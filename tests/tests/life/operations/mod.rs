@@ -3,6 +3,7 @@
 mod addresses;
 mod broken_part;
 mod deleted;
+mod diagnosis;
 mod full;
 mod maintenance;
 mod majority;
@@ -72,6 +73,15 @@ pub const ALL: &[Operation] = &[
     new("undelete-pvcs", &[], deleted::claims).with_outage(),
     new("reject-peer", &[], pool::rejection),
     new("move-to-debian-13", &[], pool::move_to_debian_13),
+    new("stay-healthy", &[], diagnosis::no_false_alarm),
+    new("hide-bricks", &[], diagnosis::hide_bricks),
+    new("stop-brick", &[], diagnosis::stop_brick),
+    new("split-file", &[], diagnosis::split_file),
+    new("use-up-inodes", &[], diagnosis::use_up_inodes),
+    new("stop-schedulers", &[], diagnosis::stop_schedulers),
+    new("change-name-server", &[], diagnosis::change_name_server),
+    new("leave-objects", &[], diagnosis::leave_objects).with_outage(),
+    new("fill-root-disk", &[], diagnosis::fill_root_disk).with_outage(),
 ];
 
 const fn new(name: &'static str, needs: &'static [Action], run: Action) -> Operation {
