@@ -127,6 +127,8 @@ fn the_survivor_gets_its_accounts_back_before_the_old_machines_are_given_up() {
         .write("k3", "/etc/arcus-agent/controller.json", "invalid");
     lab.repairing();
     for (step, before) in [
+        // That step waits for the API. The file of the objects can be in sync.
+        ("apply:k3", "folder:k3"),
         ("issue:k3", "apply:k3"),
         ("controller-token:k3", "issue:k3"),
         ("run-controller:k3", "controller-token:k3"),

@@ -155,6 +155,21 @@ fn a_damaged_runtime_is_rebuilt_only_with_consent() {
 }
 
 #[test]
+fn all_nodes_use_the_bundle_that_a_repair_has_brought() {
+    let mut broken = installed().world().clone();
+    set(&mut broken, "k3", "signs", "damaged-runtime panic\n");
+    let mut lab = repairing(broken);
+    lab.fixture().given.preparation.bundle = Some(Default::default());
+    lab.apply();
+    for node in ["k1", "k3", "w1"] {
+        let hosts = lab
+            .world()
+            .text(node, "/etc/containerd/certs.d/_default/hosts.toml");
+        assert!(hosts.unwrap().contains(arcus_sdk::bundle::MIRROR), "{node}");
+    }
+}
+
+#[test]
 fn an_old_node_gets_its_name_in_an_apply_and_a_lost_one_also_in_a_repair() {
     let mut lab = installed();
     set(&mut lab.world(), "k1", "signs", "named-after k1\n");

@@ -8,7 +8,7 @@ use arcus_kubernetes::fake::{names, registry};
 use arcus_kubernetes_rke2::Rke2;
 use arcus_sdk::contract::actions::{Action, Disruption};
 use arcus_sdk::contract::types::Problem;
-use arcus_sdk::fake::{Fixture, Lab, Package, Trouble, properties};
+use arcus_sdk::fake::{Fixture, Lab, Package, Trouble, World, properties};
 
 fn refusals(lab: &Lab<Rke2>) -> Vec<Problem> {
     match lab.plan() {
