@@ -25,7 +25,7 @@
   (global $step i32 (i32.const 256))
   (global $request i32 (i32.const 84))
   (global $answer i32 (i32.const 80))
-  (global $check i32 (i32.const 36))
+  (global $check i32 (i32.const 48))
 
   ;; Memory is only ever taken.
   (global $heap (mut i32) (i32.const 2048))
@@ -118,7 +118,7 @@
     (block $done
       (loop $each
         (br_if $done (i32.eqz (local.get $left)))
-        ;; id: `directory`, without the colon; node
+        ;; id: `directory`, without the colon; node. The remedy stays none, because new memory is zero.
         (call $text (local.get $check) (i32.const 16) (i32.const 9))
         (i32.store8 offset=8 (local.get $check) (i32.const 1))
         (call $text (i32.add (local.get $check) (i32.const 12)) (i32.load (local.get $node)) (i32.load offset=4 (local.get $node)))

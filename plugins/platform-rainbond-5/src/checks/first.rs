@@ -136,7 +136,7 @@ fn is_chosen(network: &str, text: Option<&str>) -> Finding {
     match network::chosen(text) {
         Some(found) if found == network => passed(network),
         Some(other) => failed(format!("{other} is deployed, not {network}")).help(format!(
-            "write `network: {{ use: {other} }}` in the cluster file"
+            "write `network: {{ use: {other} }}` in the cluster file, and run `arcus apply`"
         )),
         None => failed(format!("{} contains no network", paths::NETWORK_CHOICE)),
     }

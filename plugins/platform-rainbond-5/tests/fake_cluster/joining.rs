@@ -317,12 +317,14 @@ fn every_other_fault_fails_a_check() {
     );
     let is_its_row =
         |key: &str, value: &str| key.starts_with("node/") && value.contains("10.99.0.22");
-    broken(
-        &|world| world.memory.retain(|key, value| !is_its_row(key, value)),
-        ("member", Some("compute02")),
-        "does not list",
-        ("then `arcus apply`", &|_| ()),
-    );
+    *lab.world() = whole.clone();
+    lab.advice("member@compute02", "does not list", |world| {
+        world.memory.retain(|key, value| !is_its_row(key, value))
+    })
+    .by_hand("run `arcus apply` twice", |lab| {
+        assert!(format!("{:?}", lab.converge()).contains("needs a second apply"))
+    })
+    .follow();
     for (_, value) in (lab.world().memory.iter_mut()).filter(|(key, value)| is_its_row(key, value))
     {
         *value = value.replace("compute", "manage");
