@@ -109,8 +109,10 @@ fn login(text: &str) -> Option<std::ops::Range<usize>> {
         let offset = start;
         start += word.len() + 1;
         let (before, host) = word.rsplit_once('@')?;
+        // A key can end with a full-width colon and no space.
+        let key = before.find('：').map_or(0, |it| it + '：'.len_utf8());
         let scheme = before.split_once("://").map(|it| it.1);
-        let plain = before.trim_start_matches(['"', '\'', '`']);
+        let plain = before[key..].trim_start_matches(['"', '\'', '`']);
         let login = scheme.unwrap_or(plain.strip_prefix("sftp:").unwrap_or(plain));
         let is_login = login.contains(':') || scheme.is_some() && !login.contains('/');
         (is_login && !host.starts_with("sha256:"))
@@ -158,7 +160,7 @@ mod tests {
             "\"adminPassword\" : ",
             "{ password: <secret:db-password>, ROOT_PASSWORD: ",
             "AWS_SECRET_ACCESS_KEY: ",
-            "args: [--token=",
+            "token = ",
             "password:\n  ",
             "password: # the old one\r\n\r\n",
             "tokens:\n- ",

@@ -85,7 +85,9 @@ fn check_services(cluster: &Cluster<Config>, seen: &PerNode<Services>, checks: &
             kubelet,
         } = seen.of(node);
         (checks.on(node, "containerd")).evaluate(containerd, |it| match reports.get(&node.name) {
-            Some(report) => nodes::runtime(it.as_ref(), &NodeReport::seen(report)),
+            Some(Known(report)) => nodes::runtime(it.as_ref(), &NodeReport::of(report)),
+            Some(Unknown(_)) => runs(CONTAINERD_UNIT, it.as_ref())
+                .help("run `arcus verify --read-only`, which waits longer for the cause"),
             None => passed("it runs"),
         });
         (checks.on(node, "kubelet")).evaluate(kubelet, |it| match is_down(kubelet) {

@@ -1070,6 +1070,13 @@ fn status(world: &World, run: &Invocation, name: &str) -> Output {
     let Some(volume) = volume_of(world, &run.node, name) else {
         return run.prints("<cliOutput>\n<opRet>-1</opRet>\n<opErrstr>Volume data does not exist</opErrstr></cliOutput>");
     };
+    let lacks_it = |peer: &String| {
+        is_version_11(world, peer) && up(world, peer) && volume_of(world, peer, name).is_none()
+    };
+    if peers_of(world, &run.node).iter().any(lacks_it) {
+        return run
+            .prints("<cliOutput><opRet>-1</opRet><opErrstr>Staging failed</opErrstr></cliOutput>");
+    }
     if volume.status != "Started" {
         return run.prints("<cliOutput>\n<opRet>-1</opRet>\n<opErrstr>Volume data is not started</opErrstr></cliOutput>");
     }

@@ -62,8 +62,15 @@ fn rebuild_runtime(cluster: &Cluster<'_>, options: &str) -> Result<()> {
     let writers = broken.machine.sh("pgrep -d , mariadbd")?;
     broken.machine.sh(
         "systemctl stop containerd && cd /var/lib/containerd/io.containerd.metadata.v1.bolt && size=$(stat -c %s meta.db) && \
-         truncate -s 8192 meta.db && truncate -s $size meta.db && ! systemctl start containerd",
+         truncate -s 8192 meta.db && truncate -s $size meta.db && systemctl start --no-block containerd",
     )?;
+    // It can report its start before it reads the damaged pages.
+    wait_until("the crash of containerd", SOON, || {
+        let state = broken
+            .machine
+            .sh("systemctl show -p NRestarts containerd")?;
+        Ok(state.trim() != "NRestarts=0")
+    })?;
     cluster
         .try_arcus("plan")?
         .says("is damaged: panic: ")?

@@ -78,7 +78,7 @@ fn reason<'a>(state: &str, log: &'a str) -> Option<&'a str> {
     let last = lines.clone().next()?;
     if state.contains("Result=") && !state.contains("Result=success") {
         // The last lines of a stack trace name only places in the source.
-        let is_trace = last.trim_start().starts_with('/') || last.starts_with("note: run with");
+        let is_trace = last.starts_with('\t') && last.contains(".go:");
         return match is_trace {
             true => lines.find(|it| it.starts_with("panic: ") || it.starts_with("fatal error: ")),
             false => Some(last),
@@ -99,7 +99,7 @@ mod tests {
             "Result=success\nActiveState=active",
             "Result=success\nActiveState=inactive",
         );
-        let trace = "goroutine 1 [running]:\nmain.main()\n\t/src/main.go:33 +0x13\n";
+        let trace = "goroutine 1 [running]:\nmain.main()\n\texample.com/main.go:33 +0x13\n";
         let panic = format!("starting\npanic: invalid freelist page\n\n{trace}");
         assert_eq!(
             reason(crashed, &panic),

@@ -4,6 +4,7 @@ use crate::config::Config;
 use crate::config::layout::{Brick, Layout, gluster};
 use crate::facts::identity::{self, Identity};
 use crate::facts::mounts::covering;
+use crate::facts::server::Server;
 use crate::facts::state::State;
 use crate::facts::volume::Listed;
 use crate::facts::{marks, repairs, status};
@@ -28,6 +29,9 @@ pub fn plan(
         let answer = cluster.ask_one(state.driver().node, ask_status(state.layout));
         let ports = answer.known().map(status::ports).unwrap_or_default();
         let port = |brick: &Brick| ports.iter().find(|it| is(state, &it.0, brick))?.1;
+        // glusterd gives no status while a peer lacks the volume. One with version 11 does until it takes the description.
+        let lacks_volume = |it: &Server| !it.known_peers().is_empty() && it.volume().is_none();
+        let has_status = !ports.is_empty() || !state.servers.iter().any(lacks_volume);
         // A glusterd that has started without any peer starts its bricks when the first one returns.
         let is_alone = state.servers.iter().filter(|it| !it.lacks_state()).count() == 1;
         for brick in state
@@ -48,7 +52,7 @@ pub fn plan(
         for (brick, word) in lost {
             let (server, place) = state.place(brick);
             let mounted = are_mounted(&states[0], state.layout.set_of(brick));
-            if mounted.known().is_some() {
+            if mounted.known().is_some() && has_status {
                 places::report_lost(&cluster.config, state, brick, plan);
                 // An earlier step starts the bricks that a reinstalled node has kept.
                 let runs =
@@ -67,6 +71,7 @@ pub fn plan(
             }
             for step in [accepted, stopped, reset] {
                 let step = step.of(&subject).known(&mounted).known(&place.directory);
+                let step = step.later_unless(has_status, "all peers have the volume");
                 last = Some(step.known(&server.mounts).after(before).after(&last));
             }
         }
