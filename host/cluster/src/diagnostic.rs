@@ -114,12 +114,18 @@ impl Diagnostic {
     /// Sets its position in the source.
     #[must_use]
     pub(crate) fn at(mut self, bytes: std::ops::Range<usize>) -> Self {
-        let span = self.source.span(bytes);
-        self.span = Some(span);
-        let text = self.source.text();
+        self.span = Some(self.source.span(bytes));
+        self
+    }
+
+    /// A message about a secret can quote it, such as a number that is too large. This reads the line, so it is only
+    /// for findings that are shown.
+    fn hide_secret(&mut self) {
+        let (text, Some(span)) = (self.source.text(), self.span) else {
+            return;
+        };
         let start = text[..span.offset].rfind('\n').map_or(0, |it| it + 1);
         let (value, end) = (&text[span.offset..][..span.len], span.offset + span.len);
-        // A message about a secret can quote it, such as a number that is too large.
         let quoted = wording::quoted(value.trim_matches(['"', '\'']));
         if self.message.contains(&quoted)
             && password_start(&text[..start], &text[start..end])
@@ -127,7 +133,6 @@ impl Diagnostic {
         {
             self.message = self.message.replace(&quoted, "`…`");
         }
-        self
     }
 }
 
@@ -188,5 +193,6 @@ pub(crate) fn in_order(found: Vec<Diagnostic>) -> Vec<Diagnostic> {
         let more = Diagnostic::about(&found[0].source, "file.more", message);
         found.push(more.help("fix these and check again").note());
     }
+    found.iter_mut().for_each(Diagnostic::hide_secret);
     found
 }

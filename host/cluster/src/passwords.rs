@@ -15,9 +15,13 @@ fn names_place(key: &str) -> bool {
     !key.ends_with("username") && PLACE_WORDS.iter().any(|it| key.ends_with(it))
 }
 
+fn has_secret_word(text: &str) -> bool {
+    let lower = text.to_ascii_lowercase();
+    SECRET_WORDS.iter().any(|it| lower.contains(it))
+}
+
 fn names_secret(key: &str) -> bool {
-    let lower = key.to_ascii_lowercase();
-    SECRET_WORDS.iter().any(|it| lower.contains(it)) && !names_place(key)
+    has_secret_word(key) && !names_place(key)
 }
 
 /// Whether the value at this JSON Pointer is a password, a token or another secret.
@@ -65,6 +69,9 @@ pub fn password_start(above: &str, line: &str) -> Option<usize> {
 
 /// `is_inside`: the line is part of a secret. `is_variable`: its `value` belongs to a variable that names one.
 fn value_start(line: &str, mut is_inside: bool, mut is_variable: bool) -> Option<usize> {
+    if !is_inside && !is_variable && !has_secret_word(line) {
+        return None;
+    }
     for (at, separator) in line.match_indices(SEPARATORS) {
         let before = line[..at].trim_end_matches(QUOTES_AND_SPACES);
         let key = before.rsplit(|it| !is_in_key(it)).next()?;
@@ -122,6 +129,9 @@ fn login(text: &str) -> Option<std::ops::Range<usize>> {
 
 /// The text with `…` instead of each login.
 pub fn without_logins(text: &str) -> String {
+    if !text.contains('@') {
+        return text.to_owned();
+    }
     let word = |word: &str| match login(word) {
         Some(range) => format!("{}…{}", &word[..range.start], &word[range.end..]),
         None => word.to_owned(),

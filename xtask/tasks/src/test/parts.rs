@@ -25,7 +25,7 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("installation", 45, "plain Cargo in a fresh clone, without root"),
     ("lab", 3, "the lab itself"),
     ("life", 75, "the cluster of `arcus init` under one workload: a dead machine, upgrades, growth, restores"),
-    ("life-emergencies", 55, "two of three machines lost; new addresses; certificates, containerd, host names"),
+    ("life-emergencies", 85, "two of three machines lost; new addresses; certificates, containerd, host names"),
     ("life-health", 25, "faults that leave the processes running: one cause, and advice that works"),
     ("life-replacements", 45, "other kinds of new machines; a restore and growth in another order"),
     ("life-restores", 35, "etcd beside a fence; a backup from the middle of an upgrade and a removal"),
