@@ -50,9 +50,12 @@ pub struct CheckReport {
     /// What to do about a failure or a warning.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remedy: Option<String>,
-    /// The line of a program's log that explains the failure.
+    /// The last line of the program's log. Only JSON has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log: Option<String>,
+    /// The line of that log that explains the failure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub log_error: Option<String>,
     /// A node that was not reached, if that explains the result.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,

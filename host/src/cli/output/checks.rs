@@ -185,7 +185,7 @@ impl Row<'_> {
                 paint.dim(safe!("and {} more (-v)", self.details.len() - shown))
             ));
         }
-        for (label, more) in [("log", &check.log), ("help", &check.remedy)] {
+        for (label, more) in [("log", &check.log_error), ("help", &check.remedy)] {
             if let Some(more) = more {
                 text.push(&indented(&format!("{label}: {more}"), INDENT, view));
             }
@@ -378,7 +378,8 @@ mod tests {
             ..check(id, None, "failed", "k3 is missing")
         };
         let own = CheckReport {
-            log: Some("unknown flag".into()),
+            log: Some("Stopping".into()),
+            log_error: Some("unknown flag".into()),
             remedy: Some("run `arcus apply`".into()),
             ..check("kubelet", Some("k1"), "failed", "stopped")
         };

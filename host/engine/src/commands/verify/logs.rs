@@ -19,11 +19,11 @@ const ERRORS: [&str; 6] = [
     "unauthorized",
 ];
 
-/// Adds a log line to each failed check whose manifest names a unit, if one explains the failure.
+/// Adds log lines to each failed check whose manifest names a unit.
 pub async fn add_logs(site: &Site, checks: &mut [CheckReport]) {
     let manifests = site.plugins.manifests();
     let (mut failed, mut looks) = (Vec::new(), Vec::new());
-    for check in (checks.iter_mut()).filter(|it| it.result == "failed" && !it.is_consequence()) {
+    for check in (checks.iter_mut()).filter(|it| it.result == "failed" && it.cause.is_none()) {
         let title = (manifests.get(&check.plugin)).and_then(|it| it.checks.get(&check.id));
         let (Some(unit), Some(node)) = (title.and_then(|it| it.log.as_ref()), &check.node) else {
             continue;
@@ -68,7 +68,8 @@ pub async fn add_logs(site: &Site, checks: &mut [CheckReport]) {
             texts.next().unwrap_or_default(),
         );
         let line = reason(&state, &log).filter(|it| !check.detail.contains(it));
-        check.log = line.map(|it| it.chars().take(LONGEST).collect());
+        [check.log_error, check.log] =
+            [line, log.lines().last()].map(|it| Some(it?.chars().take(LONGEST).collect()));
     }
 }
 
