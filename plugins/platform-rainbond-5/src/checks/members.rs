@@ -93,9 +93,7 @@ pub fn check_health(
 
 fn membership(cluster: &Cluster<Config>, first: &Node, node: &Node, nodes: &[Listed]) -> Finding {
     let Some(listed) = grctl::at(nodes, &node.address) else {
-        return failed(format!("Rainbond does not list {}", node.address)).help(
-            "run `arcus apply` twice: the first adds the node, whose installer resets settings that the second restores",
-        );
+        return failed(format!("Rainbond does not list {}", node.address));
     };
     if !member::has_roles(cluster, first, node, &listed.roles) {
         return failed(format!(

@@ -31,6 +31,19 @@ probes! {
     }
 }
 
+/// On nodes that will be installed, the installer replaces the files of an earlier installation.
+pub fn without_those_of(new: &[&Node], all: InstalledSettings) -> InstalledSettings {
+    let mut all = Vec::from_iter(all);
+    for (name, own) in &mut all {
+        for file in [&mut own.dns, &mut own.agent, &mut own.proxy, &mut own.cni] {
+            if file.known().is_some() && new.iter().any(|it| it.name == *name) {
+                *file = Known(None);
+            }
+        }
+    }
+    all.into_iter().collect()
+}
+
 fn text(path: &str) -> Asks<Text> {
     probe::content(path, MAX_BYTES).convert(|it| it.map(|file| file.map(|file| file.text())))
 }

@@ -8,7 +8,7 @@ pub mod nodes;
 use crate::config::{Config, member, paths, role};
 use crate::facts::bootstrap::{self, BootstrapNode, Stage};
 use crate::facts::etcd_cluster::{EtcdCluster, EtcdFacts};
-use crate::facts::installed::{InstalledSettings, NodeSettings};
+use crate::facts::installed::{self, InstalledSettings, NodeSettings};
 use crate::steps::failover::{apiserver, certificate, domain, endpoints, names, region};
 use crate::steps::first::{database, network};
 use crate::steps::nodes::{installer, join};
@@ -48,8 +48,10 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
     join::plan(cluster, bootstrap, &etcd, &first, plan)?;
 
     // 4. Make them independent of the first node.
-    names::plan(cluster, &facts.settings, plan);
-    endpoints::plan(cluster, bootstrap, &facts.settings, plan);
+    let new = installer::new_nodes(cluster, bootstrap);
+    let settings = installed::without_those_of(&new, facts.settings);
+    names::plan(cluster, &settings, plan);
+    endpoints::plan(cluster, bootstrap, &settings, plan);
     apiserver::plan(cluster, &facts.apis, plan);
     Ok(())
 }

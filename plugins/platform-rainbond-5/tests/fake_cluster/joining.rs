@@ -321,9 +321,6 @@ fn every_other_fault_fails_a_check() {
     lab.advice("member@compute02", "does not list", |world| {
         world.memory.retain(|key, value| !is_its_row(key, value))
     })
-    .by_hand("run `arcus apply` twice", |lab| {
-        assert!(format!("{:?}", lab.converge()).contains("needs a second apply"))
-    })
     .follow();
     for (_, value) in (lab.world().memory.iter_mut()).filter(|(key, value)| is_its_row(key, value))
     {
