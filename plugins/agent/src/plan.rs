@@ -129,9 +129,7 @@ pub fn create_accounts(
     let objects = (OBJECTS, objects::text(cluster));
     let applied = addon
         .apply(cluster, objects, &objects::PRUNE, after, plan)
-        .title("create the accounts and classes of the agent")
-        // The step in between, which writes the file, holds nothing back if it is in sync.
-        .after([after]);
+        .title("create the accounts and classes of the agent");
     let kubeconfig = addon.offer.kubeconfig.as_str();
     plan.command(
         "issue",

@@ -143,7 +143,8 @@ impl<'a> Addon<'a> {
                 30,
             )
             .timeout_s(300)
-            .after([&written.after([after])])
+            // The step that writes the file holds nothing back if it is in sync.
+            .after([&written.after([after]), after])
             .needs(milestone::KUBERNETES_JOINED, layout::all(cluster))
     }
 }
