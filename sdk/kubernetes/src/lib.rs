@@ -4,6 +4,7 @@ pub mod addon;
 pub mod admin;
 pub mod api;
 pub mod budgets;
+pub mod capacity;
 pub mod checks;
 mod compat;
 #[cfg(not(target_family = "wasm"))]

@@ -3,6 +3,7 @@
 
 use crate::checks::of_applications;
 use crate::vitals::Slice;
+use crate::{capacity, layout};
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 use serde::Deserialize;
@@ -73,6 +74,8 @@ probes! {
         /// The pods of the system have checks of their own.
         pods: Observed<Vec<Pod>> = probe::list::<Pod>().matching("status.phase=Pending,metadata.namespace!=kube-system"),
         deployments: Observed<Vec<Deployment>> = probe::list::<Deployment>(),
+        requests: Observed<Vec<capacity::Requests>> = probe::list::<capacity::Requests>(),
+        sizes: Observed<Vec<capacity::Size>> = probe::list::<capacity::Size>(),
     }
 }
 
@@ -80,7 +83,7 @@ probes! {
 type Trouble = (String, String);
 
 impl Obstacles {
-    /// Adds the checks `api-services`, `webhooks`, `claims` and `waiting-pods`. `leader`: the node that was asked.
+    /// Adds the checks `api-services`, `webhooks`, `claims`, `waiting-pods` and `capacity`. `leader`: the node that was asked.
     pub fn check<C>(self, cluster: &Cluster<C>, leader: &Node, checks: &mut Checks) {
         let mut add = |id, none, found| checks.of_cluster(id).is(finding(found, none));
         let services = self.api_services.or_problem();
@@ -92,17 +95,31 @@ impl Obstacles {
         let found = claims.map(|it| it.iter().filter_map(terminating).collect());
         add("claims", "none", found);
         add("waiting-pods", "none", waiting(self.pods, self.deployments));
+        let workers = Vec::from_iter(cluster.nodes.iter().filter(|it| layout::runs_pods(it)));
+        if workers.len() > 1 {
+            let found = self.requests.or_problem().and_then(|pods| {
+                let nodes = self.sizes.or_problem()?;
+                Ok(capacity::finding(&workers, &pods, &nodes, |it| {
+                    it.has_host_network
+                }))
+            });
+            checks
+                .of_cluster("capacity")
+                .is(found.unwrap_or_else(not_checked));
+        }
     }
+}
+
+fn not_checked(problem: Problem) -> Finding {
+    warned(format!("not checked: {}", problem.message))
+        .help("run `arcus verify` again when the API answers")
 }
 
 /// The help is that for the first object.
 fn finding(found: Result<Vec<Trouble>, Problem>, none: &str) -> Finding {
     let (texts, helps): (Vec<_>, Vec<_>) = match found {
         Ok(troubles) => troubles.into_iter().unzip(),
-        Err(problem) => {
-            return warned(format!("not checked: {}", problem.message))
-                .help("run `arcus verify` again when the API answers");
-        }
+        Err(problem) => return not_checked(problem),
     };
     let finding = of_applications(texts, none);
     helps.into_iter().take(1).fold(finding, Finding::help)

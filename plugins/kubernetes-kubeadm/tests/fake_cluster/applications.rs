@@ -246,6 +246,16 @@ fn pending_pod(is_healthy: bool) -> (&'static str, Value) {
     ("v1/pods", named("big", "status", status))
 }
 
+fn large_pod(is_healthy: bool) -> (&'static str, Value) {
+    let requests = json!({ "cpu": if is_healthy { "0" } else { "64" } });
+    let spec =
+        json!({ "nodeName": "w1", "containers": [{ "resources": { "requests": requests } }] });
+    let mut pod = named("large", "spec", spec);
+    pod["metadata"]["ownerReferences"] = json!([{ "kind": "ReplicaSet" }]);
+    pod["status"]["phase"] = "Running".into();
+    ("v1/pods", pod)
+}
+
 fn deployment(is_healthy: bool) -> (&'static str, Value) {
     let kind = if is_healthy {
         "Available"
@@ -258,7 +268,13 @@ fn deployment(is_healthy: bool) -> (&'static str, Value) {
 
 #[test]
 fn objects_that_stop_applications_are_named_in_warnings() {
-    let cases: [(&str, Object, &str, &str); 5] = [
+    let cases: [(&str, Object, &str, &str); 6] = [
+        (
+            "capacity",
+            large_pod,
+            "the pods of w1 request 64.0 processors",
+            "lower the requests",
+        ),
         (
             "api-services",
             api_service,

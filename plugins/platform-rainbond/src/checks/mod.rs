@@ -1,6 +1,5 @@
 //! Checks and drills.
 
-pub mod capacity;
 pub mod drills;
 pub mod gateways;
 pub mod nodes;

@@ -1,14 +1,15 @@
 //! Checks what Kubernetes reports: release, components, pods, storage class and console.
 
-use crate::checks::capacity;
 use crate::config::layout::{self, Kubernetes, NAMESPACE};
 use crate::config::{AdminPassword, Config, paths, provisioner};
 use crate::facts::components::Components;
+use crate::facts::components::GATEWAY;
 use crate::facts::console::{self, State};
 use crate::facts::running;
 use crate::facts::setup::{self, Class, Settings};
 use crate::steps::placement::COPIED;
 use arcus_kubernetes::api;
+use arcus_kubernetes::capacity;
 use arcus_kubernetes::helm::Revision;
 use arcus_kubernetes::pods::{self, Pod};
 use arcus_sdk::Finding;
@@ -81,7 +82,7 @@ impl Facts {
         if let Some(requests) = self.requests.known().filter(|_| workers.len() > 1) {
             check(checks, "copies", &self.pods, |all| copies(all));
             check(checks, "capacity", &self.sizes, |sizes| {
-                capacity::finding(&workers, requests, sizes)
+                capacity::finding(&workers, requests, sizes, |it| it.name.starts_with(GATEWAY))
             });
         }
     }

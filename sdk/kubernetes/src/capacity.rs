@@ -1,6 +1,5 @@
 //! Whether the other workers have room for the pods of a lost one.
 
-use crate::facts::components::GATEWAY;
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
@@ -29,7 +28,8 @@ type Amounts = BTreeMap<String, String>;
 
 object! {
     pub struct Requests in "v1/pods" {
-        name: String = "metadata.name",
+        pub name: String = "metadata.name",
+        pub has_host_network: bool = "spec.hostNetwork",
         owner: String = "metadata.ownerReferences[0].kind",
         node: String = "spec.nodeName",
         containers: Vec<Amounts> = "spec.containers[*].resources.requests",
@@ -42,32 +42,37 @@ object! {
     }
 }
 
-/// Whether the pod needs another node if its own is lost.
-fn moves(pod: &Requests) -> bool {
-    !["DaemonSet", "Node", ""].contains(&pod.owner.as_str()) && !pod.name.starts_with(GATEWAY)
-}
-
-/// It compares sums, so it misses a pod that fits on no single node.
-pub fn finding(workers: &[&Node], pods: &[Requests], nodes: &[Size]) -> Finding {
+/// It compares sums, so it misses a pod that fits on no single node. `stays`: pods that no other node would take.
+pub fn finding(
+    workers: &[&Node],
+    pods: &[Requests],
+    nodes: &[Size],
+    stays: fn(&Requests) -> bool,
+) -> Finding {
+    let moves = |pod: &Requests| !["DaemonSet", "Node", ""].contains(&&*pod.owner) && !stays(pod);
     let is_worker = |node: &&Size| workers.iter().any(|it| it.name == node.name);
     let nodes = Vec::from_iter(nodes.iter().filter(is_worker));
     for (key, resource, unit) in RESOURCES {
         let amount = |all: &Amounts| all.get(key).and_then(|it| quantity(it)).unwrap_or(0.0);
-        let total = |counts: &dyn Fn(&Requests) -> bool| -> f64 {
-            pods.iter()
-                .filter(|pod| counts(pod) && ["Running", "Pending"].contains(&pod.phase.as_str()))
-                .flat_map(|pod| pod.containers.iter().map(amount))
-                .sum()
-        };
-        for Size { name: lost, .. } in &nodes {
-            let others = nodes.iter().filter(|it| it.name != *lost);
-            let free: f64 = others
-                .map(|it| amount(&it.allocatable) - total(&|pod| pod.node == it.name))
-                .sum();
-            let needed = total(&|pod| moves(pod) && pod.node == *lost);
+        let mut room =
+            BTreeMap::from_iter(nodes.iter().map(|it| (&it.name, amount(&it.allocatable))));
+        let mut moving = BTreeMap::<_, f64>::new();
+        for pod in (pods.iter()).filter(|it| ["Running", "Pending"].contains(&&*it.phase)) {
+            let Some(free) = room.get_mut(&pod.node) else {
+                continue;
+            };
+            let requested: f64 = pod.containers.iter().map(amount).sum();
+            *free -= requested;
+            if moves(pod) {
+                *moving.entry(&pod.node).or_default() += requested;
+            }
+        }
+        let total: f64 = room.values().sum();
+        for (lost, needed) in moving {
+            let free = total - room[lost];
             if needed > free + 0.0001 {
                 return warned(format!(
-                    "the pods of {lost} request {:.1} {resource}, and the other workers have {:.1} free: after its loss, some would not start; add a worker, or lower the requests of applications",
+                    "the pods of {lost} request {:.1} {resource}, and the other workers have {:.1} free: after its loss, some would not start",
                     needed / unit,
                     free.max(0.0) / unit
                 ));
