@@ -10,7 +10,7 @@ use arcus_contract::actions::Desired;
 use arcus_contract::checks::{Check, Drill, GoalInput, Observation, Verdict, Verified};
 use arcus_contract::inputs::{
     DownloadSet, FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, Opening,
-    RequirementSet, RestoreRequest, StorageOffer,
+    RequirementSet, RestoreRequest, SavedBackup, StorageOffer,
 };
 use arcus_contract::types::{Node, Problem};
 use std::marker::PhantomData;
@@ -107,6 +107,14 @@ pub fn undelete<P: Plugin>(
         move |cluster, plan| P::undelete(cluster, &request, copy.as_deref(), plan),
         P::goals,
     )
+}
+
+/// `restore.backups`.
+pub fn backups<P: Plugin>(
+    input: Input,
+    request: RestoreRequest,
+) -> Result<Option<Vec<SavedBackup>>, Problems> {
+    P::backups(&open(input)?, &request)
 }
 
 /// `maintenance.before-reboot`.
@@ -311,6 +319,7 @@ export!(Plugin: maintenance::maintenance {
 export!(Plugin: restore::restore {
     restore(input: Input, request: RestoreRequest) -> Result<Desired, Problems>;
     undelete(input: Input, request: RestoreRequest, copy: Option<String>) -> Result<Desired, Problems>;
+    backups(input: Input, request: RestoreRequest) -> Result<Option<Vec<SavedBackup>>, Problems>;
 });
 export!(Plugin: downloads::downloads {
     downloads(input: Input) -> Result<DownloadSet, Problems>;

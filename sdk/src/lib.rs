@@ -179,7 +179,7 @@ pub mod prelude {
         AddressPurpose, AddressRange, Connection, Disk, DiskKind, DownloadSet, FenceGroup,
         FenceOffer, GatewayOffer, HealthCheck, KubernetesOffer, Machine, NetworkOffer, NodeCount,
         Opening, PackageSource, PodNodes, Protocol, Registry, RequirementSet, RestoreRequest,
-        RestoreStage, SharedDirectory, StorageOffer,
+        RestoreStage, SavedBackup, SharedDirectory, StorageOffer,
     };
     pub use arcus_contract::types::{Node, Problem};
 }

@@ -4,7 +4,7 @@ use crate::{Checks, Cluster, Goals, Plan};
 use arcus_contract::checks::Drill;
 use arcus_contract::inputs::{
     DownloadSet, FenceOffer, GatewayOffer, KubernetesOffer, NetworkOffer, Opening, RequirementSet,
-    RestoreRequest, StorageOffer,
+    RestoreRequest, SavedBackup, StorageOffer,
 };
 use arcus_contract::types::{Node, Problem};
 use serde::de::DeserializeOwned;
@@ -131,6 +131,15 @@ pub trait Plugin: Sized + 'static {
     ) -> Result<(), Vec<Problem>> {
         let _ = (cluster, request, copy, plan);
         Ok(())
+    }
+
+    /// `backup`: the lines of `arcus restore --list`, the oldest first. `None`: the stage `open` must run first.
+    fn backups(
+        cluster: &Cluster<Self::Config>,
+        request: &RestoreRequest,
+    ) -> Result<Option<Vec<SavedBackup>>, Vec<Problem>> {
+        let _ = (cluster, request);
+        Ok(Some(Vec::new()))
     }
 
     /// `+ downloads`: what a bundle needs besides the packages of the manifest. As [`Storage::offer`].

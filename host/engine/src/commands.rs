@@ -1,6 +1,7 @@
 //! One module for each command that does more than plan.
 
 pub mod apply;
+pub mod backups;
 pub mod drill;
 pub mod health;
 pub mod kubeconfig;

@@ -4,6 +4,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use arcus_cluster::{Cluster, Diagnostic, File};
+use arcus_contract::inputs::{RestoreRequest, SavedBackup};
 use arcus_node::Hidden;
 use arcus_report::Report;
 
@@ -13,6 +14,7 @@ use crate::cluster::registry_access::{self, RegistryAccess};
 use crate::cluster::site::{Setup, Site};
 use crate::cluster::support;
 use crate::commands::apply::{Apply, ApplyOptions, keep_file};
+use crate::commands::backups::backups;
 use crate::commands::drill::{DrillOptions, Drills, PowerHook};
 use crate::commands::health::health;
 use crate::commands::kubeconfig::kubeconfig;
@@ -159,6 +161,17 @@ impl Engine {
         let mut all = planner.preview(&evaluated, PlanMode::Plan).await.refused;
         all.extend(missing_secrets(&self.site, &evaluated));
         Ok(all)
+    }
+
+    /// The backups that a restore can choose from, the oldest first. `None`: its stage `open` must be applied first.
+    ///
+    /// # Errors
+    /// The backup plugin cannot read them.
+    pub async fn backups(
+        &self,
+        request: &RestoreRequest,
+    ) -> Result<Option<Vec<SavedBackup>>, Fault> {
+        backups(&self.site, request).await
     }
 
     /// Like [`Engine::plan`], for a plan that [`Engine::apply`] will run. If nobody else changes the cluster and

@@ -30,10 +30,11 @@ pub enum Export {
     OfferDisks,
     Health,
     Undelete,
+    Backups,
 }
 
 impl Export {
-    pub(crate) const ALL: [Self; 27] = [
+    pub(crate) const ALL: [Self; 28] = [
         Self::Plan,
         Self::EvaluateGoals,
         Self::Pending,
@@ -61,6 +62,7 @@ impl Export {
         Self::OfferDisks,
         Self::Health,
         Self::Undelete,
+        Self::Backups,
     ];
 
     /// Interface and function, as in the contract.
@@ -90,6 +92,7 @@ impl Export {
             Self::AfterReboot => ("maintenance", "after-reboot"),
             Self::Restore => ("restore", "restore"),
             Self::Undelete => ("restore", "undelete"),
+            Self::Backups => ("restore", "backups"),
             Self::Downloads => ("downloads", "downloads"),
             Self::OfferDisks => ("disks", "offer"),
             Self::Health => ("health", "health"),

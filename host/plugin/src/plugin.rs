@@ -12,7 +12,7 @@ use arcus_contract::{
     checks::{Check, Drill, GoalInput, Observation, Verdict, Verified},
     inputs::{
         DownloadSet, FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, Opening,
-        RequirementSet, RestoreRequest, StorageOffer,
+        RequirementSet, RestoreRequest, SavedBackup, StorageOffer,
     },
     types::Problem,
 };
@@ -326,6 +326,23 @@ impl Plugin {
             )
             .await?;
         self.at_most(Export::Undelete, self.settle(Export::Undelete, given)?)
+    }
+
+    /// The backups that a restore can choose from. `None`: the stage `open` must run first.
+    pub async fn backups(
+        &self,
+        asker: impl Asker + 'static,
+        input: &Input,
+        request: &RestoreRequest,
+    ) -> Result<Option<Vec<SavedBackup>>, Failure> {
+        if !self.exports(Export::Backups) {
+            return Ok(Some(Vec::new()));
+        }
+        let asker = Arc::new(asker);
+        let (given,): Given<Option<Vec<SavedBackup>>> = self
+            .call(Export::Backups, Some(asker), (input, request))
+            .await?;
+        self.settle(Export::Backups, given)
     }
 
     /// The steps of a function that concerns one node. None if the plugin does not export it.

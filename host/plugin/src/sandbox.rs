@@ -20,7 +20,7 @@ use arcus_contract::{
     checks::{Check, Drill, GoalInput, Observation, Verdict, Verified},
     inputs::{
         DownloadSet, FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, Opening,
-        RequirementSet, RestoreRequest, StorageOffer,
+        RequirementSet, RestoreRequest, SavedBackup, StorageOffer,
     },
     types::Problem,
 };
@@ -491,6 +491,10 @@ fn typecheck(export: Export, ty: &ComponentFunc, pre: &InstancePre<Guest>) -> wa
         }
         Export::Undelete => ty
             .typecheck::<(&Input, &RestoreRequest, &Option<String>), (Result<Desired, Problems>,)>(
+                types,
+            ),
+        Export::Backups => ty
+            .typecheck::<(&Input, &RestoreRequest), (Result<Option<Vec<SavedBackup>>, Problems>,)>(
                 types,
             ),
         Export::Downloads => ty.typecheck::<(&Input,), (Result<DownloadSet, Problems>,)>(types),

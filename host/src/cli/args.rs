@@ -301,7 +301,7 @@ pub enum Command {
     Bundle(Bundle),
     /// Restore one PVC, or the whole cluster, from the backup
     #[command(
-        after_help = "Examples:\n  arcus restore --secret backup-password=prompt\n  arcus restore --claim default/shop --before '2026-05-01 10:00'"
+        after_help = "Examples:\n  arcus restore --secret backup-password=prompt\n  arcus restore --claim default/shop --list\n  arcus restore --claim default/shop --before '2026-05-01 10:00'"
     )]
     Restore(Restore),
     /// Release the lock of a run that has died
@@ -463,6 +463,12 @@ pub struct Restore {
     /// Use the last backup before this time, in the time zone of this machine
     #[arg(long, value_name = "TIME")]
     pub before: Option<String>,
+    /// List the backups of the cluster or of the PVC, and restore nothing
+    #[arg(long, conflicts_with_all = ["before", "from", "deleted"])]
+    pub list: bool,
+    /// Use the backup with this id, as --list shows it
+    #[arg(long, value_name = "ID", conflicts_with_all = ["before", "deleted"])]
+    pub from: Option<String>,
     /// Take the files of the PVC from deleted-claims instead of the backup. If there are several copies, name one
     #[arg(
         long,

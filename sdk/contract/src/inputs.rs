@@ -964,6 +964,40 @@ pub struct Preparation {
     pub storage_clients: Option<Vec<String>>,
 }
 
+/// A line of `arcus restore --list`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(record)
+)]
+pub struct SavedBackup {
+    /// The operator chooses the backup with `--from ID`.
+    #[cfg_attr(feature = "host", component(name = "id"))]
+    pub id: String,
+    /// When it was saved, in seconds since 1970.
+    #[cfg_attr(feature = "host", component(name = "time"))]
+    pub time: u64,
+    /// Size of the restored files. None: not known.
+    #[cfg_attr(feature = "host", component(name = "bytes"))]
+    pub bytes: Option<u64>,
+    /// What the operator should know before choosing it, in a few words each.
+    #[cfg_attr(feature = "host", component(name = "marks"))]
+    pub marks: Vec<String>,
+    /// The value of `before` in a request that selects this backup. The host passes it on unchanged.
+    #[cfg_attr(feature = "host", component(name = "before"))]
+    pub before: String,
+}
+
 /// The stages of a restore, in their order.
 #[derive(Debug, Clone, Copy, PartialOrd, Ord, PartialEq, Eq, Hash)]
 #[cfg_attr(

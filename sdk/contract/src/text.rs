@@ -30,6 +30,14 @@ pub fn quoted(text: &str) -> String {
     quoted
 }
 
+/// A number of bytes for people, such as `1.5 GiB`.
+pub fn size(bytes: u64) -> String {
+    let power = (bytes.max(1).ilog2() / 10).clamp(1, 4);
+    let tenths = (u128::from(bytes) * 10) >> (10 * power);
+    let unit = ["KiB", "MiB", "GiB", "TiB"][power as usize - 1];
+    format!("{}.{} {unit}", tenths / 10, tenths % 10)
+}
+
 /// The password for the login of a [`Registry`] that refers to this secret.
 pub fn secret_password(name: &str) -> String {
     format!("<secret:{name}>")

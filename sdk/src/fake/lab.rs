@@ -452,6 +452,18 @@ impl<P: Plugin> Lab<P> {
         self.plan = Rc::new(move |input| guest::restore::<P>(input, request.clone()));
     }
 
+    /// The result of [`Plugin::backups`].
+    ///
+    /// # Errors
+    /// `Refused`.
+    pub fn backups(
+        &self,
+        request: &arcus_contract::inputs::RestoreRequest,
+    ) -> Result<Option<Vec<arcus_contract::inputs::SavedBackup>>, Trouble> {
+        let (found, _) = self.call(|input| guest::backups::<P>(input, request.clone()));
+        found.map_err(Trouble::Refused)
+    }
+
     /// From now on, plans come from [`Plugin::undelete`].
     pub fn undeleting(
         &mut self,

@@ -94,6 +94,7 @@ fn function(export: Export) -> Option<Function> {
         | Export::Downloads
         | Export::Restore
         | Export::Undelete
+        | Export::Backups
         | Export::BeforeReboot
         | Export::AfterReboot => return None,
     })

@@ -1,6 +1,6 @@
 //! `arcus restore`: brings one claim or the whole cluster back from the backup, or a claim from its deleted volume.
 
-use arcus_contract::inputs::{RestoreRequest, RestoreStage};
+use arcus_contract::inputs::{RestoreRequest, RestoreStage, SavedBackup};
 use arcus_engine::{Fault, Kind, MayDownload, PlanMode};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, civil};
@@ -8,7 +8,7 @@ use jiff::{Timestamp, civil};
 use crate::cli::args::{Apply, ApplyFlags, Restore};
 use crate::cli::commands::repair::{Ran, run_plan};
 use crate::cli::session::ClusterSession;
-use crate::cli::{Context, commands, prompts};
+use crate::cli::{Context, commands, output, prompts};
 
 const CLAIM_IS_RESTORED: &str = "the files of the claim are restored; start its pods again";
 
@@ -30,7 +30,7 @@ pub async fn run(context: &Context, args: &Restore) -> Result<(), Fault> {
             let mode = PlanMode::Undelete(RestoreRequest { stage, ..request }, copy.clone());
             undelete(context, &args.flags, mode, &session).await
         }
-        None => restore(context, &args.flags, &request, &session).await,
+        None => from_backup(context, args, request, &session).await,
     };
     commands::apply::end(context, &session).await;
     result
@@ -57,10 +57,10 @@ async fn undelete(
     Ok(())
 }
 
-async fn restore(
+async fn from_backup(
     context: &Context,
-    flags: &ApplyFlags,
-    request: &RestoreRequest,
+    args: &Restore,
+    mut request: RestoreRequest,
     session: &ClusterSession,
 ) -> Result<(), Fault> {
     if session.cluster.backup.is_none() {
@@ -74,6 +74,72 @@ async fn restore(
             None => "add the section with which the backup was made",
         }));
     }
+    if args.list || args.from.is_some() {
+        let Some(all) = backups(context, &args.flags, &request, session).await? else {
+            return Ok(());
+        };
+        let Some(id) = &args.from else {
+            session.pause();
+            context
+                .console
+                .report("backups", &output::backups::json(&all));
+            context
+                .console
+                .data(output::backups::text(&all, &TimeZone::system()));
+            return Ok(());
+        };
+        request.before = Some(choose(all, id, args.claim.as_deref())?.before);
+    }
+    restore(context, &args.flags, &request, session).await
+}
+
+/// On new machines, this first opens the repository. `None`: that plan was only shown, or was stopped.
+async fn backups(
+    context: &Context,
+    flags: &ApplyFlags,
+    request: &RestoreRequest,
+    session: &ClusterSession,
+) -> Result<Option<Vec<SavedBackup>>, Fault> {
+    let ask = || session.read_only(session.engine.backups(request));
+    if let Some(all) = ask().await? {
+        return Ok(Some(all));
+    }
+    let ran = run_plan(context, flags, session, PlanMode::Restore(request.clone())).await;
+    if ran.map_err(as_restore)? == Ran::DryRun || session.is_stopped() {
+        return Ok(None);
+    }
+    session.resume();
+    ask().await?.map(Some).ok_or_else(|| {
+        Fault::new(
+            Kind::Pending,
+            "restore.unfinished",
+            "no node has opened the repository",
+        )
+        .help("when all nodes answer, run the same command again")
+    })
+}
+
+fn choose(all: Vec<SavedBackup>, id: &str, claim: Option<&str>) -> Result<SavedBackup, Fault> {
+    let found = all
+        .into_iter()
+        .find(|it| it.id.eq_ignore_ascii_case(id.trim()));
+    found.ok_or_else(|| {
+        let option = claim.map(|it| format!(" --claim {it}")).unwrap_or_default();
+        Fault::new(
+            Kind::Input,
+            "restore.unknown-backup",
+            format!("there is no backup `{id}`"),
+        )
+        .help(format!("`arcus restore --list{option}` shows the ids"))
+    })
+}
+
+async fn restore(
+    context: &Context,
+    flags: &ApplyFlags,
+    request: &RestoreRequest,
+    session: &ClusterSession,
+) -> Result<(), Fault> {
     let stage = |stage| {
         PlanMode::Restore(RestoreRequest {
             stage,

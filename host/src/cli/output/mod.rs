@@ -2,6 +2,7 @@
 
 pub mod adopted;
 pub mod applied;
+pub mod backups;
 pub mod checks;
 pub mod drill;
 pub mod fault;
