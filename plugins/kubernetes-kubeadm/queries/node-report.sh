@@ -11,9 +11,11 @@ file=$(sed -n 's/^resolvConf: "*\([^"]*\).*/\1/p' /var/lib/kubelet/config.yaml)
 [ -e /var/lib/kubelet/config.yaml ] || [ ! -e /run/systemd/resolve/resolv.conf ] || file=/run/systemd/resolve/resolv.conf
 grep -HE '^nameserver[[:space:]]+(127\.|::1)' "${file:-/etc/resolv.conf}" | sed 's/^/loopback /'
 # A pod gets a copy of that file when it starts.
-for pid in $(pgrep -x -f '/coredns -conf /etc/coredns/Corefile'); do
+for pid in $(pgrep '^coredns'); do
   copy=/proc/$pid/root/etc/resolv.conf
   grep -q 'forward \. /etc/resolv\.conf' "/proc/$pid/root/etc/coredns/Corefile" || continue
+  # An application's own CoreDNS asks that of the cluster.
+  ! grep -q '^search .* svc\.' "$copy" || continue
   [ -n "$(find -H "${file:-/etc/resolv.conf}" -cnewer "$copy"; find "${file:-/etc/resolv.conf}" -cnewer "$copy")" ] || continue
   awk '$1 != "nameserver" { next } FILENAME == ARGV[1] { own[$2]; any = 1; next } any && !($2 in own) { print "old-name-server", $2 }' \
     "${file:-/etc/resolv.conf}" "$copy"

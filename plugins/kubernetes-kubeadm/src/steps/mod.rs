@@ -47,7 +47,9 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     if component_repair::newer_addons(&state).is_some() {
         upgraded.extend(repaired.iter().cloned());
     }
-    let tuned = phases.harden_and_tune(created, &joined, upgraded, plan);
+    // This edits the manifests, so a missing one must be back.
+    let complete = [&joined[..], &repaired].concat();
+    let tuned = phases.harden_and_tune(created, &complete, upgraded, plan);
     // These must not keep the data from returning. The apply at the end of a restore has them.
     if !state.is_restoring() {
         phases.settle_addons(tuned, joined, repaired, plan);

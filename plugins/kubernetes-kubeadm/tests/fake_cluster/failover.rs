@@ -64,3 +64,10 @@ fn an_interrupted_change_runs_again_although_the_manifests_have_the_arguments() 
     (lab.world().machine("k2").jobs).insert("election:k2".into(), crate::common::interrupted());
     assert!(lab.apply().performed().contains(&"election:k2"));
 }
+
+#[test]
+fn a_missing_manifest_is_restored_before_it_gets_the_fast_election() {
+    let lab = Lab::<Kubeadm>::new(running());
+    set(&mut lab.world(), "k2", "parts", "kube-scheduler missing\n");
+    assert!(lab.step("election:k2").after.contains(&"parts:k2".into()));
+}

@@ -98,17 +98,20 @@ pub fn stop_brick(cluster: &Cluster<'_>) -> Result<()> {
 /// Each copy blames the two others.
 pub fn split_file(cluster: &Cluster<'_>) -> Result<()> {
     let (node, file) = (cluster.users()?.node, "\"it's split\"");
-    node.sh(&format!(
-        "echo kept >/srv/shared/{file} && sync /srv/shared/{file}"
+    let id = node.sh(&format!(
+        "cd /srv/shared && echo kept >{file} && sync {file} && getfattr --only-values -n glusterfs.gfid.string {file}"
     ))?;
     on_planes(
         cluster,
         &format!(
             "cd /data/brick && for client in $(grep -Lw $(hostname -I | cut -d' ' -f1) /srv/shared/.meta/graphs/active/*-client-*/options/remote-host | cut -d/ -f7); \
-             do setfattr -n trusted.afr.$client -v 0x000000010000000000000000 {file}; done && \
-             id=$(getfattr --only-values -n glusterfs.gfid.string /srv/shared/{file}) && \
-             cd .glusterfs/indices/xattrop && touch xattrop-test && ln -f xattrop-test $id && rm xattrop-test"
+             do setfattr -n trusted.afr.$client -v 0x000000010000000000000000 {file}; done"
         ),
+    )?;
+    // Only now, or the healer would take the first blame as the truth.
+    on_planes(
+        cluster,
+        &format!("cd /data/brick/.glusterfs/indices/xattrop && ln -f xattrop-* {id}"),
     )?;
     let says = "/it's split in the volume data cannot be read";
     let health = until(cluster, HEALTH, says)?.code(6)?;
@@ -147,17 +150,17 @@ spec:
   nodeName: NODE
   priorityClassName: system-node-critical
   terminationGracePeriodSeconds: 1
-  containers: [{ name: filler, image: busybox, command: [sleep, '9999'], volumeMounts: [{ name: logs, mountPath: /logs }] }]
-  volumes: [{ name: logs, emptyDir: {} }]";
+  containers: [{ name: filler, image: busybox, command: [sleep, '9999'] }]";
 
 /// Kubernetes evicts all pods but the one that has filled the disk, because that one is critical.
+/// It uses no `emptyDir`, whose files the kubelet does not count on the lab's overlay file system.
 pub fn fill_root_disk(cluster: &Cluster<'_>) -> Result<()> {
     let (users, [_, Member { name, machine }, _]) = (cluster.users()?, cluster.planes()?);
     users.apply(&FILLER.replace("NODE", &name))?;
     users.runs("app=filler", "")?;
     let bytes = machine.sh("echo $(($(stat -f -c '(%a - %b / 20) * %S' /)))")?;
     cluster.kubectl(&format!(
-        "exec filler -- fallocate -l {} /logs/large",
+        "exec filler -- fallocate -l {} /large",
         bytes.trim()
     ))?;
     let says = "the pod default/filler has";
