@@ -21,7 +21,7 @@ pub struct Cluster<C> {
     pub nodes: Vec<Node>,
     /// Names of the nodes that store Arcus's lock.
     pub lock_nodes: Vec<String>,
-    /// Artifacts of the manifest for which the operator gave a file.
+    /// Artifacts of the manifest for which the operator gave a file, or that are part of Arcus.
     pub artifacts: Vec<String>,
     /// What all plugins need, merged.
     pub requirements: RequirementSet,

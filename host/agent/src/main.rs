@@ -15,6 +15,7 @@ mod metrics;
 mod node;
 mod state;
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -24,8 +25,17 @@ use crate::config::Config;
 
 const USAGE: &str = "usage: arcus-agent controller NODE | node NODE | pause | resume | export VOLUME | repair VOLUME | undelete COPY VOLUME | trim | credentials write|check KUBECONFIG | replaced NODE KUBECONFIG | restored KUBECONFIG";
 
+/// The backup shares this binary, so that operators have one file to bring. It never shares a process with the agent.
+fn main() -> ExitCode {
+    let own = PathBuf::from(std::env::args_os().next().unwrap_or_default());
+    match own.ends_with(arcus_backup::NAME) {
+        true => arcus_backup::main(),
+        false => agent(),
+    }
+}
+
 #[tokio::main(flavor = "current_thread")]
-async fn main() -> ExitCode {
+async fn agent() -> ExitCode {
     // Otherwise the program would go on without one of its threads. systemd starts it again.
     std::panic::set_hook(Box::new(|panic| {
         eprintln!("{panic}");

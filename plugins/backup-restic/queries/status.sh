@@ -1,5 +1,10 @@
 #!/bin/sh
 # status
+export LC_ALL=C
+case $(head -c 4 /usr/local/sbin/arcus-backup) in
+  '#!'*) echo 'program script' ;;
+  ?*) if /usr/local/sbin/arcus-backup help >/dev/null; then echo 'program binary'; else echo 'program other'; fi ;;
+esac
 files=$(for list in /var/lib/arcus-*/backup-files; do
   [ -f "$list" ] || continue
   grep -x '[A-Za-z0-9][A-Za-z0-9._-]*' "$list" | while read -r name; do

@@ -1,29 +1,12 @@
 //! Restores the files of one claim in a running cluster.
 
-use crate::status::{Kind, Status};
-use crate::{Config, marks, restore};
+use crate::status::{self, Kind, Status};
+use crate::volumes::{self, Volume, parts, without_id};
+use crate::{Config, marks, tasks};
+use arcus_sdk::contract::text;
 use arcus_sdk::{claims, prelude::*};
 
-/// The driver of the agent, whose volumes are in `claims` of the shared directory.
-const DRIVER: &str = "volumes.arcus";
-/// A link to `rainbond` in the shared directory, with which the paths of Rainbond's own provisioner begin.
-const RAINBOND: &str = "/var/lib/arcus-volumes/";
-/// Longest argument that the manifest allows.
-const WORD: usize = 128;
-
 const IN_USE: &str = "backup.claim-in-use";
-
-object! {
-    struct Volume in "v1/persistentvolumes" {
-        namespace: String = "spec.claimRef.namespace",
-        claim: String = "spec.claimRef.name",
-        phase: String = "status.phase",
-        driver: String = "spec.csi.driver",
-        handle: String = "spec.csi.volumeHandle",
-        host_path: String = "spec.hostPath.path",
-        disk_bytes: String = "metadata.annotations[arcus/disk-bytes]",
-    }
-}
 
 probes! {
     struct Facts(namespace: &str) {
@@ -35,19 +18,24 @@ probes! {
 pub fn plan(
     cluster: &Cluster<Config>,
     request: &RestoreRequest,
-    (namespace, name): &(String, String),
+    names @ (namespace, name): &(String, String),
     node: &Node,
     status: &Status,
     plan: &mut Plan,
 ) -> Result<(), Problem> {
-    let backup = restore::last(status, Kind::Volumes, request)?;
+    // A chosen id can be that of one volume's snapshot, which only the program knows.
+    let (id, time) = match (
+        tasks::last(status, Kind::Volumes, request),
+        tasks::chosen(request),
+    ) {
+        (Err(_), Some(id)) => (id, None),
+        (found, _) => found.map(|it| (it.id, Some(it.time)))?,
+    };
     let claim = format!("{namespace}/{name}");
     let (leader, seen) = look(cluster, namespace)?;
     claims::require_unused(IN_USE, &seen.pods.or_problem()?, &claim)?;
     let volumes = seen.volumes.or_problem()?;
-    let shared = (cluster.requirements.shared.as_ref()).map_or("", |it| &it.path);
-    let mut own = (volumes.iter()).filter(|it| it.namespace == *namespace && it.claim == *name);
-    let found = own.find_map(|it| Some((it, it.place(shared)?)));
+    let found = volumes::find(cluster, &volumes, names);
     let (volume, (parent, folder)) = found.ok_or_else(|| {
         problem(
             "backup.no-claim",
@@ -55,30 +43,36 @@ pub fn plan(
         )
         .help("create the claim again, and wait until `kubectl get pvc` shows it as Bound")
     })?;
-    let mut behind = status.behind(backup.id);
+    let mut behind = status.behind(id);
     let own = format!("{parent}/{folder}");
     behind.retain(|(path, _)| without_id(path) == without_id(&own));
-    restore::warn_of_older(&behind, plan);
-    let size = match volume.disk_bytes.parse::<u64>() {
-        Ok(bytes) if volume.driver == DRIVER => bytes.to_string(),
-        _ => "folder".into(),
-    };
-    let mut words = vec!["fetch", backup.id, &request.id, &size, parent];
+    tasks::warn_of_older(&behind, plan);
+    let size = volume
+        .disk_bytes()
+        .map_or("folder".into(), |it| it.to_string());
+    let mut words = vec!["fetch", id, &request.id, &size, parent];
     words.extend(parts(folder));
     // Without an answer, the download checks the space itself.
     let inspected = cluster.ask_one(node, probe::query("inspect", words[1..].iter().copied()));
-    if let Some(output) = inspected.known() {
-        check_download(&output.text(), &claim, plan)?;
-    }
-    let fetched = restore::run(&words, node, &format!("fetched-{}", request.id), plan)
-        .title(format!("download {claim} as on {} UTC", backup.time));
+    let inspected = inspected.known().map(Output::text).unwrap_or_default();
+    check_download(&inspected, &claim, request.before.is_some(), plan)?;
+    let value = |start| inspected.lines().find_map(|it| it.strip_prefix(start));
+    let time = value("time ")
+        .or(time)
+        .map_or(format!("from {id}"), |it| format!("as on {it} UTC"));
+    let bytes = value("size ")
+        .and_then(status::bytes)
+        .map(|it| format!(" ({})", text::size(it)));
+    let fetched = tasks::run(&words, node, &format!("fetched-{}", request.id), plan).title(
+        format!("download {claim} {time}{}", bytes.unwrap_or_default()),
+    );
     // A pod that starts meanwhile would write to the folder that is replaced.
     let unused = |verb, after: &Planned, plan: &mut Plan| {
         claims::wait(verb, (node, leader), &claim, plan).after([after])
     };
     let checked = unused("unused", &fetched, plan);
     words[0] = "claim";
-    let replaced = restore::run(&words, node, &format!("restored-{}", request.id), plan)
+    let replaced = tasks::run(&words, node, &format!("restored-{}", request.id), plan)
         .title(format!(
             "replace the files of {claim}; the present ones move to deleted-claims"
         ))
@@ -87,13 +81,35 @@ pub fn plan(
     Ok(())
 }
 
-/// Warns of a mark or a dump, and refuses a download that would fill the storage. `inspected`: the output of the query `inspect`.
-fn check_download(inspected: &str, claim: &str, plan: &mut Plan) -> Result<(), Problem> {
+/// Warns of a mark or a dump, and refuses a download that would fill the storage, or bring back nothing.
+/// `inspected`: the output of the query `inspect`.
+fn check_download(
+    inspected: &str,
+    claim: &str,
+    has_chosen: bool,
+    plan: &mut Plan,
+) -> Result<(), Problem> {
     let is_more = |one: &str, other: &str| Some(one.parse::<u64>().ok()? > other.parse().ok()?);
+    let choose =
+        format!("`arcus restore --list --claim {claim}` shows its backups; choose one with --from");
     for line in inspected.lines() {
+        let rest = line.split_once(' ').unwrap_or_default().1;
+        let empty = || {
+            problem(
+                "backup.empty",
+                format!("this backup of {claim} has no files{rest}"),
+            )
+            .help(&choose)
+        };
         match line.splitn(4, ' ').collect::<Vec<_>>()[..] {
             ["mark", mark] => plan.warn(marks::warning(&marks::describe(claim, mark))),
-            ["dump", ref arguments @ ..] => restore::warn_of_dump(&arguments.join(" "), plan),
+            ["dump", ..] => tasks::warn_of_dump(rest, true, plan),
+            ["others", ..] if !has_chosen => plan.warn(
+                problem("backup.other-volumes", format!("{claim} has had several volumes, and gets {rest}")).help(&choose),
+            ),
+            ["refused", ..] => return Err(problem("backup.no-choice", rest).help(choose)),
+            ["recreated", ..] if !has_chosen => return Err(empty()),
+            ["recreated" | "empty", ..] => plan.warn(empty()),
             ["acls"] => plan.warn(
                 problem("backup.acls", format!("files of {claim} can have ACLs, which a folder keeps only if its storage has ACLs"))
                     .help("run `arcus verify` before you start the pods; its check `acls` warns if any were lost"),
@@ -127,84 +143,4 @@ fn look<'a>(cluster: &'a Cluster<Config>, namespace: &str) -> Result<(&'a Node, 
         problem("backup.no-api", "the API of Kubernetes does not answer")
             .help("`arcus verify` shows why")
     })
-}
-
-impl Volume {
-    /// Its `parent/folder` below the shared directory or the place for disks, if it is bound to its claim.
-    fn place(&self, shared: &str) -> Option<(&str, &str)> {
-        let path = &self.host_path;
-        let (parent, folder) = match (&*self.phase, &*self.driver, path.strip_prefix(RAINBOND)) {
-            ("Bound", DRIVER, _) => ("claims", self.handle.as_str()),
-            ("Bound", "", Some(name)) => ("rainbond", name),
-            ("Bound", "", None) => path.strip_prefix(&format!("{shared}/"))?.split_once('/')?,
-            _ => return None,
-        };
-        // Anybody who may create a volume chooses these.
-        let is_plain = |it: &str| {
-            it.starts_with(|c: char| c.is_ascii_alphanumeric())
-                && it
-                    .bytes()
-                    .all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b))
-        };
-        (is_plain(parent) && is_plain(folder)).then_some((parent, folder))
-    }
-}
-
-/// What stays of a volume's path when its claim is created again.
-fn without_id(path: &str) -> &str {
-    let agents = || Some(path.strip_prefix("claims/")?.rsplit_once('_')?.0);
-    let rainbonds = || Some(path.strip_prefix("rainbond/pvc-")?.split_once('_')?.1);
-    agents().or_else(rainbonds).unwrap_or(path)
-}
-
-/// Splits a long name into arguments, each of which begins with a letter or digit.
-fn parts(mut name: &str) -> Vec<&str> {
-    let mut all = Vec::new();
-    while let Some(at) = name
-        .get(1..=WORD)
-        .and_then(|it| it.rfind(char::is_alphanumeric))
-    {
-        let (first, rest) = name.split_at(at + 1);
-        all.push(first);
-        name = rest;
-    }
-    all.push(name);
-    all
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_plain_folders_of_the_shared_directory_are_restored() {
-        for (phase, driver, path, place) in [
-            ("Bound", DRIVER, "a_db_2", Some(("claims", "a_db_2"))),
-            ("Bound", "", "/shared/volumes/up", Some(("volumes", "up"))),
-            ("Released", DRIVER, "a_db_1", None),
-            ("Bound", DRIVER, "../x", None),
-            ("Bound", "", "/shared/../etc", None),
-            ("Bound", "", "/data/x", None),
-        ] {
-            let volume = Volume {
-                phase: phase.into(),
-                driver: driver.into(),
-                handle: path.into(),
-                host_path: path.into(),
-                ..Volume::default()
-            };
-            assert_eq!(volume.place("/shared"), place);
-        }
-    }
-
-    #[test]
-    fn a_long_name_is_split_into_allowed_words() {
-        let name = "a-".repeat(110) + "z";
-        let all = parts(&name);
-        assert_eq!(all.concat(), name);
-        assert!(
-            all.iter()
-                .all(|it| it.len() <= WORD && it.starts_with(['a', 'z']))
-        );
-    }
 }

@@ -1,14 +1,20 @@
 //! Saves Kubernetes and the files of volumes with restic, on a timer, and restores them.
 
 mod claim;
+mod compat;
+mod list;
 mod marks;
 mod nodes;
+mod paths;
 mod plan;
+mod program;
 #[cfg(test)]
 mod released;
 mod restore;
 mod status;
+mod tasks;
 mod verify;
+mod volumes;
 
 use arcus_sdk::prelude::*;
 use nodes::{Leftovers, Savers};
@@ -83,6 +89,16 @@ impl Plugin for Restic {
             problem("backup.user", "only `rest:` and `s3:` take a `user`")
                 .at("/user")
                 .help("remove it; for SFTP, write `sftp:USER@HOST:/PATH`")
+        } else if let Some((key, kinds)) = unused_setting(&cluster.config) {
+            problem(
+                "backup.unused-setting",
+                format!(
+                    "`{key}` is only for a repository that begins with `{}`",
+                    kinds.join("` or `")
+                ),
+            )
+            .at(format!("/{key}"))
+            .help("remove it, or correct `repository`")
         } else {
             return Vec::new();
         };
@@ -118,6 +134,18 @@ impl Plugin for Restic {
     ) -> Result<(), Vec<Problem>> {
         Ok(restore::plan(cluster, request, plan)?)
     }
+
+    fn backups(
+        cluster: &Cluster<Config>,
+        request: &RestoreRequest,
+    ) -> Result<Option<Vec<SavedBackup>>, Vec<Problem>> {
+        Ok(list::backups(cluster, request)?)
+    }
+}
+
+fn unused_setting(config: &Config) -> Option<(&'static str, &'static [&'static str])> {
+    program::new_settings(config)
+        .find(|(_, kinds)| !kinds.iter().any(|it| config.repository.starts_with(it)))
 }
 
 arcus_sdk::export!(backup + requirements + membership + maintenance + health: Restic);

@@ -62,7 +62,7 @@ pub fn finding(all: &[Marked<'_>]) -> Finding {
         texts.push(format!(
             "and {} more, which `grep ^marked {}/catalog` lists on a node that saves volumes",
             all.len() - SHOWN,
-            crate::nodes::NOTES
+            crate::paths::NOTES
         ));
     }
     warned(texts.join("; "))
@@ -72,6 +72,6 @@ pub fn finding(all: &[Marked<'_>]) -> Finding {
 pub fn warning(volumes: &str) -> Problem {
     let message = format!("the saved files may not fit together: {volumes}");
     problem("backup.marked", message).help(
-        "check the application's data; for an earlier backup, run `arcus restore --claim NAMESPACE/NAME --before TIME`",
+        "check the application's data; `arcus restore --list --claim NAMESPACE/NAME` shows its other backups",
     )
 }

@@ -1,17 +1,13 @@
 //! The nodes that save backups, and their files.
 
-use crate::Config;
-use crate::status::Kind;
+use crate::paths::{FOLDER, PROGRAM, WANTED};
+use crate::status::{Installed, Kind};
+use crate::{Config, program, volumes};
 use arcus_sdk::FileSpec;
 use arcus_sdk::copies::{self, Kept};
 use arcus_sdk::prelude::*;
 use arcus_sdk::timer::Hourly;
 
-pub const PROGRAM: &str = "/usr/local/sbin/arcus-backup";
-const FOLDER: &str = "/var/lib/arcus-backup";
-const WANTED: &str = "/var/lib/arcus-backup/wanted";
-/// The files that the program writes.
-pub const NOTES: &str = "/var/lib/arcus-backup/notes";
 /// With the password, a node can read all keys of the cluster. So only this many workers get it.
 const MAX_WORKERS: usize = 2;
 /// The names of [`Savers::wanted`], as steps and as secrets.
@@ -28,6 +24,7 @@ probes! {
     pub struct Leftovers(savers: &Savers<'_>) {
         unit: Observed<Option<ServiceFact>> = probe::service(savers.timer().unit()),
         wanted: Observed<Option<DirectoryFact>> = probe::directory(WANTED),
+        program: program::Facts = program::Facts::ask(),
     }
 }
 
@@ -123,8 +120,13 @@ impl<'a> Savers<'a> {
         let minutes = config.hook_minutes.map(|it| it.to_string());
         let has_place =
             storage.is_some_and(|(name, _)| cluster.offers.disks.iter().any(|it| it.0 == *name));
+        let port = config.sftp_port.map(|it| it.to_string());
         let optional = [
+            ("sftp-port", port.as_deref()),
+            ("s3-path-style", config.s3_path_style.then_some("yes")),
             ("s3-region", config.s3_region.as_deref()),
+            // So that its removal opens the repository again.
+            ("authority", config.authority.as_ref().map(|_| "yes")),
             ("node", is_plane.then_some(node.name.as_str())),
             ("hook-minutes", minutes.as_deref()),
             ("disks", has_place.then_some(arcus_sdk::DISK_DIRECTORY)),
@@ -132,7 +134,7 @@ impl<'a> Savers<'a> {
         let lines = optional
             .into_iter()
             .filter_map(|(name, value)| Some(format!("{name}={}\n", value?)));
-        let text = text + &String::from_iter(lines);
+        let text = text + &String::from_iter(lines) + &volumes::settings();
         file(format!("{WANTED}/settings")).content(text).mode(0o600)
     }
 
@@ -154,6 +156,15 @@ impl<'a> Savers<'a> {
         all
     }
 
+    pub fn authority(&self) -> Option<FileSpec> {
+        let copy = |_| {
+            file(format!("{WANTED}/authority"))
+                .artifact("backup-authority")
+                .mode(0o600)
+        };
+        self.cluster.config.authority.as_ref().map(copy)
+    }
+
     /// The facts for [`Savers::install`].
     pub fn written(&self, nodes: Vec<&Node>) -> Survey<PerNode<Vec<Written>>> {
         survey::each_of(nodes, |node| {
@@ -167,6 +178,7 @@ impl<'a> Savers<'a> {
     pub fn install(
         &self,
         node: &Node,
+        programs: &PerNode<program::Facts>,
         seen: &PerNode<Vec<Written>>,
         plan: &mut Plan,
     ) -> Result<Vec<Planned>, Problem> {
@@ -174,10 +186,12 @@ impl<'a> Savers<'a> {
         let folder = plan
             .directory("settings-folder", node, WANTED, 0o700)
             .after([&folder]);
-        let mut steps = vec![
-            plan.package("install", node, "restic"),
-            plan.file("program", node, program()),
-        ];
+        let mut steps = vec![plan.package("install", node, "restic")];
+        steps.extend(program::install(self.cluster, node, programs, plan)?);
+        steps.push(match self.authority() {
+            Some(copy) => plan.file("authority", node, copy).after([&folder]),
+            None => plan.absent("no-authority", node, format!("{WANTED}/authority")),
+        });
         for (place, (name, mut wanted)) in NAMES.into_iter().zip(self.wanted(node)).enumerate() {
             let found = &seen.of(node)[place];
             if let (Unknown(why), Known(own)) = (&found.matches, &found.exists)
@@ -212,14 +226,21 @@ impl<'a> Savers<'a> {
     pub fn remove(&self, seen: &PerNode<Leftovers>, plan: &mut Plan) {
         let timer = self.timer();
         for node in &self.cluster.nodes {
-            let Some(Leftovers { unit, wanted }) = seen.get(&node.name) else {
+            let Some(Leftovers {
+                unit,
+                wanted,
+                program,
+            }) = seen.get(&node.name)
+            else {
                 continue;
             };
             let stopped = unit
                 .is_known_and(Option::is_some)
                 .then(|| timer.remove(node, plan));
             if wanted.is_known_and(Option::is_some) {
-                let written = plan.file("program", node, program()).after(&stopped);
+                let lacks_one = matches!(program.installed(), None | Some(Installed::Other));
+                let own = program.binary(self.cluster).unwrap_or_else(program::script);
+                let written = lacks_one.then(|| plan.file("program", node, own).timeout_s(600));
                 plan.job("forget", node, [PROGRAM, "forget"])
                     .until(
                         [probe::directory(WANTED).on(node)],
@@ -227,27 +248,9 @@ impl<'a> Savers<'a> {
                         10,
                     )
                     .title("delete the password of the backups from the node")
-                    .after([&written]);
+                    .after(&stopped)
+                    .after(&written);
             }
         }
     }
-}
-
-/// Joins the files of `script`. Each program of awk becomes a variable, so it must have no `'`.
-pub fn program() -> FileSpec {
-    macro_rules! shell {
-        ($($name:literal),*) => { concat!($(include_str!(concat!("script/", $name, ".sh")), "\n"),*) };
-    }
-    macro_rules! awk {
-        ($($name:literal),*) => { concat!($($name, "_program='", include_str!(concat!("script/", $name, ".awk")), "'\n\n"),*) };
-    }
-    let text = concat!(
-        shell!("repository", "catalog", "expire", "health", "storage"),
-        awk!("json", "catalog", "unused"),
-        shell!("pods", "hooks", "dumps", "image"),
-        shell!("save-kubernetes", "save-volume", "save-volumes", "save"),
-        shell!("restore-kubernetes", "restore-volume", "restore-volumes"),
-        shell!("restore-claim", "main"),
-    );
-    file(PROGRAM).content(text).mode(0o700)
 }

@@ -1,13 +1,15 @@
 //! Installs restic, opens the repository, saves the first backups and starts the timers.
 
-use crate::nodes::{Leftovers, PROGRAM, Savers, Written};
+use crate::nodes::{Leftovers, Savers, Written};
+use crate::paths::PROGRAM;
 use crate::status::{self, Kind, Status};
-use crate::{Config, EARLIER, TRANSFER_S};
+use crate::{Config, EARLIER, TRANSFER_S, program};
 use arcus_sdk::prelude::*;
 
 survey! {
     struct Facts(cluster: &Cluster<Config>, savers: &Savers<'_>) {
         status: PerNode<Observed<Status>> = survey::each(savers.all(), Status::ask()),
+        programs: PerNode<program::Facts> = survey::each(savers.all(), program::Facts::ask()),
         written: PerNode<Vec<Written>> = savers.written(savers.all()),
         others: PerNode<Leftovers> =
             survey::each(cluster.nodes.iter().filter(|it| !savers.all().contains(it)), Leftovers::ask(savers)),
@@ -22,6 +24,20 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
         plan.warn(problem("backup.restoring", message).help("run `arcus restore` again"));
         return Ok(());
     }
+    let path = cluster
+        .config
+        .repository
+        .strip_prefix("sftp:")
+        .and_then(|it| it.split_once(':')?.1.split_once('/'));
+    if let Some((port, _)) = path.filter(|it| it.0.parse::<u16>().is_ok()) {
+        let found = problem(
+            "backup.sftp-port",
+            format!("`{port}` is the name of a folder here, and not a port"),
+        );
+        plan.warn(found.at("/repository").help(format!(
+            "for a port, remove it, and write `sftp-port: {port}`"
+        )));
+    }
     let is_owner = |node: &&Node| seen.status.of(node).is_known_and(Status::is_owner);
     let owner = savers.all().into_iter().find(is_owner);
     if owner.is_none() && seen.status.known().any(|(_, it)| it.is_earlier()) {
@@ -30,7 +46,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
     let (mut connected, mut prepared, mut saved) = (Vec::new(), Vec::new(), Vec::new());
     for node in savers.all() {
         let status = seen.status.of(node);
-        let installed = savers.install(node, &seen.written, plan)?;
+        let installed = savers.install(node, &seen.programs, &seen.written, plan)?;
         let first = connected.first().map(|(_, step)| step);
         let opened = connect(&savers, node, first, plan).after(&installed);
         let joined = join(node, status, owner, &opened, plan);
@@ -59,7 +75,10 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
 fn connect(savers: &Savers<'_>, node: &Node, first: Option<&Planned>, plan: &mut Plan) -> Planned {
     let task = first.map_or("create", |_| "connect");
     let mut requests = vec![probe::query("status", []).on(node)];
-    requests.extend((savers.wanted(node).into_iter()).map(|it| probe::file_is(it).on(node)));
+    requests.extend(
+        (savers.wanted(node).into_iter().chain(savers.authority()))
+            .map(|it| probe::file_is(it).on(node)),
+    );
     plan.job("connect", node, [PROGRAM, task])
         .until(requests, "the repository opens", 10)
         .title("open the repository; create it if it is new")

@@ -1,9 +1,12 @@
 //! The stages of `arcus restore`.
 
-use crate::nodes::{NOTES, PROGRAM, Savers};
+use crate::nodes::Savers;
+use crate::paths::PROGRAM;
 use crate::status::{Backup, Kind, Status};
-use crate::{Config, TRANSFER_S, claim, marks};
+use crate::tasks::{last, run, warn_of_dump, warn_of_older};
+use crate::{Config, TRANSFER_S, claim, marks, program};
 use arcus_sdk::backup::RESTORING;
+use arcus_sdk::contract::text::size;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeSet;
 
@@ -39,8 +42,9 @@ pub fn plan(
         (RestoreStage::Open, _) => {
             let nodes = seen.iter().map(|(node, _)| *node);
             let written = cluster.survey(savers.written(nodes.collect()));
+            let programs = cluster.ask_each(savers.all(), program::Facts::ask());
             for (node, _) in &seen {
-                let installed = savers.install(node, &written, plan)?;
+                let installed = savers.install(node, &programs, &written, plan)?;
                 let opened = run(
                     &["open", &request.id],
                     node,
@@ -78,32 +82,30 @@ pub fn plan(
     Ok(())
 }
 
-/// Names volumes that return from an earlier backup than the chosen one.
-pub fn warn_of_older(behind: &[(&str, &str)], plan: &mut Plan) {
-    if !behind.is_empty() {
-        let all = Vec::from_iter(behind.iter().map(|(path, time)| format!("{path} ({time})")));
-        let message = format!(
-            "this backup could not save all volumes; the last complete ones, in UTC: {}",
-            all.join(", ")
-        );
-        plan.warn(problem("backup.behind", message).help("these return as they were then"));
-    }
-}
-
-/// `arguments`: those of `arcus-backup dump`, with the pod first.
-pub fn warn_of_dump(arguments: &str, plan: &mut Plan) {
-    let pod = arguments.split(' ').next().unwrap_or_default();
-    let message =
-        format!("you must load the dump of the pod {pod}: its files were saved while it ran");
-    plan.warn(problem("backup.load-dump", message).help(format!(
-        "`arcus-backup dump {arguments}` prints it on a control plane; docs/tasks/backup-databases.md shows how to load it"
-    )));
-}
-
 /// Names the volumes that the stage `data` has not restored, or has restored from a backup with a mark or a dump.
 fn warn_of_volumes(status: &Status, plan: &mut Plan) {
-    for arguments in BTreeSet::from_iter(status.volumes("dump")) {
-        warn_of_dump(arguments, plan);
+    for word in ["dump", "only-dump"] {
+        for arguments in BTreeSet::from_iter(status.volumes(word)) {
+            warn_of_dump(arguments, word == "dump", plan);
+        }
+    }
+    for arguments in status.volumes("spare-dump") {
+        let pod = arguments.split(' ').next().unwrap_or_default();
+        let message = format!(
+            "the shared volumes of the pod {pod} have survived, and are newer than its dump"
+        );
+        plan.warn(problem("backup.spare-dump", message).help(format!(
+            "if it also had data on a node, load the output of `arcus-backup dump {arguments}`"
+        )));
+    }
+    if let empty @ [_, ..] = &status.volumes("empty")[..] {
+        let message = format!(
+            "these are empty, because their PVCs were excluded from the backup: {}",
+            empty.join(", ")
+        );
+        plan.warn(
+            problem("backup.excluded", message).help("their applications must fill them again"),
+        );
     }
     let marked = status.volumes("marked");
     if !marked.is_empty() {
@@ -179,8 +181,17 @@ fn download(
                 ),
             );
         }
-        warn_of_older(&status.behind(backup.id), plan);
-        title.push(format!("{} as on {} UTC", kind.title(), backup.time));
+        warn_of_older(
+            &[status.behind(backup.id), status.waiting(backup.id)].concat(),
+            plan,
+        );
+        let size = status.bytes(backup.id).map(|it| format!(" ({})", size(it)));
+        title.push(format!(
+            "{} as on {} UTC{}",
+            kind.title(),
+            backup.time,
+            size.unwrap_or_default()
+        ));
         ids.push(backup.id);
     }
     let title = match &chosen {
@@ -203,40 +214,6 @@ fn download(
         .timeout_s(TRANSFER_S);
     }
     Ok(())
-}
-
-/// The backup that the request asks for.
-pub fn last<'a>(
-    status: &'a Status,
-    kind: Kind,
-    request: &RestoreRequest,
-) -> Result<Backup<'a>, Problem> {
-    let all = status.backups(kind);
-    let help = match all.first() {
-        Some(oldest) => format!("the oldest is of {} UTC; give a later time", oldest.time),
-        None => "`repository` and `cluster.id` must be those of the cluster that was saved".into(),
-    };
-    // If all are from the future, the clock of this node is wrong.
-    let has_past = all.iter().any(|it| !it.is_future);
-    let fits = |it: &Backup<'_>| match request.before.as_deref() {
-        Some(before) => it.time < before,
-        None => !(it.is_future && has_past),
-    };
-    let message = format!("the repository has no such backup of {}", kind.title());
-    all.into_iter()
-        .rfind(fits)
-        .ok_or_else(|| problem("backup.none", message).help(help))
-}
-
-/// Runs a task of the program, which writes the file `end` when it is done. The task is the verb.
-pub fn run(words: &[&str], node: &Node, end: &str, plan: &mut Plan) -> Planned {
-    plan.job(words[0], node, [PROGRAM].iter().chain(words).copied())
-        .until(
-            [probe::file(format!("{NOTES}/{end}")).on(node)],
-            "it is done",
-            10,
-        )
-        .timeout_s(TRANSFER_S)
 }
 
 /// Evaluates a goal with one file.

@@ -7,7 +7,7 @@ use arcus_sdk::prelude::*;
 /// Time in seconds for the next timer, and for a backup that takes longer than the last one.
 const GRACE_S: u64 = 3 * 3600;
 
-/// Seconds by which the clocks of two nodes may differ, as in the script.
+/// Seconds by which the clocks of two nodes may differ, as in the program.
 const SKEW_S: u64 = 600;
 
 /// What a backup has. Different nodes can save the two.
@@ -36,11 +36,20 @@ impl Kind {
     }
 }
 
+/// What a node has as its program.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Installed {
+    Binary,
+    Script,
+    /// It does not know the tasks.
+    Other,
+}
+
 pub struct Backup<'a> {
     pub id: &'a str,
     /// In UTC: `2026-05-01 10:00:00`.
     pub time: &'a str,
-    seconds: u64,
+    pub seconds: u64,
     /// Its time has not come yet, so the clock of some node is or was wrong.
     pub is_future: bool,
 }
@@ -57,6 +66,8 @@ pub struct Last<'a> {
     /// Its run is still at work, or was interrupted.
     pub is_unfinished: bool,
     pub marked: Vec<Marked<'a>>,
+    /// The dumps whose pods do not run, as for [`Status::behind`].
+    pub waiting: Vec<(&'a str, &'a str)>,
     /// How long the last run over all volumes took. Ages count from the start of a run.
     took_s: u64,
 }
@@ -81,10 +92,18 @@ impl Status {
         probe::query("status", []).convert(|it| it.as_ref().map(Self::of))
     }
 
-    fn lines<'a>(&'a self, word: &'a str) -> impl Iterator<Item = &'a str> {
+    pub fn lines<'a>(&'a self, word: &'a str) -> impl Iterator<Item = &'a str> {
         self.0
             .lines()
             .filter_map(move |line| line.strip_prefix(word)?.strip_prefix(' '))
+    }
+
+    pub fn program(&self) -> Option<Installed> {
+        Some(match self.lines("program").next()? {
+            "binary" => Installed::Binary,
+            "script" => Installed::Script,
+            _ => Installed::Other,
+        })
     }
 
     /// Whether the repository has opened with the current settings. Otherwise, no backups are listed.
@@ -162,7 +181,11 @@ impl Status {
     }
 
     /// The rest of each line of the catalog that begins with this word and backup.
-    fn about<'a>(&'a self, backup: &str, word: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    pub fn about<'a>(
+        &'a self,
+        backup: &str,
+        word: &str,
+    ) -> impl Iterator<Item = &'a str> + use<'a> {
         let prefix = format!("{word} {backup}");
         self.lines("backup")
             .filter_map(move |it| Some(it.strip_prefix(&prefix)?.trim_start()))
@@ -181,6 +204,16 @@ impl Status {
             .collect()
     }
 
+    pub fn waiting(&self, backup: &str) -> Vec<(&str, &str)> {
+        self.about(backup, "waiting")
+            .filter_map(|it| it.split_once(' '))
+            .collect()
+    }
+
+    pub fn bytes(&self, backup: &str) -> Option<u64> {
+        bytes(self.about(backup, "size").next()?)
+    }
+
     fn last(&self, kind: Kind) -> Option<Last<'_>> {
         let last = self.backups(kind).into_iter().rfind(|it| !it.is_future)?;
         let (oldest, path) = self.oldest(last.id).unzip();
@@ -195,12 +228,18 @@ impl Status {
                 .about(last.id, "marked")
                 .filter_map(Marked::of)
                 .collect(),
+            waiting: self.waiting(last.id),
             took_s: self
                 .about(last.id, "took")
                 .find_map(|it| it.parse().ok())
                 .unwrap_or(0),
         })
     }
+}
+
+/// The program gives sizes in KiB.
+pub fn bytes(kib: &str) -> Option<u64> {
+    kib.parse::<u64>().ok()?.checked_mul(1024)
 }
 
 /// The last backup that any of these nodes knows of.

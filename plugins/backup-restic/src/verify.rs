@@ -1,15 +1,17 @@
 //! Reports the age of the last backups, and whether the next ones will be saved.
 
-use crate::nodes::{self, Savers};
+use crate::nodes::Savers;
 use crate::status::{self, Backup, Kind, Last, Status};
-use crate::{Config, marks};
+use crate::volumes::Coverage;
+use crate::{Config, marks, program};
 use arcus_sdk::prelude::*;
 use arcus_sdk::{Finding, timer::Installed};
 
 survey! {
     struct Facts(savers: &Savers<'_>) {
         status: PerNode<Observed<Status>> = survey::each(savers.all(), Status::ask()),
-        timers: PerNode<Installed> = survey::each_of(savers.all(), |it| Installed::ask(&savers.timer(), it, &[nodes::program()])),
+        timers: PerNode<Installed> = survey::each_of(savers.all(), |it| Installed::ask(&savers.timer(), it, &[])),
+        programs: PerNode<program::Facts> = survey::each(savers.all(), program::Facts::ask()),
     }
 }
 
@@ -19,6 +21,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
     for node in savers.all() {
         (savers.timer()).check(checks, node, "timer", seen.timers.of(node));
         let status = seen.status.of(node);
+        (checks.on(node, "program")).evaluate(status, |_| seen.programs.of(node).finding(cluster));
         check_run(node, status, checks);
         let lost = status.known().map(Status::lost_acls).unwrap_or_default();
         if !lost.is_empty() {
@@ -34,6 +37,24 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
         if let Some(last) = last.filter(|_| kind == Kind::Volumes) {
             (checks.of_cluster("consistency")).is(marks::finding(&last.marked));
         }
+    }
+    let planes = savers.of_kind(Kind::Kubernetes);
+    let has_hooks = planes.iter().any(|it| savers.saves(it, Kind::Volumes));
+    let shared = cluster
+        .requirements
+        .shared
+        .as_ref()
+        .map(|it| it.path.as_str());
+    let mut reached = planes
+        .into_iter()
+        .filter(|it| seen.status.of(it).known().is_some());
+    // Without the API, the checks of Kubernetes fail.
+    if let Some(finding) = reached.find_map(|it| {
+        cluster
+            .ask_node(it, Coverage::ask())
+            .finding(shared, has_hooks)
+    }) {
+        checks.of_cluster("coverage").is(finding);
     }
 }
 
@@ -144,6 +165,22 @@ fn check_age<'a>(
         Some(last) => age(config, last, future, label, &why),
         None => failed(format!("{label}there is none{why}")),
     });
+    if let Some(last) = last.as_ref().filter(|it| !it.waiting.is_empty()) {
+        let describe = |(path, time): &(&str, &str)| {
+            let dump = if *time == "never" {
+                "it has no dump".into()
+            } else {
+                format!("its dump of {time} UTC stays")
+            };
+            format!(
+                "the pod {} does not run, and {dump}",
+                path.trim_start_matches("dump/")
+            )
+        };
+        checks
+            .of_cluster("dumps")
+            .warned(Vec::from_iter(last.waiting.iter().map(describe)).join("; "));
+    }
     last
 }
 

@@ -1123,7 +1123,7 @@ pub struct Input {
     /// Nodes that store Arcus's lock: their role is declared with `stores-lock`. Keep other state of the cluster there, too.
     #[cfg_attr(feature = "host", component(name = "lock-nodes"))]
     pub lock_nodes: Vec<crate::types::NodeName>,
-    /// Artifacts of the manifest for which the operator gave a file. Empty in `offer` and `requirements`.
+    /// Artifacts of the manifest for which the operator gave a file, or that are part of Arcus. Empty in `offer` and `requirements`.
     #[cfg_attr(feature = "host", component(name = "artifacts"))]
     pub artifacts: Vec<String>,
     /// What all plugins need, merged.

@@ -15,31 +15,7 @@ mount -t overlay kubernetes -o "lowerdir=$base,upperdir=$work/disk/up,workdir=$w
 in_root() { chroot "$root" /usr/bin/env -i PATH=/usr/sbin:/usr/bin HOME=/root LC_ALL=C "$@"; }
 
 # --- programs: Kubernetes, CoreDNS, Traefik and Helm from conda-forge; etcd, a registry and promtool from Debian 13 ---
-python3 -m venv "$work/venv"
-"$work/venv/bin/pip" install --quiet --disable-pip-version-check --only-binary :all: --require-hashes --requirement /dev/stdin << 'X'
-py-rattler==0.28.0 --hash=sha256:4f4ab1d34d5394e7ce130a86e59009c95ace4f5757d9c3af04de1351bcea47eb
-X
-conda() { # folder, then "NAME VERSION SHA256" for each package
-  "$work/venv/bin/python" - "$@" << 'X'
-import asyncio, os, sys
-from rattler import Gateway, MatchSpec, install
-
-async def main(folder, *packages):
-    packages = [package.split() for package in packages]
-    specs = [MatchSpec(f"{name}=={version}[sha256={digest}]") for name, version, digest in packages]
-    found = await Gateway(cache_dir=folder + ".cache").query(["conda-forge"], ["linux-64"], specs, recursive=False)
-    records = [record for channel in found for record in channel]
-    missing = {name for name, *_ in packages} - {record.name.normalized for record in records}
-    if missing:
-        sys.exit(f"conda-forge has no package with this version and checksum: {' '.join(sorted(missing))}")
-    # This also compares each download with its checksum.
-    await install(records, folder, cache_dir=folder + ".cache", show_progress=False)
-
-asyncio.run(main(*sys.argv[1:]))
-# Without the usual end of Python, during which threads of py-rattler can crash.
-os._exit(0)
-X
-}
+CONDA
 conda "$work/disk/1.34.3" \
   'kubernetes-node 1.34.3 d1f62e267993e810823d9feecd9937b0295115d285a703e345630a9df4131c16' \
   'kubernetes-server 1.34.3 631a0431adb3dde7c9599b4dc0f8b8b2c53d2c7bb3b1dc558f66adef0024c907' \

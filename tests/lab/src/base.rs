@@ -171,7 +171,8 @@ impl Base {
 
     /// Adds the layer for another system. It is built from the base.
     pub fn with(mut self, system: System, say: &mut dyn FnMut(&str)) -> Result<Self> {
-        let kubernetes = KUBERNETES.replace("LOCAL_PATH_PROVISIONER", PROVISIONER.trim_end());
+        let kubernetes =
+            with_conda(KUBERNETES).replace("LOCAL_PATH_PROVISIONER", PROVISIONER.trim_end());
         let (kind, script, what) = match system {
             System::Debian12 => return Ok(self),
             System::El7 => ("el7", EL7, "the layer for nodes like CentOS 7"),
@@ -249,6 +250,38 @@ pub(crate) fn qemu(say: &mut dyn FnMut(&str)) -> Result<PathBuf> {
         bootstrap(command, "trixie", archive)
     };
     cached("qemu", "trixie", "the folder with QEMU", build, say)
+}
+
+/// The program of MinIO.
+pub(crate) fn minio() -> Result<PathBuf> {
+    let script = with_conda(include_str!("../base/minio.sh"));
+    let build = |archive: &Path| {
+        let part = part_of(archive);
+        write_archive(
+            Command::new("bash")
+                .args(["-c", &script, "minio"])
+                .arg(&part),
+            &part,
+            archive,
+        )
+    };
+    let say = &mut |line: &str| eprintln!("{line}");
+    Ok(cached(
+        "minio",
+        &digest_of(&[&script]),
+        "the folder with MinIO",
+        build,
+        say,
+    )?
+    .join("minio"))
+}
+
+fn with_conda(script: &str) -> String {
+    // Its first line is for ShellCheck.
+    let (_, conda) = include_str!("../base/conda.sh")
+        .split_once('\n')
+        .unwrap_or_default();
+    script.replace("\nCONDA\n", &format!("\n{conda}"))
 }
 
 /// Writes the archive of a system that these scripts have prepared.

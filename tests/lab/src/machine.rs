@@ -37,7 +37,7 @@ const FOR_LAB: &[&str] = &[
 const FOR_TESTS: &[&str] = &[
     "user-mode-linux", // runs nodes with their own kernel, for NFS
     "minisign",        // signs plugins
-    "restic",          // tests of the backup script
+    "restic",          // tests of the backup
     "strace",          // makes reads of e2fsck fail
     "acl",             // tests that a restore keeps ACLs
     "sudo",            // tests of logins

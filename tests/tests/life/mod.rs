@@ -17,7 +17,8 @@ const LIFE: &str = "power-loss,replace-machine,upgrade,update-systems,add-worker
     replace-disk,change-vip,restore-pvc,restore-everything";
 const REPLACEMENTS: &str = "replace-half-repaired,restore-everything,grow-storage,replace-keeping-disks,\
     replace-elsewhere,replace-moving-disks";
-const RESTORES: &str = "add-worker,restore-etcd,restore-unfinished";
+const RESTORES: &str =
+    "dump-local-volume,back-up-to-s3,back-up-to-sftp,add-worker,restore-etcd,restore-unfinished";
 const EMERGENCIES: &str = "lose-two-snapshot,lose-two,lose-two-elsewhere,add-worker,rename-host,damage-runtime,\
     damage-runtime-offline,expire-certificates,move-one,move-all";
 const STORAGE: &str = "undelete-pvcs,fill-storage,reject-peer,move-to-debian-13";

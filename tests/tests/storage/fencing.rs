@@ -243,7 +243,10 @@ impl Cluster<'_> {
 
     fn notices_a_bad_backup(&self) -> Result<()> {
         promises::add_backups(self.world, &self.checkout)?;
-        self.on_all("sed -i 's,restic .* --tag disk,tar --delete ./old/2 | &,' /usr/local/sbin/arcus-backup")?;
+        self.on_all(
+            r#"printf '#!/bin/sh\ncase $* in *--tag=disk*) tar --delete ./old/2 | /usr/bin/restic "$@" ;; *) exec /usr/bin/restic "$@" ;; esac\n' |
+            install /dev/stdin /usr/local/sbin/restic"#,
+        )?;
         let scene =
             promises::claim_returns_from_its_backup(self.world, &self.users()?, &self.checkout);
         fails_with(promises::OTHER_FILES, scene)

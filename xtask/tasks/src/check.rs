@@ -96,7 +96,8 @@ fn scripts(root: &Path) -> Result<()> {
             eprintln!("{line}")
         })?;
     }
-    let scripts = files(root, &[])?
+    // The scripts of releases never change.
+    let scripts = files(root, &[":!*/arcus-backup.sh"])?
         .into_iter()
         .filter(|path| is_script(&root.join(path)));
     let mut shellcheck = Command::new("shellcheck");

@@ -21,6 +21,7 @@ use rustix::thread::{CapabilitySet, remove_capability_from_bounding_set};
 use suite::{Machine, Needs, Suite};
 
 use crate::build::{WORKSPACE, cargo, run, target};
+use crate::simulation::{BACKUP, ENGINE, plant_bugs};
 
 /// A long test builds a third-party plugin for this target.
 const THIRD_PARTY_TARGET: &str = "wasm32-wasip2";
@@ -63,10 +64,12 @@ pub fn test(root: &Path, wanted: &Wanted, checks: bool) -> Result<()> {
         results.record("checks", 0, || crate::check::check(root));
     }
     // Last, because it changes the sources for a moment.
-    if wanted.long && wanted.words.iter().any(|word| word == parts::SIMULATION) {
-        results.record("bugs that the simulation must find", 0, || {
-            crate::simulation::plant_bugs(root)
-        });
+    for (part, subject) in [(parts::SIMULATION, &ENGINE), (parts::BACKUP_MODEL, &BACKUP)] {
+        if wanted.long && wanted.words.iter().any(|word| word == part) {
+            results.record(&format!("bugs that `{part}` must find"), 0, || {
+                plant_bugs(root, subject)
+            });
+        }
     }
     let summary = results.summary();
     eprintln!("time after the build: {} s", begun.elapsed().as_secs());

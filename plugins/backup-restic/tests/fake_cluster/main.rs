@@ -1,5 +1,5 @@
 //! Tests the plugin on the fake cluster. One program builds faster than one for each file.
 
 mod plans;
-mod retention;
-mod script;
+mod program;
+mod without_binary;

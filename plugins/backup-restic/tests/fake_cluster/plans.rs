@@ -1,14 +1,16 @@
-//! Plans and checks on several nodes, with a stand-in for the script.
+//! Plans and checks on several nodes, with a stand-in for the program.
 
 use arcus_backup_restic::Restic;
 use arcus_sdk::fake::{Fixture, Lab, Package, World};
 use arcus_sdk::prelude::*;
+use serde_json::json;
 use std::fmt::Write as _;
 
+pub const PROGRAM: &str = "/usr/local/sbin/arcus-backup";
 const WANTED: &str = "/var/lib/arcus-backup/wanted/settings";
 
 /// A stand-in for the program. The memory of the world has the repository; that of a machine, its working settings.
-fn world() -> World {
+pub fn world() -> World {
     let mut world = World::new();
     for (last, name) in (1..).zip(["k1", "k2", "w1", "w2", "w3"]) {
         world.node(name, &format!("10.0.0.{last}"), &["worker"]);
@@ -41,19 +43,28 @@ fn world() -> World {
             }
             _ => return None,
         }
+        match world.text(node, PROGRAM) {
+            Some(program) if program.starts_with("#!") => text += "program script\n",
+            Some(_) => text += "program binary\n",
+            None => {}
+        }
         Some(run.prints(text))
     });
     world
 }
 
-fn bare() -> Fixture {
-    let config = r#"{"repository": "rest:http://backup:8000/a"}"#;
+pub fn bare() -> Fixture {
+    with(r#"{"repository": "rest:http://backup:8000/a"}"#)
+}
+
+pub fn with(config: &str) -> Fixture {
     let fixture = Fixture::new(include_str!("../../manifest.toml"), config, world());
     fixture
         .secret("backup-password", "a long password")
         .provided(milestone::KUBERNETES_JOINED, &["k1", "k2"])
         .provided(milestone::STORAGE_MOUNTED, &["w1", "w2"])
         .given(|given| {
+            given.artifacts = vec!["agent-amd64".into()];
             given.offers.kubernetes = Some(KubernetesOffer {
                 nodes: vec!["k1".into(), "k2".into()],
                 kubeconfig: "/etc/kubernetes/admin.conf".into(),
@@ -68,7 +79,7 @@ fn bare() -> Fixture {
         })
 }
 
-fn applied() -> Lab<Restic> {
+pub fn applied() -> Lab<Restic> {
     let mut lab = Lab::<Restic>::new(bare());
     lab.apply();
     lab
@@ -100,7 +111,11 @@ fn a_late_backup_fails_and_an_apply_saves_one() {
 
 #[test]
 fn an_apply_connects_a_reinstalled_node_and_starts_its_timer() {
-    for (name, says) in [("run@k1", "has not opened"), ("timer@k1", "")] {
+    for (name, says) in [
+        ("run@k1", "has not opened"),
+        ("timer@k1", ""),
+        ("program@k1", "is missing"),
+    ] {
         let reinstall = |all: &mut World| *all.machine("k1") = world().at("k1").clone();
         applied().advice(name, says, reinstall).follow();
     }
@@ -199,4 +214,49 @@ fn a_reinstalled_node_gets_the_password_of_the_others_and_their_old_list_proves_
             .unwrap()
     });
     assert_eq!((new.content, new.mode), (old.content, 0o600));
+}
+
+#[test]
+fn a_claim_outside_the_storage_needs_a_dump_or_an_annotation() {
+    let volume = |name: &str, path: &str| {
+        let spec = json!({ "claimRef": { "namespace": "shop", "name": name }, "hostPath": { "path": path } });
+        json!({ "metadata": { "name": name }, "spec": spec, "status": { "phase": "Bound" } })
+    };
+    for (step, resource, key) in [
+        (
+            "the annotation `arcus/backup-dump`",
+            "v1/pods",
+            "arcus/backup-dump",
+        ),
+        (
+            "`kubectl -n shop annotate pvc db arcus/backup=false`",
+            "v1/persistentvolumeclaims",
+            "arcus/backup",
+        ),
+    ] {
+        let fixture =
+            bare().given(|it| it.requirements.shared.as_mut().unwrap().nodes = vec!["k1".into()]);
+        let mut lab = Lab::<Restic>::new(fixture.provided(milestone::STORAGE_MOUNTED, &["k1"]));
+        lab.world()
+            .simulate(|_, run| run.matches(["kubectl"]).map(|_| run.prints("ok")));
+        lab.world()
+            .put_object("v1/persistentvolumes", volume("web", "/srv/shared/web"));
+        lab.apply();
+        let object = json!({
+            "metadata": { "namespace": "shop", "name": "db", "annotations": { key: "false" } },
+            "spec": { "volumes": [{ "persistentVolumeClaim": { "claimName": "db" } }] },
+        });
+        lab.advice("coverage", "dumps them: shop/db", |it| {
+            it.put_object("v1/persistentvolumes", volume("db", "/srv/shared-not"))
+        })
+        .by_hand(step, |lab| lab.world().put_object(resource, object.clone()))
+        .follow();
+    }
+}
+
+#[test]
+fn a_port_in_the_path_of_sftp_is_named() {
+    let lab = Lab::<Restic>::new(with(r#"{"repository": "sftp:backup@nas:23/cluster"}"#));
+    let help = lab.plan().unwrap().warnings.remove(0).help.unwrap();
+    assert!(help.ends_with("`sftp-port: 23`"), "{help}");
 }

@@ -4,11 +4,13 @@ mod addresses;
 mod broken_part;
 mod deleted;
 mod diagnosis;
+mod dumps;
 mod full;
 mod maintenance;
 mod majority;
 mod pool;
 mod replace;
+mod repositories;
 mod restore;
 mod storage;
 
@@ -42,6 +44,9 @@ pub const ALL: &[Operation] = &[
     new("grow-storage", &[one_set], storage::grow),
     new("replace-disk", &[], storage::replace_disk),
     new("restore-pvc", &[], restore::pvc),
+    new("dump-local-volume", &[], dumps::of_local_volume),
+    new("back-up-to-s3", &[], repositories::s3),
+    new("back-up-to-sftp", &[], repositories::sftp),
     new("restore-etcd", &[worker], restore::etcd),
     new("restore-everything", &[], restore::everything).with_outage(),
     new(

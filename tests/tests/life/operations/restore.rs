@@ -19,6 +19,13 @@ fn save(cluster: &Cluster<'_>) -> Result<u64> {
     Ok(begun)
 }
 
+/// The id of the last backup that this command lists.
+fn last_listed(cluster: &Cluster<'_>, restore: &str) -> Result<String> {
+    let listed = cluster.arcus(&format!("{restore} --list"))?.stdout;
+    let last = listed.lines().last().and_then(|it| it.split(' ').next());
+    Ok(last.unwrap_or_default().into())
+}
+
 pub fn pvc(cluster: &Cluster<'_>) -> Result<()> {
     let saved = save(cluster)?;
     cluster.kubectl("exec disk-0 -- rm -r /data/cold /data/numbers-all")?;
@@ -26,7 +33,13 @@ pub fn pvc(cluster: &Cluster<'_>) -> Result<()> {
     cluster
         .users()?
         .until("get pods -l app=disk -o name", str::is_empty)?;
-    cluster.arcus("restore --yes --claim default/disk")?;
+    let id = last_listed(cluster, "restore --claim default/disk")?;
+    (cluster.try_arcus("restore --claim default/disk --from 0")?)
+        .code(3)?
+        .says("restore.unknown-backup")?;
+    cluster
+        .arcus(&format!("restore --yes --claim default/disk --from {id}"))?
+        .says(" MiB)")?;
     cluster.ledger.roll_back(Store::Disk, saved);
     cluster
         .kubectl("scale statefulset disk --replicas=1")
@@ -94,8 +107,10 @@ pub fn everything(cluster: &Cluster<'_>) -> Result<()> {
     cluster.kubectl(&format!("label {both} team=shop"))?;
     cluster.kubectl(&format!("cordon {third}"))?;
     let saved = save(cluster)?;
+    let restore = lose_everything(cluster, saved)?;
+    let id = last_listed(cluster, &restore)?;
     cluster
-        .arcus(&lose_everything(cluster, saved)?)?
+        .arcus(&format!("{restore} --from {id}"))?
         .says("you must load the dump")?;
     let marks = cluster.kubectl(&format!(
         "get {both} {third} -o jsonpath='{{range .items[*]}}{{.metadata.labels.team}} {{.spec.taints[*].key}};{{end}}'"

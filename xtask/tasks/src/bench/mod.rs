@@ -62,6 +62,9 @@ pub enum Bench {
         /// Number of measurements of each
         #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=20))]
         repeat: u16,
+        /// Only the table of the backups
+        #[arg(long)]
+        backups: bool,
     },
     /// Run `plan`, `apply` and `verify` with 10 and with 100 workers
     Workers(workers::Workers),
@@ -107,7 +110,7 @@ pub fn run(root: &Path, bench: &Bench) -> Result<()> {
             debug_build,
         } => failover::failover(root, *repeat, !debug_build),
         Bench::Tls { repeat } => tls::tls(root, *repeat),
-        Bench::Volumes { repeat } => volumes::volumes(root, *repeat),
+        Bench::Volumes { repeat, backups } => volumes::volumes(root, *repeat, *backups),
         Bench::Workers(options) => workers::workers(root, options),
         Bench::Plugins { debug_build } => plugins::plugins(root, !debug_build),
     }

@@ -1,5 +1,6 @@
 //! `bench volumes`: the three kinds of volume of `examples/kubernetes`, side by side. Their pods run on the same node.
 
+mod second_backup;
 mod sizes;
 
 use std::fs;
@@ -33,7 +34,7 @@ const KINDS: [(&str, &str, u16); 3] = [
 const LIMIT: Duration = Duration::from_secs(600);
 
 /// Runs the benchmark.
-pub fn volumes(root: &Path, repeat: u16) -> Result<()> {
+pub fn volumes(root: &Path, repeat: u16, only_backups: bool) -> Result<()> {
     let file = root.join("examples/kubernetes/cluster.yaml");
     let mut nodes = nodes_of(&file)?;
     nodes.push(backups::machine());
@@ -46,6 +47,10 @@ pub fn volumes(root: &Path, repeat: u16) -> Result<()> {
     backups::start_server(&world)?;
     arcus(&["apply", "--yes", "--no-verify", &backups::password(&world)?])?;
     let users = Users::on(&world, "k1")?;
+    second_backup::print(&users, root, repeat)?;
+    if only_backups {
+        return world.stop();
+    }
     sizes::print(&users, arcus)?;
     compare(&users, &root.join("tests/cases"), repeat)?;
     world.stop()

@@ -12,6 +12,24 @@ const CRATES: &[(&str, &[&str])] = &[
         &["config", "facts", "steps", "checks"],
     ),
     (
+        "plugins/backup-restic/src/",
+        &[
+            "compat paths",
+            "marks",
+            "status volumes",
+            "program",
+            "nodes tasks",
+            "claim list plan verify",
+            "restore",
+        ],
+    ),
+    (
+        "plugins/backup-restic/program/src/",
+        &[
+            "compat", "model", "settings", "run", "system", "restore", "tasks",
+        ],
+    ),
+    (
         "plugins/addons/src/",
         &["config", "facts", "steps", "checks"],
     ),

@@ -1,7 +1,8 @@
 //! The parts of the long tests. A test names its part in its `#[ignore]`.
 
-/// The part that also plants bugs in the engine.
+/// The parts that also plant bugs.
 pub const SIMULATION: &str = "simulation";
+pub const BACKUP_MODEL: &str = "backup-model";
 const WORKERS: &str = "workers";
 
 /// Name, rough minutes after the build, and content.
@@ -13,6 +14,7 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("archive", 44, "`cargo xtask dist`, and its agent"),
     ("attacks", 12, "hostile plugins, cluster files and nodes; approvals and registries"),
     ("backup", 36, "restores of whole clusters, from restic"),
+    (BACKUP_MODEL, 10, "the model test of the backup, and planted bugs"),
     ("cargo-install", 65, "`cargo install` from Git"),
     ("database", 20, "MariaDB and a grown disk return from a backup of a destroyed cluster"),
     ("disks", 28, "volumes with ext4: damage, healing, a lost storage; further addresses for Services"),
@@ -28,7 +30,7 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("life-emergencies", 85, "two of three machines lost; new addresses; certificates, containerd, host names"),
     ("life-health", 25, "faults that leave the processes running: one cause, and advice that works"),
     ("life-replacements", 45, "other kinds of new machines; a restore and growth in another order"),
-    ("life-restores", 35, "etcd beside a fence; a backup from the middle of an upgrade and a removal"),
+    ("life-restores", 50, "dumps; S3 and SFTP; etcd beside a fence; a backup from the middle of an upgrade and a removal"),
     ("life-storage", 50, "a full storage; deleted claims; a rejected peer; the move to Debian 13"),
     ("machines", 6, "firewalls, time and a reset on Debian 12; a load balancer and a proxy"),
     ("migration", 32, "from one storage to another, with kills"),
@@ -65,6 +67,11 @@ const SEEDED: &[Seeded] = &[
         part: "agent",
         package: "arcus-agent",
         seeds: "0..2000",
+    },
+    Seeded {
+        part: BACKUP_MODEL,
+        package: "arcus-backup",
+        seeds: "0..1000",
     },
     Seeded {
         part: SIMULATION,

@@ -33,10 +33,12 @@ pub struct Bindings {
 }
 
 impl Bindings {
-    /// Whether the operator has given this artifact.
+    /// Whether the operator has given this artifact, or Arcus has it.
     pub fn has_artifact(&self, name: &str) -> bool {
         let mut parts = self.bundle.iter().flat_map(|it| it.parts());
-        self.artifacts.contains_key(name) || parts.any(|it| it.name == name)
+        self.artifacts.contains_key(name)
+            || parts.any(|it| it.name == name)
+            || self.built_in.iter().any(|it| it.0 == name)
     }
 }
 

@@ -22,9 +22,6 @@ use crate::node::volumes::{folders, usage};
 
 /// Has unfinished disks, and in the shared directory also notes. Backups leave it out.
 pub const WORK: &str = ".arcus-disks";
-/// Named one by one, so that the programs of every node can check what another one has created.
-pub const FEATURES: &str = "none,has_journal,ext_attr,resize_inode,dir_index,filetype,extent,64bit,flex_bg,sparse_super,\
-    large_file,huge_file,dir_nlink,extra_isize,metadata_csum,mmp";
 
 /// A file with this name beside the volumes.
 pub fn work(shared: &Path, name: &str) -> Result<PathBuf> {
@@ -64,27 +61,7 @@ pub fn pack(folder: &Path, new: &Path, volume: &str, bytes: u64) -> Result<()> {
         places::ensure_room(new.parent().unwrap_or(new), used.min(bytes))?;
     }
     File::create(new)?.set_len(bytes.next_multiple_of(BLOCK))?;
-    // A commit needs fewer requests to GlusterFS if the journal is in the first shard. `packed_meta_blocks` would push it
-    // out, and with `sparse_super2` Linux cannot enlarge a mounted disk.
-    let journal = if bytes < 1 << 30 {
-        "location=1"
-    } else {
-        "size=24,location=1"
-    };
-    let holes = "nodiscard,lazy_itable_init=1,lazy_journal_init=1";
-    let words = [
-        "-qF",
-        "-Tdefault",
-        "-b4096",
-        "-m0",
-        "-O",
-        FEATURES,
-        "-E",
-        holes,
-        "-J",
-        journal,
-    ];
-    run("mkfs.ext4", &words, new)?;
+    run("mkfs.ext4", &arcus_backup::mkfs_options(bytes), new)?;
     let copy = || {
         let (device, _held) = Device::attach(new, Some(volume))?;
         let root = device.open_root(MountFlags::empty())?;
@@ -235,7 +212,7 @@ mod tests {
         assert!(Header::read(file.as_file()).is_err());
         run(
             "/sbin/mkfs.ext4",
-            &["-qF", "-b4096", "-O", FEATURES],
+            &["-qF", "-b4096", "-O", arcus_backup::FEATURES],
             file.path(),
         )
         .unwrap();

@@ -277,7 +277,7 @@ fn reads_that_fail_during_a_check_lose_nothing_and_are_no_damage() {
     write_rows(&files);
     File::create(&disk).unwrap().set_len(32 * MIB).unwrap();
     // Without `mmp`, to save its waits.
-    let features = image::FEATURES.trim_end_matches(",mmp");
+    let features = arcus_backup::FEATURES.trim_end_matches(",mmp");
     run(
         "mkfs.ext4",
         &[

@@ -1,0 +1,8 @@
+//! The tasks that bring data back. Files appear under their name only when they are complete.
+
+pub mod claim;
+pub mod download;
+pub mod dump;
+pub mod image;
+pub mod kubernetes;
+pub mod volumes;

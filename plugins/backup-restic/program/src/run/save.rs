@@ -1,0 +1,113 @@
+//! One run: saves what is due, and deletes what has expired.
+
+use anyhow::{Context, Error, Result, bail};
+
+use super::node::Node;
+use super::session::Session;
+use super::{locks, volumes};
+use crate::model::catalog::Catalog;
+use crate::model::retention;
+use crate::model::snapshot::{Content, Snapshot};
+
+/// Timers do not fire at the same second each time.
+const TIMER_SLACK: i64 = 300;
+
+/// Returns all errors. `is_forced`: it also saves what is not due.
+pub fn save(node: &dyn Node, is_forced: bool) -> Vec<Error> {
+    let (errors, has_made_room) = attempt(node, is_forced);
+    if has_made_room {
+        attempt(node, is_forced).0
+    } else {
+        errors
+    }
+}
+
+fn attempt(node: &dyn Node, is_forced: bool) -> (Vec<Error>, bool) {
+    let mut session = match Session::open(node) {
+        Ok(session) => session,
+        Err(error) => return (vec![error], false),
+    };
+    let settings = node.settings();
+    let is_due = |last: i64| is_forced || node.now() - last >= settings.interval - TIMER_SLACK;
+    let saved = save_files(&mut session);
+    session.note(saved);
+    if settings.saves_kubernetes
+        && !session.has_outage()
+        && is_due(session.catalog.last_of_kubernetes().map_or(0, |it| it.time))
+    {
+        node.say("saving Kubernetes");
+        let saved = session
+            .store(|| node.save_kubernetes())
+            .and_then(|()| session.confirm());
+        session.note(saved);
+    }
+    if settings.saves_volumes && !session.has_outage() {
+        let saved = volumes::save(&mut session, is_forced, &is_due);
+        session.note(saved);
+    }
+    if !session.has_begun {
+        return (session.errors, false);
+    }
+    // Also after a failure, or a full repository would stay full. Ages count from the last backup, so that is safe.
+    let (is_full, confirmed) = (session.has_outage(), session.confirm());
+    let Session {
+        catalog,
+        mut errors,
+        ..
+    } = session;
+    let expired = confirmed
+        .and_then(|()| expire(node, catalog, is_full).context("old backups are not deleted"));
+    let has_made_room = is_full && matches!(expired, Ok(1..));
+    errors.extend(expired.err());
+    (errors, has_made_room)
+}
+
+/// Each node saves its own, because only one may have them.
+pub fn save_files(session: &mut Session<'_>) -> Result<()> {
+    let node = session.node;
+    if node.has_unsaved_files(&session.catalog) {
+        session
+            .store(|| node.save_files())
+            .context("the files of the plugins are not saved")?;
+        session.confirm()?;
+    }
+    Ok(())
+}
+
+/// Returns the number of deleted snapshots.
+fn expire(node: &dyn Node, catalog: Catalog, is_full: bool) -> Result<usize> {
+    let repository = node.repository();
+    if let Some(gap) = &catalog.gap {
+        bail!("{gap}; run `arcus-backup check`");
+    }
+    let expired = retention::expired(&catalog, node.settings().policy);
+    let unused = retention::unused(&catalog, &expired, is_full);
+    if unused.is_empty() && !is_full {
+        repository.keep_reserve(true);
+        return Ok(0);
+    }
+    let guard = node.lock_for_expiry();
+    if guard.is_none() || !locks::is_idle(node)? {
+        node.say("the repository is in use, so a later run deletes the old backups");
+        return Ok(0);
+    }
+    node.say("deleting expired backups and unused data");
+    repository.keep_reserve(false);
+    // The lists go first, so that an interruption leaves none without its volumes.
+    for are_lists in [true, false] {
+        let is_next = |it: &&&Snapshot| {
+            are_lists == matches!(it.content, Content::List(_) | Content::Kubernetes { .. })
+        };
+        repository.forget(&Vec::from_iter(
+            unused.iter().filter(is_next).map(|it| &*it.id),
+        ))?;
+    }
+    let count = unused.len();
+    drop(catalog);
+    repository.catalog()?;
+    let pruned = repository
+        .prune(is_full)
+        .or_else(|_| repository.prune(true));
+    repository.keep_reserve(true);
+    pruned.map(|()| count)
+}

@@ -1,0 +1,118 @@
+//! What must hold after each step of a history.
+
+use anyhow::{Context, Result, ensure};
+
+use super::world::{Application, State, World};
+use crate::model::catalog::Catalog;
+use crate::model::{choice, report};
+
+pub fn check(world: &mut World, node: usize) -> Result<()> {
+    let catalog = world.catalog(node);
+    each_backup_can_be_restored(world, &catalog).context("restorable")?;
+    for application in world.applications.clone() {
+        // Nothing is left of such an application.
+        if !application.has_claim && application.state == State::Stopped {
+            world.listed.remove(application.name);
+            continue;
+        }
+        keeps_its_last_copy(world, &catalog, &application).context("kept")?;
+        is_saved_or_named(world, &catalog, &application).context("named")?;
+    }
+    Ok(())
+}
+
+fn each_backup_can_be_restored(world: &World, catalog: &Catalog) -> Result<()> {
+    let parts = catalog
+        .backups
+        .iter()
+        .flat_map(choice::sources)
+        .map(|it| it.id);
+    for id in parts.chain(catalog.of_kubernetes().map(|it| &*it.id)) {
+        ensure!(world.read(id).is_some(), "{id} lacks data");
+    }
+    Ok(())
+}
+
+/// What has the data of an application.
+fn subject(application: &Application) -> &str {
+    application.volume.as_deref().unwrap_or(application.name)
+}
+
+/// After a jump of the clock, nobody knows which copy is the last one.
+fn keeps_its_last_copy(
+    world: &mut World,
+    catalog: &Catalog,
+    application: &Application,
+) -> Result<()> {
+    let own = subject(application);
+    let version = |id: &str| {
+        world
+            .read(id)
+            .filter(|it| it.of == own)
+            .map(|it| it.version)
+    };
+    let newest = catalog
+        .backups
+        .iter()
+        .flat_map(choice::sources)
+        .filter_map(|it| version(it.id))
+        .max();
+    let earlier = world.listed.get(own).copied();
+    ensure!(
+        newest >= earlier || (world.has_jumped && newest.is_some()),
+        "version {earlier:?} of {own} has expired"
+    );
+    if let Some(last) = catalog
+        .last()
+        .filter(|_| !world.has_jumped && application.has_claim && newest.is_some())
+    {
+        let chosen = match &application.volume {
+            Some(path) => choice::of_claim(catalog, &last.id, path)?,
+            None => choice::dump(catalog, "shop", application.name, catalog.limit())?,
+        };
+        ensure!(
+            version(chosen.id) == newest,
+            "a restore of {own} takes {}",
+            chosen.id
+        );
+    }
+    // A dump from before the application was gone does not count.
+    let counts = earlier.is_some()
+        || catalog
+            .last()
+            .is_some_and(|it| world.runs[&it.list.full] >= application.since && !it.list.lacks_api);
+    world
+        .listed
+        .extend(newest.filter(|_| counts).map(|it| (own.into(), it)));
+    Ok(())
+}
+
+/// The plugin reports the age of the last full run, an API that has not answered, and a claim without any pod.
+fn is_saved_or_named(world: &World, catalog: &Catalog, application: &Application) -> Result<()> {
+    let Some(last) = catalog
+        .last()
+        .filter(|it| world.runs[&it.list.full] >= application.since)
+    else {
+        return Ok(());
+    };
+    let own = subject(application);
+    if application.volume.is_none() && (last.list.lacks_api || application.state == State::Stopped)
+    {
+        return Ok(());
+    }
+    let is_saved = choice::sources(last).any(|it| {
+        it.member.time >= last.list.full && world.read(it.id).is_some_and(|it| it.of == own)
+    });
+    let names = |line: &str| {
+        ["behind", "waiting"]
+            .iter()
+            .any(|it| line.starts_with(&format!("{it} {}", last.id)))
+            && line.contains(own)
+    };
+    ensure!(
+        is_saved || report::text(catalog).lines().any(names),
+        "{} silently lacks {own}",
+        last.id
+    );
+    Ok(())
+}

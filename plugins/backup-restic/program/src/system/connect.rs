@@ -1,0 +1,62 @@
+//! Tries the wanted settings, and keeps them if they open the repository.
+
+use std::fs;
+
+use anyhow::{Context, Result, bail};
+use serde::Deserialize;
+
+use super::machine::Machine;
+use super::notes::{self, WANTED, WORKING};
+use crate::run::locks::Access;
+use crate::run::node::{Outage, Repository as _};
+
+#[derive(Deserialize)]
+struct Config {
+    id: String,
+}
+
+pub fn connect(may_create: bool) -> Result<()> {
+    let Machine {
+        settings, restic, ..
+    } = Machine::open(WANTED)?;
+    let config = || restic.ask_json::<Config>(&["cat", "config"]);
+    let Config { id } = match config() {
+        Err(error) if error.to_string().contains("wrong password") => {
+            bail!("the repository has another password; give the secret backup-password of its first backup")
+        }
+        Err(error) if may_create && (!error.is::<Outage>() || error.to_string().contains("does not exist")) => {
+            restic.ask(&["init"], Access::Locked).and_then(|_| config())
+        }
+        other => other,
+    }
+    .context("cannot open the repository")?;
+
+    // Backups that exist before a node first opens this repository can be those of an earlier cluster. The plugin decides.
+    let opened = format!("{id} {}\n", settings.cluster);
+    let is_known = match notes::read("opened") {
+        Some(noted) => noted == opened,
+        // Release 3 did not note the id.
+        None => notes::lines("working/settings")
+            .contains(&format!("repository={}", settings.repository)),
+    };
+    if !restic.catalog()?.has_backups() {
+        notes::remove("earlier")?;
+    } else if !is_known {
+        notes::write("earlier", "")?;
+    }
+    if !is_known {
+        ["saved-files", "unconfirmed", "old-damage"]
+            .into_iter()
+            .try_for_each(notes::remove)?;
+    }
+    notes::write("opened", opened)?;
+    notes::remove("error")?;
+    fs::create_dir_all(WORKING)?;
+    for name in ["password", "login", "authority", "settings"] {
+        match notes::if_present(fs::read(format!("{WANTED}/{name}")))? {
+            Some(content) => notes::write(format!("{WORKING}/{name}"), content)?,
+            None => notes::remove(format!("{WORKING}/{name}"))?,
+        }
+    }
+    Ok(())
+}
