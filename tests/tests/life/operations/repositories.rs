@@ -37,13 +37,13 @@ pub fn s3(cluster: &Cluster<'_>) -> Result<()> {
     };
     apply("user: shop", "a secret key")?
         .code(1)?
-        .says("unknown authority")?;
+        .says("CA in `authority`")?;
     apply("user: other, authority: s3.pem", "a secret key")?
         .code(1)?
-        .says("Access Key Id")?;
+        .says("check `user`")?;
     apply("user: shop, authority: s3.pem", "a wrong key")?
         .code(1)?
-        .says("signature")?;
+        .says("the secret `repository-password`")?;
     apply("user: shop, authority: s3.pem", "a secret key")?.code(0)?;
     use_and_leave(cluster, "minio")
 }

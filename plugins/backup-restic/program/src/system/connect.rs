@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Error, Result, anyhow, bail};
 use serde::Deserialize;
 
 use super::machine::Machine;
@@ -29,7 +29,7 @@ pub fn connect(may_create: bool) -> Result<()> {
         }
         other => other,
     }
-    .context("cannot open the repository")?;
+    .map_err(with_advice)?;
 
     // Backups that exist before a node first opens this repository can be those of an earlier cluster. The plugin decides.
     let opened = format!("{id} {}\n", settings.cluster);
@@ -59,4 +59,20 @@ pub fn connect(may_create: bool) -> Result<()> {
         }
     }
     Ok(())
+}
+
+fn with_advice(error: Error) -> Error {
+    let said = format!("{error:#}");
+    let has = |words: &[&str]| words.iter().any(|it| said.to_lowercase().contains(it));
+    let advice = if has(&["unknown authority"]) {
+        "name the PEM file of the server's CA in `authority`"
+    } else if has(&["access denied", "access key", "signature", "unauthorized"]) {
+        "check `user` and the secret `repository-password`"
+    } else {
+        "check `repository`, and that this node reaches it"
+    };
+    anyhow!(
+        "cannot open the repository: {}; {advice}",
+        said.trim_end_matches('.')
+    )
 }

@@ -372,13 +372,19 @@ impl Repository for Restic {
         if notes::read("old-damage").is_some() {
             return Ok(false);
         }
-        let ended = self
-            .start(&mut self.reading(&["check"], Access::Unlocked))?
-            .wait()?;
-        if !ended
-            .messages()
-            .any(|it| it.contains("repository contains errors"))
-        {
+        // After a missing pack, restic would try to read it for minutes.
+        let is_damage = |it: &str| {
+            it.contains("repository contains errors")
+                || (it.starts_with("pack ") && it.ends_with("does not exist"))
+        };
+        let mut command = self.reading(&["check"], Access::Unlocked);
+        let ended = Process::watching(
+            &mut command,
+            Limit::Idle(self.settings.patience),
+            Some(Box::new(is_damage)),
+        )?
+        .wait()?;
+        if !ended.messages().any(|it| is_damage(&it)) {
             return check(&ended).map(|()| false);
         }
         Ok(true)
