@@ -111,7 +111,9 @@ pub fn split_file(cluster: &Cluster<'_>) -> Result<()> {
     // Only now, or the healer would take the first blame as the truth.
     on_planes(
         cluster,
-        &format!("cd /data/brick/.glusterfs/indices/xattrop && ln -f xattrop-* {id}"),
+        &format!(
+            "cd /data/brick/.glusterfs/indices/xattrop && touch xattrop-{id} && ln -f xattrop-{id} {id}"
+        ),
     )?;
     let says = "/it's split in the volume data cannot be read";
     let health = until(cluster, HEALTH, says)?.code(6)?;
