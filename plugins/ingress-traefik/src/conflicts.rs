@@ -21,9 +21,15 @@ survey! {
     }
 }
 
+impl Facts {
+    pub fn is_installed(&self) -> bool {
+        self.classes.iter().any(is_own)
+    }
+}
+
 /// All conflicts, as far as the nodes answer.
 pub fn find(cluster: &Cluster<Config>, seen: &Facts, plan: &mut Plan) -> Vec<Problem> {
-    let is_installed = seen.classes.iter().any(is_own);
+    let is_installed = seen.is_installed();
     let mut found = Vec::new();
     for class in seen.classes.iter().filter(|it| !is_own(it)) {
         match (class.name.as_str(), class.default == "true") {

@@ -53,7 +53,10 @@ impl Plugin for Traefik {
         let checked = conflicts::check_protection(cluster, leader, &seen, plan)?;
         let applied = addon
             .apply(cluster, (OBJECTS, text), &[], &folder, plan)
-            .title("run Traefik on the gateways")
+            .title(match seen.is_installed() {
+                true => "update Traefik (new settings restart it on one gateway at a time)",
+                false => "run Traefik on the gateways",
+            })
             .after(&checked);
         for node in gateways(cluster) {
             let rollout = probe::get::<Rollout>("traefik").namespace(NAMESPACE);

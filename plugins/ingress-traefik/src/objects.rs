@@ -8,7 +8,7 @@ use arcus_sdk::quoted;
 
 const OBJECTS: &str = include_str!("objects.yaml");
 
-const ARGUMENTS: [&str; 16] = [
+const ARGUMENTS: [&str; 17] = [
     "--entryPoints.web.address=:80",
     "--entryPoints.web.asDefault=true",
     "--entryPoints.web.http.middlewares=retry@file",
@@ -21,6 +21,8 @@ const ARGUMENTS: [&str; 16] = [
     "--entryPoints.websecure.transport.lifeCycle.requestAcceptGraceTimeout=10s",
     "--providers.file.filename=/settings/retry.yaml",
     "--providers.kubernetesIngress=true",
+    // Otherwise a Service without a ready pod loses its route, and another application can get its requests.
+    "--providers.kubernetesIngress.allowEmptyServices=true",
     "--providers.providersThrottleDuration=500ms",
     // A request can get the pod of a lost node several times in a row, so each try is short. An idle connection to that
     // pod would swallow a request, so none stays long.

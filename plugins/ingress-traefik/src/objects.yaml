@@ -37,12 +37,15 @@ apiVersion: v1
 kind: ConfigMap
 metadata: { name: traefik, namespace: arcus-ingress }
 data:
-  # Traefik repeats only requests that it could not send, so none arrives twice.
+  # Traefik repeats only requests that it could not send, so none arrives twice. A pod whose listen queue is full
+  # gets 30 s in all, as with Traefik's default.
   retry.yaml: |
     http:
       middlewares:
         retry:
-          retry: { attempts: 20 }
+          retry: { attempts: 300 }
+        https:
+          redirectScheme: { scheme: https, permanent: true }
 ---
 apiVersion: apps/v1
 kind: DaemonSet

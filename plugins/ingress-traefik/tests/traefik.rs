@@ -460,3 +460,12 @@ fn verify_names_each_bad_certificate_among_hundreds() {
     ];
     assert_eq!(says(), expected.join("; "));
 }
+
+#[test]
+fn the_plan_names_the_restart_of_a_running_traefik() {
+    let lab = Lab::<Traefik>::new(bare());
+    let names_it = || lab.step("apply:k1").title.contains("restart");
+    assert!(!names_it());
+    add_class(&mut lab.world(), "traefik", true);
+    assert!(names_it());
+}
