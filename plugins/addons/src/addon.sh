@@ -2,7 +2,8 @@
 # Written by Arcus. Runs Helm for one add-on. The plugin decides what to do, from the output of `state`.
 #   addon state   ADDON                            the digest of its files, its release, and the objects in Kubernetes
 #   addon state   ADDON MODE REVISION              the same for that revision, and what the files would make of it
-#   addon install ADDON MODE REVISION [OBJECT]...  REVISION must be the last one. Deletes each /KIND/NAMESPACE/NAME first.
+#   addon install ADDON MODE REVISION WAIT MINUTES [OBJECT]...
+#                                                  REVISION must be the last one. Deletes each /KIND/NAMESPACE/NAME first.
 # ADDON is NAME NAMESPACE FILE KUBECONFIG COUNT. The folder NAME has FILE, and COUNT files of values. MODE: install or upgrade.
 # Every query must use `state`: a node can still have the script of release 4, which installs for any other word.
 set -eu
@@ -90,11 +91,18 @@ describe_chart() {
 find_chart() {
   chart=$file
   [ "$file" = manifest.yaml ] || return 0
-  chart=$work/chart
-  mkdir -p "$chart/templates"
-  cp manifest.yaml "$chart"
+  # Helm stores its output with gzip and base64 in a Secret of 1 MiB, after it has escaped it for JSON.
+  packed=$(($(sed 's/["\\]/\\&/g; s/$/\\n/' manifest.yaml | tr -d '\n' | gzip -9 | wc -c) / 1024))
+  [ "$packed" -le 750 ] ||
+    { echo "Error: the manifest has $packed KiB after compression, and Helm can store 750; split it into several add-ons" >&2 && exit 1; }
+  # It also stores the files of a chart, but not those of a subchart. It reads none above 5 MiB.
+  chart=$work/chart inner=$work/chart/charts/objects
+  mkdir -p "$inner/templates"
+  split -b 4000000 manifest.yaml "$inner/part-"
   printf 'apiVersion: v2\nname: manifest\nversion: 1.0.0\n' >"$chart/Chart.yaml"
-  echo '{{ .Files.Get "manifest.yaml" }}' >"$chart/templates/objects.yaml"
+  printf 'apiVersion: v2\nname: objects\nversion: 1.0.0\n' >"$inner/Chart.yaml"
+  for part in "$inner"/part-*; do printf '{{ .Files.Get "%s" }}' "${part##*/}"; done >"$inner/templates/objects.yaml"
+  echo >>"$inner/templates/objects.yaml"
 }
 
 # Sets `definitions` to the CRDs that are missing or belong to this add-on. Like Helm, it ignores disabled subcharts, leaves
@@ -206,9 +214,14 @@ install() {
   esac
   # A later revision inherits the labels, so they name their own revision.
   with_values "$top/helm" "$mode" "$name" "$chart" "$@" --skip-crds --server-side=true --force-conflicts \
-    --labels "arcus=$digest-$((last + 1)),arcus-$mode=$((last + 1))" --hide-notes --wait --timeout 10m 2>"$work/said" && status=0 || status=1
+    --labels "arcus=$digest-$((last + 1)),arcus-$mode=$((last + 1))" --hide-notes --wait="$wait" --timeout "${minutes}m" 2>"$work/said" && status=0 || status=1
   without_secrets <"$work/said" >&2
-  [ "$status" = 0 ] || { print_hook_logs && exit 1; }
+  [ "$status" != 0 ] || return 0
+  print_hook_logs
+  if grep -qE 'deadline exceeded|timed out' "$work/said"; then
+    echo "if it needs more than $minutes min, raise \`wait-minutes\`; if its pods wait for a hook, write \`wait: hooks\`" >&2
+  fi
+  exit 1
 }
 
 values=$(with_secrets values.yaml)
@@ -224,7 +237,8 @@ case $task in
     state
     ;;
   install)
-    shift 8
+    wait=$9 minutes=${10}
+    shift 10
     write_context
     install "$@"
     ;;

@@ -59,7 +59,10 @@ fn world() -> World {
                 "deployed",
                 &format!("{digest}-{number}"),
             );
-            world.memory.insert("run".into(), rest.join(" "));
+            world
+                .memory
+                .insert("run".into(), [&rest[..2], &rest[4..]].concat().join(" "));
+            world.memory.insert("wait".into(), rest[2..4].join(" "));
             world.memory.remove("state");
         }
         let more = |key: &str| world.memory.get(key).cloned().unwrap_or_default();
@@ -294,6 +297,7 @@ fn each_unfinished_release_recovers_and_those_of_others_need_consent() {
         );
         lab.apply();
         assert_eq!(lab.world().memory["run"], run, "{statuses:?}");
+        assert_eq!(lab.world().memory["wait"], "watcher 10");
     }
 }
 

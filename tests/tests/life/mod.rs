@@ -14,7 +14,7 @@ use cluster::Cluster;
 use operations::Operation;
 
 const LIFE: &str = "power-loss,replace-machine,upgrade,update-systems,add-worker,remove-worker,grow-storage,\
-    replace-disk,change-vip,restore-pvc,restore-everything";
+    replace-disk,change-vip,serve-paths,install-late-hook,restore-pvc,restore-everything";
 const REPLACEMENTS: &str = "replace-half-repaired,restore-everything,grow-storage,replace-keeping-disks,\
     replace-elsewhere,replace-moving-disks";
 const RESTORES: &str =
@@ -22,6 +22,7 @@ const RESTORES: &str =
 const EMERGENCIES: &str = "lose-two-snapshot,lose-two,lose-two-elsewhere,add-worker,rename-host,damage-runtime,\
     damage-runtime-offline,expire-certificates,move-one,move-all";
 const STORAGE: &str = "undelete-pvcs,fill-storage,reject-peer,move-to-debian-13";
+const REAL: &str = "install-real-crds";
 const HEALTH: &str = "stay-healthy,hide-bricks,stop-brick,split-file,use-up-inodes,stop-schedulers,\
     change-name-server,leave-objects,fill-root-disk";
 
@@ -62,9 +63,25 @@ fn each_fault_is_named_with_advice_that_works() -> Result<()> {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long real-charts"]
+fn the_crds_of_prometheus_operator_are_installed_as_a_manifest() -> Result<()> {
+    live(REAL)
+}
+
+#[test]
 fn each_operation_is_in_a_part_and_in_the_guide() -> Result<()> {
-    let used =
-        operations::named(&[LIFE, REPLACEMENTS, RESTORES, EMERGENCIES, STORAGE, HEALTH].join(","))?;
+    let used = operations::named(
+        &[
+            LIFE,
+            REPLACEMENTS,
+            RESTORES,
+            EMERGENCIES,
+            STORAGE,
+            HEALTH,
+            REAL,
+        ]
+        .join(","),
+    )?;
     for Operation { name, .. } in operations::ALL {
         assert!(used.iter().any(|it| it.name == *name), "{name}");
         assert!(

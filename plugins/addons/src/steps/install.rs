@@ -2,7 +2,7 @@
 
 use super::change::Change;
 use super::files::{self, Copied};
-use crate::config::{Config, Entry, PROGRAM};
+use crate::config::{Config, Entry, EntryWait, PROGRAM};
 use crate::facts::history::{History, Mode};
 use crate::facts::{self, state::State};
 use arcus_kubernetes::helm::{self, Revision};
@@ -10,8 +10,8 @@ use arcus_kubernetes::{addon::Addon, layout};
 use arcus_sdk::contract::facts::Probe;
 use arcus_sdk::prelude::*;
 
-/// Time limit of an installation in seconds. Helm waits ten minutes for its pods, and as long for each hook.
-const INSTALL_S: u32 = 2400;
+/// Helm can use its time limit once for the objects, and once for each hook.
+const WAITS: u32 = 4;
 const SAME: Observed<FileMatch> = Known(FileMatch::Same);
 
 probes! {
@@ -164,10 +164,16 @@ fn install(
         let mut argv = vec![PROGRAM.to_owned(), "install".into()];
         argv.extend(facts::arguments(addon, entry));
         argv.extend([mode.as_str().into(), last.to_string()]);
+        let strategy = match entry.wait {
+            EntryWait::All => "watcher",
+            EntryWait::Workloads => "legacy",
+            EntryWait::Hooks => "hookOnly",
+        };
+        argv.extend([strategy.into(), entry.wait_minutes.to_string()]);
         argv.extend(change.leftovers.clone());
         plan.job("install", leader, argv)
             .until(requests, "Helm has installed it, and its objects exist", 30)
-            .timeout_s(INSTALL_S)
+            .timeout_s(WAITS * 60 * entry.wait_minutes)
     } else {
         plan.deferred(
             "install",

@@ -1,11 +1,13 @@
 //! What happens to a cluster, and what its operator then types. Each operation begins and ends with a healthy cluster.
 
+mod addons;
 mod addresses;
 mod broken_part;
 mod deleted;
 mod diagnosis;
 mod dumps;
 mod full;
+mod ingress;
 mod maintenance;
 mod majority;
 mod pool;
@@ -41,6 +43,9 @@ pub const ALL: &[Operation] = &[
     new("add-worker", &[no_worker, spare], maintenance::add_worker),
     new("remove-worker", &[worker], maintenance::remove_worker),
     new("change-vip", &[], maintenance::change_vip),
+    new("serve-paths", &[], ingress::serve),
+    new("install-late-hook", &[], addons::with_late_hook),
+    new("install-real-crds", &[], addons::with_real_definitions),
     new("grow-storage", &[one_set], storage::grow),
     new("replace-disk", &[], storage::replace_disk),
     new("restore-pvc", &[], restore::pvc),

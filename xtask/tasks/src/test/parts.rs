@@ -44,7 +44,7 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("rainbond-6", 22, "its administrator and registry, the loss of a machine"),
     ("rainbond-backup", 30, "a cluster with Rainbond returns from its backup"),
     ("real-backup", 37, "the same with the real Rainbond and etcd 3.6"),
-    ("real-charts", 3, "three public charts, compared with plain Helm"),
+    ("real-charts", 12, "three public charts, compared with plain Helm; large CRDs"),
     ("real-networks", 33, "the real Calico, a reset, and the real flannel"),
     ("real-policies", 5, "the real kube-router against a model"),
     ("real-rainbond", 25, "the real Rainbond: closed, an application, three power losses"),
