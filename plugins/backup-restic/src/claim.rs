@@ -1,8 +1,9 @@
 //! Restores the files of one claim in a running cluster.
 
+use crate::config::Config;
 use crate::status::{self, Kind, Status};
 use crate::volumes::{self, Volume, parts, without_id};
-use crate::{Config, marks, tasks};
+use crate::{marks, tasks};
 use arcus_sdk::contract::text;
 use arcus_sdk::{claims, prelude::*};
 

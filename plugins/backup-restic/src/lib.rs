@@ -2,10 +2,10 @@
 
 mod claim;
 mod compat;
+mod config;
 mod list;
 mod marks;
 mod nodes;
-mod paths;
 mod plan;
 mod program;
 #[cfg(test)]
@@ -17,16 +17,9 @@ mod verify;
 mod volumes;
 
 use arcus_sdk::prelude::*;
+use config::Config;
 use nodes::{Leftovers, Savers};
 use status::Kind;
-
-/// Time limit in seconds for a backup or a restore.
-const TRANSFER_S: u32 = 24 * 3600;
-
-const EARLIER: &str = "the repository has the backups of an earlier cluster; to get its data, run `arcus reset` and `arcus restore`; to let new backups replace them, run `arcus apply --accept adopt:backups`";
-
-// Defines `Config` from the schema in manifest.toml.
-arcus_sdk::settings!();
 
 /// The plugin.
 pub struct Restic;

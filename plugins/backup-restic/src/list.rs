@@ -1,6 +1,6 @@
 //! The lines of `arcus restore --list`.
 
-use crate::Config;
+use crate::config::Config;
 use crate::nodes::Savers;
 use crate::status::{self, Backup, Installed, Kind, Status};
 use crate::tasks::CHOICE;

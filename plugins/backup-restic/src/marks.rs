@@ -62,7 +62,7 @@ pub fn finding(all: &[Marked<'_>]) -> Finding {
         texts.push(format!(
             "and {} more, which `grep ^marked {}/catalog` lists on a node that saves volumes",
             all.len() - SHOWN,
-            crate::paths::NOTES
+            crate::config::NOTES
         ));
     }
     warned(texts.join("; "))

@@ -1,8 +1,8 @@
 //! The nodes that save backups, and their files.
 
-use crate::paths::{FOLDER, PROGRAM, WANTED};
+use crate::config::{Config, FOLDER, PROGRAM, WANTED};
 use crate::status::{Installed, Kind};
-use crate::{Config, program, volumes};
+use crate::{program, volumes};
 use arcus_sdk::FileSpec;
 use arcus_sdk::copies::{self, Kept};
 use arcus_sdk::prelude::*;

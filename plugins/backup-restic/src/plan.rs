@@ -1,9 +1,9 @@
 //! Installs restic, opens the repository, saves the first backups and starts the timers.
 
+use crate::config::{Config, EARLIER, PROGRAM, TRANSFER_S};
 use crate::nodes::{Leftovers, Savers, Written};
-use crate::paths::PROGRAM;
+use crate::program;
 use crate::status::{self, Kind, Status};
-use crate::{Config, EARLIER, TRANSFER_S, program};
 use arcus_sdk::prelude::*;
 
 survey! {

@@ -1,8 +1,8 @@
 //! Chooses the program of each node. Arcus can lack the binary, as after `cargo install` on a Mac.
 
-use crate::paths::PROGRAM;
+use crate::compat;
+use crate::config::{Config, PROGRAM};
 use crate::status::{Installed, Status};
-use crate::{Config, compat};
 use arcus_sdk::prelude::*;
 use arcus_sdk::{FileSpec, Finding};
 

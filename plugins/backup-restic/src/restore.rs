@@ -1,10 +1,10 @@
 //! The stages of `arcus restore`.
 
+use crate::config::{Config, PROGRAM, TRANSFER_S};
 use crate::nodes::Savers;
-use crate::paths::PROGRAM;
 use crate::status::{Backup, Kind, Status};
 use crate::tasks::{last, run, warn_of_dump, warn_of_older};
-use crate::{Config, TRANSFER_S, claim, marks, program};
+use crate::{claim, marks, program};
 use arcus_sdk::backup::RESTORING;
 use arcus_sdk::contract::text::size;
 use arcus_sdk::prelude::*;

@@ -1,6 +1,6 @@
 //! What a node knows about the backups: the output of the query `status`.
 
-use crate::Config;
+use crate::config::Config;
 use crate::marks::Marked;
 use arcus_sdk::prelude::*;
 

@@ -1,7 +1,6 @@
 //! What the restores of a claim and of the cluster share.
 
-use crate::TRANSFER_S;
-use crate::paths::{NOTES, PROGRAM};
+use crate::config::{NOTES, PROGRAM, TRANSFER_S};
 use crate::status::{Backup, Kind, Status};
 use arcus_sdk::prelude::*;
 

@@ -1,9 +1,10 @@
 //! Reports the age of the last backups, and whether the next ones will be saved.
 
+use crate::config::Config;
 use crate::nodes::Savers;
 use crate::status::{self, Backup, Kind, Last, Status};
 use crate::volumes::Coverage;
-use crate::{Config, marks, program};
+use crate::{marks, program};
 use arcus_sdk::prelude::*;
 use arcus_sdk::{Finding, timer::Installed};
 
@@ -111,7 +112,7 @@ fn check_run(node: &Node, status: &Observed<Status>, checks: &mut Checks) {
                     .help("run `arcus apply`")
             }
             _ if status.is_earlier() => {
-                let (fact, next_step) = crate::EARLIER.split_once("; ").unwrap_or_default();
+                let (fact, next_step) = crate::config::EARLIER.split_once("; ").unwrap_or_default();
                 failed(fact).help(next_step)
             }
             Some(error) => warned(error),

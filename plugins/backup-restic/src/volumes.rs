@@ -1,6 +1,6 @@
 //! Where the volumes of claims are, and which claims a backup lacks.
 
-use crate::Config;
+use crate::config::Config;
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeSet;

@@ -14,19 +14,25 @@ const CRATES: &[(&str, &[&str])] = &[
     (
         "plugins/backup-restic/src/",
         &[
-            "compat paths",
+            "compat config",
             "marks",
             "status volumes",
             "program",
             "nodes tasks",
-            "claim list plan verify",
+            "claim list plan released verify",
             "restore",
         ],
     ),
     (
         "plugins/backup-restic/program/src/",
         &[
-            "compat", "model", "settings", "run", "system", "restore", "tasks",
+            "compat",
+            "model",
+            "settings",
+            "run",
+            "system",
+            "restore",
+            "simulation tasks",
         ],
     ),
     (

@@ -38,7 +38,7 @@ pub fn copies_of_claim<'a>(catalog: &'a Catalog, path: &str) -> Vec<Source<'a>> 
     own.filter(|it| seen.insert(it.id)).collect()
 }
 
-/// What the volume gets. `id`: that of a backup, or of one of [`copies_of_claim`].
+/// The snapshot for this volume. `id`: that of a backup, or of one of [`copies_of_claim`].
 /// If the backup has no volume of this claim, the result is the rest of the shared directory, which can have it.
 pub fn of_claim<'a>(catalog: &'a Catalog, id: &str, path: &str) -> Result<Source<'a>> {
     let Some(backup) = catalog.backup(id) else {
