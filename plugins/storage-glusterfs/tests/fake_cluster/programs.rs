@@ -238,6 +238,27 @@ fn others(world: &mut World, run: &Invocation) -> Option<Output> {
             let counts = world.at(node).memory.get("inodes");
             return Some(run.prints(counts.map_or("1000 900\n", String::as_str)));
         }
+        ["sh"] if run.stdin.starts_with(b"# bricks") => {
+            let name = str::from_utf8(&run.stdin).ok()?.split('\'').nth(1)?;
+            let words = [
+                "gluster",
+                "--log-file=/dev/null",
+                "--mode=script",
+                "--timeout=20",
+                "volume",
+                "status",
+                name,
+                "--xml",
+            ];
+            let argv = words.map(String::from).into();
+            return gluster(
+                world,
+                &Invocation {
+                    argv,
+                    ..run.clone()
+                },
+            );
+        }
         ["sh"] if run.stdin.starts_with(b"# links") => return Some(links(world, run)),
         ["sh"] if run.stdin.starts_with(b"# room") => return Some(run.prints(room(world, run)?)),
         ["sh"] if run.stdin.starts_with(b"# description") => {

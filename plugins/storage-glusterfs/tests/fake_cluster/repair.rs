@@ -162,3 +162,19 @@ fn both_volumes_return_also_after_an_interruption() {
         assert_healthy(&mut lab);
     }
 }
+
+#[test]
+fn the_query_for_the_bricks_asks_again_if_a_peer_has_just_gone() {
+    for (answers, printed) in [
+        ("Locking failed on k2\nonline", "online\n"),
+        ("stopped\nonline", "stopped\n"),
+    ] {
+        let query = include_str!("../../src/facts/bricks.sh");
+        let script =
+            format!("gluster() {{ read -r line; echo $line; }}; echo \"$0\" | (\n{query})");
+        let output = std::process::Command::new("sh")
+            .args(["-c", &script, answers])
+            .output();
+        assert_eq!(output.unwrap().stdout, printed.as_bytes());
+    }
+}
