@@ -188,9 +188,15 @@ impl Ended {
     /// The message that says best why it has failed.
     pub fn reason(&self) -> String {
         let error = self.messages().find(|it| {
-            ["Fatal", "error", "unable to", "subprocess"]
-                .iter()
-                .any(|start| it.starts_with(start))
+            [
+                "Fatal",
+                "error",
+                "ignoring error",
+                "unable to",
+                "subprocess",
+            ]
+            .iter()
+            .any(|start| it.starts_with(start))
         });
         match (self.end, error.or_else(|| self.messages().last())) {
             (End::TimedOut, _) => format!("{} has not ended in time", self.name),

@@ -53,7 +53,7 @@ fn the_lock_of_a_dead_node_delays_only_the_expiry_and_only_for_some_hours() {
 fn a_restore_works_without_a_lock_if_it_cannot_have_one() {
     for event in [
         "mount -o remount,ro,bind /srv/nas",
-        "mount -o remount,size=20M /srv/nas; ! yes >/srv/nas/filler",
+        "mount --options-mode ignore -o remount,size=20M /srv/nas; ! yes >/srv/nas/filler",
         "",
     ] {
         let mut cluster = TestCluster::saved(&FILES);
@@ -120,7 +120,7 @@ fn a_full_repository_gets_room_when_its_backups_expire() {
         cluster.set("keep-at-least=7");
         cluster.sh(&format!(
             "arcus-backup now; {} | tail -c 10M >{rows}; cd /srv/nas; if {is_server}; then rm backups/arcus-reserve; mkdir backups/arcus-reserve; fi
-             mount -o remount,size=40M .; ! yes >filler; {fill}",
+             mount --options-mode ignore -o remount,size=40M .; ! yes >filler; {fill}",
             noise("30M")
         ));
         assert!(!cluster.save_now());
@@ -147,7 +147,7 @@ fn nothing_expires_while_a_snapshot_cannot_be_read() {
 #[ignore = "needs restic: cargo xtask test --long backup"]
 fn a_volume_that_does_not_fit_lets_the_others_go_first() {
     let cluster = TestCluster::saved(&FILES);
-    cluster.sh(&format!("mount -o remount,size=10M /srv/nas; cd /srv/shared/claims; mkdir large; {} >large/a; sleep 1", noise("4M")));
+    cluster.sh(&format!("mount --options-mode ignore -o remount,size=10M /srv/nas; cd /srv/shared/claims; mkdir large; {} >large/a; sleep 1", noise("4M")));
     assert!(!cluster.save_now() && !cluster.run_timer());
     assert_eq!(cluster.count("path=claims/shop_db_1"), 2);
 }
