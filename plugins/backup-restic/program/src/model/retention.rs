@@ -41,6 +41,16 @@ pub fn expired(catalog: &Catalog, policy: Policy) -> Ids<'_> {
     expired
 }
 
+/// For each volume and dump, the last finished backup that has a copy of it.
+pub fn with_last_copies(catalog: &Catalog) -> Ids<'_> {
+    let mut last = BTreeMap::new();
+    for backup in catalog.backups.iter().filter(|it| it.list.is_finished) {
+        let saved = backup.list.members.iter().filter(|it| it.id.is_some());
+        last.extend(saved.map(|it| (&it.path, &*backup.id)));
+    }
+    last.into_values().collect()
+}
+
 /// The snapshots that can go. `is_full`: young ones go with their lists, too.
 pub fn unused<'a>(catalog: &'a Catalog, expired: &Ids<'_>, is_full: bool) -> Vec<&'a Snapshot> {
     let (mut needed, mut listed) = (last_unmarked(catalog, expired), Ids::new());

@@ -53,10 +53,12 @@ fn attempt(node: &dyn Node, is_forced: bool) -> (Vec<Error>, bool) {
     let Session {
         catalog,
         mut errors,
+        has_listed,
         ..
     } = session;
-    let expired = confirmed
-        .and_then(|()| expire(node, catalog, is_full).context("old backups are not deleted"));
+    let expired = confirmed.and_then(|()| {
+        expire(node, catalog, is_full, has_listed).context("old backups are not deleted")
+    });
     let has_made_room = is_full && matches!(expired, Ok(1..));
     errors.extend(expired.err());
     (errors, has_made_room)
@@ -75,12 +77,16 @@ pub fn save_files(session: &mut Session<'_>) -> Result<()> {
 }
 
 /// Returns the number of deleted snapshots.
-fn expire(node: &dyn Node, catalog: Catalog, is_full: bool) -> Result<usize> {
+fn expire(node: &dyn Node, catalog: Catalog, is_full: bool, has_listed: bool) -> Result<usize> {
     let repository = node.repository();
     if let Some(gap) = &catalog.gap {
         bail!("{gap}; run `arcus-backup check`");
     }
-    let expired = retention::expired(&catalog, node.settings().policy);
+    let mut expired = retention::expired(&catalog, node.settings().policy);
+    // After a jump of a clock, an "old" backup can have the only copy of a new volume. A new list takes that over.
+    if !has_listed && !is_full {
+        expired = &expired - &retention::with_last_copies(&catalog);
+    }
     let unused = retention::unused(&catalog, &expired, is_full);
     if unused.is_empty() && !is_full {
         repository.keep_reserve(true);

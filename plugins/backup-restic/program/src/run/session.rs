@@ -21,6 +21,8 @@ pub struct Session<'a> {
     pub errors: Vec<Error>,
     /// It has tried to store something.
     pub has_begun: bool,
+    /// It has stored a finished list of the volumes.
+    pub has_listed: bool,
     needs_check: bool,
 }
 
@@ -34,6 +36,7 @@ impl<'a> Session<'a> {
             catalog: node.repository().catalog()?,
             errors: Vec::new(),
             has_begun: false,
+            has_listed: false,
             needs_check: false,
         })
     }
@@ -67,6 +70,11 @@ impl<'a> Session<'a> {
 
     /// Reads the snapshots again. If a prune can have run beside this node, it also checks that the new ones have their data.
     pub fn confirm(&mut self) -> Result<()> {
+        self.confirm_with(|_| true)
+    }
+
+    /// `has_own`: whether the new snapshots still exist. A node whose clock is ahead can have expired some.
+    pub fn confirm_with(&mut self, has_own: impl Fn(&Catalog) -> bool) -> Result<()> {
         let repository = self.node.repository();
         // Only one catalog is in memory at a time.
         let old = std::mem::replace(&mut self.catalog, Catalog::new(Vec::new(), 0));
@@ -75,7 +83,8 @@ impl<'a> Session<'a> {
             .catalog()
             .inspect_err(|_| self.needs_check = true)
             .map_err(|it| Outage(format!("{it:#}")))?;
-        self.needs_check |= known.iter().any(|it| self.catalog.get(it).is_none());
+        self.needs_check |=
+            !has_own(&self.catalog) || known.iter().any(|it| self.catalog.get(it).is_none());
         let was_damaged = self.needs_check && check_and_repair(self.node)?;
         self.needs_check = false;
         self.node.note_unconfirmed(None)?;

@@ -208,11 +208,8 @@ impl Run<'_> {
         Ok((has_hook, mark))
     }
 
-    fn write_list(&self, session: &mut Session<'_>, is_finished: bool) -> Result<()> {
-        if session.has_begun {
-            session.confirm()?;
-        }
-        let saved = Vec::from_iter(session.catalog.snapshots.iter().filter_map(|it| {
+    fn saved_in(&self, catalog: &Catalog) -> Vec<Member> {
+        Vec::from_iter(catalog.snapshots.iter().filter_map(|it| {
             let Content::Part(part) = &it.content else {
                 return None;
             };
@@ -224,7 +221,14 @@ impl Run<'_> {
                 is_in_whole: false,
                 facts: facts.clone(),
             })
-        }));
+        }))
+    }
+
+    fn write_list(&self, session: &mut Session<'_>, is_finished: bool) -> Result<()> {
+        if session.has_begun {
+            session.confirm_with(|it| self.saved_in(it).len() == self.saved.len())?;
+        }
+        let saved = self.saved_in(&session.catalog);
         ensure!(
             saved.len() == self.saved.len(),
             "another node has deleted snapshots of this run; check the clocks of all nodes"
@@ -259,6 +263,8 @@ impl Run<'_> {
         {
             return Ok(());
         }
-        session.store(|| self.node.repository().store_list(&list))
+        session.store(|| self.node.repository().store_list(&list))?;
+        session.has_listed = is_finished;
+        Ok(())
     }
 }

@@ -15,12 +15,17 @@ fn seeds(count: u64) -> std::ops::Range<u64> {
     first.parse().unwrap()..end.parse().unwrap()
 }
 
+fn must_pass(world: &std::cell::RefCell<world::World>, seed: u64, result: anyhow::Result<()>) {
+    if let Err(error) = result {
+        panic!("{}\nseed {seed}: {error:#}", world.borrow().log.join("\n"));
+    }
+}
+
 #[test]
 fn no_history_breaks_a_rule() {
-    for seed in seeds(60) {
+    // In these, a wrong clock makes a node expire a last copy, or the snapshots of a running backup.
+    for seed in seeds(60).chain([257, 275, 447]) {
         let world = world::World::new(seed);
-        if let Err(error) = scenario::play(&world) {
-            panic!("{}\nseed {seed}: {error:#}", world.borrow().log.join("\n"));
-        }
+        must_pass(&world, seed, scenario::play(&world));
     }
 }

@@ -103,11 +103,13 @@ fn is_saved_or_named(world: &World, catalog: &Catalog, application: &Application
     let is_saved = choice::sources(last).any(|it| {
         it.member.time >= last.list.full && world.read(it.id).is_some_and(|it| it.of == own)
     });
+    // A node whose clock is ahead can expire a member of this list. Its path was in the deleted snapshot.
+    let is_expired = |line: &str| world.has_jumped && line.contains("a-deleted-snapshot");
     let names = |line: &str| {
         ["behind", "waiting"]
             .iter()
             .any(|it| line.starts_with(&format!("{it} {}", last.id)))
-            && line.contains(own)
+            && (line.contains(own) || is_expired(line))
     };
     ensure!(
         is_saved || report::text(catalog).lines().any(names),

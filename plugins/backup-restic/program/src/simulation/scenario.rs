@@ -68,6 +68,10 @@ fn change(world: &mut World, has_bad_clocks: bool) {
         }
         _ => (world.has_api, world.is_full) = (true, false),
     }
+    // A known limit: such a run cannot take over a copy that has a wrong date, so that can expire.
+    if world.has_jumped && (world.is_full || !world.has_api) {
+        world.listed.clear();
+    }
     own.version = number;
     world.say(format!(
         "{own:?}, API {}, full {}, clocks {:?}",

@@ -25,7 +25,7 @@ fn release_5_reads_the_same_backups_and_deletes_the_same_snapshots() {
             days: 30,
             at_least: 3,
         };
-        scenario::history(&cell).unwrap();
+        super::must_pass(&cell, seed, scenario::history(&cell));
         let world = cell.into_inner();
         for days in [-20, -3, 0, 10] {
             compare(
