@@ -12,7 +12,7 @@ use arcus_lab::wait_until;
 use crate::bench::report::{ratios, spread};
 
 /// Prints the most KiB of memory that the program itself has had.
-const PROGRAM: &str = "arcus-backup now & peak=0
+const PROGRAM: &str = "arcus-backup now >&2 & peak=0
     while now=$(grep VmHWM /proc/$!/status); do peak=$now; sleep 0.2; done; wait $! && echo $peak | tr -dc 0-9";
 
 pub fn print(users: &Users<'_>, root: &Path, repeat: u16) -> Result<()> {
@@ -92,6 +92,7 @@ fn measure(users: &Users<'_>, row: &str, files: &str, repeat: u16) -> Result<()>
             kib = u64::max(kib, memory);
         }
     }
+    ensure!(kib > 0, "the memory of the program was not measured");
     let ratio = ratios(&times[0], &times[1]);
     println!(
         "| {row} | {} | {ratio} | {} |",
