@@ -369,7 +369,10 @@ impl ManualCluster<'_> {
         // A machine that is not a gateway in the cluster file uses the router id.
         let speaks = format!("systemd-run -q --unit=stranger /usr/bin/perl -e '{STRANGER}'");
         self.fail(&[("compute01", &speaks)], &["unlisted"], &[])?;
+        // Only a plan that starts or reconfigures keepalived listens for other routers.
+        self.sh("manage02", "systemctl stop keepalived")?;
         let planned = self.operator.run(&["plan"], LOOK)?.code(0);
+        self.sh("manage02", "systemctl start keepalived")?;
         self.sh("compute01", "systemctl stop stranger")?;
         planned?.says("compute01 at 10.99.0.21 (priority 90)")?;
         self.verify_passes()
