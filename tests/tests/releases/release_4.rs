@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use arcus_lab::claim::Claim;
 use arcus_lab::users::Users;
 use arcus_tests::{Checkout, releases, root, stage};
@@ -10,6 +10,7 @@ use arcus_tests::{Checkout, releases, root, stage};
 use crate::storage::promises;
 
 const LIMIT: Duration = Duration::from_secs(900);
+const CLAIM: &[&str] = &["--claim", "default/old"];
 /// A unit that ends at the first synced write that fails.
 const WRITER: &str = "systemd-run --unit writer --same-dir sh -ec \
     'while sleep 0.2; do date | dd of=lines oflag=append conv=notrunc,fsync status=none; done'";
@@ -27,7 +28,7 @@ fn a_cluster_of_release_4_gets_the_defaults() -> Result<()> {
 }
 
 #[test]
-#[ignore = "needs root and time: cargo xtask test --long releases"]
+#[ignore = "needs root and time: cargo xtask test --long last-release"]
 fn a_cluster_of_release_5_keeps_its_disk_and_backup() -> Result<()> {
     take_over(5, "/srv/arcus-disks", |_| Ok(()))
 }
@@ -48,6 +49,7 @@ fn take_over(release: u8, place: &str, edit: fn(&Checkout<'_>) -> Result<()>) ->
         users.node.sh("arcus-backup now")?;
         Ok(claim)
     })?;
+    let snapshots = users.node.sh("arcus-backup restic snapshots")?;
 
     checkout.use_binary(arcus_tests::arcus()?);
     stage("no write fails during the first apply", || {
@@ -69,11 +71,56 @@ fn take_over(release: u8, place: &str, edit: fn(&Checkout<'_>) -> Result<()>) ->
         ))
     })?;
     stage("its old backup returns, as a disk with shards", || {
-        claim.stop()?;
-        let restore = ["restore", "--yes", "--claim", "default/old"];
-        checkout.run(&restore, LIMIT)?.code(0)?;
-        claim.start()?;
-        claim.sh("sha256sum -c sum; test -f /srv/arcus-disks/claims/default_old_*")
+        old_backup_returns(&checkout, &claim, &snapshots)
+    })?;
+    stage("today's program saves a new backup, which returns", || {
+        new_backup_returns(&checkout, &claim, &users)
     })?;
     world.stop()
+}
+
+/// The ids that `arcus restore --list` shows, the oldest first.
+fn listed(checkout: &Checkout<'_>, options: &[&str]) -> Result<Vec<String>> {
+    let words = [&["restore", "--list"], options].concat();
+    let table = checkout.run(&words, LIMIT)?.code(0)?.stdout;
+    let rows = table.lines().skip_while(|it| !it.starts_with("ID "));
+    let ids = rows.skip(1).filter_map(|it| it.split_whitespace().next());
+    Ok(ids.map(String::from).collect())
+}
+
+fn restore(checkout: &Checkout<'_>, claim: &Claim<'_>, options: &[&str]) -> Result<()> {
+    claim.stop()?;
+    let words = [&["restore", "--yes"], CLAIM, options].concat();
+    checkout.run(&words, LIMIT)?.code(0)?;
+    claim.start()
+}
+
+/// `snapshots`: what restic has listed before the upgrade.
+fn old_backup_returns(checkout: &Checkout<'_>, claim: &Claim<'_>, snapshots: &str) -> Result<()> {
+    let last_old = |options: &[&str]| {
+        let ids = listed(checkout, options)?;
+        let found = ids.iter().rfind(|id| snapshots.contains(*id)).cloned();
+        found.with_context(|| format!("none of {ids:?} is in:\n{snapshots}"))
+    };
+    last_old(&[]).context("the backups of the cluster")?;
+    restore(checkout, claim, &["--from", &last_old(CLAIM)?])?;
+    claim.sh("sha256sum -c sum; test -f /srv/arcus-disks/claims/default_old_*")?;
+    Ok(())
+}
+
+fn new_backup_returns(checkout: &Checkout<'_>, claim: &Claim<'_>, users: &Users<'_>) -> Result<()> {
+    for node in promises::members(users.world) {
+        node.sh("head -c 4 /usr/local/sbin/arcus-backup | grep -a ELF")
+            .context("the node still has the script of the release")?;
+    }
+    let before = listed(checkout, CLAIM)?;
+    claim.sh("date >new; sha256sum file new >sum; sync new sum")?;
+    users.node.sh("arcus-backup now && arcus-backup check")?;
+    let after = listed(checkout, CLAIM)?;
+    let is_listed = after.last().is_some_and(|id| !before.contains(id));
+    ensure!(is_listed, "before the backup: {before:?}; now: {after:?}");
+    claim.sh("rm file new")?;
+    restore(checkout, claim, &[])?;
+    claim.sh("test -f new; sha256sum -c sum")?;
+    checkout.verified(LIMIT)
 }
