@@ -1,17 +1,15 @@
-//! Nodes of a real Kubernetes come and go: it grows from one control plane to three, gets a new version although Arcus is
-//! killed, and loses a machine and a worker. An application must answer at the virtual address all the time.
+//! A real Kubernetes without a storage grows from one control plane to three, and a machine is reinstalled, under an
+//! application. `life` has the upgrade, and the removal of a worker.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use arcus_lab::{App, NodeSpec, System, World, wait_until};
+use arcus_lab::{App, NodeSpec, System, World};
 use arcus_tests::{Checkout, Scenes, bare};
 
 /// Longest time for an apply, on a busy machine.
 const APPLY: Duration = Duration::from_secs(900);
-/// Longest time for the upgrade of four nodes.
-const UPGRADE: Duration = Duration::from_secs(2400);
 /// Longest time for other commands.
 const SOON: Duration = Duration::from_secs(180);
 const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 100);
@@ -37,28 +35,9 @@ const MORE: &str = "  - { name: k2, address: 10.99.0.12, roles: [control-plane, 
 ";
 const WORKER: &str = "  - { name: w1, address: 10.99.0.21, roles: [worker] }\n";
 
-/// One pod on each node. As process 1, `sleep` ignores SIGTERM, so each pod needs 15 s to leave a node.
-const SLOW: &str = r"
-apiVersion: apps/v1
-kind: Deployment
-metadata: { name: slow }
-spec:
-  replicas: 4
-  selector: { matchLabels: { app: slow } }
-  template:
-    metadata: { labels: { app: slow } }
-    spec:
-      terminationGracePeriodSeconds: 15
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { app: slow } } }
-      containers: [{ name: slow, image: busybox, command: [sleep, infinity] }]
-";
-
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long nodes"]
-fn kubernetes_grows_and_shrinks_while_an_application_answers() {
+fn kubernetes_grows_and_replaces_a_node_while_an_application_answers() {
     let nodes = [("k1", 11), ("k2", 12), ("k3", 13), ("w1", 21)].map(|(name, last)| {
         NodeSpec::new(name, Ipv4Addr::new(10, 99, 0, last)).like(System::Kubernetes)
     });
@@ -82,16 +61,9 @@ fn kubernetes_grows_and_shrinks_while_an_application_answers() {
         answers_while(&app, || cluster.grows())
     });
     scenes.play(
-        "an upgrade continues after Arcus was killed while pods left a node",
-        || answers_while(&app, || cluster.is_upgraded()),
-    );
-    scenes.play(
         "a control plane that came back bare is replaced with consent",
         || answers_while(&app, || cluster.is_replaced()),
     );
-    scenes.play("a worker leaves when its line is deleted", || {
-        answers_while(&app, || cluster.loses_a_worker())
-    });
     scenes.end();
     world.stop().expect("the end of the lab");
 }
@@ -134,34 +106,6 @@ impl Cluster<'_> {
         self.nodes_are("k1 k2 k3 w1")
     }
 
-    fn is_upgraded(&self) -> Result<()> {
-        self.kubectl(&format!("apply -f - <<'END'{SLOW}END"))?;
-        self.kubectl("rollout status deployment slow --timeout=120s")?;
-        let text = self.checkout.text()?;
-        self.checkout.write(&text.replace("1.33.4", "1.34.3"))?;
-
-        let mut running = self.checkout.start(&["apply", "--yes", "--no-verify"])?;
-        running.says("begin   move the pods of k1 to other nodes", APPLY)?;
-        wait_until("k1 accepts no new pods", SOON, || {
-            let cordoned = self.kubectl("get node k1 -o jsonpath='{.spec.unschedulable}'");
-            Ok(cordoned.is_ok_and(|cordoned| cordoned == "true"))
-        })?;
-        running.kill()?;
-        self.checkout
-            .run(&["status"], SOON)?
-            .says("the upgrade of k1 has not finished")?;
-
-        self.checkout.converged(&[], UPGRADE)?;
-        self.nodes_are("k1 k2 k3 w1")?;
-        let versions =
-            self.kubectl("get nodes -o jsonpath='{.items[*].status.nodeInfo.kubeletVersion}'")?;
-        ensure!(
-            versions == "v1.34.3 v1.34.3 v1.34.3 v1.34.3",
-            "the nodes have {versions}"
-        );
-        Ok(())
-    }
-
     fn is_replaced(&self) -> Result<()> {
         self.world.node("k2")?.reinstall()?;
         self.checkout
@@ -182,20 +126,5 @@ impl Cluster<'_> {
         self.checkout
             .converged(&["--accept", "data-loss:k2"], APPLY)?;
         self.nodes_are("k1 k2 k3 w1")
-    }
-
-    fn loses_a_worker(&self) -> Result<()> {
-        self.checkout.replace(WORKER, "")?;
-        self.checkout
-            .run(&["plan"], SOON)?
-            .code(0)?
-            .says("w1 is no longer in the cluster file")?;
-        self.checkout
-            .converged(&["--accept", "data-loss:w1"], APPLY)?;
-        self.nodes_are("k1 k2 k3")?;
-        self.world
-            .node("w1")?
-            .sh("[ ! -e /etc/kubernetes/kubelet.conf ] && ! systemctl -q is-active kubelet")
-            .map(drop)
     }
 }

@@ -104,6 +104,8 @@ pub fn remove_worker(cluster: &Cluster<'_>) -> Result<()> {
     let old = cluster.worker()?;
     workload::move_to(cluster, &old)?;
     cluster.checkout.replace(&worker_line(&old), "")?;
+    let notice = format!("{} is no longer in the cluster file", old.name);
+    cluster.arcus("plan")?.says(&notice)?;
     let applied = cluster.arcus(&format!("{APPLY} --accept data-loss:{}", old.name))?;
     applied.says("is no longer in the cluster file")?;
     ensure!(

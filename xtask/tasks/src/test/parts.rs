@@ -36,7 +36,7 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("machines", 6, "firewalls, time and a reset on Debian 12; a load balancer and a proxy"),
     ("migration", 32, "from one storage to another, with kills"),
     ("nfs", 44, "folders and disks on NFS; a NAS; on kernels of their own"),
-    ("nodes", 38, "add, remove and upgrade nodes; ten machines"),
+    ("nodes", 25, "one control plane becomes three, and one is reinstalled; ten machines"),
     ("offline", 25, "bundles, and Kubernetes from files"),
     ("operators", 12, "health, named credentials, a private registry, bad certificates, packet loss"),
     ("plugins", 23, "the guide, templates and examples for plugin authors"),
