@@ -94,7 +94,7 @@ fn cluster_of_others_is_adopted_upgraded_and_restored() -> Result<()> {
                         .says("reset.adopted")
                         .map(drop)
                 }),
-                // Each control plane takes three minutes, so only the long suite `kubernetes::nodes` upgrades three.
+                // Each control plane takes three minutes, so only `life` upgrades three.
                 ("upgrade", Cluster::is_upgraded),
                 ("save a snapshot between two changes", Cluster::is_saved),
                 ("destroy the data of etcd", |cluster| {
@@ -102,18 +102,6 @@ fn cluster_of_others_is_adopted_upgraded_and_restored() -> Result<()> {
                 }),
                 ("restore the snapshot", Cluster::is_restored),
                 ("compare the data", Cluster::has_the_old_data),
-            ],
-        )
-    })
-}
-
-#[test]
-#[ignore = "needs root and time: cargo xtask test --long adoption"]
-fn adopted_cluster_gets_three_control_planes_and_loses_two() -> Result<()> {
-    with_adopted_cluster(|cluster| {
-        staged(
-            cluster,
-            &[
                 ("add control planes", Cluster::gets_control_planes),
                 ("save a snapshot between two changes", Cluster::is_saved),
                 ("destroy the data of two control planes", |cluster| {

@@ -28,6 +28,7 @@ impl Cluster<'_> {
     }
 
     pub fn is_saved(&self) -> Result<()> {
+        self.kubectl("delete configmap before --ignore-not-found")?;
         self.kubectl("create configmap before")?;
         self.kubectl(SAVE)?;
         let saved = self.world.node("k1")?.upper();

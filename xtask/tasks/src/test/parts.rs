@@ -9,7 +9,7 @@ const WORKERS: &str = "workers";
 #[rustfmt::skip]
 const PARTS: &[(&str, u32, &str)] = &[
     ("addons", 9, "charts and manifests, from a bundle"),
-    ("adoption", 26, "a cluster of others is adopted and upgraded, grows, and returns from a snapshot"),
+    ("adoption", 21, "a cluster of others is adopted and upgraded, grows, and returns from a snapshot"),
     ("agent", 9, "the simulation of the agent"),
     ("archive", 44, "`cargo xtask dist`, and its agent"),
     ("attacks", 12, "hostile plugins, cluster files and nodes; approvals and registries"),
