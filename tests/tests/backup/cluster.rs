@@ -6,10 +6,13 @@ use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use arcus_lab::users::Users;
 use arcus_lab::{NodeSpec, System, World, nodes_of, wait_until};
 use arcus_tests::{Checkout, Scenes, bare, offline, root};
+
+use super::database;
+use crate::storage::promises::WRITERS;
 
 const APPLY: Duration = Duration::from_secs(1500);
 const SOON: Duration = Duration::from_secs(180);
@@ -38,6 +41,7 @@ fn offline_cluster_returns_from_its_backup() -> Result<()> {
         ("password", "a long password"),
         ("login", "p@ss/w%rd"),
         ("app.yaml", APP),
+        ("database.yaml", WRITERS),
     ] {
         private(&checkout, name, text)?;
     }
@@ -61,11 +65,22 @@ fn offline_cluster_returns_from_its_backup() -> Result<()> {
         site.names_faults()
     });
     scenes.play("one claim returns", || site.restores_claim());
+    let (users, mut saved) = (Users::on(&world, "k2")?, None);
+    scenes.play("a dump whose kubelet restarts does not count", || {
+        database::refuses_half_a_dump(&users)
+    });
+    scenes.play("save a grown disk, and a database under writes", || {
+        saved = Some(database::save(&users)?);
+        Ok(())
+    });
     scenes.play("a backup whose storage ends does not count", || {
         site.loses_its_client()
     });
     scenes.play("all returns on reinstalled machines", || {
         site.restores_all()
+    });
+    scenes.play("the disk has its size and ACL, the dump every row", || {
+        saved.context("they were not saved")?.check_and_delete()
     });
     scenes.play(
         "a deleted claim returns on a storage that has survived",
@@ -121,7 +136,7 @@ impl Site<'_> {
         let said = offline::bundle(
             &self.world.node("online")?,
             &self.checkout,
-            "./arcus bundle create --images-of app.yaml",
+            "./arcus bundle create --images-of app.yaml --images-of database.yaml",
         )?;
         eprintln!("{}", said.lines().last().unwrap_or_default());
         Ok(())

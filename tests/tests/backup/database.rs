@@ -1,16 +1,13 @@
-//! A real MariaDB is saved under writes. Then the cluster is destroyed, and returns as `docs/tasks/backup-databases.md` says.
-
-use std::time::Duration;
+//! A real MariaDB under writes and a grown disk, for a cluster that is destroyed. The database returns as
+//! `docs/tasks/backup-databases.md` says.
 
 use anyhow::{Context, Result, ensure};
 use arcus_lab::claim::Claim;
 use arcus_lab::users::{ADDRESS, Users};
-use arcus_lab::{KUBECTL, backups, wait_until};
-use arcus_tests::{Checkout, stage};
+use arcus_lab::{KUBECTL, wait_until};
 
 use crate::storage::promises;
 
-const LIMIT: Duration = Duration::from_secs(1500);
 const DUMP: &str = "mariadb-dump --socket=/tmp/socket --single-transaction --databases shop";
 const CLIENT: &str = "mariadb --socket=/tmp/socket --skip-column-names";
 const FIRST_ROWS: u32 = 100_000;
@@ -18,23 +15,7 @@ const FIRST_ROWS: u32 = 100_000;
 const ACL: &str =
     "0x0200000001000600ffffffff02000600e903000004000400ffffffff10000600ffffffff20000000ffffffff";
 
-#[test]
-#[ignore = "needs root and time: cargo xtask test --long database"]
-fn a_database_returns_with_its_rows() -> Result<()> {
-    let world = promises::lab(&[])?;
-    let checkout = Checkout::new(&world, &promises::example())?;
-    let users = Users::on(&world, "k2")?;
-    stage("build the cluster", || {
-        promises::add_backups(&world, &checkout)
-    })?;
-    stage("a dump whose kubelet restarts does not count", || {
-        refuses_half_a_dump(&users)
-    })?;
-    survives_the_loss_of_the_cluster(&users, &checkout)?;
-    world.stop()
-}
-
-fn refuses_half_a_dump(users: &Users<'_>) -> Result<()> {
+pub fn refuses_half_a_dump(users: &Users<'_>) -> Result<()> {
     let claim = Claim::disk(users, "slow", "32Mi")?;
     let hook = "echo first half; touch /files/begun; sleep 100; echo second half";
     (users.node).kubectl(&format!("annotate pod slow 'arcus/backup-dump={hook}'"))?;
@@ -49,46 +30,58 @@ fn refuses_half_a_dump(users: &Users<'_>) -> Result<()> {
     claim.delete()
 }
 
-fn survives_the_loss_of_the_cluster(users: &Users<'_>, checkout: &Checkout<'_>) -> Result<()> {
-    let grown = Claim::disk(users, "grown", "64Mi")?;
-    stage("a claim has grown, and a file has an ACL", || {
-        grown.sh(&format!(
-            "touch file; setfattr -n system.posix_acl_access -v {ACL} file"
-        ))?;
-        // Containers cannot enlarge a mounted ext4, so this also does the kubelet's part.
-        let request = r#"{"spec":{"resources":{"requests":{"storage":"256Mi"}}}}"#;
-        (users.node).kubectl(&format!("patch pvc grown -p '{request}'"))?;
-        users.until("get pv", |all| {
-            (all.lines()).any(|it| it.contains("default/grown") && it.contains("256Mi"))
-        })?;
-        let status = r#"{"status":{"capacity":{"storage":"256Mi"}}}"#;
-        let words = format!("patch pvc grown --subresource status -p '{status}'");
-        users.node.kubectl(&words).map(drop)
-    })?;
-    let committed = stage("save the database under writes", || {
-        saves_under_writes(users)
-    })?;
-    stage("destroy the cluster, and restore it", || {
-        for node in promises::members(users.world) {
-            node.reinstall()?;
-            let trust = ["trust", "--replace", node.name(), "--accept", "host-keys"];
-            checkout.run(&trust, LIMIT)?.code(0)?;
-        }
-        checkout.forget()?;
-        let restore = ["restore", "--yes", &backups::password(users.world)?];
-        checkout.run(&restore, LIMIT)?.code(0).map(drop)
-    })?;
-    stage("the claim has its size, and the file its ACL", || {
-        users.until("exec grown -- ls /files/file", |_| true)?;
-        let size: u32 = (grown.sh("df -m --output=size . | tail -n 1")?.trim()).parse()?;
-        ensure!((200..=256).contains(&size), "the disk has {size} MiB");
-        let acl = grown.sh("getfattr -n system.posix_acl_access -e hex file")?;
-        ensure!(acl.contains(ACL), "{acl}");
-        Ok(())
-    })?;
-    stage("the dump has every row", || {
-        loads_the_dump(users, committed)
+/// What must return after the loss of the cluster.
+pub struct Saved<'u> {
+    users: &'u Users<'u>,
+    grown: Claim<'u>,
+    committed: u32,
+}
+
+pub fn save<'u>(users: &'u Users<'u>) -> Result<Saved<'u>> {
+    Ok(Saved {
+        users,
+        grown: grown_disk_with_an_acl(users)?,
+        committed: saves_under_writes(users)?,
     })
+}
+
+impl Saved<'_> {
+    /// Later scenes expect no other claims.
+    pub fn check_and_delete(self) -> Result<()> {
+        let users = self.users;
+        let result = has_its_size_and_acl(users, &self.grown)
+            .and_then(|()| loads_the_dump(users, self.committed));
+        let objects = "statefulset/database service/database pvc/data-database-0";
+        users.until(&format!("delete {objects} --ignore-not-found"), |_| true)?;
+        users.until("get pv", |all| !all.contains("data-database-0"))?;
+        result.and(self.grown.delete())
+    }
+}
+
+fn grown_disk_with_an_acl<'u>(users: &'u Users<'u>) -> Result<Claim<'u>> {
+    let grown = Claim::disk(users, "grown", "64Mi")?;
+    grown.sh(&format!(
+        "touch file; setfattr -n system.posix_acl_access -v {ACL} file"
+    ))?;
+    // Containers cannot enlarge a mounted ext4, so this also does the kubelet's part.
+    let request = r#"{"spec":{"resources":{"requests":{"storage":"256Mi"}}}}"#;
+    (users.node).kubectl(&format!("patch pvc grown -p '{request}'"))?;
+    users.until("get pv", |all| {
+        (all.lines()).any(|it| it.contains("default/grown") && it.contains("256Mi"))
+    })?;
+    let status = r#"{"status":{"capacity":{"storage":"256Mi"}}}"#;
+    let words = format!("patch pvc grown --subresource status -p '{status}'");
+    users.node.kubectl(&words)?;
+    Ok(grown)
+}
+
+fn has_its_size_and_acl(users: &Users<'_>, grown: &Claim<'_>) -> Result<()> {
+    users.until("exec grown -- ls /files/file", |_| true)?;
+    let size: u32 = (grown.sh("df -m --output=size . | tail -n 1")?.trim()).parse()?;
+    ensure!((200..=256).contains(&size), "the disk has {size} MiB");
+    let acl = grown.sh("getfattr -n system.posix_acl_access -e hex file")?;
+    ensure!(acl.contains(ACL), "{acl}");
+    Ok(())
 }
 
 fn start_database(users: &Users<'_>) -> Result<()> {
