@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use arcus_lab::{NodeSpec, World, nodes_of};
+use arcus_lab::nodes_of;
 use arcus_tests::{Checkout, Scenes, bare};
 
 use super::access;
@@ -15,41 +15,22 @@ use crate::storage::{growth, promises};
 const LIMIT: Duration = Duration::from_secs(900);
 
 #[test]
-#[ignore = "needs root and time: cargo xtask test --long updates"]
-fn updates_stop_no_application() -> Result<()> {
-    on_a_new_cluster(Vec::new(), updates::scenes)
-}
-
-#[test]
-#[ignore = "needs root and time: cargo xtask test --long growth"]
-fn new_storage_nodes_get_data_and_keep_the_fence() -> Result<()> {
-    on_a_new_cluster(growth::kubernetes::machines(), |world, checkout, scenes| {
-        growth::kubernetes::scenes(world, checkout, scenes);
-        Ok(())
-    })
-}
-
-#[test]
-#[ignore = "needs root and time: cargo xtask test --long operators"]
-fn several_operators_learn_the_cause_of_each_fault() -> Result<()> {
-    on_a_new_cluster(Vec::new(), |world, checkout, scenes| {
-        health::scenes(world, checkout, scenes);
-        causes::scenes(world, checkout, scenes);
-        access::scenes(world, checkout, scenes);
-        Ok(())
-    })
-}
-
-fn on_a_new_cluster(
-    others: Vec<NodeSpec>,
-    play: fn(&World, &Checkout<'_>, &mut Scenes) -> Result<()>,
-) -> Result<()> {
+#[ignore = "needs root and time: cargo xtask test --long second-year"]
+fn a_cluster_is_examined_updated_and_grown() -> Result<()> {
     let file = promises::example();
-    let world = bare(&[nodes_of(&file)?, others].concat(), |options| options)?;
+    let nodes = [nodes_of(&file)?, growth::kubernetes::machines()].concat();
+    let world = bare(&nodes, |options| options)?;
     let checkout = Checkout::new(&world, &file)?;
     let mut scenes = Scenes::default();
-    scenes.require("build the cluster", || checkout.applied(&[], LIMIT));
-    play(&world, &checkout, &mut scenes)?;
+    scenes.require("build the cluster", || checkout.converged(&[], LIMIT));
+    health::scenes(&world, &checkout, &mut scenes);
+    causes::scenes(&world, &checkout, &mut scenes);
+    access::scenes(&world, &checkout, &mut scenes);
+    scenes.require("the faults have ended", || checkout.verified(LIMIT));
+    updates::scenes(&world, &checkout, &mut scenes)?;
+    scenes.require("the nodes are back", || checkout.verified(LIMIT));
+    // Last, because the other scenes expect three nodes.
+    growth::kubernetes::scenes(&world, &checkout, &mut scenes);
     scenes.end();
     world.stop()
 }

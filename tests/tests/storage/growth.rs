@@ -34,7 +34,7 @@ plugins: { platform-shelf: ./shelf.wasm }
 ";
 
 #[test]
-#[ignore = "needs root and time: cargo xtask test --long growth"]
+#[ignore = "needs root and time: cargo xtask test --long second-year"]
 fn the_storage_grows_and_is_repaired_under_a_writer() -> Result<()> {
     let shelf = component("tests/shelf-plugin")?;
     let node = |name: &str, last| NodeSpec::new(name, Ipv4Addr::new(10, 99, 0, last));

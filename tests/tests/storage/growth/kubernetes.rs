@@ -120,6 +120,9 @@ fn fence_is_whole(world: &World) -> Result<()> {
         Ok(size()? > before)
     };
     ensure!(grows()?, "the writer does not work");
+    // An earlier scene can have left such an event.
+    let delete = "delete events -A --field-selector reason=NodeFenced";
+    users.until(delete, |_| true)?;
     k3.sh(CUT_API)?;
     let fenced = "get events -A --field-selector reason=NodeFenced,involvedObject.name=k3";
     users.until(fenced, |it| it.contains("NodeFenced"))?;
