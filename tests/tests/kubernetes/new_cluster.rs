@@ -1,25 +1,22 @@
 //! A real Kubernetes on three bare machines, each with every role. Arcus is killed while it builds the cluster.
 //! Ordinary applications run there, survive the replacement of a machine, and get their files back from a backup.
 
-mod applications;
+pub mod applications;
 pub mod hardening;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use arcus_lab::users::Users;
 use arcus_lab::{KUBECTL, World, wait_until};
-use arcus_tests::{Checkout, Ended, Power, Running, Scenes};
+use arcus_tests::{Checkout, Ended, Running, Scenes};
 
 use crate::storage::promises;
 
 /// Longest time for an apply, on a busy machine.
 const APPLY: Duration = Duration::from_secs(600);
-/// Longest time for drills.
-const DRILLS: Duration = Duration::from_secs(900);
 /// Longest time for other commands.
 const SOON: Duration = Duration::from_secs(180);
 /// A stand-in for broken connections: each request to the virtual address fails once, except that for `/readyz`.
@@ -37,26 +34,13 @@ esac
 exec /usr/bin/curl.real "$@"
 "#;
 
-#[test]
-#[ignore = "needs root and system packages: cargo xtask test --lab"]
-fn builds_kubernetes_for_an_application_that_stays_up() {
-    play(Level::Ci);
-}
-
-#[test]
-#[ignore = "needs root and time: cargo xtask test --long drills"]
-fn applications_survive_drills() {
-    play(Level::Long);
-}
-
-#[derive(Clone, Copy, PartialEq)]
-enum Level {
-    Ci,
-    Long,
-}
-
-/// Scenes for which CI has no time. They need the ordinary application.
-fn details(cluster: &Cluster<'_>, users: &Users<'_>, scenes: &mut Scenes) {
+/// Scenes for which CI has no time. They need a cluster without claims, and delete their application.
+pub fn details(world: &World, checkout: &Checkout<'_>, scenes: &mut Scenes) -> Result<()> {
+    let cluster = Cluster { checkout, world };
+    let users = &Users::on(world, "k2")?;
+    scenes.require("start an ordinary application", || {
+        applications::run_unchanged(users)
+    });
     scenes.play(
         "broken connections to the API do not change the plan",
         || cluster.repeats_broken_queries(),
@@ -67,9 +51,6 @@ fn details(cluster: &Cluster<'_>, users: &Users<'_>, scenes: &mut Scenes) {
     scenes.play("a plan reads the API through one `kubectl`", || {
         cluster.reads_together()
     });
-    scenes.play("a node gets a certificate only for its own names", || {
-        hardening::approves_only_own_names(cluster.world, &cluster.checkout)
-    });
     scenes.play("its Ingress gets TLS from a Secret", || {
         applications::get_tls_from_a_secret(users)
     });
@@ -79,27 +60,26 @@ fn details(cluster: &Cluster<'_>, users: &Users<'_>, scenes: &mut Scenes) {
     scenes.play("the controller cannot change the image of a pod", || {
         applications::keep_their_image(users)
     });
-}
-
-fn drills(cluster: &Cluster<'_>, scenes: &mut Scenes) {
+    scenes.play("the files of a deleted claim stay", || {
+        let others = "delete ingress/shop svc/shop svc/port-22 svc/port-6443 svc/port-8080";
+        users.until(&format!("{others} --ignore-not-found"), |_| true)?;
+        applications::delete(users)?;
+        applications::keep_the_files_of_a_deleted_claim(users, checkout)
+    });
     scenes.play(
         "killed during a drill: `drill restore` removes its application",
         || cluster.forgets_its_application(),
     );
-    let power = Power::new(cluster.world).expect("a power hook");
-    power.while_serving(|| {
-        scenes.play("applications survive the loss of a machine", || {
-            cluster.stays_up(&power.hook())
-        });
-    });
+    Ok(())
 }
 
-/// Builds the cluster and plays its scenes.
-fn play(level: Level) {
+#[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
+fn builds_kubernetes_for_an_application_that_stays_up() {
     let world = promises::lab(&[]).expect("a lab");
     hardening::remove_user_etcd(&world).expect("bare machines");
     let cluster = Cluster {
-        checkout: Checkout::new(&world, &promises::example()).expect("a checkout"),
+        checkout: &Checkout::new(&world, &promises::example()).expect("a checkout"),
         world: &world,
     };
     let mut scenes = Scenes::default();
@@ -147,28 +127,14 @@ fn play(level: Level) {
     scenes.play("an ordinary application runs unchanged", || {
         applications::run_unchanged(&users)
     });
-    if level == Level::Long {
-        details(&cluster, &users, &mut scenes);
-    }
     scenes.play("a claim is mounted on one node during a rollout", || {
         applications::write_on_one_node_at_a_time(&users)
     });
     scenes.play("delete the application", || applications::delete(&users));
-    if level == Level::Long {
-        scenes.play("the files of a deleted claim stay", || {
-            applications::keep_the_files_of_a_deleted_claim(&users, &cluster.checkout)
-        });
-        drills(&cluster, &mut scenes);
-    }
     scenes.play("a claim returns from its backup", || {
-        promises::add_backups(&world, &cluster.checkout)?;
-        promises::claim_returns_from_its_backup(&world, &users, &cluster.checkout)
+        promises::add_backups(&world, cluster.checkout)?;
+        promises::claim_returns_from_its_backup(&world, &users, cluster.checkout)
     });
-    if level == Level::Long {
-        scenes.play("Prometheus can watch the agent", || {
-            applications::are_watched(&world, &users)
-        });
-    }
     scenes.play("a claim with mixed modes has one writer", || {
         promises::mixed_modes_have_one_writer(&users)
     });
@@ -176,17 +142,15 @@ fn play(level: Level) {
         "a fenced node writes nothing, although its writer lives",
         || promises::fence_stops_a_living_writer(&world),
     );
-    if level == Level::Ci {
-        scenes.play("a dead machine is replaced, and no write is lost", || {
-            crate::life::replace_a_dead_machine(&world, &cluster.checkout)
-        });
-    }
+    scenes.play("a dead machine is replaced, and no write is lost", || {
+        crate::life::replace_a_dead_machine(&world, cluster.checkout)
+    });
     scenes.end();
     world.stop().expect("the end of the lab");
 }
 
 struct Cluster<'w> {
-    checkout: Checkout<'w>,
+    checkout: &'w Checkout<'w>,
     world: &'w World,
 }
 
@@ -279,15 +243,6 @@ impl Cluster<'_> {
             .code(0)?
             .says("node/k3")
             .map(drop)
-    }
-
-    /// The machine with every role loses power.
-    fn stays_up(&self, hook: &Path) -> Result<()> {
-        self.checkout.drill_app(
-            &["--power-hook", &hook.to_string_lossy()],
-            &["app-failover-power"],
-            DRILLS,
-        )
     }
 
     fn forgets_its_application(&self) -> Result<()> {

@@ -6,7 +6,7 @@ use anyhow::Result;
 use arcus_lab::nodes_of;
 use arcus_tests::{Checkout, Scenes, bare};
 
-use super::access;
+use super::{access, new_cluster};
 use crate::commands::health;
 use crate::machines::updates;
 use crate::network::causes;
@@ -23,6 +23,7 @@ fn a_cluster_is_examined_updated_and_grown() -> Result<()> {
     let checkout = Checkout::new(&world, &file)?;
     let mut scenes = Scenes::default();
     scenes.require("build the cluster", || checkout.converged(&[], LIMIT));
+    new_cluster::details(&world, &checkout, &mut scenes)?;
     health::scenes(&world, &checkout, &mut scenes);
     causes::scenes(&world, &checkout, &mut scenes);
     access::scenes(&world, &checkout, &mut scenes);

@@ -11,6 +11,7 @@ use arcus_lab::users::Users;
 use arcus_lab::{Node, World, bricks, wait_until};
 use arcus_tests::{Checkout, Scenes, stage};
 
+use crate::kubernetes::new_cluster::applications;
 use crate::storage::promises;
 
 const LIMIT: Duration = Duration::from_secs(900);
@@ -97,6 +98,9 @@ fn a_claim_behaves_like_a_disk() -> Result<()> {
     );
     scenes.play("a disk without a pod returns from its backup", || {
         cluster.is_saved_while_idle()
+    });
+    scenes.play("Prometheus can watch the agent and the backup", || {
+        applications::are_watched(&world, users)
     });
     scenes.play("Services on port 80 get further addresses", || {
         addresses::serve_port_80(users, checkout)
