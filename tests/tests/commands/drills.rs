@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use arcus_lab::{World, wait_until};
-use arcus_tests::{Checkout, Power, Scenes, example, ha};
+use arcus_tests::{Checkout, Power, Scenes, example};
 use serde_json::Value;
 
 /// Time limit for an apply.
@@ -55,31 +55,22 @@ pub fn measure_and_restore(
             "killed during a power loss: only the power hook restores the node",
             || scene.killed_in_a_power_loss(),
         );
+        slow_drills(scene, scenes);
     })
 }
 
 /// Slow drills, and those that differ from the others only in how the node fails.
-#[test]
-#[ignore = "needs root and time: cargo xtask test --long rainbond-5"]
-fn slow_drills_measure_and_restore_every_fault() -> Result<()> {
-    let world = ha(|options| options)?;
-    let operator = with_short_timeouts(&world)?;
-    operator.run(&["apply", "--yes"], APPLY)?.code(0)?;
-    let mut scenes = Scenes::default();
-    with_power(&world, &operator, |scene| {
-        scenes.play("power off a storage node while a client writes", || {
-            scene.storage_without_power()
-        });
-        scenes.play("isolate the first manager", || scene.manager_cut_off());
-        for (drill, node, has_fault) in UNATTENDED {
-            scenes.play(
-                &format!("killed during {drill}: the node restores itself"),
-                || scene.killed_and_left_alone(drill, node, has_fault),
-            );
-        }
-    })?;
-    scenes.end();
-    world.stop()
+fn slow_drills(scene: &Scene<'_>, scenes: &mut Scenes) {
+    scenes.play("power off a storage node while a client writes", || {
+        scene.storage_without_power()
+    });
+    scenes.play("isolate the first manager", || scene.manager_cut_off());
+    for (drill, node, has_fault) in UNATTENDED {
+        scenes.play(
+            &format!("killed during {drill}: the node restores itself"),
+            || scene.killed_and_left_alone(drill, node, has_fault),
+        );
+    }
 }
 
 /// Drills whose node restores itself, the node, and a command that succeeds during the fault.

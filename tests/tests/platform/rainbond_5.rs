@@ -21,12 +21,12 @@ fn is_built_despite_interruptions() -> Result<()> {
 
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long drills"]
-fn survives_interruptions_and_drills() -> Result<()> {
-    let world = ha(|options| options.knob("init-waits", "yes\n"))?;
+fn survives_drills() -> Result<()> {
+    let world = ha(|options| options)?;
     let operator = drills::with_short_timeouts(&world)?;
     let mut scenes = Scenes::default();
     read_only::on_bare_nodes(&world, &operator, &mut scenes)?;
-    build(&world, &operator)?;
+    stage("build the cluster", || operator.converged(&[], APPLY))?;
     read_only::on_a_cluster(&world, &operator, &mut scenes)?;
     drills::measure_and_restore(&world, &operator, &mut scenes)?;
     scenes.end();
