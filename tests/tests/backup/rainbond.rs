@@ -13,7 +13,7 @@ use arcus_lab::{KUBECTL, NodeSpec, System, World, nodes_of, rainbond_chart, wait
 use arcus_tests::{Checkout, Ended, Scenes, bare, root};
 use serde_json::Value;
 
-use crate::platform::rainbond::{EXAMPLE, Rainbond, publish};
+use crate::platform::rainbond::{EXAMPLE, Rainbond, loses_a_machine, publish};
 use crate::platform::rainbond_real::{self, Console};
 
 const APPLY: Duration = Duration::from_secs(3600);
@@ -32,13 +32,12 @@ const WRITE: &str =
     "BEGIN; INSERT INTO console.written VALUES (); INSERT INTO region.written VALUES (); COMMIT;";
 
 #[test]
-#[ignore = "needs root and time: cargo xtask test --long rainbond-backup"]
-fn rainbond_returns_from_its_backup() -> Result<()> {
+#[ignore = "needs root and time: cargo xtask test --long rainbond-6"]
+fn rainbond_returns_from_its_backup_and_survives_the_loss_of_a_machine() -> Result<()> {
     let world = bare(&nodes()?, |options| options)?;
     let chart = rainbond_chart(world.dir())?;
-    returns(world, &chart, |rainbond| {
-        rainbond.create_application("shop", IMAGE)
-    })
+    let create = |rainbond: &Rainbond<'_>| rainbond.create_application("shop", IMAGE);
+    returns(world, &chart, create, loses_a_machine)
 }
 
 #[test]
@@ -47,17 +46,19 @@ fn real_rainbond_returns_from_its_backup() -> Result<()> {
     let (folder, chart) = rainbond_real::folder()?;
     folder.require_images(["registry.k8s.io/etcd:3.6.5-0"])?;
     let world = bare(&nodes()?, |options| options.folder(&folder))?;
-    returns(world, &chart, |rainbond| {
+    let create = |rainbond: &Rainbond<'_>| {
         let password = rainbond.admin_password()?;
         let console = Console::login(rainbond.world, ADDRESS, "admin", &password)?;
         let team = console.create_team("shop")?;
         console.deploy(&team, "shop", IMAGE).map(drop)
-    })
+    };
+    // `real-rainbond` has the losses of machines.
+    returns(world, &chart, create, |_, _| ())
 }
 
 /// The backup is as those of release 3: without secrets and files of plugins. Without the agent, so are the volumes.
 #[test]
-#[ignore = "needs root and time: cargo xtask test --long rainbond-backup"]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-6"]
 fn rainbond_with_an_external_database_returns_without_its_secrets() -> Result<()> {
     let world = bare(&nodes()?, |options| options)?;
     let chart = rainbond_chart(world.dir())?;
@@ -84,8 +85,13 @@ fn nodes() -> Result<Vec<NodeSpec>> {
     Ok(nodes)
 }
 
-/// `create`: starts an application from [`IMAGE`], with one volume.
-fn returns(world: World, chart: &Path, create: impl Fn(&Rainbond<'_>) -> Result<()>) -> Result<()> {
+/// `create`: starts an application from [`IMAGE`], with one volume. `then`: scenes for the restored cluster.
+fn returns(
+    world: World,
+    chart: &Path,
+    create: impl Fn(&Rainbond<'_>) -> Result<()>,
+    then: fn(&Rainbond<'_>, &mut Scenes),
+) -> Result<()> {
     let site = Site::new(&world, &[])?;
     let mut scenes = Scenes::default();
     scenes.play("an application runs", || site.installs(chart, &create));
@@ -94,6 +100,7 @@ fn returns(world: World, chart: &Path, create: impl Fn(&Rainbond<'_>) -> Result<
     scenes.play("all returns on reinstalled machines", || {
         site.restores_all()
     });
+    then(&site.rainbond, &mut scenes);
     scenes.end();
     drop(site);
     world.stop()

@@ -139,16 +139,13 @@ fn rainbond_6_keeps_its_registry_on_every_node() {
     });
 }
 
-#[test]
-#[ignore = "needs root and time: cargo xtask test --long rainbond-6"]
-fn rainbond_6_survives_the_loss_of_a_machine() {
-    with_rainbond(ALL_ROLES, |rainbond, scenes| {
-        scenes.play("the machine of the database loses power", || {
-            rainbond.survives("rainbond-database-power")
-        });
-        scenes.play("apply moves the second gateway of a node", || {
-            rainbond.gateway_is_moved()
-        });
+/// For the stand-in on three nodes with all roles.
+pub fn loses_a_machine(rainbond: &Rainbond<'_>, scenes: &mut Scenes) {
+    scenes.play("the machine of the database loses power", || {
+        rainbond.survives("rainbond-database-power")
+    });
+    scenes.play("apply moves the second gateway of a node", || {
+        rainbond.gateway_is_moved()
     });
 }
 
