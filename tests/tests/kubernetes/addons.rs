@@ -79,7 +79,7 @@ fn world() -> Result<World> {
 }
 
 #[test]
-#[ignore = "needs root and time: cargo xtask test --long addons"]
+#[ignore = "needs root and time: cargo xtask test --long offline"]
 fn addons_are_installed_from_a_bundle_upgraded_and_repaired() -> Result<()> {
     let world = world()?;
     let site = Site {

@@ -156,7 +156,7 @@ fn haproxy() -> String {
 }
 
 #[test]
-#[ignore = "needs root and time: cargo xtask test --long machines"]
+#[ignore = "needs root and time: cargo xtask test --long firewalls"]
 fn cluster_works_behind_a_load_balancer_and_a_proxy() -> Result<()> {
     let nodes = [("k1", 11), ("k2", 12), ("k3", 13), ("edge", 9)];
     let nodes = nodes.map(|(name, last)| {

@@ -64,7 +64,7 @@ impl Drop for Disk {
 }
 
 #[test]
-#[ignore = "needs root and time: cargo xtask test --long machines"]
+#[ignore = "needs root and time: cargo xtask test --long firewalls"]
 fn machines_are_prepared_and_a_reset_undoes_it() -> Result<()> {
     let nodes = (11..)
         .zip(NODES)
@@ -272,7 +272,7 @@ impl Site<'_> {
 
 /// The packages have upstream's names and versions, but no programs, so the apply ends at containerd.
 #[test]
-#[ignore = "needs root and time: cargo xtask test --long machines"]
+#[ignore = "needs root and time: cargo xtask test --long firewalls"]
 fn dnf_finds_the_revision_in_a_signed_repository() -> Result<()> {
     const FILE: &str = "\
 cluster: { name: rpm, id: 7a40c6e3-91b2-4f58-8d07-2c5e9b1f3a64 }

@@ -8,7 +8,6 @@ const WORKERS: &str = "workers";
 /// Name, rough minutes after the build, and content.
 #[rustfmt::skip]
 const PARTS: &[(&str, u32, &str)] = &[
-    ("addons", 9, "charts and manifests, from a bundle"),
     ("adoption", 21, "a cluster of others is adopted and upgraded, grows, and returns from a snapshot"),
     ("agent", 9, "the simulation of the agent"),
     ("archive", 44, "`cargo xtask dist`, and its agent"),
@@ -21,7 +20,7 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("errors", 4, "errors on real nodes; repairs of GlusterFS"),
     ("faults", 38, "repairs of Kubernetes; hardening; a volume through a migration"),
     ("fence", 35, "real faults against MariaDB; no false alarm; planted faults"),
-    ("firewalls", 31, "firewalls, reboots and a reset on Debian 13"),
+    ("firewalls", 37, "firewalls, time, reboots and a reset on Debian 12 and 13; a load balancer and a proxy"),
     ("installation", 45, "plain Cargo in a fresh clone, without root"),
     ("lab", 3, "the lab itself"),
     ("last-release", 10, "a cluster of release 5 is upgraded; its old backup and a new one return"),
@@ -31,11 +30,10 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("life-replacements", 45, "other kinds of new machines; a restore and growth in another order"),
     ("life-restores", 50, "dumps; S3 and SFTP; etcd beside a fence; a backup from the middle of an upgrade and a removal"),
     ("life-storage", 50, "a full storage; deleted claims; a rejected peer; the move to Debian 13"),
-    ("machines", 6, "firewalls, time and a reset on Debian 12; a load balancer and a proxy"),
     ("migration", 32, "from one storage to another, with kills"),
     ("nfs", 44, "folders and disks on NFS; a NAS; on kernels of their own"),
     ("nodes", 25, "one control plane becomes three, and one is reinstalled; ten machines"),
-    ("offline", 25, "bundles, and Kubernetes from files"),
+    ("offline", 34, "bundles, with charts and manifests; Kubernetes from files"),
     ("plugins", 23, "the guide, templates and examples for plugin authors"),
     ("power", 12, "power losses during and after an apply"),
     ("rainbond-5", 22, "5.0, scaling, adoption, flannel, CentOS 7"),
