@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::running::{RunningNode, is_plain, objects};
 use crate::source::split_port;
 use crate::yaml::string;
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Error, Kind};
 
 /// What installed Kubernetes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize)]
@@ -83,7 +83,7 @@ pub fn describe(
     nodes: &[RunningNode],
     facts: Facts,
     left_out: &mut Vec<String>,
-) -> Result<Kubernetes, Fault> {
+) -> Result<Kubernetes, Error> {
     let first = objects(all, "Node").find(|node| node["metadata"]["name"] == nodes[0].name);
     let first = first.unwrap_or(&Value::Null);
     let kubelet = first["status"]["nodeInfo"]["kubeletVersion"].as_str();
@@ -94,7 +94,7 @@ pub fn describe(
         .to_owned();
     if !version.starts_with("1.") || !is_plain(&version) {
         let message = format!("`{version}` is not a version of Kubernetes");
-        return Err(Fault::new(Kind::Input, "adopt.version", message)
+        return Err(Error::new(Kind::Input, "adopt.version", message)
             .help("check the output of `kubectl get nodes` on this node"));
     }
     if facts.kubeadm.is_object() {

@@ -26,10 +26,10 @@ mod tests {
 
     use arcus_contract::facts::{Fact, Mounted, NetworkInterface, Output, Probe};
     use arcus_contract::types::Problem;
-    use arcus_node::{Answer, Endpoint, Look, Report, Seen, Simulated};
+    use arcus_node::{Answer, Endpoint, NodeRequest, NodeResponse, Report, Simulated};
 
     use super::*;
-    use arcus_engine::{Fault, Kind};
+    use arcus_engine::{Error, Kind};
 
     /// A cluster that somebody created with kubeadm: one control plane and two workers.
     const KUBEADM: [(&str, &str); 8] = [
@@ -108,13 +108,13 @@ mod tests {
         ),
     ];
 
-    fn answer(look: &Look, output: &[(&str, &str)]) -> Answer {
+    fn answer(look: &NodeRequest, output: &[(&str, &str)]) -> Answer {
         let of = |words: &str| {
             let found = output.iter().find(|(key, _)| words.contains(key));
             found.map(|(_, text)| (*text).to_owned())
         };
         let fact = match look {
-            Look::Command { argv, .. } => {
+            NodeRequest::Command { argv, .. } => {
                 let text = of(&argv.join(" "));
                 Fact::Query(Output {
                     status: i32::from(text.is_none()),
@@ -123,37 +123,39 @@ mod tests {
                     truncated: false,
                 })
             }
-            Look::Probe(Probe::Interfaces) => Fact::Interfaces(vec![NetworkInterface {
+            NodeRequest::Probe(Probe::Interfaces) => Fact::Interfaces(vec![NetworkInterface {
                 name: "eth0".into(),
                 up: true,
                 mtu: 1500,
                 mac: String::new(),
                 addresses: vec!["10.0.0.11/24".into()],
             }]),
-            Look::Probe(Probe::Mounts) => Fact::Mounts(of("mounts").map_or(vec![], |source| {
-                let mount = |target: &str| Mounted {
-                    source: source.clone(),
-                    target: target.into(),
-                    fstype: "nfs4".into(),
-                    options: vec![],
-                    size_bytes: 0,
-                    free_bytes: 0,
-                    live: true,
-                    fstab: None,
-                    boot_file: None,
-                };
-                vec![mount("/var/lib/kubelet/pods/x"), mount("/srv/shared")]
-            })),
-            Look::Probe(Probe::Package(name)) => Fact::Package(of(&format!("dpkg {name}"))),
+            NodeRequest::Probe(Probe::Mounts) => {
+                Fact::Mounts(of("mounts").map_or(vec![], |source| {
+                    let mount = |target: &str| Mounted {
+                        source: source.clone(),
+                        target: target.into(),
+                        fstype: "nfs4".into(),
+                        options: vec![],
+                        size_bytes: 0,
+                        free_bytes: 0,
+                        live: true,
+                        fstab: None,
+                        boot_file: None,
+                    };
+                    vec![mount("/var/lib/kubelet/pods/x"), mount("/srv/shared")]
+                }))
+            }
+            NodeRequest::Probe(Probe::Package(name)) => Fact::Package(of(&format!("dpkg {name}"))),
             _ => return Err(Problem::new("look.bad", "not simulated")),
         };
-        Ok(Seen::Fact(fact))
+        Ok(NodeResponse::Fact(fact))
     }
 
     /// Reads a simulated node. Also returns the number of round trips.
     async fn read_node(
         output: &[(&'static str, &'static str)],
-    ) -> (Result<RunningCluster, Fault>, usize) {
+    ) -> (Result<RunningCluster, Error>, usize) {
         let output = output.to_vec();
         let trips = Arc::new(Mutex::new(0));
         let counted = trips.clone();
@@ -322,9 +324,9 @@ mod tests {
             (&[(NODES, VERSION)], "adopt.version"),
         ];
         for (output, code) in cases {
-            let fault = read_node(output).await.0.unwrap_err();
+            let error = read_node(output).await.0.unwrap_err();
             assert_eq!(
-                (fault.kind, fault.troubles[0].code.as_str()),
+                (error.kind, error.troubles[0].code.as_str()),
                 (Kind::Input, code),
                 "{output:?}"
             );

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use arcus_cluster::File;
 use arcus_contract::facts::{Fact, Mounted, NetworkInterface, Probe};
 use arcus_contract::text::quoted;
-use arcus_node::{Answer, Endpoint, Look, Seen, Transport};
+use arcus_node::{Answer, Endpoint, NodeRequest, NodeResponse, Transport};
 use ipnet::IpNet;
 use serde_json::Value;
 use uuid::Uuid;
@@ -14,7 +14,7 @@ use uuid::Uuid;
 use crate::kubernetes::{self, Facts, Kubernetes};
 use crate::rainbond::{self, Rainbond, Roles};
 use arcus_engine::interface_with;
-use arcus_engine::{ErrorDetail, Fault, Kind};
+use arcus_engine::{Error, ErrorDetail, Kind};
 
 /// A running cluster.
 #[derive(Debug, Clone, Default, serde::Serialize)]
@@ -98,8 +98,8 @@ pub async fn read(
     transport: &dyn Transport,
     endpoint: &Endpoint,
     roles: &Roles,
-) -> Result<RunningCluster, Fault> {
-    let unreachable = |problem| Fault::one(Kind::Unreachable, ErrorDetail::of(None, problem));
+) -> Result<RunningCluster, Error> {
+    let unreachable = |problem| Error::one(Kind::Unreachable, ErrorDetail::of(None, problem));
     let link = transport
         .connect(endpoint)
         .await
@@ -111,7 +111,7 @@ pub async fn read(
 }
 
 /// The questions, in the order in which [`parse`] takes the answers.
-fn looks() -> Vec<Look> {
+fn looks() -> Vec<NodeRequest> {
     let mut looks = Vec::new();
     for (kubectl, kubeconfig, certificate) in INSTALLERS {
         let get = |arguments: &[&str]| {
@@ -145,10 +145,10 @@ fn looks() -> Vec<Look> {
         ]));
     }
     looks.extend([
-        Look::Probe(Probe::Interfaces),
-        Look::Probe(Probe::Mounts),
-        Look::Probe(Probe::Package("kubelet".into())),
-        Look::Probe(Probe::Package("rke2-server".into())),
+        NodeRequest::Probe(Probe::Interfaces),
+        NodeRequest::Probe(Probe::Mounts),
+        NodeRequest::Probe(Probe::Package("kubelet".into())),
+        NodeRequest::Probe(Probe::Package("rke2-server".into())),
         command(&["grep", "^cgroupDriver:", "/var/lib/kubelet/config.yaml"]),
         command(&["ls", "/etc/cni/net.d"]),
         command(&["ls", "-t", "/var/lib/arcus"]),
@@ -178,8 +178,8 @@ fn looks() -> Vec<Look> {
     looks
 }
 
-fn command(argv: &[&str]) -> Look {
-    Look::Command {
+fn command(argv: &[&str]) -> NodeRequest {
+    NodeRequest::Command {
         argv: argv.iter().map(ToString::to_string).collect(),
         stdin: String::new(),
         timeout_s: 20,
@@ -198,12 +198,12 @@ impl Answers {
     /// The output of a command, or why there is none.
     fn output(&mut self) -> Result<String, String> {
         match self.0.next() {
-            Some(Ok(Seen::Fact(Fact::Query(output))))
+            Some(Ok(NodeResponse::Fact(Fact::Query(output))))
                 if output.status == 0 && !output.truncated =>
             {
                 String::from_utf8(output.stdout).map_err(|error| error.to_string())
             }
-            Some(Ok(Seen::Fact(Fact::Query(output)))) => {
+            Some(Ok(NodeResponse::Fact(Fact::Query(output)))) => {
                 let error = String::from_utf8_lossy(&output.stderr);
                 Err(error.lines().last().unwrap_or_default().to_owned())
             }
@@ -236,7 +236,7 @@ struct Api {
     expires: Option<String>,
 }
 
-fn parse(mut answers: Answers, node: &str, roles: &Roles) -> Result<RunningCluster, Fault> {
+fn parse(mut answers: Answers, node: &str, roles: &Roles) -> Result<RunningCluster, Error> {
     let (mut api, mut errors) = (None, Vec::new());
     for _ in INSTALLERS {
         let objects = answers.output().and_then(|text| {
@@ -321,13 +321,13 @@ fn parse(mut answers: Answers, node: &str, roles: &Roles) -> Result<RunningClust
     })
 }
 
-fn no_control_plane(node: &str, errors: &[String]) -> Fault {
+fn no_control_plane(node: &str, errors: &[String]) -> Error {
     // Other installers have no program or no kubeconfig there.
     let is_absent = |error: &str| error.contains("no such file") || error.contains("no program");
     let reason = errors.iter().find(|error| !is_absent(error));
     let reason = reason.map(|error| format!(": {error}")).unwrap_or_default();
     let message = format!("no control plane of Kubernetes answers on {node}{reason}");
-    Fault::new(Kind::Input, "adopt.no-control-plane", message)
+    Error::new(Kind::Input, "adopt.no-control-plane", message)
         .help("name a control plane; `arcus init` writes a file for machines without Kubernetes")
 }
 
@@ -337,13 +337,13 @@ pub fn objects<'a>(all: &'a [Value], kind: &'a str) -> impl Iterator<Item = &'a 
 }
 
 /// All nodes, control planes first.
-fn nodes(all: &[Value]) -> Result<Vec<RunningNode>, Fault> {
+fn nodes(all: &[Value]) -> Result<Vec<RunningNode>, Error> {
     let mut nodes = Vec::new();
     for object in objects(all, "Node") {
         let name = object["metadata"]["name"].as_str().unwrap_or_default();
         if !is_name(name) {
             let message = format!("a cluster file cannot have a node with the name `{name}`");
-            return Err(Fault::new(Kind::Input, "adopt.node-name", message).help(
+            return Err(Error::new(Kind::Input, "adopt.node-name", message).help(
                 "Arcus manages only nodes whose names have up to 63 lower-case letters, digits, `-` and `.`",
             ));
         }
@@ -354,7 +354,7 @@ fn nodes(all: &[Value]) -> Result<Vec<RunningNode>, Fault> {
         });
         let Some(address) = internal else {
             let message = format!("Kubernetes knows no internal address of {name}");
-            return Err(Fault::new(Kind::Input, "adopt.no-address", message)
+            return Err(Error::new(Kind::Input, "adopt.no-address", message)
                 .help("run `kubectl get nodes -o wide`, and start the kubelet of this node"));
         };
         let labels = &object["metadata"]["labels"];
@@ -373,7 +373,7 @@ fn nodes(all: &[Value]) -> Result<Vec<RunningNode>, Fault> {
     nodes.sort_by_key(|node| !node.is_control_plane);
     match nodes.first() {
         Some(first) if first.is_control_plane => Ok(nodes),
-        _ => Err(Fault::new(
+        _ => Err(Error::new(
             Kind::Input,
             "adopt.no-control-plane",
             "Kubernetes lists no control plane, so Arcus cannot manage it",

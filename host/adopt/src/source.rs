@@ -7,7 +7,7 @@ use arcus_cluster::File;
 use arcus_contract::text::quoted;
 use serde_json::Value;
 
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Error, Kind};
 
 /// Groups of control planes in Ansible inventories, with `-` written as `_`.
 const CONTROL_PLANES: [&str; 7] = [
@@ -42,7 +42,7 @@ pub struct Machine {
 ///
 /// # Errors
 /// If the text cannot be an address.
-pub fn machine(text: &str) -> Result<Machine, Fault> {
+pub fn machine(text: &str) -> Result<Machine, Error> {
     let (user, host) = match text.rsplit_once('@') {
         Some((user, host)) => (Some(user), host),
         None => (None, text),
@@ -51,7 +51,7 @@ pub fn machine(text: &str) -> Result<Machine, Fault> {
     let is_file = FILES.iter().any(|end| text.ends_with(end));
     if is_file || !is_host(address) || !user.is_none_or(is_user) {
         let message = format!("there is no file `{text}`, and it is not the address of a node");
-        return Err(Fault::new(Kind::Input, "adopt.no-source", message)
+        return Err(Error::new(Kind::Input, "adopt.no-source", message)
             .help("name a control plane, such as root@10.0.0.11, or a file that lists the nodes"));
     }
     Ok(Machine {
@@ -103,7 +103,7 @@ pub fn split_port(host: &str) -> (&str, Option<u16>) {
 ///
 /// # Errors
 /// If the file is none of these, or lists no machine.
-pub fn machines(name: &str, text: &str) -> Result<Vec<Machine>, Fault> {
+pub fn machines(name: &str, text: &str) -> Result<Vec<Machine>, Error> {
     let mut found: Vec<Machine> = listed(name, text)?.into_iter().filter(is_usable).collect();
     if found.iter().all(|one| !one.is_control_plane) {
         found.iter_mut().for_each(|one| one.is_control_plane = true);
@@ -112,7 +112,7 @@ pub fn machines(name: &str, text: &str) -> Result<Vec<Machine>, Fault> {
         return Ok(found);
     }
     let message = format!("{name} lists no machines that Arcus can read");
-    Err(Fault::new(Kind::Input, "adopt.unknown-file", message).help(
+    Err(Error::new(Kind::Input, "adopt.unknown-file", message).help(
         "name a kubeconfig, an Ansible inventory or Rainbond's installer file; or a control plane, such as root@10.0.0.11",
     ))
 }
@@ -137,13 +137,13 @@ fn is_usable(one: &Machine) -> bool {
 }
 
 /// All machines in a file.
-fn listed(name: &str, text: &str) -> Result<Vec<Machine>, Fault> {
+fn listed(name: &str, text: &str) -> Result<Vec<Machine>, Error> {
     let found = match &File::plain_yaml(text) {
         Some(Value::Object(keys)) if keys.contains_key("clusters") => kubeconfig(keys)?,
         Some(Value::Object(keys)) if keys.contains_key("roleGroups") => rainbond(keys),
         Some(Value::Object(keys)) if keys.contains_key("cluster") && keys.contains_key("nodes") => {
             let message = format!("{name} is a cluster file of Arcus already");
-            return Err(Fault::new(Kind::Input, "adopt.cluster-file", message)
+            return Err(Error::new(Kind::Input, "adopt.cluster-file", message)
                 .help(format!("arcus plan -f {name}")));
         }
         Some(Value::Object(groups)) => Inventory::of_yaml(groups).machines(),
@@ -161,7 +161,7 @@ fn text(value: &Value, key: &str) -> Option<String> {
 }
 
 /// The server of the current context. It has no login name.
-fn kubeconfig(keys: &serde_json::Map<String, Value>) -> Result<Vec<Machine>, Fault> {
+fn kubeconfig(keys: &serde_json::Map<String, Value>) -> Result<Vec<Machine>, Error> {
     let named = |list: &str, name: &str| {
         let mut entries = keys.get(list)?.as_array()?.iter();
         entries
@@ -184,7 +184,7 @@ fn kubeconfig(keys: &serde_json::Map<String, Value>) -> Result<Vec<Machine>, Fau
     };
     if ["127.0.0.1", "localhost", "::1"].contains(&server.as_str()) {
         let message = format!("the kubeconfig names {server}, which is another machine here");
-        return Err(Fault::new(Kind::Input, "adopt.local-server", message)
+        return Err(Error::new(Kind::Input, "adopt.local-server", message)
             .help("name the machine that the file is from, such as root@10.0.0.11"));
     }
     Ok(vec![Machine {
@@ -415,8 +415,8 @@ mod tests {
             "k1:22:x y",
             "root@\u{1b}[31m",
         ] {
-            let fault = machine(text).unwrap_err();
-            assert_eq!(fault.troubles[0].code, "adopt.no-source", "{text:?}");
+            let error = machine(text).unwrap_err();
+            assert_eq!(error.troubles[0].code, "adopt.no-source", "{text:?}");
         }
     }
 
@@ -525,8 +525,8 @@ users:
             (&local, "adopt.local-server"),
             ("cluster: { name: demo }\nnodes: []", "adopt.cluster-file"),
         ] {
-            let fault = machines("file", text).unwrap_err();
-            assert_eq!(fault.troubles[0].code, code, "{text:.40}");
+            let error = machines("file", text).unwrap_err();
+            assert_eq!(error.troubles[0].code, code, "{text:.40}");
         }
     }
 }

@@ -29,7 +29,7 @@ use crate::commands::verify::{VerifyOptions, verify};
 use crate::local::applied;
 use crate::model::applied::Applied;
 use crate::model::drill::DrillReport;
-use crate::model::error::{ErrorDetail, Fault};
+use crate::model::error::{Error, ErrorDetail};
 use crate::model::health::Health;
 use crate::model::mode::PlanMode;
 use crate::model::preview::PlanPreview;
@@ -52,7 +52,7 @@ impl Engine {
     ///
     /// # Errors
     /// Every error in the file, the plugins and their sections.
-    pub async fn open(setup: Setup) -> Result<Self, Fault> {
+    pub async fn open(setup: Setup) -> Result<Self, Error> {
         Site::open(setup).await.map(Self::of)
     }
 
@@ -101,7 +101,7 @@ impl Engine {
     ///
     /// # Errors
     /// One for each file that is newer or damaged.
-    pub fn check_stored(&self) -> Result<(), Fault> {
+    pub fn check_stored(&self) -> Result<(), Error> {
         check_stored(&self.site)
     }
 
@@ -109,7 +109,7 @@ impl Engine {
     ///
     /// # Errors
     /// If the checks cannot run.
-    pub async fn preflight(&self) -> Result<Verified, Fault> {
+    pub async fn preflight(&self) -> Result<Verified, Error> {
         preflight(&self.site).await
     }
 
@@ -117,7 +117,7 @@ impl Engine {
     ///
     /// # Errors
     /// If the checks cannot run.
-    pub async fn preflight_before_apply(&self) -> Result<Option<Verified>, Fault> {
+    pub async fn preflight_before_apply(&self) -> Result<Option<Verified>, Error> {
         let planned = self
             .cached_plan
             .lock()
@@ -131,7 +131,7 @@ impl Engine {
     ///
     /// # Errors
     /// If no plan can be made: a plugin rejects the configuration or the cluster, is broken, or lacks a permission.
-    pub async fn plan(&self) -> Result<PlanPreview, Fault> {
+    pub async fn plan(&self) -> Result<PlanPreview, Error> {
         self.plan_for(PlanMode::Plan).await
     }
 
@@ -139,7 +139,7 @@ impl Engine {
     ///
     /// # Errors
     /// Same as [`Engine::plan`].
-    pub async fn plan_to_show(&self) -> Result<PlanPreview, Fault> {
+    pub async fn plan_to_show(&self) -> Result<PlanPreview, Error> {
         self.planner().plan_to_show().await
     }
 
@@ -147,7 +147,7 @@ impl Engine {
     ///
     /// # Errors
     /// Same as [`Engine::plan`].
-    pub async fn plan_for(&self, mode: PlanMode) -> Result<PlanPreview, Fault> {
+    pub async fn plan_for(&self, mode: PlanMode) -> Result<PlanPreview, Error> {
         self.planner().plan(mode).await
     }
 
@@ -155,7 +155,7 @@ impl Engine {
     ///
     /// # Errors
     /// Same as [`Engine::plan`].
-    pub async fn obstacles(&self) -> Result<Vec<ErrorDetail>, Fault> {
+    pub async fn obstacles(&self) -> Result<Vec<ErrorDetail>, Error> {
         let planner = self.planner();
         let evaluated = planner.evaluate_plan(&PlanMode::Plan).await?;
         let mut all = planner.preview(&evaluated, PlanMode::Plan).await.refused;
@@ -170,7 +170,7 @@ impl Engine {
     pub async fn backups(
         &self,
         request: &RestoreRequest,
-    ) -> Result<Option<Vec<SavedBackup>>, Fault> {
+    ) -> Result<Option<Vec<SavedBackup>>, Error> {
         backups(&self.site, request).await
     }
 
@@ -179,7 +179,7 @@ impl Engine {
     ///
     /// # Errors
     /// Same as [`Engine::plan`].
-    pub async fn plan_to_apply(&self) -> Result<PlanPreview, Fault> {
+    pub async fn plan_to_apply(&self) -> Result<PlanPreview, Error> {
         let (preview, cached) = self.planner().plan_to_apply().await?;
         *self.cached_plan.lock().expect("no panic while held") = cached;
         Ok(preview)
@@ -195,7 +195,7 @@ impl Engine {
         &self,
         approved: &PlanPreview,
         options: &ApplyOptions,
-    ) -> Result<Applied, Fault> {
+    ) -> Result<Applied, Error> {
         self.apply_asking(approved, options, None).await
     }
 
@@ -208,7 +208,7 @@ impl Engine {
         approved: &PlanPreview,
         options: &ApplyOptions,
         confirm: Option<Confirm<'_>>,
-    ) -> Result<Applied, Fault> {
+    ) -> Result<Applied, Error> {
         let cached = self.cached_plan.lock().expect("no panic while held").take();
         let (site, planner) = (&self.site, self.planner());
         Apply { site, planner }
@@ -232,7 +232,7 @@ impl Engine {
     ///
     /// # Errors
     /// If a plugin fails, or asks for what it may not.
-    pub async fn downloads(&self) -> Result<arcus_bundle::Needs, Fault> {
+    pub async fn downloads(&self) -> Result<arcus_bundle::Needs, Error> {
         crate::cluster::bundle::needs(&self.site.plugins, &self.site.file).await
     }
 
@@ -256,7 +256,7 @@ impl Engine {
         name: &str,
         internet: &dyn Internet,
         earlier: Option<&arcus_bundle::Bundle>,
-    ) -> Result<Option<Published>, Fault> {
+    ) -> Result<Option<Published>, Error> {
         downloads::for_bundle(&self.site, name, internet, earlier)
     }
 
@@ -280,7 +280,7 @@ impl Engine {
         nodes: &[String],
         update: bool,
         accepted: Vec<String>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), Error> {
         let (site, planner) = (&self.site, self.planner());
         Reboot { site, planner }.run(nodes, update, accepted).await
     }
@@ -289,7 +289,7 @@ impl Engine {
     ///
     /// # Errors
     /// Only if checks cannot run. A failed check is a result.
-    pub async fn verify(&self) -> Result<Verified, Fault> {
+    pub async fn verify(&self) -> Result<Verified, Error> {
         self.verify_with(VerifyOptions::default()).await
     }
 
@@ -297,7 +297,7 @@ impl Engine {
     ///
     /// # Errors
     /// Same as [`Engine::verify`].
-    pub async fn verify_with(&self, options: VerifyOptions) -> Result<Verified, Fault> {
+    pub async fn verify_with(&self, options: VerifyOptions) -> Result<Verified, Error> {
         verify(&self.site, options).await
     }
 
@@ -305,7 +305,7 @@ impl Engine {
     ///
     /// # Errors
     /// If a node has newer or damaged state. Everything else is a result.
-    pub async fn health(&self, limit: Option<Duration>) -> Result<Health, Fault> {
+    pub async fn health(&self, limit: Option<Duration>) -> Result<Health, Error> {
         self.site.fleet.hurry();
         if let Some(limit) = limit {
             self.site.fleet.end_within(limit);
@@ -317,7 +317,7 @@ impl Engine {
     ///
     /// # Errors
     /// If a node has newer or damaged state. None for nodes that are down; the result lists them.
-    pub async fn status(&self) -> Result<Status, Fault> {
+    pub async fn status(&self) -> Result<Status, Error> {
         self.site.fleet.hurry();
         self.site.downloads.allow(MayDownload::Nothing);
         let (site, planner) = (&self.site, self.planner());
@@ -345,7 +345,7 @@ impl Engine {
     ///
     /// # Errors
     /// If no manager answered.
-    pub async fn holder(&self) -> Result<Option<Holder>, Fault> {
+    pub async fn holder(&self) -> Result<Option<Holder>, Error> {
         self.site.lock().holder().await
     }
 
@@ -353,7 +353,7 @@ impl Engine {
     ///
     /// # Errors
     /// If another run holds the lock now, or no majority of the managers released it.
-    pub async fn unlock(&self, holder: &Holder) -> Result<(), Fault> {
+    pub async fn unlock(&self, holder: &Holder) -> Result<(), Error> {
         self.site.lock().unlock(holder).await
     }
 
@@ -361,7 +361,7 @@ impl Engine {
     ///
     /// # Errors
     /// If the risk was not accepted, a check fails, or another run holds the lock.
-    pub async fn drill(&self, options: &DrillOptions) -> Result<DrillReport, Fault> {
+    pub async fn drill(&self, options: &DrillOptions) -> Result<DrillReport, Error> {
         self.drills().drill(options).await
     }
 
@@ -369,7 +369,7 @@ impl Engine {
     ///
     /// # Errors
     /// If another run holds the lock, or a node cannot be restored.
-    pub async fn restore_drills(&self, hook: Option<&PowerHook>) -> Result<Vec<String>, Fault> {
+    pub async fn restore_drills(&self, hook: Option<&PowerHook>) -> Result<Vec<String>, Error> {
         self.drills().restore_drills(hook).await
     }
 
@@ -377,7 +377,7 @@ impl Engine {
     ///
     /// # Errors
     /// Same as [`Engine::restore_drills`].
-    pub async fn finish_drills(&self) -> Result<Vec<String>, Fault> {
+    pub async fn finish_drills(&self) -> Result<Vec<String>, Error> {
         self.drills().finish_drills().await
     }
 
@@ -385,7 +385,7 @@ impl Engine {
     ///
     /// # Errors
     /// If the cluster file or the control planes have no Kubernetes, or no control plane answers.
-    pub async fn kubeconfig(&self) -> Result<Hidden, Fault> {
+    pub async fn kubeconfig(&self) -> Result<Hidden, Error> {
         kubeconfig(&self.site).await
     }
 
@@ -393,7 +393,7 @@ impl Engine {
     ///
     /// # Errors
     /// If the cluster file has no Kubernetes, or its API does not answer.
-    pub async fn named_credentials(&self) -> Result<NamedCredentials<'_>, Fault> {
+    pub async fn named_credentials(&self) -> Result<NamedCredentials<'_>, Error> {
         NamedCredentials::open(&self.site).await
     }
 

@@ -1,7 +1,7 @@
 //! Plans, applies, verifies and drills a cluster, from its cluster file and its plugins.
 //!
 //! The engine never prints, prompts, exits or reads the environment. It reports progress as [`Event`]s and errors as a
-//! [`Fault`]. The caller passes the operator's login, artifacts and secrets in [`Setup`].
+//! [`Error`]. The caller passes the operator's login, artifacts and secrets in [`Setup`].
 //!
 //! ```text
 //! Setup ── Engine::open ──▶ Engine ── plan ──▶ PlanPreview ── apply ──▶ Applied ── verify ──▶ Verified
@@ -55,7 +55,7 @@ pub use local::journal::{Entry, Journal};
 pub use local::{compat, stored};
 pub use model::applied::{Applied, NodeEnd};
 pub use model::drill::{DrillReport, DrillResult, Timeline, WatchResult};
-pub use model::error::{ErrorDetail, Fault, Kind};
+pub use model::error::{Error, ErrorDetail, Kind};
 pub use model::event::{Event, Events, StepEnd};
 pub use model::health::{Health, HealthLine, HealthResult};
 pub use model::mode::{Direction, PlanMode};

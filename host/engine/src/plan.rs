@@ -21,7 +21,7 @@ mod settle;
 
 use crate::cluster::prober::ObservedBatch;
 use crate::cluster::site::Site;
-use crate::model::error::Fault;
+use crate::model::error::Error;
 use crate::model::mode::PlanMode;
 use crate::model::preview::PlanPreview;
 use crate::plan::cached::CachedPlan;
@@ -48,7 +48,7 @@ impl Planner<'_> {
     }
 
     /// Plans, and describes the plan.
-    pub async fn plan(&self, mode: PlanMode) -> Result<PlanPreview, Fault> {
+    pub async fn plan(&self, mode: PlanMode) -> Result<PlanPreview, Error> {
         self.plan_in(self.site.prober.batch(), mode).await
     }
 
@@ -57,13 +57,13 @@ impl Planner<'_> {
         &self,
         batch: ObservedBatch,
         mode: PlanMode,
-    ) -> Result<PlanPreview, Fault> {
+    ) -> Result<PlanPreview, Error> {
         let evaluated = self.evaluate_in(batch, &mode).await?;
         Ok(self.preview(&evaluated, mode).await)
     }
 
     /// Like [`Planner::plan`]. Also returns what an apply can reuse, unless another run holds the lock.
-    pub async fn plan_to_apply(&self) -> Result<(PlanPreview, Option<CachedPlan>), Fault> {
+    pub async fn plan_to_apply(&self) -> Result<(PlanPreview, Option<CachedPlan>), Error> {
         // Read the fencing token before probing: a later change by another run increases it.
         let epoch = self.site.lock().free_epoch().await;
         let batch = self.site.prober.batch();

@@ -16,7 +16,7 @@ use crate::cluster::site::Site;
 use crate::local::folder::open_state;
 use crate::local::journal;
 use crate::local::journal::{Entry, Journal};
-use crate::model::error::Fault;
+use crate::model::error::Error;
 use crate::model::time::{now, run_id};
 
 /// A run that holds the lock.
@@ -28,7 +28,7 @@ pub struct Run<'a> {
 
 impl<'a> Run<'a> {
     /// Takes the lock and begins the journal, with the risks that the operator accepted.
-    pub async fn begin(site: &'a Site, verb: &str, accepted: Vec<String>) -> Result<Self, Fault> {
+    pub async fn begin(site: &'a Site, verb: &str, accepted: Vec<String>) -> Result<Self, Error> {
         let state = open_state(&site.folder)?;
         let run = run_id();
         let held = site.lock().take(&run, verb).await?;
@@ -47,9 +47,9 @@ impl<'a> Run<'a> {
                 held,
                 journal,
             }),
-            Err(fault) => {
+            Err(error) => {
                 held.release().await;
-                Err(fault)
+                Err(error)
             }
         }
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use arcus_cluster::{Concern, File, Use};
 use arcus_contract::types::Problem;
-use arcus_node::{Answer, ConnectError, Content, Endpoint, Hidden, Look, Report, Simulated};
+use arcus_node::{Answer, ConnectError, Content, Endpoint, Hidden, NodeRequest, Report, Simulated};
 use cap_std::fs::Dir;
 use tokio_util::sync::CancellationToken;
 
@@ -121,7 +121,9 @@ impl Drop for TestEngine {
 }
 
 /// Nodes that only answer probes. The closure gets the node's name and a probe.
-pub fn answering(answer: impl Fn(&str, &Look) -> Answer + Send + Sync + 'static) -> Simulated {
+pub fn answering(
+    answer: impl Fn(&str, &NodeRequest) -> Answer + Send + Sync + 'static,
+) -> Simulated {
     Simulated::new(move |node, batch| {
         let answers = batch.looks.iter().map(|look| answer(node, look));
         Ok(Report {

@@ -114,7 +114,7 @@ pub enum Change {
         ignore_exit_status: bool,
     },
     /// Starts a job: a command in a transient unit that continues without a connection. Does not wait for its end;
-    /// `Look::Probe(Probe::Job)` reads its state. If a job with this id already runs, starts nothing.
+    /// `NodeRequest::Probe(Probe::Job)` reads its state. If a job with this id already runs, starts nothing.
     Job {
         /// Step id. Also the name of the job's folder.
         id: String,

@@ -8,7 +8,9 @@ use proptest::prelude::*;
 
 use crate::frames::{Frame, Kind, Parser};
 use crate::library;
-use crate::{Batch, Change, Expect, Hidden, Layout, Look, Outcome, Source, Task, script, tasks};
+use crate::{
+    Batch, Change, Expect, Hidden, Layout, NodeRequest, Outcome, Source, Task, script, tasks,
+};
 
 mod parsers;
 
@@ -188,13 +190,13 @@ fn commands_cannot_forge_frames() {
             ),
         ],
         looks: vec![
-            Look::Command {
+            NodeRequest::Command {
                 argv: vec!["cat".into(), path.clone()],
                 stdin: String::new(),
                 timeout_s: 5,
                 limit: 1000,
             },
-            Look::Command {
+            NodeRequest::Command {
                 argv: vec![
                     "sh".into(),
                     "-c".into(),
@@ -204,13 +206,13 @@ fn commands_cannot_forge_frames() {
                 timeout_s: 5,
                 limit: 1000,
             },
-            Look::Command {
+            NodeRequest::Command {
                 argv: vec!["sh".into(), "-c".into(), "cat; echo read".into()],
                 stdin: String::new(),
                 timeout_s: 5,
                 limit: 1000,
             },
-            Look::Content { path, limit: 1000 },
+            NodeRequest::Content { path, limit: 1000 },
         ],
         ..Batch::default()
     };

@@ -9,7 +9,8 @@ use tokio::time::Instant;
 
 use crate::shell::{Broken, Drain, Feed, Piece, Shell, ShellLink, Shells};
 use crate::{
-    Batch, Change, Event, Hidden, Layout, Link, Look, Lost, Outcome, Quiet, Report, Source, Task,
+    Batch, Change, Event, Hidden, Layout, Link, Lost, NodeRequest, Outcome, Quiet, Report, Source,
+    Task,
 };
 
 /// The next output of a node that knows the nonce of its script. `None`: no more output, but no end either.
@@ -102,7 +103,7 @@ async fn lost(output: Box<Output>, batch: &Batch) -> Lost {
 
 fn probe_batch() -> Batch {
     Batch {
-        looks: vec![Look::Content {
+        looks: vec![NodeRequest::Content {
             path: "/etc/hosts".into(),
             limit: 100,
         }],

@@ -7,17 +7,17 @@
 //!
 //! * A [`Transport`] connects to an [`Endpoint`] and returns a [`Link`]. Transports: [`Ssh`] (russh), [`Local`] (this
 //!   machine) and [`Simulated`] (a closure answers every batch, for tests).
-//! * A [`Link`] runs a [`Batch`] in **one** round trip: first its [`Task`]s in order, then its [`Look`]s. It stops at
+//! * A [`Link`] runs a [`Batch`] in **one** round trip: first its [`Task`]s in order, then its [`NodeRequest`]s. It stops at
 //!   the first task that fails; later tasks are reported as not reached. The [`Report`] has the order of the batch. If
 //!   the connection breaks, the error is [`Lost`]. It says which tasks are known to have ended.
-//! * A [`Look`] reads, a [`Change`] changes. Both are complete: content is merged, secrets are filled in, paths are
+//! * A [`NodeRequest`] reads, a [`Change`] changes. Both are complete: content is merged, secrets are filled in, paths are
 //!   absolute. This crate does not know plans, manifests or plugins.
 //!
 //! ```text
 //! trait Transport { async fn connect(&self, &Endpoint) -> Result<Arc<dyn Link>, ConnectError>; }
 //! trait Link      { fn node(&self) -> &str;
 //!                   async fn run(&self, &Batch, &mut dyn Sink) -> Result<Report, Lost>;
-//!                   async fn look(&self, Vec<Look>) -> Result<Vec<Answer>, Lost>;
+//!                   async fn look(&self, Vec<NodeRequest>) -> Result<Vec<Answer>, Lost>;
 //!                   fn is_lost(&self) -> bool;
 //!                   async fn close(&self); }
 //! trait Sink      { fn event(&mut self, Event); }          // closures are sinks; Quiet drops events
@@ -46,12 +46,12 @@ mod library;
 mod link;
 mod local;
 mod login;
-mod look;
-mod looks;
 #[cfg(test)]
 #[path = "../../../tests/odd_lines.rs"]
 mod odd_lines;
+mod probes;
 mod quote;
+mod request;
 mod script;
 mod secret;
 mod shell;
@@ -72,8 +72,8 @@ pub use link::{
 };
 pub use local::Local;
 pub use login::{Identity, Login, NoPrompt, Prompt, Wanted};
-pub use look::{Answer, Content, Look, Named, Seen};
-pub use looks::query::{MAX_OUTPUT, is_late_query};
+pub use probes::query::{MAX_OUTPUT, is_late_query};
+pub use request::{Answer, Content, Named, NodeRequest, NodeResponse};
 pub use secret::Hidden;
 pub use simulated::Simulated;
 pub use ssh::{ConfigFile, Ssh, SshConfig, SshSettings, SshSettingsError, SshTarget};

@@ -23,8 +23,8 @@ pub enum Piece {
     Vrrp,
     Query,
     JobRuns,
-    JobLook,
-    StateLook,
+    JobProbe,
+    StateProbe,
     Replace,
     Task,
     Write,
@@ -35,7 +35,7 @@ pub enum Piece {
     State,
     Drill,
     Watch,
-    DrillLook,
+    DrillProbe,
 }
 
 /// The text of each piece, without comments, because it travels with every batch.
@@ -58,8 +58,8 @@ pub static PIECES: LazyLock<Vec<(Piece, String)>> = LazyLock::new(|| {
         (Piece::Vrrp, include_str!("sh/vrrp.sh")),
         (Piece::Query, include_str!("sh/query.sh")),
         (Piece::JobRuns, include_str!("sh/job-runs.sh")),
-        (Piece::JobLook, include_str!("sh/job-look.sh")),
-        (Piece::StateLook, include_str!("sh/state-look.sh")),
+        (Piece::JobProbe, include_str!("sh/job-look.sh")),
+        (Piece::StateProbe, include_str!("sh/state-look.sh")),
         (
             Piece::Replace,
             concat!(include_str!("sh/flush.sh"), include_str!("sh/replace.sh")),
@@ -79,7 +79,7 @@ pub static PIECES: LazyLock<Vec<(Piece, String)>> = LazyLock::new(|| {
         (Piece::State, include_str!("sh/state.sh")),
         (Piece::Drill, include_str!("sh/drill.sh")),
         (Piece::Watch, include_str!("sh/watch.sh")),
-        (Piece::DrillLook, include_str!("sh/drill-look.sh")),
+        (Piece::DrillProbe, include_str!("sh/drill-look.sh")),
     ]
     .into_iter()
     .map(|(piece, text)| (piece, without_comments(text)))

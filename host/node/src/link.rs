@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 use arcus_contract::types::Problem;
 use async_trait::async_trait;
 
-use crate::{Answer, Change, Endpoint, Look, Outcome};
+use crate::{Answer, Change, Endpoint, NodeRequest, Outcome};
 
 /// Connects to nodes.
 #[async_trait]
@@ -26,7 +26,7 @@ pub trait Link: Send + Sync {
     async fn run(&self, batch: &Batch, sink: &mut dyn Sink) -> Result<Report, Lost>;
 
     /// Runs a batch without tasks.
-    async fn look(&self, looks: Vec<Look>) -> Result<Vec<Answer>, Lost> {
+    async fn look(&self, looks: Vec<NodeRequest>) -> Result<Vec<Answer>, Lost> {
         let batch = Batch {
             looks,
             ..Batch::default()
@@ -49,7 +49,7 @@ pub struct Batch {
     /// Run in order, up to the first task that fails.
     pub tasks: Vec<Task>,
     /// Answered after the tasks, if all tasks succeeded.
-    pub looks: Vec<Look>,
+    pub looks: Vec<NodeRequest>,
     /// Time limit for all looks together. Zero means 30 s, or longer if their commands need it. Later answers are
     /// `node.timeout`.
     pub look_within: Duration,

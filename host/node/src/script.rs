@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 
 use crate::layout::FORMAT;
 use crate::library::{PATH, PIECES, Piece};
-use crate::looks::{self, ProbeScript};
+use crate::probes::{self, ProbeScript};
 use crate::{Batch, Change, Layout, Source, Task, quote, tasks};
 
 /// A batch as a script, and what is needed to read its output.
@@ -66,7 +66,7 @@ pub fn render(batch: &Batch, layout: &Layout, nonce: &str) -> Result<Script, (us
         streams.push(rendered.stream);
         patience.push(rendered.patience);
     }
-    let probes = looks::render(&batch.looks, layout);
+    let probes = probes::render(&batch.looks, layout);
     needs.extend(probes.needs.iter().copied());
     if probes.private {
         calls.push_str("private\n");

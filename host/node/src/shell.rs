@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 use crate::frames::{Frame, Kind, Parser};
 use crate::idle_shell::IdleShell;
 use crate::layout::{NEWER_STATE, UNREADABLE_STATE};
-use crate::looks::{Part, Parts};
+use crate::probes::{Part, Parts};
 use crate::script::{self, Script};
 use crate::{
     Answer, Batch, Change, Event, Failure, Layout, Link, Lost, Outcome, Report, Sink, Source, Task,

@@ -9,8 +9,8 @@ use std::{fs, io};
 use crate::common::{SHELLS, code, command, done, fact, file, node, task, write};
 use arcus_contract::facts::Fact;
 use arcus_node::{
-    Batch, Change, Event, Expect, Failure, Fence, Hidden, LockOwner, Look, Outcome, Quiet, Seen,
-    Source,
+    Batch, Change, Event, Expect, Failure, Fence, Hidden, LockOwner, NodeRequest, NodeResponse,
+    Outcome, Quiet, Source,
 };
 
 #[tokio::test]
@@ -78,7 +78,7 @@ async fn programs_start_on_a_file_system_with_noexec() {
         for (name, wanted) in [("script", "script a b\n"), ("binary", "a b\n")] {
             let ran = node.change(command(&[&at(name), "a b"])).await;
             assert_eq!(done(&ran), wanted.as_bytes(), "{shell:?}");
-            let look = Look::Command {
+            let look = NodeRequest::Command {
                 argv: vec![at(name), "a b".into()],
                 stdin: String::new(),
                 timeout_s: 60,
@@ -111,7 +111,7 @@ async fn a_batch_stops_at_the_first_failed_task() {
                 task("b", command(&["sh", "-c", "echo why; exit 3"])),
                 task("c", command(&["true"])),
             ],
-            looks: vec![Look::Lock],
+            looks: vec![NodeRequest::Lock],
             ..Batch::default()
         };
         let mut events = Vec::new();
@@ -677,11 +677,11 @@ async fn a_newer_run_takes_over_the_lock_and_stops_the_old_one() {
     for shell in SHELLS {
         let node = node(shell).await;
         assert_eq!(
-            node.look(Look::Lock).await,
-            Ok(Seen::Lock(Default::default()))
+            node.look(NodeRequest::Lock).await,
+            Ok(NodeResponse::Lock(Default::default()))
         );
         done(&node.change(take("a", 1, 60)).await);
-        let Ok(Seen::Lock(fact)) = node.look(Look::Lock).await else {
+        let Ok(NodeResponse::Lock(fact)) = node.look(NodeRequest::Lock).await else {
             panic!()
         };
         assert_eq!((fact.epoch, fact.owner), (1, Some(owner("a", 1))));
@@ -708,8 +708,8 @@ async fn a_newer_run_takes_over_the_lock_and_stops_the_old_one() {
                 .all(Outcome::is_done)
         );
         assert_eq!(
-            node.look(Look::Record("a".into())).await,
-            Ok(Seen::Record(vec!["one".into(), "two".into()]))
+            node.look(NodeRequest::Record("a".into())).await,
+            Ok(NodeResponse::Record(vec!["one".into(), "two".into()]))
         );
         fs::remove_file(node.path("ran")).unwrap();
 
@@ -726,7 +726,7 @@ async fn a_newer_run_takes_over_the_lock_and_stops_the_old_one() {
             Outcome::Fenced { epoch: 2 }
         );
         done(&node.change(Change::LockRelease { run: "a".into() }).await);
-        let Ok(Seen::Lock(fact)) = node.look(Look::Lock).await else {
+        let Ok(NodeResponse::Lock(fact)) = node.look(NodeRequest::Lock).await else {
             panic!()
         };
         assert_eq!(
@@ -735,7 +735,7 @@ async fn a_newer_run_takes_over_the_lock_and_stops_the_old_one() {
             "a run cannot release the lock of another run"
         );
         done(&node.change(Change::LockRelease { run: "b".into() }).await);
-        let Ok(Seen::Lock(fact)) = node.look(Look::Lock).await else {
+        let Ok(NodeResponse::Lock(fact)) = node.look(NodeRequest::Lock).await else {
             panic!()
         };
         assert_eq!(
@@ -855,8 +855,8 @@ async fn stored_secrets_are_private_and_cannot_be_replaced() {
             value: value.into(),
         };
         assert_eq!(
-            node.look(Look::Secret("vrrp/pass".into())).await,
-            Ok(Seen::Secret(None))
+            node.look(NodeRequest::Secret("vrrp/pass".into())).await,
+            Ok(NodeResponse::Secret(None))
         );
         done(&node.change(keep("s3cret'\n")).await);
         done(&node.change(keep("s3cret'\n")).await);
@@ -867,8 +867,8 @@ async fn stored_secrets_are_private_and_cannot_be_replaced() {
             }
         );
         assert_eq!(
-            node.look(Look::Secret("vrrp/pass".into())).await,
-            Ok(Seen::Secret(Some("s3cret'\n".into()))),
+            node.look(NodeRequest::Secret("vrrp/pass".into())).await,
+            Ok(NodeResponse::Secret(Some("s3cret'\n".into()))),
             "{shell:?}"
         );
         let path = node.path("state/secrets/vrrp%2fpass");

@@ -7,7 +7,7 @@ use std::process::Command;
 use crate::common::{Node, SHELLS, code, done, fact, node, write};
 use crate::odd_lines;
 use arcus_contract::facts::{Fact, FileChange, Probe};
-use arcus_node::{Change, Expect, Look};
+use arcus_node::{Change, Expect, NodeRequest};
 
 /// Gives the shell after it a network of its own, with two addresses of a service.
 const ADDRESSES: &str = "ip link set lo up; ip addr add 10.9.0.50/32 dev lo; ip addr add fd00::50/128 dev lo; exec \"$@\"";
@@ -20,7 +20,7 @@ async fn gateway(shell: &[&str]) -> Node {
 
 async fn look(node: &Node, path: &str, whole: bool) -> FileChange {
     let probe = Probe::FileChange((path.to_owned(), whole));
-    match fact(&node.look(Look::Probe(probe)).await) {
+    match fact(&node.look(NodeRequest::Probe(probe)).await) {
         Fact::FileChange(change) => change,
         other => panic!("{other:?}"),
     }

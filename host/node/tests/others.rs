@@ -11,7 +11,9 @@ use crate::common;
 use crate::common::namespace::Namespace;
 use crate::common::{Node, SHELLS, command, done, fact, file, link, node, task, write};
 use arcus_contract::facts::Fact;
-use arcus_node::{Batch, Change, Expect, Failure, Hidden, Layout, Look, MayReplace, Outcome, Seen};
+use arcus_node::{
+    Batch, Change, Expect, Failure, Hidden, Layout, MayReplace, NodeRequest, NodeResponse, Outcome,
+};
 use arcus_tests::page;
 
 const HEAD: &str = "| Local users and programs | Defence | Error |";
@@ -388,7 +390,7 @@ async fn links_to_private_files(rows: &Rows) {
         let layout =
             Layout::below(root.path().to_str().unwrap()).keeping(|path| path.ends_with("/kept"));
         let link = link(layout, shell).await;
-        let look = async |look: Look| {
+        let look = async |look: NodeRequest| {
             tokio::time::timeout(Duration::from_secs(60), link.look(vec![look]))
                 .await
                 .expect("no timeout")
@@ -419,7 +421,7 @@ async fn links_to_private_files(rows: &Rows) {
             symlink(path(to), path(from)).unwrap();
         }
         std::os::unix::fs::chown(path("theirs"), Some(USER), None).unwrap();
-        let content = |name: &str| Look::Content {
+        let content = |name: &str| NodeRequest::Content {
             path: path(name),
             limit: 100,
         };
@@ -438,7 +440,7 @@ async fn links_to_private_files(rows: &Rows) {
                 "{shell:?} {name}"
             );
             assert!(
-                matches!(look(content(name)).await, Ok(Seen::Content(Some(found))) if found.bytes.reveal() == text.as_bytes()),
+                matches!(look(content(name)).await, Ok(NodeResponse::Content(Some(found))) if found.bytes.reveal() == text.as_bytes()),
                 "{shell:?} {name}"
             );
         }
@@ -525,14 +527,14 @@ async fn links_to_private_files(rows: &Rows) {
             let question = if round % 2 == 0 {
                 file(&flipped, 8)
             } else {
-                Look::Content {
+                NodeRequest::Content {
                     path: flipped,
                     limit: 100,
                 }
             };
             let bytes = match look(question).await {
-                Ok(Seen::Fact(Fact::File(Some(found)))) => found.content,
-                Ok(Seen::Content(Some(found))) => found.bytes.reveal().to_vec(),
+                Ok(NodeResponse::Fact(Fact::File(Some(found)))) => found.content,
+                Ok(NodeResponse::Content(Some(found))) => found.bytes.reveal().to_vec(),
                 _ => vec![],
             };
             assert_ne!(bytes, b"precious", "{shell:?}");

@@ -13,7 +13,7 @@ use crate::sshd::{Agent, PASSWORD, Sshd, free_port, keygen, run};
 use arcus_contract::facts::{Fact, Probe};
 use arcus_node::{
     Batch, Change, ConnectError, Endpoint, Event, HostKeyTrouble, Identity, KnownHosts, Layout,
-    Login, Look, Quiet, Seen, Ssh, Verdict, Wanted,
+    Login, NodeRequest, NodeResponse, Quiet, Ssh, Verdict, Wanted,
 };
 use secrecy::SecretString;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -431,21 +431,21 @@ async fn parallel_batches_and_large_files() {
             common::write(&path, bytes.clone(), arcus_node::Expect::Absent),
         )],
         looks: vec![
-            Look::Content {
+            NodeRequest::Content {
                 path: path.clone(),
                 limit: 1 << 30,
             },
-            Look::Content {
+            NodeRequest::Content {
                 path: path.clone(),
                 limit: 1 << 20,
             },
-            Look::Probe(Probe::Clock),
+            NodeRequest::Probe(Probe::Clock),
         ],
         ..Batch::default()
     };
     let report = link.run(&batch, &mut Quiet).await.unwrap();
     done(&report.outcomes[0]);
-    let Ok(Seen::Content(Some(content))) = &report.answers[0] else {
+    let Ok(NodeResponse::Content(Some(content))) = &report.answers[0] else {
         panic!()
     };
     assert!(content.bytes.reveal() == bytes, "10 MB there and back");
@@ -453,7 +453,7 @@ async fn parallel_batches_and_large_files() {
         report.answers[1].as_ref().unwrap_err().code,
         "node.truncated"
     );
-    let Ok(Seen::Fact(Fact::Clock(clock))) = &report.answers[2] else {
+    let Ok(NodeResponse::Fact(Fact::Clock(clock))) = &report.answers[2] else {
         panic!("{:?}", report.answers[2])
     };
     assert!(
@@ -649,7 +649,7 @@ async fn a_lost_connection_ends_the_command() {
         );
     }
     assert!(!after.exists());
-    let lost = link.look(vec![Look::Lock]).await.unwrap_err();
+    let lost = link.look(vec![NodeRequest::Lock]).await.unwrap_err();
     assert!(lost.untouched && lost.code == "node.lost", "{lost:?}");
     assert_eq!(
         whoami(&*connect(&ssh, &endpoint).await.unwrap()).await,

@@ -438,7 +438,10 @@ async fn a_login_shell_that_ends_is_reported_as_such() {
     ] {
         fs::write(sshd.at("home/.bashrc"), format!("{bashrc}\n")).unwrap();
         let link = connect(&ssh, &sshd.endpoint("root")).await.unwrap();
-        let lost = link.look(vec![arcus_node::Look::Lock]).await.unwrap_err();
+        let lost = link
+            .look(vec![arcus_node::NodeRequest::Lock])
+            .await
+            .unwrap_err();
         assert_eq!(lost.code, "node.no-shell", "{lost}");
         assert!(
             lost.reason.contains(expected) && lost.reason.contains("/root/.bashrc"),

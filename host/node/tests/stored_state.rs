@@ -6,7 +6,7 @@ use std::path::Path;
 
 use crate::common::{Node, SHELLS, node, task};
 use arcus_contract::facts::{Fact, Probe};
-use arcus_node::{Batch, Change, Fence, LockOwner, Look, Quiet, Seen};
+use arcus_node::{Batch, Change, Fence, LockOwner, NodeRequest, NodeResponse, Quiet};
 
 /// Each release, and the node with jobs in its fixture `migration`.
 const RELEASES: [(u8, &str); 4] = [(2, "one"), (3, "m1"), (4, "one"), (5, "one")];
@@ -57,13 +57,13 @@ async fn the_open_drill_lock_and_secret_of_a_release_are_found() {
         .flat_map(|&(release, _)| SHELLS.iter().map(move |shell| (release, shell)))
     {
         let (node, files) = restored(shell, release, SMALL).await;
-        let Ok(Seen::Lock(lock)) = node.look(Look::Lock).await else {
+        let Ok(NodeResponse::Lock(lock)) = node.look(NodeRequest::Lock).await else {
             panic!("{shell:?}: no lock")
         };
         let owner = lock.owner.unwrap();
         assert_eq!((lock.epoch, owner.epoch, &*owner.verb), (3, 3, "drill"));
 
-        let Ok(Seen::Drill(Some(note))) = node.look(Look::Drill).await else {
+        let Ok(NodeResponse::Drill(Some(note))) = node.look(NodeRequest::Drill).await else {
             panic!("{shell:?}: no drill")
         };
         assert_eq!(
@@ -71,7 +71,7 @@ async fn the_open_drill_lock_and_secret_of_a_release_are_found() {
             [&owner.run, "vip-stop", "stop", "one"]
         );
         assert_eq!(note.what.as_deref(), Some("keepalived.service"));
-        let Ok(Seen::Timers(timers)) = node.look(Look::Timers).await else {
+        let Ok(NodeResponse::Timers(timers)) = node.look(NodeRequest::Timers).await else {
             panic!("{shell:?}: no timers")
         };
         assert!(
@@ -79,14 +79,16 @@ async fn the_open_drill_lock_and_secret_of_a_release_are_found() {
             "{timers:?}"
         );
 
-        let secret = Look::Secret("gateway-keepalived.vrrp".into());
-        let Ok(Seen::Secret(Some(secret))) = node.look(secret).await else {
+        let secret = NodeRequest::Secret("gateway-keepalived.vrrp".into());
+        let Ok(NodeResponse::Secret(Some(secret))) = node.look(secret).await else {
             panic!("{shell:?}: no secret")
         };
         assert_eq!(secret.reveal(), b"xxxxxxxx");
 
         let apply = files.keys().find_map(|name| name.strip_prefix("steps/"));
-        let Ok(Seen::Record(steps)) = node.look(Look::Record(apply.unwrap().into())).await else {
+        let Ok(NodeResponse::Record(steps)) =
+            node.look(NodeRequest::Record(apply.unwrap().into())).await
+        else {
             panic!("{shell:?}: no record")
         };
         assert!(steps.contains(&"storage-glusterfs.create:data".to_owned()));
@@ -106,8 +108,8 @@ async fn the_jobs_of_a_release_are_found() {
     for (release, name) in RELEASES {
         let fixture = format!("migration/nodes/{name}.json");
         let (node, _) = restored(&["sh"], release, &fixture).await;
-        let init = Look::Probe(Probe::Job(format!("platform-rainbond-5.init:{name}")));
-        let Ok(Seen::Fact(Fact::Job(Some(job)))) = node.look(init).await else {
+        let init = NodeRequest::Probe(Probe::Job(format!("platform-rainbond-5.init:{name}")));
+        let Ok(NodeResponse::Fact(Fact::Job(Some(job)))) = node.look(init).await else {
             panic!("no job")
         };
         assert_eq!((job.running, job.status), (false, Some(0)));
@@ -151,7 +153,7 @@ async fn a_newer_or_damaged_version_stops_probes_and_changes() {
                 "{shell:?} {text:?}"
             );
             assert!(lost.reason.contains(&node.path("state")), "{lost:?}");
-            let lost = node.link.look(vec![Look::Lock]).await.unwrap_err();
+            let lost = node.link.look(vec![NodeRequest::Lock]).await.unwrap_err();
             assert_eq!(lost.code, code);
             assert_eq!(fs::read_to_string(&marker).unwrap(), text);
             assert_eq!(fs::read_dir(node.path("state")).unwrap().count(), 1);
@@ -168,9 +170,9 @@ async fn a_newer_or_damaged_version_stops_probes_and_changes() {
 #[ignore = "needs root and system packages: cargo xtask test --lab"]
 async fn damaged_records_are_reported_with_their_path() {
     for (name, look) in [
-        ("drill", Look::Drill),
-        ("lock", Look::Lock),
-        ("epoch", Look::Lock),
+        ("drill", NodeRequest::Drill),
+        ("lock", NodeRequest::Lock),
+        ("epoch", NodeRequest::Lock),
     ] {
         let (node, _) = restored(&["sh"], 3, SMALL).await;
         let path = node.path(&format!("state/{name}"));

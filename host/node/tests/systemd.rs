@@ -9,8 +9,8 @@ use arcus_contract::facts::{Fact, JobFact, Probe, ServiceFact, ServiceProbe};
 use arcus_lab::{Base, NodeSpec, Options, System, World};
 use arcus_node::{
     Batch, Change, DrillNote, Endpoint, Event, Expect, Hidden, KnownHosts, Layout, Link, Login,
-    Look, MayReplace, Outcome, Quiet, Report, Seen, ServiceAction, Source, Ssh, Task, TimerFact,
-    Transport, Watch, WatchBeat, Watched,
+    MayReplace, NodeRequest, NodeResponse, Outcome, Quiet, Report, ServiceAction, Source, Ssh,
+    Task, TimerFact, Transport, Watch, WatchBeat, Watched,
 };
 
 struct Lab<'w> {
@@ -80,7 +80,7 @@ fn with_lab_like(system: System, test: impl AsyncFn(&mut Lab) + Send + Sync) {
 }
 
 impl Lab<'_> {
-    async fn run(&self, tasks: Vec<Task>, looks: Vec<Look>) -> Report {
+    async fn run(&self, tasks: Vec<Task>, looks: Vec<NodeRequest>) -> Report {
         self.link
             .run(
                 &Batch {
@@ -100,14 +100,14 @@ impl Lab<'_> {
         self.run(vec![task], vec![]).await.outcomes.remove(0)
     }
 
-    async fn look(&self, look: Look) -> Seen {
+    async fn look(&self, look: NodeRequest) -> NodeResponse {
         let answer = self.link.look(vec![look]).await.unwrap().remove(0);
         answer.unwrap_or_else(|problem| panic!("{problem:?}"))
     }
 
     async fn probe(&self, probe: Probe) -> Fact {
-        match self.look(Look::Probe(probe)).await {
-            Seen::Fact(fact) => fact,
+        match self.look(NodeRequest::Probe(probe)).await {
+            NodeResponse::Fact(fact) => fact,
             other => panic!("{other:?}"),
         }
     }
@@ -135,22 +135,22 @@ impl Lab<'_> {
     }
 
     async fn timers(&self) -> Vec<TimerFact> {
-        match self.look(Look::Timers).await {
-            Seen::Timers(timers) => timers,
+        match self.look(NodeRequest::Timers).await {
+            NodeResponse::Timers(timers) => timers,
             other => panic!("{other:?}"),
         }
     }
 
     async fn watched(&self, id: &str) -> Option<Watched> {
-        match self.look(Look::Watched(id.into())).await {
-            Seen::Watched(seen) => seen,
+        match self.look(NodeRequest::Watched(id.into())).await {
+            NodeResponse::Watched(seen) => seen,
             other => panic!("{other:?}"),
         }
     }
 
     async fn recorded_drill(&self) -> Option<DrillNote> {
-        match self.look(Look::Drill).await {
-            Seen::Drill(note) => note,
+        match self.look(NodeRequest::Drill).await {
+            NodeResponse::Drill(note) => note,
             other => panic!("{other:?}"),
         }
     }
@@ -225,11 +225,11 @@ async fn services(lab: &mut Lab<'_>) {
                 task("c", file("/etc/t.conf", "one\n")),
                 task("s", service(&[Enable, Start])),
             ],
-            vec![Look::Probe(unit(&["/etc/t.conf"]))],
+            vec![NodeRequest::Probe(unit(&["/etc/t.conf"]))],
         )
         .await;
     assert!(report.outcomes.iter().all(Outcome::is_done), "{report:?}");
-    let Ok(Seen::Fact(Fact::Service(Some(fact)))) = &report.answers[0] else {
+    let Ok(NodeResponse::Fact(Fact::Service(Some(fact)))) = &report.answers[0] else {
         panic!("{report:?}")
     };
     assert!(
@@ -946,11 +946,11 @@ fn observers_measure_availability_and_remove_their_files() {
 
         // Every successful write is in the file.
         let seen = lab.watched("write").await.unwrap();
-        let records = Look::Content {
+        let records = NodeRequest::Content {
             path: "/srv/beats/.beat".into(),
             limit: 1 << 20,
         };
-        let Seen::Content(Some(content)) = lab.look(records).await else {
+        let NodeResponse::Content(Some(content)) = lab.look(records).await else {
             panic!()
         };
         assert!(seen.beats.len() > 20, "{seen:?}");

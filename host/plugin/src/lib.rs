@@ -40,7 +40,7 @@ mod signature;
 mod statement;
 
 pub use arcus_component::{
-    CONTRACT_VERSION, Fault, Inspection, MAX_SIZE, componentize, digest, inspect,
+    CONTRACT_VERSION, ComponentError, Inspection, MAX_SIZE, componentize, digest, inspect,
 };
 
 pub use admission::{Refusal, admit};

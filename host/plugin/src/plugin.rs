@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, LazyLock, Mutex, PoisonError},
 };
 
-use arcus_component::{Fault, Inspection};
+use arcus_component::{ComponentError, Inspection};
 use arcus_contract::{
     actions::Desired,
     checks::{Check, Drill, GoalInput, Observation, Verdict, Verified},
@@ -43,14 +43,14 @@ pub struct Plugin {
 pub(crate) struct Loaded {
     pub runtime: Arc<Runtime>,
     pub inspection: Inspection,
-    pub code: LazyLock<Result<Code, Fault>, Link>,
+    pub code: LazyLock<Result<Code, ComponentError>, Link>,
     /// The adapter, if the plugin was built for an earlier contract.
     pub release: Option<&'static Release>,
     /// Titles that came with the last checks, by function.
     pub titles: Mutex<HashMap<Export, Titles>>,
 }
 
-type Link = Box<dyn FnOnce() -> Result<Code, Fault> + Send>;
+type Link = Box<dyn FnOnce() -> Result<Code, ComponentError> + Send>;
 
 /// Machine code that is linked with the host's functions.
 pub(crate) struct Code {
@@ -554,8 +554,8 @@ impl Plugin {
     {
         let loaded = &*self.loaded;
         let options = &loaded.runtime.options;
-        let code = loaded.code.as_ref().map_err(|fault| {
-            let error = wasmtime::Error::msg(fault.to_string());
+        let code = loaded.code.as_ref().map_err(|error| {
+            let error = wasmtime::Error::msg(error.to_string());
             CallError::from_wasmtime(self.name(), export, &error, None)
         })?;
         let Some(index) = code.exports.get(&export) else {

@@ -13,7 +13,7 @@ use std::{
 };
 
 use arcus_component::{
-    Anatomy, Contract, Fault, Inspection, MAX_SIZE, check_complexity, check_header, digest,
+    Anatomy, ComponentError, Contract, Inspection, MAX_SIZE, check_complexity, check_header, digest,
 };
 use arcus_contract::{
     actions::Desired,
@@ -73,15 +73,15 @@ impl Embedded {
 ///
 /// # Errors
 /// If the component is not a plugin, or this build has no compiler for the target.
-pub fn precompile(component: &[u8], target: &str, old: Vec<u8>) -> Result<Vec<u8>, Fault> {
-    let fault = |message| {
-        Fault::new(
+pub fn precompile(component: &[u8], target: &str, old: Vec<u8>) -> Result<Vec<u8>, ComponentError> {
+    let refusal = |message| {
+        ComponentError::new(
             "plugin.compile",
             message,
             "Build the plugin again, and this program for the target.",
         )
     };
-    let wrong = |error: wasmtime::Error| fault(format!("it does not compile: {}", chain(&error)));
+    let wrong = |error: wasmtime::Error| refusal(format!("it does not compile: {}", chain(&error)));
     let engine = runtime::engine(&Limits::default(), target).map_err(wrong)?;
     let key = key(&digest(component), compatibility(&engine));
     if is_whole(&old, &key) {
@@ -89,7 +89,7 @@ pub fn precompile(component: &[u8], target: &str, old: Vec<u8>) -> Result<Vec<u8
     }
     let anatomy = Anatomy::read(component)?;
     let code = engine.precompile_component(component).map_err(wrong)?;
-    entry(&key, &code, &anatomy).map_err(|error| fault(error.to_string()))
+    entry(&key, &code, &anatomy).map_err(|error| refusal(error.to_string()))
 }
 
 /// Where a plugin comes from.
@@ -105,13 +105,13 @@ pub enum Source<'a> {
 
 /// Why a plugin cannot be loaded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, miette::Diagnostic)]
-#[error("plugin {origin} cannot be used: {fault}")]
-#[diagnostic(forward(fault))]
+#[error("plugin {origin} cannot be used: {cause}")]
+#[diagnostic(forward(cause))]
 pub struct LoadError {
     /// Path, or name of an embedded plugin.
     pub origin: String,
     /// The reason, and what to do.
-    pub fault: Fault,
+    pub cause: ComponentError,
 }
 
 /// Loads and runs plugins. One per process; cheap to clone.
@@ -141,7 +141,7 @@ impl Sandbox {
     pub fn new(options: Options) -> Result<Self, LoadError> {
         let runtime = Runtime::new(options).map_err(|error| LoadError {
             origin: "engine".into(),
-            fault: Fault::new(
+            cause: ComponentError::new(
                 "plugin.engine",
                 format!("this machine cannot run plugins: {error}"),
                 "Report this with the kind of processor and system.",
@@ -190,11 +190,11 @@ impl Sandbox {
     async fn on_thread<T: Send + 'static>(
         &self,
         origin: String,
-        work: impl FnOnce(&Arc<Inner>) -> Result<T, Fault> + Send + 'static,
+        work: impl FnOnce(&Arc<Inner>) -> Result<T, ComponentError> + Send + 'static,
     ) -> Result<T, LoadError> {
         let (inner, limit) = (Arc::clone(&self.0), self.0.runtime.options.limits.compile);
-        let fault = |message: String| {
-            Fault::new(
+        let refusal = |message: String| {
+            ComponentError::new(
                 "plugin.compile",
                 message,
                 "Report this with the plugin's file.",
@@ -208,20 +208,20 @@ impl Sandbox {
                 let _ = sender.send(work(&inner));
             });
         let done = match begun {
-            Err(error) => Err(fault(format!(
+            Err(error) => Err(refusal(format!(
                 "cannot start a thread to compile it: {error}"
             ))),
             Ok(_) => match tokio::time::timeout(limit, receiver).await {
                 Ok(Ok(done)) => done,
-                Ok(Err(_)) => Err(fault("the compiler ended without a result".into())),
-                Err(_) => Err(fault(format!(
+                Ok(Err(_)) => Err(refusal("the compiler ended without a result".into())),
+                Err(_) => Err(refusal(format!(
                     "compiling it timed out after {} s",
                     limit.as_secs_f64()
                 ))),
             },
         };
         drop(turn);
-        done.map_err(|fault| LoadError { origin, fault })
+        done.map_err(|cause| LoadError { origin, cause })
     }
 }
 
@@ -276,7 +276,7 @@ impl Source<'_> {
 
 impl Content {
     /// Returns the bytes and their digest.
-    fn read(self) -> Result<(Cow<'static, [u8]>, String), Fault> {
+    fn read(self) -> Result<(Cow<'static, [u8]>, String), ComponentError> {
         let bytes = match self {
             Self::Embedded(plugin) => return Ok((plugin.bytes.into(), plugin.digest.to_owned())),
             Self::Here(bytes) => bytes,
@@ -289,29 +289,29 @@ impl Content {
     }
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, Fault> {
-    let fault = |error: std::io::Error| {
-        Fault::new(
+fn read(path: &Path) -> Result<Vec<u8>, ComponentError> {
+    let refusal = |error: std::io::Error| {
+        ComponentError::new(
             "plugin.unreadable",
             format!("it cannot be read: {error}"),
             "Check the path given in the cluster file under `plugins:`.",
         )
     };
-    let file = std::fs::File::open(path).map_err(fault)?;
-    if !file.metadata().map_err(fault)?.is_file() {
-        return Err(fault(std::io::Error::other("not a regular file")));
+    let file = std::fs::File::open(path).map_err(refusal)?;
+    if !file.metadata().map_err(refusal)?.is_file() {
+        return Err(refusal(std::io::Error::other("not a regular file")));
     }
     let mut bytes = Vec::new();
     // One byte more than allowed, so that the size check fails.
     file.take(MAX_SIZE as u64 + 1)
         .read_to_end(&mut bytes)
-        .map_err(fault)?;
+        .map_err(refusal)?;
     Ok(bytes)
 }
 
 impl Inner {
     /// Reads a plugin, with machine code and inspection from the cache if possible.
-    fn read(&self, content: Content) -> Result<Unloaded, Fault> {
+    fn read(&self, content: Content) -> Result<Unloaded, ComponentError> {
         let built_in = matches!(content, Content::Embedded(_));
         let embedded = match &content {
             Content::Embedded(plugin) => plugin.compiled,
@@ -336,7 +336,7 @@ impl Inner {
         })
     }
 
-    fn load(self: &Arc<Self>, read: Unloaded) -> Result<Plugin, Fault> {
+    fn load(self: &Arc<Self>, read: Unloaded) -> Result<Plugin, ComponentError> {
         let (inner, inspection) = (Arc::clone(self), read.inspection.clone());
         // Most commands need only the manifest of this plugin.
         let can_wait = inspection.manifest.concern == Concern::Preflight
@@ -348,20 +348,20 @@ impl Inner {
             code: LazyLock::new(Box::new(move || inner.link(&read))),
             titles: Mutex::default(),
         };
-        if !can_wait && let Err(fault) = &*loaded.code {
-            return Err(fault.clone());
+        if !can_wait && let Err(error) = &*loaded.code {
+            return Err(error.clone());
         }
         Ok(Plugin::new(loaded))
     }
 
-    fn link(&self, read: &Unloaded) -> Result<Code, Fault> {
+    fn link(&self, read: &Unloaded) -> Result<Code, ComponentError> {
         let (component, cached) = self.compile(read)?;
         let inspection = &read.inspection;
         let mut linker = self.runtime.linker.clone();
         let contract = inspection.contract();
         if let Some(release) = Release::of(contract) {
             release.link(&mut linker).map_err(|error| {
-                Fault::new(
+                ComponentError::new(
                     "plugin.engine",
                     format!("its contract cannot be served: {}", chain(&error)),
                     "Report this with the plugin's file.",
@@ -377,7 +377,7 @@ impl Inner {
                         "imports of its language's library cannot be replaced: {}",
                         chain(&error)
                     );
-                    Fault::new(
+                    ComponentError::new(
                         "plugin.imports-wasi",
                         message,
                         "Build it for `wasm32-unknown-unknown`, as `arcus plugin build` does.",
@@ -385,7 +385,7 @@ impl Inner {
                 })?;
         }
         let pre = linker.instantiate_pre(&component).map_err(|error| {
-            Fault::new(
+            ComponentError::new(
                 "plugin.import-type",
                 format!("it imports a function of the contract with another type: {}", chain(&error)),
                 "Build it against the contract's own `wit/`, with the version of the SDK that belongs to this Arcus.",
@@ -399,7 +399,7 @@ impl Inner {
         })
     }
 
-    fn compile(&self, read: &Unloaded) -> Result<(Component, bool), Fault> {
+    fn compile(&self, read: &Unloaded) -> Result<(Component, bool), ComponentError> {
         let key = &read.key;
         if let Some(code) = &read.code {
             match native::load(&self.runtime.engine, code) {
@@ -418,7 +418,7 @@ impl Inner {
         }
         check_complexity(&read.bytes)?;
         let component = Component::from_binary(&self.runtime.engine, &read.bytes).map_err(|error| {
-            Fault::new(
+            ComponentError::new(
                 "plugin.compile",
                 format!("it does not compile: {}", chain(&error)),
                 "The file is damaged, or uses a proposal of WebAssembly that plugins may not use. Get or build it again.",
@@ -441,7 +441,7 @@ fn exports(
     component: &Component,
     pre: &InstancePre<Guest>,
     contract: Contract,
-) -> Result<HashMap<Export, ComponentExportIndex>, Fault> {
+) -> Result<HashMap<Export, ComponentExportIndex>, ComponentError> {
     let mut found = HashMap::new();
     for export in Export::ALL {
         let old = match Release::of(contract).map(|release| release.function(export)) {
@@ -463,7 +463,7 @@ fn exports(
             None => typecheck(export, &ty, pre),
         };
         if let Err(error) = checked {
-            return Err(Fault::new(
+            return Err(ComponentError::new(
                 "plugin.export-type",
                 format!(
                     "its `{export}` has another type than the contract's: {}",

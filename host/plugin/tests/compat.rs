@@ -92,7 +92,7 @@ async fn types_are_compared_with_the_frozen_contract() {
         let bytes = guest.build();
         let sandbox = Bench::new().sandbox();
         let error = sandbox.load(Source::Bytes("tried", &bytes)).await;
-        assert_eq!(error.unwrap_err().fault.code, "plugin.export-type");
+        assert_eq!(error.unwrap_err().cause.code, "plugin.export-type");
     }
 }
 
@@ -139,10 +139,10 @@ async fn a_module_for_release_1_can_still_be_built() {
 #[test]
 fn a_manifest_of_release_1_needs_its_contract() {
     let old = Manifest::from_toml(GRANT).unwrap();
-    let fault = componentize(&Guest::new("(unreachable)").module(), &old).unwrap_err();
+    let error = componentize(&Guest::new("(unreachable)").module(), &old).unwrap_err();
     assert!(
-        fault.message.contains("rename it to `[permissions]`"),
-        "{fault}"
+        error.message.contains("rename it to `[permissions]`"),
+        "{error}"
     );
 }
 

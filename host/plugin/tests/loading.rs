@@ -5,9 +5,11 @@ use std::path::Path;
 use crate::support;
 use crate::support::{Bench, Guest, echo, manifest, with_section};
 use arcus_plan::manifest::Concern;
-use arcus_plugin::{Fault, MAX_SIZE, Sandbox, Source, code_of, componentize, digest, inspect};
+use arcus_plugin::{
+    ComponentError, MAX_SIZE, Sandbox, Source, code_of, componentize, digest, inspect,
+};
 
-async fn refused(sandbox: &Sandbox, bytes: &[u8]) -> Fault {
+async fn refused(sandbox: &Sandbox, bytes: &[u8]) -> ComponentError {
     let error = sandbox
         .load(Source::Bytes("tried", bytes))
         .await
@@ -18,8 +20,8 @@ async fn refused(sandbox: &Sandbox, bytes: &[u8]) -> Fault {
             .starts_with("plugin tried cannot be used: "),
         "{error}"
     );
-    assert!(!error.fault.help.is_empty());
-    error.fault
+    assert!(!error.cause.help.is_empty());
+    error.cause
 }
 
 fn section() -> Vec<u8> {
@@ -118,8 +120,8 @@ async fn files_that_are_not_components_are_refused() {
             "it has 8388609 bytes, but the limit is 8388608",
         ),
     ] {
-        let fault = refused(&sandbox, bytes).await;
-        assert_eq!((fault.code, fault.message.as_str()), (code, words));
+        let error = refused(&sandbox, bytes).await;
+        assert_eq!((error.code, error.message.as_str()), (code, words));
     }
 }
 
@@ -149,19 +151,19 @@ async fn unreadable_files_are_reported() {
 async fn unsupported_contract_version_is_reported() {
     let sandbox = Bench::new().sandbox();
     let guest = Guest::new("(unreachable)").wit("arcus:plugin@0.5.0", "arcus:plugin@0.9.0");
-    let fault = refused(&sandbox, &guest.raw(&[&section()])).await;
-    assert_eq!(fault.code, "plugin.contract-version");
+    let error = refused(&sandbox, &guest.raw(&[&section()])).await;
+    assert_eq!(error.code, "plugin.contract-version");
     assert!(
-        fault
+        error
             .message
             .starts_with("it was built for 0.9.0 of the contract"),
-        "{fault}"
+        "{error}"
     );
     assert!(
-        fault
+        error
             .message
             .ends_with("this version of Arcus supports 0.5.0 and all earlier versions"),
-        "{fault}"
+        "{error}"
     );
 }
 
@@ -190,10 +192,10 @@ async fn forbidden_imports_are_listed() {
             (import "wasi:random/random@0.2.6" (instance (export "get-random-u64" (func)))))"#,
     )
     .unwrap();
-    let fault = refused(&sandbox, &wasi).await;
-    assert_eq!(fault.code, "plugin.imports-wasi");
+    let error = refused(&sandbox, &wasi).await;
+    assert_eq!(error.code, "plugin.imports-wasi");
     assert_eq!(
-        fault.message,
+        error.message,
         "it imports 2 interfaces of the operating system, which plugins cannot use: `wasi:filesystem/preopens@0.2.6`, `wasi:random/random@0.2.6`"
     );
     for (import, named) in [
@@ -208,13 +210,13 @@ async fn forbidden_imports_are_listed() {
         (r#"(import "bare" (func))"#, "`bare`"),
         (r#"(import "module" (core module))"#, "`module`"),
     ] {
-        let fault = refused(
+        let error = refused(
             &sandbox,
             &wat::parse_str(format!("(component {import})")).unwrap(),
         )
         .await;
-        assert_eq!(fault.code, "plugin.imports");
-        assert!(fault.message.contains(named), "{fault}");
+        assert_eq!(error.code, "plugin.imports");
+        assert!(error.message.contains(named), "{error}");
     }
 }
 
@@ -236,9 +238,9 @@ async fn missing_and_invalid_manifests_are_reported() {
             "its manifest has 307200 bytes, but the limit is 262144",
         ),
     ] {
-        let fault = refused(&sandbox, &guest.raw(sections)).await;
-        assert_eq!(fault.code, "plugin.manifest-wrong");
-        assert!(fault.message.contains(words), "{fault}");
+        let error = refused(&sandbox, &guest.raw(sections)).await;
+        assert_eq!(error.code, "plugin.manifest-wrong");
+        assert!(error.message.contains(words), "{error}");
     }
     // A manifest in the core module does not count.
     let hidden = with_section(guest.module(), arcus_plan::manifest::SECTION, &section());
@@ -259,10 +261,10 @@ async fn concern_and_exports_must_match() {
     let mut other = manifest();
     other.concern = arcus_plan::manifest::Concern::Network;
     other.name = "network-tried".into();
-    let fault = componentize(&guest.module(), &other).unwrap_err();
-    assert_eq!(fault.code, "plugin.concern");
+    let error = componentize(&guest.module(), &other).unwrap_err();
+    assert_eq!(error.code, "plugin.concern");
     assert_eq!(
-        fault.message,
+        error.message,
         "its manifest has the concern `network`, but it exports the functions of `storage`"
     );
     // A component without exports.
@@ -271,11 +273,11 @@ async fn concern_and_exports_must_match() {
         arcus_plan::manifest::SECTION,
         &section(),
     );
-    let fault = refused(&Bench::new().sandbox(), &empty).await;
-    assert_eq!(fault.code, "plugin.export-missing");
+    let error = refused(&Bench::new().sandbox(), &empty).await;
+    assert_eq!(error.code, "plugin.export-missing");
     assert!(
-        fault.message.contains("`lifecycle.plan`") && fault.message.contains("`storage.offer`"),
-        "{fault}"
+        error.message.contains("`lifecycle.plan`") && error.message.contains("`storage.offer`"),
+        "{error}"
     );
 }
 
@@ -286,15 +288,15 @@ async fn functions_with_wrong_types_are_refused_at_loading() {
         "plan: func(input: input) -> result<desired, list<problem>>;",
         "plan: func(input: input) -> result<desired, list<string>>;",
     );
-    let fault = refused(&sandbox, &guest.raw(&[&section()])).await;
-    assert_eq!(fault.code, "plugin.export-type");
-    assert!(fault.message.contains("`lifecycle.plan`"), "{fault}");
+    let error = refused(&sandbox, &guest.raw(&[&section()])).await;
+    assert_eq!(error.code, "plugin.export-type");
+    assert!(error.message.contains("`lifecycle.plan`"), "{error}");
     let guest = Guest::new("(unreachable)").wit(
         "enum level { debug, info, warn }",
         "enum level { debug, info, warn, fatal }",
     );
-    let fault = refused(&sandbox, &guest.raw(&[&section()])).await;
-    assert_eq!(fault.code, "plugin.import-type", "{fault}");
+    let error = refused(&sandbox, &guest.raw(&[&section()])).await;
+    assert_eq!(error.code, "plugin.import-type", "{error}");
 }
 
 /// Small code with nested loops and many variables, which would take minutes to compile.
@@ -316,12 +318,12 @@ async fn code_that_compiles_too_slowly_is_refused() {
         "(br_if 0 (local.get 0)))".repeat(loops)
     );
     let start = std::time::Instant::now();
-    let fault = refused(
+    let error = refused(
         &Bench::new().sandbox(),
         &Guest::new("(unreachable)").more(&more).build(),
     )
     .await;
-    assert_eq!(fault.code, "plugin.too-complex", "{fault}");
+    assert_eq!(error.code, "plugin.too-complex", "{error}");
     assert!(start.elapsed() < std::time::Duration::from_secs(20));
 }
 
@@ -332,13 +334,13 @@ async fn compiling_times_out() {
     let more: String = (0..5_000)
         .map(|n| format!("(func (result i32) (i32.const {n}))"))
         .collect();
-    let fault = refused(
+    let error = refused(
         &bench.sandbox(),
         &Guest::new("(unreachable)").more(&more).build(),
     )
     .await;
     assert_eq!(
-        (fault.code, fault.message.as_str()),
+        (error.code, error.message.as_str()),
         ("plugin.compile", "compiling it timed out after 0.001 s")
     );
 }
@@ -396,7 +398,7 @@ mod fuzz {
         let sandbox = Bench::new().sandbox();
         let good = Guest::new(&echo()).build();
         for end in places(&good, 31).chain([good.len() - 1]) {
-            let fault = refused(&sandbox, &good[..end]).await;
+            let error = refused(&sandbox, &good[..end]).await;
             // If cut at the end of a section, it can be a valid component that lacks the rest.
             let codes = [
                 "plugin.not-wasm",
@@ -404,7 +406,7 @@ mod fuzz {
                 "plugin.manifest-missing",
                 "plugin.compile",
             ];
-            assert!(codes.contains(&fault.code), "cut at {end}: {fault:?}");
+            assert!(codes.contains(&error.code), "cut at {end}: {error:?}");
         }
     }
 
@@ -461,11 +463,11 @@ mod fuzz {
                 "\u{d}\0\u{1}\0",
             ],
             |bytes| match inspect(bytes) {
-                Err(fault) => assert!(
-                    fault.code.starts_with("plugin.")
-                        && !fault.message.is_empty()
-                        && !fault.help.is_empty(),
-                    "{fault:?}"
+                Err(error) => assert!(
+                    error.code.starts_with("plugin.")
+                        && !error.message.is_empty()
+                        && !error.help.is_empty(),
+                    "{error:?}"
                 ),
                 Ok(inspection) => {
                     assert_eq!(

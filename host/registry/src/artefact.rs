@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::fault::Fault;
+use crate::error::RegistryError;
 use crate::{digest, is_digest};
 
 /// Media type of the manifest.
@@ -166,9 +166,9 @@ pub(crate) struct Contents {
 
 impl Contents {
     /// Reads a manifest whose component has at most `most` bytes.
-    pub(crate) fn read(manifest: &[u8], origin: &str, most: u64) -> Result<Self, Fault> {
+    pub(crate) fn read(manifest: &[u8], origin: &str, most: u64) -> Result<Self, RegistryError> {
         let wrong = |why: String| {
-            Fault::new(
+            RegistryError::new(
                 "registry.no-component",
                 format!("{origin} is not a component: {why}"),
                 "publish it with `arcus plugin publish` or wasm-pkg-tools: one manifest with one layer, `application/wasm`",
@@ -205,7 +205,7 @@ impl Contents {
             return Err(wrong("the digest of its layer is invalid".into()));
         }
         if layer.size > most {
-            return Err(Fault::denied(
+            return Err(RegistryError::denied(
                 "registry.too-large",
                 format!(
                     "the component in {origin} has {} bytes, but a plugin can have at most {most}",
@@ -221,11 +221,11 @@ impl Contents {
     }
 
     /// Compares a component with its size and digest in the manifest.
-    pub(crate) fn check(&self, component: &[u8], origin: &str) -> Result<(), Fault> {
+    pub(crate) fn check(&self, component: &[u8], origin: &str) -> Result<(), RegistryError> {
         if component.len() as u64 == self.layer.size && digest(component) == self.layer.digest {
             return Ok(());
         }
-        Err(Fault::denied(
+        Err(RegistryError::denied(
             "registry.wrong-digest",
             format!(
                 "the component in {origin} does not have the digest in its manifest, {}",

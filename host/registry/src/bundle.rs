@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use tar::{Archive, Builder, EntryType, Header};
 
 use crate::artefact::{Artefact, Contents, Descriptor, MANIFEST, MAX_MANIFEST};
-use crate::fault::Fault;
+use crate::error::RegistryError;
 use crate::{digest, is_digest};
 
 const LAYOUT: (&str, &[u8]) = ("oci-layout", br#"{"imageLayoutVersion":"1.0.0"}"#);
@@ -95,9 +95,9 @@ pub fn write(artefacts: &[(Artefact, Option<String>)]) -> std::io::Result<Vec<u8
 ///
 /// # Errors
 /// If it is not a bundle, is damaged, or has files that are not allowed.
-pub fn read(from: impl Read, origin: &str, most: u64) -> Result<Vec<Bundled>, Fault> {
+pub fn read(from: impl Read, origin: &str, most: u64) -> Result<Vec<Bundled>, RegistryError> {
     let wrong = |why: String| {
-        Fault::new(
+        RegistryError::new(
             "bundle.damaged",
             format!("cannot read {origin}: {why}"),
             "copy the file again, or create a new one with `arcus plugin pack`",
@@ -122,7 +122,7 @@ pub fn read(from: impl Read, origin: &str, most: u64) -> Result<Vec<Bundled>, Fa
         }
         let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
         if entry.size() > most.max(MAX_MANIFEST) || files.len() >= MAX_FILES {
-            return Err(Fault::denied(
+            return Err(RegistryError::denied(
                 "bundle.too-large",
                 format!("{origin} has too many or too large files for a bundle of plugins"),
                 "do not use it",
@@ -148,7 +148,7 @@ pub fn read(from: impl Read, origin: &str, most: u64) -> Result<Vec<Bundled>, Fa
         if digest(bytes) == descriptor.digest {
             Ok(bytes)
         } else {
-            Err(Fault::denied(
+            Err(RegistryError::denied(
                 "registry.wrong-digest",
                 format!("{} in {origin} has another digest", descriptor.digest),
                 "it was damaged or changed: do not use it",

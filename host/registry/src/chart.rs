@@ -35,15 +35,15 @@ pub fn get_chart(
     login: Option<&Login>,
     most: u64,
 ) -> Result<Vec<u8>, String> {
-    let place = Place::parse(url).map_err(|fault| fault.message)?;
+    let place = Place::parse(url).map_err(|error| error.message)?;
     let mut logins = Logins::default();
     if let Some(login) = login {
         logins.insert(&place.host, login.clone());
     }
-    let registry = Registry::open(&place, &logins, network).map_err(|fault| fault.message)?;
+    let registry = Registry::open(&place, &logins, network).map_err(|error| error.message)?;
     let get = |accept, path: String, most| {
         let reply = registry.get(&Method::Get(accept), &path, &place.host, most);
-        reply.map(|it| it.body).map_err(|fault| fault.message)
+        reply.map(|it| it.body).map_err(|error| error.message)
     };
     let tag = place.version.as_ref().map_or("latest", Version::word);
     let manifest = get(MANIFEST, format!("manifests/{tag}"), MAX_MANIFEST)?;

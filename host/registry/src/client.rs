@@ -14,7 +14,7 @@ use ureq::http::{Response, Uri};
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use ureq::{Agent, Body, Proxy};
 
-use crate::fault::Fault;
+use crate::error::RegistryError;
 
 /// Time limit for connecting.
 const CONNECT: Duration = Duration::from_secs(15);
@@ -82,11 +82,11 @@ pub(crate) struct Client {
 
 impl Client {
     /// `tls` is false for a registry without TLS.
-    pub(crate) fn open(network: &Network, tls: bool) -> Result<Self, Fault> {
+    pub(crate) fn open(network: &Network, tls: bool) -> Result<Self, RegistryError> {
         Self::with(network, tls, if tls { proxy(network)? } else { None })
     }
 
-    fn with(network: &Network, tls: bool, proxy: Option<Proxy>) -> Result<Self, Fault> {
+    fn with(network: &Network, tls: bool, proxy: Option<Proxy>) -> Result<Self, RegistryError> {
         let config = Agent::config_builder()
             .http_status_as_error(false)
             // The caller checks each redirect.
@@ -114,7 +114,7 @@ impl Client {
     }
 
     /// Without TLS, for a host that is not the registry. It uses the proxy.
-    pub(crate) fn plain_elsewhere(network: &Network) -> Result<Self, Fault> {
+    pub(crate) fn plain_elsewhere(network: &Network) -> Result<Self, RegistryError> {
         Self::with(network, false, proxy(network)?)
     }
 
@@ -126,7 +126,7 @@ impl Client {
         query: &[(&str, &str)],
         authorization: Option<&SecretString>,
         most: u64,
-    ) -> Result<Reply, Fault> {
+    ) -> Result<Reply, RegistryError> {
         let failed = |error: ureq::Error| unreached(url, error);
         let authorization = authorization.map(header).transpose()?;
         let query = query.iter().copied();
@@ -189,9 +189,9 @@ impl Client {
     }
 }
 
-fn header(secret: &SecretString) -> Result<HeaderValue, Fault> {
+fn header(secret: &SecretString) -> Result<HeaderValue, RegistryError> {
     let mut value = HeaderValue::from_str(secret.expose_secret()).map_err(|_| {
-        Fault::new(
+        RegistryError::new(
             "registry.logins",
             "a login has characters that HTTP headers do not allow",
             "log in again: `docker login HOST`",
@@ -201,9 +201,9 @@ fn header(secret: &SecretString) -> Result<HeaderValue, Fault> {
     Ok(value)
 }
 
-fn read(response: Response<Body>, url: &str, most: u64) -> Result<Reply, Fault> {
+fn read(response: Response<Body>, url: &str, most: u64) -> Result<Reply, RegistryError> {
     let too_large = || {
-        Fault::denied(
+        RegistryError::denied(
             "registry.too-large",
             format!("the answer from {url} is larger than {most} bytes"),
             "do not use this registry, and tell its operator",
@@ -231,7 +231,7 @@ fn read(response: Response<Body>, url: &str, most: u64) -> Result<Reply, Fault> 
     })
 }
 
-fn unreached(url: &str, error: ureq::Error) -> Fault {
+fn unreached(url: &str, error: ureq::Error) -> RegistryError {
     let tls = match &error {
         ureq::Error::Rustls(_) | ureq::Error::Tls(_) => true,
         ureq::Error::Io(error) => error
@@ -240,22 +240,22 @@ fn unreached(url: &str, error: ureq::Error) -> Fault {
         _ => false,
     };
     match error {
-        _ if tls => Fault::denied(
+        _ if tls => RegistryError::denied(
             "registry.tls",
             format!("{url}: {error}"),
             "the certificate must be from an authority that this machine trusts, or in SSL_CERT_FILE; for a registry without TLS, add plain-http = [\"HOST:PORT\"] to your policy",
         ),
-        ureq::Error::Timeout(what) => Fault::new(
+        ureq::Error::Timeout(what) => RegistryError::new(
             "registry.too-slow",
             format!("{url} did not answer in time ({what})"),
             "try again later",
         ),
-        ureq::Error::LargeResponseHeader(..) => Fault::denied(
+        ureq::Error::LargeResponseHeader(..) => RegistryError::denied(
             "registry.too-large",
             format!("the answer from {url} has too many headers"),
             "do not use this registry, and tell its operator",
         ),
-        error => Fault::new(
+        error => RegistryError::new(
             "registry.not-reached",
             format!("cannot reach {url}: {error}"),
             "check the name, the network and HTTPS_PROXY; for a registry without TLS, add plain-http to your policy; without a network, run `arcus plugin pack` elsewhere and `arcus plugin add FILE` here",
@@ -263,7 +263,7 @@ fn unreached(url: &str, error: ureq::Error) -> Fault {
     }
 }
 
-fn authorities(network: &Network) -> Result<RootCerts, Fault> {
+fn authorities(network: &Network) -> Result<RootCerts, RegistryError> {
     let (file, folder) = &network.authorities;
     let mut found = match (file, folder) {
         (None, None) => rustls_native_certs::load_native_certs(),
@@ -279,7 +279,7 @@ fn authorities(network: &Network) -> Result<RootCerts, Fault> {
             .first()
             .map(|error| format!(": {error}"))
             .unwrap_or_default();
-        return Err(Fault::new(
+        return Err(RegistryError::new(
             "registry.no-authorities",
             format!("this machine has no trusted certificates{why}"),
             "install the package ca-certificates, or set SSL_CERT_FILE to a file with certificates",
@@ -293,13 +293,13 @@ fn authorities(network: &Network) -> Result<RootCerts, Fault> {
         .into())
 }
 
-fn proxy(network: &Network) -> Result<Option<Proxy>, Fault> {
+fn proxy(network: &Network) -> Result<Option<Proxy>, RegistryError> {
     let Some(text) = &network.proxy else {
         return Ok(None);
     };
     // The error does not show the value, which may contain a password.
     let wrong = |_| {
-        Fault::new(
+        RegistryError::new(
             "registry.proxy",
             "HTTPS_PROXY is not a valid proxy address",
             "use the format http://HOST:PORT",
@@ -336,8 +336,8 @@ pub struct Redirect {
     pub same: bool,
 }
 
-pub(crate) fn refused_redirect(from: &str, location: &str, why: &str) -> Fault {
-    Fault::denied(
+pub(crate) fn refused_redirect(from: &str, location: &str, why: &str) -> RegistryError {
+    RegistryError::denied(
         "registry.redirect",
         format!("{from} redirects to `{location}`, {why}"),
         "do not use this registry, and tell its operator",
@@ -362,7 +362,7 @@ pub fn resolve_redirect(
     from: &str,
     location: &str,
     elsewhere: Elsewhere,
-) -> Result<Redirect, Fault> {
+) -> Result<Redirect, RegistryError> {
     let refused = |why: &str| refused_redirect(from, location, why);
     let here: Uri = from
         .parse()

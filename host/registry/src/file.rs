@@ -16,18 +16,18 @@ pub fn get_file(
     login: Option<&Login>,
     most: u64,
 ) -> Result<Vec<u8>, String> {
-    let client = Client::open(network, true).map_err(|fault| fault.message)?;
+    let client = Client::open(network, true).map_err(|error| error.message)?;
     let mut place = url.to_owned();
     let mut login = login.map(Login::basic);
     for _ in 0..=MAX_REDIRECTS {
         let reply = client
             .send(&Method::Get("*/*"), &place, &[], login.as_ref(), most)
-            .map_err(|fault| fault.message)?;
+            .map_err(|error| error.message)?;
         match (reply.status, reply.header("location")) {
             (200, _) => return Ok(reply.body),
             (301 | 302 | 303 | 307 | 308, Some(to)) => {
                 let redirect = resolve_redirect(&place, to, Elsewhere::WithTls);
-                let redirect = redirect.map_err(|fault| fault.message)?;
+                let redirect = redirect.map_err(|error| error.message)?;
                 login = login.filter(|_| redirect.same);
                 place = redirect.to;
             }

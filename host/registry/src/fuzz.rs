@@ -64,8 +64,8 @@ fn logins() {
         &[seed],
         &["\"auth\"", "host:5000", "null", "b3BzOmh1c2g="],
         |text| {
-            if let Err(fault) = Logins::parse(text, "config.json") {
-                assert!(!fault.to_string().contains("hush"), "{fault}");
+            if let Err(error) = Logins::parse(text, "config.json") {
+                assert!(!error.to_string().contains("hush"), "{error}");
             }
         },
     );

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
 use crate::client::Method;
-use crate::{Fault, Place, Registry, Version, digest, is_digest};
+use crate::{Place, Registry, RegistryError, Version, digest, is_digest};
 
 const ACCEPT: &str = "application/vnd.oci.image.index.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, \
     application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.v2+json";
@@ -24,7 +24,7 @@ pub struct Image(pub Place);
 impl Image {
     /// # Errors
     /// If the text is no such name.
-    pub fn parse(text: &str) -> Result<Self, Fault> {
+    pub fn parse(text: &str) -> Result<Self, RegistryError> {
         let (name, pinned) = text
             .split_once('@')
             .map_or((text, None), |(name, it)| (name, Some(it)));
@@ -45,7 +45,7 @@ impl Image {
         Place::parse(&format!("oci://{host}/{library}{path}{version}"))
             .map(Self)
             .map_err(|_| {
-                Fault::new(
+                RegistryError::new(
                     "registry.image",
                     format!("`{text}` is not the name of an image"),
                     "write it as in a pod, such as busybox:1.36",
@@ -88,7 +88,7 @@ pub struct Store {
 impl Store {
     /// # Errors
     /// If the registry lacks the image for this processor, or a digest is wrong.
-    pub fn add(&mut self, Image(place): &Image, from: &Registry<'_>) -> Result<(), Fault> {
+    pub fn add(&mut self, Image(place): &Image, from: &Registry<'_>) -> Result<(), RegistryError> {
         let version = place.version.as_ref().map_or("latest", Version::word);
         let (top, mut manifest) = self.manifest(place, version, from)?;
         if let Some(all) = &manifest.manifests {
@@ -149,7 +149,7 @@ impl Store {
         place: &Place,
         version: &str,
         from: &Registry<'_>,
-    ) -> Result<(String, Manifest), Fault> {
+    ) -> Result<(String, Manifest), RegistryError> {
         let reply = from.get(
             &Method::Get(ACCEPT),
             &format!("manifests/{version}"),
@@ -171,12 +171,12 @@ impl Store {
         Ok((hex.to_owned(), manifest))
     }
 
-    fn write(&mut self, name: String, content: &[u8]) -> Result<(), Fault> {
+    fn write(&mut self, name: String, content: &[u8]) -> Result<(), RegistryError> {
         let path = self.folder.join(&name);
         let written = fs::create_dir_all(path.parent().unwrap_or(&self.folder))
             .and_then(|()| fs::write(&path, content));
         written.map_err(|error| {
-            Fault::new(
+            RegistryError::new(
                 "registry.not-saved",
                 format!("cannot write {}: {error}", path.display()),
                 "choose a disk with free space",
@@ -193,12 +193,12 @@ fn digest_of(path: &std::path::Path) -> io::Result<String> {
     Ok(format!("sha256:{:x}", digest.finalize()))
 }
 
-fn wrong(place: &Place, why: &str) -> Fault {
+fn wrong(place: &Place, why: &str) -> RegistryError {
     let message = format!(
         "cannot use the image {}/{}: {why}",
         place.host, place.repository
     );
-    Fault::new(
+    RegistryError::new(
         "registry.image",
         message,
         "run the command again; if it fails again, choose another image or mirror",

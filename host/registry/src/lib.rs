@@ -20,7 +20,7 @@ mod artefact;
 mod bundle;
 mod chart;
 mod client;
-mod fault;
+mod error;
 mod file;
 #[cfg(test)]
 mod fuzz;
@@ -33,7 +33,7 @@ pub use artefact::{Artefact, Described};
 pub use bundle::{Bundled, is_bundle, read, write};
 pub use chart::get_chart;
 pub use client::Network;
-pub use fault::Fault;
+pub use error::RegistryError;
 pub use file::get_file;
 pub use image::{Image, Store};
 pub use login::{Login, Logins};

@@ -7,7 +7,7 @@ use base64::prelude::BASE64_STANDARD;
 use secrecy::{ExposeSecret as _, SecretString};
 use serde::Deserialize;
 
-use crate::fault::Fault;
+use crate::error::RegistryError;
 
 /// Name and password for one host.
 #[derive(Debug, Clone)]
@@ -66,9 +66,9 @@ impl Logins {
     ///
     /// # Errors
     /// If the text has another format. The error does not show the text.
-    pub fn parse(text: &str, origin: &str) -> Result<Self, Fault> {
+    pub fn parse(text: &str, origin: &str) -> Result<Self, RegistryError> {
         let wrong = |why: String| {
-            Fault::new(
+            RegistryError::new(
                 "registry.logins",
                 format!("cannot read the logins in {origin}: {why}"),
                 "create the file with `docker login HOST`; `auth` in it is base64 of `name:password`",
@@ -222,11 +222,11 @@ mod tests {
             r#"{"auths": {"h": {"auth": "aHVzaA=="}}}"#,
             r#"{"auths": {"h": {"auth": ["hush"]}}}"#,
         ] {
-            let fault = Logins::parse(bad, "config.json").unwrap_err();
-            assert_eq!(fault.code, "registry.logins");
+            let error = Logins::parse(bad, "config.json").unwrap_err();
+            assert_eq!(error.code, "registry.logins");
             assert!(
-                !fault.to_string().contains("hush") && !fault.to_string().contains("aHVz"),
-                "{fault}"
+                !error.to_string().contains("hush") && !error.to_string().contains("aHVz"),
+                "{error}"
             );
         }
     }

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Display, Formatter};
 
-use crate::fault::Fault;
+use crate::error::RegistryError;
 use crate::is_digest;
 
 const SCHEME: &str = "oci://";
@@ -36,9 +36,9 @@ impl Place {
     ///
     /// # Errors
     /// If the text has another format.
-    pub fn parse(text: &str) -> Result<Self, Fault> {
+    pub fn parse(text: &str) -> Result<Self, RegistryError> {
         Self::parts(text).ok_or_else(|| {
-            Fault::new("registry.place", format!("`{text}` is not an address in a registry"), "use the format oci://HOST/REPOSITORY:VERSION or oci://HOST/REPOSITORY@sha256:…, e.g. oci://registry.example.org/plugins/storage-shelf:1.2.0")
+            RegistryError::new("registry.place", format!("`{text}` is not an address in a registry"), "use the format oci://HOST/REPOSITORY:VERSION or oci://HOST/REPOSITORY@sha256:…, e.g. oci://registry.example.org/plugins/storage-shelf:1.2.0")
         })
     }
 

@@ -11,7 +11,7 @@ use crate::client::{
     Client, Elsewhere, Method, Network, Reply, refused_redirect, resolve_redirect,
 };
 use crate::digest;
-use crate::fault::Fault;
+use crate::error::RegistryError;
 use crate::login::{Login, Logins};
 use crate::place::{Place, Version, is_tag};
 
@@ -90,7 +90,11 @@ impl<'a> Registry<'a> {
     ///
     /// # Errors
     /// If this machine has no valid proxy settings or certificates.
-    pub fn open(place: &Place, logins: &'a Logins, network: &'a Network) -> Result<Self, Fault> {
+    pub fn open(
+        place: &Place,
+        logins: &'a Logins,
+        network: &'a Network,
+    ) -> Result<Self, RegistryError> {
         let plain = place.is_here() || network.plain.contains(&place.host);
         let base = format!(
             "{}://{}/v2/{}",
@@ -114,7 +118,7 @@ impl<'a> Registry<'a> {
     ///
     /// # Errors
     /// If the registry does not return them.
-    pub fn versions(&self) -> Result<Vec<semver::Version>, Fault> {
+    pub fn versions(&self) -> Result<Vec<semver::Version>, RegistryError> {
         let mut versions = Vec::new();
         let mut url = format!("{}/tags/list", self.base);
         for _ in 0..MAX_PAGES {
@@ -143,7 +147,7 @@ impl<'a> Registry<'a> {
     ///
     /// # Errors
     /// If there is no version, or the registry does not return the list.
-    pub fn newest(&self) -> Result<Version, Fault> {
+    pub fn newest(&self) -> Result<Version, RegistryError> {
         let versions = self.versions()?;
         let newest = versions
             .iter()
@@ -152,7 +156,7 @@ impl<'a> Registry<'a> {
         newest
             .map(|version| Version::tag(&version.to_string()))
             .ok_or_else(|| {
-                Fault::new(
+                RegistryError::new(
                     "registry.no-version",
                     format!("{} has no version in the form 1.2.3", self.place.source()),
                     format!("name a tag: {}:TAG", self.place.source()),
@@ -164,7 +168,7 @@ impl<'a> Registry<'a> {
     ///
     /// # Errors
     /// If it does not exist, is too large, has another format, or does not match its digest.
-    pub fn pull(&self, version: &Version, most: u64) -> Result<Pulled, Fault> {
+    pub fn pull(&self, version: &Version, most: u64) -> Result<Pulled, RegistryError> {
         let place = self.place.at(version.clone());
         let url = format!("{}/manifests/{}", self.base, version.word());
         let reply = self.request(&Method::Get(MANIFEST), &url, &[], MAX_MANIFEST, false)?;
@@ -183,7 +187,7 @@ impl<'a> Registry<'a> {
             .flatten()
             .find(|digest| *digest != actual)
         {
-            return Err(Fault::denied(
+            return Err(RegistryError::denied(
                 "registry.wrong-digest",
                 format!("the manifest of {place} has the digest {actual}, expected {digest}"),
                 "it was damaged or replaced: do not use it, and tell its owner",
@@ -205,12 +209,12 @@ impl<'a> Registry<'a> {
     ///
     /// # Errors
     /// If the registry refuses it, or another component already has this version.
-    pub fn push(&self, artefact: &Artefact) -> Result<Pushed, Fault> {
+    pub fn push(&self, artefact: &Artefact) -> Result<Pushed, RegistryError> {
         let version = match &self.place.version {
             None => Version::tag(&artefact.version),
             Some(Version::Tag(tag)) => Version::Tag(tag.clone()),
             Some(Version::Digest(_)) => {
-                return Err(Fault::new(
+                return Err(RegistryError::new(
                     "registry.place",
                     "a component is published with a version, not with a digest",
                     format!("{}:{}", self.place.source(), artefact.version),
@@ -218,7 +222,7 @@ impl<'a> Registry<'a> {
             }
         };
         if !is_tag(version.word()) {
-            return Err(Fault::new(
+            return Err(RegistryError::new(
                 "registry.place",
                 format!("`{}` is not a valid tag", version.word()),
                 "use another one: oci://HOST/REPOSITORY:TAG",
@@ -236,7 +240,7 @@ impl<'a> Registry<'a> {
                     known: true,
                 });
             }
-            return Err(Fault::new(
+            return Err(RegistryError::new(
                 "registry.version-taken",
                 format!(
                     "{place} already exists, with another component: {}",
@@ -270,7 +274,7 @@ impl<'a> Registry<'a> {
         path: &str,
         origin: &str,
         most: u64,
-    ) -> Result<Reply, Fault> {
+    ) -> Result<Reply, RegistryError> {
         let url = format!("{}/{path}", self.base);
         let query = if origin == self.place.host {
             String::new()
@@ -282,7 +286,7 @@ impl<'a> Registry<'a> {
         self.expect(reply, 200, &url)
     }
 
-    fn upload(&self, content: &[u8]) -> Result<(), Fault> {
+    fn upload(&self, content: &[u8]) -> Result<(), RegistryError> {
         let digest = digest(content);
         let url = format!("{}/blobs/{digest}", self.base);
         if self.request(&Method::Head, &url, &[], 0, false)?.status == 200 {
@@ -314,7 +318,7 @@ impl<'a> Registry<'a> {
         query: &[(&str, &str)],
         most: u64,
         elsewhere: bool,
-    ) -> Result<Reply, Fault> {
+    ) -> Result<Reply, RegistryError> {
         // An error message can be longer than the expected answer.
         let most = most.max(MAX_MESSAGE);
         let (mut url, mut on_registry, mut refused, mut redirects) =
@@ -367,7 +371,7 @@ impl<'a> Registry<'a> {
     }
 
     /// The connection for this URL: without TLS only for this registry, if it has none.
-    fn client_for(&self, url: &str) -> Result<&Client, Fault> {
+    fn client_for(&self, url: &str) -> Result<&Client, RegistryError> {
         if self.base.starts_with("https://") || url.starts_with("http://") {
             return Ok(&self.client);
         }
@@ -378,7 +382,7 @@ impl<'a> Registry<'a> {
     }
 
     /// Logs in after the registry has refused a request with a challenge.
-    fn log_in(&self, reply: &Reply, url: &str) -> Result<(), Fault> {
+    fn log_in(&self, reply: &Reply, url: &str) -> Result<(), RegistryError> {
         let headers = reply
             .headers
             .get_all("www-authenticate")
@@ -428,7 +432,7 @@ impl<'a> Registry<'a> {
         realm: &str,
         service: Option<&str>,
         scope: Option<&str>,
-    ) -> Result<SecretString, Fault> {
+    ) -> Result<SecretString, RegistryError> {
         let to = resolve_redirect(&self.base, realm, Elsewhere::WithTls)?;
         let host = to
             .to
@@ -475,9 +479,9 @@ impl<'a> Registry<'a> {
         &self,
         url: &str,
         login: Option<&'l Login>,
-    ) -> Result<Option<&'l Login>, Fault> {
+    ) -> Result<Option<&'l Login>, RegistryError> {
         if login.is_some() && url.starts_with("http://") && !self.place.is_here() {
-            return Err(Fault::denied(
+            return Err(RegistryError::denied(
                 "registry.login-in-the-clear",
                 format!(
                     "{} has no TLS: others could read the login",
@@ -490,7 +494,7 @@ impl<'a> Registry<'a> {
     }
 
     /// Returns the answer if it has this status, otherwise an error.
-    fn expect(&self, reply: Reply, wanted: u16, url: &str) -> Result<Reply, Fault> {
+    fn expect(&self, reply: Reply, wanted: u16, url: &str) -> Result<Reply, RegistryError> {
         if reply.status == wanted {
             return Ok(reply);
         }
@@ -501,7 +505,7 @@ impl<'a> Registry<'a> {
             .unwrap_or_default();
         Err(match reply.status {
             401 => self.no_login(&format!("the registry refused the login{reason}")),
-            403 => Fault::new(
+            403 => RegistryError::new(
                 "registry.forbidden",
                 format!("{} refused access{reason}", self.place.source()),
                 format!(
@@ -509,17 +513,17 @@ impl<'a> Registry<'a> {
                     self.place.host
                 ),
             ),
-            404 => Fault::new(
+            404 => RegistryError::new(
                 "registry.not-there",
                 format!("{url} does not exist{reason}"),
                 "check the name and the version; private repositories also look missing without a login",
             ),
-            429 => Fault::new(
+            429 => RegistryError::new(
                 "registry.busy",
                 format!("{} has received too many requests{reason}", self.place.host),
                 "wait, or log in",
             ),
-            status => Fault::new(
+            status => RegistryError::new(
                 "registry.refused",
                 format!("{url} answered with status {status}{reason}"),
                 "ask its operator",
@@ -527,9 +531,9 @@ impl<'a> Registry<'a> {
         })
     }
 
-    fn no_login(&self, why: &str) -> Fault {
+    fn no_login(&self, why: &str) -> RegistryError {
         let host = &self.place.host;
-        Fault::new(
+        RegistryError::new(
             "registry.unauthorized",
             format!("{}: {why}", self.place.source()),
             format!(
@@ -538,8 +542,8 @@ impl<'a> Registry<'a> {
         )
     }
 
-    fn nonsense(&self, url: &str, why: &str) -> Fault {
-        Fault::new(
+    fn nonsense(&self, url: &str, why: &str) -> RegistryError {
+        RegistryError::new(
             "registry.nonsense",
             format!("invalid answer from {url}: {why}"),
             "check that this is a registry",

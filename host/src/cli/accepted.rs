@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use arcus_engine::stored::{self, Unreadable};
-use arcus_engine::{ErrorDetail, Fault, Kind};
+use arcus_engine::{Error, ErrorDetail, Kind};
 use arcus_node::{Endpoint, KnownHosts};
 use arcus_plugin::{exposed, replace_file};
 use cap_std::ambient_authority;
@@ -60,7 +60,7 @@ pub struct UnacceptedKey {
 impl AcceptedHostKeys {
     /// Reads the accepted keys for a cluster's folder. None if the operator's state folder is unknown, or is in the
     /// cluster's folder.
-    pub fn open(environment: &Environment, folder: &Folder) -> Result<Option<Self>, Fault> {
+    pub fn open(environment: &Environment, folder: &Folder) -> Result<Option<Self>, Error> {
         let (Some(store), Ok(project)) = (environment.accepted_keys(), folder.path.canonicalize())
         else {
             return Ok(None);
@@ -126,7 +126,7 @@ impl AcceptedHostKeys {
     }
 
     /// On first use, accepts all pinned keys.
-    pub fn begin(&mut self, pins: &KnownHosts) -> Result<(), Fault> {
+    pub fn begin(&mut self, pins: &KnownHosts) -> Result<(), Error> {
         if self.record.is_some() || pins.fingerprints().next().is_none() {
             return Ok(());
         }
@@ -134,7 +134,7 @@ impl AcceptedHostKeys {
     }
 
     /// Accepts keys, given by their fingerprints, and saves the file.
-    pub fn add(&mut self, keys: impl Iterator<Item = String>) -> Result<(), Fault> {
+    pub fn add(&mut self, keys: impl Iterator<Item = String>) -> Result<(), Error> {
         let mut record = self.record.take().unwrap_or_else(|| Record {
             format: FORMAT,
             folder: self.path.clone(),
@@ -149,7 +149,7 @@ impl AcceptedHostKeys {
     }
 }
 
-pub fn refused(unaccepted: &[UnacceptedKey]) -> Fault {
+pub fn refused(unaccepted: &[UnacceptedKey]) -> Error {
     let trouble = |key: &UnacceptedKey| ErrorDetail {
         code: "trust.not-accepted".into(),
         message: format!(
@@ -163,11 +163,11 @@ pub fn refused(unaccepted: &[UnacceptedKey]) -> Fault {
         node: Some(key.name.clone()),
         ..ErrorDetail::default()
     };
-    Fault::many(Kind::Input, unaccepted.iter().map(trouble).collect())
+    Error::many(Kind::Input, unaccepted.iter().map(trouble).collect())
 }
 
-fn unusable(path: &str, reason: &str) -> Fault {
-    Fault::new(Kind::Input, "trust.unusable-record", format!("cannot use the accepted host keys in {path}: {reason}"))
+fn unusable(path: &str, reason: &str) -> Error {
+    Error::new(Kind::Input, "trust.unusable-record", format!("cannot use the accepted host keys in {path}: {reason}"))
         .help("run `chown` and `chmod 700` on the folder, or set XDG_STATE_HOME to another folder; a new folder accepts all keys that known_hosts pins")
 }
 
@@ -177,7 +177,7 @@ fn check_private(meta: &cap_std::fs::Metadata) -> std::io::Result<()> {
 }
 
 /// Reads the record in the store of an earlier release, with the same checks as in today's.
-fn read_former(store: &Path, project: &Path, name: &str) -> Result<Option<Record>, Fault> {
+fn read_former(store: &Path, project: &Path, name: &str) -> Result<Option<Record>, Error> {
     let text = || {
         if !store.try_exists()? || store.canonicalize()?.starts_with(project) {
             return Ok(None);
@@ -210,7 +210,7 @@ fn read(dir: &Dir, name: &str) -> std::io::Result<Option<Vec<u8>>> {
     Ok(Some(text))
 }
 
-fn parse(path: &Path, text: &[u8]) -> Result<Record, Fault> {
+fn parse(path: &Path, text: &[u8]) -> Result<Record, Error> {
     stored::parse(text, FORMAT).map_err(|why| {
         unusable(&path.display().to_string(), &why.to_string()).help(match why {
             Unreadable::Newer { .. } => stored::NEWER_HELP,

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use arcus_engine::{Bindings, Fault, Kind};
+use arcus_engine::{Bindings, Error, Kind};
 use arcus_node::Hidden;
 use secrecy::{ExposeSecret as _, SecretString};
 
@@ -21,7 +21,7 @@ pub fn bindings(
     bind: &Bind,
     environment: &Environment,
     console: &Console,
-) -> Result<Bindings, Fault> {
+) -> Result<Bindings, Error> {
     if bind.bundle.is_some() {
         console.say(safe!("checking the bundle"));
     }
@@ -60,30 +60,30 @@ pub fn bindings(
     Ok(bindings)
 }
 
-fn bundle(path: &Path) -> Result<std::sync::Arc<arcus_bundle::Bundle>, Fault> {
+fn bundle(path: &Path) -> Result<std::sync::Arc<arcus_bundle::Bundle>, Error> {
     arcus_bundle::Bundle::open(path)
         .map(Into::into)
         .map_err(|error| {
             let message = format!("cannot use the bundle {}: {error}", path.display());
-            Fault::new(Kind::Input, "bundle.unreadable", message)
+            Error::new(Kind::Input, "bundle.unreadable", message)
                 .help("copy it again, or run `arcus bundle create`")
         })
 }
 
-fn pair<'a>(given: &'a str, form: &str) -> Result<(&'a str, &'a str), Fault> {
+fn pair<'a>(given: &'a str, form: &str) -> Result<(&'a str, &'a str), Error> {
     given
         .split_once('=')
         .filter(|(name, value)| !name.is_empty() && !value.is_empty())
         // The message does not repeat the argument: it may be a secret in the wrong place.
         .ok_or_else(|| {
-            Fault::new(Kind::Input, "cli.binding", format!("expected `{form}`"))
+            Error::new(Kind::Input, "cli.binding", format!("expected `{form}`"))
                 .help("e.g. --artifact grctl=./grctl, --secret token=env:TOKEN")
         })
 }
 
-fn artifact(name: &str, path: &Path) -> Result<PathBuf, Fault> {
+fn artifact(name: &str, path: &Path) -> Result<PathBuf, Error> {
     let unusable = |why: String| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "artifact.unreadable",
             format!(
@@ -104,7 +104,7 @@ fn artifact(name: &str, path: &Path) -> Result<PathBuf, Fault> {
             "the artifact `{name}` is not complete: the archive {} ends too early or is damaged",
             path.display()
         );
-        return Err(Fault::new(Kind::Input, "artifact.cut", message)
+        return Err(Error::new(Kind::Input, "artifact.cut", message)
             .help("copy or download it again, and compare its size with the original"));
     }
     Ok(path.to_owned())
@@ -115,10 +115,10 @@ fn secret(
     source: &str,
     environment: &Environment,
     console: &Console,
-) -> Result<SecretString, Fault> {
+) -> Result<SecretString, Error> {
     match source.split_once(':') {
         Some(("env", variable)) => environment.secret(variable).ok_or_else(|| {
-            Fault::new(
+            Error::new(
                 Kind::Input,
                 "cli.secret-missing",
                 format!(
@@ -131,7 +131,7 @@ fn secret(
         None if source == "prompt" => console
             .ask_hidden(safe!("Secret {}", Untrusted::word(name)))
             .ok_or_else(|| {
-                Fault::new(
+                Error::new(
                     Kind::Input,
                     "cli.nobody-to-ask",
                     format!("no answer to the prompt for the secret `{name}`"),
@@ -139,7 +139,7 @@ fn secret(
                 .help("without a terminal: --secret NAME=env:VARIABLE or file:PATH")
             }),
         // The message does not repeat the source: it may be the secret itself.
-        _ => Err(Fault::new(
+        _ => Err(Error::new(
             Kind::Input,
             "cli.binding",
             format!("the secret `{name}` has an unknown source"),
@@ -161,7 +161,7 @@ mod tests {
         artifacts: &[&str],
         secrets: &[&str],
         environment: &[(&str, &str)],
-    ) -> Result<Bindings, Fault> {
+    ) -> Result<Bindings, Error> {
         let console = Console::new(Format::Text, true, Terminal::none());
         let bind = Bind {
             bundle: None,
@@ -190,9 +190,9 @@ mod tests {
     #[test]
     fn a_secret_given_as_an_argument_is_refused_and_not_repeated() {
         for given in ["pass=hunter2", "hunter2", "=hunter2"] {
-            let fault = bindings_of(&[], &[given], &[]).unwrap_err();
-            assert_eq!(fault.troubles[0].code, "cli.binding");
-            assert!(!format!("{fault:?}").contains("hunter2"), "{fault:?}");
+            let error = bindings_of(&[], &[given], &[]).unwrap_err();
+            assert_eq!(error.troubles[0].code, "cli.binding");
+            assert!(!format!("{error:?}").contains("hunter2"), "{error:?}");
         }
     }
 
@@ -247,8 +247,8 @@ mod tests {
 
             let file = File::options().write(true).open(&path).unwrap();
             file.set_len(file.metadata().unwrap().len() / 2).unwrap();
-            let fault = bindings_of(&[&artifact], &[], &[]).unwrap_err();
-            assert_eq!(fault.troubles[0].code, "artifact.cut", "{name}");
+            let error = bindings_of(&[&artifact], &[], &[]).unwrap_err();
+            assert_eq!(error.troubles[0].code, "artifact.cut", "{name}");
         }
     }
 }

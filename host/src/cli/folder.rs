@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use arcus_cluster::{Cluster, Diagnostic, File, check_folder};
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Error, Kind};
 use cap_std::ambient_authority;
 use cap_std::fs::Dir;
 
@@ -21,21 +21,21 @@ pub struct Folder {
 
 impl Folder {
     /// Opens the folder of `-f FILE`. Fails if all users can write to it.
-    pub fn open(file: &Path) -> Result<Self, Fault> {
+    pub fn open(file: &Path) -> Result<Self, Error> {
         match Self::open_to_check(file)? {
             (folder, None) => Ok(folder),
-            (_, Some(problem)) => Err(Fault::file(vec![problem])),
+            (_, Some(problem)) => Err(Error::file(vec![problem])),
         }
     }
 
     /// As [`Folder::open`], but only warns if all users can write to it. For `arcus validate`.
-    pub fn open_to_check(file: &Path) -> Result<(Self, Option<Diagnostic>), Fault> {
+    pub fn open_to_check(file: &Path) -> Result<(Self, Option<Diagnostic>), Error> {
         let path = match file.parent() {
             Some(parent) if parent != Path::new("") => parent.to_owned(),
             _ => PathBuf::from("."),
         };
         let Some(name) = file.file_name().and_then(|name| name.to_str()) else {
-            return Err(Fault::new(
+            return Err(Error::new(
                 Kind::Input,
                 "cli.file-name",
                 format!("`{}` is not a file name", file.display()),
@@ -43,7 +43,7 @@ impl Folder {
             .help("`-f FILE` selects the cluster file"));
         };
         let unusable = |error: std::io::Error| {
-            Fault::new(
+            Error::new(
                 Kind::Input,
                 "file.no-folder",
                 format!(
@@ -71,9 +71,9 @@ impl Folder {
     }
 
     /// Reads the cluster file.
-    pub fn cluster(&self) -> Result<Cluster, Fault> {
-        let file = File::read(&self.dir, &self.name).map_err(Fault::file)?;
-        file.cluster().map_err(Fault::file)
+    pub fn cluster(&self) -> Result<Cluster, Error> {
+        let file = File::read(&self.dir, &self.name).map_err(Error::file)?;
+        file.cluster().map_err(Error::file)
     }
 }
 
@@ -89,10 +89,10 @@ mod tests {
         let file = temp.path().join("cluster.yaml");
         assert!(Folder::open(&file).is_ok());
         std::fs::set_permissions(temp.path(), std::fs::Permissions::from_mode(0o777)).unwrap();
-        let fault = Folder::open(&file).err().unwrap();
-        assert_eq!(fault.diagnostics[0].code, "file.open-folder");
+        let error = Folder::open(&file).err().unwrap();
+        assert_eq!(error.diagnostics[0].code, "file.open-folder");
         let (_, problem) = Folder::open_to_check(&file).unwrap();
-        assert_eq!(problem, fault.diagnostics.first().cloned());
+        assert_eq!(problem, error.diagnostics.first().cloned());
     }
 
     #[test]
@@ -104,8 +104,8 @@ mod tests {
         }
         std::fs::write(open.join("cluster.yaml"), "nodes: []").unwrap();
         std::fs::set_permissions(&open, std::fs::Permissions::from_mode(0o777)).unwrap();
-        let fault = Folder::open(&open.join("cluster.yaml")).err().unwrap();
-        let help = fault.diagnostics[0].help.clone().unwrap();
+        let error = Folder::open(&open.join("cluster.yaml")).err().unwrap();
+        let help = error.diagnostics[0].help.clone().unwrap();
         let command = help.split('`').nth(1).unwrap();
         // Where such folders exist, new files are often open too.
         let script = format!("umask 0; {command} && pwd");
@@ -122,9 +122,9 @@ mod tests {
 
     #[test]
     fn the_error_names_a_missing_folder() {
-        let fault = Folder::open(Path::new("/nowhere/at/all/cluster.yaml"))
+        let error = Folder::open(Path::new("/nowhere/at/all/cluster.yaml"))
             .err()
             .unwrap();
-        assert!(fault.to_string().contains("/nowhere/at/all"), "{fault}");
+        assert!(error.to_string().contains("/nowhere/at/all"), "{error}");
     }
 }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Error, Kind};
 use arcus_node::{Identity, Login, Prompt, Wanted};
 use async_trait::async_trait;
 use secrecy::SecretString;
@@ -33,7 +33,7 @@ pub fn named_identities(reach: &Reach, environment: &Environment) -> Vec<PathBuf
 }
 
 /// Collects the login. Does not ask for secrets yet.
-pub fn login(reach: &Reach, environment: &Environment, console: &Console) -> Result<Login, Fault> {
+pub fn login(reach: &Reach, environment: &Environment, console: &Console) -> Result<Login, Error> {
     let named = named_identities(reach, environment);
     let identities = if named.is_empty() {
         let home = environment.home();
@@ -64,7 +64,7 @@ pub fn login(reach: &Reach, environment: &Environment, console: &Console) -> Res
         ("--ask-sudo-pass", reach.ask_sudo_pass),
     ] {
         if wanted && !console.terminal().person {
-            return Err(Fault::new(
+            return Err(Error::new(
                 Kind::Input,
                 "cli.nobody-to-ask",
                 format!("{flag} needs a terminal"),
@@ -92,11 +92,11 @@ pub fn login(reach: &Reach, environment: &Environment, console: &Console) -> Res
 }
 
 /// Reads a secret from the first line of a file. Fails if other users can read the file.
-pub fn first_line(path: &Path) -> Result<SecretString, Fault> {
+pub fn first_line(path: &Path) -> Result<SecretString, Error> {
     use std::os::unix::fs::MetadataExt as _;
     let shown = path.display();
     let unusable = |error: std::io::Error| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "cli.secret-file",
             format!("cannot read {shown}: {error}"),
@@ -105,7 +105,7 @@ pub fn first_line(path: &Path) -> Result<SecretString, Fault> {
     };
     let metadata = std::fs::metadata(path).map_err(unusable)?;
     if metadata.is_file() && metadata.mode() & 0o077 != 0 {
-        return Err(Fault::new(
+        return Err(Error::new(
             Kind::Input,
             "cli.secret-file-open",
             format!(

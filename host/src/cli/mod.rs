@@ -39,7 +39,7 @@ mod write;
 
 use std::process::ExitCode;
 
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Error, Kind};
 use clap::FromArgMatches as _;
 use clap::error::ErrorKind;
 
@@ -47,7 +47,7 @@ use args::{Cli, Format, Global};
 use console::{Console, LogWriter, Terminal};
 use environment::Environment;
 use output::View;
-use output::fault::JsonFault;
+use output::error::JsonError;
 use paint::Paint;
 use safe::Safe;
 use untrusted::Untrusted;
@@ -109,19 +109,19 @@ pub fn main() -> ExitCode {
     };
     let typed: Vec<_> = std::env::args_os().collect();
     compat::arguments::rename(&context, &mut cli.command, &typed);
-    if let Err(fault) = commands::run(&context, cli.command) {
-        tell(&context.console, &fault);
+    if let Err(error) = commands::run(&context, cli.command) {
+        tell(&context.console, &error);
     }
     console.finish();
     ExitCode::from(console.causes().code())
 }
 
 /// Prints an error and records it for the exit code.
-pub fn tell(console: &Console, fault: &Fault) {
-    console.cause(fault.kind);
-    console.report("error", &JsonFault::of(fault));
-    console.say(output::fault::fault(
-        fault,
+pub fn tell(console: &Console, error: &Error) {
+    console.cause(error.kind);
+    console.report("error", &JsonError::of(error));
+    console.say(output::error::error(
+        error,
         console.terminal().err,
         console.terminal(),
     ));
@@ -163,7 +163,7 @@ fn misuse(error: &clap::Error, environment: &Environment) -> ExitCode {
         }
     }
     let message = error.render().to_string();
-    let fault = Fault::new(
+    let usage = Error::new(
         Kind::Input,
         "cli.usage",
         message
@@ -174,7 +174,7 @@ fn misuse(error: &clap::Error, environment: &Environment) -> ExitCode {
     )
     .help("arcus --help");
     console.cause(Kind::Input);
-    console.report("error", &JsonFault::of(&fault));
+    console.report("error", &JsonError::of(&usage));
     console.finish();
     ExitCode::from(console.causes().code())
 }

@@ -4,23 +4,23 @@
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use arcus_engine::{ErrorDetail, Fault, Kind};
+use arcus_engine::{Error, ErrorDetail, Kind};
 use arcus_plugin::{Policy, SignatureError};
 
 use crate::cli::Context;
 
 /// Reads the operator's policy. A missing file is an empty policy.
-pub fn policy(context: &Context) -> Result<Policy, Fault> {
+pub fn policy(context: &Context) -> Result<Policy, Error> {
     let Some(path) = context.environment.policy() else {
         return Ok(Policy::default());
     };
     match std::fs::read_to_string(&path) {
         Ok(text) => {
             check_private(context, &path)?;
-            Policy::parse(&text).map_err(|error| to_fault(&error))
+            Policy::parse(&text).map_err(|error| to_error(&error))
         }
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Policy::default()),
-        Err(error) => Err(to_fault(&SignatureError::Policy(format!(
+        Err(error) => Err(to_error(&SignatureError::Policy(format!(
             "{}: {error}",
             path.display()
         )))),
@@ -28,9 +28,9 @@ pub fn policy(context: &Context) -> Result<Policy, Fault> {
 }
 
 /// Fails if other users can change the policy: it decides who may sign and approve plugins.
-fn check_private(context: &Context, path: &Path) -> Result<(), Fault> {
+fn check_private(context: &Context, path: &Path) -> Result<(), Error> {
     let exposed = |why: String| {
-        Fault::new(Kind::Input, "policy.not-private", format!("other users can change your policy {}: {why}", path.display())).help("check its content; it must belong to you, be writable only by you (`chmod go-w`), and lie outside the cluster's folder")
+        Error::new(Kind::Input, "policy.not-private", format!("other users can change your policy {}: {why}", path.display())).help("check its content; it must belong to you, be writable only by you (`chmod go-w`), and lie outside the cluster's folder")
     };
     let project = context
         .global
@@ -55,7 +55,7 @@ fn check_private(context: &Context, path: &Path) -> Result<(), Fault> {
     Ok(())
 }
 
-pub fn to_fault(error: &SignatureError) -> Fault {
+pub fn to_error(error: &SignatureError) -> Error {
     let kind = if matches!(
         error,
         SignatureError::Policy(_) | SignatureError::NewerPolicy(_)
@@ -64,5 +64,5 @@ pub fn to_fault(error: &SignatureError) -> Fault {
     } else {
         Kind::Denied
     };
-    Fault::one(kind, ErrorDetail::of_error(error))
+    Error::one(kind, ErrorDetail::of_error(error))
 }

@@ -1,6 +1,6 @@
 //! Prompts for confirmation. A plan needs a yes; a plan with risks needs the name of the cluster, or `--accept`.
 
-use arcus_engine::{Fault, Kind, PlanPreview};
+use arcus_engine::{Error, Kind, PlanPreview};
 
 use crate::cli::console::{Console, count};
 use crate::cli::untrusted::Untrusted;
@@ -14,7 +14,7 @@ pub fn confirm_plan(
     preview: &PlanPreview,
     approved: bool,
     accept: &[String],
-) -> Result<Vec<String>, Fault> {
+) -> Result<Vec<String>, Error> {
     let risks = preview.risks();
     // A deferred step can still get the risk.
     let is_needless = |it: &&String| !risks.contains(it) && preview.later.is_empty();
@@ -33,7 +33,7 @@ pub fn confirm_plan(
                 .map(|risk| format!("--accept {risk}"))
                 .collect::<Vec<_>>()
                 .join(" ");
-            return Err(Fault::new(
+            return Err(Error::new(
                 Kind::Pending,
                 "apply.unaccepted",
                 format!(
@@ -75,11 +75,11 @@ pub fn yes(
     console: &Console,
     question: crate::cli::safe::Safe,
     instead: &'static str,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     match console.ask(question).as_deref() {
         Some("y" | "Y" | "yes" | "Yes") => Ok(()),
         Some(_) => Err(declined()),
-        None => Err(Fault::new(
+        None => Err(Error::new(
             Kind::Input,
             "cli.nobody-to-ask",
             "cannot ask for confirmation: there is no terminal",
@@ -94,9 +94,9 @@ pub fn by_name(
     name: &str,
     what: crate::cli::safe::Safe,
     instead: &'static str,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     if !console.terminal().person {
-        return Err(Fault::new(
+        return Err(Error::new(
             Kind::Input,
             "cli.nobody-to-ask",
             "cannot ask for confirmation: there is no terminal",
@@ -118,7 +118,7 @@ pub fn by_name(
 }
 
 /// Refuses risks that no plan has.
-pub fn check_risks(accept: &[String]) -> Result<(), Fault> {
+pub fn check_risks(accept: &[String]) -> Result<(), Error> {
     let is_known = |word: &str| match word.split_once(':') {
         Some(("data-loss" | "replace" | "adopt", name)) => !name.is_empty(),
         Some(_) => false,
@@ -133,16 +133,16 @@ pub fn check_accepted(
     accept: &[String],
     is_known: impl Fn(&str) -> bool,
     help: &str,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let Some(word) = accept.iter().find(|word| !is_known(word)) else {
         return Ok(());
     };
     let message = format!("--accept {word}: unknown risk");
-    Err(Fault::new(Kind::Input, "cli.unknown-risk", message).help(help))
+    Err(Error::new(Kind::Input, "cli.unknown-risk", message).help(help))
 }
 
-fn declined() -> Fault {
-    Fault::new(
+fn declined() -> Error {
+    Error::new(
         Kind::Pending,
         "cli.declined",
         "not confirmed: nothing was changed",

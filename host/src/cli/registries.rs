@@ -6,7 +6,7 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use arcus_engine::{Credentials, Fault, Internet, Kind, RegistryAccess};
+use arcus_engine::{Credentials, Error, Internet, Kind, RegistryAccess};
 use arcus_node::Hidden;
 use arcus_registry::{Login, Logins, Network, Place, Registry};
 use serde::Deserialize;
@@ -33,7 +33,7 @@ struct HelperOutput {
 
 impl Registries {
     /// Collects the settings for one registry. Asks the credential helper only for the login of that host.
-    pub fn of(context: &Context, place: &Place) -> Result<Self, Fault> {
+    pub fn of(context: &Context, place: &Place) -> Result<Self, Error> {
         let environment = &context.environment;
         let mut logins = logins(environment)?;
         if logins.of(&place.host).is_none()
@@ -84,8 +84,8 @@ impl Registries {
     }
 
     /// Prepares the access. Does not connect yet.
-    pub fn open(&self, place: &Place) -> Result<Registry<'_>, Fault> {
-        Registry::open(place, &self.logins, &self.network).map_err(to_fault)
+    pub fn open(&self, place: &Place) -> Result<Registry<'_>, Error> {
+        Registry::open(place, &self.logins, &self.network).map_err(to_error)
     }
 }
 
@@ -138,7 +138,7 @@ impl Internet for Publishers {
 }
 
 /// Reads the logins of docker and podman. The first login found for a host is used.
-fn logins(environment: &Environment) -> Result<Logins, Fault> {
+fn logins(environment: &Environment) -> Result<Logins, Error> {
     let mut logins = Logins::default();
     let named = environment
         .get("REGISTRY_AUTH_FILE")
@@ -158,21 +158,21 @@ fn logins(environment: &Environment) -> Result<Logins, Fault> {
                     .ok_or_else(|| unreadable(path, &std::io::ErrorKind::NotFound.into()))?,
                 &path.display().to_string(),
             )
-            .map_err(to_fault)?,
+            .map_err(to_error)?,
         );
     }
     if let Some(text) = environment.text("DOCKER_AUTH_CONFIG") {
-        logins.behind(Logins::parse(text, "DOCKER_AUTH_CONFIG").map_err(to_fault)?);
+        logins.behind(Logins::parse(text, "DOCKER_AUTH_CONFIG").map_err(to_error)?);
     }
     for path in docker.iter().chain(&podman) {
         if let Some(text) = read(path)? {
-            logins.behind(Logins::parse(&text, &path.display().to_string()).map_err(to_fault)?);
+            logins.behind(Logins::parse(&text, &path.display().to_string()).map_err(to_error)?);
         }
     }
     Ok(logins)
 }
 
-fn read(path: &Path) -> Result<Option<String>, Fault> {
+fn read(path: &Path) -> Result<Option<String>, Error> {
     use std::io::Read as _;
     let mut text = String::new();
     match std::fs::File::open(path).and_then(|file| file.take(MAX_SIZE).read_to_string(&mut text)) {
@@ -189,8 +189,8 @@ fn read(path: &Path) -> Result<Option<String>, Fault> {
     }
 }
 
-fn unreadable(path: &Path, error: &std::io::Error) -> Fault {
-    Fault::new(
+fn unreadable(path: &Path, error: &std::io::Error) -> Error {
+    Error::new(
         Kind::Input,
         "registry.logins",
         format!(
@@ -206,9 +206,9 @@ fn helper_login(
     environment: &Environment,
     helper: &str,
     host: &str,
-) -> Result<Option<Login>, Fault> {
+) -> Result<Option<Login>, Error> {
     let failed = |why: String| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "registry.logins",
             format!("docker-credential-{helper} has no usable login for {host}: {why}"),
@@ -261,17 +261,17 @@ fn helper_login(
     }))
 }
 
-pub fn to_fault(fault: arcus_registry::Fault) -> Fault {
-    Fault::new(
-        if fault.denied {
+pub fn to_error(error: arcus_registry::RegistryError) -> Error {
+    Error::new(
+        if error.denied {
             Kind::Denied
         } else {
             Kind::Input
         },
-        fault.code,
-        fault.message,
+        error.code,
+        error.message,
     )
-    .help(fault.help)
+    .help(error.help)
 }
 
 #[cfg(test)]
@@ -316,8 +316,8 @@ mod tests {
                 .as_deref(),
             Some("ci")
         );
-        let fault = user(&[("REGISTRY_AUTH_FILE", "/nowhere/at/all")], "one").unwrap_err();
-        assert_eq!(fault.troubles[0].code, "registry.logins");
+        let error = user(&[("REGISTRY_AUTH_FILE", "/nowhere/at/all")], "one").unwrap_err();
+        assert_eq!(error.troubles[0].code, "registry.logins");
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use arcus_cluster::Cluster;
 use arcus_engine::stored::{self, Unreadable};
-use arcus_engine::{Fault, Kind, PlanPreview};
+use arcus_engine::{Error, Kind, PlanPreview};
 use serde::{Deserialize, Serialize};
 
 use crate::cli::paint::Paint;
@@ -62,7 +62,7 @@ pub fn as_json(preview: &PlanPreview) -> serde_json::Value {
 }
 
 /// Writes a plan with mode 0600, because it contains the differences of files.
-pub fn write(path: &Path, cluster: &Cluster, preview: &PlanPreview) -> Result<(), Fault> {
+pub fn write(path: &Path, cluster: &Cluster, preview: &PlanPreview) -> Result<(), Error> {
     let mut value = as_json(preview);
     if let Some(keys) = value.as_object_mut() {
         keys.insert("format".into(), FORMAT.into());
@@ -78,7 +78,7 @@ pub fn write(path: &Path, cluster: &Cluster, preview: &PlanPreview) -> Result<()
     }
     let text = PlainJson::text(&value) + "\n";
     write::replace(path, 0o600, text.as_bytes()).map_err(|error| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "saved.unwritable",
             format!("cannot write the plan to {}: {error}", path.display()),
@@ -88,9 +88,9 @@ pub fn write(path: &Path, cluster: &Cluster, preview: &PlanPreview) -> Result<()
 }
 
 /// Reads a saved plan. Fails if it is for another cluster.
-pub fn read(path: &Path, cluster: &Cluster) -> Result<Saved, Fault> {
+pub fn read(path: &Path, cluster: &Cluster) -> Result<Saved, Error> {
     let unreadable = |why: String| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "saved.unreadable",
             format!("{}: {why}", path.display()),
@@ -108,7 +108,7 @@ pub fn read(path: &Path, cluster: &Cluster) -> Result<Saved, Fault> {
         Unreadable::Damaged(why) => unreadable(format!("not a saved plan: {why}")),
     })?;
     if saved.cluster_id != cluster.id.to_string() {
-        return Err(Fault::new(
+        return Err(Error::new(
             Kind::Input,
             "saved.other-cluster",
             format!(

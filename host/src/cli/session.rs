@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use arcus_cluster::{Cluster, File};
 use arcus_embedded::embedded;
 use arcus_engine::{
-    Admission, Bindings, Engine, ErrorDetail, Event, Events, Fault, Kind, Operator, PlanPreview,
+    Admission, Bindings, Engine, Error, ErrorDetail, Event, Events, Kind, Operator, PlanPreview,
     Setup, last_applied,
 };
 use arcus_node::{Ssh, Transport};
@@ -38,17 +38,17 @@ pub struct ClusterSession {
 
 impl ClusterSession {
     /// Reads the cluster file, asks for missing approvals and loads the plugins. Does not connect to nodes yet.
-    pub async fn open(context: &Context) -> Result<Self, Fault> {
+    pub async fn open(context: &Context) -> Result<Self, Error> {
         Self::open_with(context, |ssh| ssh, false).await
     }
 
     /// Like [`ClusterSession::open`], with the plugin that undoes the steps of all others.
-    pub async fn open_to_reset(context: &Context) -> Result<Self, Fault> {
+    pub async fn open_to_reset(context: &Context) -> Result<Self, Error> {
         Self::open_with(context, |ssh| ssh, true).await
     }
 
     /// Like [`ClusterSession::open`], for a command that reports the present state. It does not wait for a node to return.
-    pub async fn open_to_read(context: &Context) -> Result<Self, Fault> {
+    pub async fn open_to_read(context: &Context) -> Result<Self, Error> {
         Self::open_with(context, Ssh::without_patience, false).await
     }
 
@@ -56,7 +56,7 @@ impl ClusterSession {
         context: &Context,
         adjust: fn(Ssh) -> Ssh,
         with_machines: bool,
-    ) -> Result<Self, Fault> {
+    ) -> Result<Self, Error> {
         let folder = Folder::open(&context.global.file)?;
         let cluster = folder.cluster()?;
         require_plugins(&cluster)?;
@@ -117,16 +117,16 @@ impl ClusterSession {
                 progress,
                 stop,
             }),
-            Err(fault) => {
+            Err(error) => {
                 progress.lock().expect("no panic while held").take();
-                Err(fault)
+                Err(error)
             }
         }
     }
 
     /// The same cluster as the last applied cluster file describes it, with the same login and progress display.
     /// `None`: that file is not known here.
-    pub async fn last_applied(&self, context: &Context) -> Result<Option<Self>, Fault> {
+    pub async fn last_applied(&self, context: &Context) -> Result<Option<Self>, Error> {
         let mut folder = Folder::open(&context.global.file)?;
         let Some((name, cluster)) = last_applied(&folder.dir, &self.cluster) else {
             return Ok(None);
@@ -158,8 +158,8 @@ impl ClusterSession {
     /// Runs work that changes nothing on the nodes, so an interrupt can end it at once.
     pub async fn read_only<T>(
         &self,
-        work: impl Future<Output = Result<T, Fault>>,
-    ) -> Result<T, Fault> {
+        work: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
         tokio::select! {
             result = work => result,
             () = self.stop.cancelled() => Err(interrupted()),
@@ -170,17 +170,17 @@ impl ClusterSession {
     pub fn ask_during_run<T>(
         &self,
         console: &Console,
-        ask: impl FnOnce() -> Result<T, Fault>,
-    ) -> Result<T, Fault> {
+        ask: impl FnOnce() -> Result<T, Error>,
+    ) -> Result<T, Error> {
         let (kind, code, what) = match console.during_run(&self.stop, ask) {
             _ if self.is_stopped() => (Kind::Interrupted, "run.interrupted", "interrupted"),
-            Err(fault) if fault.troubles.iter().any(|it| it.code == "cli.declined") => {
+            Err(error) if error.troubles.iter().any(|it| it.code == "cli.declined") => {
                 (Kind::Pending, "cli.declined", "not confirmed")
             }
             answer => return answer,
         };
         Err(
-            Fault::new(kind, code, format!("{what}: these steps were not started"))
+            Error::new(kind, code, format!("{what}: these steps were not started"))
                 .help("`arcus apply` continues from here"),
         )
     }
@@ -250,8 +250,8 @@ impl ClusterSession {
     }
 }
 
-fn interrupted() -> Fault {
-    Fault::new(
+fn interrupted() -> Error {
+    Error::new(
         Kind::Interrupted,
         "cli.interrupted",
         "interrupted: nothing was changed",
@@ -260,7 +260,7 @@ fn interrupted() -> Fault {
 }
 
 /// Opens an engine that connects to no node. Its plugins have checked the cluster file and added roles to nodes.
-pub async fn open_offline(context: &Context, folder: Folder) -> Result<Engine, Fault> {
+pub async fn open_offline(context: &Context, folder: Folder) -> Result<Engine, Error> {
     let cluster = folder.cluster()?;
     require_plugins(&cluster)?;
     let approvals = approvals(context, &folder, &cluster)?;
@@ -356,7 +356,7 @@ pub fn approvals(
     context: &Context,
     folder: &Folder,
     cluster: &Cluster,
-) -> Result<Option<Arc<Approvals>>, Fault> {
+) -> Result<Option<Arc<Approvals>>, Error> {
     if cluster.plugins.is_empty() && !folder.dir.exists(LOCK) {
         return Ok(None);
     }
@@ -369,7 +369,7 @@ pub fn approvals(
         return Ok(Some(Arc::new(opened)));
     }
     let dir = folder.dir.try_clone().map_err(|error| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "file.no-folder",
             format!("cannot open the folder of the cluster file again: {error}"),
@@ -380,7 +380,7 @@ pub fn approvals(
 }
 
 /// Fails if the cluster needs built-in plugins, but the binary was built without any.
-pub fn require_plugins(cluster: &Cluster) -> Result<(), Fault> {
+pub fn require_plugins(cluster: &Cluster) -> Result<(), Error> {
     let missing: Vec<&str> = cluster
         .uses()
         .map(|used| used.plugin.as_str())
@@ -395,8 +395,8 @@ pub fn require_plugins(cluster: &Cluster) -> Result<(), Fault> {
     )))
 }
 
-pub fn not_embedded() -> Fault {
-    Fault::new(
+pub fn not_embedded() -> Error {
+    Error::new(
         Kind::Input,
         "plugin.none-embedded",
         "this binary was built without plugins",
@@ -404,7 +404,7 @@ pub fn not_embedded() -> Fault {
 }
 
 /// Runs a command that uses the network or plugins.
-pub fn block_on<T>(command: impl Future<Output = Result<T, Fault>>) -> Result<T, Fault> {
+pub fn block_on<T>(command: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         // Plugins and connections share the threads. Check the connections after each task, so that a busy plugin does
@@ -412,7 +412,7 @@ pub fn block_on<T>(command: impl Future<Output = Result<T, Fault>>) -> Result<T,
         .event_interval(1)
         .build()
         .map_err(|error| {
-            Fault::new(
+            Error::new(
                 Kind::Input,
                 "cli.runtime",
                 format!("cannot start threads: {error}"),
@@ -426,7 +426,7 @@ pub fn block_on<T>(command: impl Future<Output = Result<T, Fault>>) -> Result<T,
 }
 
 /// Checks the plugins' sections of the cluster file against their schemas, without running a plugin.
-pub fn check_sections(file: &File, cluster: &mut Cluster) -> Result<(), Fault> {
+pub fn check_sections(file: &File, cluster: &mut Cluster) -> Result<(), Error> {
     let known: Vec<&str> = embedded().iter().map(|plugin| plugin.name).collect();
     let mut found = file.unknown_plugins(cluster, &known);
     for used in cluster.clone().uses() {
@@ -451,6 +451,6 @@ pub fn check_sections(file: &File, cluster: &mut Cluster) -> Result<(), Fault> {
     if found.is_empty() {
         Ok(())
     } else {
-        Err(Fault::file(found))
+        Err(Error::file(found))
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arcus_cluster::Cluster;
-use arcus_engine::{Fault, Kind, ssh_targets};
+use arcus_engine::{Error, Kind, ssh_targets};
 use arcus_node::{ConfigFile, Endpoint, KnownHosts, Layout, Ssh, SshConfig, SshSettings};
 
 use crate::cli::Context;
@@ -31,7 +31,7 @@ pub async fn transport(
     cluster: &Cluster,
     settings: &SshSettings,
     notes: Notes,
-) -> Result<(Ssh, Vec<Arc<Endpoint>>), Fault> {
+) -> Result<(Ssh, Vec<Arc<Endpoint>>), Error> {
     require_accepted(context, folder, cluster, settings)?;
     let pins = pins(folder)?;
     let groups = endpoints(cluster, settings, &[]);
@@ -53,7 +53,7 @@ pub fn require_accepted(
     folder: &Folder,
     cluster: &Cluster,
     settings: &SshSettings,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let Some(mut accepted) = AcceptedHostKeys::open(&context.environment, folder)? else {
         return Ok(());
     };
@@ -66,9 +66,9 @@ pub fn require_accepted(
 }
 
 /// Fails if one of these hosts answers, so that a cluster without any pinned host key has one error, not one per node.
-pub async fn require_trust(ssh: &Ssh, unpinned: &[Arc<Endpoint>]) -> Result<(), Fault> {
+pub async fn require_trust(ssh: &Ssh, unpinned: &[Arc<Endpoint>]) -> Result<(), Error> {
     if any_answers(ssh, unpinned).await {
-        return Err(Fault::new(
+        return Err(Error::new(
             Kind::Input,
             "trust.needed",
             "the host keys of the nodes are not accepted yet",
@@ -96,7 +96,7 @@ pub async fn ssh(
     folder: &Folder,
     cluster: &Cluster,
     notes: Notes,
-) -> Result<Ssh, Fault> {
+) -> Result<Ssh, Error> {
     let login = login::login(
         &context.global.reach,
         &context.environment,
@@ -111,14 +111,14 @@ pub async fn ssh(
         .with_notes(notes)
         .with_answers(answers);
     ssh.check_identities().await.map_err(|reason| {
-        Fault::new(Kind::Input, "cli.identity", reason)
+        Error::new(Kind::Input, "cli.identity", reason)
             .help("name a private key, or the public key of one that your ssh-agent has: -i FILE")
     })?;
     Ok(ssh)
 }
 
 /// The operator's own settings for `ssh`, for all machines of a cluster.
-pub async fn settings(context: &Context, cluster: &Cluster) -> Result<SshSettings, Fault> {
+pub async fn settings(context: &Context, cluster: &Cluster) -> Result<SshSettings, Error> {
     let (reach, environment) = (&context.global.reach, &context.environment);
     let config = SshConfig {
         file: config_file(reach.ssh_config.as_deref(), environment),
@@ -130,7 +130,7 @@ pub async fn settings(context: &Context, cluster: &Cluster) -> Result<SshSetting
         std::iter::once(target).chain(jump.map(|(_, target)| target))
     });
     let settings = SshSettings::read(&config, targets).await.map_err(|error| {
-        Fault::new(Kind::Input, "ssh.config", error.to_string())
+        Error::new(Kind::Input, "ssh.config", error.to_string())
             .help("correct the SSH configuration, or use another one: -F FILE, -F none")
     })?;
     if settings.no_program {
@@ -181,12 +181,12 @@ fn home_of(user: u32, passwd: &str) -> Option<PathBuf> {
 }
 
 /// Reads the pinned host keys from `known_hosts` next to the cluster file.
-pub fn pins(folder: &Folder) -> Result<KnownHosts, Fault> {
+pub fn pins(folder: &Folder) -> Result<KnownHosts, Error> {
     let text = match folder.dir.read_to_string(KNOWN_HOSTS) {
         Ok(text) => text,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
         Err(error) => {
-            return Err(Fault::new(
+            return Err(Error::new(
                 Kind::Input,
                 "trust.unreadable",
                 format!("cannot read the nodes' host keys in {KNOWN_HOSTS}: {error}"),
@@ -195,7 +195,7 @@ pub fn pins(folder: &Folder) -> Result<KnownHosts, Fault> {
         }
     };
     KnownHosts::parse(&text).map_err(|error| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "trust.unreadable",
             format!("{KNOWN_HOSTS}: {error}"),

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use arcus_node::{
-    Answer, Change, Content, Ended, Expect, Failure, Fence, Hidden, LockFact, LockOwner, Look,
-    Outcome, Seen, ServiceAction, Source, Task,
+    Answer, Change, Content, Ended, Expect, Failure, Fence, Hidden, LockFact, LockOwner,
+    NodeRequest, NodeResponse, Outcome, ServiceAction, Source, Task,
 };
 use arcus_plan::file_match::digest;
 use arcus_sdk::contract::actions::{Action, Command, Directory, MayReplace, Mount, Package};
@@ -98,10 +98,10 @@ impl State {
         self.nodes.entry(name.to_owned()).or_default()
     }
 
-    pub fn look(&mut self, node: &str, look: &Look) -> Answer {
+    pub fn look(&mut self, node: &str, look: &NodeRequest) -> Answer {
         Ok(match look {
-            Look::Probe(probe) => Seen::Fact(self.world.look(node, probe)),
-            Look::Command {
+            NodeRequest::Probe(probe) => NodeResponse::Fact(self.world.look(node, probe)),
+            NodeRequest::Command {
                 argv, stdin, limit, ..
             } => {
                 let output = self.world.run(&invocation(node, argv, stdin.as_bytes()));
@@ -110,10 +110,10 @@ impl State {
                 let mut output = output.ok_or_else(missing)?;
                 output.truncated = output.stdout.len() > *limit as usize;
                 output.stdout.truncate(*limit as usize);
-                Seen::Fact(Fact::Query(output))
+                NodeResponse::Fact(Fact::Query(output))
             }
-            Look::Content { path, .. } => {
-                Seen::Content(self.world.read(node, path).map(|file| Content {
+            NodeRequest::Content { path, .. } => {
+                NodeResponse::Content(self.world.read(node, path).map(|file| Content {
                     bytes: Hidden::new(file.content.clone()),
                     sha256: digest(&file.content),
                     mode: file.mode,
@@ -121,9 +121,9 @@ impl State {
                     group: file.group.clone(),
                 }))
             }
-            Look::Lock => {
+            NodeRequest::Lock => {
                 let Node { token, lock, .. } = self.node(node);
-                Seen::Lock(LockFact {
+                NodeResponse::Lock(LockFact {
                     epoch: *token,
                     owner: lock.as_ref().map(|(owner, _)| owner.clone()),
                     idle_s: lock
@@ -131,8 +131,10 @@ impl State {
                         .map_or(0, |(_, beat)| beat.elapsed().as_secs()),
                 })
             }
-            Look::Secret(name) => Seen::Secret(self.node(node).secrets.get(name).cloned()),
-            Look::Drill => Seen::Drill(None),
+            NodeRequest::Secret(name) => {
+                NodeResponse::Secret(self.node(node).secrets.get(name).cloned())
+            }
+            NodeRequest::Drill => NodeResponse::Drill(None),
             other => panic!("nothing simulates {other:?}"),
         })
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use arcus_engine::{ApplyOptions, Engine, Event, Fault, Operator, PlanPreview, Setup};
+use arcus_engine::{ApplyOptions, Engine, Error, Event, Operator, PlanPreview, Setup};
 use arcus_plugin::Cache;
 use cap_std::fs::Dir;
 use tokio::time::Instant;
@@ -121,7 +121,7 @@ pub async fn start(machine: &str, limit: &[String]) -> Result<(), String> {
     result
 }
 
-async fn apply(process: usize, engine: &Engine) -> Result<(), Fault> {
+async fn apply(process: usize, engine: &Engine) -> Result<(), Error> {
     let preview = engine.plan_to_apply().await?;
     if preview.runnable == 0 {
         return preview

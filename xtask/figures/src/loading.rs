@@ -94,7 +94,7 @@ pub async fn measure(folder: &Path, bench: &[u8], report: &mut Report) -> Result
         let begun = Instant::now();
         for plugin in &eight {
             std::hint::black_box(
-                inspect(plugin.bytes).map_err(|fault| anyhow::anyhow!("{fault}"))?,
+                inspect(plugin.bytes).map_err(|error| anyhow::anyhow!("{error}"))?,
             );
         }
         read.push(begun.elapsed() / u32::try_from(EIGHT.len())?);

@@ -9,7 +9,9 @@ use std::time::Instant;
 use anyhow::{Context as _, Result, anyhow};
 use arcus_embedded::embedded;
 use arcus_engine::{Bindings, Engine, Operator, Setup};
-use arcus_node::{Batch, Ended, LockFact, Look, Outcome, Report as BatchReport, Seen, Simulated};
+use arcus_node::{
+    Batch, Ended, LockFact, NodeRequest, NodeResponse, Outcome, Report as BatchReport, Simulated,
+};
 use arcus_plugin::Cache;
 use cap_std::fs::Dir;
 use tokio_util::sync::CancellationToken;
@@ -30,10 +32,10 @@ pub async fn measure(folder: &Path, report: &mut Report) -> Result<()> {
             let begun = Instant::now();
             let engine = Engine::open(setup(&place, folder)?)
                 .await
-                .map_err(|fault| anyhow!("{fault:?}"))?;
+                .map_err(|error| anyhow!("{error:?}"))?;
             let open = begun.elapsed();
             let begun = Instant::now();
-            let preview = engine.plan().await.map_err(|fault| anyhow!("{fault:?}"))?;
+            let preview = engine.plan().await.map_err(|error| anyhow!("{error:?}"))?;
             if run > 0 {
                 opened.push(open);
                 planned.push(begun.elapsed());
@@ -101,20 +103,22 @@ fn setup(place: &Path, folder: &Path) -> Result<Setup> {
 /// The answers of a bare machine to a batch.
 fn run_batch(node: &str, batch: &Batch) -> BatchReport {
     let answers = batch.looks.iter().map(|look| match look {
-        Look::Probe(probe) => answer(node, probe).map(Seen::Fact),
-        Look::Command { argv, .. } => Err(missing(node, argv.first().map_or("", String::as_str))),
-        Look::Content { .. } => Ok(Seen::Content(None)),
-        Look::Names { .. } => Ok(Seen::Names(vec![])),
-        Look::Lock => Ok(Seen::Lock(LockFact {
+        NodeRequest::Probe(probe) => answer(node, probe).map(NodeResponse::Fact),
+        NodeRequest::Command { argv, .. } => {
+            Err(missing(node, argv.first().map_or("", String::as_str)))
+        }
+        NodeRequest::Content { .. } => Ok(NodeResponse::Content(None)),
+        NodeRequest::Names { .. } => Ok(NodeResponse::Names(vec![])),
+        NodeRequest::Lock => Ok(NodeResponse::Lock(LockFact {
             epoch: 0,
             owner: None,
             idle_s: 0,
         })),
-        Look::Secret(_) => Ok(Seen::Secret(None)),
-        Look::Record(_) => Ok(Seen::Record(vec![])),
-        Look::Watched(_) => Ok(Seen::Watched(None)),
-        Look::Timers => Ok(Seen::Timers(vec![])),
-        Look::Drill => Ok(Seen::Drill(None)),
+        NodeRequest::Secret(_) => Ok(NodeResponse::Secret(None)),
+        NodeRequest::Record(_) => Ok(NodeResponse::Record(vec![])),
+        NodeRequest::Watched(_) => Ok(NodeResponse::Watched(None)),
+        NodeRequest::Timers => Ok(NodeResponse::Timers(vec![])),
+        NodeRequest::Drill => Ok(NodeResponse::Drill(None)),
     });
     BatchReport {
         answers: answers.collect(),

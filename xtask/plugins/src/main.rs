@@ -13,7 +13,7 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 use arcus_component::compile::{self, Recipe, Source, TARGET, source};
-use arcus_component::{Fault, Inspection};
+use arcus_component::{ComponentError, Inspection};
 use clap::{Parser, Subcommand};
 
 #[derive(Parser)]
@@ -166,7 +166,7 @@ fn component(workspace: &Workspace, folder: &Path, out: &Path) -> Result<()> {
 fn encode(source: &Source, modules: &BTreeMap<PathBuf, PathBuf>) -> Result<(Vec<u8>, Inspection)> {
     let module = compile::module(modules, source).map_err(error)?;
     arcus_component::componentize(&module, &source.manifest)
-        .map_err(|fault| error(fault).context(source.name.clone()))
+        .map_err(|cause| error(cause).context(source.name.clone()))
 }
 
 /// Writes a file unless it already has this content. A new time stamp would cause a rebuild of `arcus`.
@@ -243,6 +243,6 @@ fn compile(workspace: &Workspace, sources: &[Source]) -> Result<BTreeMap<PathBuf
     compile::compile(&recipe, sources).map_err(error)
 }
 
-fn error(fault: Fault) -> anyhow::Error {
-    anyhow::anyhow!("{fault} ({})\n{}", fault.code, fault.help)
+fn error(cause: ComponentError) -> anyhow::Error {
+    anyhow::anyhow!("{cause} ({})\n{}", cause.code, cause.help)
 }

@@ -106,7 +106,7 @@ pub fn paths(parts: &ValidParts<'_>, dir: Option<&Dir>) -> Vec<Diagnostic> {
         .into_iter()
         .flatten()
         .filter_map(|(name, path)| {
-            let (code, message, help) = path_fault(path.as_str()?, dir)?;
+            let (code, message, help) = path_error(path.as_str()?, dir)?;
             Some(
                 parts
                     .text
@@ -117,7 +117,7 @@ pub fn paths(parts: &ValidParts<'_>, dir: Option<&Dir>) -> Vec<Diagnostic> {
         .collect()
 }
 
-fn path_fault(text: &str, dir: Option<&Dir>) -> Option<(&'static str, String, &'static str)> {
+fn path_error(text: &str, dir: Option<&Dir>) -> Option<(&'static str, String, &'static str)> {
     const OUTSIDE: &str = "cluster.path-outside";
     const HELP: &str =
         "put the component into the folder of the cluster file, and use the path `./NAME.wasm`";

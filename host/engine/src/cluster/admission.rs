@@ -7,7 +7,7 @@ use arcus_cluster::Cluster;
 use arcus_plugin::{Approval, Approvals, Inspection, Lock, Refusal, admit};
 use cap_std::fs::Dir;
 
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 
 /// Pinned plugins and approvals.
 pub struct Admission {
@@ -21,7 +21,7 @@ impl Admission {
     ///
     /// # Errors
     /// If the file exists but cannot be read.
-    pub fn open(folder: &Dir, approvals: Option<Arc<Approvals>>) -> Result<Self, Fault> {
+    pub fn open(folder: &Dir, approvals: Option<Arc<Approvals>>) -> Result<Self, Error> {
         let lock = Lock::read(folder)?;
         Ok(Self { lock, approvals })
     }
@@ -52,9 +52,9 @@ impl Admission {
 }
 
 /// Converts a refusal into an error for the operator.
-pub fn refused(inspection: &Inspection, refusal: &Refusal) -> Fault {
+pub fn refused(inspection: &Inspection, refusal: &Refusal) -> Error {
     let name = &inspection.manifest.name;
-    Fault::one(
+    Error::one(
         Kind::Denied,
         ErrorDetail {
             code: refusal.code(),

@@ -8,10 +8,10 @@ use arcus_contract::inputs;
 use arcus_plan::manifest::{Concern, Manifest};
 
 use crate::cluster::plugins::{PluginInstance, PluginSet, failed};
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 
 /// Collects the downloads of all plugins.
-pub async fn needs(plugins: &PluginSet, file: &File) -> Result<Needs, Fault> {
+pub async fn needs(plugins: &PluginSet, file: &File) -> Result<Needs, Error> {
     let mut all = Needs::default();
     for instance in &plugins.instances {
         let (plugin, input) = (&instance.plugin, &instance.input);
@@ -60,7 +60,7 @@ pub async fn needs(plugins: &PluginSet, file: &File) -> Result<Needs, Fault> {
 }
 
 /// These downloads happen on the operator's machine, with the operator's logins.
-fn refuse_unlisted(instance: &PluginInstance, own: &inputs::DownloadSet) -> Result<(), Fault> {
+fn refuse_unlisted(instance: &PluginInstance, own: &inputs::DownloadSet) -> Result<(), Error> {
     let manifest = instance.plugin.manifest();
     let is_word = |it: &str| {
         !it.is_empty()
@@ -85,12 +85,12 @@ fn refuse_unlisted(instance: &PluginInstance, own: &inputs::DownloadSet) -> Resu
     } else {
         return Ok(());
     };
-    let fault = Fault::new(
+    let error = Error::new(
         Kind::Input,
         "bundle.denied",
         format!("the plugin {} asks for {why}", manifest.name),
     );
-    Err(fault.help("tell its author"))
+    Err(error.help("tell its author"))
 }
 
 /// Refuses a bundle for another cluster file. Otherwise, tells the plugins of it.
@@ -98,7 +98,7 @@ pub async fn offer(
     bundle: &Arc<Bundle>,
     plugins: &mut PluginSet,
     file: &File,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let index = &bundle.index;
     let lacking = needs(plugins, file).await?.beyond(&index.needs);
     if !lacking.is_empty() {
@@ -106,7 +106,7 @@ pub async fn offer(
             "the bundle was made for another cluster file or version, and lacks {}",
             lacking.join(", ")
         );
-        return Err(Fault::new(Kind::Input, "bundle.other-cluster", message)
+        return Err(Error::new(Kind::Input, "bundle.other-cluster", message)
             .help("run `arcus bundle create` with this cluster file"));
     }
     let offered = inputs::Bundle {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use arcus_contract::types::Problem;
-use arcus_node::{Answer, Batch, Link, Look, Lost, Quiet};
+use arcus_node::{Answer, Batch, Link, Lost, NodeRequest, Quiet};
 use tokio::time::{Instant, timeout};
 
 /// The limit of a batch counts from the start of its shell. The shell gets this time to start.
@@ -41,7 +41,7 @@ impl Deadline {
         &self,
         node: &str,
         link: &dyn Link,
-        looks: Vec<Look>,
+        looks: Vec<NodeRequest>,
     ) -> Result<Vec<Answer>, Lost> {
         let batch = Batch {
             looks,

@@ -8,12 +8,12 @@ use arcus_plan::manifest::{Concern, Manifest};
 use arcus_plan::pattern::is_under;
 
 use crate::cluster::plugins::PluginSet;
-use crate::model::error::Fault;
+use crate::model::error::Error;
 
 /// Contracts without `offers.disks`. The manifest counts, because a new build does not teach old source about it.
 const CONTRACTS_WITHOUT_DISKS: [&str; 3] = ["0.1", "0.2", "0.3"];
 
-pub fn check(plugins: &PluginSet, file: &File) -> Result<(), Fault> {
+pub fn check(plugins: &PluginSet, file: &File) -> Result<(), Error> {
     let mut found = Vec::new();
     for instance in &plugins.instances {
         let (manifest, input) = (instance.plugin.manifest(), &instance.input);
@@ -25,7 +25,7 @@ pub fn check(plugins: &PluginSet, file: &File) -> Result<(), Fault> {
     if found.is_empty() {
         Ok(())
     } else {
-        Err(Fault::file(found))
+        Err(Error::file(found))
     }
 }
 

@@ -16,7 +16,7 @@ use crate::cluster::downloads::release::Release;
 use crate::cluster::plugins::PluginInstance;
 use crate::cluster::site::Site;
 use crate::local::downloaded;
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 use crate::model::event::Event;
 
 /// The code of the error for an artifact that Arcus does not have.
@@ -60,7 +60,7 @@ pub struct Downloads {
     internet: Option<Arc<dyn Internet>>,
     may: Mutex<MayDownload>,
     /// By the name of the artifact. A command plans several times, but waits only once for a server.
-    failed: Mutex<BTreeMap<String, Fault>>,
+    failed: Mutex<BTreeMap<String, Error>>,
 }
 
 impl Downloads {
@@ -92,10 +92,10 @@ pub async fn provide(
     instance: &PluginInstance,
     name: &str,
     arch: &str,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let failed = &site.downloads.failed;
-    if let Some(fault) = failed.lock().expect("no panic while held").get(name) {
-        return Err(fault.clone());
+    if let Some(error) = failed.lock().expect("no panic while held").get(name) {
+        return Err(error.clone());
     }
     let bundle = site.store.artifacts.bundle.as_deref();
     let release = release(site, instance, name, arch, bundle);
@@ -104,9 +104,9 @@ pub async fn provide(
             site.store.artifacts.add(name, content);
             Ok(())
         }
-        Err(fault) => {
+        Err(error) => {
             let mut failed = failed.lock().expect("no panic while held");
-            Err(failed.entry(name.to_owned()).or_insert(fault).clone())
+            Err(failed.entry(name.to_owned()).or_insert(error).clone())
         }
     }
 }
@@ -132,7 +132,7 @@ fn release(
     release
 }
 
-async fn content(site: &Site, release: &Release, is_built_in: bool) -> Result<Vec<u8>, Fault> {
+async fn content(site: &Site, release: &Release, is_built_in: bool) -> Result<Vec<u8>, Error> {
     // Its URLs are not among the permissions that the operator has approved.
     if !is_built_in {
         return Err(release.missing("Arcus downloads nothing for third-party plugins"));
@@ -164,7 +164,7 @@ async fn content(site: &Site, release: &Release, is_built_in: bool) -> Result<Ve
     Ok(content)
 }
 
-fn from_bundle(bundle: &Bundle, release: &Release) -> Result<Vec<u8>, Fault> {
+fn from_bundle(bundle: &Bundle, release: &Release) -> Result<Vec<u8>, Error> {
     let help = "run `arcus bundle create` with this cluster file";
     let Some(part) = bundle.parts().find(|it| it.name == release.part()) else {
         return Err(release.missing("the bundle lacks it").help(help));
@@ -175,7 +175,7 @@ fn from_bundle(bundle: &Bundle, release: &Release) -> Result<Vec<u8>, Fault> {
         Ok(_) => Ok(content),
         Err(error) => {
             let message = format!("cannot read {release} from the bundle: {error}");
-            Err(Fault::new(Kind::Input, "artifact.unreadable", message).help(help))
+            Err(Error::new(Kind::Input, "artifact.unreadable", message).help(help))
         }
     }
 }
@@ -186,7 +186,7 @@ pub fn for_bundle(
     name: &str,
     internet: &dyn Internet,
     earlier: Option<&Bundle>,
-) -> Result<Option<Published>, Fault> {
+) -> Result<Option<Published>, Error> {
     let mut built_in = site
         .plugins
         .instances

@@ -4,7 +4,7 @@ use arcus_cluster::{Concern, Configured, Diagnostic, EditionSetting, File, NEWES
 use arcus_plan::manifest::Manifest;
 use serde_json::{Value, json};
 
-use crate::model::error::Fault;
+use crate::model::error::Error;
 use crate::model::verified::CheckReport;
 
 const LEFT_OUT: &str = "cluster.default-left-out";
@@ -14,10 +14,10 @@ pub fn config(
     file: &File,
     plugin: &Configured<'_>,
     settings: &[EditionSetting],
-) -> Result<Value, Fault> {
+) -> Result<Value, Error> {
     let (manifest, mut config) = (plugin.manifest, plugin.config.clone());
     for setting in settings.iter().filter(|it| it.plugin == manifest.name) {
-        let refusal = |why| Fault::file(vec![file.diagnose(LEFT_OUT, &setting.pointer, why)]);
+        let refusal = |why| Error::file(vec![file.diagnose(LEFT_OUT, &setting.pointer, why)]);
         setting
             .add_to(&mut config, &manifest.schema)
             .map_err(refusal)?;
@@ -30,18 +30,18 @@ pub fn config(
 ///
 /// # Errors
 /// Mistakes in what the operator has written.
-pub async fn settle<T, F: Future<Output = Result<T, Fault>>>(
+pub async fn settle<T, F: Future<Output = Result<T, Error>>>(
     file: &File,
     mut settings: Vec<EditionSetting>,
     attempt: impl Fn(&[EditionSetting]) -> F,
-) -> Result<(T, Vec<Diagnostic>), Fault> {
+) -> Result<(T, Vec<Diagnostic>), Error> {
     let mut warnings = Vec::new();
     loop {
-        let fault = match attempt(&settings).await {
+        let error = match attempt(&settings).await {
             Ok(done) => return Ok((done, warnings)),
-            Err(fault) => fault,
+            Err(error) => error,
         };
-        let refused = fault.diagnostics.iter().find_map(|why| {
+        let refused = error.diagnostics.iter().find_map(|why| {
             Some((
                 settings.iter().position(|it| it.pointer == why.pointer)?,
                 why,
@@ -49,7 +49,7 @@ pub async fn settle<T, F: Future<Output = Result<T, Fault>>>(
         });
         match refused {
             Some((place, why)) => warnings.push(left_out(file, &settings.remove(place), why)),
-            None => return Err(fault),
+            None => return Err(error),
         }
     }
 }
@@ -114,7 +114,7 @@ mod tests {
             let attempt = |settings: &[EditionSetting]| {
                 let names = String::from_iter(settings.iter().map(EditionSetting::name));
                 std::future::ready(match names.contains(cause) {
-                    true => Err(Fault::file(vec![file.diagnose("x.refused", at, "refused")])),
+                    true => Err(Error::file(vec![file.diagnose("x.refused", at, "refused")])),
                     false => Ok(names),
                 })
             };

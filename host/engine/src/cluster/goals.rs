@@ -10,7 +10,7 @@ use arcus_contract::types::Problem;
 use crate::cluster::observer::is_nodes_fault;
 use crate::cluster::plugins::{PluginInstance, broken};
 use crate::cluster::secrets::redact::Redactor;
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 
 /// Result of each step's goal. If a node did not answer, also the reason why the result cannot be trusted.
 pub type GoalResults = HashMap<usize, (Verdict, Option<Problem>)>;
@@ -21,7 +21,7 @@ pub async fn evaluate_goal(
     instance: &PluginInstance,
     step: &Step,
     seen: Vec<(Request, Answer)>,
-) -> Result<(Verdict, Option<Problem>), Fault> {
+) -> Result<(Verdict, Option<Problem>), Error> {
     let case = case(step, (0..seen.len() as u32).collect());
     Ok(call(redactor, instance, vec![case], seen).await?.remove(0))
 }
@@ -39,7 +39,7 @@ pub async fn evaluate_goals(
     instance: &PluginInstance,
     steps: &[Step],
     seen: Vec<(Request, Answer)>,
-) -> Result<GoalResults, Fault> {
+) -> Result<GoalResults, Error> {
     let places: HashMap<&Request, u32> = seen.iter().map(|it| &it.0).zip(0..).collect();
     let (mut numbers, mut cases) = (Vec::new(), Vec::new());
     for (number, step) in steps.iter().enumerate() {
@@ -74,7 +74,7 @@ async fn call(
     instance: &PluginInstance,
     cases: Vec<GoalInput>,
     seen: Vec<(Request, Answer)>,
-) -> Result<Vec<(Verdict, Option<Problem>)>, Fault> {
+) -> Result<Vec<(Verdict, Option<Problem>)>, Error> {
     let node_errors = Vec::from_iter(cases.iter().map(|case| {
         let places = case.observations.iter();
         let mut errors = places.filter_map(|it| seen[*it as usize].1.as_ref().err());
@@ -88,7 +88,7 @@ async fn call(
         .plugin
         .evaluate_goals(&instance.input, &cases, &seen)
         .await
-        .map_err(|error| Fault::one(Kind::Step, broken(&error)))?;
+        .map_err(|error| Error::one(Kind::Step, broken(&error)))?;
     if verdicts.len() != cases.len() {
         let message = format!(
             "{} goals were sent to {}, but it returned {} results",
@@ -96,7 +96,7 @@ async fn call(
             instance.plugin.name(),
             verdicts.len()
         );
-        return Err(Fault::new(Kind::Step, "plugin.contract-broken", message)
+        return Err(Error::new(Kind::Step, "plugin.contract-broken", message)
             .help("this is a bug in the plugin: report it to its author"));
     }
     Ok(verdicts.into_iter().zip(node_errors).collect())

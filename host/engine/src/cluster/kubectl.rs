@@ -3,7 +3,7 @@
 //! A faster dry run comes first. If its result leaves any doubt, the query runs as it is written.
 
 use arcus_contract::facts::{Fact, Output};
-use arcus_node::{Answer, Look, MAX_OUTPUT, Seen};
+use arcus_node::{Answer, MAX_OUTPUT, NodeRequest, NodeResponse};
 
 use crate::cluster::nodes::{Fleet, PATIENCE_S};
 use crate::cluster::prerequisites::{self, GatedProbe, Prerequisites};
@@ -39,10 +39,10 @@ pub async fn look(
 }
 
 /// The words of a command without input, if its program is `kubectl`. Otherwise none.
-fn argv(look: &Look) -> &[String] {
+fn argv(look: &NodeRequest) -> &[String] {
     let is_kubectl = |it: &String| it.rsplit('/').next() == Some("kubectl");
     match look {
-        Look::Command { argv, stdin, .. }
+        NodeRequest::Command { argv, stdin, .. }
             if stdin.is_empty() && argv.first().is_some_and(is_kubectl) =>
         {
             argv
@@ -52,8 +52,8 @@ fn argv(look: &Look) -> &[String] {
 }
 
 /// The dry run limits its own time. With this limit, it gets no second attempt.
-fn command(argv: Vec<String>) -> Look {
-    Look::Command {
+fn command(argv: Vec<String>) -> NodeRequest {
+    NodeRequest::Command {
         argv,
         stdin: String::new(),
         timeout_s: PATIENCE_S,
@@ -89,13 +89,15 @@ fn changes_nothing(output: &[u8]) -> bool {
 /// The whole output of a command that has succeeded.
 fn stdout(answer: &Answer) -> Option<&[u8]> {
     match answer {
-        Ok(Seen::Fact(Fact::Query(it))) if it.status == 0 && !it.truncated => Some(&it.stdout),
+        Ok(NodeResponse::Fact(Fact::Query(it))) if it.status == 0 && !it.truncated => {
+            Some(&it.stdout)
+        }
         _ => None,
     }
 }
 
 fn printed(text: &str) -> Answer {
-    Ok(Seen::Fact(Fact::Query(Output {
+    Ok(NodeResponse::Fact(Fact::Query(Output {
         status: 0,
         stdout: text.into(),
         stderr: vec![],

@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use arcus_node::{Batch, Change, Fence, LockOwner, Look, Outcome, Quiet, Seen, Task};
+use arcus_node::{
+    Batch, Change, Fence, LockOwner, NodeRequest, NodeResponse, Outcome, Quiet, Task,
+};
 use futures::future::join_all;
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster::nodes::Fleet;
 use crate::cluster::on_nodes::refuse_unreadable_in;
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 use crate::model::operator::Operator;
 
 /// A lock without a heartbeat for this long is stale.
@@ -69,7 +71,7 @@ impl HeldLock {
 
     /// Writes the fencing token to these nodes, all at once. This finds disks that are full or read-only before
     /// anything is changed. Nodes with a broken connection are ignored here: their steps report it.
-    pub async fn raise_fence(&self, nodes: &BTreeSet<&str>) -> Result<(), Fault> {
+    pub async fn raise_fence(&self, nodes: &BTreeSet<&str>) -> Result<(), Error> {
         let task = Task {
             id: "fence".into(),
             change: Change::Nothing,
@@ -95,7 +97,7 @@ impl HeldLock {
                 ..ErrorDetail::default()
             }
         });
-        Fault::many(Kind::Input, troubles.collect()).into_result()
+        Error::many(Kind::Input, troubles.collect()).into_result()
     }
 
     /// Releases the lock on every manager that can be reached.
@@ -155,7 +157,7 @@ impl Lock<'_> {
     ///
     /// # Errors
     /// If no manager answered.
-    pub async fn holder(&self) -> Result<Option<Holder>, Fault> {
+    pub async fn holder(&self) -> Result<Option<Holder>, Error> {
         Ok(self.read().await?.1)
     }
 
@@ -166,13 +168,13 @@ impl Lock<'_> {
     }
 
     /// The highest fencing token, who holds the lock, and how many managers answered.
-    async fn read(&self) -> Result<(u64, Option<Holder>, usize), Fault> {
+    async fn read(&self) -> Result<(u64, Option<Holder>, usize), Error> {
         let managers = self.managers;
-        let answers = self.fleet.look_on_each(managers, &Look::Lock).await;
+        let answers = self.fleet.look_on_each(managers, &NodeRequest::Lock).await;
         refuse_unreadable_in(&answers)?;
         let (mut epoch, mut holder, mut answered): (u64, Option<Holder>, usize) = (0, None, 0);
         for (node, answer) in managers.iter().zip(answers) {
-            let Ok(Seen::Lock(fact)) = answer else {
+            let Ok(NodeResponse::Lock(fact)) = answer else {
                 continue;
             };
             answered += 1;
@@ -200,7 +202,7 @@ impl Lock<'_> {
             }
         }
         if answered == 0 {
-            return Err(Fault::new(
+            return Err(Error::new(
                 Kind::Unreachable,
                 "lock.no-manager",
                 "no lock node answered, so it is unknown whether another run is active",
@@ -211,7 +213,7 @@ impl Lock<'_> {
     }
 
     /// Takes the lock on a majority of the managers.
-    pub async fn take(&self, run: &str, verb: &str) -> Result<HeldLock, Fault> {
+    pub async fn take(&self, run: &str, verb: &str) -> Result<HeldLock, Error> {
         let managers = self.managers;
         let (epoch, holder, answered) = self.read().await?;
         let majority = managers.len() / 2 + 1;
@@ -220,7 +222,7 @@ impl Lock<'_> {
                 "{answered} of {} lock nodes answered; the lock needs {majority}",
                 managers.len()
             );
-            return Err(Fault::new(Kind::Unreachable, "lock.no-majority", message)
+            return Err(Error::new(Kind::Unreachable, "lock.no-majority", message)
                 .help(format!("check this machine's network, and the lock nodes that did not answer; {NEW_MACHINES}")));
         }
         let mut stale_run = None;
@@ -278,7 +280,7 @@ impl Lock<'_> {
     ///
     /// # Errors
     /// If another run holds the lock now, or no majority of the managers released it.
-    pub async fn unlock(&self, holder: &Holder) -> Result<(), Fault> {
+    pub async fn unlock(&self, holder: &Holder) -> Result<(), Error> {
         let (_, now, _) = self.read().await?;
         match now {
             Some(now) if now.run == holder.run => {}
@@ -288,7 +290,7 @@ impl Lock<'_> {
         let managers = self.managers;
         let done = count_done(&release(self.fleet, managers, &holder.run).await);
         if done < managers.len() / 2 + 1 {
-            return Err(Fault::new(
+            return Err(Error::new(
                 Kind::Unreachable,
                 "lock.not-released",
                 format!("{done} of {} lock nodes released the lock", managers.len()),
@@ -322,14 +324,14 @@ async fn beat(fleet: Arc<Fleet>, managers: Vec<String>, run: String, fenced: Can
 }
 
 /// The error if no majority of the managers took the lock, although nobody holds it.
-fn not_taken(managers: &[String], outcomes: Vec<Option<Outcome>>) -> Fault {
+fn not_taken(managers: &[String], outcomes: Vec<Option<Outcome>>) -> Error {
     let message = format!(
         "the lock was taken on {} of {} lock nodes; {} are needed",
         count_done(&outcomes),
         managers.len(),
         managers.len() / 2 + 1
     );
-    let mut fault = Fault::new(Kind::Locked, "lock.not-taken", message).help(
+    let mut error = Error::new(Kind::Locked, "lock.not-taken", message).help(
         "`arcus status` shows who holds it and which nodes answer; then run the command again",
     );
     for (node, outcome) in managers.iter().zip(outcomes) {
@@ -338,12 +340,12 @@ fn not_taken(managers: &[String], outcomes: Vec<Option<Outcome>>) -> Fault {
         };
         // The manager's own disk is the cause, not another run.
         if matches!(failure.code.as_str(), "state.failed" | "node.no-space") {
-            fault.kind = Kind::Input;
+            error.kind = Kind::Input;
         }
         let tail =
             (!failure.tail.is_empty()).then(|| String::from_utf8_lossy(&failure.tail).into_owned());
         let help = "this node stores the lock: free space on its disk, or mount it writable again";
-        fault.troubles.push(ErrorDetail {
+        error.troubles.push(ErrorDetail {
             code: failure.code,
             message: failure.message,
             help: Some(help.into()),
@@ -352,12 +354,12 @@ fn not_taken(managers: &[String], outcomes: Vec<Option<Outcome>>) -> Fault {
             ..ErrorDetail::default()
         });
     }
-    fault
+    error
 }
 
 /// The error of a run that another one has replaced.
-pub fn taken_over() -> Fault {
-    Fault::new(
+pub fn taken_over() -> Error {
+    Error::new(
         Kind::Locked,
         "run.fenced",
         "another run has taken over; this run stopped making changes",
@@ -365,7 +367,7 @@ pub fn taken_over() -> Fault {
     .help("`arcus status` shows who runs it")
 }
 
-fn held_by(holder: &Holder) -> Fault {
+fn held_by(holder: &Holder) -> Error {
     let since = jiff::Timestamp::from_second(holder.since as i64)
         .map(|at| at.to_string())
         .unwrap_or_default();
@@ -373,7 +375,7 @@ fn held_by(holder: &Holder) -> Fault {
         "{}@{} (process {}) has been running `{}` since {since} (run {}); last heartbeat {} s ago",
         holder.user, holder.host, holder.pid, holder.verb, holder.run, holder.idle_s
     );
-    Fault::new(Kind::Locked, "lock.held", message)
+    Error::new(Kind::Locked, "lock.held", message)
         .help("wait until it ends; if that run no longer exists, run `arcus unlock`")
 }
 

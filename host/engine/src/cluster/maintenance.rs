@@ -4,11 +4,11 @@ use arcus_cluster::Use;
 use arcus_plugin::Export;
 
 use crate::cluster::site::Site;
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 use crate::model::mode::PlanMode;
 
 /// Without these plugins, the host would take storage and addresses away from applications that still run.
-pub fn refuse(site: &Site, mode: &PlanMode) -> Result<(), Fault> {
+pub fn refuse(site: &Site, mode: &PlanMode) -> Result<(), Error> {
     let cluster = &site.cluster;
     let lacking = |used: Option<&Use>| {
         let plugin = site.plugins.by_name(&used?.plugin)?;
@@ -20,12 +20,12 @@ pub fn refuse(site: &Site, mode: &PlanMode) -> Result<(), Fault> {
             let message =
                 "`arcus reset` removes the whole cluster, so it takes neither --limit nor --only";
             let help = "to remove one node, run `arcus node remove NODE`";
-            return Err(Fault::new(Kind::Input, "reset.partial", message).help(help));
+            return Err(Error::new(Kind::Input, "reset.partial", message).help(help));
         }
         PlanMode::Restore(_) | PlanMode::Undelete(..) if !site.scope.is_whole() => {
             let message = "`arcus restore` takes neither --limit nor --only";
             let help = "to restore one volume, run `arcus restore --claim NAMESPACE/NAME`";
-            return Err(Fault::new(Kind::Input, "restore.partial", message).help(help));
+            return Err(Error::new(Kind::Input, "restore.partial", message).help(help));
         }
         PlanMode::Reset(true) if runner.is_none() => (
             lacking(cluster.storage.as_ref()),
@@ -46,6 +46,6 @@ pub fn refuse(site: &Site, mode: &PlanMode) -> Result<(), Fault> {
     };
     plugin.map_or(Ok(()), |plugin| {
         let message = format!("the plugin {plugin} cannot {what}");
-        Err(Fault::new(Kind::Input, "maintenance.unsupported", message).help(help))
+        Err(Error::new(Kind::Input, "maintenance.unsupported", message).help(help))
     })
 }

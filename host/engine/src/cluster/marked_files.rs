@@ -8,7 +8,7 @@ use arcus_plan::marks::{FileContent, MarkedFile};
 use cap_std::fs::Dir;
 
 use crate::cluster::plugins::PluginSet;
-use crate::model::error::Fault;
+use crate::model::error::Error;
 
 /// Largest file, in MiB.
 const MAX_FILE: u64 = 16;
@@ -18,7 +18,7 @@ pub fn read_all(
     plugins: &PluginSet,
     file: &File,
     folder: &Dir,
-) -> Result<Vec<(String, Vec<u8>)>, Fault> {
+) -> Result<Vec<(String, Vec<u8>)>, Error> {
     let manifests = plugins.manifests();
     let artifacts = manifests.values().flat_map(|it| &it.permissions.artifacts);
     let (mut files, mut mistakes) = (Vec::new(), Vec::new());
@@ -55,7 +55,7 @@ pub fn read_all(
     }
     match mistakes.is_empty() {
         true => Ok(files),
-        false => Err(Fault::file(mistakes)),
+        false => Err(Error::file(mistakes)),
     }
 }
 

@@ -2,14 +2,14 @@
 
 use arcus_cluster::Cluster;
 use arcus_contract::actions::Desired;
-use arcus_node::{Answer, Hidden, Look, Seen};
+use arcus_node::{Answer, Hidden, NodeRequest, NodeResponse};
 use arcus_plan::manifest::Concern;
 use arcus_plugin::{BatchHandle, Failure};
 
 use crate::cluster::observer::Observer;
 use crate::cluster::plugins::PluginInstance;
 use crate::cluster::secrets::store::NodeFiles;
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 use crate::model::mode::{Direction, PlanMode};
 
 /// File on every manager in which the migration plugin stores its progress, as one line. Without a migration it does
@@ -23,11 +23,11 @@ pub fn request_progress(cluster: &Cluster, observer: &Observer) {
 }
 
 /// Probes for the migration progress, for callers without an [`Observer`].
-pub fn progress_probes(cluster: &Cluster) -> impl Iterator<Item = (String, Look)> {
+pub fn progress_probes(cluster: &Cluster) -> impl Iterator<Item = (String, NodeRequest)> {
     managers(cluster).map(|node| {
         (
             node.to_owned(),
-            Look::Content {
+            NodeRequest::Content {
                 path: PHASE.into(),
                 limit: PHASE_LIMIT,
             },
@@ -43,7 +43,9 @@ pub fn unknown_in_answers(
     managers(cluster)
         .zip(answers)
         .find_map(|(node, answer)| match answer {
-            Ok(Seen::Content(Some(content))) => Some((node.to_owned(), first_line(&content.bytes))),
+            Ok(NodeResponse::Content(Some(content))) => {
+                Some((node.to_owned(), first_line(&content.bytes)))
+            }
             _ => None,
         })
 }
@@ -70,7 +72,7 @@ fn first_line(text: &Hidden) -> String {
 pub const UNKNOWN_HELP: &str = "use the cluster file that the migration was started with, which has `migrating-from` under `storage`; then `arcus migrate status` shows its progress";
 
 /// Refuses to plan during a migration that this cluster file does not describe.
-pub fn refuse_unknown(cluster: &Cluster, files: &NodeFiles) -> Result<(), Fault> {
+pub fn refuse_unknown(cluster: &Cluster, files: &NodeFiles) -> Result<(), Error> {
     match unknown(cluster, files) {
         None => Ok(()),
         Some((node, words)) => {
@@ -84,7 +86,7 @@ pub fn refuse_unknown(cluster: &Cluster, files: &NodeFiles) -> Result<(), Fault>
                 help: Some(UNKNOWN_HELP.into()),
                 ..ErrorDetail::default()
             };
-            Err(Fault::one(Kind::Input, trouble))
+            Err(Error::one(Kind::Input, trouble))
         }
     }
 }
@@ -100,7 +102,7 @@ fn managers(cluster: &Cluster) -> impl Iterator<Item = &str> {
 
 /// During a migration that the cluster file describes, refuses all other plans. The rest of the file is for the new
 /// storage.
-pub fn refuse(cluster: &Cluster, mode: &PlanMode) -> Result<(), Fault> {
+pub fn refuse(cluster: &Cluster, mode: &PlanMode) -> Result<(), Error> {
     let migrating = cluster.migrating.as_ref();
     match (mode, migrating) {
         (PlanMode::Migrate(_), Some(_))
@@ -120,7 +122,7 @@ pub fn refuse(cluster: &Cluster, mode: &PlanMode) -> Result<(), Fault> {
         | (PlanMode::Fence(_), _) => Ok(()),
         (PlanMode::Migrate(_), None) => {
             let help = "under `storage`, set `use` to the new storage and `migrating-from` to the mounted one, and keep the sections of both";
-            Err(Fault::new(
+            Err(Error::new(
                 Kind::Input,
                 "migrate.not-wanted",
                 "the cluster file has no `migrating-from`",
@@ -137,7 +139,7 @@ pub fn refuse(cluster: &Cluster, mode: &PlanMode) -> Result<(), Fault> {
                 migrating.from.name
             );
             let help = "`arcus migrate start` performs it, `arcus migrate status` shows its progress; when it is confirmed, remove `migrating-from` from the file";
-            Err(Fault::new(Kind::Input, "migrate.pending", message).help(help))
+            Err(Error::new(Kind::Input, "migrate.pending", message).help(help))
         }
     }
 }
@@ -192,11 +194,11 @@ mod tests {
     /// A cluster in which one manager may store the progress of a migration.
     async fn cluster(progress: Option<(&'static str, &'static str)>) -> TestEngine {
         let transport = answering(move |node, look| match look {
-            Look::Content { path, .. } if path == PHASE => {
+            NodeRequest::Content { path, .. } if path == PHASE => {
                 let text = progress
                     .filter(|(keeper, _)| *keeper == node)
                     .map(|(_, text)| text);
-                Ok(Seen::Content(text.map(content)))
+                Ok(NodeResponse::Content(text.map(content)))
             }
             _ => Err(not_simulated()),
         });
@@ -210,12 +212,12 @@ mod tests {
             "phase 3 of 7, freeze; from nfs to glusterfs\n",
         )))
         .await;
-        let fault = engine.plan().await.unwrap_err();
-        let [trouble] = fault.troubles.as_slice() else {
-            panic!("{fault}")
+        let error = engine.plan().await.unwrap_err();
+        let [trouble] = error.troubles.as_slice() else {
+            panic!("{error}")
         };
         assert_eq!(
-            (trouble.code.as_str(), trouble.node.as_deref(), fault.kind),
+            (trouble.code.as_str(), trouble.node.as_deref(), error.kind),
             ("migrate.under-way", Some("m2"), Kind::Input)
         );
         assert!(
@@ -239,8 +241,8 @@ mod tests {
     async fn status_reads_migration_progress_in_the_same_round_trip() {
         let asked = Arc::new(Mutex::new(Vec::new()));
         let (phase, other) = (
-            |look: &Look| matches!(look, Look::Content { path, .. } if path == PHASE),
-            |look: &Look| matches!(look, Look::Drill),
+            |look: &NodeRequest| matches!(look, NodeRequest::Content { path, .. } if path == PHASE),
+            |look: &NodeRequest| matches!(look, NodeRequest::Drill),
         );
         let seen = asked.clone();
         let transport = Simulated::new(move |node, batch| {

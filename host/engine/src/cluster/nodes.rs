@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 use arcus_contract::facts::NetworkInterface;
 use arcus_contract::types::Problem;
 use arcus_node::{
-    Answer, Batch, Change, Endpoint, Fence, Link, Look, Lost, Quiet, Report, Sink, Task, Transport,
+    Answer, Batch, Change, Endpoint, Fence, Link, Lost, NodeRequest, Quiet, Report, Sink, Task,
+    Transport,
 };
 use futures::future::join_all;
 use tokio::sync::Mutex as AsyncMutex;
@@ -162,14 +163,14 @@ impl Fleet {
     }
 
     /// Sends all probes at once: one round trip per node, nodes in parallel. Answers have the order of the probes.
-    pub async fn look(&self, asks: Vec<(String, Look)>) -> Vec<Answer> {
-        let mut by_node: BTreeMap<String, Vec<(usize, Look)>> = BTreeMap::new();
+    pub async fn look(&self, asks: Vec<(String, NodeRequest)>) -> Vec<Answer> {
+        let mut by_node: BTreeMap<String, Vec<(usize, NodeRequest)>> = BTreeMap::new();
         let total = asks.len();
         for (index, (node, look)) in asks.into_iter().enumerate() {
             by_node.entry(node).or_default().push((index, look));
         }
         let batches = by_node.into_iter().map(|(node, asks)| async move {
-            let (indices, looks): (Vec<usize>, Vec<Look>) = asks.into_iter().unzip();
+            let (indices, looks): (Vec<usize>, Vec<NodeRequest>) = asks.into_iter().unzip();
             let answers = self.look_patiently(&node, looks).await;
             (indices, answers)
         });
@@ -187,21 +188,21 @@ impl Fleet {
     }
 
     /// Sends one probe to one node.
-    pub async fn look_one(&self, node: &str, look: Look) -> Answer {
+    pub async fn look_one(&self, node: &str, look: NodeRequest) -> Answer {
         self.look(vec![(node.to_owned(), look)]).await.remove(0)
     }
 
     /// Sends the same probe to several nodes. Answers have the order of the nodes.
-    pub async fn look_on_each(&self, nodes: &[String], look: &Look) -> Vec<Answer> {
+    pub async fn look_on_each(&self, nodes: &[String], look: &NodeRequest) -> Vec<Answer> {
         let asks = nodes.iter().map(|node| (node.clone(), look.clone()));
         self.look(asks.collect()).await
     }
 
     /// On a slow or busy machine, a query can pass its time limit without a fault. So it runs again, with more time.
-    async fn look_patiently(&self, node: &str, looks: Vec<Look>) -> Vec<Answer> {
+    async fn look_patiently(&self, node: &str, looks: Vec<NodeRequest>) -> Vec<Answer> {
         let mut answers = self.look_at(node, looks.clone()).await;
-        let with_more_time = |(place, (mut look, answer)): (usize, (Look, &Answer))| {
-            let Look::Command { timeout_s, .. } = &mut look else {
+        let with_more_time = |(place, (mut look, answer)): (usize, (NodeRequest, &Answer))| {
+            let NodeRequest::Command { timeout_s, .. } = &mut look else {
                 return None;
             };
             let is_late = answer.as_ref().is_err_and(arcus_node::is_late_query);
@@ -209,7 +210,7 @@ impl Fleet {
             (is_late && before < PATIENCE_S).then_some((place, look))
         };
         let all = looks.into_iter().zip(&answers).enumerate();
-        let (places, late): (Vec<usize>, Vec<Look>) = all.filter_map(with_more_time).unzip();
+        let (places, late): (Vec<usize>, Vec<NodeRequest>) = all.filter_map(with_more_time).unzip();
         if !late.is_empty() && !self.is_hurried.load(Ordering::Relaxed) {
             for (place, answer) in places.into_iter().zip(self.look_at(node, late).await) {
                 answers[place] = answer;
@@ -218,7 +219,7 @@ impl Fleet {
         answers
     }
 
-    async fn look_at(&self, node: &str, looks: Vec<Look>) -> Vec<Answer> {
+    async fn look_at(&self, node: &str, looks: Vec<NodeRequest>) -> Vec<Answer> {
         let count = looks.len();
         let failed = |problem: Problem| vec![Err(problem); count];
         // Probes are safe to repeat, so a lost connection is opened again once.

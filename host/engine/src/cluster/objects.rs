@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use arcus_contract::facts::{Answer, Fact, ObjectsProbe, Output};
 use arcus_contract::types::Problem;
-use arcus_node::{Look, Seen};
+use arcus_node::{NodeRequest, NodeResponse};
 use arcus_plan::objects::{self, Fields};
 
 use crate::cluster::prerequisites::GatedProbe;
@@ -76,7 +76,7 @@ impl Reader {
 
     /// The requests for the next pages. `has_failed`: this prerequisite is known to fail on this node, so the proxy would
     /// wait in vain.
-    pub fn requests(&mut self, has_failed: impl Fn(&str, &Look) -> bool) -> Vec<GatedProbe> {
+    pub fn requests(&mut self, has_failed: impl Fn(&str, &NodeRequest) -> bool) -> Vec<GatedProbe> {
         let (mut requests, mut shared) = (Vec::new(), BTreeMap::<Login, Vec<usize>>::new());
         let lists = self.lists.iter_mut().enumerate();
         for (index, list) in lists.filter(|(_, list)| list.end.is_none()) {
@@ -101,7 +101,7 @@ impl Reader {
         let mut answers = answers.into_iter();
         for indexes in std::mem::take(&mut self.sent) {
             let output = match answers.next() {
-                Some(Ok(Seen::Fact(Fact::Query(output)))) => Ok(output),
+                Some(Ok(NodeResponse::Fact(Fact::Query(output)))) => Ok(output),
                 Some(Err(problem)) => Err(problem),
                 _ => Err(Problem::new("node.lost", "the node did not answer").retryable()),
             };

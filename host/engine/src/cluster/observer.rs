@@ -9,7 +9,7 @@ use arcus_contract::actions::{Action, Step};
 use arcus_contract::facts::{Answer, Fact, FileMatch, FileProbe, ObjectsProbe, Probe, Request};
 use arcus_contract::files::{Content, Piece};
 use arcus_contract::types::Problem;
-use arcus_node::{Look, Seen};
+use arcus_node::{NodeRequest, NodeResponse};
 use arcus_plan::file_match;
 use arcus_plan::file_match::Missing;
 use arcus_plan::manifest::{Manifest, Query, Secret};
@@ -93,7 +93,7 @@ impl Observer {
     }
 
     /// The query that shows whether the service of this probe answers. It can be the probe itself.
-    fn needed(&self, wanted: &Wanted) -> Option<Look> {
+    fn needed(&self, wanted: &Wanted) -> Option<NodeRequest> {
         let (Probe::Query(query), Some(manifest)) = (&wanted.request.probe, self.manifest(wanted))
         else {
             return None;
@@ -114,7 +114,7 @@ impl Observer {
     ) -> Vec<arcus_node::Answer> {
         let known = self.prerequisites.get();
         let has_failed =
-            |node: &str, look: &Look| known.is_some_and(|it| it.has_failed(node, look));
+            |node: &str, look: &NodeRequest| known.is_some_and(|it| it.has_failed(node, look));
         let count = asks.len();
         asks.extend(reader.requests(has_failed));
         let mut answers = kubectl::look(&self.fleet, known, asks).await;
@@ -243,15 +243,15 @@ impl Observer {
     }
 
     /// Converts a probe into a request to its node.
-    pub fn look(&self, wanted: &Wanted) -> Result<Look, Problem> {
+    pub fn look(&self, wanted: &Wanted) -> Result<NodeRequest, Problem> {
         match &wanted.request.probe {
-            Probe::FileIs(file) => Ok(Look::Probe(Probe::File(FileProbe {
+            Probe::FileIs(file) => Ok(NodeRequest::Probe(Probe::File(FileProbe {
                 path: file.path.clone(),
                 content: CONTENT_LIMIT,
             }))),
             Probe::Job(step) => {
                 let plugin = wanted.plugin.as_deref().unwrap_or_default();
-                Ok(Look::Probe(Probe::Job(job_id(plugin, step))))
+                Ok(NodeRequest::Probe(Probe::Job(job_id(plugin, step))))
             }
             Probe::Query(query) => {
                 let known = self
@@ -269,7 +269,7 @@ impl Observer {
                 command(known, &query.args)
                     .map_err(|reason| wanted.request.problem("node.denied", reason))
             }
-            probe => Ok(Look::Probe(probe.clone())),
+            probe => Ok(NodeRequest::Probe(probe.clone())),
         }
     }
 
@@ -382,14 +382,17 @@ impl Observer {
         let (mut asks, mut reader, mut ready) = self.sort(wanted);
         let count = asks.len();
         for (key, node) in secrets.clone() {
-            asks.push(GatedProbe::plain(node, Look::Secret(key)));
+            asks.push(GatedProbe::plain(node, NodeRequest::Secret(key)));
         }
         for (node, path) in files.clone() {
             let limit = NODE_FILE_LIMIT;
-            asks.push(GatedProbe::plain(node, Look::Content { path, limit }));
+            asks.push(GatedProbe::plain(
+                node,
+                NodeRequest::Content { path, limit },
+            ));
         }
         for (node, key) in stored {
-            asks.push(GatedProbe::plain(node, Look::Secret(key)));
+            asks.push(GatedProbe::plain(node, NodeRequest::Secret(key)));
         }
 
         let (seen, ()) = tokio::join!(self.send(asks, &mut reader), self.read_artifacts());
@@ -398,13 +401,13 @@ impl Observer {
         let mut answers = Vec::from_iter(seen.by_ref().take(count)).into_iter();
         for (key, node) in &secrets {
             let value = match seen.next() {
-                Some(Ok(Seen::Secret(value))) => Ok(value),
+                Some(Ok(NodeResponse::Secret(value))) => Ok(value),
                 _ => Err(()),
             };
             self.store.note(key, node, value);
         }
         for place in files {
-            if let Some(Ok(Seen::Content(content))) = seen.next() {
+            if let Some(Ok(NodeResponse::Content(content))) = seen.next() {
                 let bytes = content.map(|content| content.bytes);
                 self.node_files
                     .lock()
@@ -413,7 +416,7 @@ impl Observer {
             }
         }
         for answer in seen {
-            if let Ok(Seen::Secret(Some(value))) = answer {
+            if let Ok(NodeResponse::Secret(Some(value))) = answer {
                 self.store.add_value(&value);
             }
         }
@@ -464,9 +467,9 @@ impl Fetch for Observer {
 }
 
 /// The request that runs a query with these arguments.
-pub(crate) fn command(query: &Query, args: &[String]) -> Result<Look, String> {
+pub(crate) fn command(query: &Query, args: &[String]) -> Result<NodeRequest, String> {
     let (argv, stdin) = query.filled(args)?;
-    Ok(Look::Command {
+    Ok(NodeRequest::Command {
         argv,
         stdin,
         timeout_s: query.timeout_s,

@@ -23,7 +23,7 @@ use crate::cluster::admission::{Admission, refused};
 use crate::cluster::compat::keep_derived_password;
 use crate::cluster::secrets::lending::LentSecrets;
 use crate::cluster::{edition, preparation, restore};
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 
 /// The plugin that checks machines. Cluster files do not name it.
 const PREFLIGHT: &str = "preflight";
@@ -70,13 +70,13 @@ impl PluginSet {
         cluster: &mut Cluster,
         gate: &Admission,
         read: impl Fn(&str) -> std::io::Result<Vec<u8>>,
-    ) -> Result<Self, Fault> {
+    ) -> Result<Self, Error> {
         let mut known: Vec<&str> = embedded.iter().map(|plugin| plugin.name).collect();
         let has_preflight = known.contains(&PREFLIGHT);
         known.extend(gate.lock.pins.keys().map(String::as_str));
         let unknown = file.unknown_plugins(cluster, &known);
         if !unknown.is_empty() {
-            return Err(Fault::file(unknown));
+            return Err(Error::file(unknown));
         }
         // In parallel, because every command waits for this.
         let names = cluster
@@ -108,10 +108,10 @@ impl PluginSet {
         file.rename_relaxations(cluster, &relaxable);
         diagnostics.extend(file.unknown_relaxations(cluster, &relaxable));
         if !diagnostics.is_empty() {
-            return Err(Fault::file(diagnostics));
+            return Err(Error::file(diagnostics));
         }
         file.assign_roles(cluster, &roles, &unused)
-            .map_err(Fault::file)?;
+            .map_err(Error::file)?;
         let manifests: Vec<&Manifest> = used.iter().map(|own| &**own.manifest()).collect();
         keep_derived_password(&manifests, &mut configs);
 
@@ -122,7 +122,7 @@ impl PluginSet {
             pointer,
             config,
         }));
-        file.check_marks(cluster, &written).map_err(Fault::file)?;
+        file.check_marks(cluster, &written).map_err(Error::file)?;
         let instance =
             |plugin: &Plugin, config: &serde_json::Value, pointer: &str| PluginInstance {
                 input: input(cluster, config),
@@ -130,12 +130,12 @@ impl PluginSet {
                 pointer: pointer.to_owned(),
                 plugin: plugin.clone(),
             };
-        let with_defaults = |defaults: &[EditionSetting]| -> Result<Self, Fault> {
+        let with_defaults = |defaults: &[EditionSetting]| -> Result<Self, Error> {
             let instances = used.iter().zip(&written).map(|(plugin, own)| {
                 edition::config(file, own, defaults).map(|it| instance(plugin, &it, own.pointer))
             });
             Ok(Self {
-                instances: instances.collect::<Result<_, Fault>>()?,
+                instances: instances.collect::<Result<_, Error>>()?,
                 preflight: (preflight.as_ref())
                     .map(|plugin| instance(plugin, &serde_json::json!({}), "/preflight")),
                 defaults: defaults.to_vec(),
@@ -156,10 +156,10 @@ impl PluginSet {
     }
 
     /// Gives each plugin the requirements and offers of all, and checks them.
-    async fn connect(mut set: Self, file: &File, cluster: &mut Cluster) -> Result<Self, Fault> {
+    async fn connect(mut set: Self, file: &File, cluster: &mut Cluster) -> Result<Self, Error> {
         let (mut requirements, lent) = set.requirements(file).await?;
         file.check_requirements(cluster, &requirements)
-            .map_err(Fault::file)?;
+            .map_err(Error::file)?;
         if cluster.network.is_some() && requirements.pods.is_none() {
             // No platform says which nodes run pods.
             requirements.pods = Some(PodNodes {
@@ -252,7 +252,7 @@ impl PluginSet {
     }
 
     /// What all plugins need, merged. Pointers lead into the cluster file.
-    async fn requirements(&self, file: &File) -> Result<(RequirementSet, LentSecrets), Fault> {
+    async fn requirements(&self, file: &File) -> Result<(RequirementSet, LentSecrets), Error> {
         let mut findings = Findings::new(file);
         let mut all = RequirementSet::default();
         let mut lent = LentSecrets::default();
@@ -280,7 +280,7 @@ impl PluginSet {
             }
             let shared = join_shared(all.shared.take(), one.shared.take());
             if shared.is_err() || (all.pods.is_some() && one.pods.is_some()) {
-                findings.fault.troubles.push(second(instance));
+                findings.error.troubles.push(second(instance));
             }
             all.counts.append(&mut one.counts);
             all.machines.append(&mut one.machines);
@@ -290,11 +290,11 @@ impl PluginSet {
             all.shared = shared.unwrap_or_default();
             all.pods = all.pods.or(one.pods);
         }
-        findings.fault.into_result().map(|()| (all, lent))
+        findings.error.into_result().map(|()| (all, lent))
     }
 
     /// What storage, gateway, network and Kubernetes plugins offer. Kubernetes comes last, because its offer depends on the others.
-    async fn offers(&self, file: &File) -> Result<Offers, Fault> {
+    async fn offers(&self, file: &File) -> Result<Offers, Error> {
         let mut findings = Findings::new(file);
         let mut instances = self.instances.iter();
         let agent = instances.find(|it| it.plugin.manifest().concern == Concern::Agent);
@@ -355,11 +355,11 @@ impl PluginSet {
             };
             findings.add(instance, failure);
         }
-        findings.fault.into_result().map(|()| offers)
+        findings.error.into_result().map(|()| offers)
     }
 
     /// Tells all plugins what the section `machines` prepares.
-    async fn prepare(&mut self, file: &File) -> Result<(), Fault> {
+    async fn prepare(&mut self, file: &File) -> Result<(), Error> {
         let is_machines = |it: &&PluginInstance| it.plugin.manifest().concern == Concern::Machines;
         let Some(machines) = self.instances.iter().find(is_machines) else {
             return Ok(());
@@ -379,11 +379,11 @@ impl PluginSet {
         for instance in self.instances.iter_mut().chain(&mut self.preflight) {
             instance.input.preparation = preparation.clone();
         }
-        findings.fault.into_result()
+        findings.error.into_result()
     }
 
     /// Asks each plugin whether it can use the offers of the others.
-    async fn check_offers(&self, file: &File) -> Result<(), Fault> {
+    async fn check_offers(&self, file: &File) -> Result<(), Error> {
         let mut findings = Findings::new(file);
         let calls = self
             .instances
@@ -394,7 +394,7 @@ impl PluginSet {
                 findings.add(instance, failure);
             }
         }
-        findings.fault.into_result()
+        findings.error.into_result()
     }
 }
 
@@ -466,21 +466,21 @@ fn relaxable<'a>(
 /// Mistakes that plugins report, with their place in the cluster file if they have one.
 struct Findings<'a> {
     file: &'a File,
-    fault: Fault,
+    error: Error,
 }
 
 /// The error of a function that reads no node, with its place in the cluster file.
-pub fn failed(file: &File, instance: &PluginInstance, failure: Failure) -> Fault {
+pub fn failed(file: &File, instance: &PluginInstance, failure: Failure) -> Error {
     let mut findings = Findings::new(file);
     findings.add(instance, failure);
-    findings.fault
+    findings.error
 }
 
 impl<'a> Findings<'a> {
     fn new(file: &'a File) -> Self {
         Self {
             file,
-            fault: Fault::many(Kind::Input, vec![]),
+            error: Error::many(Kind::Input, vec![]),
         }
     }
 
@@ -488,11 +488,11 @@ impl<'a> Findings<'a> {
     fn deny(&mut self, export: Export, vetted: Result<(), Vec<Denial>>) {
         for denial in vetted.err().into_iter().flatten() {
             if denial.permission.is_some() {
-                self.fault.kind = Kind::Denied;
+                self.error.kind = Kind::Denied;
             }
             let mut detail = ErrorDetail::from(denial);
             detail.message = format!("{} (returned by `{export}`)", detail.message);
-            self.fault.troubles.push(detail);
+            self.error.troubles.push(detail);
         }
     }
 
@@ -501,15 +501,15 @@ impl<'a> Findings<'a> {
             Failure::Problems(problems) => {
                 for problem in problems {
                     match place(self.file, instance, &problem) {
-                        Some(diagnostic) => self.fault.diagnostics.push(diagnostic),
+                        Some(diagnostic) => self.error.diagnostics.push(diagnostic),
                         None => self
-                            .fault
+                            .error
                             .troubles
                             .push(ErrorDetail::of(Some(instance.plugin.name()), problem)),
                     }
                 }
             }
-            Failure::Call(error) => self.fault.troubles.push(broken(&error)),
+            Failure::Call(error) => self.error.troubles.push(broken(&error)),
         }
     }
 }
@@ -598,17 +598,17 @@ async fn load(
     gate: &Admission,
     name: &str,
     read: &impl Fn(&str) -> std::io::Result<Vec<u8>>,
-) -> Result<Plugin, Fault> {
+) -> Result<Plugin, Error> {
     let unusable = |error: LoadError| {
         let detail = ErrorDetail {
             plugin: Some(name.to_owned()),
             ..ErrorDetail::of_error(&error)
         };
-        Fault::one(Kind::Input, detail)
+        Error::one(Kind::Input, detail)
     };
     let plugin = if let Some(path) = path_of(embedded, cluster, gate, name) {
         let bytes = read(&path).map_err(|error| {
-            Fault::new(Kind::Input, "plugin.unreadable", format!("{path}: {error}"))
+            Error::new(Kind::Input, "plugin.unreadable", format!("{path}: {error}"))
                 .help("the path is relative to the cluster file")
         })?;
         // A plugin that is not approved is neither compiled nor run.
@@ -623,7 +623,7 @@ async fn load(
     } else {
         let plugin = embedded.iter().find(|plugin| plugin.name == name);
         let plugin = plugin.ok_or_else(|| {
-            Fault::new(
+            Error::new(
                 Kind::Input,
                 "plugin.unknown",
                 format!("there is no plugin `{name}`"),
@@ -661,16 +661,16 @@ fn outside(
 }
 
 /// The names in the cluster file and in the manifest must be equal.
-fn check_name(own: &str, name: &str) -> Result<(), Fault> {
+fn check_name(own: &str, name: &str) -> Result<(), Error> {
     if own == name {
         return Ok(());
     }
     let message = format!("the plugin `{name}` has the name `{own}` in its manifest");
-    Err(Fault::new(Kind::Input, "plugin.other-name", message)
+    Err(Error::new(Kind::Input, "plugin.other-name", message)
         .help("use that name in the cluster file"))
 }
 
-fn expect_concern(plugin: &Plugin, used: &Use) -> Result<(), Fault> {
+fn expect_concern(plugin: &Plugin, used: &Use) -> Result<(), Error> {
     if plugin.manifest().concern == used.concern {
         return Ok(());
     }
@@ -681,7 +681,7 @@ fn expect_concern(plugin: &Plugin, used: &Use) -> Result<(), Fault> {
         used.concern
     );
     Err(
-        Fault::new(Kind::Input, "plugin.other-concern", message).help(format!(
+        Error::new(Kind::Input, "plugin.other-concern", message).help(format!(
             "choose a plugin for {}; `arcus plugin list` lists them",
             used.concern
         )),

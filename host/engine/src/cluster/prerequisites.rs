@@ -4,30 +4,30 @@
 use std::sync::Mutex;
 
 use arcus_contract::facts::Fact;
-use arcus_node::{Answer, Look, Seen};
+use arcus_node::{Answer, NodeRequest, NodeResponse};
 
 use crate::cluster::nodes::Fleet;
 
 /// The answers to needed queries, with their nodes. Plugins with the same command share them.
 #[derive(Default)]
-pub struct Prerequisites(Mutex<Vec<(String, Look, Answer)>>);
+pub struct Prerequisites(Mutex<Vec<(String, NodeRequest, Answer)>>);
 
 /// A probe with its node, and the query that it needs.
 #[derive(Clone)]
 pub struct GatedProbe {
     pub node: String,
-    pub look: Look,
-    pub needs: Option<Look>,
+    pub look: NodeRequest,
+    pub needs: Option<NodeRequest>,
 }
 
 impl GatedProbe {
     /// A probe that needs nothing.
-    pub fn plain(node: String, look: Look) -> Self {
+    pub fn plain(node: String, look: NodeRequest) -> Self {
         let needs = None;
         Self { node, look, needs }
     }
 
-    fn ungated(self) -> (String, Look) {
+    fn ungated(self) -> (String, NodeRequest) {
         (self.node, self.look)
     }
 }
@@ -72,13 +72,13 @@ pub async fn look(
 /// Sends needed queries with other probes after them. One that has passed on another node gets a second attempt.
 async fn look_first(
     fleet: &Fleet,
-    first: &[(String, Look)],
-    others: Vec<(String, Look)>,
+    first: &[(String, NodeRequest)],
+    others: Vec<(String, NodeRequest)>,
 ) -> Vec<Answer> {
     let mut seen = fleet
         .look(first.iter().cloned().chain(others).collect())
         .await;
-    let has_passed = |look: &Look| {
+    let has_passed = |look: &NodeRequest| {
         let mut all = first.iter().zip(&seen);
         all.any(|((_, other), answer)| other == look && !has_failed(answer))
     };
@@ -99,7 +99,7 @@ impl Prerequisites {
     /// Like [`Fleet::look`]. A probe gets the answer of the query that it needs, if that fails. All other probes travel
     /// with the needed queries, so that their waits overlap.
     async fn look(&self, fleet: &Fleet, asks: Vec<GatedProbe>) -> Vec<Answer> {
-        let mut first: Vec<(String, Look)> = Vec::new();
+        let mut first: Vec<(String, NodeRequest)> = Vec::new();
         for GatedProbe { node, needs, .. } in &asks {
             let open = needs.clone().filter(|it| self.known(node, it).is_none());
             let open = open.map(|look| (node.clone(), look));
@@ -110,7 +110,7 @@ impl Prerequisites {
             let is_independent = |index: &usize| {
                 let ask = &asks[*index];
                 let is_first =
-                    |(node, look): &(String, Look)| *node == ask.node && *look == ask.look;
+                    |(node, look): &(String, NodeRequest)| *node == ask.node && *look == ask.look;
                 ask.needs.is_none() && !first.iter().any(is_first) && self.answer(ask).is_none()
             };
             let others: Vec<usize> = (0..asks.len()).filter(is_independent).collect();
@@ -147,11 +147,11 @@ impl Prerequisites {
     }
 
     /// Whether this needed query has run on the node, and failed.
-    pub fn has_failed(&self, node: &str, look: &Look) -> bool {
+    pub fn has_failed(&self, node: &str, look: &NodeRequest) -> bool {
         self.known(node, look).is_some_and(|it| has_failed(&it))
     }
 
-    fn known(&self, node: &str, look: &Look) -> Option<Answer> {
+    fn known(&self, node: &str, look: &NodeRequest) -> Option<Answer> {
         let known = self.0.lock().expect("no panic while held");
         let found = known
             .iter()
@@ -161,12 +161,12 @@ impl Prerequisites {
 }
 
 fn has_failed(answer: &Answer) -> bool {
-    !matches!(answer, Ok(Seen::Fact(Fact::Query(output))) if output.status == 0)
+    !matches!(answer, Ok(NodeResponse::Fact(Fact::Query(output))) if output.status == 0)
 }
 
 /// An exit status without a message is a result, such as that of `diff`.
 fn is_error(answer: &Answer) -> bool {
-    matches!(answer, Ok(Seen::Fact(Fact::Query(output))) if output.status != 0 && !output.stderr.is_empty())
+    matches!(answer, Ok(NodeResponse::Fact(Fact::Query(output))) if output.status != 0 && !output.stderr.is_empty())
 }
 
 #[cfg(test)]
@@ -203,9 +203,9 @@ mod tests {
     async fn a_slow_query_gets_more_time_unless_the_command_hurries() {
         // The command needs 15 s.
         let transport = answering(|_, look| match look {
-            Look::Command {
+            NodeRequest::Command {
                 timeout_s: 15.., ..
-            } => Ok(Seen::Fact(Fact::Query(Output {
+            } => Ok(NodeResponse::Fact(Fact::Query(Output {
                 status: 0,
                 stdout: vec![],
                 stderr: vec![],
@@ -217,7 +217,7 @@ mod tests {
             )),
         });
         let engine = TestEngine::new(transport).await;
-        let look = Look::Command {
+        let look = NodeRequest::Command {
             argv: vec!["gluster".into()],
             stdin: String::new(),
             timeout_s: 10,
@@ -238,7 +238,7 @@ mod tests {
         let ran = Arc::new(Mutex::new(Vec::new()));
         let noted = ran.clone();
         let transport = answering(move |node, look| {
-            let Look::Command { argv, .. } = look else {
+            let NodeRequest::Command { argv, .. } = look else {
                 panic!("{look:?}")
             };
             let (mut ran, line) = (noted.lock().unwrap(), format!("{node} {}", argv.join(" ")));
@@ -246,7 +246,7 @@ mod tests {
             let failure = failures.iter().filter(|it| it.0 == line).nth(before);
             let (_, status, message) = failure.copied().unwrap_or_default();
             ran.push(line);
-            Ok(Seen::Fact(Fact::Query(Output {
+            Ok(NodeResponse::Fact(Fact::Query(Output {
                 status,
                 stdout: vec![],
                 stderr: message.into(),
@@ -342,13 +342,13 @@ mod tests {
 
     #[tokio::test]
     async fn independent_probes_travel_with_the_needed_query() {
-        let look = |name: &str| Look::Secret(name.into());
+        let look = |name: &str| NodeRequest::Secret(name.into());
         let batches = Arc::new(Mutex::new(Vec::new()));
         let noted = batches.clone();
         let transport = Simulated::new(move |_, batch| {
             noted.lock().unwrap().push(batch.looks.clone());
-            let answer = |asked: &Look| {
-                Ok(Seen::Fact(Fact::Query(Output {
+            let answer = |asked: &NodeRequest| {
+                Ok(NodeResponse::Fact(Fact::Query(Output {
                     status: i32::from(*asked == look("other")),
                     stdout: vec![],
                     stderr: vec![],

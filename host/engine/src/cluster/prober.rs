@@ -16,7 +16,7 @@ use crate::cluster::plugins::PluginInstance;
 use crate::cluster::secrets::store::SecretStore;
 use crate::cluster::shared_reads::SharedReads;
 use crate::cluster::vrrp::VrrpCache;
-use crate::model::error::Fault;
+use crate::model::error::Error;
 
 /// Answers to probes, and what fetches them.
 pub type ObservedBatch = (Arc<Observer>, ProbeBatch);
@@ -106,7 +106,7 @@ impl Prober {
         instance: &PluginInstance,
         step: &Step,
         requests: Vec<Request>,
-    ) -> Result<Verdict, Fault> {
+    ) -> Result<Verdict, Error> {
         let answers = self.look(instance.plugin.name(), &requests).await;
         let seen = requests.into_iter().zip(answers).collect();
         let (verdict, _) = evaluate_goal(&self.store.redactor(), instance, step, seen).await?;

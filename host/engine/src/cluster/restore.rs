@@ -11,7 +11,7 @@ use arcus_plugin::Export;
 use crate::cluster::plugins::{PluginInstance, PluginSet};
 use crate::cluster::scope::Scope;
 use crate::cluster::site::Site;
-use crate::model::error::Fault;
+use crate::model::error::Error;
 
 /// What a restore builds before it brings the data back. The other plugins would fill the empty cluster.
 pub const REBUILT: [Concern; 5] = [
@@ -23,7 +23,7 @@ pub const REBUILT: [Concern; 5] = [
 ];
 
 /// Refuses a backup that could not be restored.
-pub fn check(cluster: &Cluster, plugins: &PluginSet, file: &File) -> Result<(), Fault> {
+pub fn check(cluster: &Cluster, plugins: &PluginSet, file: &File) -> Result<(), Error> {
     let restores = |used: &Option<Use>| {
         let plugin = used.as_ref().and_then(|used| plugins.by_name(&used.plugin));
         plugin.is_some_and(|plugin| plugin.exports(Export::Restore))
@@ -33,7 +33,7 @@ pub fn check(cluster: &Cluster, plugins: &PluginSet, file: &File) -> Result<(), 
     }
     let message = "the plugins of this cluster cannot restore a backup";
     let found = file.diagnose("backup.unsupported", "/backup", message);
-    Err(Fault::file(vec![found.help(
+    Err(Error::file(vec![found.help(
         "backups need a Kubernetes plugin that can restore, such as `kubeadm`; otherwise, remove this section",
     )]))
 }

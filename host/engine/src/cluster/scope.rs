@@ -3,7 +3,7 @@
 use arcus_cluster::{Cluster, Concern};
 use arcus_plan::sequence::Item;
 
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 
 /// The nodes and plugins that may change something.
 #[cfg_attr(test, derive(Default))]
@@ -17,11 +17,11 @@ pub struct Scope {
 impl Scope {
     /// # Errors
     /// If the cluster has no such node or section.
-    pub fn new(cluster: &Cluster, limit: &[String], only: &[Concern]) -> Result<Self, Fault> {
+    pub fn new(cluster: &Cluster, limit: &[String], only: &[Concern]) -> Result<Self, Error> {
         if let Some(name) = limit.iter().find(|name| cluster.node(name).is_none()) {
             let message =
                 format!("--limit names `{name}`, which is not a node in the cluster file");
-            return Err(Fault::new(Kind::Input, "limit.unknown-node", message)
+            return Err(Error::new(Kind::Input, "limit.unknown-node", message)
                 .help("use node names from the cluster file, separated by commas"));
         }
         let is_missing = |concern: &&Concern| cluster.uses().all(|used| used.concern != **concern);
@@ -30,7 +30,7 @@ impl Scope {
                 format!("--only names `{concern}`, but the cluster file has no such section");
             let help =
                 format!("add the section `{concern}`, or remove the comment signs before it");
-            return Err(Fault::new(Kind::Input, "only.unknown-section", message).help(help));
+            return Err(Error::new(Kind::Input, "only.unknown-section", message).help(help));
         }
         let selected = cluster.uses().filter(|used| only.contains(&used.concern));
         Ok(Self {

@@ -23,7 +23,7 @@ use crate::cluster::plugins::{PluginInstance, PluginSet, broken, place};
 use crate::cluster::prober::Prober;
 use crate::cluster::scope::Scope;
 use crate::cluster::secrets::store::{Bindings, SecretStore};
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 use crate::model::event::{Event, Events};
 use crate::model::operator::Operator;
 
@@ -82,9 +82,9 @@ pub struct Site {
 
 impl Site {
     /// Reads and checks the cluster file, loads the plugins and collects their offers.
-    pub async fn open(mut setup: Setup) -> Result<Self, Fault> {
-        let file = File::read(&setup.folder, &setup.file).map_err(Fault::file)?;
-        let mut cluster = file.cluster().map_err(Fault::file)?;
+    pub async fn open(mut setup: Setup) -> Result<Self, Error> {
+        let file = File::read(&setup.folder, &setup.file).map_err(Error::file)?;
+        let mut cluster = file.cluster().map_err(Error::file)?;
         if (setup.with_machines || setup.bindings.bundle.is_some()) && cluster.machines.is_none() {
             cluster.machines = Some(Use::built_in(Concern::Machines, BTreeMap::new()));
         }
@@ -122,10 +122,10 @@ impl Site {
         file: File,
         cluster: Cluster,
         mut plugins: PluginSet,
-    ) -> Result<Self, Fault> {
+    ) -> Result<Self, Error> {
         let folder = setup.folder.try_clone().map_err(|error| {
             let message = format!("cannot open the cluster file's folder: {error}");
-            Fault::new(Kind::Input, "state.unusable", message)
+            Error::new(Kind::Input, "state.unusable", message)
                 .help("this process may have too many open files: see `ulimit -n`")
         })?;
         for instance in &mut plugins.instances {
@@ -141,10 +141,10 @@ impl Site {
             store.artifacts.add(&name, content);
         }
         for instance in &plugins.instances {
-            if let Err(fault) = store.check(instance.plugin.manifest())
+            if let Err(error) = store.check(instance.plugin.manifest())
                 && !accepts_any_secret(&setup.folder, instance.plugin.name())
             {
-                return Err(fault);
+                return Err(error);
             }
         }
         let endpoints = cluster
@@ -193,13 +193,13 @@ impl Site {
             .as_ref()
     }
 
-    /// Adds the errors of a plugin that failed to `fault`.
-    pub fn blame(&self, instance: &PluginInstance, failure: Failure, fault: &mut Fault) {
+    /// Adds the errors of a plugin that failed to `error`.
+    pub fn blame(&self, instance: &PluginInstance, failure: Failure, error: &mut Error) {
         match failure {
             Failure::Problems(problems) => {
                 // A plugin returns this error when Arcus denied one of its probes.
                 if problems.iter().all(|problem| problem.code == "node.denied") {
-                    fault.kind = Kind::Denied;
+                    error.kind = Kind::Denied;
                 }
                 for problem in problems {
                     // Outside --limit, a node's conflict is not a mistake in the file.
@@ -210,16 +210,16 @@ impl Site {
                         place(&self.file, instance, &problem)
                     };
                     match place {
-                        Some(diagnostic) => fault.diagnostics.push(diagnostic),
-                        None => fault
+                        Some(diagnostic) => error.diagnostics.push(diagnostic),
+                        None => error
                             .troubles
                             .push(ErrorDetail::of(Some(instance.plugin.name()), problem)),
                     }
                 }
             }
-            Failure::Call(error) => {
-                fault.kind = Kind::Step;
-                fault.troubles.push(broken(&error));
+            Failure::Call(call) => {
+                error.kind = Kind::Step;
+                error.troubles.push(broken(&call));
             }
         }
     }

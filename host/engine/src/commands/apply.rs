@@ -7,7 +7,7 @@ use crate::cluster::site::Site;
 use crate::commands::drill::Drills;
 use crate::local::applied;
 use crate::model::applied::Applied;
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 use crate::model::event::Event;
 use crate::model::mode::PlanMode;
 use crate::model::preview::PlanPreview;
@@ -39,9 +39,9 @@ impl Apply<'_> {
         options: &ApplyOptions,
         confirm: Option<Confirm<'_>>,
         cached: Option<CachedPlan>,
-    ) -> Result<Applied, Fault> {
-        if let Some(fault) = approved.refusal() {
-            return Err(fault);
+    ) -> Result<Applied, Error> {
+        if let Some(error) = approved.refusal() {
+            return Err(error);
         }
         let unaccepted: Vec<String> = approved
             .risks()
@@ -58,7 +58,7 @@ impl Apply<'_> {
                 .map(|risk| format!("--accept {risk}"))
                 .collect::<Vec<_>>()
                 .join(" ");
-            return Err(Fault::new(Kind::Pending, "apply.unaccepted", message)
+            return Err(Error::new(Kind::Pending, "apply.unaccepted", message)
                 .help(format!("to accept them, add {help}")));
         }
         self.check_reach(&approved.mode, options).await?;
@@ -73,11 +73,11 @@ impl Apply<'_> {
                 .into_iter()
                 .for_each(|done| self.site.emit(Event::Note(format!("restored: {done}")))),
             // An unreadable record may describe a fault that still exists.
-            Err(fault) if fault.kind == Kind::Input => {
+            Err(error) if error.kind == Kind::Input => {
                 run.end("blocked").await;
-                return Err(fault);
+                return Err(error);
             }
-            Err(fault) => self.site.emit(Event::Note(fault.to_string())),
+            Err(error) => self.site.emit(Event::Note(error.to_string())),
         }
         let consent = Consent {
             accepted: &options.accept,
@@ -85,23 +85,23 @@ impl Apply<'_> {
             confirmed: Vec::new(),
         };
         let result = match run.rounds(self.planner, approved, consent, cached).await {
-            Err(fault) if fault.kind == Kind::Step && approved.mode == PlanMode::Plan => {
-                Err(self.repair_membership(fault, options, &run).await)
+            Err(error) if error.kind == Kind::Step && approved.mode == PlanMode::Plan => {
+                Err(self.repair_membership(error, options, &run).await)
             }
             // An apply would not continue their work.
-            Err(fault)
+            Err(error)
                 if matches!(
                     approved.mode,
                     PlanMode::Repair | PlanMode::Reset(_) | PlanMode::Migrate(_)
                 ) =>
             {
-                Err(fault.continued_by(&approved.mode.verb()))
+                Err(error.continued_by(&approved.mode.verb()))
             }
             result => result,
         };
         run.end(match &result {
             Ok(_) => "done",
-            Err(fault) => match fault.kind {
+            Err(error) => match error.kind {
                 Kind::Interrupted => "interrupted",
                 Kind::Locked => "fenced",
                 Kind::Unreachable | Kind::Input => "blocked",
@@ -116,39 +116,39 @@ impl Apply<'_> {
     /// members. Nothing else is ever rolled back automatically.
     async fn repair_membership(
         &self,
-        mut fault: Fault,
+        mut error: Error,
         options: &ApplyOptions,
         run: &Run<'_>,
-    ) -> Fault {
-        let plugins: BTreeSet<&String> = fault
+    ) -> Error {
+        let plugins: BTreeSet<&String> = error
             .troubles
             .iter()
             .filter(|trouble| trouble.step.is_some())
             .filter_map(|trouble| trouble.plugin.as_ref())
             .collect();
         if plugins.is_empty() || self.site.stop.is_cancelled() {
-            return fault;
+            return error;
         }
-        let with_repair_errors = |mut fault: Fault, repair: Fault| {
+        let with_repair_errors = |mut error: Error, repair: Error| {
             let help = "fix the cause, then run `arcus repair`".to_owned();
             let errors = repair.troubles.into_iter().map(|trouble| ErrorDetail {
                 message: format!("the repair failed: {}", trouble.message),
                 help: trouble.help.or(Some(help.clone())),
                 ..trouble
             });
-            fault.troubles.extend(errors);
-            fault
+            error.troubles.extend(errors);
+            error
         };
         let preview = match self.planner.running().plan(PlanMode::Repair).await {
             Ok(preview) => preview,
-            Err(found) => return with_repair_errors(fault, found),
+            Err(found) => return with_repair_errors(error, found),
         };
         if preview.is_empty() && preview.blocked.is_empty() {
-            return fault;
+            return error;
         }
         // No repair of a membership causes an outage, and the operator has not seen this plan.
         if preview.risks().iter().any(|risk| risk == "outage") {
-            return fault;
+            return error;
         }
         let mut risks = preview.risks().into_iter();
         let loss =
@@ -157,13 +157,13 @@ impl Apply<'_> {
             let message = format!(
                 "the interrupted membership change was not repaired: {loss} is not accepted"
             );
-            fault.troubles.push(ErrorDetail {
+            error.troubles.push(ErrorDetail {
                 code: "run.repair-loses-data".into(),
                 message,
                 help: Some("`arcus repair` shows what it would do".into()),
                 ..ErrorDetail::default()
             });
-            return fault;
+            return error;
         }
         let titles: Vec<String> = preview
             .steps
@@ -181,20 +181,20 @@ impl Apply<'_> {
                     titles.join("; ")
                 );
                 let help = "fix the cause, then run `arcus apply` again".to_owned();
-                fault.troubles.push(ErrorDetail {
+                error.troubles.push(ErrorDetail {
                     code: "run.made-good".into(),
                     message,
                     help: Some(help),
                     ..ErrorDetail::default()
                 });
-                fault
+                error
             }
-            Err(found) => with_repair_errors(fault, found),
+            Err(found) => with_repair_errors(error, found),
         }
     }
 
     /// Stops if many nodes cannot be reached: the local machine may have lost its network.
-    async fn check_reach(&self, mode: &PlanMode, options: &ApplyOptions) -> Result<(), Fault> {
+    async fn check_reach(&self, mode: &PlanMode, options: &ApplyOptions) -> Result<(), Error> {
         let mut missing = self.site.fleet.missing().await;
         if let PlanMode::Leave(node) | PlanMode::Fence(node) = mode {
             missing.remove(node);
@@ -225,13 +225,13 @@ impl Apply<'_> {
             if unreachable * 2 >= managers.len() {
                 help = format!("start the nodes that are down; {NEW_MACHINES}");
             }
-            let mut fault = Fault::new(Kind::Unreachable, "apply.cut-off", message).help(help);
-            fault.troubles.extend(
+            let mut error = Error::new(Kind::Unreachable, "apply.cut-off", message).help(help);
+            error.troubles.extend(
                 missing
                     .into_values()
                     .map(|problem| ErrorDetail::of(None, problem)),
             );
-            return Err(fault);
+            return Err(error);
         }
         Ok(())
     }
@@ -255,7 +255,7 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use arcus_contract::types::Problem;
-    use arcus_node::{LockFact, Look, Report, Seen, Simulated};
+    use arcus_node::{LockFact, NodeRequest, NodeResponse, Report, Simulated};
 
     use super::*;
     use crate::commands::preflight::new_nodes;
@@ -316,9 +316,9 @@ mod tests {
         let count = asked.clone();
         // An apply that did not finish has changed c2.
         let transport = answering(move |node, look| match look {
-            Look::Lock => {
+            NodeRequest::Lock => {
                 count.fetch_add(1, Ordering::SeqCst);
-                Ok(Seen::Lock(LockFact {
+                Ok(NodeResponse::Lock(LockFact {
                     epoch: u64::from(node == "c2"),
                     owner: None,
                     idle_s: 0,

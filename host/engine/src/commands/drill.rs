@@ -25,7 +25,7 @@ use crate::commands::drill::measure::LOCAL;
 use crate::commands::verify::{VerifyOptions, verify};
 use crate::local::journal::Journal;
 use crate::model::drill::DrillReport;
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 use crate::model::event::Event;
 use crate::model::verified::{CheckReport, Verified};
 use crate::run::Run;
@@ -75,9 +75,9 @@ impl Drills<'_> {
     ///
     /// # Errors
     /// If the risk was not accepted, a check fails, or another run holds the lock.
-    pub async fn drill(&self, options: &DrillOptions) -> Result<DrillReport, Fault> {
+    pub async fn drill(&self, options: &DrillOptions) -> Result<DrillReport, Error> {
         if !options.accept.iter().any(|risk| risk == "outage") {
-            return Err(Fault::new(
+            return Err(Error::new(
                 Kind::Pending,
                 "drill.unaccepted",
                 "a drill interrupts the service for a moment",
@@ -90,7 +90,7 @@ impl Drills<'_> {
         {
             let message =
                 format!("--vantage names `{vantage}`, which is not a node in the cluster file");
-            return Err(Fault::new(Kind::Input, "drill.unknown-vantage", message)
+            return Err(Error::new(Kind::Input, "drill.unknown-vantage", message)
                 .help("use the name of a node, or `local` for this machine"));
         }
         let run = Run::begin(self.site, "drill", options.accept.clone()).await?;
@@ -111,7 +111,7 @@ impl Drills<'_> {
         result
     }
 
-    async fn drills(&self, context: &DrillContext<'_>) -> Result<DrillReport, Fault> {
+    async fn drills(&self, context: &DrillContext<'_>) -> Result<DrillReport, Error> {
         let options = context.options;
         let restored_first = self
             .restore_open_drills(
@@ -186,7 +186,7 @@ impl Drills<'_> {
                     format!(" ({})", report.left_out.join("; "))
                 }
             );
-            return Err(Fault::new(Kind::Input, "drill.none", message)
+            return Err(Error::new(Kind::Input, "drill.none", message)
                 .help("`arcus drill --help` shows what each drill needs"));
         }
         report.not_verified = failed_checks(&self.verify_recovered().await?);
@@ -198,7 +198,7 @@ impl Drills<'_> {
         &self,
         only: &[String],
         report: &mut DrillReport,
-    ) -> Result<Vec<String>, Fault> {
+    ) -> Result<Vec<String>, Error> {
         let drills = self.list_drills().await?.into_iter();
         let mut ids: Vec<String> = drills.map(|(_, drill)| drill.id).collect();
         for word in only {
@@ -216,7 +216,7 @@ impl Drills<'_> {
     }
 
     /// Like [`verify`], but gives the cluster time to recover.
-    async fn verify_recovered(&self) -> Result<Verified, Fault> {
+    async fn verify_recovered(&self) -> Result<Verified, Error> {
         let begun = Instant::now();
         loop {
             let verified = verify(self.site, VerifyOptions::default()).await?;
@@ -235,11 +235,11 @@ impl Drills<'_> {
     }
 
     /// The drills that the plugins offer now, checked against their permissions.
-    async fn list_drills(&self) -> Result<Vec<(&PluginInstance, Drill)>, Fault> {
+    async fn list_drills(&self) -> Result<Vec<(&PluginInstance, Drill)>, Error> {
         let (_, probes) = self.site.prober.batch();
         let nodes = self.site.nodes();
         let mut all = Vec::new();
-        let mut fault = Fault::many(Kind::Verification, vec![]);
+        let mut fault = Error::many(Kind::Verification, vec![]);
         for instance in &self.site.plugins.instances {
             match instance
                 .plugin
@@ -297,7 +297,7 @@ impl Drills<'_> {
     }
 }
 
-fn not_verified(verified: &Verified) -> Fault {
+fn not_verified(verified: &Verified) -> Error {
     let troubles = verified.not_passed().map(|check| ErrorDetail {
         code: "drill.not-verified".into(),
         message: in_words(check),
@@ -306,7 +306,7 @@ fn not_verified(verified: &Verified) -> Fault {
         plugin: Some(check.plugin.clone()),
         ..ErrorDetail::default()
     });
-    Fault::many(Kind::Verification, troubles.collect())
+    Error::many(Kind::Verification, troubles.collect())
 }
 
 fn failed_checks(verified: &Verified) -> Vec<String> {

@@ -17,12 +17,12 @@ use crate::commands::verify::batches::Batches;
 use crate::commands::verify::causes::{blame, trace};
 use crate::commands::verify::checks::report;
 use crate::commands::verify::logs::add_logs;
-use crate::model::error::{ErrorDetail, Fault};
+use crate::model::error::{Error, ErrorDetail};
 use crate::model::health::Health;
 use crate::model::verified::CheckReport;
 
 /// A plugin that fails is a check without a result, so that the other lines still appear.
-pub async fn health(site: &Site) -> Result<Health, Fault> {
+pub async fn health(site: &Site) -> Result<Health, Error> {
     let batches = Batches::new(&site.prober);
     batches.each(Observer::run_prerequisites_first);
     let own = batches.shared.1.handle();
@@ -105,7 +105,7 @@ mod tests {
     use std::time::Duration;
 
     use arcus_contract::facts::Fact;
-    use arcus_node::{Look, Report, Seen, Simulated};
+    use arcus_node::{NodeRequest, NodeResponse, Report, Simulated};
 
     use crate::model::health::HealthResult;
     use crate::testing::{TestEngine, answering, refuse};
@@ -116,7 +116,7 @@ mod tests {
             [(&[], HealthResult::Passed), (&["c2"], HealthResult::Failed)];
         for (down, result) in cases {
             // Any answer shows that the node was reached.
-            let nodes = answering(|_, _| Ok(Seen::Fact(Fact::Interfaces(vec![]))));
+            let nodes = answering(|_, _| Ok(NodeResponse::Fact(Fact::Interfaces(vec![]))));
             let engine = TestEngine::new(nodes.with_door(refuse(down))).await;
             let health = engine.health(None).await.unwrap();
             assert_eq!((health.result, health.lines[0].result), (result, result));
@@ -136,7 +136,7 @@ mod tests {
         let fleet = &engine.site().fleet;
         fleet.end_within(Duration::from_millis(4500));
         for _ in 0..3 {
-            let _ = fleet.look_one("m1", Look::Lock).await;
+            let _ = fleet.look_one("m1", NodeRequest::Lock).await;
             tokio::time::sleep(Duration::from_secs(3)).await;
         }
         assert_eq!(*limits.lock().unwrap(), [4, 1]);

@@ -3,10 +3,10 @@
 pub mod named;
 
 use arcus_contract::inputs::KubernetesOffer;
-use arcus_node::{Hidden, Look, Seen};
+use arcus_node::{Hidden, NodeRequest, NodeResponse};
 
 use crate::cluster::site::Site;
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 
 /// Maximum size in bytes.
 const LIMIT: u64 = 1 << 20;
@@ -17,30 +17,30 @@ const LOCAL: [&str; 3] = ["127.0.0.1:", "localhost:", "[::1]:"];
 ///
 /// # Errors
 /// If the cluster file or the control planes have no Kubernetes, or no control plane answers.
-pub async fn kubeconfig(site: &Site) -> Result<Hidden, Fault> {
+pub async fn kubeconfig(site: &Site) -> Result<Hidden, Error> {
     read_kubeconfig(site, offer(site)?).await
 }
 
-fn offer(site: &Site) -> Result<&KubernetesOffer, Fault> {
+fn offer(site: &Site) -> Result<&KubernetesOffer, Error> {
     let mut instances = site.plugins.instances.iter();
     let offer = instances.find_map(|instance| instance.input.offers.kubernetes.as_ref());
     offer.ok_or_else(|| {
         let message = "the cluster file has no section `kubernetes`";
-        Fault::new(Kind::Input, "kubeconfig.no-kubernetes", message).help(
+        Error::new(Kind::Input, "kubeconfig.no-kubernetes", message).help(
             "add it, with a plugin such as `kubeadm`, or `existing` for a Kubernetes that runs",
         )
     })
 }
 
-async fn read_kubeconfig(site: &Site, offer: &KubernetesOffer) -> Result<Hidden, Fault> {
-    let look = Look::Content {
+async fn read_kubeconfig(site: &Site, offer: &KubernetesOffer) -> Result<Hidden, Error> {
+    let look = NodeRequest::Content {
         path: offer.kubeconfig.clone(),
         limit: LIMIT,
     };
     let mut unknown = Vec::new();
     for node in &offer.nodes {
         match site.fleet.look_one(node, look.clone()).await {
-            Ok(Seen::Content(Some(file))) => {
+            Ok(NodeResponse::Content(Some(file))) => {
                 return Ok(for_other_machines(&file.bytes, &offer.api));
             }
             Ok(_) => {}
@@ -48,10 +48,10 @@ async fn read_kubeconfig(site: &Site, offer: &KubernetesOffer) -> Result<Hidden,
         }
     }
     if !unknown.is_empty() {
-        return Err(Fault::many(Kind::Unreachable, unknown));
+        return Err(Error::many(Kind::Unreachable, unknown));
     }
     let message = format!("no control plane has {} yet", offer.kubeconfig);
-    Err(Fault::new(Kind::Input, "kubeconfig.no-cluster", message).help("run `arcus apply` first"))
+    Err(Error::new(Kind::Input, "kubeconfig.no-cluster", message).help("run `arcus apply` first"))
 }
 
 /// Replaces a server that only the control plane itself can reach by the URL of the API.
@@ -78,10 +78,10 @@ mod tests {
     async fn read(
         down: &'static [&'static str],
         with_file: &'static [&'static str],
-    ) -> Result<Hidden, Fault> {
+    ) -> Result<Hidden, Error> {
         let transport = answering(move |node, _| {
             let file = with_file.contains(&node).then(|| content(FILE));
-            Ok(Seen::Content(file))
+            Ok(NodeResponse::Content(file))
         });
         let offer = KubernetesOffer {
             api: "https://10.0.0.100:6443".into(),
@@ -101,12 +101,12 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_control_plane_that_does_not_answer_may_have_the_file() {
-        let fault = read(&["m2"], &["m2"]).await.unwrap_err();
+        let error = read(&["m2"], &["m2"]).await.unwrap_err();
         assert_eq!(
             (
-                fault.kind,
-                fault.troubles.len(),
-                fault.troubles[0].node.as_deref()
+                error.kind,
+                error.troubles.len(),
+                error.troubles[0].node.as_deref()
             ),
             (Kind::Unreachable, 1, Some("m2"))
         );
@@ -114,9 +114,9 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn without_the_file_there_is_no_cluster_yet() {
-        let fault = read(&[], &[]).await.unwrap_err();
+        let error = read(&[], &[]).await.unwrap_err();
         assert_eq!(
-            (fault.kind, fault.troubles[0].code.as_str()),
+            (error.kind, error.troubles[0].code.as_str()),
             (Kind::Input, "kubeconfig.no-cluster")
         );
     }

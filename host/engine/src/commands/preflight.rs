@@ -1,7 +1,7 @@
 //! `arcus preflight`: checks the machines before Arcus changes them.
 
 use arcus_contract::types::Node;
-use arcus_node::{Answer, Look, Seen};
+use arcus_node::{Answer, NodeRequest, NodeResponse};
 use arcus_plugin::{Export, ProbeBatch};
 use futures::future::join_all;
 
@@ -9,7 +9,7 @@ use crate::cluster::plugins::PluginInstance;
 use crate::cluster::site::Site;
 use crate::commands::verify::checks::{deny_untitled, report};
 use crate::local::applied::last_applied;
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 use crate::model::event::Event;
 use crate::model::verified::Verified;
 
@@ -17,11 +17,11 @@ use crate::model::verified::Verified;
 ///
 /// # Errors
 /// If the checks cannot run.
-pub async fn preflight(site: &Site) -> Result<Verified, Fault> {
+pub async fn preflight(site: &Site) -> Result<Verified, Error> {
     inspect(site, site.prober.batch().1).await
 }
 
-async fn inspect(site: &Site, probes: ProbeBatch) -> Result<Verified, Fault> {
+async fn inspect(site: &Site, probes: ProbeBatch) -> Result<Verified, Error> {
     site.emit(Event::Phase { name: "preflight" });
     let relaxed: Vec<&str> = site
         .cluster
@@ -40,21 +40,21 @@ async fn inspect(site: &Site, probes: ProbeBatch) -> Result<Verified, Fault> {
         .iter()
         .map(|instance| instance.plugin.inspect(probes.handle(), &instance.input));
     let mut checks = Vec::new();
-    let mut fault = Fault::many(Kind::Input, vec![]);
+    let mut error = Error::many(Kind::Input, vec![]);
     for (instance, result) in instances.iter().zip(join_all(calls).await) {
         match result {
             Ok(found) => {
-                deny_untitled(instance, &found, &[], &mut fault);
+                deny_untitled(instance, &found, &[], &mut error);
                 checks.extend(
                     found
                         .into_iter()
                         .map(|check| report(instance, check, &relaxed)),
                 );
             }
-            Err(failure) => site.blame(instance, failure, &mut fault),
+            Err(failure) => site.blame(instance, failure, &mut error),
         }
     }
-    fault.into_result()?;
+    error.into_result()?;
     Ok(Verified {
         checks,
         missing: site.missing().await,
@@ -70,7 +70,7 @@ async fn inspect(site: &Site, probes: ProbeBatch) -> Result<Verified, Fault> {
 pub async fn preflight_before_apply(
     site: &Site,
     planned: Option<ProbeBatch>,
-) -> Result<Option<Verified>, Fault> {
+) -> Result<Option<Verified>, Error> {
     if new_nodes(site).await.is_empty() {
         return Ok(None);
     }
@@ -90,9 +90,12 @@ pub(crate) async fn new_nodes(site: &Site) -> Vec<&Node> {
     let nodes: Vec<&Node> = nodes
         .filter(|node| !is_applied(&node.name) && site.scope.node_within_limit(&node.name))
         .collect();
-    let asks = nodes.iter().map(|node| (node.name.clone(), Look::Lock));
+    let asks = nodes
+        .iter()
+        .map(|node| (node.name.clone(), NodeRequest::Lock));
     let answers = site.fleet.look(asks.collect()).await;
-    let is_new = |answer: &Answer| matches!(answer, Ok(Seen::Lock(lock)) if lock.epoch == 0);
+    let is_new =
+        |answer: &Answer| matches!(answer, Ok(NodeResponse::Lock(lock)) if lock.epoch == 0);
     let answers = nodes.into_iter().zip(answers);
     answers
         .filter(|(_, answer)| is_new(answer))

@@ -5,13 +5,13 @@ mod update;
 use std::time::{Duration, Instant};
 
 use arcus_contract::facts::{Fact, Probe};
-use arcus_node::{Batch, Change, Hidden, Look, Outcome, Quiet, Seen, Task};
+use arcus_node::{Batch, Change, Hidden, NodeRequest, NodeResponse, Outcome, Quiet, Task};
 
 use self::update::Stage;
 use crate::cluster::site::Site;
 use crate::commands::verify::{VerifyOptions, verify};
 use crate::model::applied::NodeEnd;
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 use crate::model::event::Event;
 use crate::model::mode::PlanMode;
 use crate::plan::Planner;
@@ -51,19 +51,19 @@ impl Reboot<'_> {
         nodes: &[String],
         update: bool,
         accepted: Vec<String>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), Error> {
         let run = Run::begin(self.site, "node reboot", accepted).await?;
         let result = self.in_turn(&run, nodes, update).await;
         run.end(match &result {
             Ok(()) => "done",
-            Err(fault) if fault.kind == Kind::Interrupted => "interrupted",
+            Err(error) if error.kind == Kind::Interrupted => "interrupted",
             Err(_) => "failed",
         })
         .await;
         result
     }
 
-    async fn in_turn(&self, run: &Run<'_>, nodes: &[String], update: bool) -> Result<(), Fault> {
+    async fn in_turn(&self, run: &Run<'_>, nodes: &[String], update: bool) -> Result<(), Error> {
         self.check_health(Duration::ZERO, nodes, update).await?;
         for (place, node) in nodes.iter().enumerate() {
             // The job of an interrupted command can still run.
@@ -85,15 +85,15 @@ impl Reboot<'_> {
         Ok(())
     }
 
-    async fn perform(&self, run: &Run<'_>, mode: PlanMode) -> Result<(), Fault> {
+    async fn perform(&self, run: &Run<'_>, mode: PlanMode) -> Result<(), Error> {
         let preview = self.planner.running().plan(mode).await?;
-        if let Some(fault) = preview.refusal().or_else(|| preview.standstill()) {
-            return Err(fault);
+        if let Some(error) = preview.refusal().or_else(|| preview.standstill()) {
+            return Err(error);
         }
         if let Some(risk) = preview.risks().first() {
             let message =
                 format!("a plugin has a step with the risk {risk}, which no reboot accepts");
-            return Err(Fault::new(Kind::Pending, "reboot.risk", message)
+            return Err(Error::new(Kind::Pending, "reboot.risk", message)
                 .help("`arcus node reboot --dry-run` shows the step"));
         }
         let applied = run
@@ -115,7 +115,7 @@ impl Reboot<'_> {
         within: Duration,
         left: &[String],
         update: bool,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), Error> {
         let end = Instant::now() + within;
         loop {
             self.site.fleet.retry().await;
@@ -141,7 +141,7 @@ impl Reboot<'_> {
                     ),
                 };
                 let message = format!("a check does not pass, so no further node reboots: {found}");
-                return Err(Fault::new(Kind::Verification, "reboot.unhealthy", message).help(help));
+                return Err(Error::new(Kind::Verification, "reboot.unhealthy", message).help(help));
             }
             self.site.emit(Event::Waiting(found));
             tokio::time::sleep(PAUSE).await;
@@ -149,7 +149,7 @@ impl Reboot<'_> {
     }
 
     /// Reboots the machine, and waits until it answers with another boot id.
-    async fn restart(&self, run: &Run<'_>, node: &str) -> Result<(), Fault> {
+    async fn restart(&self, run: &Run<'_>, node: &str) -> Result<(), Error> {
         self.check_stop()?;
         let fleet = &self.site.fleet;
         let silent = |what: &str| {
@@ -217,13 +217,18 @@ impl Reboot<'_> {
     }
 
     async fn boot_id(&self, node: &str) -> Option<String> {
-        match self.site.fleet.look_one(node, Look::Probe(Probe::Os)).await {
-            Ok(Seen::Fact(Fact::Os(os))) => Some(os.boot_id),
+        match self
+            .site
+            .fleet
+            .look_one(node, NodeRequest::Probe(Probe::Os))
+            .await
+        {
+            Ok(NodeResponse::Fact(Fact::Os(os))) => Some(os.boot_id),
             _ => None,
         }
     }
 
-    fn check_stop(&self) -> Result<(), Fault> {
+    fn check_stop(&self) -> Result<(), Error> {
         match self.site.stop.is_cancelled() {
             true => Err(unfinished(
                 Kind::Interrupted,
@@ -235,7 +240,7 @@ impl Reboot<'_> {
     }
 }
 
-fn unfinished(kind: Kind, code: &str, what: String) -> Fault {
+fn unfinished(kind: Kind, code: &str, what: String) -> Error {
     let help = "when all nodes run, `arcus apply` lets them work again; then reboot the remaining ones by name";
-    Fault::new(kind, code, format!("{what}; no further node reboots")).help(help)
+    Error::new(kind, code, format!("{what}; no further node reboots")).help(help)
 }

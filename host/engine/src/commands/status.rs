@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use arcus_contract::facts::{Fact, Probe};
-use arcus_node::{DrillNote, Look, Seen, TimerFact};
+use arcus_node::{DrillNote, NodeRequest, NodeResponse, TimerFact};
 use arcus_plugin::{Failure, ProbeBatch};
 use futures::future::join_all;
 
@@ -18,7 +18,7 @@ use crate::commands::drill::open::OpenDrill;
 use crate::commands::verify::facts::system;
 use crate::local::folder::existing_state_folder;
 use crate::local::journal::{Entry, Journal};
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 use crate::model::mode::PlanMode;
 use crate::plan::Planner;
 
@@ -78,7 +78,7 @@ impl StatusReader<'_> {
     ///
     /// # Errors
     /// If a node has newer or damaged state. None for nodes that are down; the result lists them.
-    pub async fn status(&self) -> Result<Status, Fault> {
+    pub async fn status(&self) -> Result<Status, Error> {
         let names: Vec<String> = self
             .site
             .cluster
@@ -88,10 +88,10 @@ impl StatusReader<'_> {
             .collect();
         let of_all = names.iter().flat_map(|node| {
             [
-                Look::Probe(Probe::Os),
-                Look::Probe(Probe::Interfaces),
-                Look::Drill,
-                Look::Timers,
+                NodeRequest::Probe(Probe::Os),
+                NodeRequest::Probe(Probe::Interfaces),
+                NodeRequest::Drill,
+                NodeRequest::Timers,
             ]
             .map(|look| (node.clone(), look))
         });
@@ -107,7 +107,7 @@ impl StatusReader<'_> {
         refuse_unreadable_in(&answers)?;
         let mut answers = answers.into_iter();
         let holder = match self.site.lock().holder().await {
-            Err(fault) if fault.kind == Kind::Unreachable => None,
+            Err(error) if error.kind == Kind::Unreachable => None,
             holder => holder?,
         };
         let gateway = self.site.gateway();
@@ -120,14 +120,14 @@ impl StatusReader<'_> {
                 answers.next(),
                 answers.next(),
             );
-            if let Some(Ok(Seen::Drill(Some(note)))) = note {
+            if let Some(Ok(NodeResponse::Drill(Some(note)))) = note {
                 notes.insert((note.run.clone(), note.drill.clone()), note);
             }
-            if let Some(Ok(Seen::Timers(left))) = left {
+            if let Some(Ok(NodeResponse::Timers(left))) = left {
                 timers.insert(member.node.name.clone(), left);
             }
             let (system, trouble) = match os {
-                Some(Ok(Seen::Fact(Fact::Os(os)))) => (Some(system(&os)), None),
+                Some(Ok(NodeResponse::Fact(Fact::Os(os)))) => (Some(system(&os)), None),
                 Some(Err(problem)) => (None, Some(ErrorDetail::of(None, problem))),
                 _ => (None, None),
             };
@@ -137,7 +137,7 @@ impl StatusReader<'_> {
                 system,
                 trouble,
             };
-            if let (Some(Ok(Seen::Fact(Fact::Interfaces(interfaces)))), Some(offer)) =
+            if let (Some(Ok(NodeResponse::Fact(Fact::Interfaces(interfaces)))), Some(offer)) =
                 (interfaces, gateway)
                 && interface_with(&interfaces, &offer.address).is_some()
             {
@@ -271,8 +271,8 @@ impl StatusReader<'_> {
                     )),
                 }
             }
-            Err(fault) => alone
-                .then(|| format!("no plan is possible: `arcus plan` shows what to do ({fault})")),
+            Err(error) => alone
+                .then(|| format!("no plan is possible: `arcus plan` shows what to do ({error})")),
         }
     }
 
@@ -370,13 +370,13 @@ mod tests {
             verb: verb.into(),
         });
         let transport = answering(move |_, look| match look {
-            Look::Lock => Ok(Seen::Lock(LockFact {
+            NodeRequest::Lock => Ok(NodeResponse::Lock(LockFact {
                 epoch: 1,
                 owner: owner.clone(),
                 idle_s: 3,
             })),
             // Any answer shows that the node was reached.
-            Look::Probe(Probe::Os) => Ok(Seen::Fact(Fact::Interfaces(vec![]))),
+            NodeRequest::Probe(Probe::Os) => Ok(NodeResponse::Fact(Fact::Interfaces(vec![]))),
             _ => Err(not_simulated()),
         });
         let engine = TestEngine::new(transport.with_door(refuse(down))).await;

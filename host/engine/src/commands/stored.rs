@@ -8,7 +8,7 @@ use crate::local::folder::open_state;
 use crate::local::journal::Journal;
 use crate::local::stored::{Unreadable, content, oldest, parse};
 use crate::local::{applied, fetched, verification};
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 
 /// Caches in `.arcus`. A damaged one is rebuilt, but a newer one is not replaced.
 const CACHES: [&str; 2] = [
@@ -16,10 +16,10 @@ const CACHES: [&str; 2] = [
     crate::cluster::secrets::artifacts::NAME,
 ];
 
-fn check_cache(state: &Dir, name: &str) -> Result<(), Fault> {
+fn check_cache(state: &Dir, name: &str) -> Result<(), Error> {
     let bytes = content(state, name).ok().flatten().unwrap_or_default();
     match parse::<Value>(&bytes, oldest()) {
-        Err(newer @ Unreadable::Newer { .. }) => Err(newer.fault(name, "")),
+        Err(newer @ Unreadable::Newer { .. }) => Err(newer.error(name, "")),
         _ => Ok(()),
     }
 }
@@ -28,14 +28,14 @@ fn check_cache(state: &Dir, name: &str) -> Result<(), Fault> {
 ///
 /// # Errors
 /// One for each file that is newer or damaged.
-pub fn check_stored(site: &Site) -> Result<(), Fault> {
+pub fn check_stored(site: &Site) -> Result<(), Error> {
     // Reading must not create the folder.
     if site.folder.symlink_metadata(".arcus").is_err() {
         return Ok(());
     }
     let state = open_state(&site.folder)?;
     let runs = Journal::runs(&state)
-        .map_err(|error| Unreadable::from(error).fault("runs", "the history is lost"))?;
+        .map_err(|error| Unreadable::from(error).error("runs", "the history is lost"))?;
     let journals = runs.iter().map(|run| Journal::read(&state, run).map(drop));
     let others = [
         verification::read(&state).map(drop),
@@ -43,7 +43,7 @@ pub fn check_stored(site: &Site) -> Result<(), Fault> {
         fetched::check(&state),
     ];
     let caches = CACHES.map(|name| check_cache(&state, name));
-    let faults = journals.chain(others).chain(caches).filter_map(Result::err);
-    let troubles = faults.flat_map(|fault| fault.troubles);
-    Fault::many(Kind::Input, troubles.collect()).into_result()
+    let errors = journals.chain(others).chain(caches).filter_map(Result::err);
+    let troubles = errors.flat_map(|error| error.troubles);
+    Error::many(Kind::Input, troubles.collect()).into_result()
 }

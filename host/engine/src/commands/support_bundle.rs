@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use arcus_contract::facts::Fact;
-use arcus_node::{Look, Seen};
+use arcus_node::{NodeRequest, NodeResponse};
 use regex_lite::Regex;
 use serde::Serialize;
 
@@ -14,7 +14,7 @@ use crate::commands::preflight::preflight;
 use crate::commands::verify::{VerifyOptions, verify};
 use crate::local::folder::existing_state_folder;
 use crate::local::journal::Journal;
-use crate::model::error::Fault;
+use crate::model::error::Error;
 use crate::model::mode::PlanMode;
 use crate::model::preview::PlanPreview;
 use crate::plan::Planner;
@@ -72,11 +72,11 @@ fn without_files(mut plan: PlanPreview) -> PlanPreview {
     plan
 }
 
-fn json(result: Result<impl Serialize, Fault>) -> String {
+fn json(result: Result<impl Serialize, Error>) -> String {
     let text = match result {
         Ok(value) => serde_json::to_string_pretty(&value),
-        Err(fault) => {
-            serde_json::to_string_pretty(&serde_json::json!({ "errors": fault.troubles }))
+        Err(error) => {
+            serde_json::to_string_pretty(&serde_json::json!({ "errors": error.troubles }))
         }
     };
     text.unwrap_or_else(|error| error.to_string()) + "\n"
@@ -106,7 +106,7 @@ async fn of_nodes(site: &Site) -> Vec<(String, String)> {
             .into_iter()
             .chain(first)
             .map(String::from);
-        let look = Look::Command {
+        let look = NodeRequest::Command {
             argv: argv.chain(words.iter().cloned()).collect(),
             stdin: format!("{{\n{program}\n}} </dev/null 2>&1\n"),
             timeout_s: TIMEOUT_S,
@@ -122,7 +122,7 @@ async fn of_nodes(site: &Site) -> Vec<(String, String)> {
         }
     }
     let text = |answer: arcus_node::Answer| match answer {
-        Ok(Seen::Fact(Fact::Query(output))) => {
+        Ok(NodeResponse::Fact(Fact::Query(output))) => {
             String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
         }
         Ok(_) => "not collected: the node's answer is invalid\n".into(),

@@ -28,7 +28,7 @@ use crate::commands::verify::facts::{asset, node_facts};
 use crate::commands::verify::logs::add_logs;
 use crate::commands::verify::witness::witness_all;
 use crate::local::verification;
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 use crate::model::event::Event;
 use crate::model::verified::{CheckReport, Verified};
 
@@ -45,7 +45,7 @@ pub struct VerifyOptions {
 }
 
 /// Runs all checks of all plugins. Repeats pending checks for the time that they ask for.
-pub async fn verify(site: &Site, options: VerifyOptions) -> Result<Verified, Fault> {
+pub async fn verify(site: &Site, options: VerifyOptions) -> Result<Verified, Error> {
     site.emit(Event::Phase { name: "verify" });
     let mut deadlines = Deadlines::default();
     let all_new = tokio::sync::OnceCell::new();
@@ -89,7 +89,7 @@ pub async fn verify(site: &Site, options: VerifyOptions) -> Result<Verified, Fau
 async fn verify_once(
     site: &Site,
     read_only: bool,
-) -> Result<(Verified, Vec<(CheckKey, u32)>), Fault> {
+) -> Result<(Verified, Vec<(CheckKey, u32)>), Error> {
     let batches = Batches::new(&site.prober);
     if !read_only {
         batches.each(Observer::allow_temporary);
@@ -106,12 +106,12 @@ async fn verify_once(
     let mut checks = Vec::new();
     let mut witnessed = Vec::new();
     let mut assets = Vec::new();
-    let mut fault = Fault::many(Kind::Verification, vec![]);
+    let mut error = Error::many(Kind::Verification, vec![]);
     let mut waits = Vec::new();
     for (instance, result) in instances().zip(results) {
         match result {
             Ok((found, tested)) => {
-                deny_untitled(instance, &found.checks, &found.witnesses, &mut fault);
+                deny_untitled(instance, &found.checks, &found.witnesses, &mut error);
                 assets.extend(found.assets.into_iter().map(asset));
                 for check in found.checks {
                     if let CheckOutcome::Pending(seconds) = check.outcome {
@@ -123,12 +123,12 @@ async fn verify_once(
                 checks.extend(support::ended(instance).map(|it| report(instance, it.check(), &[])));
                 witnessed.extend(tested);
             }
-            Err(failure) => site.blame(instance, failure, &mut fault),
+            Err(failure) => site.blame(instance, failure, &mut error),
         }
     }
     let _ = arcus_plugin::Fetch::fetch(&**observer, Vec::new()).await;
     migration::refuse_unknown(&site.cluster, &observer.node_files())?;
-    fault.into_result()?;
+    error.into_result()?;
     checks.extend(witnessed);
     let missing = site.missing().await;
     blame(

@@ -7,7 +7,7 @@ use cap_std::fs::Dir;
 use crate::local::folder::{existing_state_folder, state_folder};
 use crate::local::stored;
 use crate::local::stored::Unreadable;
-use crate::model::error::Fault;
+use crate::model::error::Error;
 
 /// Name of the copy in `.arcus`. Several clusters can share this folder.
 fn name(cluster: &Cluster) -> String {
@@ -23,7 +23,7 @@ pub fn last_applied(folder: &Dir, cluster: &Cluster) -> Option<(String, Cluster)
 }
 
 /// Fails if the copy is newer or damaged. The files that it names need not exist anymore.
-pub fn check(state: &Dir, cluster: &Cluster) -> Result<(), Fault> {
+pub fn check(state: &Dir, cluster: &Cluster) -> Result<(), Error> {
     let name = name(cluster);
     let damaged = |mistakes: Vec<Diagnostic>| {
         let first = mistakes.iter().find(|one| one.severity == Severity::Error);
@@ -41,7 +41,7 @@ pub fn check(state: &Dir, cluster: &Cluster) -> Result<(), Fault> {
         file.cluster().map(drop).map_err(damaged)
     };
     let loss = "the next apply does not remove nodes whose lines you have deleted";
-    read().map_err(|why| why.fault(&name, loss))
+    read().map_err(|why| why.error(&name, loss))
 }
 
 /// Stores the copy.

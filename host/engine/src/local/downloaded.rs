@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::local::folder::{existing_state_folder, open_state};
 use crate::local::stored;
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 
 const FOLDER: &str = "downloads";
 /// Version of the format of a record.
@@ -20,17 +20,17 @@ struct Record {
     sha256: String,
 }
 
-fn record(state: &Dir, name: &str) -> Result<Option<Record>, Fault> {
+fn record(state: &Dir, name: &str) -> Result<Option<Record>, Error> {
     let path = format!("{FOLDER}/{name}.json");
     let read = || {
         let bytes = stored::content(state, &path)?;
         bytes.map(|it| stored::parse(&it, FORMAT)).transpose()
     };
-    read().map_err(|why| why.fault(&path, "Arcus downloads the artifact again"))
+    read().map_err(|why| why.error(&path, "Arcus downloads the artifact again"))
 }
 
 /// The stored file. None: it is missing or damaged.
-pub fn read(folder: &Dir, name: &str) -> Result<Option<Vec<u8>>, Fault> {
+pub fn read(folder: &Dir, name: &str) -> Result<Option<Vec<u8>>, Error> {
     let Some(state) = existing_state_folder(folder) else {
         return Ok(None);
     };
@@ -42,7 +42,7 @@ pub fn read(folder: &Dir, name: &str) -> Result<Option<Vec<u8>>, Fault> {
 }
 
 /// Stores a file, and returns its digest. Refuses other content than an earlier download had.
-pub fn write(folder: &Dir, name: &str, url: &str, content: &[u8]) -> Result<String, Fault> {
+pub fn write(folder: &Dir, name: &str, url: &str, content: &[u8]) -> Result<String, Error> {
     let (state, path) = (open_state(folder)?, format!("{FOLDER}/{name}"));
     let sha256 = digest(content);
     if let Some(old) = record(&state, name)?.filter(|old| old.sha256 != sha256) {
@@ -52,7 +52,7 @@ pub fn write(folder: &Dir, name: &str, url: &str, content: &[u8]) -> Result<Stri
         );
         let help =
             format!("ask the publisher why; to accept the new file, delete .arcus/{path}.json");
-        return Err(Fault::new(Kind::Input, "artifact.changed", message).help(help));
+        return Err(Error::new(Kind::Input, "artifact.changed", message).help(help));
     }
     let record = Record {
         format: FORMAT,
@@ -71,7 +71,7 @@ pub fn write(folder: &Dir, name: &str, url: &str, content: &[u8]) -> Result<Stri
     };
     store().map_err(|error| {
         let message = format!("cannot write .arcus/{path}: {error}");
-        Fault::new(Kind::Input, "state.unusable", message).help("free some space on this disk")
+        Error::new(Kind::Input, "state.unusable", message).help("free some space on this disk")
     })?;
     Ok(record.sha256)
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::local::folder::existing_state_folder;
 use crate::local::stored;
-use crate::model::error::Fault;
+use crate::model::error::Error;
 use crate::model::time::now;
 
 const FOLDER: &str = "kept";
@@ -30,21 +30,21 @@ struct Line {
     at: String,
 }
 
-fn read_index(state: &Dir) -> Result<Vec<Line>, Fault> {
+fn read_index(state: &Dir) -> Result<Vec<Line>, Error> {
     let read = || {
         let bytes = stored::content(state, INDEX)?.unwrap_or_default();
         stored::parse_lines(&bytes, FORMAT, serde_json::from_value)
     };
-    read().map_err(|why| why.fault(INDEX, "files are fetched again when a step needs them"))
+    read().map_err(|why| why.error(INDEX, "files are fetched again when a step needs them"))
 }
 
 /// Fails if the index is newer or damaged.
-pub fn check(state: &Dir) -> Result<(), Fault> {
+pub fn check(state: &Dir) -> Result<(), Error> {
     read_index(state).map(drop)
 }
 
 /// The files that were fetched so far and still exist, with their nodes and names.
-pub fn kept_files(folder: &Dir) -> Result<Vec<(String, String, Kept)>, Fault> {
+pub fn kept_files(folder: &Dir) -> Result<Vec<(String, String, Kept)>, Error> {
     let Some(state) = existing_state_folder(folder) else {
         return Ok(Vec::new());
     };

@@ -4,7 +4,7 @@ use cap_std::fs::Dir;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 
 /// Opens `.arcus` in the folder of the cluster file. Creates it with mode 0700 if it does not exist.
 ///
@@ -37,10 +37,10 @@ pub fn state_folder(folder: &Dir) -> std::io::Result<Dir> {
 }
 
 /// Like [`state_folder`], with an error for the operator. It hides the folder from Git: snapshots of etcd have secrets.
-pub fn open_state(folder: &Dir) -> Result<Dir, Fault> {
+pub fn open_state(folder: &Dir) -> Result<Dir, Error> {
     const IGNORE: &str = ".gitignore";
     let state = state_folder(folder).map_err(|error| {
-        Fault::new(Kind::Input, "state.unusable", format!(".arcus: {error}"))
+        Error::new(Kind::Input, "state.unusable", format!(".arcus: {error}"))
             .help("it must be a folder that you own, with mode 0700")
     })?;
     if !state.metadata(IGNORE).is_ok_and(|found| found.len() > 0) {

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::local::{compat, stored};
 use crate::model::drill::{DrillResult, Timeline};
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 use crate::model::time::now;
 
 /// Version of the journal format.
@@ -125,7 +125,7 @@ impl Journal {
     ///
     /// # Errors
     /// If the file cannot be created. Without a journal nothing may be changed.
-    pub(crate) fn begin(state: &Dir, run: &str, entry: &Entry) -> Result<Self, Fault> {
+    pub(crate) fn begin(state: &Dir, run: &str, entry: &Entry) -> Result<Self, Error> {
         let name = format!("runs/{run}.jsonl");
         let file = state
             .create_dir_all("runs")
@@ -148,7 +148,7 @@ impl Journal {
     ///
     /// # Errors
     /// If it cannot be written. Then no new batch may be sent.
-    pub fn write(&self, entry: &Entry) -> Result<(), Fault> {
+    pub fn write(&self, entry: &Entry) -> Result<(), Error> {
         self.write_all(std::slice::from_ref(entry))
     }
 
@@ -156,7 +156,7 @@ impl Journal {
     ///
     /// # Errors
     /// Same as [`Journal::write`].
-    pub fn write_all(&self, entries: &[Entry]) -> Result<(), Fault> {
+    pub fn write_all(&self, entries: &[Entry]) -> Result<(), Error> {
         self.append(entries)?;
         let file = self.file.lock().expect("no panic while held");
         file.sync_data().map_err(|error| unwritable(&error))
@@ -167,7 +167,7 @@ impl Journal {
     ///
     /// # Errors
     /// Same as [`Journal::write`].
-    pub fn append(&self, entries: &[Entry]) -> Result<(), Fault> {
+    pub fn append(&self, entries: &[Entry]) -> Result<(), Error> {
         let write = || {
             let mut text = Vec::new();
             for entry in entries {
@@ -192,13 +192,13 @@ impl Journal {
     ///
     /// # Errors
     /// If the file cannot be read, is newer, or another line is invalid.
-    pub fn read(state: &Dir, run: &str) -> Result<Vec<Entry>, Fault> {
+    pub fn read(state: &Dir, run: &str) -> Result<Vec<Entry>, Error> {
         let name = format!("runs/{run}.jsonl");
         let read = || {
             let bytes = stored::content(state, &name)?.unwrap_or_default();
             stored::parse_lines(&bytes, FORMAT, compat::reader(&bytes))
         };
-        read().map_err(|why| why.fault(&name, "the history lacks this run"))
+        read().map_err(|why| why.error(&name, "the history lacks this run"))
     }
 
     /// Ids of all runs, oldest first.
@@ -243,8 +243,8 @@ impl Journal {
     }
 }
 
-fn unwritable(error: &std::io::Error) -> Fault {
-    Fault::new(
+fn unwritable(error: &std::io::Error) -> Error {
+    Error::new(
         Kind::Step,
         "journal.unwritable",
         format!("cannot write the journal: {error}"),

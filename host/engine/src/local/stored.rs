@@ -6,7 +6,7 @@ use cap_std::fs::Dir;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 
 /// The version of files that state none.
 pub fn oldest() -> u32 {
@@ -36,7 +36,7 @@ impl From<serde_json::Error> for Unreadable {
 
 impl Unreadable {
     /// The error for the file `name` in `.arcus`. `loss`: what is lost without this file.
-    pub(crate) fn fault(&self, name: &str, loss: &str) -> Fault {
+    pub(crate) fn error(&self, name: &str, loss: &str) -> Error {
         let (code, help) = match self {
             Self::Newer { .. } => ("state.newer", NEWER_HELP.to_owned()),
             Self::Damaged(_) => (
@@ -45,7 +45,7 @@ impl Unreadable {
             ),
         };
         let message = format!("cannot read .arcus/{name}: {self}");
-        Fault::new(Kind::Input, code, message).help(help)
+        Error::new(Kind::Input, code, message).help(help)
     }
 }
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::local::folder::{existing_state_folder, state_folder};
 use crate::local::stored;
-use crate::model::error::Fault;
+use crate::model::error::Error;
 use crate::model::operator::Operator;
 use crate::model::time::now;
 use crate::model::verified::Verified;
@@ -30,12 +30,12 @@ pub struct LastVerification {
 }
 
 /// The stored result. None: there is none.
-pub fn read(state: &Dir) -> Result<Option<LastVerification>, Fault> {
+pub fn read(state: &Dir) -> Result<Option<LastVerification>, Error> {
     let read = || {
         let bytes = stored::content(state, NAME)?;
         bytes.map(|bytes| stored::parse(&bytes, FORMAT)).transpose()
     };
-    read().map_err(|why| why.fault(NAME, "run `arcus verify`, which writes a new one"))
+    read().map_err(|why| why.error(NAME, "run `arcus verify`, which writes a new one"))
 }
 
 /// Replaces the stored result.

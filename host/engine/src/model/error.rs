@@ -8,7 +8,7 @@ use arcus_plan::vet::Denial;
 /// Why an operation of the engine failed.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{}", self.summary())]
-pub struct Fault {
+pub struct Error {
     /// Decides the exit code.
     pub kind: Kind,
     /// Errors, most important first.
@@ -54,7 +54,7 @@ pub struct ErrorDetail {
     pub tail: Option<String>,
 }
 
-impl Fault {
+impl Error {
     /// Names this command where the advice is to apply again.
     #[must_use]
     pub fn continued_by(mut self, command: &str) -> Self {
@@ -159,7 +159,7 @@ impl ErrorDetail {
 }
 
 /// Errors of other crates, which the operator can usually correct.
-impl<E: miette::Diagnostic> From<E> for Fault {
+impl<E: miette::Diagnostic> From<E> for Error {
     fn from(error: E) -> Self {
         Self::one(Kind::Input, ErrorDetail::of_error(&error))
     }

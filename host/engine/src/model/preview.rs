@@ -6,7 +6,7 @@ use arcus_contract::actions::{Disruption, Group};
 use arcus_plan::envelope::Envelope;
 use serde::Serialize;
 
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 use crate::model::mode::PlanMode;
 
 /// A plan as shown to the operator.
@@ -131,8 +131,8 @@ pub struct Diff {
 
 impl PlanPreview {
     /// What the operator must resolve, if there is something.
-    pub fn conflicts(&self) -> Option<Fault> {
-        Fault::many(Kind::Input, self.refused.clone())
+    pub fn conflicts(&self) -> Option<Error> {
+        Error::many(Kind::Input, self.refused.clone())
             .into_result()
             .err()
     }
@@ -140,7 +140,7 @@ impl PlanPreview {
     /// Why nothing of this plan can be applied until the operator resolves something. A missing artifact stops
     /// everything, because it is quickly supplied. Other conflicts do so only if no step can run, or the
     /// command must not be done in part.
-    pub fn refusal(&self) -> Option<Fault> {
+    pub fn refusal(&self) -> Option<Error> {
         let lacks_artifact = self
             .refused
             .iter()
@@ -150,7 +150,7 @@ impl PlanPreview {
     }
 
     /// Why no step can run although some are left. Usually, nodes were not reached.
-    pub fn standstill(&self) -> Option<Fault> {
+    pub fn standstill(&self) -> Option<Error> {
         let mut left = self.blocked.iter().chain(&self.later);
         let first = left.find(|step| !step.outside_limit)?;
         if self.runnable > 0 {
@@ -167,17 +167,17 @@ impl PlanPreview {
                 ),
                 more => format!("no step can run, because {more} nodes did not answer"),
             };
-            let mut fault = Fault::new(Kind::Unreachable, "apply.no-answer", message)
+            let mut error = Error::new(Kind::Unreachable, "apply.no-answer", message)
                 .help("fix the connections, then run `arcus apply` again");
-            fault.troubles.extend(silent.into_values().cloned());
-            return Some(fault);
+            error.troubles.extend(silent.into_values().cloned());
+            return Some(error);
         }
         let message = format!(
             "no step can run: {} on {}: {}",
             first.title, first.node, first.why
         );
         Some(
-            Fault::new(Kind::Step, "apply.blocked", message)
+            Error::new(Kind::Step, "apply.blocked", message)
                 .help("`arcus plan -v` shows the reason for each step"),
         )
     }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 
 /// Results of all checks.
 #[derive(Debug, Clone, Default, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -103,7 +103,7 @@ impl Verified {
     }
 
     /// Why the cluster cannot be applied: failed checks of the preflight before an apply.
-    pub fn refusal(&self) -> Option<Fault> {
+    pub fn refusal(&self) -> Option<Error> {
         let failed = self.checks.iter().filter(|check| check.result == "failed");
         let names: BTreeSet<&str> = failed.map(|check| check.id.as_str()).collect();
         if names.is_empty() {
@@ -115,6 +115,6 @@ impl Verified {
             names.join(", ")
         );
         let help = "correct the machines, or write these names below `preflight.relax` in the cluster file; to skip all checks, add --no-preflight";
-        Some(Fault::new(Kind::Input, "apply.preflight", message).help(help))
+        Some(Error::new(Kind::Input, "apply.preflight", message).help(help))
     }
 }

@@ -274,7 +274,7 @@ mod tests {
 
     use arcus_contract::facts::{FileFact, Probe};
     use arcus_contract::files::File;
-    use arcus_node::{Batch, Ended, Look, Outcome, Quiet, Report, Seen, Simulated};
+    use arcus_node::{Batch, Ended, NodeRequest, NodeResponse, Outcome, Quiet, Report, Simulated};
     use arcus_plan::manifest::Manifest;
     use arcus_plan::status::{self, StepStatus};
 
@@ -313,8 +313,10 @@ mod tests {
             });
             report.outcomes.push(Outcome::Done(Ended::default()));
         }
-        let answer = |look: &Look| match look {
-            Look::Probe(Probe::File(_)) => Ok(Seen::Fact(Fact::File(stored.clone()))),
+        let answer = |look: &NodeRequest| match look {
+            NodeRequest::Probe(Probe::File(_)) => {
+                Ok(NodeResponse::Fact(Fact::File(stored.clone())))
+            }
             _ => Err(not_simulated()),
         };
         report.answers = batch.looks.iter().map(answer).collect();
@@ -342,7 +344,7 @@ mod tests {
         let step = step("copy:m1", "m1", Action::File(bundle));
         let probe = async || {
             let request = status::requests("storage-x", &step).remove(0);
-            let look = Look::Probe(request.probe);
+            let look = NodeRequest::Probe(request.probe);
             let answer = engine.site().fleet.look_one(&request.node, look).await;
             vec![answer.map(|seen| seen.fact().unwrap())]
         };

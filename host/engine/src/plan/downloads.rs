@@ -9,7 +9,7 @@ use arcus_plan::status::StepStatus;
 use arcus_plugin::Wanted;
 
 use crate::cluster::downloads;
-use crate::model::error::{ErrorDetail, Fault};
+use crate::model::error::{Error, ErrorDetail};
 use crate::plan::Planner;
 use crate::plan::evaluated::EvaluatedPlan;
 
@@ -30,7 +30,7 @@ impl Planner<'_> {
     ///
     /// # Errors
     /// If a download fails during a run. Before a run, the plan shows that error.
-    pub(super) async fn download_missing(&self, evaluated: &EvaluatedPlan) -> Result<bool, Fault> {
+    pub(super) async fn download_missing(&self, evaluated: &EvaluatedPlan) -> Result<bool, Error> {
         let (site, mut names, mut is_new) = (self.site, Vec::new(), false);
         let items = evaluated.sequence.items().iter();
         for (item, instance) in items.zip(&evaluated.instance_of) {
@@ -50,7 +50,7 @@ impl Planner<'_> {
             };
             match downloads::provide(site, instance, name, &arch).await {
                 Ok(()) => is_new = true,
-                Err(fault) if self.is_running => return Err(fault),
+                Err(error) if self.is_running => return Err(error),
                 Err(_) => {}
             }
         }

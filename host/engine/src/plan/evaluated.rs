@@ -8,7 +8,7 @@ use arcus_contract::types::Problem;
 use arcus_plan::sequence::Sequence;
 
 use crate::cluster::secrets::store::NodeFiles;
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 
 /// All steps of all plugins with their state on the nodes.
 pub struct EvaluatedPlan {
@@ -36,22 +36,22 @@ pub struct EvaluatedPlan {
 pub struct Conflicts(pub BTreeMap<String, Vec<ErrorDetail>>);
 
 impl Conflicts {
-    /// Adds the conflicts in `fault`. Returns false if `fault` has errors that are not about one node, or if another node
+    /// Adds the conflicts in `error`. Returns false if `error` has errors that are not about one node, or if another node
     /// has a conflict that is known from a first one: then the cluster has it, and no plan is possible.
-    pub fn add(&mut self, fault: &Fault) -> bool {
+    pub fn add(&mut self, error: &Error) -> bool {
         let is_conflict =
             |trouble: &ErrorDetail| trouble.node.is_some() && !trouble.code.starts_with("node.");
-        if fault.kind != Kind::Input
-            || !fault.diagnostics.is_empty()
-            || !fault.troubles.iter().all(is_conflict)
+        if error.kind != Kind::Input
+            || !error.diagnostics.is_empty()
+            || !error.troubles.iter().all(is_conflict)
         {
             return false;
         }
         let is_known = |trouble: &ErrorDetail| self.all().any(|known| known.code == trouble.code);
-        if fault.troubles.is_empty() || fault.troubles.iter().any(is_known) {
+        if error.troubles.is_empty() || error.troubles.iter().any(is_known) {
             return false;
         }
-        for trouble in &fault.troubles {
+        for trouble in &error.troubles {
             let node = trouble.node.clone().unwrap_or_default();
             self.0.entry(node).or_default().push(trouble.clone());
         }
@@ -78,7 +78,7 @@ mod tests {
 
     #[test]
     fn only_conflicts_on_nodes_allow_another_plan() {
-        let fault = |kind, troubles: &[ErrorDetail]| Fault::many(kind, troubles.to_vec());
+        let error = |kind, troubles: &[ErrorDetail]| Error::many(kind, troubles.to_vec());
         let (one, two) = (
             conflict("nfs.other-mounted", Some("one")),
             conflict("gluster.two-pools", Some("two")),
@@ -100,19 +100,19 @@ mod tests {
         for (kind, troubles, expected) in cases {
             let mut conflicts = Conflicts::default();
             assert_eq!(
-                conflicts.add(&fault(kind, &troubles)),
+                conflicts.add(&error(kind, &troubles)),
                 expected,
                 "{troubles:?}"
             );
         }
         let mut conflicts = Conflicts::default();
-        assert!(conflicts.add(&fault(Kind::Input, std::slice::from_ref(&one))));
+        assert!(conflicts.add(&error(Kind::Input, std::slice::from_ref(&one))));
         let elsewhere = conflict("nfs.other-mounted", Some("two"));
         assert!(
-            !conflicts.add(&fault(Kind::Input, &[elsewhere])),
+            !conflicts.add(&error(Kind::Input, &[elsewhere])),
             "the same on the next node"
         );
-        assert!(conflicts.add(&fault(Kind::Input, std::slice::from_ref(&two))));
+        assert!(conflicts.add(&error(Kind::Input, std::slice::from_ref(&two))));
         assert_eq!(conflicts.all().collect::<Vec<_>>(), [&one, &two]);
     }
 }

@@ -456,7 +456,7 @@ mod tests {
     use arcus_plan::sequence::Sequence;
 
     use super::*;
-    use crate::model::error::{Fault, Kind};
+    use crate::model::error::{Error, Kind};
     use crate::plan::evaluated::Conflicts;
     use crate::testing::{self, TestEngine, answering, not_simulated, refuse};
 
@@ -483,7 +483,7 @@ mod tests {
     ) -> PlanPreview {
         let mut found = Conflicts::default();
         if !conflicts.is_empty() {
-            assert!(found.add(&Fault::many(Kind::Input, conflicts.to_vec())));
+            assert!(found.add(&Error::many(Kind::Input, conflicts.to_vec())));
         }
         let evaluated = EvaluatedPlan {
             conflicts: found,
@@ -655,8 +655,8 @@ mod tests {
         ];
         for (steps, expected) in cases {
             let plan = preview(&[], steps.clone(), &[]).await;
-            let fault = plan.standstill();
-            let code = fault.as_ref().map(|fault| fault.troubles[0].code.as_str());
+            let error = plan.standstill();
+            let code = error.as_ref().map(|error| error.troubles[0].code.as_str());
             assert_eq!(code, expected, "{steps:?}");
         }
         let steps = vec![(step("a", "m1", &[]), waits(silent))];

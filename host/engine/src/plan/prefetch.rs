@@ -74,7 +74,7 @@ mod tests {
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
-    use arcus_node::Look;
+    use arcus_node::NodeRequest;
 
     use super::*;
     use crate::local::folder::open_state;
@@ -86,7 +86,7 @@ mod tests {
         let sent = Arc::new(AtomicUsize::new(0));
         let count = sent.clone();
         let engine = TestEngine::new(answering(move |_, look| {
-            let is_it = *look == Look::Probe(Probe::Interfaces);
+            let is_it = *look == NodeRequest::Probe(Probe::Interfaces);
             count.fetch_add(usize::from(is_it), Ordering::Relaxed);
             Err(not_simulated())
         }))

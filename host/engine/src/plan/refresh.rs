@@ -19,7 +19,7 @@ use crate::cluster::prober::ObservedBatch;
 use crate::cluster::secrets::store::{Known, NodeFiles, SecretStore};
 use crate::cluster::{maintenance, migration, restore};
 use crate::local::fetched::kept_files;
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 use crate::model::event::Event;
 use crate::model::mode::PlanMode;
 use crate::plan::Planner;
@@ -32,7 +32,7 @@ impl Planner<'_> {
     /// Then planning a cluster without changes takes one round trip per node.
     ///
     /// If plugins find conflicts on nodes, plans again as if these nodes did not answer.
-    pub async fn evaluate_plan(&self, mode: &PlanMode) -> Result<EvaluatedPlan, Fault> {
+    pub async fn evaluate_plan(&self, mode: &PlanMode) -> Result<EvaluatedPlan, Error> {
         self.evaluate_in(self.site.prober.batch(), mode).await
     }
 
@@ -41,7 +41,7 @@ impl Planner<'_> {
         &self,
         mut batch: ObservedBatch,
         mode: &PlanMode,
-    ) -> Result<EvaluatedPlan, Fault> {
+    ) -> Result<EvaluatedPlan, Error> {
         let mut conflicts = Conflicts::default();
         loop {
             let evaluated = self.evaluate(batch, mode, &mut conflicts).await;
@@ -72,7 +72,7 @@ impl Planner<'_> {
         (observer, probes): ObservedBatch,
         mode: &PlanMode,
         conflicts: &mut Conflicts,
-    ) -> Result<Option<EvaluatedPlan>, Fault> {
+    ) -> Result<Option<EvaluatedPlan>, Error> {
         if !self.is_running {
             observer.run_prerequisites_first();
         }
@@ -96,17 +96,17 @@ impl Planner<'_> {
         migration::refuse_unknown(&self.site.cluster, &observer.node_files())?;
         let mut plans = match plans {
             Ok(plans) => plans,
-            Err(fault) if *mode == PlanMode::Plan && conflicts.add(&fault) => return Ok(None),
-            Err(mut fault) => {
+            Err(error) if *mode == PlanMode::Plan && conflicts.add(&error) => return Ok(None),
+            Err(mut error) => {
                 // An earlier conflict can be the cause of this error.
-                let known = std::mem::take(&mut fault.troubles);
-                fault.troubles = conflicts.all().cloned().collect();
+                let known = std::mem::take(&mut error.troubles);
+                error.troubles = conflicts.all().cloned().collect();
                 for trouble in known {
-                    if !fault.troubles.contains(&trouble) {
-                        fault.troubles.push(trouble);
+                    if !error.troubles.contains(&trouble) {
+                        error.troubles.push(trouble);
                     }
                 }
-                return Err(fault);
+                return Err(error);
             }
         };
         self.vet(&plans)?;
@@ -237,7 +237,7 @@ impl Planner<'_> {
         plans: Vec<Desired>,
         mut answers: impl Iterator<Item = Answer>,
         node_files: NodeFiles,
-    ) -> Result<EvaluatedPlan, Fault> {
+    ) -> Result<EvaluatedPlan, Error> {
         let (mut ordered, mut seen, mut instance_of, mut warnings, mut stated) =
             (vec![], vec![], vec![], vec![], vec![]);
         for (index, (instance, desired)) in
@@ -305,7 +305,7 @@ impl Planner<'_> {
         })
     }
 
-    async fn plans(&self, mode: &PlanMode, probes: &ProbeBatch) -> Result<Vec<Desired>, Fault> {
+    async fn plans(&self, mode: &PlanMode, probes: &ProbeBatch) -> Result<Vec<Desired>, Error> {
         let calls = self.site.plugins.instances.iter().map(|instance| {
             let (plugin, input, handle) = (&instance.plugin, &instance.input, probes.handle());
             async move {
@@ -353,7 +353,7 @@ impl Planner<'_> {
             }
         });
         let mut plans = Vec::new();
-        let mut fault = Fault::many(Kind::Input, vec![]);
+        let mut error = Error::many(Kind::Input, vec![]);
         for (instance, result) in self
             .site
             .plugins
@@ -372,13 +372,13 @@ impl Planner<'_> {
                         warnings,
                     });
                 }
-                Err(failure) => self.site.blame(instance, failure, &mut fault),
+                Err(failure) => self.site.blame(instance, failure, &mut error),
             }
         }
-        fault.into_result().map(|()| plans)
+        error.into_result().map(|()| plans)
     }
 
-    fn vet(&self, plans: &[Desired]) -> Result<(), Fault> {
+    fn vet(&self, plans: &[Desired]) -> Result<(), Error> {
         let nodes = self.site.nodes();
         let (mut troubles, mut denied) = (Vec::new(), false);
         for (instance, desired) in self.site.plugins.instances.iter().zip(plans) {
@@ -406,13 +406,13 @@ impl Planner<'_> {
             }
         }
         let kind = if denied { Kind::Denied } else { Kind::Step };
-        Fault::many(kind, troubles).into_result()
+        Error::many(kind, troubles).into_result()
     }
 
     fn refuse_conflicts(
         &self,
         secrets: &BTreeMap<(String, String), BTreeSet<String>>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), Error> {
         for (plugin, name) in secrets.keys() {
             let key = SecretStore::key(plugin, name);
             if let Known::Conflict(groups) = self.site.store.known(&key) {
@@ -420,7 +420,7 @@ impl Planner<'_> {
                     "the copies of the secret `{name}` of {plugin} differ, and the newest is unknown: one value is on {}",
                     groups.join("; another on ")
                 );
-                return Err(Fault::new(Kind::Input, "secret.conflict", message).help(format!(
+                return Err(Error::new(Kind::Input, "secret.conflict", message).help(format!(
                     "on each node with a wrong copy, move /var/lib/arcus/*/secrets/{key} to a safe place; then `arcus apply` copies the right one",
                 )));
             }
@@ -429,8 +429,8 @@ impl Planner<'_> {
     }
 }
 
-fn tangled(error: &GraphError) -> Fault {
-    Fault::new(Kind::Step, "plan.tangled", error.to_string())
+fn tangled(error: &GraphError) -> Error {
+    Error::new(Kind::Step, "plan.tangled", error.to_string())
         .help("this is a bug in a plugin, or a plugin is missing in the cluster file; with `--only`, another plugin may be unable to plan: run the command without it")
 }
 

@@ -9,7 +9,7 @@ use arcus_contract::files::{Content, File};
 use arcus_contract::types::Problem;
 use arcus_plugin::ProbeBatch;
 
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 use crate::plan::Planner;
 
 impl Planner<'_> {
@@ -17,9 +17,9 @@ impl Planner<'_> {
         &self,
         plans: &mut [Desired],
         probes: &ProbeBatch,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), Error> {
         let repairs = Vec::from_iter(plans.iter().flat_map(|it| it.steps.clone()));
-        let mut fault = Fault::many(Kind::Input, vec![]);
+        let mut error = Error::many(Kind::Input, vec![]);
         for (instance, desired) in self.site.plugins.instances.iter().zip(&mut *plans) {
             let concern = instance.plugin.manifest().concern;
             let is_needed = |node: &str| repairs.iter().any(|it| needs(it, concern, node));
@@ -42,7 +42,7 @@ impl Planner<'_> {
                     }
                     desired.steps = steps;
                 }
-                Err(failure) => self.site.blame(instance, failure, &mut fault),
+                Err(failure) => self.site.blame(instance, failure, &mut error),
             }
         }
         // A plugin that has nothing to repair has reached its milestones.
@@ -56,7 +56,7 @@ impl Planner<'_> {
             step.needs.retain(|it| provided.contains(&it.milestone));
         }
         plans.iter_mut().for_each(|it| self.warn_of_age(it));
-        fault.into_result()
+        error.into_result()
     }
 
     /// Names the age of each file of the operator that replaces data, such as a snapshot.

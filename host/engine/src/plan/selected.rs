@@ -4,14 +4,14 @@ use arcus_contract::actions::{Action, Step};
 use arcus_contract::files::{Content, Piece};
 
 use crate::cluster::secrets::lending::owner;
-use crate::model::error::Fault;
+use crate::model::error::Error;
 use crate::model::mode::PlanMode;
 use crate::model::preview::PlanPreview;
 use crate::plan::Planner;
 
 impl Planner<'_> {
     /// A plan that is only shown. Its steps are those of a whole plan, but it does not know whether they can run now.
-    pub async fn plan_to_show(&self) -> Result<PlanPreview, Fault> {
+    pub async fn plan_to_show(&self) -> Result<PlanPreview, Error> {
         if !self.site.scope.has_all_plugins() {
             let alone = Self {
                 only_selected: true,

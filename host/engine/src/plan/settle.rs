@@ -9,7 +9,7 @@ use arcus_plugin::Wanted;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::cluster::goals::{evaluate_goal, goal_requests};
-use crate::model::error::Fault;
+use crate::model::error::Error;
 use crate::plan::Planner;
 
 /// Enough for a virtual address to move away and back, with the default health checks.
@@ -19,11 +19,11 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// If a plan would only wait, asks for these goals again. Those that are met soon are in sync, as after an apply.
 ///
 /// `plans` has the steps of each plugin. `goals` gets steps, each with the index of its plugin.
-pub async fn settle<F: Future<Output = Result<Vec<Verdict>, Fault>>>(
+pub async fn settle<F: Future<Output = Result<Vec<Verdict>, Error>>>(
     plans: &mut [(String, Vec<(Step, StepStatus)>)],
     is_routine: impl Fn(&str, &Step) -> bool,
     goals: impl Fn(Vec<(usize, Step)>) -> F,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let mut open = Vec::new();
     for (plugin, (name, steps)) in plans.iter_mut().enumerate() {
         for (step, status) in steps {
@@ -62,7 +62,7 @@ pub async fn settle<F: Future<Output = Result<Vec<Verdict>, Fault>>>(
 
 impl Planner<'_> {
     /// Evaluates the goals of these steps anew, in one round trip. Each has the index of its plugin.
-    pub(super) async fn verdicts(&self, steps: Vec<(usize, Step)>) -> Result<Vec<Verdict>, Fault> {
+    pub(super) async fn verdicts(&self, steps: Vec<(usize, Step)>) -> Result<Vec<Verdict>, Error> {
         let instances = &self.site.plugins.instances;
         let mut wanted = Vec::new();
         for (index, step) in &steps {

@@ -3,13 +3,13 @@
 use arcus_contract::actions::Disruption;
 use arcus_plan::sequence::{Item, State};
 
-use crate::model::error::Fault;
+use crate::model::error::Error;
 use crate::model::preview::PlanPreview;
 use crate::plan::Planner;
 use crate::plan::evaluated::EvaluatedPlan;
 
 /// Shows a part of a plan, and returns an error unless the operator confirms it with all its risks. No step runs meanwhile.
-pub type Confirm<'a> = &'a (dyn Fn(&PlanPreview) -> Result<(), Fault> + Sync);
+pub type Confirm<'a> = &'a (dyn Fn(&PlanPreview) -> Result<(), Error> + Sync);
 
 /// What the operator allows in addition to the approved plan.
 #[derive(Default)]
@@ -29,7 +29,7 @@ impl Consent<'_> {
         planner: Planner<'_>,
         approved: &PlanPreview,
         evaluated: &EvaluatedPlan,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), Error> {
         let site = planner.site;
         let is_open = |item: &&Item| {
             let verb = item.step.id.split(':').next().unwrap_or_default();

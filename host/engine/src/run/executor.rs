@@ -20,7 +20,7 @@ use crate::cluster::prober::Prober;
 use crate::cluster::scope::Scope;
 use crate::cluster::secrets::store::SecretStore;
 use crate::model::applied::OUTSIDE_LIMIT;
-use crate::model::error::{ErrorDetail, Fault};
+use crate::model::error::{Error, ErrorDetail};
 use crate::model::event::StepEnd;
 use crate::plan::evaluated::EvaluatedPlan;
 use crate::run::record::{Ended, POSTPONED, Recorder};
@@ -75,7 +75,7 @@ impl Executor<'_> {
     ///
     /// # Errors
     /// If the journal cannot be written. Then nothing more is sent to the nodes.
-    pub async fn round(&self, evaluated: &mut EvaluatedPlan) -> Result<RoundEnd, Fault> {
+    pub async fn round(&self, evaluated: &mut EvaluatedPlan) -> Result<RoundEnd, Error> {
         let mut end = RoundEnd::default();
         self.changes
             .installed

@@ -3,7 +3,7 @@
 use arcus_contract::actions::{Fetch, Step};
 use arcus_contract::facts::{Fact, FileProbe, Probe};
 use arcus_contract::types::Problem;
-use arcus_node::{Look, Seen};
+use arcus_node::{NodeRequest, NodeResponse};
 use cap_std::fs::Dir;
 use sha2::{Digest as _, Sha256};
 
@@ -29,7 +29,7 @@ impl Fetcher<'_> {
     /// If the node cannot read it, it changes meanwhile, or it cannot be stored locally.
     pub async fn fetch(&self, run: &str, step: &Step, fetch: &Fetch) -> Result<String, Problem> {
         let state = open_state(self.folder)
-            .map_err(|fault| step.problem("fetch.not-kept", fault.to_string()))?;
+            .map_err(|error| step.problem("fetch.not-kept", error.to_string()))?;
         let mut local_file = FetchedFiles::begin(&state, run, &step.node, &fetch.name)
             .map_err(|error| not_stored(step, fetch, &error))?;
         match self.copy(step, fetch, &mut local_file).await {
@@ -66,13 +66,14 @@ impl Fetcher<'_> {
                 "iflag=nofollow".into(),
                 "status=none".into(),
             ];
-            let look = Look::Command {
+            let look = NodeRequest::Command {
                 argv: argv.to_vec(),
                 stdin: String::new(),
                 timeout_s: 60,
                 limit: PIECE,
             };
-            let Seen::Fact(Fact::Query(output)) = self.fleet.look_one(&step.node, look).await?
+            let NodeResponse::Fact(Fact::Query(output)) =
+                self.fleet.look_one(&step.node, look).await?
             else {
                 return Err(wrong_answer(step));
             };
@@ -105,13 +106,13 @@ impl Fetcher<'_> {
     /// Digest and size of the file on the node.
     async fn fact(&self, step: &Step, fetch: &Fetch) -> Result<(String, u64), Problem> {
         // Requests one byte of content: a probe with content does not follow symbolic links of other users.
-        let look = Look::Probe(Probe::File(FileProbe {
+        let look = NodeRequest::Probe(Probe::File(FileProbe {
             path: fetch.path.clone(),
             content: 1,
         }));
         match self.fleet.look_one(&step.node, look).await? {
-            Seen::Fact(Fact::File(Some(fact))) => Ok((fact.sha256, fact.size_bytes)),
-            Seen::Fact(Fact::File(None)) => {
+            NodeResponse::Fact(Fact::File(Some(fact))) => Ok((fact.sha256, fact.size_bytes)),
+            NodeResponse::Fact(Fact::File(None)) => {
                 Err(step.problem("fetch.nothing", format!("{} does not exist", fetch.path)))
             }
             _ => Err(wrong_answer(step)),

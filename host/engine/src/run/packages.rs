@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 
 use arcus_contract::actions::Action;
 use arcus_contract::facts::Fact;
-use arcus_node::{Look, Seen};
+use arcus_node::{NodeRequest, NodeResponse};
 use arcus_plan::manifest::Repository;
 use arcus_plan::sequence::{Item, State};
 
 use crate::cluster::site::Site;
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 use crate::plan::evaluated::EvaluatedPlan;
 
 /// A package whose step waits for another step is not checked: that step can add its repository.
-pub async fn check_available(site: &Site, evaluated: &EvaluatedPlan) -> Result<(), Fault> {
+pub async fn check_available(site: &Site, evaluated: &EvaluatedPlan) -> Result<(), Error> {
     let sequence = &evaluated.sequence;
     let bundled = site.store.artifacts.bundle.as_ref();
     let mut wanted: BTreeMap<&str, BTreeMap<&str, &Item>> = BTreeMap::new();
@@ -36,12 +36,12 @@ pub async fn check_available(site: &Site, evaluated: &EvaluatedPlan) -> Result<(
     let asks = wanted.iter().map(|(node, packages)| {
         let names = Vec::from_iter(packages.keys().copied());
         let proxy = proxy.map(|it| (it.url.as_str(), direct.as_str()));
-        ((*node).to_owned(), Look::unavailable(&names, proxy))
+        ((*node).to_owned(), NodeRequest::unavailable(&names, proxy))
     });
     let answers = site.fleet.look(asks.collect()).await;
     let mut troubles = Vec::new();
     for ((node, packages), answer) in wanted.iter().zip(answers) {
-        let Ok(Seen::Fact(Fact::Query(output))) = answer else {
+        let Ok(NodeResponse::Fact(Fact::Query(output))) = answer else {
             continue;
         };
         let missing = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -63,7 +63,7 @@ pub async fn check_available(site: &Site, evaluated: &EvaluatedPlan) -> Result<(
             troubles.push(ErrorDetail::of_step(item, problem));
         }
     }
-    Fault::many(Kind::Step, troubles).into_result()
+    Error::many(Kind::Step, troubles).into_result()
 }
 
 /// `system`: `ID` and `VERSION_ID` of os-release.

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use crate::cluster::plugins::PluginInstance;
 use crate::cluster::secrets::store::SecretStore;
 use crate::local::journal::{Entry, Journal, action_digest};
-use crate::model::error::Fault;
+use crate::model::error::Error;
 use crate::model::event::{Event, Events, StepEnd};
 use crate::model::time::now;
 
@@ -79,7 +79,7 @@ impl Recorder<'_> {
         index: usize,
         mut end: StepEnd,
         begun: Instant,
-    ) -> Result<Ended, Fault> {
+    ) -> Result<Ended, Error> {
         // The message can contain output of the node, and so a secret that a command received.
         if let StepEnd::Failed(Problem { message: text, .. })
         | StepEnd::Unknown(text)

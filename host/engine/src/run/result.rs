@@ -6,7 +6,7 @@ use arcus_plan::sequence::State;
 use arcus_plan::status::StepStatus;
 
 use crate::model::applied::{Applied, NodeEnd, OUTSIDE_LIMIT};
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 use crate::plan::evaluated::EvaluatedPlan;
 use crate::run::Run;
 use crate::run::executor::RoundEnd;
@@ -20,7 +20,7 @@ impl Run<'_> {
         rounds: usize,
         evaluated: &EvaluatedPlan,
         end: &RoundEnd,
-    ) -> Result<Applied, Fault> {
+    ) -> Result<Applied, Error> {
         let within_limit = |node: &str| self.site.scope.node_within_limit(node);
         let items = || {
             let items = evaluated.sequence.items().iter();
@@ -37,7 +37,7 @@ impl Run<'_> {
         }
         // The steps that depend on a conflict are not errors of their own.
         if !troubles.is_empty() {
-            return Err(Fault::many(Kind::Input, troubles));
+            return Err(Error::many(Kind::Input, troubles));
         }
         let mut kind = Kind::Step;
         for (node, problem) in &evaluated.unanswered {
@@ -80,7 +80,7 @@ impl Run<'_> {
                 ..ErrorDetail::default()
             });
         }
-        Err(Fault::many(kind, troubles))
+        Err(Error::many(kind, troubles))
     }
 
     pub(super) async fn applied(

@@ -9,7 +9,7 @@ use arcus_plan::status::StepStatus;
 use crate::cluster::lock::taken_over;
 use crate::cluster::restore;
 use crate::model::applied::Applied;
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 use crate::model::event::Event;
 use crate::model::mode::PlanMode;
 use crate::model::preview::PlanPreview;
@@ -33,7 +33,7 @@ impl Run<'_> {
         approved: &PlanPreview,
         mut consent: Consent<'_>,
         cached: Option<CachedPlan>,
-    ) -> Result<Applied, Fault> {
+    ) -> Result<Applied, Error> {
         let (site, held, planner) = (self.site, &self.held, planner.running());
         let executor = self.executor();
         let mut total = 0;
@@ -108,40 +108,40 @@ impl Run<'_> {
                 backup = None;
             }
             if number == MAX_ROUNDS {
-                return Err(Fault::new(Kind::Step, "plan.does-not-converge", format!("steps are still out of sync after {MAX_ROUNDS} rounds"))
+                return Err(Error::new(Kind::Step, "plan.does-not-converge", format!("steps are still out of sync after {MAX_ROUNDS} rounds"))
                     .help("another program may change them back, or a plugin's desired state is impossible; `arcus plan` shows the steps"));
             }
         }
     }
 
-    fn check_round_end(&self, end: &RoundEnd) -> Result<(), Fault> {
+    fn check_round_end(&self, end: &RoundEnd) -> Result<(), Error> {
         if end.fenced || self.held.fenced().is_cancelled() {
             return Err(taken_over());
         }
         if !end.failed.is_empty() {
             let mut troubles = end.failed.clone();
             troubles.extend(end.unknown.clone());
-            return Err(Fault::many(Kind::Step, troubles));
+            return Err(Error::many(Kind::Step, troubles));
         }
         if self.site.stop.is_cancelled() {
-            let mut fault = Fault::new(
+            let mut error = Error::new(
                 Kind::Interrupted,
                 "run.interrupted",
                 "interrupted; steps that were running have ended, and no new steps were started",
             )
             .help("`arcus apply` continues from here");
             if !end.detached.is_empty() {
-                fault = Fault::new(
+                error = Error::new(
                     Kind::Interrupted,
                     "run.interrupted",
                     format!("interrupted; still running: {}", end.detached.join("; ")),
                 )
                 .help("`arcus apply` continues to follow it");
             }
-            return Err(fault);
+            return Err(error);
         }
         if !end.unknown.is_empty() {
-            return Err(Fault::many(Kind::Unreachable, end.unknown.clone()));
+            return Err(Error::many(Kind::Unreachable, end.unknown.clone()));
         }
         Ok(())
     }
@@ -174,7 +174,7 @@ fn check_approved_scope(
     approved: &PlanPreview,
     consent: &Consent<'_>,
     evaluated: &EvaluatedPlan,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let mut troubles = Vec::new();
     let risks = approved.risks();
     for (index, item) in evaluated
@@ -218,7 +218,7 @@ fn check_approved_scope(
             troubles.push(ErrorDetail::of_step(item, problem));
         }
     }
-    Fault::many(Kind::Pending, troubles).into_result()
+    Error::many(Kind::Pending, troubles).into_result()
 }
 
 /// A plugin may learn only from earlier steps that a step causes an outage. `--accept outage` covers that.
@@ -236,7 +236,7 @@ fn covers(
 }
 
 /// Fails if a step is still out of sync after it was applied twice.
-fn check_convergence(evaluated: &EvaluatedPlan, repeats: &Repeats) -> Result<(), Fault> {
+fn check_convergence(evaluated: &EvaluatedPlan, repeats: &Repeats) -> Result<(), Error> {
     let Some(item) = repeats.not_converging(&evaluated.sequence) else {
         return Ok(());
     };
@@ -249,7 +249,7 @@ fn check_convergence(evaluated: &EvaluatedPlan, repeats: &Repeats) -> Result<(),
         .step
         .problem("plan.does-not-converge", message)
         .help("another program may change it back, or the plugin's desired state is impossible");
-    Err(Fault::one(Kind::Step, ErrorDetail::of_step(item, problem)))
+    Err(Error::one(Kind::Step, ErrorDetail::of_step(item, problem)))
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use arcus_plan::manifest::Secret;
 use crate::cluster::secrets::lending;
 use crate::cluster::secrets::store::{Known, SecretStore};
 use crate::cluster::site::Site;
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 use crate::model::mode::PlanMode;
 use crate::plan::evaluated::EvaluatedPlan;
 
@@ -19,7 +19,7 @@ pub async fn distribute_secrets(
     fence: &Fence,
     evaluated: &EvaluatedPlan,
     mode: &PlanMode,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let in_order: Vec<String> = site.nodes().into_iter().map(|node| node.name).collect();
     for ((plugin, name), users) in &evaluated.secrets {
         if !site.scope.is_selected(plugin) {
@@ -64,7 +64,7 @@ pub async fn distribute_secrets(
 
             if site.fleet.fenced(node, &id, keep, fence).await.is_err() {
                 let message = format!("cannot store the secret `{name}` of {plugin} on {node}");
-                return Err(Fault::new(Kind::Step, "secret.not-kept", message).help(
+                return Err(Error::new(Kind::Step, "secret.not-kept", message).help(
                         "run `arcus apply` again: it reads the values that were stored back from the nodes",
                     ));
             }

@@ -10,7 +10,7 @@ use arcus_plan::status::StepStatus;
 use crate::cluster::site::Site;
 use crate::local::folder::open_state;
 use crate::local::journal::{Entry, Journal};
-use crate::model::error::Fault;
+use crate::model::error::Error;
 use crate::model::time::now;
 use crate::plan::evaluated::EvaluatedPlan;
 
@@ -23,7 +23,7 @@ pub async fn settle_open_steps(
     site: &Site,
     evaluated: &EvaluatedPlan,
     journal: &Journal,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let state = open_state(&site.folder)?;
     let mut decided = Vec::new();
     let mut settled: BTreeSet<(String, String)> = BTreeSet::new();

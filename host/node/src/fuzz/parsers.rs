@@ -6,8 +6,8 @@ use arcus_contract::facts::{FileProbe, Probe, ServiceProbe};
 use arcus_contract::types::Problem;
 
 use crate::frames::Parser;
-use crate::looks::{Part, Parts, render};
-use crate::{HostKey, KnownHosts, Layout, Look, Verdict, tasks, watch};
+use crate::probes::{Part, Parts, render};
+use crate::{HostKey, KnownHosts, Layout, NodeRequest, Verdict, tasks, watch};
 
 const NONCE: &str = "00112233445566778899aabbccddeeff";
 
@@ -72,9 +72,9 @@ fn outcomes() {
 }
 
 /// Questions of every kind, some of them twice.
-fn questions() -> Vec<Look> {
+fn questions() -> Vec<NodeRequest> {
     let path = |path: &str| path.to_owned();
-    let mut all: Vec<Look> = [
+    let mut all: Vec<NodeRequest> = [
         Probe::Os,
         Probe::Hardware,
         Probe::Mounts,
@@ -108,29 +108,29 @@ fn questions() -> Vec<Look> {
         Probe::FileChange((path("/etc/exports"), true)),
         Probe::AtBoot(path("net.ipv4.ip_forward")),
     ]
-    .map(Look::Probe)
+    .map(NodeRequest::Probe)
     .to_vec();
     all.extend([
-        Look::Command {
+        NodeRequest::Command {
             argv: vec![path("true")],
             stdin: String::new(),
             timeout_s: 1,
             limit: 100,
         },
-        Look::Content {
+        NodeRequest::Content {
             path: path("/etc/c"),
             limit: 1000,
         },
-        Look::Names {
+        NodeRequest::Names {
             directory: path("/srv"),
             prefix: path(".arcus-"),
         },
-        Look::Lock,
-        Look::Secret(path("x/y")),
-        Look::Record(path("run")),
-        Look::Watched(path("vip.address")),
-        Look::Timers,
-        Look::Drill,
+        NodeRequest::Lock,
+        NodeRequest::Secret(path("x/y")),
+        NodeRequest::Record(path("run")),
+        NodeRequest::Watched(path("vip.address")),
+        NodeRequest::Timers,
+        NodeRequest::Drill,
     ]);
     all
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use arcus_contract::facts::{Fact, FileProbe, Probe};
 use arcus_node::{
-    Answer, Batch, Change, Endpoint, Expect, Hidden, Layout, Link, Local, Look, Outcome, Quiet,
-    Report, Seen, Source, Task, Transport,
+    Answer, Batch, Change, Endpoint, Expect, Hidden, Layout, Link, Local, NodeRequest,
+    NodeResponse, Outcome, Quiet, Report, Source, Task, Transport,
 };
 
 /// Shells that the scripts must support.
@@ -59,7 +59,7 @@ impl Node {
         report.outcomes.into_iter().next().unwrap()
     }
 
-    pub async fn look(&self, look: Look) -> Answer {
+    pub async fn look(&self, look: NodeRequest) -> Answer {
         tokio::time::timeout(Duration::from_secs(60), self.link.look(vec![look]))
             .await
             .expect("no timeout")
@@ -114,13 +114,13 @@ pub fn code(outcome: &Outcome) -> String {
 
 pub fn fact(answer: &Answer) -> Fact {
     match answer {
-        Ok(Seen::Fact(fact)) => fact.clone(),
+        Ok(NodeResponse::Fact(fact)) => fact.clone(),
         other => panic!("{other:?}"),
     }
 }
 
-pub fn file(path: &str, content: u32) -> Look {
-    Look::Probe(Probe::File(FileProbe {
+pub fn file(path: &str, content: u32) -> NodeRequest {
+    NodeRequest::Probe(Probe::File(FileProbe {
         path: path.into(),
         content,
     }))

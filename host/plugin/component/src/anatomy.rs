@@ -10,7 +10,7 @@ use wasmparser::{
     types::Types,
 };
 
-use crate::Fault;
+use crate::ComponentError;
 
 /// An imported or exported function, or another item that gives access to something.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -47,9 +47,9 @@ impl Anatomy {
     ///
     /// # Errors
     /// If the component is invalid.
-    pub fn read(bytes: &[u8]) -> Result<Self, Fault> {
+    pub fn read(bytes: &[u8]) -> Result<Self, ComponentError> {
         let damaged = |error: wasmparser::BinaryReaderError| {
-            Fault::damaged(format!(
+            ComponentError::damaged(format!(
                 "it is not a valid component: {} (at byte {:#x})",
                 error.message(),
                 error.offset()
@@ -86,7 +86,7 @@ impl Anatomy {
             }
         }
         let Some(types) = types.filter(|_| depth == 0) else {
-            return Err(Fault::damaged("it is truncated"));
+            return Err(ComponentError::damaged("it is truncated"));
         };
         let items = |names: &[String], find: &dyn Fn(&str) -> Option<ComponentItem>| {
             let mut items = Vec::new();

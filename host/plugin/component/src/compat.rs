@@ -4,7 +4,7 @@ use arcus_plan::compat::manifest_of_release_1;
 use arcus_plan::manifest::{Manifest, ManifestError};
 
 use crate::contract::{CONTRACT_VERSION, InterfaceName};
-use crate::{Fault, Inspection};
+use crate::{ComponentError, Inspection};
 
 /// The files of a contract, as (name, text).
 type Files = &'static [(&'static str, &'static str)];
@@ -94,7 +94,7 @@ impl Contract {
     pub(crate) fn check_interfaces<'a>(
         self,
         names: impl IntoIterator<Item = &'a String>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), ComponentError> {
         let mut names = names
             .into_iter()
             .filter_map(|name| InterfaceName::parse(name));
@@ -114,8 +114,8 @@ impl Inspection {
 }
 
 /// The fault of a plugin of release 1 that needs live steps.
-pub(crate) fn live_steps() -> Fault {
-    Fault::new(
+pub(crate) fn live_steps() -> ComponentError {
+    ComponentError::new(
         "plugin.live-steps",
         ManifestError::LiveSteps.to_string(),
         "its author must replace each `call` step with `command` or `job` steps that have a goal; see docs/writing-plugins/versions-of-the-contract.md",

@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 
 use arcus_plan::manifest::{Manifest, ManifestError};
 
-use crate::{Fault, compat};
+use crate::{ComponentError, compat};
 
 /// The compilation target of plugins.
 pub const TARGET: &str = "wasm32-unknown-unknown";
@@ -61,10 +61,10 @@ pub const PROFILE: [&str; 14] = [
 ///
 /// # Errors
 /// If the folder has no crate or no valid manifest.
-pub fn source(folder: &Path) -> Result<Source, Fault> {
+pub fn source(folder: &Path) -> Result<Source, ComponentError> {
     let path = folder.join("Cargo.toml");
     let wrong = |path: &Path, message: String| {
-        Fault::new(
+        ComponentError::new(
             "plugin.no-crate",
             format!("{}: {message}", path.display()),
             "to create a plugin crate, run `arcus plugin new`",
@@ -99,10 +99,10 @@ pub fn source(folder: &Path) -> Result<Source, Fault> {
 ///
 /// # Errors
 /// If it is missing or invalid.
-pub fn manifest(folder: &Path) -> Result<Manifest, Fault> {
+pub fn manifest(folder: &Path) -> Result<Manifest, ComponentError> {
     let path = folder.join("manifest.toml");
     let text = fs::read_to_string(&path).map_err(|error| {
-        Fault::new(
+        ComponentError::new(
             "plugin.no-crate",
             format!("{}: cannot be read: {error}", path.display()),
             "to create a plugin crate, run `arcus plugin new`",
@@ -112,7 +112,7 @@ pub fn manifest(folder: &Path) -> Result<Manifest, Fault> {
         if matches!(error, ManifestError::LiveSteps) {
             return compat::live_steps();
         }
-        Fault::new(
+        ComponentError::new(
             "plugin.manifest-wrong",
             format!("{}: {error}", path.display()),
             "fix the manifest; docs/writing-plugins/manifest.md describes each field",
@@ -124,7 +124,7 @@ pub fn manifest(folder: &Path) -> Result<Manifest, Fault> {
 ///
 /// # Errors
 /// If there is no toolchain.
-pub fn has_target(target: &str) -> Result<bool, Fault> {
+pub fn has_target(target: &str) -> Result<bool, ComponentError> {
     let libraries = output(tool("rustc").args(["--print", "target-libdir", "--target", target]))?;
     Ok(Path::new(libraries.trim()).is_dir())
 }
@@ -137,7 +137,7 @@ pub fn has_target(target: &str) -> Result<bool, Fault> {
 pub fn compile(
     recipe: &Recipe<'_>,
     sources: &[Source],
-) -> Result<BTreeMap<PathBuf, PathBuf>, Fault> {
+) -> Result<BTreeMap<PathBuf, PathBuf>, ComponentError> {
     let mut cargo = tool("cargo");
     cargo
         .current_dir(recipe.root)
@@ -165,7 +165,7 @@ pub fn compile(
     if !output.status.success() {
         let mut manifests = sources.iter().map(|source| &source.manifest);
         let help = manifests.find_map(compat::build_help);
-        return Err(Fault::new(
+        return Err(ComponentError::new(
             "plugin.build",
             format!("it does not compile (cargo ended with {})", output.status),
             help.unwrap_or_else(|| "fix the errors that the compiler printed above".into()),
@@ -176,7 +176,7 @@ pub fn compile(
         serde_json::Deserializer::from_slice(&output.stdout).into_iter::<serde_json::Value>()
     {
         let message = message.map_err(|error| {
-            Fault::new(
+            ComponentError::new(
                 "plugin.build",
                 format!("cannot read the output of cargo: {error}"),
                 "run `cargo build` by hand and check its output",
@@ -204,9 +204,12 @@ pub fn compile(
 ///
 /// # Errors
 /// If there is none.
-pub fn module(modules: &BTreeMap<PathBuf, PathBuf>, source: &Source) -> Result<Vec<u8>, Fault> {
+pub fn module(
+    modules: &BTreeMap<PathBuf, PathBuf>,
+    source: &Source,
+) -> Result<Vec<u8>, ComponentError> {
     let path = modules.get(&source.folder).ok_or_else(|| {
-        Fault::new(
+        ComponentError::new(
             "plugin.no-module",
             format!(
                 "{} was compiled, but not to WebAssembly",
@@ -216,7 +219,7 @@ pub fn module(modules: &BTreeMap<PathBuf, PathBuf>, source: &Source) -> Result<V
         )
     })?;
     fs::read(path).map_err(|error| {
-        Fault::new(
+        ComponentError::new(
             "plugin.no-module",
             format!("{}: {error}", path.display()),
             "build it again",
@@ -228,7 +231,10 @@ pub fn module(modules: &BTreeMap<PathBuf, PathBuf>, source: &Source) -> Result<V
 ///
 /// # Errors
 /// If `cargo metadata` fails.
-pub fn local_crates(folder: &Path, offline: bool) -> Result<Vec<(PathBuf, String)>, Fault> {
+pub fn local_crates(
+    folder: &Path,
+    offline: bool,
+) -> Result<Vec<(PathBuf, String)>, ComponentError> {
     let mut cargo = tool("cargo");
     cargo
         .current_dir(folder)
@@ -242,7 +248,7 @@ pub fn local_crates(folder: &Path, offline: bool) -> Result<Vec<(PathBuf, String
         .args(offline.then_some("--offline"));
     let metadata = output(&mut cargo)?;
     let metadata: serde_json::Value = serde_json::from_str(&metadata).map_err(|error| {
-        Fault::new(
+        ComponentError::new(
             "plugin.build",
             format!("cannot read the output of cargo metadata: {error}"),
             "run `cargo metadata` by hand and check its output",
@@ -270,7 +276,7 @@ pub fn local_crates(folder: &Path, offline: bool) -> Result<Vec<(PathBuf, String
 }
 
 /// Removes local paths from panic messages. Otherwise the bytes and the digest would differ between machines.
-fn flags(called: &[(PathBuf, String)]) -> Result<OsString, Fault> {
+fn flags(called: &[(PathBuf, String)]) -> Result<OsString, ComponentError> {
     let version = output(tool("rustc").arg("-vV"))?;
     let commit = version
         .lines()
@@ -299,7 +305,7 @@ fn tool(name: &str) -> Command {
     Command::new(std::env::var_os(name.to_uppercase()).unwrap_or_else(|| name.into()))
 }
 
-fn output(command: &mut Command) -> Result<String, Fault> {
+fn output(command: &mut Command) -> Result<String, ComponentError> {
     let program = command.get_program().to_string_lossy().into_owned();
     let output = command
         .stdin(Stdio::null())
@@ -307,14 +313,14 @@ fn output(command: &mut Command) -> Result<String, Fault> {
         .output()
         .map_err(|error| no_toolchain(&program, &error))?;
     if !output.status.success() {
-        return Err(Fault::new(
+        return Err(ComponentError::new(
             "plugin.toolchain",
             format!("{program} ended with {}", output.status),
             "fix the error that it printed above",
         ));
     }
     String::from_utf8(output.stdout).map_err(|_| {
-        Fault::new(
+        ComponentError::new(
             "plugin.toolchain",
             format!("the output of {program} is not UTF-8"),
             "run it by hand and check its output",
@@ -322,8 +328,8 @@ fn output(command: &mut Command) -> Result<String, Fault> {
     })
 }
 
-fn no_toolchain(program: &str, error: &std::io::Error) -> Fault {
-    Fault::new(
+fn no_toolchain(program: &str, error: &std::io::Error) -> ComponentError {
+    ComponentError::new(
         "plugin.toolchain",
         format!("cannot run {program}: {error}"),
         "install Rust (https://rustup.rs), which compiles plugins",

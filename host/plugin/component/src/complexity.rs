@@ -5,7 +5,7 @@
 
 use wasmparser::{BinaryReaderError, FunctionBody, Operator, Parser, Payload};
 
-use crate::Fault;
+use crate::ComponentError;
 
 /// Maximum of variables × loops × depth, summed over all functions. Plugins built with the SDK have less than 100,000.
 const BUDGET: u64 = 5_000_000;
@@ -14,7 +14,7 @@ const BUDGET: u64 = 5_000_000;
 ///
 /// # Errors
 /// If compiling would take too long, or a function cannot be read.
-pub fn check_complexity(bytes: &[u8]) -> Result<(), Fault> {
+pub fn check_complexity(bytes: &[u8]) -> Result<(), ComponentError> {
     let mut total = 0_u64;
     for payload in Parser::new(0).parse_all(bytes) {
         if let Payload::CodeSectionEntry(body) = payload.map_err(damaged)? {
@@ -22,7 +22,7 @@ pub fn check_complexity(bytes: &[u8]) -> Result<(), Fault> {
         }
     }
     if total > BUDGET {
-        return Err(Fault::new(
+        return Err(ComponentError::new(
             "plugin.too-complex",
             format!(
                 "it would take too long to compile: too many nested loops with too many variables (complexity {total}; the limit is {BUDGET})"
@@ -33,13 +33,13 @@ pub fn check_complexity(bytes: &[u8]) -> Result<(), Fault> {
     Ok(())
 }
 
-fn damaged(error: BinaryReaderError) -> Fault {
+fn damaged(error: BinaryReaderError) -> ComponentError {
     let message = format!(
         "one of its functions is damaged: {} (at byte {:#x})",
         error.message(),
         error.offset()
     );
-    Fault::new(
+    ComponentError::new(
         "plugin.damaged",
         message,
         "download the file again and compare its SHA-256 with the published one",

@@ -8,7 +8,7 @@ use wasmparser::{Parser, Payload};
 use wit_component::{ComponentEncoder, StringEncoding};
 use wit_parser::{Resolve, SourceMap};
 
-use crate::{Contract, Fault, Inspection, contract::PACKAGE, inspect};
+use crate::{ComponentError, Contract, Inspection, contract::PACKAGE, inspect};
 
 /// Converts a core module into a component with this manifest, and checks the result like a plugin that is loaded.
 ///
@@ -19,12 +19,15 @@ use crate::{Contract, Fault, Inspection, contract::PACKAGE, inspect};
 ///
 /// # Errors
 /// If the module cannot be converted, or the result is not a valid plugin.
-pub fn componentize(module: &[u8], manifest: &Manifest) -> Result<(Vec<u8>, Inspection), Fault> {
+pub fn componentize(
+    module: &[u8],
+    manifest: &Manifest,
+) -> Result<(Vec<u8>, Inspection), ComponentError> {
     let mut bytes = if module.get(4..8) == Some(&[0x0d, 0, 1, 0]) {
         module.to_vec()
     } else {
         with_types(module).and_then(|module| encode(&module)).map_err(|error| {
-            Fault::new(
+            ComponentError::new(
                 "plugin.encode",
                 format!("cannot convert the core module into a component: {error}"),
                 "in Rust, build it for `wasm32-unknown-unknown` as a `cdylib` that exports a plugin with the SDK's macro; for other languages see docs/writing-plugins/other-languages.md",

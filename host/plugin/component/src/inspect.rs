@@ -6,7 +6,7 @@ use arcus_plan::file_match::digest;
 use arcus_plan::manifest::{Manifest, ManifestError, SECTION};
 
 use crate::{
-    Anatomy, Fault,
+    Anatomy, ComponentError,
     anatomy::Item,
     compat::{self, Contract},
     contract::{
@@ -44,7 +44,7 @@ pub struct Inspection {
 ///
 /// # Errors
 /// The first error, in the order in which an author would fix them.
-pub fn inspect(bytes: &[u8]) -> Result<Inspection, Fault> {
+pub fn inspect(bytes: &[u8]) -> Result<Inspection, ComponentError> {
     check_header(bytes)?;
     Anatomy::read(bytes)?.inspect(digest(bytes), bytes.len())
 }
@@ -55,17 +55,21 @@ const REBUILD: &str = "build the plugin with `arcus plugin build` and use the fi
 ///
 /// # Errors
 /// What the file is instead.
-pub fn check_header(bytes: &[u8]) -> Result<(), Fault> {
+pub fn check_header(bytes: &[u8]) -> Result<(), ComponentError> {
     if bytes.len() > MAX_SIZE {
         let message = format!("it has {} bytes, but the limit is {MAX_SIZE}", bytes.len());
-        return Err(Fault::new(
+        return Err(ComponentError::new(
             "plugin.too-large",
             message,
             "strip debug information and optimise for size (`strip = \"debuginfo\"`, `opt-level = \"z\"`)",
         ));
     }
     if bytes.is_empty() {
-        return Err(Fault::new("plugin.not-wasm", "it is empty", REBUILD));
+        return Err(ComponentError::new(
+            "plugin.not-wasm",
+            "it is empty",
+            REBUILD,
+        ));
     }
     if !bytes.starts_with(b"\0asm") {
         let what = if std::str::from_utf8(&bytes[..bytes.len().min(64)]).is_ok() {
@@ -73,24 +77,24 @@ pub fn check_header(bytes: &[u8]) -> Result<(), Fault> {
         } else {
             "binary data"
         };
-        return Err(Fault::new(
+        return Err(ComponentError::new(
             "plugin.not-wasm",
             format!("it is {what}, not WebAssembly"),
             REBUILD,
         ));
     }
     match bytes.get(4..8) {
-        Some([1, 0, 0, 0]) => Err(Fault::new(
+        Some([1, 0, 0, 0]) => Err(ComponentError::new(
             "plugin.core-module",
             "it is a core module, not a component",
             REBUILD,
         )),
         Some([0x0d, 0, 1, 0]) => Ok(()),
-        Some(other) => Err(Fault::damaged(format!(
+        Some(other) => Err(ComponentError::damaged(format!(
             "its format version {} is unknown",
             hex::encode(other)
         ))),
-        None => Err(Fault::damaged("it is truncated within its header")),
+        None => Err(ComponentError::damaged("it is truncated within its header")),
     }
 }
 
@@ -99,7 +103,7 @@ impl Anatomy {
     ///
     /// # Errors
     /// Same as [`inspect`].
-    pub fn inspect(&self, digest: String, size: usize) -> Result<Inspection, Fault> {
+    pub fn inspect(&self, digest: String, size: usize) -> Result<Inspection, ComponentError> {
         let exports: Vec<String> = self.exports.iter().map(Item::to_string).collect();
         let contract = Contract::of(self.interfaces.iter().chain(&exports));
         self.check_versions(contract)?;
@@ -134,13 +138,13 @@ impl Anatomy {
     }
 
     /// Checks the contract version first: without a supported version, later errors would be misleading.
-    fn check_versions(&self, contract: Contract) -> Result<(), Fault> {
+    fn check_versions(&self, contract: Contract) -> Result<(), ComponentError> {
         for name in &self.interfaces {
             if let Some(name) = InterfaceName::parse(name)
                 && !name.has_version(contract.version())
             {
                 if name.has_version(CONTRACT_VERSION) {
-                    return Err(Fault::new(
+                    return Err(ComponentError::new(
                         "plugin.contract-version",
                         format!(
                             "it mixes the versions {} and {} of the contract",
@@ -155,7 +159,7 @@ impl Anatomy {
                 } else {
                     name.version
                 };
-                return Err(Fault::new(
+                return Err(ComponentError::new(
                     "plugin.contract-version",
                     format!(
                         "it was built for {version} of the contract (interface `{}`), but this version of Arcus supports {CONTRACT_VERSION} and all earlier versions",
@@ -168,7 +172,7 @@ impl Anatomy {
         Ok(())
     }
 
-    fn check_imports(&self) -> Result<(), Fault> {
+    fn check_imports(&self) -> Result<(), ComponentError> {
         let allowed = |item: &&Item| {
             is_of_libraries(&item.interface)
                 || InterfaceName::parse(&item.interface).is_some_and(|name| {
@@ -185,7 +189,7 @@ impl Anatomy {
         if !wasi.is_empty() {
             let interfaces: BTreeSet<&str> =
                 wasi.iter().map(|item| item.interface.as_str()).collect();
-            return Err(Fault::new(
+            return Err(ComponentError::new(
                 "plugin.imports-wasi",
                 format!(
                     "it imports {} of the operating system, which plugins cannot use: {}",
@@ -196,7 +200,7 @@ impl Anatomy {
             ));
         }
         if !others.is_empty() {
-            return Err(Fault::new(
+            return Err(ComponentError::new(
                 "plugin.imports",
                 format!(
                     "it imports functions that plugins cannot use: {}",
@@ -208,10 +212,10 @@ impl Anatomy {
         Ok(())
     }
 
-    fn manifest(&self, contract: Contract) -> Result<Manifest, Fault> {
+    fn manifest(&self, contract: Contract) -> Result<Manifest, ComponentError> {
         let section = match self.sections.as_slice() {
             [] => {
-                return Err(Fault::new(
+                return Err(ComponentError::new(
                     "plugin.manifest-missing",
                     format!("it has no manifest (custom section `{SECTION}`)"),
                     REBUILD,
@@ -219,7 +223,7 @@ impl Anatomy {
             }
             [section] => section,
             more => {
-                return Err(Fault::new(
+                return Err(ComponentError::new(
                     "plugin.manifest-wrong",
                     format!("it has {} manifests", more.len()),
                     REBUILD,
@@ -227,7 +231,7 @@ impl Anatomy {
             }
         };
         let wrong = |message: String| {
-            Fault::new(
+            ComponentError::new(
                 "plugin.manifest-wrong",
                 message,
                 "fix `manifest.toml`, then build the plugin again",
@@ -245,7 +249,7 @@ impl Anatomy {
         })
     }
 
-    fn check_exports(&self, manifest: &Manifest) -> Result<(), Fault> {
+    fn check_exports(&self, manifest: &Manifest) -> Result<(), ComponentError> {
         let has = |(interface, function): &(&str, &str)| {
             self.exports.iter().any(|item| {
                 item.function.as_deref() == Some(*function)
@@ -260,7 +264,7 @@ impl Anatomy {
             .collect();
         let concern = manifest.concern;
         if concerns.iter().any(|found| *found != concern) {
-            return Err(Fault::new(
+            return Err(ComponentError::new(
                 "plugin.concern",
                 format!(
                     "its manifest has the concern `{}`, but it exports the functions of {}",
@@ -276,7 +280,7 @@ impl Anatomy {
             .map(|(i, f)| format!("{i}.{f}"))
             .collect();
         if !missing.is_empty() {
-            return Err(Fault::new(
+            return Err(ComponentError::new(
                 "plugin.export-missing",
                 format!(
                     "it does not export all functions of the concern `{}`; missing: {}",

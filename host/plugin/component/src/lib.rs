@@ -8,7 +8,7 @@ pub mod compile;
 mod complexity;
 mod contract;
 mod encode;
-mod fault;
+mod error;
 mod inspect;
 
 pub use anatomy::Anatomy;
@@ -17,5 +17,5 @@ pub use compat::Contract;
 pub use complexity::check_complexity;
 pub use contract::{CONTRACT_VERSION, EXPECTED_IMPORTS, required_functions};
 pub use encode::componentize;
-pub use fault::Fault;
+pub use error::ComponentError;
 pub use inspect::{Inspection, MAX_SIZE, check_header, inspect};

@@ -5,7 +5,7 @@ use std::path::Path;
 use arcus_adopt::{self as adopt, Machine, RunningCluster, Wishes};
 use arcus_cluster::{Cluster, File, Member, Ssh};
 use arcus_contract::types::Node;
-use arcus_engine::{Fault, Kind, endpoint};
+use arcus_engine::{Error, Kind, endpoint};
 use uuid::Uuid;
 
 use crate::cli::args::{Adopt, Trust};
@@ -21,7 +21,7 @@ use crate::safe;
 const MAX_BYTES: u64 = 1 << 20;
 
 /// Asks a control plane about its cluster, and the operator about the rest. Changes nothing on the nodes.
-pub async fn run(context: &Context, args: &Adopt) -> Result<(), Fault> {
+pub async fn run(context: &Context, args: &Adopt) -> Result<(), Error> {
     let (machines, unusable) = machines(&args.source)?;
     let path = args.out.as_ref().unwrap_or(&context.global.file);
     let folder = Folder::open(path)?;
@@ -38,10 +38,10 @@ pub async fn run(context: &Context, args: &Adopt) -> Result<(), Fault> {
     // A mistake here would come from an answer of the node that nobody expected.
     File::parse(&folder.name, &text)
         .and_then(|file| file.cluster())
-        .map_err(Fault::file)?;
+        .map_err(Error::file)?;
     write::replace(path, 0o644, text.as_bytes()).map_err(|error| {
         let message = format!("cannot write {shown}: {error}");
-        Fault::new(Kind::Input, "adopt.unwritable", message)
+        Error::new(Kind::Input, "adopt.unwritable", message)
             .help("choose a file in a writable folder: --out FILE")
     })?;
     let missing = running.missing();
@@ -63,13 +63,13 @@ pub async fn run(context: &Context, args: &Adopt) -> Result<(), Fault> {
 }
 
 /// The machines that the source names: a file, or the address of one. Also the logins that are left out.
-fn machines(source: &str) -> Result<(Vec<Machine>, Vec<String>), Fault> {
+fn machines(source: &str) -> Result<(Vec<Machine>, Vec<String>), Error> {
     let path = Path::new(source);
     if !path.exists() {
         return Ok((vec![adopt::machine(source)?], vec![]));
     }
     let unreadable = |reason: String| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "adopt.unreadable",
             format!("cannot read {source}: {reason}"),
@@ -89,13 +89,13 @@ fn machines(source: &str) -> Result<(Vec<Machine>, Vec<String>), Fault> {
 }
 
 /// Asks before a file is replaced.
-fn may_write(context: &Context, folder: &Folder, shown: &str) -> Result<(), Fault> {
+fn may_write(context: &Context, folder: &Folder, shown: &str) -> Result<(), Error> {
     if !folder.dir.exists(&folder.name) {
         return Ok(());
     }
     if !context.console.terminal().person {
         let message = format!("{shown} already exists");
-        return Err(Fault::new(Kind::Input, "adopt.exists", message)
+        return Err(Error::new(Kind::Input, "adopt.exists", message)
             .help("to write another file: --out FILE"));
     }
     let question = safe!(
@@ -111,15 +111,15 @@ async fn ask<'a>(
     args: &Adopt,
     folder: &Folder,
     machines: &'a [Machine],
-) -> Result<(&'a Machine, RunningCluster), Fault> {
-    let mut unreachable = Fault::many(Kind::Unreachable, vec![]);
+) -> Result<(&'a Machine, RunningCluster), Error> {
+    let mut unreachable = Error::many(Kind::Unreachable, vec![]);
     for machine in machines.iter().filter(|machine| machine.is_control_plane) {
         match ask_one(context, args, folder, machine).await {
             Ok(running) => return Ok((machine, running)),
-            Err(fault) if fault.kind == Kind::Unreachable => {
-                unreachable.troubles.extend(fault.troubles);
+            Err(error) if error.kind == Kind::Unreachable => {
+                unreachable.troubles.extend(error.troubles);
             }
-            Err(fault) => return Err(fault),
+            Err(error) => return Err(error),
         }
     }
     Err(unreachable)
@@ -130,7 +130,7 @@ async fn ask_one(
     args: &Adopt,
     folder: &Folder,
     machine: &Machine,
-) -> Result<RunningCluster, Fault> {
+) -> Result<RunningCluster, Error> {
     let member = Member {
         node: Node {
             name: machine.name.clone(),
@@ -158,7 +158,7 @@ async fn ask_one(
     };
     accept_keys(context, folder, &cluster, &trust)
         .await
-        .map_err(|fault| explain(fault, machine))?;
+        .map_err(|error| explain(error, machine))?;
     let settings = ssh::settings(context, &cluster).await?;
     let console = context.console.clone();
     let notes = std::sync::Arc::new(move |text: String| {
@@ -181,8 +181,8 @@ fn roles() -> adopt::Roles {
 }
 
 /// `arcus trust` has more options for host keys than this command.
-fn explain(mut fault: Fault, machine: &Machine) -> Fault {
-    for trouble in &mut fault.troubles {
+fn explain(mut error: Error, machine: &Machine) -> Error {
+    for trouble in &mut error.troubles {
         if trouble.code == "trust.unconfirmed" {
             trouble.help = Some(format!(
                 "log in once with `ssh {}`, and compare the key; or add --accept host-keys, if you trust the network",
@@ -190,7 +190,7 @@ fn explain(mut fault: Fault, machine: &Machine) -> Fault {
             ));
         }
     }
-    fault
+    error
 }
 
 /// Asks for what no node knows. Without a terminal, the file has comments to fill in.

@@ -1,6 +1,6 @@
 //! `arcus apply`: checks the machines, shows the plan, asks, applies it and verifies.
 
-use arcus_engine::{Applied, ApplyOptions, Fault, Kind, NodeEnd, PlanPreview};
+use arcus_engine::{Applied, ApplyOptions, Error, Kind, NodeEnd, PlanPreview};
 
 use crate::cli::args::{Apply, ApplyFlags};
 use crate::cli::progress::{RunSummary, time};
@@ -9,7 +9,7 @@ use crate::cli::untrusted::Untrusted;
 use crate::cli::{Context, commands, output, prompts, saved};
 use crate::safe;
 
-pub async fn run(context: &Context, args: &Apply) -> Result<(), Fault> {
+pub async fn run(context: &Context, args: &Apply) -> Result<(), Error> {
     prompts::check_risks(&args.flags.accept)?;
     let session = ClusterSession::open(context).await?;
     let result = apply(context, args, &session).await;
@@ -29,7 +29,7 @@ pub async fn end(context: &Context, session: &ClusterSession) {
     list_running_jobs(context, &summary);
 }
 
-pub async fn apply(context: &Context, args: &Apply, session: &ClusterSession) -> Result<(), Fault> {
+pub async fn apply(context: &Context, args: &Apply, session: &ClusterSession) -> Result<(), Error> {
     let console = &context.console;
     let before = args
         .saved
@@ -44,7 +44,7 @@ pub async fn apply(context: &Context, args: &Apply, session: &ClusterSession) ->
             Untrusted::word(before.saved_at())
         )));
         console.say(before.differences(&preview, console.terminal().err));
-        return Err(Fault::new(
+        return Err(Error::new(
             Kind::Pending,
             "apply.other-plan",
             "the plan has changed since it was saved; nothing was applied",
@@ -57,8 +57,8 @@ pub async fn apply(context: &Context, args: &Apply, session: &ClusterSession) ->
         output::plan::plan(&preview, false, context.err())
     });
     // A plan that cannot be applied needs no confirmation.
-    if let Some(fault) = preview.refusal() {
-        return Err(fault);
+    if let Some(error) = preview.refusal() {
+        return Err(error);
     }
     if args.flags.dry_run {
         return preview.conflicts().map_or(Ok(()), Err);
@@ -73,8 +73,8 @@ pub async fn apply(context: &Context, args: &Apply, session: &ClusterSession) ->
             console.data(safe!("restored: {}", Untrusted::line(drill)));
         }
         if restored_first.is_empty() {
-            if let Some(fault) = preview.standstill() {
-                return Err(fault);
+            if let Some(error) = preview.standstill() {
+                return Err(error);
             }
             console.data(if preview.steps.is_empty() {
                 safe!("no changes")
@@ -104,7 +104,7 @@ async fn plan(
     context: &Context,
     args: &Apply,
     session: &ClusterSession,
-) -> Result<PlanPreview, Fault> {
+) -> Result<PlanPreview, Error> {
     let preview = session.read_only(session.engine.plan_to_apply()).await?;
     session.pause();
     if args.flags.dry_run || preview.refusal().is_some() {
@@ -121,12 +121,12 @@ async fn plan(
             "{} must leave the cluster first, and a saved plan removes no node",
             preview.leaving.join(", ")
         );
-        return Err(Fault::new(Kind::Pending, "apply.leaving", message)
+        return Err(Error::new(Kind::Pending, "apply.leaving", message)
             .help("run `arcus node remove NODE` for each, then save the plan again"));
     }
     // No node leaves for a cluster file that does not work.
-    if let Some(fault) = preview.conflicts() {
-        return Err(fault);
+    if let Some(error) = preview.conflicts() {
+        return Err(error);
     }
     for node in &preview.leaving {
         context.console.say(safe!(
@@ -149,7 +149,7 @@ pub async fn apply_plan(
     session: &ClusterSession,
     preview: &PlanPreview,
     approved: bool,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let console = &context.console;
     let mut accept = prompts::confirm_plan(console, preview, approved, &flags.accept)?;
     // A later round can find this risk.

@@ -11,13 +11,13 @@ use arcus_bundle::apt::Apt;
 use arcus_bundle::dnf::Dnf;
 use arcus_bundle::manager::{self, Downloaded, Manager};
 use arcus_bundle::{ARTIFACT, Bundle, Index, Needs, Writer};
-use arcus_engine::{Engine, Fault, Kind, Published};
+use arcus_engine::{Engine, Error, Kind, Published};
 use arcus_registry::{Image, Place, Store};
 
 use crate::cli::args::CreateBundle;
 use crate::cli::console::count;
 use crate::cli::folder::Folder;
-use crate::cli::registries::{Publishers, Registries, to_fault};
+use crate::cli::registries::{Publishers, Registries, to_error};
 use crate::cli::session::open_offline;
 use crate::cli::untrusted::Untrusted;
 use crate::cli::{Context, bindings};
@@ -28,7 +28,7 @@ const VERSION: &str = "version:";
 /// Largest file in which images are searched, in bytes.
 const MAX_OBJECTS: u64 = 16 << 20;
 
-pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault> {
+pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Error> {
     let console = &context.console;
     let engine = open_offline(context, Folder::open(&context.global.file)?).await?;
     let (needs, system) = (engine.downloads().await?, system()?);
@@ -45,13 +45,13 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
     for path in &args.images_of {
         let found = images_of(path).map_err(|error| {
             let message = format!("cannot read {}: {error}", path.display());
-            Fault::new(Kind::Input, "bundle.objects", message)
+            Error::new(Kind::Input, "bundle.objects", message)
                 .help("give a YAML file, such as the output of `helm template`")
         })?;
         images.extend(found);
     }
     for name in &images {
-        Image::parse(name).map_err(to_fault)?;
+        Image::parse(name).map_err(to_error)?;
     }
     let missing = needs
         .artifacts
@@ -59,11 +59,11 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
         .filter(|it| !artifacts.contains_key(*it));
     let published = missing
         .map(|name| Ok((name, download(context, &engine, name, earlier.as_deref())?)))
-        .collect::<Result<Vec<_>, Fault>>()?;
+        .collect::<Result<Vec<_>, Error>>()?;
 
     let unwritable = |error: io::Error| {
         let message = format!("cannot write {}: {error}", args.out.display());
-        Fault::new(Kind::Input, "bundle.unwritable", message)
+        Error::new(Kind::Input, "bundle.unwritable", message)
             .help("choose a folder with free space for twice its size")
     };
     let work = std::path::absolute(args.out.with_added_extension("parts")).map_err(unwritable)?;
@@ -81,7 +81,7 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
         .filter(|(name, _)| !inputs.contains(&name.as_str()))
         .flat_map(|(_, it)| images_of(it).unwrap_or_default())
     {
-        Image::parse(&name).map_err(to_fault)?;
+        Image::parse(&name).map_err(to_error)?;
         images.insert(name);
     }
     console.say(safe!(
@@ -89,7 +89,7 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
         Untrusted::line(&system)
     ));
     let failed = |error: io::Error| {
-        Fault::new(Kind::Step, "bundle.packages", error.to_string()).help("correct the version, or the repositories of this machine; the next run keeps what was downloaded")
+        Error::new(Kind::Step, "bundle.packages", error.to_string()).help("correct the version, or the repositories of this machine; the next run keeps what was downloaded")
     };
     let manager: Box<dyn Manager> = match has_apt() {
         true => Box::new(Apt::open(&work.join("apt")).map_err(failed)?),
@@ -103,7 +103,7 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
         &work.join("programs"),
     );
     images.extend(listed.map_err(|error| {
-        Fault::new(
+        Error::new(
             Kind::Step,
             "bundle.image-list",
             format!("cannot list the images: {error}"),
@@ -161,7 +161,7 @@ pub async fn create(context: &Context, args: &CreateBundle) -> Result<(), Fault>
 }
 
 /// This machine, as the contract names a system.
-fn system() -> Result<String, Fault> {
+fn system() -> Result<String, Error> {
     let text = fs::read_to_string("/etc/os-release").unwrap_or_default();
     let value = |key: &str| {
         text.lines()
@@ -172,12 +172,12 @@ fn system() -> Result<String, Fault> {
     let mut version = value("VERSION_ID=");
     if !has_apt() {
         if !Path::new("/usr/bin/yum").exists() {
-            let fault = Fault::new(
+            let error = Error::new(
                 Kind::Input,
                 "bundle.no-package-manager",
                 "this machine has neither apt nor dnf",
             );
-            return Err(fault.help(
+            return Err(error.help(
                 "run the command on a machine, or in a container, with the system of the nodes",
             ));
         }
@@ -197,13 +197,13 @@ fn download(
     engine: &Engine,
     name: &str,
     earlier: Option<&Bundle>,
-) -> Result<Published, Fault> {
+) -> Result<Published, Error> {
     let console = &context.console;
     console.say(safe!("getting the artifact {}", Untrusted::word(name)));
     let published = engine.published(name, &Publishers::of(&context.environment), earlier)?;
     published.ok_or_else(|| {
         let message = format!("the bundle needs the artifact {name}");
-        Fault::new(Kind::Input, "bundle.no-artifact", message)
+        Error::new(Kind::Input, "bundle.no-artifact", message)
             .help(format!("add `--artifact {name}=PATH`"))
     })
 }
@@ -258,9 +258,9 @@ fn download_images(
     context: &Context,
     needs: &Needs,
     images: &BTreeSet<String>,
-    access: impl Fn(&Place) -> Result<Registries, Fault>,
+    access: impl Fn(&Place) -> Result<Registries, Error>,
     folder: PathBuf,
-) -> Result<Store, Fault> {
+) -> Result<Store, Error> {
     let architecture = match std::env::consts::ARCH {
         "x86_64" => "amd64",
         "aarch64" => "arm64",
@@ -278,7 +278,7 @@ fn download_images(
             images.len(),
             Untrusted::line(name)
         ));
-        let image = Image::parse(name).map_err(to_fault)?;
+        let image = Image::parse(name).map_err(to_error)?;
         let mut from = |url: &str| {
             let (scheme, host) = url
                 .trim_end_matches('/')
@@ -287,11 +287,11 @@ fn download_images(
             // In a project of Harbor, `HOST/v2/PROJECT`, an image has the name `PROJECT/IMAGE`.
             let prefix = format!("{host}/").replacen("/v2/", "/", 1);
             let place =
-                Place::parse(&format!("oci://{prefix}{}", image.0.repository)).map_err(to_fault)?;
+                Place::parse(&format!("oci://{prefix}{}", image.0.repository)).map_err(to_error)?;
             let registries = access(&place)?.for_images((scheme == "http").then_some(&place.host));
             store
                 .add(&image, &registries.open(&place)?)
-                .map_err(to_fault)
+                .map_err(to_error)
         };
         // As containerd does: the mirrors first, then the registry itself.
         let mirrors = needs
@@ -302,7 +302,7 @@ fn download_images(
         let mut urls = mirrors.into_iter().flatten().chain([&image.0.host]);
         if !urls.any(|url| {
             from(url)
-                .map_err(|fault| failures.extend(fault.troubles))
+                .map_err(|error| failures.extend(error.troubles))
                 .is_ok()
         }) {
             for failure in &mut failures {
@@ -316,7 +316,7 @@ fn download_images(
                     Untrusted::line(name)
                 ));
             }
-            return Err(Fault::many(Kind::Step, failures));
+            return Err(Error::many(Kind::Step, failures));
         }
     }
     Ok(store)

@@ -2,14 +2,14 @@
 
 use std::io::Write as _;
 
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Error, Kind};
 use clap_complete::Shell;
 use clap_complete::env::Shells;
 
 /// Environment variable that the script sets to get values from `arcus`.
 pub const VARIABLE: &str = "COMPLETE";
 
-pub fn run(shell: Shell) -> Result<(), Fault> {
+pub fn run(shell: Shell) -> Result<(), Error> {
     let mut script = Vec::new();
     let name = shell.to_string();
     Shells::builtins()
@@ -20,7 +20,7 @@ pub fn run(shell: Shell) -> Result<(), Fault> {
         })
         .map_err(|error: std::io::Error| {
             let message = format!("no completions for {name}: {error}");
-            Fault::new(Kind::Input, "completion.unsupported", message)
+            Error::new(Kind::Input, "completion.unsupported", message)
         })?;
     // An error is not reported: the reader may have closed the pipe.
     let _ = std::io::stdout().write_all(&script);

@@ -1,6 +1,6 @@
 //! `arcus drill`: injects a fault, measures the outage, and restores.
 
-use arcus_engine::{DrillOptions, Fault, Kind, PowerHook};
+use arcus_engine::{DrillOptions, Error, Kind, PowerHook};
 
 use crate::cli::args::Drill;
 use crate::cli::session::ClusterSession;
@@ -13,10 +13,10 @@ const RESTORE: &str = "restore";
 /// Argument that selects all drills.
 const ALL: &str = "all";
 
-pub async fn run(context: &Context, args: &Drill) -> Result<(), Fault> {
+pub async fn run(context: &Context, args: &Drill) -> Result<(), Error> {
     prompts::check_accepted(&args.accept, |word| word == "outage", "--accept outage")?;
     if args.what.len() > 1 && args.what.iter().any(|word| word == RESTORE) {
-        return Err(Fault::new(
+        return Err(Error::new(
             Kind::Input,
             "cli.drill",
             "`restore` cannot be combined with drills",
@@ -44,7 +44,7 @@ async fn restore(
     context: &Context,
     power_hook: Option<&PowerHook>,
     session: &ClusterSession,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let console = &context.console;
     let restored = session.engine.restore_drills(power_hook).await;
     session.pause();
@@ -66,7 +66,7 @@ async fn drill(
     args: &Drill,
     power_hook: Option<PowerHook>,
     session: &ClusterSession,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let console = &context.console;
     if args.accept.is_empty() {
         session.pause();
@@ -112,10 +112,10 @@ async fn drill(
 }
 
 /// Splits the command of `--power-hook` into arguments. No shell runs it.
-fn split(command: &str) -> Result<Vec<String>, Fault> {
+fn split(command: &str) -> Result<Vec<String>, Error> {
     match shlex::split(command) {
         Some(argv) if !argv.is_empty() => Ok(argv),
-        _ => Err(Fault::new(
+        _ => Err(Error::new(
             Kind::Input,
             "cli.power-hook",
             "--power-hook names no program, or has an unclosed quote",

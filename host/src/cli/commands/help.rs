@@ -1,13 +1,13 @@
 //! `arcus help`: shows the help of a command, or the options of all commands.
 
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Error, Kind};
 
 use crate::cli::Context;
 use crate::cli::args::{command, common_options};
 use crate::cli::safe::Safe;
 
 /// Prints the help of a topic, e.g. `plugin add` or `options`.
-pub fn run(context: &Context, topic: &[String]) -> Result<(), Fault> {
+pub fn run(context: &Context, topic: &[String]) -> Result<(), Error> {
     let mut found = match topic {
         [only] if only == "options" => common_options(),
         _ => {
@@ -16,7 +16,7 @@ pub fn run(context: &Context, topic: &[String]) -> Result<(), Fault> {
             for word in topic {
                 found = found.find_subcommand(word).cloned().ok_or_else(|| {
                     let message = format!("there is no command `{}`", topic.join(" "));
-                    Fault::new(Kind::Input, "cli.usage", message).help("arcus help")
+                    Error::new(Kind::Input, "cli.usage", message).help("arcus help")
                 })?;
             }
             found

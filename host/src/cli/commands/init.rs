@@ -6,7 +6,7 @@ use std::io::Write as _;
 use std::path::Path;
 
 use arcus_cluster::Choices;
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Error, Kind};
 use cap_std::fs::OpenOptions;
 use uuid::Uuid;
 
@@ -18,7 +18,7 @@ use crate::cli::untrusted::Untrusted;
 use crate::safe;
 
 /// Writes the file. Never changes an existing one.
-pub fn run(context: &Context, args: &Init) -> Result<(), Fault> {
+pub fn run(context: &Context, args: &Init) -> Result<(), Error> {
     let folder = Folder::open(&context.global.file)?;
     let name = match &args.name {
         Some(name) => name.clone(),
@@ -29,7 +29,7 @@ pub fn run(context: &Context, args: &Init) -> Result<(), Fault> {
     // Parse the new file first, so that an invalid name is never written.
     let parsed = arcus_cluster::File::parse(&folder.name, &example).and_then(|file| file.cluster());
     if !parsed.is_ok_and(|cluster| cluster.name == name) {
-        return Err(Fault::new(
+        return Err(Error::new(
             Kind::Input,
             "init.name",
             format!("`{name}` is not a valid cluster name"),
@@ -38,7 +38,7 @@ pub fn run(context: &Context, args: &Init) -> Result<(), Fault> {
     }
     let file = context.global.file.display().to_string();
     let exists = || {
-        Fault::new(Kind::Input, "init.exists", format!("{file} already exists"))
+        Error::new(Kind::Input, "init.exists", format!("{file} already exists"))
             .help("to write another file: -f FILE")
     };
     // Before the questions.
@@ -58,7 +58,7 @@ pub fn run(context: &Context, args: &Init) -> Result<(), Fault> {
     if addresses.is_some() {
         let parsed =
             arcus_cluster::File::parse(&folder.name, &text).and_then(|file| file.cluster());
-        parsed.map_err(Fault::file)?;
+        parsed.map_err(Error::file)?;
     }
     let write = || {
         let mut options = OpenOptions::new();
@@ -70,7 +70,7 @@ pub fn run(context: &Context, args: &Init) -> Result<(), Fault> {
     };
     write().map_err(|error: std::io::Error| match error.kind() {
         std::io::ErrorKind::AlreadyExists => exists(),
-        _ => Fault::new(
+        _ => Error::new(
             Kind::Input,
             "init.unwritable",
             format!("cannot write {file}: {error}"),

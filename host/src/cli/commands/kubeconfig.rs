@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use arcus_engine::{Fault, Kind, NamedCredential};
+use arcus_engine::{Error, Kind, NamedCredential};
 use arcus_node::Hidden;
 
 use crate::cli::args::{Credential, Kubeconfig};
@@ -14,7 +14,7 @@ use crate::cli::untrusted::Untrusted;
 use crate::cli::{Context, write};
 use crate::safe;
 
-pub async fn run(context: &Context, args: &Kubeconfig) -> Result<(), Fault> {
+pub async fn run(context: &Context, args: &Kubeconfig) -> Result<(), Error> {
     let session = ClusterSession::open(context).await?;
     let result = perform(&context.console, args, &session).await;
     // Not `end`: one control plane is enough, so the others may be down.
@@ -26,7 +26,7 @@ async fn perform(
     console: &Console,
     args: &Kubeconfig,
     session: &ClusterSession,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let Some(command) = &args.named else {
         let file = session.read_only(session.engine.kubeconfig()).await?;
         session.pause();
@@ -45,10 +45,10 @@ async fn perform(
             out,
         } => {
             let (created, file) = credentials.create(name, role, *lifetime).await?;
-            if let Err(fault) = deliver(console, &file, out.as_deref().or(args.out.as_deref())) {
+            if let Err(error) = deliver(console, &file, out.as_deref().or(args.out.as_deref())) {
                 // Nobody has the token, and the name must be free for the next attempt.
                 credentials.revoke(name).await?;
-                return Err(fault);
+                return Err(error);
             }
             console.changed();
             console.report("credential", &created);
@@ -79,7 +79,7 @@ fn list(console: &Console, all: &[NamedCredential]) {
 }
 
 /// Prints the file or writes it. Changes no other file of the operator.
-fn deliver(console: &Console, kubeconfig: &Hidden, out: Option<&Path>) -> Result<(), Fault> {
+fn deliver(console: &Console, kubeconfig: &Hidden, out: Option<&Path>) -> Result<(), Error> {
     let Some(path) = out else {
         let text = String::from_utf8_lossy(kubeconfig.reveal());
         console.report("kubeconfig", &text);
@@ -92,7 +92,7 @@ fn deliver(console: &Console, kubeconfig: &Hidden, out: Option<&Path>) -> Result
     let shown = path.display().to_string();
     write::replace(path, 0o600, kubeconfig.reveal()).map_err(|error| {
         let message = format!("cannot write the kubeconfig file to {shown}: {error}");
-        Fault::new(Kind::Input, "kubeconfig.unwritable", message)
+        Error::new(Kind::Input, "kubeconfig.unwritable", message)
             .help("choose a file in a writable folder: --out FILE")
     })?;
     console.report("file", &shown);

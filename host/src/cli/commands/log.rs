@@ -1,17 +1,17 @@
 //! `arcus log`: shows earlier runs from the journal.
 
-use arcus_engine::{Entry, Fault, Journal, Kind, state_folder};
+use arcus_engine::{Entry, Error, Journal, Kind, state_folder};
 
 use crate::cli::Context;
 use crate::cli::args::Log;
 use crate::cli::folder::Folder;
 use crate::cli::output::{runs, table::table};
 
-pub fn run(context: &Context, args: &Log) -> Result<(), Fault> {
+pub fn run(context: &Context, args: &Log) -> Result<(), Error> {
     let folder = Folder::open(&context.global.file)?;
     let console = &context.console;
     let unreadable = |what: &str, error: std::io::Error| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "log.unreadable",
             format!("cannot read {what}: {error}"),
@@ -29,7 +29,7 @@ pub fn run(context: &Context, args: &Log) -> Result<(), Fault> {
     };
     if let Some(run) = &args.run {
         let Some(state) = state.filter(|_| known.contains(run)) else {
-            return Err(Fault::new(
+            return Err(Error::new(
                 Kind::Input,
                 "log.unknown-run",
                 format!("no run `{run}` in this folder"),
@@ -50,7 +50,7 @@ pub fn run(context: &Context, args: &Log) -> Result<(), Fault> {
                 rows.push(runs::line(run, &entries, console.terminal().out));
                 report.push(summary(run, &entries));
             }
-            Err(fault) => troubles.extend(of_log(fault).troubles),
+            Err(error) => troubles.extend(of_log(error).troubles),
         }
     }
     console.report("runs", &report);
@@ -59,17 +59,17 @@ pub fn run(context: &Context, args: &Log) -> Result<(), Fault> {
     } else if !rows.is_empty() {
         console.data(table(&rows));
     }
-    Fault::many(Kind::Input, troubles).into_result()
+    Error::many(Kind::Input, troubles).into_result()
 }
 
 /// This command has a code of its own for a damaged journal.
-fn of_log(mut fault: Fault) -> Fault {
-    for trouble in &mut fault.troubles {
+fn of_log(mut error: Error) -> Error {
+    for trouble in &mut error.troubles {
         if trouble.code == "state.unreadable" {
             trouble.code = "log.unreadable".into();
         }
     }
-    fault
+    error
 }
 
 fn summary(run: &str, entries: &[Entry]) -> serde_json::Value {

@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Error, Kind};
 
 use crate::cli::args::command;
 
 /// Writes a page for `arcus` and one for each command into a folder.
-pub fn run(folder: &Path) -> Result<(), Fault> {
+pub fn run(folder: &Path) -> Result<(), Error> {
     std::fs::create_dir_all(folder)
         .and_then(|()| clap_mangen::generate_to(command(), folder))
         .map_err(|error| {
@@ -15,6 +15,6 @@ pub fn run(folder: &Path) -> Result<(), Fault> {
                 "cannot write the manual pages to {}: {error}",
                 folder.display()
             );
-            Fault::new(Kind::Input, "man.unwritable", message).help("choose a writable folder")
+            Error::new(Kind::Input, "man.unwritable", message).help("choose a writable folder")
         })
 }

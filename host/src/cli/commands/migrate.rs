@@ -1,6 +1,6 @@
 //! `arcus migrate`: moves the shared directory to another storage, and back.
 
-use arcus_engine::{Direction, Fault, PlanMode};
+use arcus_engine::{Direction, Error, PlanMode};
 
 use crate::cli::args::{ApplyFlags, Migrate};
 use crate::cli::commands::repair::{Ran, run_plan};
@@ -8,7 +8,7 @@ use crate::cli::session::ClusterSession;
 use crate::cli::{Context, commands, prompts};
 
 /// Runs a subcommand. `status` is `arcus status`, which lists the phase of a migration as pending work.
-pub async fn run(context: &Context, command: &Migrate) -> Result<(), Fault> {
+pub async fn run(context: &Context, command: &Migrate) -> Result<(), Error> {
     match command {
         Migrate::Status => commands::status::run(context, &Default::default()).await,
         Migrate::Start(flags) => migrate(context, flags, Direction::Forward).await,
@@ -17,7 +17,7 @@ pub async fn run(context: &Context, command: &Migrate) -> Result<(), Fault> {
     }
 }
 
-async fn migrate(context: &Context, flags: &ApplyFlags, direction: Direction) -> Result<(), Fault> {
+async fn migrate(context: &Context, flags: &ApplyFlags, direction: Direction) -> Result<(), Error> {
     prompts::check_risks(&flags.accept)?;
     let session = ClusterSession::open(context).await?;
     let result = run_plan(context, flags, &session, PlanMode::Migrate(direction)).await;

@@ -28,14 +28,14 @@ mod unlock;
 mod validate;
 pub mod verify;
 
-use arcus_engine::Fault;
+use arcus_engine::Error;
 
 use crate::cli::Context;
 use crate::cli::args::{Command, Node};
 use crate::cli::session::block_on;
 
 /// Runs a command. Commands without network access start faster, because they start no async runtime.
-pub fn run(context: &Context, command: Command) -> Result<(), Fault> {
+pub fn run(context: &Context, command: Command) -> Result<(), Error> {
     match command {
         Command::Init(args) => init::run(context, &args),
         Command::Adopt(args) => block_on(adopt::run(context, &args)),

@@ -1,6 +1,6 @@
 //! `arcus node`: removes a node from the cluster, or declares that it is off.
 
-use arcus_engine::{Fault, Kind, PlanMode};
+use arcus_engine::{Error, Kind, PlanMode};
 
 use crate::cli::args::ApplyFlags;
 use crate::cli::commands::plan::unknown_node;
@@ -10,7 +10,7 @@ use crate::cli::untrusted::Untrusted;
 use crate::cli::{Context, commands, prompts};
 use crate::safe;
 
-pub async fn remove(context: &Context, node: &str, flags: &ApplyFlags) -> Result<(), Fault> {
+pub async fn remove(context: &Context, node: &str, flags: &ApplyFlags) -> Result<(), Error> {
     prompts::check_risks(&flags.accept)?;
     let session = ClusterSession::open(context).await?;
     let result = leave(context, flags, &session, node).await;
@@ -18,18 +18,18 @@ pub async fn remove(context: &Context, node: &str, flags: &ApplyFlags) -> Result
     result
 }
 
-pub async fn fence(context: &Context, node: &str, flags: &ApplyFlags) -> Result<(), Fault> {
+pub async fn fence(context: &Context, node: &str, flags: &ApplyFlags) -> Result<(), Error> {
     prompts::check_risks(&flags.accept)?;
     let mut session = ClusterSession::open(context).await?;
     session.off = Some(node.to_owned());
     let without_agent = session.cluster.agent.is_none().then(|| {
         let message = "this cluster has no agent, which moves the pods of a lost node";
-        Fault::new(Kind::Input, "fence.no-agent", message).help(
+        Error::new(Kind::Input, "fence.no-agent", message).help(
             "set the taint `node.kubernetes.io/out-of-service` with `kubectl`; for the next time, add `failover: fast` to the cluster file",
         )
     });
     let result = match unknown_node(&session, &[node.to_owned()]).or(without_agent) {
-        Some(fault) => Err(fault),
+        Some(error) => Err(error),
         None => run_plan(context, flags, &session, PlanMode::Fence(node.to_owned())).await,
     };
     commands::apply::end(context, &session).await;
@@ -51,7 +51,7 @@ pub async fn leave(
     flags: &ApplyFlags,
     session: &ClusterSession,
     node: &str,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let mut last = match session.cluster.node(node) {
         Some(_) => None,
         None => session.last_applied(context).await?,
@@ -69,8 +69,8 @@ pub async fn leave(
         last.off = Some(node.to_owned());
     }
     let known = last.as_ref().unwrap_or(session);
-    if let Some(fault) = unknown_node(known, &[node.to_owned()]) {
-        return Err(fault);
+    if let Some(error) = unknown_node(known, &[node.to_owned()]) {
+        return Err(error);
     }
     let ran = run_plan(context, flags, known, PlanMode::Leave(node.to_owned())).await?;
     let name = Untrusted::word(node);

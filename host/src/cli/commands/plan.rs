@@ -1,6 +1,6 @@
 //! `arcus plan`: shows what `apply` would change.
 
-use arcus_engine::{Fault, Kind, PlanPreview};
+use arcus_engine::{Error, Kind, PlanPreview};
 
 use crate::cli::args::Plan;
 use crate::cli::session::ClusterSession;
@@ -9,10 +9,10 @@ use crate::cli::{Context, output, saved};
 use crate::safe;
 
 /// Reads the nodes and shows the plan. Applies no step.
-pub async fn run(context: &Context, args: &Plan) -> Result<(), Fault> {
+pub async fn run(context: &Context, args: &Plan) -> Result<(), Error> {
     let session = ClusterSession::open_to_read(context).await?;
     let result = match unknown_node(&session, &args.nodes) {
-        Some(fault) => Err(fault),
+        Some(error) => Err(error),
         // In JSON, `left_out` counts the steps of the plugins outside `--only`.
         None if args.out.is_some() || context.console.is_json() => {
             session.read_only(session.engine.plan()).await
@@ -59,7 +59,7 @@ fn next_commands(context: &Context, preview: &PlanPreview) {
 }
 
 /// Returns an error if the cluster file does not have one of the nodes.
-pub fn unknown_node(session: &ClusterSession, nodes: &[String]) -> Option<Fault> {
+pub fn unknown_node(session: &ClusterSession, nodes: &[String]) -> Option<Error> {
     let unknown = nodes
         .iter()
         .find(|node| session.cluster.node(node).is_none())?;
@@ -75,5 +75,5 @@ pub fn unknown_node(session: &ClusterSession, nodes: &[String]) -> Option<Fault>
     } else {
         format!("nodes: {}", names.join(", "))
     };
-    Some(Fault::new(Kind::Input, "node.unknown", message).help(help))
+    Some(Error::new(Kind::Input, "node.unknown", message).help(help))
 }

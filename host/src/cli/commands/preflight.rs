@@ -1,13 +1,13 @@
 //! `arcus preflight`: checks whether the machines meet the requirements.
 
-use arcus_engine::{Fault, Kind, Verified};
+use arcus_engine::{Error, Kind, Verified};
 
 use crate::cli::Context;
 use crate::cli::output::{View, checks};
 use crate::cli::safe::Safe;
 use crate::cli::session::ClusterSession;
 
-pub async fn run(context: &Context) -> Result<(), Fault> {
+pub async fn run(context: &Context) -> Result<(), Error> {
     let session = ClusterSession::open(context).await?;
     let result = session.read_only(session.engine.preflight()).await;
     session.end(context).await;
@@ -23,7 +23,7 @@ pub async fn run(context: &Context) -> Result<(), Fault> {
 }
 
 /// The same before an apply that changes new machines. A failed check refuses it, because it could stop half-way.
-pub async fn before_apply(context: &Context, session: &ClusterSession) -> Result<(), Fault> {
+pub async fn before_apply(context: &Context, session: &ClusterSession) -> Result<(), Error> {
     let work = session.read_only(session.engine.preflight_before_apply());
     let Some(verified) = session.with_progress(work).await? else {
         return Ok(());

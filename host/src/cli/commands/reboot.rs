@@ -1,6 +1,6 @@
 //! `arcus node reboot`: restarts nodes one at a time.
 
-use arcus_engine::{Fault, Kind, PlanMode};
+use arcus_engine::{Error, Kind, PlanMode};
 
 use crate::cli::commands::plan::unknown_node;
 use crate::cli::session::ClusterSession;
@@ -19,7 +19,7 @@ pub struct Options {
     pub accept: Vec<String>,
 }
 
-pub async fn run(context: &Context, options: &Options) -> Result<(), Fault> {
+pub async fn run(context: &Context, options: &Options) -> Result<(), Error> {
     prompts::check_accepted(
         &options.accept,
         |it| it == OUTAGE,
@@ -28,7 +28,7 @@ pub async fn run(context: &Context, options: &Options) -> Result<(), Fault> {
     let pace = &context.global.pace;
     if !pace.limit.is_empty() || !pace.only.is_empty() {
         let message = "a reboot checks the whole cluster, so it takes neither --limit nor --only";
-        return Err(Fault::new(Kind::Input, "reboot.partial", message)
+        return Err(Error::new(Kind::Input, "reboot.partial", message)
             .help("name the nodes: arcus node reboot NODE..."));
     }
     let session = ClusterSession::open(context).await?;
@@ -41,10 +41,10 @@ async fn reboot(
     context: &Context,
     options: &Options,
     session: &ClusterSession,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let (console, engine) = (&context.console, &session.engine);
-    if let Some(fault) = unknown_node(session, &options.nodes) {
-        return Err(fault);
+    if let Some(error) = unknown_node(session, &options.nodes) {
+        return Err(error);
     }
     let all = session
         .cluster
@@ -80,7 +80,7 @@ async fn reboot(
         let message = format!(
             "the cluster stops while {node} is off, because too few other nodes can do its work"
         );
-        return Err(Fault::new(Kind::Pending, "apply.unaccepted", message)
+        return Err(Error::new(Kind::Pending, "apply.unaccepted", message)
             .help("to accept this: --accept outage"));
     }
     let names = nodes.join(", ");

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use arcus_engine::{Fault, Health, HealthResult, PlanMode, PlanPreview};
+use arcus_engine::{Error, Health, HealthResult, PlanMode, PlanPreview};
 
 use crate::cli::args::ApplyFlags;
 use crate::cli::safe::Safe;
@@ -10,7 +10,7 @@ use crate::cli::session::ClusterSession;
 use crate::cli::{Context, commands, output, prompts, saved};
 use crate::safe;
 
-pub async fn run(context: &Context, flags: &ApplyFlags) -> Result<(), Fault> {
+pub async fn run(context: &Context, flags: &ApplyFlags) -> Result<(), Error> {
     prompts::check_risks(&flags.accept)?;
     let session = ClusterSession::open(context).await?;
     let result = repair(context, flags, &session).await;
@@ -42,7 +42,7 @@ async fn repair(
     context: &Context,
     flags: &ApplyFlags,
     session: &ClusterSession,
-) -> Result<Ran, Fault> {
+) -> Result<Ran, Error> {
     let plan = async || {
         session
             .read_only(session.engine.plan_for(PlanMode::Repair))
@@ -54,7 +54,7 @@ async fn repair(
         let result = show_and_apply(context, &flags, session, &preview).await;
         let may_go_on = match &result {
             Ok(ran) => *ran == Ran::Applied,
-            Err(fault) => fault.troubles.iter().all(|it| it.code == "plan.outside"),
+            Err(error) => error.troubles.iter().all(|it| it.code == "plan.outside"),
         };
         if !may_go_on || session.is_stopped() {
             return result;
@@ -101,7 +101,7 @@ pub async fn run_plan(
     flags: &ApplyFlags,
     session: &ClusterSession,
     mode: PlanMode,
-) -> Result<Ran, Fault> {
+) -> Result<Ran, Error> {
     let preview = session.read_only(session.engine.plan_for(mode)).await?;
     show_and_apply(context, flags, session, &preview).await
 }
@@ -111,7 +111,7 @@ async fn show_and_apply(
     flags: &ApplyFlags,
     session: &ClusterSession,
     preview: &PlanPreview,
-) -> Result<Ran, Fault> {
+) -> Result<Ran, Error> {
     let console = &context.console;
     session.pause();
     console.report("plan", &saved::as_json(preview));
@@ -128,8 +128,8 @@ async fn show_and_apply(
         }
         _ => output::plan::plan(preview, false, context.err()),
     });
-    if let Some(fault) = preview.refusal().or_else(|| preview.standstill()) {
-        return Err(fault);
+    if let Some(error) = preview.refusal().or_else(|| preview.standstill()) {
+        return Err(error);
     }
     if flags.dry_run {
         return preview.conflicts().map_or(Ok(Ran::DryRun), Err);

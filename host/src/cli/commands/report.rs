@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Error, Kind};
 use arcus_report::{Language, Page};
 use jiff::tz::TimeZone;
 
@@ -14,7 +14,7 @@ use crate::cli::{Context, write};
 use crate::safe;
 
 /// Writes the report, or prints its data with `-o json`. Connects to no node.
-pub async fn run(context: &Context, args: &Report) -> Result<(), Fault> {
+pub async fn run(context: &Context, args: &Report) -> Result<(), Error> {
     let engine = open_offline(context, Folder::open(&context.global.file)?).await?;
     engine.check_stored()?;
     let report = if args.redact {
@@ -38,7 +38,7 @@ pub async fn run(context: &Context, args: &Report) -> Result<(), Fault> {
         escape_hidden: |text| Untrusted::capped(text, usize::MAX).to_string(),
     };
     let html = page.html(&report).map_err(|error| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "report.template",
             format!("cannot fill the template: {error}"),
@@ -51,7 +51,7 @@ pub async fn run(context: &Context, args: &Report) -> Result<(), Fault> {
     };
     write::replace(&path, 0o644, html.as_bytes()).map_err(|error| {
         let message = format!("cannot write the report to {}: {error}", path.display());
-        Fault::new(Kind::Input, "report.unwritable", message)
+        Error::new(Kind::Input, "report.unwritable", message)
             .help("choose a file in a writable folder: --out FILE")
     })?;
     console.data(safe!("{}", Untrusted::line(&path.display().to_string())));

@@ -1,13 +1,13 @@
 //! `arcus reset`: removes what Arcus has installed.
 
-use arcus_engine::{Fault, Kind, PlanMode};
+use arcus_engine::{Error, Kind, PlanMode};
 
 use crate::cli::args::ApplyFlags;
 use crate::cli::commands::repair::{Ran, run_plan};
 use crate::cli::session::ClusterSession;
 use crate::cli::{Context, commands, prompts};
 
-pub async fn run(context: &Context, delete_data: bool, flags: &ApplyFlags) -> Result<(), Fault> {
+pub async fn run(context: &Context, delete_data: bool, flags: &ApplyFlags) -> Result<(), Error> {
     prompts::check_risks(&flags.accept)?;
     let session = ClusterSession::open_to_reset(context).await?;
     let result = reset(context, delete_data, flags, &session).await;
@@ -25,18 +25,18 @@ async fn reset(
     delete_data: bool,
     flags: &ApplyFlags,
     session: &ClusterSession,
-) -> Result<Ran, Fault> {
+) -> Result<Ran, Error> {
     let mode = PlanMode::Reset(delete_data);
     let ran = run_plan(context, flags, session, mode.clone()).await?;
     if ran == Ran::Applied {
         let left = session.read_only(session.engine.plan_for(mode)).await?;
         if !left.is_empty() || !left.blocked.is_empty() {
-            let fault = Fault::new(
+            let error = Error::new(
                 Kind::Pending,
                 "reset.unfinished",
                 "some nodes still have parts of the cluster",
             );
-            return Err(fault.help("when all nodes answer, run `arcus reset` again"));
+            return Err(error.help("when all nodes answer, run `arcus reset` again"));
         }
         session.engine.forget_file();
     }

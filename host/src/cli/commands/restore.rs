@@ -1,7 +1,7 @@
 //! `arcus restore`: brings one claim or the whole cluster back from the backup, or a claim from its deleted volume.
 
 use arcus_contract::inputs::{RestoreRequest, RestoreStage, SavedBackup};
-use arcus_engine::{Fault, Kind, MayDownload, PlanMode};
+use arcus_engine::{Error, Kind, MayDownload, PlanMode};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, civil};
 
@@ -12,7 +12,7 @@ use crate::cli::{Context, commands, output, prompts};
 
 const CLAIM_IS_RESTORED: &str = "the files of the claim are restored; start its pods again";
 
-pub async fn run(context: &Context, args: &Restore) -> Result<(), Fault> {
+pub async fn run(context: &Context, args: &Restore) -> Result<(), Error> {
     prompts::check_risks(&args.flags.accept)?;
     let before = args.before.as_deref();
     let request = RestoreRequest {
@@ -41,7 +41,7 @@ async fn undelete(
     flags: &ApplyFlags,
     mode: PlanMode,
     session: &ClusterSession,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     match run_plan(context, flags, session, mode)
         .await
         .map_err(as_restore)?
@@ -49,7 +49,7 @@ async fn undelete(
         Ran::NoChanges => {
             let message = "no plugin of this cluster keeps deleted volumes";
             let help = "only the agent does, with `volumes: true`; without --deleted, the files come from the backup";
-            return Err(Fault::new(Kind::Input, "restore.no-deleted", message).help(help));
+            return Err(Error::new(Kind::Input, "restore.no-deleted", message).help(help));
         }
         Ran::Applied if !session.is_stopped() => context.console.data(CLAIM_IS_RESTORED),
         Ran::Applied | Ran::DryRun => {}
@@ -62,14 +62,14 @@ async fn from_backup(
     args: &Restore,
     mut request: RestoreRequest,
     session: &ClusterSession,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     if session.cluster.backup.is_none() {
-        let fault = Fault::new(
+        let error = Error::new(
             Kind::Input,
             "restore.no-backup",
             "the cluster file has no section `backup`",
         );
-        return Err(fault.help(match request.claim {
+        return Err(error.help(match request.claim {
             Some(_) => "for the files of a deleted PVC, add --deleted; otherwise, add the section with which the backup was made",
             None => "add the section with which the backup was made",
         }));
@@ -99,7 +99,7 @@ async fn backups(
     flags: &ApplyFlags,
     request: &RestoreRequest,
     session: &ClusterSession,
-) -> Result<Option<Vec<SavedBackup>>, Fault> {
+) -> Result<Option<Vec<SavedBackup>>, Error> {
     let ask = || session.read_only(session.engine.backups(request));
     if let Some(all) = ask().await? {
         return Ok(Some(all));
@@ -110,7 +110,7 @@ async fn backups(
     }
     session.resume();
     ask().await?.map(Some).ok_or_else(|| {
-        Fault::new(
+        Error::new(
             Kind::Pending,
             "restore.unfinished",
             "no node has opened the repository",
@@ -119,13 +119,13 @@ async fn backups(
     })
 }
 
-fn choose(all: Vec<SavedBackup>, id: &str, claim: Option<&str>) -> Result<SavedBackup, Fault> {
+fn choose(all: Vec<SavedBackup>, id: &str, claim: Option<&str>) -> Result<SavedBackup, Error> {
     let found = all
         .into_iter()
         .find(|it| it.id.eq_ignore_ascii_case(id.trim()));
     found.ok_or_else(|| {
         let option = claim.map(|it| format!(" --claim {it}")).unwrap_or_default();
-        Fault::new(
+        Error::new(
             Kind::Input,
             "restore.unknown-backup",
             format!("there is no backup `{id}`"),
@@ -139,7 +139,7 @@ async fn restore(
     flags: &ApplyFlags,
     request: &RestoreRequest,
     session: &ClusterSession,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let stage = |stage| {
         PlanMode::Restore(RestoreRequest {
             stage,
@@ -175,7 +175,7 @@ async fn restore(
         // Only now do the nodes have the files and secrets of the backup.
         if mode == PlanMode::Prepare {
             let obstacles = session.read_only(session.engine.obstacles()).await;
-            let refused = obstacles.and_then(|all| Fault::many(Kind::Input, all).into_result());
+            let refused = obstacles.and_then(|all| Error::many(Kind::Input, all).into_result());
             refused.map_err(as_restore)?;
         }
         let ran = run_plan(context, flags, session, mode.clone()).await;
@@ -187,12 +187,12 @@ async fn restore(
         let left = session.read_only(session.engine.plan_for(mode)).await?;
         let later = left.later.iter().chain(&left.blocked).map(|it| &it.title);
         if let Some(title) = left.steps.iter().map(|it| &it.title).chain(later).next() {
-            let fault = Fault::new(
+            let error = Error::new(
                 Kind::Pending,
                 "restore.unfinished",
                 format!("the restore is not finished; this step is left: {title}"),
             );
-            return Err(fault.help("when all nodes answer, run the same command again"));
+            return Err(error.help("when all nodes answer, run the same command again"));
         }
     }
     if request.claim.is_some() {
@@ -213,26 +213,26 @@ async fn restore(
 }
 
 /// No backup has the operator's secrets, so they are named before it is opened. The stages report all other faults.
-async fn refuse_missing_secrets(session: &ClusterSession) -> Result<(), Fault> {
+async fn refuse_missing_secrets(session: &ClusterSession) -> Result<(), Error> {
     session.engine.allow_downloads(MayDownload::Nothing);
     let obstacles = session.read_only(session.engine.obstacles()).await;
     session.engine.allow_downloads(MayDownload::Chosen);
     session.pause();
     let mut missing = match obstacles {
-        Err(fault) if session.is_stopped() => return Err(fault),
+        Err(error) if session.is_stopped() => return Err(error),
         other => other.unwrap_or_default(),
     };
     missing.retain(|it| it.code == "secret.missing");
-    Fault::many(Kind::Input, missing).into_result()
+    Error::many(Kind::Input, missing).into_result()
 }
 
 /// An apply would build an empty cluster instead.
-fn as_restore(fault: Fault) -> Fault {
-    fault.continued_by("restore")
+fn as_restore(error: Error) -> Error {
+    error.continued_by("restore")
 }
 
 /// Without a namespace, `default` as for kubectl.
-fn claim(text: &str) -> Result<(String, String), Fault> {
+fn claim(text: &str) -> Result<(String, String), Error> {
     let (namespace, name) = text.split_once('/').unwrap_or(("default", text));
     let is_name = |it: &str| {
         it.starts_with(|c: char| c.is_ascii_alphanumeric())
@@ -243,19 +243,19 @@ fn claim(text: &str) -> Result<(String, String), Fault> {
     if is_name(namespace) && is_name(name) {
         return Ok((namespace.into(), name.into()));
     }
-    let fault = Fault::new(
+    let error = Error::new(
         Kind::Input,
         "restore.bad-claim",
         format!("`{text}` is not the name of a claim"),
     );
-    Err(fault.help("write NAMESPACE/NAME; `kubectl get pvc --all-namespaces` lists them"))
+    Err(error.help("write NAMESPACE/NAME; `kubectl get pvc --all-namespaces` lists them"))
 }
 
-fn in_utc(text: &str, zone: TimeZone) -> Result<String, Fault> {
+fn in_utc(text: &str, zone: TimeZone) -> Result<String, Error> {
     let local =
         |_| Ok::<_, jiff::Error>(text.parse::<civil::DateTime>()?.to_zoned(zone)?.timestamp());
     let time = text.parse::<Timestamp>().or_else(local).map_err(|_| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "restore.bad-time",
             format!("`{text}` is not a time"),

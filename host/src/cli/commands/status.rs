@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use arcus_engine::{Fault, Health, HealthResult, Kind};
+use arcus_engine::{Error, Health, HealthResult, Kind};
 
 use crate::cli::Context;
 use crate::cli::args::Status;
@@ -10,7 +10,7 @@ use crate::cli::output;
 use crate::cli::session::ClusterSession;
 
 /// Reads the nodes. Changes nothing and needs no lock.
-pub async fn run(context: &Context, args: &Status) -> Result<(), Fault> {
+pub async fn run(context: &Context, args: &Status) -> Result<(), Error> {
     let session = ClusterSession::open_to_read(context).await?;
     let result = match args.health {
         true => only_health(context, &session, args.timeout).await,
@@ -24,7 +24,7 @@ async fn only_health(
     context: &Context,
     session: &ClusterSession,
     timeout: Option<u16>,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     // Probes wait 3 s for a service or a mount, and then name it as the cause. The rest is for the login.
     let default = 5 + session.cluster.nodes.len() as u64 / 10;
     let limit = Duration::from_secs(timeout.map_or(default, u64::from));
@@ -37,7 +37,7 @@ async fn only_health(
     Ok(())
 }
 
-async fn everything(context: &Context, session: &ClusterSession) -> Result<(), Fault> {
+async fn everything(context: &Context, session: &ClusterSession) -> Result<(), Error> {
     show_health(context, session, None).await?;
     context.console.data("\n");
     let status = session.read_only(session.engine.status());
@@ -56,7 +56,7 @@ async fn show_health(
     context: &Context,
     session: &ClusterSession,
     limit: Option<Duration>,
-) -> Result<Health, Fault> {
+) -> Result<Health, Error> {
     let health = session.read_only(session.engine.health(limit)).await?;
     session.pause();
     let (console, cluster) = (&context.console, &session.cluster.name);

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Error, Kind};
 
 use crate::cli::args::LONG_VERSION;
 use crate::cli::session::ClusterSession;
@@ -12,7 +12,7 @@ use crate::cli::{Context, write};
 use crate::safe;
 
 /// Changes nothing on the nodes. A node that is down is a part of the result, and no error.
-pub async fn run(context: &Context, out: Option<PathBuf>) -> Result<(), Fault> {
+pub async fn run(context: &Context, out: Option<PathBuf>) -> Result<(), Error> {
     let session = ClusterSession::open_to_read(context).await?;
     let collect = async { Ok(session.engine.support_bundle(LONG_VERSION).await) };
     let files = session.read_only(collect).await;
@@ -22,7 +22,7 @@ pub async fn run(context: &Context, out: Option<PathBuf>) -> Result<(), Fault> {
     let path = out.unwrap_or_else(|| format!("{folder}.tar").into());
     save(&path, &folder, &files).map_err(|error| {
         let message = format!("cannot write {}: {error}", path.display());
-        Fault::new(Kind::Input, "support-bundle.unwritable", message)
+        Error::new(Kind::Input, "support-bundle.unwritable", message)
             .help("choose a file in a writable folder: --out FILE")
     })?;
     console.report("file", &path);

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use arcus_cluster::Cluster;
-use arcus_engine::{ErrorDetail, Fault, Kind};
+use arcus_engine::{Error, ErrorDetail, Kind};
 use arcus_node::{Endpoint, HostKey, KnownHosts};
 use futures::stream::{self, StreamExt as _};
 
@@ -22,7 +22,7 @@ use crate::safe;
 
 const MAX_CONNECTIONS: usize = 64;
 
-pub async fn run(context: &Context, args: &Trust) -> Result<(), Fault> {
+pub async fn run(context: &Context, args: &Trust) -> Result<(), Error> {
     let folder = Folder::open(&context.global.file)?;
     let cluster = folder.cluster()?;
     accept_keys(context, &folder, &cluster, args).await
@@ -34,7 +34,7 @@ pub async fn accept_keys(
     folder: &Folder,
     cluster: &Cluster,
     args: &Trust,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let settings = settings(context, cluster).await?;
     let all = endpoints(cluster, &settings, &[]);
     let options = options(context, args, cluster, &all)?;
@@ -111,7 +111,7 @@ pub async fn accept_keys(
             KNOWN_HOSTS
         ));
     }
-    Fault::many(Kind::Unreachable, troubles).into_result()
+    Error::many(Kind::Unreachable, troubles).into_result()
 }
 
 /// Adds the keys of a host, or replaces its old ones. Comments in the file say who did it, and when.
@@ -120,7 +120,7 @@ fn pin(
     known: &mut KnownHosts,
     host: &Host,
     keys: &[HostKey],
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let today = jiff::Zoned::now().strftime("%Y-%m-%d").to_string();
     let by = format!("{} {today}", context.environment.operator());
     let who = format!("{} pinned by {by}", host.name);
@@ -142,7 +142,7 @@ fn options(
     args: &Trust,
     cluster: &Cluster,
     endpoints: &[Vec<Arc<Endpoint>>],
-) -> Result<TrustOptions, Fault> {
+) -> Result<TrustOptions, Error> {
     let mut fingerprints = Vec::new();
     for pair in &args.fingerprints {
         match pair.split_once('=') {
@@ -151,7 +151,7 @@ fn options(
                 fingerprint.trim_end_matches('=').to_owned(),
             )),
             _ => {
-                return Err(Fault::new(
+                return Err(Error::new(
                     Kind::Input,
                     "trust.fingerprint",
                     format!("--fingerprint {pair}: expected NODE=SHA256:..."),
@@ -179,7 +179,7 @@ fn options(
         .chain(fingerprints.iter().map(|(name, _)| name))
     {
         if !names.contains(&name.as_str()) {
-            return Err(Fault::new(
+            return Err(Error::new(
                 Kind::Input,
                 "trust.unknown-node",
                 format!("the cluster file has no node `{name}`"),
@@ -207,10 +207,10 @@ fn from(
     context: &Context,
     path: &Path,
     endpoints: &[Vec<Arc<Endpoint>>],
-) -> Result<KnownHosts, Fault> {
+) -> Result<KnownHosts, Error> {
     let shown = path.display();
     let bytes = std::fs::read(path).map_err(|error| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "trust.from",
             format!("--from {shown}: {error}"),
@@ -224,7 +224,7 @@ fn from(
             line.concerns(host, port)
         });
         if let Some(endpoint) = concerned {
-            return Err(Fault::new(
+            return Err(Error::new(
                 Kind::Input,
                 "trust.from",
                 format!(
@@ -277,7 +277,7 @@ async fn read_keys(
     group: &[Arc<Endpoint>],
     known: &KnownHosts,
     options: &TrustOptions,
-) -> Result<Vec<Host>, Fault> {
+) -> Result<Vec<Host>, Error> {
     let console = context.console.clone();
     let notes = Arc::new(move |text: String| console.note(safe!("{}", Untrusted::line(&text))));
     let ssh = ssh(context, folder, cluster, notes).await?;
@@ -319,7 +319,7 @@ fn confirm(
     cluster: &Cluster,
     hosts: &[Host],
     decisions: &[Decision],
-) -> Result<bool, Fault> {
+) -> Result<bool, Error> {
     let open: Vec<&Host> = hosts
         .iter()
         .zip(decisions)
@@ -332,7 +332,7 @@ fn confirm(
     let console = &context.console;
     if !console.terminal().person {
         let names: Vec<&str> = open.iter().map(|host| host.name.as_str()).collect();
-        return Err(Fault::new(Kind::Input, "trust.unconfirmed", format!("cannot ask for confirmation of the host keys of {}: there is no terminal", names.join(", ")))
+        return Err(Error::new(Kind::Input, "trust.unconfirmed", format!("cannot ask for confirmation of the host keys of {}: there is no terminal", names.join(", ")))
             .help("--fingerprint NODE=SHA256:... for each; --from FILE, a known_hosts file; or --accept host-keys, if you trust the network"));
     }
     console.say(safe!("Compare the keys on the machines' consoles: ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub"));
@@ -347,7 +347,7 @@ fn confirm(
             ),
             &host.name,
         ) {
-            return Err(Fault::new(
+            return Err(Error::new(
                 Kind::Pending,
                 "cli.declined",
                 "not confirmed: no host key was accepted",
@@ -412,8 +412,8 @@ fn refused(host: &Host, refusal: Refusal) -> ErrorDetail {
     }
 }
 
-fn unusable(error: &arcus_node::KnownHostsError) -> Fault {
-    Fault::new(Kind::Input, "trust.unusable", error.to_string())
+fn unusable(error: &arcus_node::KnownHostsError) -> Error {
+    Error::new(Kind::Input, "trust.unusable", error.to_string())
         .help("fix the line or delete it; the format is that of ~/.ssh/known_hosts")
 }
 

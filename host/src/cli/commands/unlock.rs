@@ -1,6 +1,6 @@
 //! `arcus unlock`: releases the lock of a run that has died.
 
-use arcus_engine::{Fault, Holder, Kind};
+use arcus_engine::{Error, Holder, Kind};
 
 use crate::cli::args::Unlock;
 use crate::cli::progress::time;
@@ -10,14 +10,14 @@ use crate::cli::untrusted::Untrusted;
 use crate::cli::{Context, prompts};
 use crate::safe;
 
-pub async fn run(context: &Context, args: &Unlock) -> Result<(), Fault> {
+pub async fn run(context: &Context, args: &Unlock) -> Result<(), Error> {
     let session = ClusterSession::open(context).await?;
     let result = unlock(context, args, &session).await;
     session.end(context).await;
     result
 }
 
-async fn unlock(context: &Context, args: &Unlock, session: &ClusterSession) -> Result<(), Fault> {
+async fn unlock(context: &Context, args: &Unlock, session: &ClusterSession) -> Result<(), Error> {
     let console = &context.console;
     let holder = session.read_only(session.engine.holder()).await?;
     session.pause();
@@ -31,7 +31,7 @@ async fn unlock(context: &Context, args: &Unlock, session: &ClusterSession) -> R
     match &args.run {
         Some(run) if *run == holder.run => {}
         Some(run) => {
-            return Err(Fault::new(
+            return Err(Error::new(
                 Kind::Locked,
                 "unlock.other-run",
                 format!("the lock is held by run {}, not by {run}", holder.run),

@@ -4,7 +4,7 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use arcus_cluster::{Cluster, Diagnostic, File};
-use arcus_engine::{Engine, Fault, Kind};
+use arcus_engine::{Engine, Error, Kind};
 
 use crate::cli::Context;
 use crate::cli::console::count;
@@ -16,7 +16,7 @@ use crate::cli::untrusted::Untrusted;
 use crate::safe;
 
 /// Checks the file. `-` reads standard input, which plugins do not check.
-pub fn run(context: &Context, path: Option<PathBuf>) -> Result<(), Fault> {
+pub fn run(context: &Context, path: Option<PathBuf>) -> Result<(), Error> {
     let mut context = context.clone();
     if let Some(path) = path {
         context.global.file = path;
@@ -30,15 +30,15 @@ pub fn run(context: &Context, path: Option<PathBuf>) -> Result<(), Fault> {
             .take((1 << 20) + 1)
             .read_to_end(&mut bytes)
             .map_err(|error| {
-                Fault::new(
+                Error::new(
                     Kind::Input,
                     "file.unreadable",
                     format!("cannot read standard input: {error}"),
                 )
                 .help("to read a file: -f FILE")
             })?;
-        let file = File::from_bytes("standard input", &bytes).map_err(Fault::file)?;
-        let mut cluster = file.cluster().map_err(Fault::file)?;
+        let file = File::from_bytes("standard input", &bytes).map_err(Error::file)?;
+        let mut cluster = file.cluster().map_err(Error::file)?;
         crate::cli::compat::hints(&context.console, &cluster);
         let checked = check_sections(&file, &mut cluster);
         notes(context, &cluster);

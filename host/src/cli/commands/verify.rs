@@ -1,6 +1,6 @@
 //! `arcus verify`: checks that the cluster works as configured.
 
-use arcus_engine::{Fault, Kind, Verified, VerifyOptions};
+use arcus_engine::{Error, Kind, Verified, VerifyOptions};
 
 use crate::cli::Context;
 use crate::cli::args::Verify;
@@ -8,7 +8,7 @@ use crate::cli::output::checks;
 use crate::cli::session::ClusterSession;
 
 /// Runs all checks. Changes nothing on the nodes except temporary test files and pods.
-pub async fn run(context: &Context, args: &Verify) -> Result<(), Fault> {
+pub async fn run(context: &Context, args: &Verify) -> Result<(), Error> {
     let session = ClusterSession::open(context).await?;
     // Not `read_only`: after an interrupt, the temporary test files must be removed.
     let options = VerifyOptions {

@@ -7,7 +7,7 @@ use arcus_engine::{CheckReport, Verified};
 
 use crate::cli::console::count;
 use crate::cli::output::View;
-use crate::cli::output::fault::missing;
+use crate::cli::output::error::missing;
 use crate::cli::output::name_ranges::names;
 use crate::cli::output::wrap::indented;
 use crate::cli::safe::Safe;

@@ -4,7 +4,7 @@ use arcus_engine::{Health, HealthResult};
 
 use crate::cli::output::View;
 use crate::cli::output::checks::{consequences, worst_first};
-use crate::cli::output::fault::missing;
+use crate::cli::output::error::missing;
 use crate::cli::output::wrap::paragraph;
 use crate::cli::safe::Safe;
 use crate::cli::untrusted::Untrusted;

@@ -5,7 +5,7 @@ pub mod applied;
 pub mod backups;
 pub mod checks;
 pub mod drill;
-pub mod fault;
+pub mod error;
 pub mod health;
 pub mod keys;
 pub mod name_ranges;

@@ -6,7 +6,7 @@ use arcus_engine::{ErrorDetail, PlanPreview, PlannedLater};
 
 use crate::cli::console::count;
 use crate::cli::output::View;
-use crate::cli::output::fault::{SimilarProblems, missing};
+use crate::cli::output::error::{SimilarProblems, missing};
 use crate::cli::output::name_ranges::names;
 use crate::cli::output::step_lines::{Detail, plugins};
 use crate::cli::output::steps;
@@ -336,7 +336,7 @@ fn unanswered(preview: &PlanPreview, view: View) -> Safe {
         .filter(|(node, _)| !preview.missing.contains_key(*node))
         .map(|(node, problem)| (node.clone(), problem.clone()))
         .collect();
-    crate::cli::output::fault::nodes("no answer:", &all, view)
+    crate::cli::output::error::nodes("no answer:", &all, view)
 }
 
 fn risks(preview: &PlanPreview, paint: Paint) -> Safe {

@@ -5,7 +5,7 @@ mod usage;
 
 use std::collections::BTreeSet;
 
-use arcus_engine::{Engine, Fault, VerifyOptions};
+use arcus_engine::{Engine, Error, VerifyOptions};
 use rustix::time::{ClockId, clock_gettime};
 use tracing_subscriber::layer::SubscriberExt as _;
 
@@ -73,7 +73,7 @@ async fn measure<T>(name: &str, work: impl Future<Output = T>) -> (T, usize) {
 async fn read<T>(
     name: &str,
     workers: usize,
-    command: impl AsyncFn(&Engine) -> Result<T, Fault>,
+    command: impl AsyncFn(&Engine) -> Result<T, Error>,
 ) -> T {
     let (_, engine) = operator::open(FIRST, &[]);
     let (result, bytes) = measure(name, command(&engine)).await;

@@ -8,7 +8,7 @@ use arcus_plan::file_match::digest;
 use arcus_plan::manifest::Publisher;
 
 use super::{Credentials, Internet, MISSING, chart_index};
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 
 /// Largest download, in bytes. It is held in memory.
 const MAX_SIZE: u64 = 128 << 20;
@@ -92,30 +92,30 @@ impl Release {
         }
     }
 
-    fn fault(&self, code: &str, message: String, first: &str) -> Fault {
+    fn error(&self, code: &str, message: String, first: &str) -> Error {
         let Publisher { page, member, .. } = &self.publisher;
         let member = member.as_ref().map(|it| format!("{it} in "));
         let (member, file, name) = (member.unwrap_or_default(), self.file(), &self.name);
-        Fault::new(Kind::Input, code, message).help(format!(
+        Error::new(Kind::Input, code, message).help(format!(
             "{first}get {member}{file} from {page}, and give it with `--artifact {name}=PATH`"
         ))
     }
 
-    pub fn missing(&self, why: &str) -> Fault {
-        self.fault(MISSING, format!("{self} is missing: {why}"), "")
+    pub fn missing(&self, why: &str) -> Error {
+        self.error(MISSING, format!("{self} is missing: {why}"), "")
     }
 
     /// The cluster had some version before, perhaps another one.
-    pub fn unknown(&self) -> Fault {
+    pub fn unknown(&self) -> Error {
         let Publisher { page, setting, .. } = &self.publisher;
         let (name, key) = (&self.name, setting.as_deref().unwrap_or_default());
         let message = format!("the artifact `{name}` is missing, and its version is not known");
-        Fault::new(Kind::Input, MISSING, message).help(format!(
+        Error::new(Kind::Input, MISSING, message).help(format!(
             "write the version that the cluster had as `{key}`; or get that version from {page}, and give it with `--artifact {name}=PATH`"
         ))
     }
 
-    fn failed(&self, why: &str) -> Fault {
+    fn failed(&self, why: &str) -> Error {
         let first = match &self.publisher.setting {
             Some(key) => format!("check `{key}`, this machine's network and HTTPS_PROXY; or "),
             None if self.publisher.chart.is_some() => {
@@ -124,7 +124,7 @@ impl Release {
             }
             None => "check this machine's network and HTTPS_PROXY; or ".to_owned(),
         };
-        self.fault(MISSING, format!("cannot download {self}: {why}"), &first)
+        self.error(MISSING, format!("cannot download {self}: {why}"), &first)
     }
 
     /// An index can name a file on another host, which must not get the login.
@@ -137,14 +137,14 @@ impl Release {
     }
 
     /// Returns the URL and the artifact.
-    pub fn download(&self, internet: &dyn Internet) -> Result<(String, Vec<u8>), Fault> {
+    pub fn download(&self, internet: &dyn Internet) -> Result<(String, Vec<u8>), Error> {
         if let (Some(login), None) = (&self.publisher.login, &self.login) {
             let message = format!(
                 "the download of {self} needs the password of {}",
                 login.user
             );
             let first = format!("add `--secret {}=prompt`; or ", login.secret);
-            return Err(self.fault(MISSING, message, &first));
+            return Err(self.error(MISSING, message, &first));
         }
         let (url, expected) = self.locate(internet).map_err(|why| self.failed(&why))?;
         let content = self.get(internet, &url);
@@ -153,7 +153,7 @@ impl Release {
         if let Some(expected) = expected.filter(|it| !it.eq_ignore_ascii_case(&found)) {
             let message =
                 format!("{url} has the SHA-256 {found}, but its publisher names {expected}");
-            return Err(self.fault("artifact.wrong-digest", message, "try again; or "));
+            return Err(self.error("artifact.wrong-digest", message, "try again; or "));
         }
         // A proxy can answer with a page of its own, and not every file has a checksum.
         if content

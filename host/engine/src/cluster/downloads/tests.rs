@@ -30,9 +30,9 @@ fn publisher(url: &str) -> Publisher {
     }
 }
 
-fn error(fault: Fault) -> String {
-    let [one] = &fault.troubles[..] else {
-        panic!("{fault:?}")
+fn error(error: Error) -> String {
+    let [one] = &error.troubles[..] else {
+        panic!("{error:?}")
     };
     let help = one.help.as_deref().unwrap_or_default();
     format!("{}: {}; {help}", one.code, one.message)

@@ -1,7 +1,7 @@
 //! The commands that read a list from Kubernetes, and their output.
 
 use arcus_contract::facts::ObjectsProbe;
-use arcus_node::{Look, MAX_OUTPUT};
+use arcus_node::{MAX_OUTPUT, NodeRequest};
 use arcus_plan::objects::{IS_READY, SECRETS};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -42,7 +42,7 @@ impl Login {
     /// Reads all paths through one proxy. Each start of `kubectl` takes a tenth of a second.
     pub fn by_proxy(&self, paths: impl Iterator<Item = String>) -> GatedProbe {
         let script = ["sh", "-c", include_str!("read.sh"), "read"].map(String::from);
-        let look = Look::Command {
+        let look = NodeRequest::Command {
             argv: [&script, &self.kubectl[..]].concat(),
             stdin: String::from_iter(paths.map(|it| format!("url = \"http://localhost{it}\"\n"))),
             // The script limits its own time. With this limit, it gets no second attempt.
@@ -53,7 +53,7 @@ impl Login {
     }
 
     /// Has the default limits of a query, so that it shares its answer with equal queries of the plugins.
-    pub fn is_ready(&self) -> Look {
+    pub fn is_ready(&self) -> NodeRequest {
         self.command(&IS_READY, 10, 64 << 10)
     }
 
@@ -66,9 +66,9 @@ impl Login {
         }
     }
 
-    fn command(&self, arguments: &[&str], timeout_s: u32, limit: u32) -> Look {
+    fn command(&self, arguments: &[&str], timeout_s: u32, limit: u32) -> NodeRequest {
         let arguments = arguments.iter().map(ToString::to_string);
-        Look::Command {
+        NodeRequest::Command {
             argv: self.kubectl.iter().cloned().chain(arguments).collect(),
             stdin: String::new(),
             timeout_s,

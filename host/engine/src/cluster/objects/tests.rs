@@ -40,7 +40,7 @@ fn read(probes: &[ObjectsProbe], script: &[(&str, Output)]) -> Vec<String> {
         let requests = reader.requests(|_, _| false);
         let command = format!("{:?}", requests[0].look);
         assert!(requests.len() == 1 && command.contains(part), "{command}");
-        reader.receive(vec![Ok(Seen::Fact(Fact::Query(output.clone())))]);
+        reader.receive(vec![Ok(NodeResponse::Fact(Fact::Query(output.clone())))]);
     }
     Vec::from_iter(reader.answers().into_values().map(|answer| match answer {
         Ok(Fact::Objects(rows)) => rows.concat(),

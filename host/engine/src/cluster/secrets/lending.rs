@@ -8,7 +8,7 @@ use arcus_contract::inputs::Registry;
 use arcus_contract::text::secret_password;
 use arcus_plan::manifest::{Concern, Manifest, Secret};
 
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 
 /// The plugin that declares a secret which `plugin` uses, and the secret's name there.
 pub fn owner<'a>(plugin: &'a str, name: &'a str) -> (&'a str, &'a str) {
@@ -39,7 +39,7 @@ impl LentSecrets {
     ///
     /// # Errors
     /// If it writes files and does not know secret logins. It would write the reference as the password.
-    pub fn lend(&self, to: &mut Manifest) -> Result<(), Fault> {
+    pub fn lend(&self, to: &mut Manifest) -> Result<(), Error> {
         let permissions = &mut to.permissions;
         if permissions.registry_passwords {
             permissions.secrets.extend(self.0.clone());
@@ -53,7 +53,7 @@ impl LentSecrets {
                     "{} cannot give nodes the login of a registry: its password is the secret `{name}` of {platform}",
                     to.name
                 );
-                Err(Fault::new(Kind::Input, "plugin.secret-login", message).help(format!(
+                Err(Error::new(Kind::Input, "plugin.secret-login", message).help(format!(
                     "use a version of {} with the permission `registry-passwords`; the README of {platform} names other ways",
                     to.name
                 )))
@@ -115,8 +115,8 @@ mod tests {
     #[test]
     fn a_kubernetes_plugin_without_the_permission_is_refused() {
         let mut old = manifest("kubernetes", "actions = [\"file\"]").unwrap();
-        let fault = lent("<secret:hub>").0.lend(&mut old).unwrap_err();
-        assert_eq!(fault.troubles[0].code, "plugin.secret-login");
+        let error = lent("<secret:hub>").0.lend(&mut old).unwrap_err();
+        assert_eq!(error.troubles[0].code, "plugin.secret-login");
         lent("plain").0.lend(&mut old).unwrap();
         // It writes no login.
         let mut checker = manifest("kubernetes", "").unwrap();

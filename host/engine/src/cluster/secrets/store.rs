@@ -15,7 +15,7 @@ use crate::cluster::downloads::Internet;
 use crate::cluster::secrets::artifacts::{Artifacts, BuiltIn};
 use crate::cluster::secrets::lending::owner;
 use crate::cluster::secrets::redact::Redactor;
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 
 /// The operator's secrets and artifacts. They are never part of the cluster file.
 #[derive(Debug, Clone, Default)]
@@ -203,14 +203,14 @@ impl SecretStore {
     ///
     /// # Errors
     /// If the local machine provides no random numbers.
-    pub fn make(length: usize, alphabet: Option<&str>) -> Result<Hidden, Fault> {
+    pub fn make(length: usize, alphabet: Option<&str>) -> Result<Hidden, Error> {
         const PLAIN: &str = "ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnpqrstuvwxyz23456789";
         let letters: Vec<char> = alphabet.unwrap_or(PLAIN).chars().collect();
         let mut value = String::with_capacity(length);
         while value.chars().count() < length {
             let mut byte = [0_u8; 1];
             getrandom::fill(&mut byte).map_err(|error| {
-                Fault::new(
+                Error::new(
                     Kind::Step,
                     "secret.no-randomness",
                     format!("cannot generate a secret: {error}"),
@@ -255,7 +255,7 @@ impl SecretStore {
     ///
     /// # Errors
     /// With the first such secret, without its value.
-    pub fn check(&self, manifest: &Manifest) -> Result<(), Fault> {
+    pub fn check(&self, manifest: &Manifest) -> Result<(), Error> {
         for (name, secret) in &manifest.permissions.secrets {
             let Secret::Operator { expected, .. } = secret else {
                 continue;
@@ -267,7 +267,7 @@ impl SecretStore {
                     manifest.name
                 );
                 let expected = expected.as_deref().unwrap_or("another value");
-                return Err(Fault::new(Kind::Input, "secret.unusable", message)
+                return Err(Error::new(Kind::Input, "secret.unusable", message)
                     .help(format!("use {expected}")));
             }
         }
@@ -366,8 +366,8 @@ mod tests {
             })
         };
         assert!(check_value("good").is_ok());
-        let fault = check_value("BAD").unwrap_err();
-        assert!(!format!("{fault:?}").contains("BAD"), "{fault:?}");
+        let error = check_value("BAD").unwrap_err();
+        assert!(!format!("{error:?}").contains("BAD"), "{error:?}");
         assert!(check(Bindings::default()).is_ok());
     }
 

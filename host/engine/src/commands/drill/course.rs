@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use arcus_contract::actions::Step;
 use arcus_contract::checks::{Drill, Verdict};
 use arcus_contract::facts::{Fact, Probe, Request};
-use arcus_node::{DrillNote, Fence, Look, Seen, TimerFact};
+use arcus_node::{DrillNote, Fence, NodeRequest, NodeResponse, TimerFact};
 
 use crate::cluster::nodes::interface_with;
 use crate::cluster::plugins::PluginInstance;
@@ -15,7 +15,7 @@ use crate::commands::drill::journal::outcomes;
 use crate::commands::drill::measure::{LOCAL, RunningMonitor};
 use crate::commands::drill::{DrillContext, Drills};
 use crate::model::drill::DrillResult;
-use crate::model::error::Fault;
+use crate::model::error::Error;
 
 /// How long each availability monitor may take to get its first answer. Without one, there is no baseline and no fault
 /// is injected.
@@ -31,7 +31,7 @@ impl Drills<'_> {
         instance: &PluginInstance,
         drill: &Drill,
         vantages: &[String],
-    ) -> Result<DrillResult, Fault> {
+    ) -> Result<DrillResult, Error> {
         let (word, node, unit) = fault_parts(&drill.fault);
         let plugin = instance.plugin.name();
         let mut result = DrillResult {
@@ -406,11 +406,11 @@ impl Drills<'_> {
             .filter(|name| Some(*name) != unreachable)
             .cloned()
             .collect();
-        let look = Look::Probe(Probe::Interfaces);
+        let look = NodeRequest::Probe(Probe::Interfaces);
         let answers = self.site.fleet.look_on_each(&gateways, &look).await;
         let mut holders = Vec::new();
         for (node, answer) in gateways.iter().zip(answers) {
-            if let Ok(Seen::Fact(Fact::Interfaces(interfaces))) = answer
+            if let Ok(NodeResponse::Fact(Fact::Interfaces(interfaces))) = answer
                 && interface_with(&interfaces, &offer.address).is_some()
             {
                 holders.push(node.clone());

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use arcus_contract::checks::{Drill, Fault};
 use arcus_contract::facts::{Fact, Probe};
-use arcus_node::{Change, DrillNote, Fence, Look, Seen, ServiceAction, TimerFact};
+use arcus_node::{Change, DrillNote, Fence, NodeRequest, NodeResponse, ServiceAction, TimerFact};
 
 use crate::cluster::nodes::interface_with;
 use crate::commands::drill::{Drills, PowerHook};
@@ -216,8 +216,8 @@ impl Drills<'_> {
     pub(super) async fn timers_left(&self, node: &str) -> Result<Vec<TimerFact>, String> {
         let until = Instant::now() + TIMER_GRACE;
         loop {
-            let left = match self.site.fleet.look_one(node, Look::Timers).await {
-                Ok(Seen::Timers(timers)) => timers,
+            let left = match self.site.fleet.look_one(node, NodeRequest::Timers).await {
+                Ok(NodeResponse::Timers(timers)) => timers,
                 Ok(_) => return Err("the node did not answer".into()),
                 Err(problem) => return Err(problem.message),
             };
@@ -238,7 +238,12 @@ impl Drills<'_> {
         self.site.fleet.forget(node).await;
         loop {
             self.site.fleet.retry().await;
-            match self.site.fleet.look_one(node, Look::Probe(Probe::Os)).await {
+            match self
+                .site
+                .fleet
+                .look_one(node, NodeRequest::Probe(Probe::Os))
+                .await
+            {
                 Ok(_) => return Ok(()),
                 Err(_) if Instant::now() > until => {
                     return Err(format!(
@@ -287,16 +292,21 @@ impl Drills<'_> {
 
     /// An id that changes with every boot.
     pub(super) async fn boot_id(&self, node: &str) -> Option<String> {
-        match self.site.fleet.look_one(node, Look::Probe(Probe::Os)).await {
-            Ok(Seen::Fact(Fact::Os(os))) => Some(os.boot_id),
+        match self
+            .site
+            .fleet
+            .look_one(node, NodeRequest::Probe(Probe::Os))
+            .await
+        {
+            Ok(NodeResponse::Fact(Fact::Os(os))) => Some(os.boot_id),
             _ => None,
         }
     }
 
     async fn interface_of(&self, node: &str) -> Option<String> {
         let address = &self.site.cluster.node(node)?.node.address;
-        let look = Look::Probe(Probe::Interfaces);
-        let Ok(Seen::Fact(Fact::Interfaces(interfaces))) =
+        let look = NodeRequest::Probe(Probe::Interfaces);
+        let Ok(NodeResponse::Fact(Fact::Interfaces(interfaces))) =
             self.site.fleet.look_one(node, look).await
         else {
             return None;

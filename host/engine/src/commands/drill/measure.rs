@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use arcus_contract::checks::{AvailabilityCheck as Kind, Monitor};
-use arcus_node::{Change, Fence, Look, RECORD, Seen, WatchBeat, Watched};
+use arcus_node::{Change, Fence, NodeRequest, NodeResponse, RECORD, WatchBeat, Watched};
 use arcus_report::duration;
 
 use crate::cluster::plugins::PluginInstance;
@@ -344,11 +344,11 @@ fn ip(text: &str) -> Result<IpAddr, String> {
 /// round trip.
 async fn read_answers(site: &Site, node: &str, id: &str) -> Result<Vec<Answer>, String> {
     let asked = Instant::now();
-    let look = Look::Watched(id.to_owned());
+    let look = NodeRequest::Watched(id.to_owned());
     let answer = site.fleet.look_one(node, look).await;
     let middle = asked + asked.elapsed() / 2;
     match answer {
-        Ok(Seen::Watched(Some(seen))) => Ok(to_local_clock(&seen, middle)),
+        Ok(NodeResponse::Watched(Some(seen))) => Ok(to_local_clock(&seen, middle)),
         Ok(_) => Err(format!("the monitor on {node} no longer exists")),
         Err(problem) => Err(problem.message),
     }

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use arcus_node::{Change, DrillNote, Fence, Look, Seen, TimerFact};
+use arcus_node::{Change, DrillNote, Fence, NodeRequest, NodeResponse, TimerFact};
 use futures::future::join_all;
 
 use crate::cluster::lock::HeldLock;
@@ -12,7 +12,7 @@ use crate::commands::drill::inject::NO_FAULT;
 use crate::commands::drill::journal::journal_name;
 use crate::commands::drill::{Drills, PowerHook};
 use crate::local::journal::{Entry, Journal};
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 use crate::model::event::Event;
 use crate::model::time::{now, run_id};
 
@@ -149,13 +149,17 @@ impl Drills<'_> {
     }
 
     /// Notes about open drills that the managers store, without duplicates.
-    async fn notes(&self) -> Result<Vec<DrillNote>, Fault> {
+    async fn notes(&self) -> Result<Vec<DrillNote>, Error> {
         let managers = &self.site.cluster.lock_nodes;
         let mut notes = BTreeMap::new();
-        let answers = self.site.fleet.look_on_each(managers, &Look::Drill).await;
+        let answers = self
+            .site
+            .fleet
+            .look_on_each(managers, &NodeRequest::Drill)
+            .await;
         refuse_unreadable_in(&answers)?;
         for answer in answers {
-            if let Ok(Seen::Drill(Some(note))) = answer {
+            if let Ok(NodeResponse::Drill(Some(note))) = answer {
                 notes.insert((note.run.clone(), note.drill.clone()), note);
             }
         }
@@ -166,7 +170,7 @@ impl Drills<'_> {
     ///
     /// # Errors
     /// If another run holds the lock, or a node cannot be restored.
-    pub async fn restore_drills(&self, hook: Option<&PowerHook>) -> Result<Vec<String>, Fault> {
+    pub async fn restore_drills(&self, hook: Option<&PowerHook>) -> Result<Vec<String>, Error> {
         let held = self.site.lock().take(&run_id(), "drill restore").await?;
         let result = self.restore_open_drills(&held, hook, None).await;
         held.release().await;
@@ -177,7 +181,7 @@ impl Drills<'_> {
     ///
     /// # Errors
     /// Same as [`Self::restore_drills`].
-    pub async fn finish_drills(&self) -> Result<Vec<String>, Fault> {
+    pub async fn finish_drills(&self) -> Result<Vec<String>, Error> {
         if self.notes().await?.is_empty() {
             Ok(vec![])
         } else {
@@ -191,7 +195,7 @@ impl Drills<'_> {
         held: &HeldLock,
         hook: Option<&PowerHook>,
         journal: Option<&Journal>,
-    ) -> Result<Vec<String>, Fault> {
+    ) -> Result<Vec<String>, Error> {
         let fence = held.fence();
         let mut done = Vec::new();
         for note in self
@@ -210,7 +214,7 @@ impl Drills<'_> {
                     "power" => format!("switch {} on and run `arcus drill restore`, or let a program do it: `arcus drill restore --power-hook …`", note.node),
                     _ => format!("check {}, then run `arcus drill restore` again", note.node),
                 };
-                Fault::one(
+                Error::one(
                     Kind::Unreachable,
                     ErrorDetail {
                         code: "drill.left-open".into(),

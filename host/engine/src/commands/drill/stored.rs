@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use arcus_contract::facts::Fact;
-use arcus_node::{Look, RECORD, Seen, record};
+use arcus_node::{NodeRequest, NodeResponse, RECORD, record};
 
 use crate::cluster::site::Site;
 use crate::commands::drill::measure::LOCAL;
@@ -57,7 +57,7 @@ async fn read_file(
     readers: &[String],
     answers: &[Answer],
 ) -> (Option<u64>, Vec<String>) {
-    let look = Look::Content {
+    let look = NodeRequest::Content {
         path: path.to_owned(),
         limit: READ_BACK,
     };
@@ -65,7 +65,9 @@ async fn read_file(
     let (mut most, mut errors) = (None, Vec::new());
     for (node, answer) in readers.iter().zip(seen) {
         let lost = match answer {
-            Ok(Seen::Content(Some(content))) => missing(content.bytes.reveal(), tag, answers),
+            Ok(NodeResponse::Content(Some(content))) => {
+                missing(content.bytes.reveal(), tag, answers)
+            }
             Ok(_) => answers.iter().map(|answer| answer.number).collect(),
             Err(problem) => {
                 errors.push(format!(
@@ -135,14 +137,14 @@ async fn get(
     } else {
         let (host, port) = (address.ip().to_string(), address.port().to_string());
         let argv = ["bash", "-c", REQUEST, "bash", &host, &port, &head];
-        let command = Look::Command {
+        let command = NodeRequest::Command {
             argv: argv.map(str::to_owned).to_vec(),
             stdin: String::new(),
             timeout_s: limit.as_secs() as u32,
             limit: READ_BACK as u32,
         };
         match site.fleet.look_one(vantage, command).await {
-            Ok(Seen::Fact(Fact::Query(output))) => {
+            Ok(NodeResponse::Fact(Fact::Query(output))) => {
                 String::from_utf8_lossy(&output.stdout).into_owned()
             }
             Ok(_) => return Err(format!("{vantage} did not answer")),

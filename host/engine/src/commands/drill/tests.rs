@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use arcus_contract::actions::{Action, Command, Goal, Step};
-use arcus_contract::checks::{Drill, Fault as DrillFault};
+use arcus_contract::checks::{Drill, Fault};
 use arcus_contract::facts::{Fact, FileChange, FileFact, Os, Probe, Request};
 use arcus_contract::files::{Content, File, Part, Piece};
 use arcus_node::{
-    Batch, Change, ConnectError, DrillNote, Ended, LockFact, LockOwner, Look, Outcome, Report,
-    Seen, Simulated, TimerFact,
+    Batch, Change, ConnectError, DrillNote, Ended, LockFact, LockOwner, NodeRequest, NodeResponse,
+    Outcome, Report, Simulated, TimerFact,
 };
 use arcus_plan::manifest::Manifest;
 
@@ -91,20 +91,22 @@ fn perform(machine: &mut Machine, batch: &Batch) -> Report {
         .looks
         .iter()
         .map(|look| match look {
-            Look::Lock => Ok(Seen::Lock(LockFact {
+            NodeRequest::Lock => Ok(NodeResponse::Lock(LockFact {
                 epoch: machine.epoch,
                 owner: machine.owner.clone(),
                 idle_s: 0,
             })),
-            Look::Drill => Ok(Seen::Drill(machine.note.clone())),
-            Look::Timers => Ok(Seen::Timers(machine.timers.clone())),
-            Look::Probe(Probe::Os) => Ok(Seen::Fact(Fact::Os(os_fact()))),
-            Look::Probe(Probe::Interfaces) => Ok(Seen::Fact(Fact::Interfaces(vec![]))),
-            Look::Probe(Probe::File(file)) => Ok(Seen::Fact(Fact::File(
+            NodeRequest::Drill => Ok(NodeResponse::Drill(machine.note.clone())),
+            NodeRequest::Timers => Ok(NodeResponse::Timers(machine.timers.clone())),
+            NodeRequest::Probe(Probe::Os) => Ok(NodeResponse::Fact(Fact::Os(os_fact()))),
+            NodeRequest::Probe(Probe::Interfaces) => {
+                Ok(NodeResponse::Fact(Fact::Interfaces(vec![])))
+            }
+            NodeRequest::Probe(Probe::File(file)) => Ok(NodeResponse::Fact(Fact::File(
                 machine.files.get(&file.path).cloned(),
             ))),
-            Look::Probe(Probe::FileChange(_)) => {
-                Ok(Seen::Fact(Fact::FileChange(FileChange::default())))
+            NodeRequest::Probe(Probe::FileChange(_)) => {
+                Ok(NodeResponse::Fact(Fact::FileChange(FileChange::default())))
             }
             _ => Err(not_simulated()),
         })
@@ -376,7 +378,7 @@ async fn refused_drill_changes_nothing() {
 }
 
 /// A drill on m1 without monitors.
-fn drill_with(fault: DrillFault) -> Drill {
+fn drill_with(fault: Fault) -> Drill {
     let text = |text: &str| text.to_owned();
     Drill {
         id: text("vip-x"),
@@ -394,20 +396,17 @@ async fn restore_timer_is_set_before_the_fault() {
     let (node, unit) = ("m1".to_owned(), "x.service".to_owned());
     let faults = [
         (
-            DrillFault::Stop((node.clone(), unit.clone())),
+            Fault::Stop((node.clone(), unit.clone())),
             vec![
                 "in 30 s by drill-vip-x: systemctl start x.service",
                 "[Stop] x.service",
             ],
         ),
         (
-            DrillFault::Kill((node.clone(), unit.clone())),
+            Fault::Kill((node.clone(), unit.clone())),
             vec!["hold x.service for 30 s by drill-vip-x"],
         ),
-        (
-            DrillFault::Isolate((node.clone(), 9)),
-            vec!["cut eth0 for 9 s"],
-        ),
+        (Fault::Isolate((node.clone(), 9)), vec!["cut eth0 for 9 s"]),
     ];
     for (fault, wanted) in faults {
         let context = DrillContext::new(|_| {}).await;

@@ -6,7 +6,7 @@
 use arcus_contract::facts::Fact;
 use arcus_contract::text::quoted;
 use arcus_contract::types::Problem;
-use arcus_node::{Hidden, Look, MAX_OUTPUT, Seen};
+use arcus_node::{Hidden, MAX_OUTPUT, NodeRequest, NodeResponse};
 use arcus_plan::manifest::Concern;
 use jiff::Timestamp;
 use serde::Serialize;
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use super::{for_other_machines, offer};
 use crate::cluster::nodes::PATIENCE_S;
 use crate::cluster::site::Site;
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 
 const NAMESPACE: &str = "arcus-users";
 /// Its value is the name of the credential. Arcus lists and deletes only objects that have it.
@@ -58,7 +58,7 @@ pub struct NamedCredentials<'a> {
 }
 
 impl<'a> NamedCredentials<'a> {
-    pub(crate) async fn open(site: &'a Site) -> Result<Self, Fault> {
+    pub(crate) async fn open(site: &'a Site) -> Result<Self, Error> {
         let offer = offer(site)?;
         let mut manifests = site.plugins.instances.iter().map(|it| it.plugin.manifest());
         let installer = manifests.find(|it| it.concern == Concern::Kubernetes);
@@ -92,10 +92,10 @@ impl<'a> NamedCredentials<'a> {
                     this.all = bindings.map(NamedCredential::of).collect();
                     return Ok(this);
                 }
-                Err(fault) => failures.extend(fault.troubles),
+                Err(error) => failures.extend(error.troubles),
             }
         }
-        Err(Fault::many(Kind::Unreachable, failures))
+        Err(Error::many(Kind::Unreachable, failures))
     }
 
     /// Creates a credential, and returns it with its kubeconfig file. The API server can shorten the lifetime.
@@ -107,14 +107,14 @@ impl<'a> NamedCredentials<'a> {
         name: &str,
         role: &str,
         lifetime_s: u64,
-    ) -> Result<(NamedCredential, Hidden), Fault> {
+    ) -> Result<(NamedCredential, Hidden), Error> {
         if let Some(old) = self.all.iter().find(|it| it.name == name && !it.expired) {
             let message = format!(
                 "the credential `{name}` exists, and is valid until {}",
                 old.expires
             );
             return Err(
-                Fault::new(Kind::Input, "kubeconfig.exists", message).help(format!(
+                Error::new(Kind::Input, "kubeconfig.exists", message).help(format!(
                     "choose another name, or first run `arcus kubeconfig revoke {name}`"
                 )),
             );
@@ -153,17 +153,17 @@ impl<'a> NamedCredentials<'a> {
     ///
     /// # Errors
     /// If none has this name, or Kubernetes refuses.
-    pub async fn revoke(&self, name: &str) -> Result<(), Fault> {
+    pub async fn revoke(&self, name: &str) -> Result<(), Error> {
         if self.delete(name).await? || self.all.iter().any(|it| it.name == name) {
             return Ok(());
         }
         let message = format!("there is no credential `{name}`");
-        Err(Fault::new(Kind::Input, "kubeconfig.unknown", message)
+        Err(Error::new(Kind::Input, "kubeconfig.unknown", message)
             .help("`arcus kubeconfig list` shows the names"))
     }
 
     /// Returns whether anything existed. The binding goes first, because the API remembers a valid token for 10 s.
-    async fn delete(&self, name: &str) -> Result<bool, Fault> {
+    async fn delete(&self, name: &str) -> Result<bool, Error> {
         let selector = format!("--selector={LABEL}={name}");
         let words = [
             "delete",
@@ -174,43 +174,43 @@ impl<'a> NamedCredentials<'a> {
         Ok(self.run(&words, String::new()).await?.contains(&b'/'))
     }
 
-    async fn apply(&self, object: &Value) -> Result<(), Fault> {
+    async fn apply(&self, object: &Value) -> Result<(), Error> {
         let words = ["apply", "--server-side", "--validate=false", "--filename=-"];
         self.run(&words, object.to_string()).await.map(drop)
     }
 
-    async fn json(&self, words: &[&str]) -> Result<Value, Fault> {
+    async fn json(&self, words: &[&str]) -> Result<Value, Error> {
         let output = self.run(words, String::new()).await?;
         serde_json::from_slice(&output).map_err(|_| self.failed(words, "its output is not JSON"))
     }
 
-    async fn run(&self, words: &[&str], stdin: String) -> Result<Vec<u8>, Fault> {
+    async fn run(&self, words: &[&str], stdin: String) -> Result<Vec<u8>, Error> {
         let argv = [&self.kubectl[..], &["--namespace", NAMESPACE], words].concat();
-        let look = Look::Command {
+        let look = NodeRequest::Command {
             argv: argv.into_iter().map(String::from).collect(),
             stdin,
             timeout_s: PATIENCE_S,
             limit: MAX_OUTPUT,
         };
         match self.site.fleet.look_one(self.node, look).await {
-            Ok(Seen::Fact(Fact::Query(output))) if output.status == 0 => Ok(output.stdout),
-            Ok(Seen::Fact(Fact::Query(output))) => {
+            Ok(NodeResponse::Fact(Fact::Query(output))) if output.status == 0 => Ok(output.stdout),
+            Ok(NodeResponse::Fact(Fact::Query(output))) => {
                 let said = String::from_utf8_lossy(&output.stderr);
                 Err(self.failed(words, said.trim().lines().next_back().unwrap_or_default()))
             }
             Ok(_) => Err(self.failed(words, "the node's answer is not understood")),
-            Err(problem) => Err(Fault::one(
+            Err(problem) => Err(Error::one(
                 Kind::Unreachable,
                 ErrorDetail::of(None, problem),
             )),
         }
     }
 
-    fn failed(&self, words: &[&str], why: &str) -> Fault {
+    fn failed(&self, words: &[&str], why: &str) -> Error {
         let problem = Problem::new("kubeconfig.failed", format!("`kubectl {}` failed: {why}", words[0]))
             .on(self.node)
             .help("`arcus status` shows whether the API answers; named credentials need Kubernetes 1.24 or later");
-        Fault::one(Kind::Step, ErrorDetail::of(None, problem))
+        Error::one(Kind::Step, ErrorDetail::of(None, problem))
     }
 }
 
@@ -282,7 +282,7 @@ mod tests {
         let transport = answering(|_, _| {
             let stdout =
                 json!({ "server": "https://127.0.0.1:6443", "status": { "token": "t0ken" } });
-            Ok(Seen::Fact(Fact::Query(Output {
+            Ok(NodeResponse::Fact(Fact::Query(Output {
                 status: 0,
                 stdout: stdout.to_string().into(),
                 stderr: vec![],
@@ -301,8 +301,8 @@ mod tests {
                 until("bo", "2020-01-01T00:00:00Z"),
             ],
         };
-        let fault = credentials.create("ann", "edit", 600).await.unwrap_err();
-        assert_eq!(fault.troubles[0].code, "kubeconfig.exists");
+        let error = credentials.create("ann", "edit", 600).await.unwrap_err();
+        assert_eq!(error.troubles[0].code, "kubeconfig.exists");
         let (created, file) = credentials.create("bo", "edit", 600).await.unwrap();
         let file = String::from_utf8_lossy(file.reveal());
         assert_eq!(created.role, "edit");

@@ -7,7 +7,7 @@ use arcus_node::{Change, Hidden, Outcome};
 
 use super::{PAUSE, Reboot, unfinished};
 use crate::cluster::observer::job_id;
-use crate::model::error::{Fault, Kind};
+use crate::model::error::{Error, Kind};
 use crate::model::event::Event;
 use crate::run::Run;
 use crate::run::failure::with_tail;
@@ -31,7 +31,7 @@ impl Reboot<'_> {
         run: &Run<'_>,
         node: &str,
         stage: Stage,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), Error> {
         self.check_stop()?;
         let verb = match stage {
             Stage::Download => "download",
@@ -55,11 +55,11 @@ impl Reboot<'_> {
         let message = format!("{node} could not {verb} its updates; no further node reboots");
         let message = with_tail(message, &self.site.store.redactor().bytes(&said));
         let help = "fix the reported problem on the node, and run `arcus apply`; then update the remaining nodes by name";
-        Err(Fault::new(Kind::Step, "reboot.update-failed", message).help(help))
+        Err(Error::new(Kind::Step, "reboot.update-failed", message).help(help))
     }
 
     /// Waits until no update runs on the node. Returns the last one.
-    pub(super) async fn end_of_update(&self, node: &str) -> Result<Option<JobFact>, Fault> {
+    pub(super) async fn end_of_update(&self, node: &str) -> Result<Option<JobFact>, Error> {
         let (mut printed, mut since) = (Vec::new(), Instant::now());
         while since.elapsed() < SILENCE {
             match self.site.prober.job(OWNER, JOB, node).await {

@@ -7,7 +7,7 @@ use arcus_plan::vet;
 use crate::cluster::edition;
 use crate::cluster::plugins::PluginInstance;
 use crate::cluster::site::Site;
-use crate::model::error::{ErrorDetail, Fault, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind};
 use crate::model::verified::CheckReport;
 
 /// Refuses checks without a title in the manifest.
@@ -15,11 +15,11 @@ pub fn deny_untitled(
     instance: &PluginInstance,
     checks: &[Check],
     witnesses: &[Witness],
-    fault: &mut Fault,
+    error: &mut Error,
 ) {
     if let Err(denials) = vet::checks(instance.plugin.manifest(), checks, witnesses) {
-        fault.kind = Kind::Step;
-        fault
+        error.kind = Kind::Step;
+        error
             .troubles
             .extend(denials.into_iter().map(ErrorDetail::from));
     }

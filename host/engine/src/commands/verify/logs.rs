@@ -1,7 +1,7 @@
 //! Finds the line in the log of a program that explains why its check has failed.
 
 use arcus_contract::facts::Fact;
-use arcus_node::{Look, Seen};
+use arcus_node::{NodeRequest, NodeResponse};
 
 use crate::cluster::site::Site;
 use crate::model::verified::CheckReport;
@@ -40,7 +40,7 @@ pub async fn add_logs(site: &Site, checks: &mut [CheckReport]) {
                 &of_unit,
             ],
         ] {
-            let look = Look::Command {
+            let look = NodeRequest::Command {
                 argv: argv.iter().map(ToString::to_string).collect(),
                 stdin: String::new(),
                 timeout_s: 5,
@@ -54,7 +54,7 @@ pub async fn add_logs(site: &Site, checks: &mut [CheckReport]) {
         return;
     }
     let mut texts = site.fleet.look(looks).await.into_iter().map(|seen| {
-        let Ok(Seen::Fact(fact)) = seen else {
+        let Ok(NodeResponse::Fact(fact)) = seen else {
             return String::new();
         };
         match site.store.redactor().answer(Ok(fact)) {

@@ -1,7 +1,7 @@
 //! Tests that nodes share a directory.
 
 use arcus_contract::checks::Witness;
-use arcus_node::{Change, Expect, Hidden, Look, Seen, Source};
+use arcus_node::{Change, Expect, Hidden, NodeRequest, NodeResponse, Source};
 use arcus_plan::vet;
 use futures::future::join_all;
 
@@ -62,17 +62,19 @@ async fn witness(site: &Site, instance: &PluginInstance, witness: &Witness) -> V
         return vec![report_for(writer, "failed", why)];
     }
     let mut reports = vec![report_for(writer, "passed", format!("wrote {path}"))];
-    let look = Look::Content {
+    let look = NodeRequest::Content {
         path: path.clone(),
         limit: 4096,
     };
     let answers = site.fleet.look_on_each(&witness.readers, &look).await;
     for (node, answer) in witness.readers.iter().zip(answers) {
         let (result, detail) = match answer {
-            Ok(Seen::Content(Some(content))) if content.bytes.reveal() == token.as_bytes() => {
+            Ok(NodeResponse::Content(Some(content)))
+                if content.bytes.reveal() == token.as_bytes() =>
+            {
                 ("passed", format!("reads what {writer} wrote"))
             }
-            Ok(Seen::Content(Some(_))) => {
+            Ok(NodeResponse::Content(Some(_))) => {
                 ("failed", format!("{path} differs from what {writer} wrote"))
             }
             Ok(_) => {

@@ -8,7 +8,9 @@ use arcus_contract::actions::{Action, Fetch, Step};
 use arcus_contract::checks::Verdict;
 use arcus_contract::facts::{Answer, Probe, Request};
 use arcus_contract::files::Content;
-use arcus_node::{Batch, Change, Event as NodeEvent, Look, Outcome, Quiet, Seen, Task};
+use arcus_node::{
+    Batch, Change, Event as NodeEvent, NodeRequest, NodeResponse, Outcome, Quiet, Task,
+};
 use arcus_plan::rounds::is_probed_again;
 use arcus_plan::sequence::Item;
 use arcus_plan::status::StepStatus;
@@ -20,7 +22,7 @@ use crate::cluster::observer::{NODE_FILE_LIMIT, Observer};
 use crate::cluster::plugins::PluginInstance;
 use crate::cluster::secrets::store::NodeFiles;
 use crate::local::journal::Entry;
-use crate::model::error::Fault;
+use crate::model::error::Error;
 use crate::model::event::{Event, StepEnd};
 use crate::plan::change;
 use crate::run::executor::Executor;
@@ -36,7 +38,7 @@ const INTERRUPTED: &str = "interrupted before it started";
 struct GoalProbes {
     observer: Arc<Observer>,
     wanted: Vec<Wanted>,
-    looks: Vec<Look>,
+    looks: Vec<NodeRequest>,
 }
 
 impl GoalProbes {
@@ -46,7 +48,7 @@ impl GoalProbes {
         instance: &PluginInstance,
         step: &Step,
         answers: Vec<arcus_node::Answer>,
-    ) -> Result<bool, Fault> {
+    ) -> Result<bool, Error> {
         let seen = self
             .wanted
             .iter()
@@ -65,7 +67,7 @@ impl Executor<'_> {
         instance: usize,
         items: Vec<(usize, Item, Vec<Answer>)>,
         mut node_files: NodeFiles,
-    ) -> Result<Vec<Ended>, Fault> {
+    ) -> Result<Vec<Ended>, Error> {
         let instance = &self.plugins.instances[instance];
         let begun = Instant::now();
         for (_, item, _) in &items {
@@ -96,11 +98,11 @@ impl Executor<'_> {
         let Content::NodeFile((node, path)) = &file.content else {
             return;
         };
-        let look = Look::Content {
+        let look = NodeRequest::Content {
             path: path.clone(),
             limit: NODE_FILE_LIMIT,
         };
-        if let Ok(Seen::Content(Some(content))) = self.fleet.look_one(node, look).await {
+        if let Ok(NodeResponse::Content(Some(content))) = self.fleet.look_one(node, look).await {
             node_files.insert((node.clone(), path.clone()), Some(content.bytes));
         }
     }
@@ -112,7 +114,7 @@ impl Executor<'_> {
         items: Vec<(usize, Item, Vec<Answer>)>,
         node_files: &NodeFiles,
         begun: Instant,
-    ) -> Result<(Vec<Task>, Vec<(usize, Item)>, Vec<Ended>), Fault> {
+    ) -> Result<(Vec<Task>, Vec<(usize, Item)>, Vec<Ended>), Error> {
         let (mut tasks, mut sent, mut ends) = (Vec::new(), Vec::new(), Vec::new());
         let mut touched = self
             .changes
@@ -184,14 +186,14 @@ impl Executor<'_> {
         tasks: Vec<Task>,
         sent: &[(usize, Item)],
         begun: Instant,
-    ) -> Result<Vec<Ended>, Fault> {
+    ) -> Result<Vec<Ended>, Error> {
         let node = &sent[0].1.step.node;
         let intents: Vec<Entry> = sent.iter().map(|(_, item)| intent(item)).collect();
         self.recorder.journal.write_all(&intents)?;
 
         // A step that is done when its command ends is reported at once, not at the end of the batch.
         let mut starts = vec![begun; sent.len()];
-        let mut reported: Vec<Option<Result<Ended, Fault>>> = sent.iter().map(|_| None).collect();
+        let mut reported: Vec<Option<Result<Ended, Error>>> = sent.iter().map(|_| None).collect();
         let mut sink = |event: NodeEvent| match event {
             NodeEvent::Begin { task } if task < sent.len() => {
                 starts[task] = Instant::now();
@@ -349,7 +351,7 @@ impl Executor<'_> {
         index: usize,
         fetch: &Fetch,
         begun: Instant,
-    ) -> Result<Ended, Fault> {
+    ) -> Result<Ended, Error> {
         self.recorder.journal.write(&intent(item))?;
         self.recorder
             .report(&[(index, item.clone())], NodeEvent::Begin { task: 0 });

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use crate::cluster::goals::{evaluate_goal, goal_requests};
 use crate::cluster::plugins::PluginInstance;
 use crate::cluster::secrets::store::NodeFiles;
-use crate::model::error::Fault;
+use crate::model::error::Error;
 use crate::model::event::StepEnd;
 use crate::run::executor::Executor;
 use crate::run::failure::with_tail;
@@ -31,7 +31,7 @@ impl Executor<'_> {
         &self,
         instance: &PluginInstance,
         step: &Step,
-    ) -> Result<StepEnd, Fault> {
+    ) -> Result<StepEnd, Error> {
         if is_job(step)
             && let Err(end) = self.follow_job(instance, step).await
         {
@@ -210,7 +210,7 @@ impl Executor<'_> {
         instance: &PluginInstance,
         step: &Step,
         node_files: &NodeFiles,
-    ) -> Result<(StepStatus, Vec<Answer>), Fault> {
+    ) -> Result<(StepStatus, Vec<Answer>), Error> {
         let looks = status::requests(instance.plugin.name(), step);
         let requests: Vec<Request> = looks.iter().cloned().chain(goal_requests(step)).collect();
         let mut answers = self.prober.look(instance.plugin.name(), &requests).await;

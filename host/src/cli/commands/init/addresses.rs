@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 
 use arcus_cluster::FIRST_NODES;
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Error, Kind};
 
 use crate::cli::args::Init;
 use crate::cli::console::Console;
@@ -16,13 +16,13 @@ const VIP_HELP: &str =
     "write an unused IPv4 address in the network of the machines, such as 10.0.0.100";
 
 /// The machines and the virtual address. `None`: the operator writes them into the file.
-pub fn read(console: &Console, args: &Init) -> Result<Option<(Vec<Ipv4Addr>, String)>, Fault> {
+pub fn read(console: &Console, args: &Init) -> Result<Option<(Vec<Ipv4Addr>, String)>, Error> {
     if let (Some(nodes), Some(vip)) = (&args.nodes, &args.vip) {
         let nodes = parse_nodes(nodes).map_err(|why| {
-            Fault::new(Kind::Input, "init.nodes", format!("--nodes: {why}")).help(NODES_HELP)
+            Error::new(Kind::Input, "init.nodes", format!("--nodes: {why}")).help(NODES_HELP)
         })?;
         let vip = parse_vip(vip, &nodes).map_err(|why| {
-            Fault::new(Kind::Input, "init.vip", format!("--vip: {why}")).help(VIP_HELP)
+            Error::new(Kind::Input, "init.vip", format!("--vip: {why}")).help(VIP_HELP)
         })?;
         return Ok(Some((nodes, vip)));
     }
@@ -34,7 +34,7 @@ pub fn read(console: &Console, args: &Init) -> Result<Option<(Vec<Ipv4Addr>, Str
     loop {
         let Some(answer) = console.ask(question) else {
             let message = "no virtual address: nothing was written";
-            return Err(Fault::new(Kind::Input, "init.vip", message).help(VIP_HELP));
+            return Err(Error::new(Kind::Input, "init.vip", message).help(VIP_HELP));
         };
         match parse_vip(&answer, &nodes) {
             Ok(vip) => return Ok(Some((nodes, vip))),

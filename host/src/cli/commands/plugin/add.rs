@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use arcus_cluster::Cluster;
-use arcus_engine::{Admission, Fault, Kind};
+use arcus_engine::{Admission, Error, Kind};
 use arcus_plan::manifest::{Concern, Manifest};
 use arcus_plugin::{Inspection, Pin, replace_file};
 
@@ -16,7 +16,7 @@ use crate::cli::untrusted::Untrusted;
 use crate::safe;
 
 /// Adds all plugins of a source; an archive may contain several.
-pub fn run(context: &Context, given: &Path) -> Result<(), Fault> {
+pub fn run(context: &Context, given: &Path) -> Result<(), Error> {
     let folder = Folder::open(&context.global.file)?;
     let cluster = folder.cluster()?;
     let mut admission = Admission::open(&folder.dir, None)?;
@@ -48,7 +48,7 @@ fn add(
     admission: &mut Admission,
     component: Component,
     is_only: bool,
-) -> Result<Option<serde_json::Value>, Fault> {
+) -> Result<Option<serde_json::Value>, Error> {
     let Component {
         bytes,
         signature,
@@ -60,7 +60,7 @@ fn add(
     let name = inspection.manifest.name.clone();
     version(&inspection)?;
     if is_embedded(&name) && !cluster.plugins.contains_key(&name) {
-        return Err(Fault::new(Kind::Input, "plugin.embedded", format!("`{name}` is a built-in plugin"))
+        return Err(Error::new(Kind::Input, "plugin.embedded", format!("`{name}` is a built-in plugin"))
             .help(format!("to replace it, copy the file to {0} next to the cluster file, and add: `plugins: {{ {name}: ./{0} }}`", Admission::usual(&name))));
     }
     if let Some(pin) = admission.lock.pins.get(&name) {
@@ -72,7 +72,7 @@ fn add(
             ));
             return Ok(None);
         }
-        return Err(Fault::new(
+        return Err(Error::new(
             Kind::Input,
             "plugin.added-already",
             format!(
@@ -88,7 +88,7 @@ fn add(
         .cloned()
         .unwrap_or_else(|| Admission::usual(&name));
     if folder.dir.read(&path).is_ok_and(|current| current != bytes) {
-        return Err(Fault::new(
+        return Err(Error::new(
             Kind::Input,
             "plugin.in-the-way",
             format!("{path} already exists with different content"),
@@ -161,10 +161,10 @@ fn section(manifest: &Manifest) -> Option<(&'static str, &str)> {
 }
 
 /// The plugin's version. `update` compares it with later ones.
-pub(super) fn version(inspection: &Inspection) -> Result<semver::Version, Fault> {
+pub(super) fn version(inspection: &Inspection) -> Result<semver::Version, Error> {
     let manifest = &inspection.manifest;
     semver::Version::parse(&manifest.version).map_err(|error| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "plugin.version",
             format!(
@@ -177,12 +177,12 @@ pub(super) fn version(inspection: &Inspection) -> Result<semver::Version, Fault>
 }
 
 /// Writes a file in the folder of the cluster file, unless it has this content already.
-pub(super) fn put(folder: &Folder, path: &str, bytes: &[u8]) -> Result<(), Fault> {
+pub(super) fn put(folder: &Folder, path: &str, bytes: &[u8]) -> Result<(), Error> {
     if folder.dir.read(path).is_ok_and(|current| current == bytes) {
         return Ok(());
     }
     let failed = |error: std::io::Error| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "plugin.not-put",
             format!("cannot write {path}: {error}"),
@@ -203,12 +203,12 @@ pub(super) fn put_signature(
     folder: &Folder,
     path: &str,
     signature: Option<&str>,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let file = signed::file_name(path);
     match signature {
         Some(signature) => put(folder, &file, signature.as_bytes()),
         None => match folder.dir.remove_file(&file) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(Fault::new(
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(Error::new(
                 Kind::Input,
                 "plugin.not-put",
                 format!("cannot delete {file}: {error}"),

@@ -1,7 +1,7 @@
 //! `arcus plugin approve`: records that the operator approves a plugin's permissions for one cluster.
 
 use arcus_cluster::Cluster;
-use arcus_engine::{Admission, Fault, Kind, now, refused};
+use arcus_engine::{Admission, Error, Kind, now, refused};
 use arcus_plugin::{Approval, Inspection, Pin, Refusal, Signer, statement_place, statement_text};
 
 use super::{add, not_third_party, read, read_component, signed, third_party_path};
@@ -20,7 +20,7 @@ struct Candidate<'a> {
 }
 
 /// Shows the plugin's permissions, asks, and records the approval. `draft`: writes an unsigned approval instead.
-pub fn run(context: &Context, name: &str, digest: Option<&str>, draft: bool) -> Result<(), Fault> {
+pub fn run(context: &Context, name: &str, digest: Option<&str>, draft: bool) -> Result<(), Error> {
     let folder = Folder::open(&context.global.file)?;
     let cluster = folder.cluster()?;
     let mut admission = Admission::open(&folder.dir, approvals(context, &folder, &cluster)?)?;
@@ -103,7 +103,7 @@ pub fn ask(
     folder: &Folder,
     cluster: &Cluster,
     admission: &Admission,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     if !context.console.terminal().person {
         return Ok(());
     }
@@ -142,14 +142,14 @@ fn decide(
     Candidate { inspection, origin }: Candidate,
     refusal: &Refusal,
     digest: Option<&str>,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let console = &context.console;
     let paint = console.terminal().err;
     let name = &inspection.manifest.name;
     if let Some(given) = digest
         && given != inspection.digest
     {
-        return Err(Fault::new(
+        return Err(Error::new(
             Kind::Denied,
             "plugin.other-digest",
             format!("the digest of {name} is {}, not {given}", inspection.digest),
@@ -190,7 +190,7 @@ fn decide(
         }
     }
     let Some(approvals) = &admission.approvals else {
-        return Err(Fault::new(
+        return Err(Error::new(
             Kind::Input,
             "approvals.nowhere",
             "no folder for approvals: neither XDG_STATE_HOME nor HOME is set",
@@ -208,11 +208,11 @@ fn check_component(
     folder: &Folder,
     admission: &Admission,
     Candidate { inspection, origin }: Candidate,
-) -> Result<Option<Signer>, Fault> {
+) -> Result<Option<Signer>, Error> {
     let name = &inspection.manifest.name;
     let bytes = read_component(folder, name, origin)?;
     if arcus_plugin::digest(&bytes) != inspection.digest {
-        return Err(Fault::new(
+        return Err(Error::new(
             Kind::Denied,
             "plugin.changed-meanwhile",
             format!("{origin} changed while it was read"),
@@ -229,7 +229,7 @@ fn check_component(
         .and_then(|pin| pin.key.as_deref())
         && signer.as_ref().is_none_or(|signer| signer.key != key)
     {
-        return Err(Fault::new(Kind::Denied, "plugin.signature-missing", format!("arcus.lock requires a signature for {name}, but no key of your policy signed it"))
+        return Err(Error::new(Kind::Denied, "plugin.signature-missing", format!("arcus.lock requires a signature for {name}, but no key of your policy signed it"))
             .help(format!("add the author's key to your policy and write the signature to {}; or `arcus plugin update {name} --accept other-key`", signed::file_name(origin))));
     }
     Ok(signer)
@@ -241,7 +241,7 @@ fn write_draft(
     cluster: &Cluster,
     admission: &Admission,
     Candidate { inspection, origin }: Candidate,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let name = &inspection.manifest.name;
     let signer = check_component(context, folder, admission, Candidate { inspection, origin })?;
     let console = &context.console;
@@ -255,7 +255,7 @@ fn write_draft(
     // Never replace a file that this version cannot read.
     if let Ok(text) = folder.dir.read(&place) {
         arcus_plugin::parse_statement(&place, &text).map_err(|error| {
-            Fault::one(Kind::Input, arcus_engine::ErrorDetail::of_error(&error))
+            Error::one(Kind::Input, arcus_engine::ErrorDetail::of_error(&error))
         })?;
     }
     add::put(folder, &place, statement_text(&approval).as_bytes())?;
@@ -287,12 +287,12 @@ fn approval(
 }
 
 /// Inspects the component at a path in the cluster's folder. Fails if it is another plugin.
-fn inspect(folder: &Folder, name: &str, path: &str) -> Result<Inspection, Fault> {
+fn inspect(folder: &Folder, name: &str, path: &str) -> Result<Inspection, Error> {
     let inspection = read(path, &read_component(folder, name, path)?)?;
     if inspection.manifest.name == name {
         return Ok(inspection);
     }
-    Err(Fault::new(
+    Err(Error::new(
         Kind::Input,
         "plugin.other-name",
         format!(

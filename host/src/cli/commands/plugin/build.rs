@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use arcus_component::compile::{self, PROFILE, Recipe, TARGET};
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Error, Kind};
 use arcus_plan::manifest::Manifest;
 
 use crate::cli::untrusted::Untrusted;
@@ -16,12 +16,12 @@ pub fn run(
     folder: &Path,
     offline: bool,
     module: Option<&Path>,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let (module, manifest) = match module {
         Some(made) => {
             let read = |path: &Path| {
                 std::fs::read(path).map_err(|error| {
-                    Fault::new(Kind::Input, "plugin.no-module", format!("cannot read {}: {error}", path.display())).help("--module needs a core module or a component; manifest.toml must be in the folder")
+                    Error::new(Kind::Input, "plugin.no-module", format!("cannot read {}: {error}", path.display())).help("--module needs a core module or a component; manifest.toml must be in the folder")
                 })
             };
             (read(made)?, compile::manifest(folder)?)
@@ -31,7 +31,7 @@ pub fn run(
     let (bytes, inspection) = arcus_plugin::componentize(&module, &manifest)?;
     let path = folder.join(&manifest.name).with_extension("wasm");
     write::replace(&path, 0o666, &bytes).map_err(|error| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "plugin.not-written",
             format!("cannot write {}: {error}", path.display()),
@@ -53,10 +53,10 @@ pub fn run(
 }
 
 /// Compiles the crate to a core module. Returns it with the manifest.
-fn compiled(context: &Context, folder: &Path, offline: bool) -> Result<(Vec<u8>, Manifest), Fault> {
+fn compiled(context: &Context, folder: &Path, offline: bool) -> Result<(Vec<u8>, Manifest), Error> {
     let source = compile::source(folder)?;
     if !compile::has_target(TARGET)? {
-        return Err(Fault::new(
+        return Err(Error::new(
             Kind::Input,
             "plugin.no-target",
             format!("the Rust toolchain cannot compile for {TARGET}"),

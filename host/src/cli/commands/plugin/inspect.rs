@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use arcus_embedded::embedded;
-use arcus_engine::{Admission, Fault, Kind};
+use arcus_engine::{Admission, Error, Kind};
 use arcus_plugin::Inspection;
 
 use super::{EMBEDDED, json, read, read_component, source};
@@ -13,7 +13,7 @@ use crate::cli::output::permissions;
 use crate::cli::session::not_embedded;
 
 /// Shows a plugin, given by its name, the path of its component, or its place in a registry.
-pub fn run(context: &Context, wanted: &str) -> Result<(), Fault> {
+pub fn run(context: &Context, wanted: &str) -> Result<(), Error> {
     let console = &context.console;
     let (inspection, origin) = find(context, wanted)?;
     console.report_all(&json(&inspection, &origin));
@@ -25,7 +25,7 @@ pub fn run(context: &Context, wanted: &str) -> Result<(), Fault> {
     Ok(())
 }
 
-fn find(context: &Context, wanted: &str) -> Result<(Inspection, String), Fault> {
+fn find(context: &Context, wanted: &str) -> Result<(Inspection, String), Error> {
     if let Some(plugin) = embedded().iter().find(|plugin| plugin.name == wanted) {
         return Ok((read(plugin.name, plugin.bytes)?, EMBEDDED.into()));
     }
@@ -44,7 +44,7 @@ fn find(context: &Context, wanted: &str) -> Result<(Inspection, String), Fault> 
         return Err(not_embedded().help("run `cargo xtask build`; or give the path of a component"));
     }
     let names: Vec<&str> = embedded().iter().map(|plugin| plugin.name).collect();
-    Err(Fault::new(
+    Err(Error::new(
         Kind::Input,
         "plugin.unknown",
         format!("unknown plugin `{wanted}`"),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use arcus_cluster::Cluster;
 use arcus_embedded::embedded;
-use arcus_engine::{Admission, Fault};
+use arcus_engine::{Admission, Error};
 use arcus_plugin::{Inspection, Refusal};
 
 use super::{EMBEDDED, json, read, read_component};
@@ -18,7 +18,7 @@ use crate::cli::{Context, tell};
 use crate::safe;
 
 /// Lists the built-in plugins. With a cluster file, also the plugins that it names or that arcus.lock pins.
-pub fn run(context: &Context) -> Result<(), Fault> {
+pub fn run(context: &Context) -> Result<(), Error> {
     let console = &context.console;
     let paint = console.terminal().out;
     let (mut rows, mut report) = (vec![], vec![]);
@@ -28,7 +28,7 @@ pub fn run(context: &Context) -> Result<(), Fault> {
                 rows.push(row(&inspection, EMBEDDED, "built-in", paint));
                 report.push(json(&inspection, EMBEDDED));
             }
-            Err(fault) => tell(console, &fault),
+            Err(error) => tell(console, &error),
         }
     }
     if embedded().is_empty() {
@@ -64,7 +64,7 @@ fn third_party(
     cluster: &Cluster,
     rows: &mut Vec<Vec<Safe>>,
     report: &mut Vec<serde_json::Value>,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let paint = context.console.terminal().out;
     let admission = Admission::open(&folder.dir, approvals(context, folder, cluster)?)?;
     let pins = &admission.lock.pins;
@@ -76,8 +76,8 @@ fn third_party(
         let bytes = read_component(folder, name, &path);
         let inspection = match bytes.and_then(|bytes| read(&path, &bytes)) {
             Ok(inspection) => inspection,
-            Err(fault) => {
-                tell(&context.console, &fault);
+            Err(error) => {
+                tell(&context.console, &error);
                 continue;
             }
         };

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use arcus_embedded::embedded;
-use arcus_engine::{Admission, Fault};
+use arcus_engine::{Admission, Error};
 use arcus_plan::manifest::Manifest;
 
 use super::{read, read_component};
@@ -12,7 +12,7 @@ use crate::cli::folder::Folder;
 use crate::cli::session::approvals;
 
 /// The built-in plugins, then those that the cluster file names or that arcus.lock pins.
-pub fn manifests(context: &Context) -> Result<Vec<Manifest>, Fault> {
+pub fn manifests(context: &Context) -> Result<Vec<Manifest>, Error> {
     let mut all = Vec::new();
     for plugin in embedded() {
         all.push(read(plugin.name, plugin.bytes)?.manifest);
@@ -32,7 +32,7 @@ fn add_third_party(
     context: &Context,
     folder: &Folder,
     all: &mut Vec<Manifest>,
-) -> Result<(), Fault> {
+) -> Result<(), Error> {
     let cluster = folder.cluster()?;
     let admission = Admission::open(&folder.dir, approvals(context, folder, &cluster)?)?;
     for name in BTreeSet::from_iter(cluster.plugins.keys().chain(admission.lock.pins.keys())) {

@@ -21,7 +21,7 @@ pub use manifests::manifests;
 
 use arcus_cluster::Cluster;
 use arcus_embedded::embedded;
-use arcus_engine::{Admission, ErrorDetail, Fault, Kind};
+use arcus_engine::{Admission, Error, ErrorDetail, Kind};
 use arcus_plugin::Inspection;
 
 use crate::cli::Context;
@@ -32,7 +32,7 @@ use crate::cli::output::permissions;
 /// Origin of built-in plugins, as `list` and `inspect` show it.
 const EMBEDDED: &str = "this arcus";
 
-pub fn run(context: &Context, command: Plugin) -> Result<(), Fault> {
+pub fn run(context: &Context, command: Plugin) -> Result<(), Error> {
     match command {
         Plugin::List => list::run(context),
         Plugin::Inspect { plugin } => inspect::run(context, &plugin),
@@ -67,13 +67,13 @@ fn third_party_path(admission: &Admission, cluster: &Cluster, name: &str) -> Opt
 }
 
 /// Reads a plugin's component in the folder of the cluster file.
-fn read_component(folder: &Folder, name: &str, path: &str) -> Result<Vec<u8>, Fault> {
+fn read_component(folder: &Folder, name: &str, path: &str) -> Result<Vec<u8>, Error> {
     let read = folder.dir.read(path);
     read.map_err(|error| unreadable(name, path, &error))
 }
 
-fn unreadable(name: &str, path: &str, error: &std::io::Error) -> Fault {
-    Fault::one(
+fn unreadable(name: &str, path: &str, error: &std::io::Error) -> Error {
+    Error::one(
         Kind::Input,
         ErrorDetail {
             code: "plugin.unreadable".into(),
@@ -88,21 +88,21 @@ fn unreadable(name: &str, path: &str, error: &std::io::Error) -> Fault {
 }
 
 /// Reads a component's manifest and interfaces without running it.
-fn read(origin: &str, bytes: &[u8]) -> Result<Inspection, Fault> {
-    arcus_plugin::inspect(bytes).map_err(|fault| {
+fn read(origin: &str, bytes: &[u8]) -> Result<Inspection, Error> {
+    arcus_plugin::inspect(bytes).map_err(|error| {
         let detail = ErrorDetail {
-            message: format!("{origin} is not a usable plugin: {fault}"),
+            message: format!("{origin} is not a usable plugin: {error}"),
             plugin: Some(origin.to_owned()),
-            ..ErrorDetail::of_error(&fault)
+            ..ErrorDetail::of_error(&error)
         };
-        Fault::one(Kind::Input, detail)
+        Error::one(Kind::Input, detail)
     })
 }
 
 /// The error for a name that is not a third-party plugin of this cluster.
-fn not_third_party(name: &str) -> Fault {
+fn not_third_party(name: &str) -> Error {
     if is_embedded(name) {
-        return Fault::new(
+        return Error::new(
             Kind::Input,
             "plugin.embedded",
             format!("`{name}` is built in and needs no approval"),
@@ -111,7 +111,7 @@ fn not_third_party(name: &str) -> Fault {
             "to show its permissions: arcus plugin inspect {name}"
         ));
     }
-    Fault::new(
+    Error::new(
         Kind::Input,
         "plugin.unknown",
         format!("this cluster has no plugin `{name}`"),

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Error, Kind};
 use arcus_plan::manifest::{Concern, Manifest};
 
 use super::{add, sdk};
@@ -69,7 +69,7 @@ macro_rules! template {
 /// Name of each preflight plugin. A cluster has only one, so it needs no name of its own.
 const PREFLIGHT: &str = "preflight";
 
-pub fn run(context: &Context, args: &PluginNew) -> Result<(), Fault> {
+pub fn run(context: &Context, args: &PluginNew) -> Result<(), Error> {
     let (concern, files) = match args.concern {
         NewConcern::Storage => (Concern::Storage, template!("storage")),
         NewConcern::Network => (Concern::Network, template!("network")),
@@ -88,7 +88,7 @@ pub fn run(context: &Context, args: &PluginNew) -> Result<(), Fault> {
         .map(|(_, text)| *text)
         .unwrap_or_default();
     let manifest = Manifest::from_toml(&names.fill(manifest, &sdk, "")).map_err(|error| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "plugin.name",
             format!("`{}` is not a valid plugin name: {error}", args.name),
@@ -106,7 +106,7 @@ pub fn run(context: &Context, args: &PluginNew) -> Result<(), Fault> {
     }
     let folder = PathBuf::from(&names.krate);
     let failed = |path: &Path, error: &std::io::Error| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "plugin.not-written",
             format!("cannot write {}: {error}", path.display()),
@@ -155,12 +155,12 @@ enum Sdk {
     Git(String),
 }
 
-fn given_sdk(given: &str) -> Result<Sdk, Fault> {
+fn given_sdk(given: &str) -> Result<Sdk, Error> {
     if given.contains("://") {
         return Ok(Sdk::Git(given.to_owned()));
     }
     let not_found = |message: String| {
-        Fault::new(Kind::Input, "plugin.no-sdk", message).help(
+        Error::new(Kind::Input, "plugin.no-sdk", message).help(
             "leave out --sdk, or give the folder `sdk` of Arcus's sources, or the URL of their git repository",
         )
     };

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use arcus_engine::{Admission, Fault, Kind};
+use arcus_engine::{Admission, Error, Kind};
 use arcus_plugin::Inspection;
 use arcus_registry::{Artefact, Described, Place};
 
@@ -15,7 +15,7 @@ use crate::cli::untrusted::Untrusted;
 use crate::safe;
 
 /// Packs the named components, or all that the lock file pins.
-pub fn run(context: &Context, sources: &[PathBuf], out: Option<PathBuf>) -> Result<(), Fault> {
+pub fn run(context: &Context, sources: &[PathBuf], out: Option<PathBuf>) -> Result<(), Error> {
     let mut all = Vec::new();
     for given in sources {
         for component in source::load(context, None, given)? {
@@ -35,7 +35,7 @@ pub fn run(context: &Context, sources: &[PathBuf], out: Option<PathBuf>) -> Resu
     write(context, &out.unwrap_or_else(|| name.into()), &all)
 }
 
-fn pinned(context: &Context) -> Result<Vec<(Artefact, Option<String>)>, Fault> {
+fn pinned(context: &Context) -> Result<Vec<(Artefact, Option<String>)>, Error> {
     let folder = Folder::open(&context.global.file)?;
     let cluster = folder.cluster()?;
     let admission = Admission::open(&folder.dir, None)?;
@@ -46,7 +46,7 @@ fn pinned(context: &Context) -> Result<Vec<(Artefact, Option<String>)>, Fault> {
             .ok_or_else(|| not_third_party(name))?;
         let bytes = read_component(&folder, name, &path)?;
         if arcus_plugin::digest(&bytes) != pin.digest {
-            return Err(Fault::new(
+            return Err(Error::new(
                 Kind::Denied,
                 "plugin.not-as-pinned",
                 format!("{path} is not the component in arcus.lock"),
@@ -64,7 +64,7 @@ fn pinned(context: &Context) -> Result<Vec<(Artefact, Option<String>)>, Fault> {
         })?);
     }
     if all.is_empty() {
-        return Err(Fault::new(
+        return Err(Error::new(
             Kind::Input,
             "plugin.none-there",
             "arcus.lock pins no third-party plugin",
@@ -76,7 +76,7 @@ fn pinned(context: &Context) -> Result<Vec<(Artefact, Option<String>)>, Fault> {
 
 /// Converts a component to the format of registries. Also returns its source if that is a registry: a local path means
 /// nothing on other machines.
-pub(super) fn artefact(component: Component) -> Result<(Artefact, Option<String>), Fault> {
+pub(super) fn artefact(component: Component) -> Result<(Artefact, Option<String>), Error> {
     let inspection = read(&component.shown, &component.bytes)?;
     version(&inspection)?;
     let source = Some(source::origin(&component.source))
@@ -103,10 +103,10 @@ fn described(inspection: &Inspection) -> Described {
     }
 }
 
-fn write(context: &Context, out: &Path, all: &[(Artefact, Option<String>)]) -> Result<(), Fault> {
+fn write(context: &Context, out: &Path, all: &[(Artefact, Option<String>)]) -> Result<(), Error> {
     let shown = out.display().to_string();
     let failed = |error: std::io::Error| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "plugin.not-written",
             format!("cannot write {shown}: {error}"),

@@ -3,18 +3,18 @@
 
 use std::path::Path;
 
-use arcus_engine::Fault;
+use arcus_engine::Error;
 use arcus_registry::Place;
 
 use super::pack::artefact;
 use super::source;
 use crate::cli::Context;
-use crate::cli::registries::{Registries, to_fault};
+use crate::cli::registries::{Registries, to_error};
 use crate::cli::untrusted::Untrusted;
 use crate::safe;
 
-pub fn run(context: &Context, component: &Path, to: &str) -> Result<(), Fault> {
-    let place = Place::parse(to).map_err(to_fault)?;
+pub fn run(context: &Context, component: &Path, to: &str) -> Result<(), Error> {
+    let place = Place::parse(to).map_err(to_error)?;
     let component = source::load_one(context, component)?;
     let console = &context.console;
     if component.signature.is_none() {
@@ -26,7 +26,7 @@ pub fn run(context: &Context, component: &Path, to: &str) -> Result<(), Fault> {
     }
     let (artefact, _) = artefact(component)?;
     let registries = Registries::of(context, &place)?;
-    let pushed = registries.open(&place)?.push(&artefact).map_err(to_fault)?;
+    let pushed = registries.open(&place)?.push(&artefact).map_err(to_error)?;
     console.report("place", &pushed.place.to_string());
     console.report("digest", &pushed.digest);
     console.report("known", &pushed.known);

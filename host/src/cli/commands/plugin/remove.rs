@@ -1,6 +1,6 @@
 //! `arcus plugin remove`: removes a plugin's pin and approvals.
 
-use arcus_engine::{Admission, Fault, Kind};
+use arcus_engine::{Admission, Error, Kind};
 use arcus_plugin::digest;
 
 use super::add::put_signature;
@@ -12,7 +12,7 @@ use crate::cli::untrusted::Untrusted;
 use crate::safe;
 
 /// Removes the pin, the approvals, and the component that `add` copied.
-pub fn run(context: &Context, name: &str) -> Result<(), Fault> {
+pub fn run(context: &Context, name: &str) -> Result<(), Error> {
     let folder = Folder::open(&context.global.file)?;
     let cluster = folder.cluster()?;
     let mut admission = Admission::open(&folder.dir, approvals(context, &folder, &cluster)?)?;
@@ -20,7 +20,7 @@ pub fn run(context: &Context, name: &str) -> Result<(), Fault> {
         return Err(not_third_party(name));
     };
     if let Some(used) = cluster.uses().find(|used| used.plugin == name) {
-        return Err(Fault::new(
+        return Err(Error::new(
             Kind::Input,
             "plugin.in-use",
             format!("the cluster file uses {name}"),
@@ -44,7 +44,7 @@ pub fn run(context: &Context, name: &str) -> Result<(), Fault> {
             .is_ok_and(|current| digest(&current) == pin.digest)
     {
         folder.dir.remove_file(&usual).map_err(|error| {
-            Fault::new(
+            Error::new(
                 Kind::Input,
                 "plugin.not-removed",
                 format!("cannot delete {usual}: {error}"),

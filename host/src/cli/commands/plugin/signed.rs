@@ -2,11 +2,11 @@
 
 use std::io::Read as _;
 
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Error, Kind};
 use arcus_plugin::Signer;
 
 use crate::cli::Context;
-use crate::cli::policy::{policy, to_fault};
+use crate::cli::policy::{policy, to_error};
 use crate::cli::untrusted::Untrusted;
 use crate::safe;
 
@@ -19,9 +19,9 @@ pub fn file_name(path: &str) -> String {
 }
 
 /// Reads a signature. A missing file is None.
-pub fn read(file: std::io::Result<impl std::io::Read>) -> Result<Option<String>, Fault> {
+pub fn read(file: std::io::Result<impl std::io::Read>) -> Result<Option<String>, Error> {
     let failed = |error: std::io::Error| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "plugin.signature-unreadable",
             format!("cannot read the signature: {error}"),
@@ -47,13 +47,13 @@ pub fn signer(
     name: &str,
     bytes: &[u8],
     signature: Option<&str>,
-) -> Result<Option<Signer>, Fault> {
+) -> Result<Option<Signer>, Error> {
     let policy = policy(context)?;
     let console = &context.console;
     let signer = match signature {
         Some(signature) => policy
             .signer(bytes, signature)
-            .map_err(|error| to_fault(&error))?,
+            .map_err(|error| to_error(&error))?,
         None => None,
     };
     let why = match (&signer, signature) {
@@ -62,7 +62,7 @@ pub fn signer(
         (None, None) => "is not signed",
     };
     if policy.refuses_unsigned {
-        return Err(Fault::new(
+        return Err(Error::new(
             Kind::Denied,
             "plugin.unsigned-refused",
             format!("{name} {why}, which your policy does not allow"),

@@ -3,14 +3,14 @@
 use std::io::{Read as _, Seek as _};
 use std::path::{Path, PathBuf};
 
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Error, Kind};
 use arcus_plugin::MAX_SIZE;
 use arcus_registry::Place;
 
 use super::{signed, unreadable};
 use crate::cli::Context;
 use crate::cli::folder::Folder;
-use crate::cli::registries::{Registries, to_fault};
+use crate::cli::registries::{Registries, to_error};
 
 /// Prefix in arcus.lock for a source that was not contacted: the plugin came in an archive, which names this source.
 const IN_BUNDLE: &str = "bundle:";
@@ -32,7 +32,7 @@ pub fn load(
     context: &Context,
     folder: Option<&Folder>,
     given: &Path,
-) -> Result<Vec<Component>, Fault> {
+) -> Result<Vec<Component>, Error> {
     if let Some(place) = given.to_str().filter(|text| Place::is_meant(text)) {
         return registry(context, place).map(|one| vec![one]);
     }
@@ -52,7 +52,7 @@ pub fn load(
     if arcus_registry::is_bundle(&head) {
         opened.rewind().map_err(failed)?;
         let all = arcus_registry::read(std::io::BufReader::new(opened), &shown, MAX_SIZE as u64)
-            .map_err(to_fault)?;
+            .map_err(to_error)?;
         let component = |one: arcus_registry::Bundled| {
             // Record the source that the archive claims only if it is a valid place in a registry.
             let claimed = one
@@ -80,9 +80,9 @@ pub fn load(
     }])
 }
 
-pub fn load_one(context: &Context, given: &Path) -> Result<Component, Fault> {
+pub fn load_one(context: &Context, given: &Path) -> Result<Component, Error> {
     let [one] = <[Component; 1]>::try_from(load(context, None, given)?).map_err(|all| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "plugin.several",
             format!("found {} components in {}", all.len(), given.display()),
@@ -93,15 +93,15 @@ pub fn load_one(context: &Context, given: &Path) -> Result<Component, Fault> {
 }
 
 /// Pulls a component from a registry. Without a version, the highest one.
-fn registry(context: &Context, text: &str) -> Result<Component, Fault> {
-    let place = Place::parse(text).map_err(to_fault)?;
+fn registry(context: &Context, text: &str) -> Result<Component, Error> {
+    let place = Place::parse(text).map_err(to_error)?;
     let registries = Registries::of(context, &place)?;
     let registry = registries.open(&place)?;
     let version = match &place.version {
         Some(version) => version.clone(),
-        None => registry.newest().map_err(to_fault)?,
+        None => registry.newest().map_err(to_error)?,
     };
-    let pulled = registry.pull(&version, MAX_SIZE as u64).map_err(to_fault)?;
+    let pulled = registry.pull(&version, MAX_SIZE as u64).map_err(to_error)?;
     Ok(Component {
         bytes: pulled.component,
         signature: pulled.signature,
@@ -116,9 +116,9 @@ pub fn origin(source: &str) -> &str {
 }
 
 /// Converts a recorded source to one that [`load`] accepts.
-pub fn from_lock(folder: &Folder, name: &str, source: &str) -> Result<PathBuf, Fault> {
+pub fn from_lock(folder: &Folder, name: &str, source: &str) -> Result<PathBuf, Error> {
     if source.starts_with(IN_BUNDLE) {
-        return Err(Fault::new(
+        return Err(Error::new(
             Kind::Input,
             "plugin.no-source",
             format!("cannot fetch {name} again: it came from an archive"),
@@ -135,7 +135,7 @@ pub fn from_lock(folder: &Folder, name: &str, source: &str) -> Result<PathBuf, F
 }
 
 /// The path of a component: the given file, or the only `.wasm` file in the given folder.
-pub fn file(given: &Path) -> Result<PathBuf, Fault> {
+pub fn file(given: &Path) -> Result<PathBuf, Error> {
     let shown = given.display().to_string();
     let failed = |error: std::io::Error| unreadable(&shown, &shown, &error);
     if !std::fs::metadata(given).map_err(failed)?.is_dir() {
@@ -155,7 +155,7 @@ pub fn file(given: &Path) -> Result<PathBuf, Fault> {
     found.sort();
     match found.as_slice() {
         [one] => Ok(one.clone()),
-        [] => Err(Fault::new(
+        [] => Err(Error::new(
             Kind::Input,
             "plugin.none-there",
             format!("found no component in {shown}"),
@@ -166,7 +166,7 @@ pub fn file(given: &Path) -> Result<PathBuf, Fault> {
                 .iter()
                 .filter_map(|path| Some(path.file_name()?.to_string_lossy().into_owned()))
                 .collect();
-            Err(Fault::new(
+            Err(Error::new(
                 Kind::Input,
                 "plugin.several",
                 format!("found several components in {shown}: {}", names.join(", ")),
@@ -177,7 +177,7 @@ pub fn file(given: &Path) -> Result<PathBuf, Fault> {
 }
 
 /// Reads a component. Stops after `MAX_SIZE`, because the file may be anything.
-pub fn read_file(path: &Path) -> Result<Vec<u8>, Fault> {
+pub fn read_file(path: &Path) -> Result<Vec<u8>, Error> {
     let failed = |error: &std::io::Error| {
         unreadable(
             &path.display().to_string(),

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use arcus_conform::{Description, Outcome, Trial, Trials};
-use arcus_engine::{Fault, Kind};
+use arcus_engine::{Error, Kind};
 
 use super::source;
 use crate::cli::Context;
@@ -15,7 +15,7 @@ use crate::safe;
 /// Maximum number of lines that explain a failed test.
 const MAX_LINES: usize = 30;
 
-pub fn run(context: &Context, args: &PluginTest) -> Result<(), Fault> {
+pub fn run(context: &Context, args: &PluginTest) -> Result<(), Error> {
     let file = source::file(&args.component)?;
     let bytes = source::read_file(&file)?;
     let description = args.world.as_deref().map(describe).transpose()?;
@@ -44,24 +44,24 @@ pub fn run(context: &Context, args: &PluginTest) -> Result<(), Fault> {
     ));
     if failed > 0 {
         let message = format!("{failed} of {} tests failed", all.len());
-        return Err(Fault::new(Kind::Verification, "plugin.not-conforming", message).help(
+        return Err(Error::new(Kind::Verification, "plugin.not-conforming", message).help(
             "the output above shows the reasons; `arcus_sdk::properties!` runs the same tests natively",
         ));
     }
     // The skipped apply may have failed because of a fault in the plugin.
     if skipped > 0 {
         let message = format!("{skipped} of {} tests could not run", all.len());
-        return Err(Fault::new(Kind::Verification, "plugin.tests-skipped", message).help(
+        return Err(Error::new(Kind::Verification, "plugin.tests-skipped", message).help(
             "describe the machines and the plugin's commands with `--world FILE`; see docs/writing-plugins/plugin-test.md",
         ));
     }
     Ok(())
 }
 
-fn describe(path: &Path) -> Result<Description, Fault> {
+fn describe(path: &Path) -> Result<Description, Error> {
     let shown = path.display().to_string();
     let text = std::fs::read_to_string(path).map_err(|error| {
-        Fault::new(
+        Error::new(
             Kind::Input,
             "plugin.world",
             format!("cannot read {shown}: {error}"),
@@ -69,7 +69,7 @@ fn describe(path: &Path) -> Result<Description, Fault> {
         .help("--world needs a TOML file; see docs/writing-plugins/plugin-test.md")
     })?;
     Description::parse(&text).map_err(|error| {
-        Fault::new(Kind::Input, "plugin.world", format!("{shown}: {error}"))
+        Error::new(Kind::Input, "plugin.world", format!("{shown}: {error}"))
             .help("see docs/writing-plugins/plugin-test.md")
     })
 }

@@ -1,6 +1,6 @@
 //! `arcus plugin update`: replaces a pinned plugin. An older version or another source needs `--accept`.
 
-use arcus_engine::{Admission, Fault, Kind};
+use arcus_engine::{Admission, Error, Kind};
 use arcus_plugin::{Inspection, Pin, beyond};
 
 use super::add::{put, put_signature, version};
@@ -16,7 +16,7 @@ use crate::safe;
 const RISKS: [&str; 3] = ["lower-version", "other-source", "other-key"];
 
 /// Loads the new component, compares it with the pinned one, copies it and pins it.
-pub fn run(context: &Context, args: &PluginUpdate) -> Result<(), Fault> {
+pub fn run(context: &Context, args: &PluginUpdate) -> Result<(), Error> {
     let help = format!("risks: {}", RISKS.join(", "));
     prompts::check_accepted(&args.accept, |word| RISKS.contains(&word), &help)?;
     let folder = Folder::open(&context.global.file)?;
@@ -71,12 +71,12 @@ fn check_risks(
     before: &Pin,
     now: &Pin,
     offered: &semver::Version,
-) -> Result<(), Fault> {
-    let risk = |risk: &str, message: String| -> Result<(), Fault> {
+) -> Result<(), Error> {
+    let risk = |risk: &str, message: String| -> Result<(), Error> {
         if accept.iter().any(|word| word == risk) {
             return Ok(());
         }
-        Err(Fault::new(Kind::Denied, &format!("plugin.{risk}"), message)
+        Err(Error::new(Kind::Denied, &format!("plugin.{risk}"), message)
             .help(format!("to accept it: --accept {risk}")))
     };
     if now.source != before.source {
@@ -156,7 +156,7 @@ fn show(context: &Context, inspection: &Inspection, before: &Pin, now: &Pin) {
     ));
 }
 
-fn find(name: &str, all: Vec<Component>) -> Result<(Component, Inspection), Fault> {
+fn find(name: &str, all: Vec<Component>) -> Result<(Component, Inspection), Error> {
     let mut others = Vec::new();
     for component in all {
         let inspection = read(&component.shown, &component.bytes)?;
@@ -168,7 +168,7 @@ fn find(name: &str, all: Vec<Component>) -> Result<(Component, Inspection), Faul
             component.shown, inspection.manifest.name
         ));
     }
-    Err(Fault::new(
+    Err(Error::new(
         Kind::Input,
         "plugin.other-name",
         format!("{}, not `{name}`", others.join(", ")),

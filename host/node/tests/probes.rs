@@ -11,14 +11,14 @@ use crate::common::{Node, SHELLS, fact, file, link, node, task};
 use crate::odd_lines;
 use arcus_contract::facts::{Fact, Probe, Reachability, ServiceProbe, Vrrp};
 use arcus_contract::files::{Content, File, Part};
-use arcus_node::{Answer, Batch, Change, Hidden, Layout, Look, Named, Quiet, Seen};
+use arcus_node::{Answer, Batch, Change, Hidden, Layout, Named, NodeRequest, NodeResponse, Quiet};
 
 fn code(answer: &Answer) -> &str {
     &answer.as_ref().expect_err("a problem").code
 }
 
-fn query(argv: &[&str]) -> Look {
-    Look::Command {
+fn query(argv: &[&str]) -> NodeRequest {
+    NodeRequest::Command {
         argv: argv.iter().map(|word| (*word).to_owned()).collect(),
         stdin: String::new(),
         timeout_s: 2,
@@ -26,7 +26,7 @@ fn query(argv: &[&str]) -> Look {
     }
 }
 
-async fn look(node: &Node, looks: Vec<Look>) -> Vec<Answer> {
+async fn look(node: &Node, looks: Vec<NodeRequest>) -> Vec<Answer> {
     tokio::time::timeout(Duration::from_secs(60), node.link.look(looks))
         .await
         .expect("no timeout")
@@ -41,15 +41,15 @@ async fn operating_system_and_hardware() {
         let answers = look(
             &node,
             vec![
-                Look::Probe(Probe::Os),
-                Look::Probe(Probe::Hardware),
-                Look::Probe(Probe::Sysctl("net.ipv4.tcp_rmem".into())),
-                Look::Probe(Probe::Sysctl("no.such.key".into())),
-                Look::Probe(Probe::KernelModule("no-such-module".into())),
-                Look::Probe(Probe::Package("dash".into())),
-                Look::Probe(Probe::Package("no-such-package".into())),
-                Look::Probe(Probe::Clock),
-                Look::Probe(Probe::Mounts),
+                NodeRequest::Probe(Probe::Os),
+                NodeRequest::Probe(Probe::Hardware),
+                NodeRequest::Probe(Probe::Sysctl("net.ipv4.tcp_rmem".into())),
+                NodeRequest::Probe(Probe::Sysctl("no.such.key".into())),
+                NodeRequest::Probe(Probe::KernelModule("no-such-module".into())),
+                NodeRequest::Probe(Probe::Package("dash".into())),
+                NodeRequest::Probe(Probe::Package("no-such-package".into())),
+                NodeRequest::Probe(Probe::Clock),
+                NodeRequest::Probe(Probe::Mounts),
             ],
         )
         .await;
@@ -159,19 +159,19 @@ async fn files_and_folders() {
                 file(&node.path("plain/below"), 10),
                 file(&node.path("folder"), 10),
                 file(&node.path("loop"), 10),
-                Look::Probe(Probe::Directory(node.path("folder"))),
-                Look::Probe(Probe::Directory(node.path("hollow"))),
-                Look::Probe(Probe::Directory(node.path("none"))),
-                Look::Probe(Probe::Directory(plain.clone())),
-                Look::Content {
+                NodeRequest::Probe(Probe::Directory(node.path("folder"))),
+                NodeRequest::Probe(Probe::Directory(node.path("hollow"))),
+                NodeRequest::Probe(Probe::Directory(node.path("none"))),
+                NodeRequest::Probe(Probe::Directory(plain.clone())),
+                NodeRequest::Content {
                     path: odd.clone(),
                     limit: 100,
                 },
-                Look::Content {
+                NodeRequest::Content {
                     path: plain.clone(),
                     limit: 100,
                 },
-                Look::Content {
+                NodeRequest::Content {
                     path: node.path("none"),
                     limit: 100,
                 },
@@ -221,10 +221,10 @@ async fn files_and_folders() {
         assert_eq!(fact(&answers[10]), Fact::Directory(None));
         assert_eq!(code(&answers[11]), "node.not-a-directory");
         assert!(
-            matches!(&answers[12], Ok(Seen::Content(Some(content))) if content.bytes.reveal() == b"x\n" && content.mode & 0o600 == 0o600)
+            matches!(&answers[12], Ok(NodeResponse::Content(Some(content))) if content.bytes.reveal() == b"x\n" && content.mode & 0o600 == 0o600)
         );
         assert_eq!(code(&answers[13]), "node.truncated");
-        assert_eq!(answers[14], Ok(Seen::Content(None)));
+        assert_eq!(answers[14], Ok(NodeResponse::Content(None)));
         assert_eq!(answers[15], answers[0]);
     }
 }
@@ -254,8 +254,8 @@ async fn denied_paths_are_not_reported_as_absent() {
             file(&at("closed/file"), 0),
             file(&at("secret"), 0),
             file(&at("absent"), 0),
-            Look::Probe(Probe::Directory(at("closed"))),
-            Look::Content {
+            NodeRequest::Probe(Probe::Directory(at("closed"))),
+            NodeRequest::Content {
                 path: at("secret"),
                 limit: 10,
             },
@@ -341,7 +341,7 @@ async fn a_query_can_have_a_large_output() {
     const LIMIT: u32 = 8 << 20;
     for shell in SHELLS {
         let node = node(shell).await;
-        let print = |bytes: u32| Look::Command {
+        let print = |bytes: u32| NodeRequest::Command {
             argv: ["head", "-c", &bytes.to_string(), "/dev/zero"]
                 .map(str::to_owned)
                 .to_vec(),
@@ -368,7 +368,7 @@ async fn a_query_can_have_a_large_output() {
 async fn queries_get_their_exact_stdin() {
     for shell in SHELLS {
         let node = node(shell).await;
-        let cat = |stdin: &str| Look::Command {
+        let cat = |stdin: &str| NodeRequest::Command {
             argv: vec!["cat".into()],
             stdin: stdin.into(),
             timeout_s: 2,
@@ -409,8 +409,8 @@ async fn four_queries_run_at_the_same_time() {
 }
 
 /// A query that runs this line of shell code.
-fn patient_query(line: &str) -> Look {
-    Look::Command {
+fn patient_query(line: &str) -> NodeRequest {
+    NodeRequest::Command {
         argv: vec!["sh".into()],
         stdin: line.into(),
         timeout_s: 30,
@@ -447,7 +447,7 @@ async fn a_query_whose_shell_is_killed_does_not_hold_up_the_script() {
         kill -9 $last"#;
     for shell in SHELLS {
         let node = node(shell).await;
-        let last = Look::Probe(Probe::OpenFiles(node.path("unused")));
+        let last = NodeRequest::Probe(Probe::OpenFiles(node.path("unused")));
         let looks = vec![patient_query(KILL), patient_query("true"), last];
         let answers = look(&node, looks).await;
         let answered = Vec::from_iter(answers.iter().map(Result::is_ok));
@@ -466,7 +466,7 @@ async fn queries_run_while_a_node_listens_for_vrrp() {
         let link = link(layout, &here.enter(shell)).await;
         // 0x70 is the protocol of VRRP.
         let sees = patient_query("until grep -q :0070 /proc/net/raw; do sleep 0.1; done");
-        let listen = Look::Probe(Probe::VrrpHeard("lo".into()));
+        let listen = NodeRequest::Probe(Probe::VrrpHeard("lo".into()));
         let answers = link.look(vec![listen, sees]).await.unwrap();
         assert_eq!(fact(&answers[0]), Fact::VrrpHeard(vec![]));
         assert!(matches!(fact(&answers[1]), Fact::Query(out) if out.status == 0));
@@ -480,8 +480,8 @@ async fn late_answers_are_timeouts() {
     let node = node(&["sh"]).await;
     let batch = Batch {
         looks: vec![
-            Look::Probe(Probe::Hardware),
-            Look::Command {
+            NodeRequest::Probe(Probe::Hardware),
+            NodeRequest::Command {
                 argv: vec!["sleep".into(), "30".into()],
                 stdin: String::new(),
                 timeout_s: 60,
@@ -520,13 +520,13 @@ async fn invalid_questions_are_refused_before_they_are_sent() {
             file("relative", 0),
             file("/a\nb", 0),
             file("/a/../b", 0),
-            Look::Probe(Probe::Package("$(reboot)".into())),
-            Look::Probe(Probe::Service(ServiceProbe {
+            NodeRequest::Probe(Probe::Package("$(reboot)".into())),
+            NodeRequest::Probe(Probe::Service(ServiceProbe {
                 name: "--all".into(),
                 newer_than: vec![],
             })),
-            Look::Probe(Probe::Neighbour("; reboot".into())),
-            Look::Command {
+            NodeRequest::Probe(Probe::Neighbour("; reboot".into())),
+            NodeRequest::Command {
                 argv: vec![],
                 stdin: String::new(),
                 timeout_s: 1,
@@ -541,8 +541,8 @@ async fn invalid_questions_are_refused_before_they_are_sent() {
     let answers = look(
         &node,
         vec![
-            Look::Probe(Probe::FileIs(wanted)),
-            Look::Probe(Probe::Hardware),
+            NodeRequest::Probe(Probe::FileIs(wanted)),
+            NodeRequest::Probe(Probe::Hardware),
         ],
     )
     .await;
@@ -559,12 +559,12 @@ async fn names_with_a_prefix() {
         for name in [".arcus-1", ".arcus-2", "other"] {
             fs::write(node.path(&format!("d/{name}")), "").unwrap();
         }
-        let ask = |directory: String| Look::Names {
+        let ask = |directory: String| NodeRequest::Names {
             directory,
             prefix: ".arcus-".into(),
         };
         let answers = look(&node, vec![ask(node.path("d")), ask(node.path("none"))]).await;
-        let Ok(Seen::Names(names)) = &answers[0] else {
+        let Ok(NodeResponse::Names(names)) = &answers[0] else {
             panic!("{answers:?}")
         };
         assert_eq!(
@@ -575,7 +575,7 @@ async fn names_with_a_prefix() {
             [".arcus-1", ".arcus-2"]
         );
         assert!(names.iter().all(|name| name.age_s < 60));
-        assert_eq!(answers[1], Ok(Seen::Names(vec![])));
+        assert_eq!(answers[1], Ok(NodeResponse::Names(vec![])));
     }
 }
 
@@ -596,8 +596,8 @@ async fn processes_that_use_a_folder() {
         let answers = look(
             &node,
             vec![
-                Look::Probe(Probe::OpenFiles(node.path("a [b]"))),
-                Look::Probe(Probe::OpenFiles(node.path("a b"))),
+                NodeRequest::Probe(Probe::OpenFiles(node.path("a [b]"))),
+                NodeRequest::Probe(Probe::OpenFiles(node.path("a b"))),
             ],
         )
         .await;
@@ -662,23 +662,23 @@ async fn network_probes() {
         async move {
             let folder = tempfile::tempdir().unwrap();
             let link = link(Layout::below(folder.path().to_str().unwrap()), &shell).await;
-            let reach = |host: &str, port| Look::Probe(Probe::Reach((host.into(), port)));
+            let reach = |host: &str, port| NodeRequest::Probe(Probe::Reach((host.into(), port)));
             let begun = Instant::now();
             let answers = link
                 .look(vec![
-                    Look::Probe(Probe::Interfaces),
-                    Look::Probe(Probe::Routes),
-                    Look::Probe(Probe::Sockets),
+                    NodeRequest::Probe(Probe::Interfaces),
+                    NodeRequest::Probe(Probe::Routes),
+                    NodeRequest::Probe(Probe::Sockets),
                     reach("10.9.0.2", 7000),
                     reach("10.9.0.2", 7001),
                     reach("10.9.0.77", 22),
                     reach("127.0.0.1", 8443),
                     reach("10.9.0.2", 7000),
-                    Look::Probe(Probe::Neighbour("10.9.0.2".into())),
-                    Look::Probe(Probe::Neighbour("10.9.0.1".into())),
-                    Look::Probe(Probe::Neighbour("10.9.0.55".into())),
-                    Look::Probe(Probe::VrrpHeard("eth0".into())),
-                    Look::Probe(Probe::VrrpHeard("none0".into())),
+                    NodeRequest::Probe(Probe::Neighbour("10.9.0.2".into())),
+                    NodeRequest::Probe(Probe::Neighbour("10.9.0.1".into())),
+                    NodeRequest::Probe(Probe::Neighbour("10.9.0.55".into())),
+                    NodeRequest::Probe(Probe::VrrpHeard("eth0".into())),
+                    NodeRequest::Probe(Probe::VrrpHeard("none0".into())),
                 ])
                 .await
                 .unwrap();
@@ -770,7 +770,8 @@ async fn odd_lines_of_fstab() {
         let node = node(shell).await;
         for (line, fields) in odd_lines::FSTAB {
             fs::write(node.path("fstab"), format!("{line}\n")).unwrap();
-            let Fact::Mounts(mounts) = fact(&node.look(Look::Probe(Probe::Mounts)).await) else {
+            let Fact::Mounts(mounts) = fact(&node.look(NodeRequest::Probe(Probe::Mounts)).await)
+            else {
                 panic!()
             };
             let found: Vec<&str> = mounts
@@ -816,7 +817,7 @@ async fn mounts_and_their_fstab_lines() {
                     task("a", mount("one", MayReplace::Nothing)),
                     task("b", mount("one", MayReplace::Nothing)),
                 ],
-                looks: vec![Look::Probe(Probe::Mounts)],
+                looks: vec![NodeRequest::Probe(Probe::Mounts)],
                 ..Batch::default()
             })
             .await;
@@ -872,7 +873,7 @@ async fn mounts_and_their_fstab_lines() {
                         },
                     ),
                 ],
-                looks: vec![Look::Probe(Probe::Mounts)],
+                looks: vec![NodeRequest::Probe(Probe::Mounts)],
                 ..Batch::default()
             })
             .await;
@@ -968,7 +969,7 @@ async fn mounts_of_the_next_boot() {
                     "units",
                     common::command(&["mount", "--bind", &units, "/etc/systemd/system"]),
                 )],
-                looks: vec![Look::Probe(Probe::Mounts)],
+                looks: vec![NodeRequest::Probe(Probe::Mounts)],
                 ..Batch::default()
             })
             .await;

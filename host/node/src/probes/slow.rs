@@ -6,7 +6,7 @@ use arcus_contract::types::Problem;
 
 use super::{ProbeScript, Sorted, fact, problem};
 use crate::library::Piece;
-use crate::{Seen, quote};
+use crate::{NodeResponse, quote};
 
 /// Starts the probes of the network. They mostly wait, so other probes run meanwhile. [`gather`] must follow.
 pub fn start(all: &mut ProbeScript, sorted: &Sorted) {
@@ -14,7 +14,7 @@ pub fn start(all: &mut ProbeScript, sorted: &Sorted) {
         let call = ["beside", "neighbour", address];
         all.ask(vec![*at], Piece::Slow, &call, |parts, id| {
             let neighbour = neighbour(&parts.text(id)?)?;
-            Ok(Seen::Fact(Fact::Neighbour(neighbour)))
+            Ok(NodeResponse::Fact(Fact::Neighbour(neighbour)))
         });
     }
     for (at, interface) in &sorted.vrrp {
@@ -22,7 +22,7 @@ pub fn start(all: &mut ProbeScript, sorted: &Sorted) {
         all.needs.insert(Piece::Vrrp);
         all.ask(vec![*at], Piece::Slow, &call, |parts, id| {
             let heard = vrrp(&parts.text(id)?)?;
-            Ok(Seen::Fact(Fact::VrrpHeard(heard)))
+            Ok(NodeResponse::Fact(Fact::VrrpHeard(heard)))
         });
     }
     if !sorted.reach.is_empty() {
@@ -86,7 +86,7 @@ pub fn gather(all: &mut ProbeScript, sorted: &Sorted) {
         let call = ["beside", "holders", path, &pattern];
         all.ask(vec![*at], Piece::Slow, &call, |parts, id| {
             let holders = holders(&parts.text(id)?);
-            Ok(Seen::Fact(Fact::OpenFiles(holders)))
+            Ok(NodeResponse::Fact(Fact::OpenFiles(holders)))
         });
     }
     if all.needs.contains(&Piece::Slow) {

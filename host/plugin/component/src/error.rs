@@ -7,7 +7,7 @@ use miette::Diagnostic;
 /// Why a plugin file is refused. Does not contain the file's path; the caller adds it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
-pub struct Fault {
+pub struct ComponentError {
     /// Stable error code, for example `plugin.imports-wasi`.
     pub code: &'static str,
     /// What is wrong, in one sentence. Can contain untrusted text of the file.
@@ -16,7 +16,7 @@ pub struct Fault {
     pub help: String,
 }
 
-impl Fault {
+impl ComponentError {
     pub fn new(code: &'static str, message: impl Into<String>, help: impl Into<String>) -> Self {
         Self {
             code,
@@ -35,7 +35,7 @@ impl Fault {
     }
 }
 
-impl Diagnostic for Fault {
+impl Diagnostic for ComponentError {
     fn code<'a>(&'a self) -> Option<Box<dyn Display + 'a>> {
         Some(Box::new(self.code))
     }

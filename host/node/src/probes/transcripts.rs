@@ -4,11 +4,11 @@ use std::collections::HashMap;
 use arcus_contract::facts::{Fact, Probe, ServiceProbe};
 
 use super::{Part, Parts, problem, render};
-use crate::{Answer, Layout, Look, Seen};
+use crate::{Answer, Layout, NodeRequest, NodeResponse};
 
 /// The answers to probes of one kind, if the node prints these parts.
 fn answers(probes: &[Probe], parts: &[&str]) -> Vec<Answer> {
-    let looks: Vec<Look> = probes.iter().cloned().map(Look::Probe).collect();
+    let looks: Vec<NodeRequest> = probes.iter().cloned().map(NodeRequest::Probe).collect();
     let numbered = parts.iter().enumerate().map(|(index, text)| {
         (
             index as u32 + 1,
@@ -28,7 +28,7 @@ fn answers(probes: &[Probe], parts: &[&str]) -> Vec<Answer> {
 
 fn fact(probe: Probe, parts: &[&str]) -> Fact {
     match answers(&[probe], parts).remove(0) {
-        Ok(Seen::Fact(fact)) => fact,
+        Ok(NodeResponse::Fact(fact)) => fact,
         other => panic!("{other:?}"),
     }
 }
@@ -178,7 +178,7 @@ fn units() {
             answers(&probes, &[&shown, &times, "="])
                 .into_iter()
                 .map(|answer| match answer {
-                    Ok(Seen::Fact(Fact::Service(fact))) => fact,
+                    Ok(NodeResponse::Fact(Fact::Service(fact))) => fact,
                     other => panic!("{other:?}"),
                 });
         facts.collect::<Vec<_>>()
@@ -221,7 +221,7 @@ fn packages() {
     let versions: Vec<Option<String>> = answers(&probes, &[transcript!("rpm-q")])
         .into_iter()
         .map(|answer| match answer {
-            Ok(Seen::Fact(Fact::Package(version))) => version,
+            Ok(NodeResponse::Fact(Fact::Package(version))) => version,
             other => panic!("{other:?}"),
         })
         .collect();

@@ -8,7 +8,7 @@ use super::boot::{BootMount, boot_mounts};
 use super::{Parts, ProbeScript, unreadable};
 use crate::library::Piece;
 use crate::quote::from_fstab_field;
-use crate::{Layout, Seen};
+use crate::{Layout, NodeResponse};
 
 pub fn render(all: &mut ProbeScript, indexes: &[usize], layout: &Layout) {
     if indexes.is_empty() {
@@ -17,7 +17,9 @@ pub fn render(all: &mut ProbeScript, indexes: &[usize], layout: &Layout) {
     let fstab = layout.fstab.clone();
     let indexes = indexes.to_vec();
     all.ask(indexes, Piece::Mounts, &["mounts"], move |parts, id| {
-        read(parts, id, &fstab).map(Fact::Mounts).map(Seen::Fact)
+        read(parts, id, &fstab)
+            .map(Fact::Mounts)
+            .map(NodeResponse::Fact)
     });
 }
 

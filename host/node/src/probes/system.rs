@@ -6,7 +6,7 @@ use arcus_contract::boot;
 use arcus_contract::facts::{Clock, Fact, Hardware, Os};
 
 use super::{Parts, ProbeScript, Sorted, problem};
-use crate::Seen;
+use crate::NodeResponse;
 use crate::library::Piece;
 
 pub fn render(all: &mut ProbeScript, sorted: &Sorted) {
@@ -15,7 +15,7 @@ pub fn render(all: &mut ProbeScript, sorted: &Sorted) {
         let name = name.replace('-', "_");
         all.ask(vec![*at], Piece::System, &["module", &name], |parts, id| {
             let text = parts.text(id)?;
-            Ok(Seen::Fact(Fact::KernelModule(text == "yes")))
+            Ok(NodeResponse::Fact(Fact::KernelModule(text == "yes")))
         });
     }
     for (at, key) in &sorted.sysctls {
@@ -33,7 +33,7 @@ pub fn render(all: &mut ProbeScript, sorted: &Sorted) {
         all.ask(vec![*at], Piece::System, &call, |parts, id| {
             let text = parts.text_if_any(id)?;
             let value = text.map(|text| text.trim().to_owned());
-            Ok(Seen::Fact(Fact::Sysctl(value)))
+            Ok(NodeResponse::Fact(Fact::Sysctl(value)))
         });
     }
 }
@@ -55,7 +55,7 @@ fn at_boot(all: &mut ProbeScript, names: Vec<(usize, String)>) {
         });
         let answer = |name: &str| {
             let files = files.as_ref().map_err(Clone::clone)?;
-            Ok(Seen::Fact(Fact::AtBoot(boot::line(name, files))))
+            Ok(NodeResponse::Fact(Fact::AtBoot(boot::line(name, files))))
         };
         names.iter().map(|(at, name)| (*at, answer(name))).collect()
     });
@@ -63,7 +63,9 @@ fn at_boot(all: &mut ProbeScript, names: Vec<(usize, String)>) {
 
 pub fn clock(all: &mut ProbeScript, indexes: &[usize]) {
     all.ask(indexes.to_vec(), Piece::Clock, &["clock"], |parts, id| {
-        read_clock(id, parts).map(Fact::Clock).map(Seen::Fact)
+        read_clock(id, parts)
+            .map(Fact::Clock)
+            .map(NodeResponse::Fact)
     });
 }
 

@@ -7,11 +7,11 @@ use crate::{Hidden, LockFact};
 
 /// One question to a node. Never changes the node.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Look {
+pub enum NodeRequest {
     /// A probe of the contract. The engine must replace `Query` by `Command`, and `FileIs` by `Probe(File)` or
     /// `Content`. Without that, the answer is the problem `look.unresolved`.
     Probe(Probe),
-    /// A read-only command from a manifest; the answer is [`Seen::Fact`]`(Fact::Query)`.
+    /// A read-only command from a manifest; the answer is [`NodeResponse::Fact`]`(Fact::Query)`.
     Command {
         /// Program and arguments.
         argv: Vec<String>,
@@ -22,36 +22,36 @@ pub enum Look {
         /// Most bytes to keep of stdout, and of stderr.
         limit: u32,
     },
-    /// The whole content of a file, to merge or copy it: [`Seen::Content`].
+    /// The whole content of a file, to merge or copy it: [`NodeResponse::Content`].
     Content {
         /// Absolute path. Symbolic links are followed.
         path: String,
         /// Most bytes. The answer for a larger file is the problem `node.truncated`.
         limit: u64,
     },
-    /// Names in a folder that begin with `prefix`: [`Seen::Names`]. Finds temporary files that a crash left behind.
+    /// Names in a folder that begin with `prefix`: [`NodeResponse::Names`]. Finds temporary files that a crash left behind.
     Names {
         /// Absolute path of the folder.
         directory: String,
         prefix: String,
     },
-    /// The cluster's lock as stored on this node: [`Seen::Lock`].
+    /// The cluster's lock as stored on this node: [`NodeResponse::Lock`].
     Lock,
-    /// The stored secret with this name: [`Seen::Secret`].
+    /// The stored secret with this name: [`NodeResponse::Secret`].
     Secret(String),
-    /// Ids of the steps that this node completed in this run, oldest first: [`Seen::Record`].
+    /// Ids of the steps that this node completed in this run, oldest first: [`NodeResponse::Record`].
     Record(String),
-    /// Measurements of the observer with this id: [`Seen::Watched`].
+    /// Measurements of the observer with this id: [`NodeResponse::Watched`].
     Watched(String),
-    /// Timers that have not yet restored the node: [`Seen::Timers`].
+    /// Timers that have not yet restored the node: [`NodeResponse::Timers`].
     Timers,
-    /// The running drill, as recorded on this node: [`Seen::Drill`].
+    /// The running drill, as recorded on this node: [`NodeResponse::Drill`].
     Drill,
 }
 
 /// Answer of a node to one question.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Seen {
+pub enum NodeResponse {
     /// Answer to `Probe` and `Command`.
     Fact(Fact),
     /// Answer to `Content`. `None` if the file does not exist.
@@ -98,9 +98,9 @@ pub struct Named {
 /// Answer to one question. A problem means that the state is *unknown*, never that something is absent. Codes:
 /// `node.denied`, `node.timeout`, `node.truncated`, `node.unreadable`, `query.missing`, `node.not-reached` (a task of
 /// the batch failed), `look.unresolved`, `look.bad`.
-pub type Answer = Result<Seen, Problem>;
+pub type Answer = Result<NodeResponse, Problem>;
 
-impl Seen {
+impl NodeResponse {
     /// The fact, if the answer is one.
     pub fn fact(self) -> Option<Fact> {
         match self {
@@ -110,7 +110,7 @@ impl Seen {
     }
 }
 
-impl Look {
+impl NodeRequest {
     /// A command that prints those of these packages that no repository of the node has. It can update the package
     /// lists. `proxy`: its URL, and the hosts that need none.
     pub fn unavailable(packages: &[&str], proxy: Option<(&str, &str)>) -> Self {

@@ -3,7 +3,7 @@
 /// An error, with help for the operator.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
-pub struct Fault {
+pub struct RegistryError {
     /// Stable, e.g. `registry.wrong-digest`.
     pub code: &'static str,
     /// What happened, in one sentence. Can contain untrusted text from the registry.
@@ -14,7 +14,7 @@ pub struct Fault {
     pub denied: bool,
 }
 
-impl Fault {
+impl RegistryError {
     pub(crate) fn new(
         code: &'static str,
         message: impl Into<String>,

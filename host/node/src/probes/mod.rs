@@ -23,7 +23,7 @@ use arcus_contract::facts::{Fact, Probe};
 use arcus_contract::types::Problem;
 
 use crate::library::Piece;
-use crate::{Answer, Layout, Look, Seen, quote};
+use crate::{Answer, Layout, NodeRequest, NodeResponse, quote};
 
 /// Status of a part: what the probe asks for does not exist. `say` in `sh/core.sh` lists these numbers, too.
 const ABSENT: i32 = 20;
@@ -155,7 +155,7 @@ impl ProbeScript {
 }
 
 /// Writes the calls for all questions.
-pub fn render(looks: &[Look], layout: &Layout) -> ProbeScript {
+pub fn render(looks: &[NodeRequest], layout: &Layout) -> ProbeScript {
     let mut all = ProbeScript {
         script: String::new(),
         needs: BTreeSet::new(),
@@ -176,7 +176,7 @@ pub fn render(looks: &[Look], layout: &Layout) -> ProbeScript {
     system::clock(&mut all, &sorted.clock);
     for (function, (piece, parser, indexes)) in sorted.calls.clone() {
         all.ask(indexes, piece, &[function], move |parts, id| {
-            parser(parts, id).map(Seen::Fact)
+            parser(parts, id).map(NodeResponse::Fact)
         });
     }
     // After the sockets, because these probes open some.
@@ -230,10 +230,10 @@ struct Sorted<'a> {
 
 impl<'a> Sorted<'a> {
     /// Adds a question, or refuses its arguments.
-    fn add(&mut self, at: usize, look: &'a Look) -> Result<(), Problem> {
+    fn add(&mut self, at: usize, look: &'a NodeRequest) -> Result<(), Problem> {
         match look {
-            Look::Probe(probe) => self.probe(at, probe)?,
-            Look::Command {
+            NodeRequest::Probe(probe) => self.probe(at, probe)?,
+            NodeRequest::Command {
                 argv,
                 stdin,
                 timeout_s,
@@ -262,20 +262,22 @@ impl<'a> Sorted<'a> {
                     None => self.commands.push((vec![at], command)),
                 }
             }
-            Look::Content { path: text, limit } => self.contents.push((at, path(text)?, *limit)),
-            Look::Names { directory, prefix } => {
+            NodeRequest::Content { path: text, limit } => {
+                self.contents.push((at, path(text)?, *limit))
+            }
+            NodeRequest::Names { directory, prefix } => {
                 let directory = path(directory)?;
                 if prefix.contains(['/', '\0', '\n']) {
                     return Err(bad("the prefix of a name contains a slash, NUL or newline"));
                 }
                 self.names.push((at, directory, prefix.clone()));
             }
-            Look::Lock => self.locks.push(at),
-            Look::Secret(name) => self.secrets.push((at, name.clone())),
-            Look::Record(run) => self.records.push((at, run.clone())),
-            Look::Watched(id) => self.watches.push((at, id.clone())),
-            Look::Timers => self.timers.push(at),
-            Look::Drill => self.drills.push(at),
+            NodeRequest::Lock => self.locks.push(at),
+            NodeRequest::Secret(name) => self.secrets.push((at, name.clone())),
+            NodeRequest::Record(run) => self.records.push((at, run.clone())),
+            NodeRequest::Watched(id) => self.watches.push((at, id.clone())),
+            NodeRequest::Timers => self.timers.push(at),
+            NodeRequest::Drill => self.drills.push(at),
         }
         Ok(())
     }
@@ -387,7 +389,7 @@ fn same(indexes: Vec<usize>, answer: Answer) -> Vec<(usize, Answer)> {
 
 /// The same fact for several questions.
 fn fact(indexes: Vec<usize>, fact: Result<Fact, Problem>) -> Vec<(usize, Answer)> {
-    same(indexes, fact.map(Seen::Fact))
+    same(indexes, fact.map(NodeResponse::Fact))
 }
 
 fn problem(code: &str, message: impl Into<String>, retryable: bool) -> Problem {

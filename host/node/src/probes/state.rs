@@ -8,21 +8,23 @@ use super::{
 use crate::library::Piece;
 use crate::tasks::{job_folder, secret_file, watch_folder};
 use crate::watch::{DrillNote, TimerFact, Watched};
-use crate::{Hidden, Layout, LockFact, Seen, UNREADABLE_STATE, quote};
+use crate::{Hidden, Layout, LockFact, NodeResponse, UNREADABLE_STATE, quote};
 
 pub fn render(all: &mut ProbeScript, sorted: &Sorted, layout: &Layout) {
     let indexes = sorted.locks.clone();
     let state = layout.state.clone();
     all.ask(
         indexes,
-        Piece::StateLook,
+        Piece::StateProbe,
         &["lock_fact"],
-        move |parts, id| lock(parts, id, &state).map(Seen::Lock),
+        move |parts, id| lock(parts, id, &state).map(NodeResponse::Lock),
     );
     for (at, name) in &sorted.secrets {
         let path = secret_file(layout, name);
         all.ask(vec![*at], Piece::Paths, &["kept", &path], |parts, id| {
-            Ok(Seen::Secret(stored_file(parts, id)?.map(Hidden::new)))
+            Ok(NodeResponse::Secret(
+                stored_file(parts, id)?.map(Hidden::new),
+            ))
         });
     }
     for (at, run) in &sorted.records {
@@ -30,7 +32,9 @@ pub fn render(all: &mut ProbeScript, sorted: &Sorted, layout: &Layout) {
         all.ask(vec![*at], Piece::Paths, &["kept", &path], |parts, id| {
             let bytes = stored_file(parts, id)?.unwrap_or_default();
             let steps = String::from_utf8_lossy(&bytes);
-            Ok(Seen::Record(steps.lines().map(Into::into).collect()))
+            Ok(NodeResponse::Record(
+                steps.lines().map(Into::into).collect(),
+            ))
         });
     }
     let (indexes, path) = (sorted.drills.clone(), format!("{}/drill", layout.state));
@@ -38,16 +42,16 @@ pub fn render(all: &mut ProbeScript, sorted: &Sorted, layout: &Layout) {
         indexes,
         Piece::Paths,
         &["kept", &path.clone()],
-        move |parts, id| drill(parts, id, &path).map(Seen::Drill),
+        move |parts, id| drill(parts, id, &path).map(NodeResponse::Drill),
     );
     let indexes = sorted.timers.clone();
-    all.ask(indexes, Piece::DrillLook, &["timers"], |parts, id| {
-        timers(&parts.text(id)?).map(Seen::Timers)
+    all.ask(indexes, Piece::DrillProbe, &["timers"], |parts, id| {
+        timers(&parts.text(id)?).map(NodeResponse::Timers)
     });
     for (at, name) in &sorted.watches {
         let call = ["watched", &watch_folder(layout, name)];
-        all.ask(vec![*at], Piece::DrillLook, &call, |parts, id| {
-            watched(parts, id).map(Seen::Watched)
+        all.ask(vec![*at], Piece::DrillProbe, &call, |parts, id| {
+            watched(parts, id).map(NodeResponse::Watched)
         });
     }
     for (at, step) in &sorted.jobs {
@@ -56,8 +60,8 @@ pub fn render(all: &mut ProbeScript, sorted: &Sorted, layout: &Layout) {
         let mut call = vec!["job_fact", &folder];
         call.extend(former.as_deref());
         all.needs.insert(Piece::JobRuns);
-        all.ask(vec![*at], Piece::JobLook, &call, |parts, id| {
-            job(parts, id).map(Fact::Job).map(Seen::Fact)
+        all.ask(vec![*at], Piece::JobProbe, &call, |parts, id| {
+            job(parts, id).map(Fact::Job).map(NodeResponse::Fact)
         });
     }
 }

@@ -195,7 +195,7 @@ impl Shown {
                 .into_iter()
                 .chain(field("DropInPaths").split(' '))
                 // Such a drop-in has only settings that `systemctl daemon-reload` applies to the running service.
-                .filter(|path| !path.is_empty() && !path.ends_with("/arcus-no-restart.conf"));
+                .filter(|path| !path.is_empty() && !path.ends_with("arcus-no-restart.conf"));
             fact.stale = own
                 .chain(probe.newer_than.iter().map(String::as_str))
                 .any(|path| self.is_newer(path, record, started));
@@ -276,7 +276,7 @@ fn days_since_1970(year: i64, month: i64, day: i64) -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::looks::Part;
+    use crate::probes::Part;
 
     #[test]
     fn timestamps_need_a_fraction() {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use arcus_cluster::{Diagnostic, Severity};
-use arcus_engine::{ErrorDetail, Fault};
+use arcus_engine::{Error, ErrorDetail};
 use serde::Serialize;
 
 use crate::cli::console::Terminal;
@@ -19,12 +19,12 @@ use crate::safe;
 /// Maximum number of lines of a node's output.
 const MAX_LINES: usize = 20;
 
-pub fn fault(fault: &Fault, paint: Paint, terminal: Terminal) -> Safe {
-    let mut text = snippet::draw(&fault.diagnostics, paint, terminal);
+pub fn error(error: &Error, paint: Paint, terminal: Terminal) -> Safe {
+    let mut text = snippet::draw(&error.diagnostics, paint, terminal);
     let mut similar = SimilarProblems::default();
     let mut equal: BTreeMap<_, (&ErrorDetail, Vec<&str>)> = BTreeMap::new();
     let mut shown = BTreeSet::new();
-    for one in &fault.troubles {
+    for one in &error.troubles {
         if let Some(node) = one.node.as_deref() {
             let subject = for_any_node(one.message.lines().next().unwrap_or_default(), node);
             let (_, nodes) = equal.entry((&one.code, subject)).or_insert((one, vec![]));
@@ -186,7 +186,7 @@ fn headline(one: &ErrorDetail) -> Safe {
 }
 
 #[derive(Debug, Serialize)]
-pub struct JsonFault<'a> {
+pub struct JsonError<'a> {
     kind: &'static str,
     code: &'a str,
     exit_code: u8,
@@ -195,26 +195,26 @@ pub struct JsonFault<'a> {
     diagnostics: &'a [Diagnostic],
 }
 
-impl<'a> JsonFault<'a> {
-    pub fn of(fault: &'a Fault) -> Self {
+impl<'a> JsonError<'a> {
+    pub fn of(error: &'a Error) -> Self {
         // The diagnostics may contain warnings, which are not the cause.
-        let place = fault
+        let place = error
             .diagnostics
             .iter()
             .find(|one| one.severity == Severity::Error)
-            .or(fault.diagnostics.first());
-        let (code, message) = match (fault.troubles.first(), place) {
+            .or(error.diagnostics.first());
+        let (code, message) = match (error.troubles.first(), place) {
             (Some(trouble), _) => (trouble.code.as_str(), trouble.message.as_str()),
             (None, Some(place)) => (place.code.as_str(), place.message.as_str()),
             (None, None) => ("", ""),
         };
         Self {
-            kind: exit::word(fault.kind),
+            kind: exit::word(error.kind),
             code,
-            exit_code: exit::code(fault.kind),
+            exit_code: exit::code(error.kind),
             message,
-            troubles: &fault.troubles,
-            diagnostics: &fault.diagnostics,
+            troubles: &error.troubles,
+            diagnostics: &error.diagnostics,
         }
     }
 }
@@ -234,8 +234,8 @@ mod tests {
             step: Some(format!("step-{number}")),
             ..ErrorDetail::default()
         });
-        let all = Fault::many(Kind::Step, many.collect());
-        let text = fault(&all, Paint::new(false), Terminal::none());
+        let all = Error::many(Kind::Step, many.collect());
+        let text = error(&all, Paint::new(false), Terminal::none());
         assert_eq!(text.as_str().matches("broke").count(), 4);
     }
 
@@ -247,8 +247,8 @@ mod tests {
             node: Some(format!("w{number:03}")),
             ..ErrorDetail::default()
         });
-        let all = Fault::many(Kind::Step, many.collect());
-        let text = fault(&all, Paint::new(false), Terminal::none());
+        let all = Error::many(Kind::Step, many.collect());
+        let text = error(&all, Paint::new(false), Terminal::none());
         let last =
             "error[node.unreachable] also 95 nodes (w[006-100]): NODE at ADDRESS:22 is silent";
         assert_eq!(Vec::from_iter(text.as_str().lines().skip(8)), [last]);
@@ -273,8 +273,8 @@ mod tests {
             node: Some(format!("compute0{number}")),
             ..ErrorDetail::default()
         });
-        let all = Fault::many(Kind::Step, [failed].into_iter().chain(many).collect());
-        insta::assert_snapshot!(fault(&all, Paint::new(false), Terminal::none()).as_str());
-        insta::assert_json_snapshot!(serde_json::to_value(JsonFault::of(&all)).unwrap());
+        let all = Error::many(Kind::Step, [failed].into_iter().chain(many).collect());
+        insta::assert_snapshot!(error(&all, Paint::new(false), Terminal::none()).as_str());
+        insta::assert_json_snapshot!(serde_json::to_value(JsonError::of(&all)).unwrap());
     }
 }

@@ -10,7 +10,7 @@ use super::{
     unreadable,
 };
 use crate::library::Piece;
-use crate::{Content, Hidden, Named, Seen, quote};
+use crate::{Content, Hidden, Named, NodeResponse, quote};
 
 /// Most bytes of a file's content that a probe returns.
 const MAX_CONTENT: u32 = 1 << 20;
@@ -41,7 +41,7 @@ pub fn render(all: &mut ProbeScript, sorted: &Sorted) {
     for (at, directory, prefix) in &sorted.names {
         let (call, folder) = (["names", directory, prefix], directory.clone());
         all.ask(vec![*at], Piece::Paths, &call, move |parts, id| {
-            names(parts, id, &folder).map(Seen::Names)
+            names(parts, id, &folder).map(NodeResponse::Names)
         });
     }
 }
@@ -237,7 +237,7 @@ fn contents(
         wanted
             .into_iter()
             .flat_map(|(at, path, limit, id)| {
-                same(vec![at], one(&path, limit, id).map(Seen::Content))
+                same(vec![at], one(&path, limit, id).map(NodeResponse::Content))
             })
             .collect()
     });
@@ -431,7 +431,7 @@ pub(super) fn sums(text: &str) -> HashMap<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::looks::Part;
+    use crate::probes::Part;
 
     fn parts(text: &str) -> Parts {
         Parts {
