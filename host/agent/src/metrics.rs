@@ -14,8 +14,8 @@ use hyper::{Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
 
-use crate::node::volumes::disks::export::FIRST_BYTE;
-
+/// The first byte of a request for the files of a disk. No request of HTTP begins with it.
+pub const EXPORT_BYTE: u8 = 0;
 /// Time limit of a connection.
 const CONNECTION: Duration = Duration::from_secs(5);
 
@@ -74,7 +74,7 @@ pub async fn serve(
         });
         let answer = async move {
             let mut first = [0];
-            if stream.peek(&mut first).await? == 1 && first == [FIRST_BYTE] {
+            if stream.peek(&mut first).await? == 1 && first == [EXPORT_BYTE] {
                 let stream = stream.into_std()?;
                 stream.set_nonblocking(false)?;
                 // Its request must follow at once, or anybody could keep threads busy.

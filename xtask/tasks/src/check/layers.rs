@@ -1,4 +1,4 @@
-//! Checks that each layer of the engine and of the large plugins imports only those below it.
+//! Checks that each layer of the engine, the agent and the large plugins imports only those below it.
 
 use std::fs;
 use std::path::Path;
@@ -59,6 +59,18 @@ const CRATES: &[(&str, &[&str])] = &[
     (
         "plugins/gateway-keepalived/src/",
         &["config", "facts", "steps", "checks"],
+    ),
+    (
+        "host/agent/src/",
+        &[
+            "compat metrics repeat",
+            "config",
+            "state",
+            "client credentials",
+            "controller node",
+            "lift",
+            "simulation",
+        ],
     ),
     (
         "host/agent/src/node/",

@@ -25,11 +25,10 @@ use super::device::Device;
 use super::header::Header;
 use super::{check, guard_at, image};
 use crate::config::Config;
+use crate::metrics::EXPORT_BYTE;
 use crate::node::system::{PORT, kernel};
 use crate::node::volumes::folders;
 
-/// The first byte of a request. No request of HTTP begins with it.
-pub const FIRST_BYTE: u8 = 0;
 const FRAME: u64 = 1 << 18;
 /// The other side may be silent for this long. A repository can be slow.
 const PATIENCE: Duration = Duration::from_secs(600);
@@ -239,7 +238,7 @@ fn receive(shared: &Path, volume: &str, mut stream: TcpStream) -> Result<Option<
     file.sync_all()?;
     drop(file);
     stream.set_read_timeout(Some(PATIENCE))?;
-    let answer = (stream.write_all(&[&[FIRST_BYTE][..], &name].concat()))
+    let answer = (stream.write_all(&[&[EXPORT_BYTE][..], &name].concat()))
         .and_then(|()| stream.peek(&mut [0]));
     let _ = fs::remove_file(path);
     if answer.is_ok_and(|count| count > 0) {
