@@ -112,6 +112,7 @@ pub mod kernel;
 pub mod milestone;
 pub mod net;
 pub mod objects;
+pub mod oom;
 pub mod parse;
 mod plan;
 mod plugin;

@@ -90,6 +90,20 @@ impl Unit {
         self.wanted_by("multi-user.target")
     }
 
+    /// The unit of this mount point, as `systemd-escape --path --suffix=mount`.
+    pub fn name_of_mount(path: &str) -> String {
+        let mut name = String::new();
+        for (place, byte) in path.trim_matches('/').bytes().enumerate() {
+            match byte {
+                b'/' => name.push('-'),
+                b'.' if place > 0 => name.push('.'),
+                b'_' | b':' | b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' => name.push(byte.into()),
+                _ => name += &format!("\\x{byte:02x}"),
+            }
+        }
+        name + ".mount"
+    }
+
     /// The file in /etc/systemd/system with this name, such as `shelf.service` or `shelf.service.d/limits.conf`.
     pub fn file(self, name: impl Display) -> FileSpec {
         file(format!("/etc/systemd/system/{name}")).content(self.text)
@@ -99,5 +113,20 @@ impl Unit {
 impl Display for Unit {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(&self.text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_mount_has_the_name_that_systemd_gives_it() {
+        assert_eq!(
+            super::Unit::name_of_mount("/srv/shared"),
+            "srv-shared.mount"
+        );
+        assert_eq!(
+            super::Unit::name_of_mount("/.a/b-c.d"),
+            r"\x2ea-b\x2dc.d.mount"
+        );
     }
 }

@@ -24,6 +24,7 @@ impl Plugin for Keepalived {
 
     fn goals() -> Goals<Config> {
         Goals::new()
+            .on("oom", arcus_sdk::oom::is_protected)
             .on("run", holder::is_held)
             .on("leave", holder::is_held)
             .on("answering", holder::is_on_best_gateway)

@@ -4,6 +4,7 @@ pub mod disks;
 pub mod layout;
 pub mod offers;
 pub mod options;
+pub mod protection;
 pub mod requirements;
 pub mod sets;
 pub mod shards;

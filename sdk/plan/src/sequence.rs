@@ -651,12 +651,12 @@ pub fn service_reads(service: &Service, path: &str) -> bool {
     service.newer_than.iter().any(|it| it == path) || is_unit_file(path, &service.name)
 }
 
-/// Whether this is the file of the unit, or one of its drop-ins. `arcus-no-restart.conf` does not count: its settings
+/// Whether this is the file of the unit, or one of its drop-ins. `*arcus-no-restart.conf` does not count: its settings
 /// need only `systemctl daemon-reload`.
 pub fn is_unit_file(path: &str, unit: &str) -> bool {
     path.rsplit_once('/').is_some_and(|(folder, name)| {
         name == unit
-            || name != "arcus-no-restart.conf"
+            || !name.ends_with("arcus-no-restart.conf")
                 && folder
                     .strip_suffix(".d")
                     .is_some_and(|it| it.rsplit('/').next() == Some(unit))

@@ -226,7 +226,7 @@ fn service(world: &World, node: &str, probe: &ServiceProbe) -> Option<ServiceFac
     let overridden = machine
         .files
         .iter()
-        .filter(|(path, _)| !path.ends_with("/arcus-no-restart.conf"))
+        .filter(|(path, _)| !path.ends_with("arcus-no-restart.conf"))
         .any(|(path, file)| path.starts_with(&overrides) && file.changed > unit.started);
     let stale = changed_since(&own)
         || overridden

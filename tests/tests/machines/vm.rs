@@ -1,5 +1,7 @@
 //! A virtual machine with Debian's own kernel is worker and storage node. It reboots, and loses its power.
 
+mod memory;
+
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::process::Command;
@@ -33,6 +35,7 @@ storage:
   glusterfs:
     volume: data
     brick: /data/brick
+    shards: true
     disk: { vm: /dev/disk/by-id/scsi-0QEMU_QEMU_HARDDISK_data }
     options: { cluster.post-op-delay-secs: 0 }
 gateway: { use: keepalived, keepalived: { vip: 10.99.0.100/24 } }
@@ -111,8 +114,12 @@ fn virtual_machine_joins_reboots_and_loses_its_power() -> Result<()> {
     scenes.play("a plain reboot", || cluster.reboots());
     scenes.play("a power loss", || cluster.loses_power());
     scenes.play("its checks pass again", || {
-        cluster.passes("verify", &["swap"], "")
+        cluster.passes("verify", &["swap", "oom"], "")
     });
+    scenes.play(
+        "GlusterFS survives a lack of memory only with its protection",
+        || cluster.runs_out_of_memory(),
+    );
     scenes.play("a support bundle without a node and the API", || {
         cluster.gives_a_support_bundle()
     });
@@ -147,6 +154,7 @@ fn an_apply_converges_after_three_power_losses() -> Result<()> {
     }
     checkout.converged(&[], LIMIT)?;
     vm.sh("! dpkg --verify keepalived | grep -v -e /usr/share/ -e ' c /'")?;
+    memory::protected(&vm, "keepalived")?;
     drop(checkout);
     world.stop()
 }

@@ -30,11 +30,12 @@ const PLUGIN_SOURCES: [&str; 8] = [
 ];
 
 /// What a plugin's crate needs of this repository, besides `wit/*.wit`.
-const SDK_SOURCES: [&str; 18] = [
+const SDK_SOURCES: [&str; 19] = [
     "Cargo.lock",
     "Cargo.toml",
     "LICENSE",
     "sdk/Cargo.toml",
+    "sdk/queries",
     "sdk/src",
     "sdk/contract/Cargo.toml",
     "sdk/contract/src",

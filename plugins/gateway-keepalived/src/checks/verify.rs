@@ -7,7 +7,7 @@ use crate::facts::gateways::{GatewayState, GatewayStates};
 use crate::facts::vrid;
 use crate::steps::conf;
 use crate::steps::unlisted;
-use arcus_sdk::{Asks, Finding, prelude::*};
+use arcus_sdk::{Asks, Finding, oom, prelude::*};
 
 /// Largest number of other nodes that are asked who answers for the address.
 const OBSERVERS: usize = 3;
@@ -20,6 +20,7 @@ survey! {
         gateways: GatewayStates = GatewayStates::ask(config, instance),
         outside: PerNode<Observed<Vec<NetworkInterface>>> = survey::each(outsiders.iter().copied(), probe::interfaces()),
         versions: PerNode<Observed<Option<String>>> = survey::each(instance.nodes(), probe::package(PACKAGE)),
+        scores: PerNode<Observed<Output>> = survey::each(instance.nodes(), paths::PROTECTION.ask()),
         healthy: PerNode<Vec<Observed<Output>>> = survey::each(instance.nodes(), instance.health_queries()),
     }
 
@@ -67,6 +68,7 @@ pub fn verify(cluster: &Cluster<Config>, instance: &VrrpInstance, checks: &mut C
             .on(node, "configuration")
             .evaluate(files, Finding::clone);
         checks.on(node, "keepalived").evaluate(service, running);
+        oom::check(node, facts.scores.of(node), checks);
     }
     let mut add = |id: &str, finding| checks.of_cluster(instance.id(id)).is(finding);
     add("one-holder", one_holder(&address, &holders, &silent));

@@ -66,3 +66,10 @@ pub fn read_at_start<'a>(config: &Config, instance: &VrrpInstance, main: &'a str
     }
     files
 }
+
+/// A killed keepalived leaves the address on its node, while another node takes it too.
+pub const PROTECTION: arcus_sdk::oom::Protection<'_> = arcus_sdk::oom::Protection {
+    program: "keepalived",
+    service: Some(UNIT),
+    mounts: Vec::new(),
+};

@@ -100,6 +100,7 @@ fn prepare<'a>(
 ) -> Prepared<'a> {
     let node = member.node;
     let state = gateways.at(node);
+    paths::PROTECTION.plan(node, plan);
     let installed = plan.package("install", node, "keepalived");
     // Debian's package starts keepalived. With a leftover configuration, that would look like one that others use.
     let installs_last = leftovers::has_unused_instances(state);

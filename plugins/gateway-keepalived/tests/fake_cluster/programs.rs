@@ -20,6 +20,7 @@ const CHECKS: [(&str, &str); 2] = [
 
 /// Adds the packages and programs to a world that has all its nodes.
 pub fn simulate(world: &mut World) {
+    world.simulate(arcus_sdk::oom::simulate);
     world.offers(
         Package::new("keepalived", "2.2.7")
             .file("/etc/keepalived/keepalived.conf.sample", "")

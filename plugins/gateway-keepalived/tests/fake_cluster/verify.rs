@@ -39,6 +39,26 @@ fn holds(world: &mut World, node: &str) {
 }
 
 #[test]
+fn a_running_keepalived_is_protected_from_the_oom_killer_without_a_restart() {
+    let mut lab = settled(ha());
+    let node = holders(&lab.world()).remove(0);
+    lab.world().remove(
+        &node,
+        "/etc/systemd/system/keepalived.service.d/oom-arcus-no-restart.conf",
+    );
+    lab.world()
+        .machine(&node)
+        .memory
+        .insert("oom".into(), "keepalived (7)\n".into());
+    assert_eq!(bad(&lab), [format!("oom@{node}")]);
+    assert_eq!(
+        lab.apply().performed(),
+        [format!("oom-unit-0:{node}"), format!("oom:{node}")]
+    );
+    assert!(bad(&lab).is_empty());
+}
+
+#[test]
 fn healthy_cluster_passes_all_checks() {
     let lab = converged(ha());
     assert!(lab.bad_checks().is_empty(), "{:#?}", lab.bad_checks());

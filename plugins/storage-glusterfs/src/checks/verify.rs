@@ -5,7 +5,7 @@ use crate::checks::fences::{self, Watchdog};
 use crate::checks::{copies, links, space};
 use crate::config::layout::{Brick, Layout, Purpose, storage};
 use crate::config::offers::UNIT;
-use crate::config::{Config, disks, options};
+use crate::config::{Config, disks, options, protection};
 use crate::facts::change::Change;
 use crate::facts::description::Description;
 use crate::facts::identity::{self, Identity};
@@ -15,7 +15,7 @@ use crate::facts::volume::{self, Volume, VolumeInfo};
 use crate::facts::{pool, server, state};
 use crate::steps::refusals::conflicts;
 use crate::steps::volumes::{access, placement, tls, tuning};
-use arcus_sdk::{Finding, prelude::*, startup_time_left};
+use arcus_sdk::{Finding, oom, prelude::*, startup_time_left};
 
 /// Time in seconds in which a started glusterd connects to its peers, and starts its bricks.
 const START_S: u64 = 20;
@@ -40,12 +40,18 @@ survey! {
     struct Facts(cluster: &Cluster<Config>, layouts: &[Layout]) {
         seen: PerNode<OnServer> = survey::each_of(storage(cluster), |it| OnServer::ask(cluster, layouts, it)),
         mounted: Vec<PerNode<Attached>> = clients::ask(cluster, layouts),
+        scores: PerNode<Observed<Output>> =
+            survey::pairs(protection::all(cluster, layouts).iter().map(|(node, it)| (*node, it.ask()))),
     }
 }
 
 pub fn verify(cluster: &Cluster<Config>, layouts: &[Layout], checks: &mut Checks) {
     let (config, servers) = (&cluster.config, storage(cluster));
-    let Facts { seen, mounted } = cluster.survey(Facts::ask(cluster, layouts));
+    let Facts {
+        seen,
+        mounted,
+        scores,
+    } = cluster.survey(Facts::ask(cluster, layouts));
     let mut identity = identify(cluster, &servers, &seen);
     let full = room::full(cluster, layouts, |node| &seen.of(node).mounts);
     verify_servers(&identity, &servers, &layouts[0], &seen, &full, checks);
@@ -67,6 +73,9 @@ pub fn verify(cluster: &Cluster<Config>, layouts: &[Layout], checks: &mut Checks
     for node in servers {
         let managed = disks::on(cluster, &layouts[0], node);
         space::verify_disks(&managed, node, &seen.of(node).mounts, checks);
+    }
+    for (node, _) in protection::all(cluster, layouts) {
+        oom::check(node, scores.of(node), checks);
     }
 }
 

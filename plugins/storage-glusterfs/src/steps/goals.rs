@@ -53,6 +53,7 @@ pub fn all() -> Goals<Config> {
     goals
         .on("glusterd", daemon::answers)
         .on("unit-loaded", unit::is_loaded)
+        .on("oom", arcus_sdk::oom::is_protected)
         .on("move", new_addresses::has_run)
         .on("finish-move", new_addresses::has_run)
         .on("detach", growth::is_detached)

@@ -1,8 +1,8 @@
 //! Desired state: daemons, one pool, its volumes and their mounts. The goals prevent repeating commands that fail the
 //! second time.
 
-use crate::config::Config;
 use crate::config::layout::{Layout, storage};
+use crate::config::{Config, protection};
 use crate::facts::moves;
 use crate::facts::state::{Existence, State};
 use crate::steps::operations::one_copy;
@@ -24,6 +24,10 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
     agreement::refusal(&states[0])?;
     let mut repositories = Repositories::default();
 
+    // First, so that new daemons and mounts start with it.
+    for (node, protection) in protection::all(cluster, layouts) {
+        protection.plan(node, plan);
+    }
     let mut disks = disk::plan(cluster, &mut states[0], |_| true, plan);
     for state in &mut states {
         old_copy::plan(state, &mut disks, plan);

@@ -19,6 +19,7 @@ fn key(owner: &str, name: &str) -> String {
 
 /// Adds the packages and programs.
 pub fn simulate(world: &mut World) {
+    world.simulate(arcus_sdk::oom::simulate);
     world.offers(Package::new("glusterfs-server", "10.3").unit(UNIT));
     world.offers(Package::new("glusterfs-client", "10.3"));
     world.offers(Package::new("glusterfs-fuse", "10.3"));

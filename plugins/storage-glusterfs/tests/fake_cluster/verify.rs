@@ -459,3 +459,31 @@ fn a_brick_warns_with_few_free_inodes_and_fails_without() {
         }
     }
 }
+
+#[test]
+fn bricks_and_mounts_are_protected_from_the_oom_killer_where_the_kernel_allows_it() {
+    let prints = |node: &'static str, text: &'static str| {
+        move |world: &mut World| drop(world.machine(node).memory.insert("oom".into(), text.into()))
+    };
+    assert_applied(
+        &["oom@storage01"],
+        "glusterfsd (7)",
+        prints("storage01", "glusterfsd (7)\n"),
+    );
+    assert_applied(
+        &["oom@compute01"],
+        "glusterfs (7)",
+        prints("compute01", "glusterfs (7)\n"),
+    );
+    let mut refusing = damaged(prints("storage01", "refused\n"));
+    assert!(bad(&refusing).is_empty() && refusing.apply().performed().is_empty());
+    let drop_in = refusing.world().text(
+        "compute01",
+        "/etc/systemd/system/grdata.mount.d/oom-arcus-no-restart.conf",
+    );
+    assert!(
+        drop_in
+            .unwrap()
+            .ends_with("[Mount]\nOOMScoreAdjust=-1000\n")
+    );
+}
