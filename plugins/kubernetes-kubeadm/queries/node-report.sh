@@ -1,60 +1,113 @@
 #!/bin/sh
 # node-report
-date -u '+now %Y%m%d%H%M%S%nseconds %s'
-sed 's/^/key /' /etc/apt/keyrings/arcus-kubeadm.asc
-[ ! -d /var/lib/arcus-restore ] || echo 'restoring yes'
-sed 's/^/saved /' /var/lib/arcus-restore/version
-sed 's/^/saved-node /' /var/lib/arcus-restore/nodes
-[ ! -e /etc/debian_version ] || [ -e /etc/ssl/certs/ca-certificates.crt ] || echo 'no-authorities found'
-echo "certificate $(sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/{/^-/!p;}' /var/lib/kubelet/pki/kubelet-client-current.pem | tr -d '\n')"
-file=$(sed -n 's/^resolvConf: "*\([^"]*\).*/\1/p' /var/lib/kubelet/config.yaml)
-[ -e /var/lib/kubelet/config.yaml ] || [ ! -e /run/systemd/resolve/resolv.conf ] || file=/run/systemd/resolve/resolv.conf
-grep -HE '^nameserver[[:space:]]+(127\.|::1)' "${file:-/etc/resolv.conf}" | sed 's/^/loopback /'
-# A pod gets a copy of that file when it starts.
-for pid in $(pgrep '^coredns'); do
-  copy=/proc/$pid/root/etc/resolv.conf
-  grep -q 'forward \. /etc/resolv\.conf' "/proc/$pid/root/etc/coredns/Corefile" || continue
-  # An application's own CoreDNS asks that of the cluster.
-  ! grep -q '^search .* svc\.' "$copy" || continue
-  [ -n "$(find -H "${file:-/etc/resolv.conf}" -cnewer "$copy"; find "${file:-/etc/resolv.conf}" -cnewer "$copy")" ] || continue
-  awk '$1 != "nameserver" { next } FILENAME == ARGV[1] { own[$2]; any = 1; next } any && !($2 in own) { print "old-name-server", $2 }' \
-    "${file:-/etc/resolv.conf}" "$copy"
-done
-grep -E '^[^#[:space:]]+[[:space:]]+[^[:space:]]+[[:space:]]+swap' /etc/fstab | grep -v noauto | sed 's/^/swap /'
-# systemd also turns on what fstab does not have: partitions of the type for swap, and zram.
-systemctl show --property=Wants --property=Requires swap.target | grep -o '[^ =]*[.]swap' | sed 's/^/swap /'
-lsblk --raw --noheadings --output NAME,FSTYPE | sed -n 's|^\(.*\) swap$|swap /dev/\1|p'
-grep -lE '^ +component: (etcd|kube-apiserver|kube-controller-manager|kube-scheduler)$' /etc/kubernetes/manifests/* | sed 's/^/manifest /'
-grep -l '^# Written by Arcus' /etc/containerd/certs.d/*/hosts.toml | sed 's/^/mirror /'
-# The empty folder of a removed mirror counts too.
-find /etc/containerd/certs.d -mindepth 1 -maxdepth 1 -type d -empty | sed 's|.*|mirror &/hosts.toml|'
-[ ! -d /var/lib/arcus-bundle/images ] || echo "bundle $(systemctl is-active arcus-bundle.socket)"
-! grep -qiE '^(export )?https?_proxy=..' /etc/environment || echo 'proxy set'
-# shellcheck disable=SC2012 # Only two known names matter.
-ls /var/lib/etcd | sed 's/^/etcd-file /'
-! pgrep --ns 1 --nslist net '^kube-proxy' >/dev/null || echo 'kube-proxy runs'
+# shellcheck disable=SC2317 # `fact` calls the functions.
+# fact KEY COMMAND...: prints each line of the command after the key, or why the command fails.
+fact() {
+  key=$1
+  shift
+  if ! lines=$("$@" 2>/dev/null); then
+    echo "unknown $key $({ "$@" >/dev/null; echo "$1 has failed"; } 2>&1 | head -n 1)"
+  elif [ -n "$lines" ]; then
+    printf '%s\n' "$lines" | while IFS= read -r line; do printf '%s %s\n' "$key" "$line"; done
+  fi
+}
+# of KEY FILE COMMAND...: as `fact`, with the file as last argument. An absent file has no lines.
+of() {
+  key=$1 file=$2
+  shift 2
+  [ ! -e "$file" ] || fact "$key" "$@" "$file"
+}
+# For grep and pgrep, the status 1 is no failure.
+search() { "$@" || [ $? = 1 ]; }
+# filter SCRIPT COMMAND...: a pipe to awk that keeps the status of the command.
+filter() {
+  script=$1
+  shift
+  text=$("$@") && printf '%s\n' "$text" | awk "$script"
+}
+# files_with PATTERN FILE...
+files_with() { [ ! -e "$2" ] || search grep -d skip -lE "$@"; }
+
+resolver() {
+  named=
+  if [ -e /var/lib/kubelet/config.yaml ]; then
+    named=$(sed -n 's/^resolvConf: "*\([^"]*\).*/\1/p' /var/lib/kubelet/config.yaml) || return
+  elif [ -e /run/systemd/resolve/resolv.conf ]; then
+    named=/run/systemd/resolve/resolv.conf
+  fi
+  file=${named:-/etc/resolv.conf}
+}
+loopback() { resolver && { [ ! -e "$file" ] || search grep -HE '^nameserver[[:space:]]+(127\.|::1)' "$file"; }; }
+# A pod gets a copy of that file when it starts. It can end at any time, which is no failure.
+old_name_servers() {
+  resolver && pids=$(search pgrep '^coredns') || return
+  for pid in $pids; do
+    copy=/proc/$pid/root/etc/resolv.conf
+    grep -q 'forward \. /etc/resolv\.conf' "/proc/$pid/root/etc/coredns/Corefile" || continue
+    # An application's own CoreDNS asks that of the cluster.
+    ! grep -q '^search .* svc\.' "$copy" || continue
+    [ -n "$(find -H "$file" -cnewer "$copy"; find "$file" -cnewer "$copy")" ] || continue
+    awk '$1 != "nameserver" { next } FILENAME == ARGV[1] { own[$2]; any = 1; next } any && !($2 in own) { print $2 }' \
+      "$file" "$copy" || [ ! -e "$copy" ] || return
+  done
+}
 # When a Service changes, kube-proxy fills its chain again, but does not add the jumps to its chains.
-[ ! -e /etc/kubernetes/kubelet.conf ] || iptables -w 2 -t nat -S | awk '
-  $1 == "-N" && $2 ~ /^KUBE-SVC-/ { empty[$2]; empty["PREROUTING"]; empty["OUTPUT"]; empty["POSTROUTING"] }
-  $1 == "-A" && ($2 ~ /^KUBE-/ || $NF ~ /^KUBE-(SERVICES|POSTROUTING)$/) { delete empty[$2] }
-  END { for (chain in empty) { print "flushed", chain; exit } }'
-flags=/var/lib/kubelet/kubeadm-flags.env
-if [ -e /etc/kubernetes/kubelet.conf ] && [ -e $flags ]; then
-  grep -q -e --hostname-override= $flags || echo "named-after $(uname -n)"
-  own=$(grep -ohE -e '--(node-ip|advertise-address)=[0-9.]+' $flags /etc/kubernetes/manifests/kube-apiserver.yaml | sed 's/.*=//; q')
-  if [ -n "$own" ] && all=$(ip -o address); then case $all in *" $own"[/\ ]*) ;; *) echo "old-address $own" ;; esac; fi
-  # Its database is a file of bbolt. Only the log shows that this is why containerd does not work.
-  timeout 5 ctr --connect-timeout 1s namespaces list >/dev/null || journalctl --boot --unit containerd --lines 600 --output cat | awk '
+flushed() {
+  rules=$(iptables -w 2 -t nat -S) && printf '%s\n' "$rules" | awk '
+    $1 == "-N" && $2 ~ /^KUBE-SVC-/ { empty[$2]; empty["PREROUTING"]; empty["OUTPUT"]; empty["POSTROUTING"] }
+    $1 == "-A" && ($2 ~ /^KUBE-/ || $NF ~ /^KUBE-(SERVICES|POSTROUTING)$/) { delete empty[$2] }
+    END { for (chain in empty) { print chain; exit } }'
+}
+named_after() { grep -q -e --hostname-override= "$1" || { [ $? = 1 ] && uname -n; }; }
+old_address() {
+  [ ! -e /etc/kubernetes/manifests/kube-apiserver.yaml ] || set -- "$1" /etc/kubernetes/manifests/kube-apiserver.yaml
+  own=$(filter 'sub(/.*=/, "") { print; exit }' search grep -ohE -e '--(node-ip|advertise-address)=[0-9.]+' "$@") &&
+    all=$(ip -o address) && case $all in *" $own"[/\ ]*) ;; *) echo "$own" ;; esac
+}
+# Its database is a file of bbolt. Only the log shows that this is why containerd does not work.
+damaged_runtime() {
+  log=$(journalctl --boot --unit containerd --lines 600 --output cat) && printf '%s\n' "$log" | awk '
     /starting containerd/ { earlier = found; found = panic = "" }
     /^panic: |^fatal error: / && !panic { panic = $0 }
     /bbolt/ && panic { found = panic }
     match($0, /invalid database|checksum error|file size too small/) { found = substr($0, RSTART, RLENGTH) }
     /successfully booted/ { earlier = "" }
-    END { if (found earlier != "") print "damaged-runtime", substr(found != "" ? found : earlier, 1, 200) }'
+    END { if (found earlier != "") print substr(found != "" ? found : earlier, 1, 200) }'
+}
+certificate() { awk '/END CERTIFICATE/ { exit } begun { printf "%s", $1 } /BEGIN CERTIFICATE/ { begun = 1 }' "$1"; }
+fstab_swap() { awk '$1 !~ /^#/ && $3 == "swap" && !/noauto/' "$1"; }
+swap_units() { units=$(systemctl show --property=Wants --property=Requires swap.target) && printf '%s\n' "$units" | search grep -o '[^ =]*[.]swap'; }
+empty_mirrors() { find "$1" -mindepth 1 -maxdepth 1 -type d -empty -printf '%p/hosts.toml\n'; }
+
+fact seconds date +%s
+of key /etc/apt/keyrings/arcus-kubeadm.asc cat
+of restoring /var/lib/arcus-restore echo
+of saved /var/lib/arcus-restore/version cat
+of saved-node /var/lib/arcus-restore/nodes cat
+[ -e /etc/ssl/certs/ca-certificates.crt ] || of no-authorities /etc/debian_version echo
+of certificate /var/lib/kubelet/pki/kubelet-client-current.pem certificate
+fact loopback loopback
+of swap /etc/fstab fstab_swap
+# systemd also turns on what fstab does not have: partitions of the type for swap, and zram.
+fact swap swap_units
+[ ! -d /sys/dev/block ] || fact swap filter 'sub(/ swap$/, "")' lsblk --paths --raw --noheadings --output NAME,FSTYPE
+fact manifest files_with '^ +component: (etcd|kube-apiserver|kube-controller-manager|kube-scheduler)$' /etc/kubernetes/manifests/*
+fact mirror files_with '^# Written by Arcus' /etc/containerd/certs.d/*/hosts.toml
+# The empty folder of a removed mirror counts too.
+of mirror /etc/containerd/certs.d empty_mirrors
+[ ! -d /var/lib/arcus-bundle/images ] || echo "bundle $(systemctl is-active arcus-bundle.socket)"
+of proxy /etc/environment search grep -liE '^(export )?https?_proxy=..'
+of etcd-file /var/lib/etcd ls
+flags=/var/lib/kubelet/kubeadm-flags.env
+if [ -e /etc/kubernetes/kubelet.conf ]; then
+  fact old-name-server old_name_servers
+  fact kube-proxy search pgrep --ns 1 --nslist net '^kube-proxy'
+  ! command -v iptables >/dev/null || fact flushed flushed
+  of named-after $flags named_after
+  of old-address $flags old_address
+  [ ! -e $flags ] || timeout 5 ctr --connect-timeout 1s namespaces list >/dev/null || fact damaged-runtime damaged_runtime
 fi
 cd /var/lib/arcus-kubernetes || exit 0
 [ ! -e runtime-unfinished ] || echo 'damaged-runtime its repair is not finished'
-for name in moves stays revision joined; do
-  [ ! -e rebuild/$name ] || echo "rebuild-$name $(head -n 1 rebuild/$name)"
-done
-exit 0
+for name in moves stays joined; do of rebuild-$name rebuild/$name echo; done
+of rebuild-revision rebuild/revision head -n 1

@@ -18,7 +18,7 @@ mod state;
 mod verify;
 
 use arcus_kubernetes::layout::{self, Endpoint};
-use arcus_kubernetes::{admin, checks, objects, pending};
+use arcus_kubernetes::{admin, checks, local_volumes, objects, pending};
 use arcus_sdk::prelude::*;
 pub use config::Config;
 use release::Release;
@@ -60,6 +60,8 @@ impl Plugin for Rke2 {
             .on("snapshot", snapshot::is_found)
             .on("drain", admin::is_drained)
             .on("settle", admin::has_settled)
+            .on("note-pods", local_volumes::are_noted)
+            .on("local-pods", local_volumes::have_returned)
             .on("delete", admin::is_deleted)
             .on("uncordon", |cluster, case| {
                 let release = Release::supported(&cluster.config.version)?;

@@ -6,6 +6,7 @@ use crate::release::Release;
 use crate::settings::SUPERVISOR;
 use crate::state::{State, first_file, unit};
 use crate::{machine, paths, snapshot};
+use arcus_kubernetes::local_volumes::LocalVolumes;
 use arcus_kubernetes::{admin, api, layout};
 use arcus_sdk::prelude::*;
 
@@ -36,6 +37,10 @@ pub fn plan(
     servers.sort_by_key(|node| (!state.has_started(node), !state.creates(node)));
     let mut done = start_stopped(cluster, state, &servers, plan);
     let is_risky = |node: &Node| state.is_old(node, release) || state.is_replaced(node);
+    let mut all = servers.iter().chain(&agents);
+    let local = all
+        .any(|it| is_risky(it) || state.is_closed(it))
+        .then(|| LocalVolumes::read(cluster, state.leader));
     let mut is_saved = servers.iter().chain(&agents).any(|node| is_risky(node));
     if is_saved {
         done.push(snapshot::plan(state, snapshot::FRESH, &done, plan));
@@ -47,7 +52,7 @@ pub fn plan(
             done.push(snapshot::plan(state, snapshot::FRESH, &done, plan));
             is_saved = true;
         }
-        let last = run(cluster, release, state, node, &done, plan);
+        let last = run(cluster, release, state, local.as_ref(), node, &done, plan);
         if node.name == state.leader.name {
             answers(node, &last, plan);
         }
@@ -57,7 +62,7 @@ pub fn plan(
     }
     let before = done.clone();
     for node in agents {
-        let last = run(cluster, release, state, node, &before, plan);
+        let last = run(cluster, release, state, local.as_ref(), node, &before, plan);
         if state.answers(node) {
             done.push(last);
         }
@@ -108,11 +113,13 @@ pub fn has_api(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     api::nodes_of(case, 0).map(drop)
 }
 
-/// Adds the steps of one node after those in `before`. Returns the last one.
+/// Adds the steps of one node after those in `before`. Returns the last one. `local`: read only if a node is upgraded
+/// or replaced.
 fn run(
     cluster: &Cluster<Config>,
     release: Release,
     state: &State<'_>,
+    local: Option<&LocalVolumes<'_>>,
     node: &Node,
     before: &[Planned],
     plan: &mut Plan,
@@ -127,14 +134,24 @@ fn run(
         Some(group) => step.rolling(group),
         None => step,
     };
-    if state.is_replaced(node) {
+    if let Some(local) = local.filter(|_| state.is_replaced(node)) {
+        local.warn_of_loss(node, plan);
         done.push(forget(state, node, &done, plan));
     }
     let is_old = state.is_old(node, release);
     let reopens = !state.stays_closed(node) && (is_old || state.is_closed(node));
-    if is_old {
+    if let Some(local) = local.filter(|_| is_old) {
         if reopens {
             done = vec![in_turn(admin::close(node, "upgrade", &done, plan))];
+            let noted = local.before_drain(
+                node,
+                [paths::KUBECTL, paths::KUBELET_KUBECONFIG],
+                &done,
+                plan,
+            );
+            done.extend(noted.into_iter().map(in_turn));
+        } else if let Some(problem) = local.refuse_cordoned(node) {
+            plan.problem(problem);
         }
         done = vec![in_turn(state.admin().drain(node, &done, plan))];
     }
@@ -153,8 +170,11 @@ fn run(
     if certificates::expire(&state.machine(node).certificates) {
         last = in_turn(certificates::renew(state, node, &last, plan));
     }
-    if reopens {
+    if let Some(local) = local.filter(|_| reopens) {
         last = in_turn(state.admin().uncordon(node, &[last], plan));
+        for step in local.after_uncordon(node, &last, plan) {
+            last = in_turn(step);
+        }
         let opened = plan
             .absent("opened", node, paths::CLOSED)
             .title("remove the note about new pods");

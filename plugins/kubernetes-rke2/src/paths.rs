@@ -21,6 +21,7 @@ pub const PASSWORD: &str = "/etc/rancher/node/password";
 pub const ADMIN: &str = "/etc/rancher/rke2/rke2.yaml";
 /// RKE2 installs `kubectl` here.
 pub const KUBECTL: &str = "/var/lib/rancher/rke2/bin/kubectl";
+pub const KUBELET_KUBECONFIG: &str = "/var/lib/rancher/rke2/agent/kubelet.kubeconfig";
 /// Where shells and other plugins find `kubectl`.
 pub const KUBECTL_IN_PATH: &str = "/usr/local/bin/kubectl";
 

@@ -6,6 +6,7 @@ use crate::state::{State, first_file, unit};
 use crate::{paths, snapshot};
 use arcus_kubernetes::api::Listed;
 use arcus_kubernetes::layout::{self, Endpoint};
+use arcus_kubernetes::local_volumes::LocalVolumes;
 use arcus_kubernetes::{job, mark};
 use arcus_sdk::prelude::*;
 
@@ -26,6 +27,7 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(
             .into());
     };
     mark::check_removal(cluster, node, &state.machine(node).mark, state.entry(node))?;
+    LocalVolumes::read(cluster, state.leader).warn_of_loss(node, plan);
     let mut before = Vec::new();
     if layout::is_control_plane(node) {
         let nodes = state.listed.as_ref().or_problem()?;

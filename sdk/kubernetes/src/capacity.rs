@@ -1,4 +1,4 @@
-//! Whether the other workers have room for the pods of a lost one.
+//! Whether the other workers have room for the pods of a lost one, and pods leave room for the storage.
 
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
@@ -39,7 +39,38 @@ object! {
     pub struct Size in "v1/nodes" {
         name: String = "metadata.name",
         allocatable: Amounts = "status.allocatable",
+        capacity: Amounts = "status.capacity",
     }
+}
+
+/// Whether the workers that run GlusterFS keep memory from pods. `None`: there are no such workers.
+pub fn reserve<C>(cluster: &Cluster<C>, nodes: &[Size]) -> Option<Finding> {
+    /// What the kubelet keeps without any setting, in bytes.
+    const EVICTION: f64 = 104_857_600.0;
+    let mut offers = cluster.offers.storage.iter().map(|it| &it.1);
+    let offer = offers.find(|it| it.fstype.ends_with("glusterfs"))?;
+    let runs_both = |node: &Node| {
+        let mut shared = cluster.requirements.shared.iter();
+        node.has_role(crate::layout::WORKER)
+            && (shared.any(|it| it.nodes.contains(&node.name))
+                || offer.servers.iter().any(|it| it.0 == node.address))
+    };
+    let memory = |all: &Amounts| quantity(all.get("memory")?);
+    let kept = |it: &Size| Some(memory(&it.capacity)? - memory(&it.allocatable)?);
+    let mut workers = nodes
+        .iter()
+        .filter(|it| cluster.node(&it.name).is_some_and(runs_both))
+        .peekable();
+    workers.peek()?;
+    let without = workers.filter(|it| kept(it).is_some_and(|bytes| bytes <= EVICTION));
+    Some(
+        match Vec::from_iter(without.map(|it| it.name.as_str())).join(", ") {
+            names if names.is_empty() => passed("pods cannot take all of it"),
+            names => warned(format!(
+                "pods may take the memory that GlusterFS needs on {names}"
+            )),
+        },
+    )
 }
 
 /// It compares sums, so it misses a pod that fits on no single node. `stays`: pods that no other node would take.

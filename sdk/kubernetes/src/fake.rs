@@ -243,6 +243,7 @@ pub fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Ou
             if *verb == "drain" && !world.memory.contains_key("tolerant pods") {
                 world.memory.remove(&format!("pods {name}"));
             }
+            restart_replica(world, name, *verb == "drain");
             set(world, name, "cordoned", json!(*verb == "drain"));
             run.prints("")
         }
@@ -271,6 +272,74 @@ pub fn waiting(mut pod: Value, reason: &str) -> Value {
         "containerStatuses": [{ "state": { "waiting": { "reason": reason } } }],
     });
     pod
+}
+
+/// Adds the pod `shop/db-NODE` with a local volume, and the program that notes it. After a drain, the pod needs this many
+/// seconds until it is ready; `db NODE` in the world's memory has that time. Draining a second one before then panics.
+pub fn local_replica(world: &mut World, node: &'static str, seconds: u64) {
+    let (key, claim) = (format!("db {node}"), format!("data-{node}"));
+    let term = json!({ "matchExpressions": [{ "key": "kubernetes.io/hostname", "operator": "In", "values": [node] }] });
+    let spec = json!({
+        "claimRef": { "namespace": "shop", "name": claim },
+        "local": { "path": "/local/db" },
+        "nodeAffinity": { "required": { "nodeSelectorTerms": [term] } },
+    });
+    let volume = json!({ "metadata": { "name": format!("drive-{node}") }, "spec": spec, "status": { "phase": "Bound" } });
+    world.put_object("v1/persistentvolumes", volume);
+    world.memory.insert(key, "0".into());
+    world
+        .memory
+        .insert(format!("start of db {node}"), seconds.to_string());
+    world.serve("v1/pods", move |world| {
+        let mut pod = pod("shop", &format!("db-{node}"), node);
+        pod["metadata"]["ownerReferences"] = json!([{ "kind": "StatefulSet" }]);
+        pod["spec"]["volumes"] = json!([{ "persistentVolumeClaim": { "claimName": claim } }]);
+        match is_replica_ready(world, node) {
+            true => vec![pod],
+            false => vec![waiting(pod, "CrashLoopBackOff")],
+        }
+    });
+    world.simulate(move |world, run| {
+        run.matches([crate::paths::NOTE_PODS])
+            .filter(|_| run.node == node)?;
+        let ready = if is_replica_ready(world, node) {
+            "True"
+        } else {
+            "False"
+        };
+        let line = format!("shop,db-{node},{ready},StatefulSet,data-{node}\n");
+        world.write(node, crate::paths::PODS_BEFORE_DRAIN, line);
+        Some(run.prints(""))
+    });
+}
+
+fn is_replica_ready(world: &World, node: &str) -> bool {
+    world.memory[&format!("db {node}")]
+        .parse()
+        .is_ok_and(|time: u64| time <= world.now)
+}
+
+/// Ends the pod of [`local_replica`] in a drain, or starts it.
+fn restart_replica(world: &mut World, node: &str, is_drain: bool) -> Option<()> {
+    let seconds: u64 = world
+        .memory
+        .get(&format!("start of db {node}"))?
+        .parse()
+        .ok()?;
+    let is_down = |it: &String| it != node && !is_replica_ready(world, it);
+    assert!(
+        !is_drain || !names(world, "db").iter().any(is_down),
+        "two replicas are down"
+    );
+    let time = if is_drain {
+        u64::MAX
+    } else {
+        world.now + seconds
+    };
+    world
+        .memory
+        .insert(format!("db {node}"), time.to_string())
+        .map(drop)
 }
 
 /// Gives the API the objects that are in the world's memory.
@@ -342,6 +411,8 @@ pub(crate) fn nodes(world: &World) -> Vec<Value> {
             "status": {
                 "addresses": [{ "address": address }],
                 "conditions": conditions,
+                "capacity": state["capacity"],
+                "allocatable": state["allocatable"],
                 "nodeInfo": { "containerRuntimeVersion": "containerd://1.6.20", "kubeletVersion": kubelet.map(|version| format!("v{version}")).unwrap_or_default() },
             },
         })

@@ -12,6 +12,7 @@ pub mod fake;
 pub mod helm;
 pub mod job;
 pub mod layout;
+pub mod local_volumes;
 pub mod machines;
 pub mod mark;
 pub mod objects;

@@ -83,7 +83,8 @@ probes! {
 type Trouble = (String, String);
 
 impl Obstacles {
-    /// Adds the checks `api-services`, `webhooks`, `claims`, `waiting-pods` and `capacity`. `leader`: the node that was asked.
+    /// Adds the checks `api-services`, `webhooks`, `claims`, `waiting-pods`, `reserved-memory` and `capacity`.
+    /// `leader`: the node that was asked.
     pub fn check<C>(self, cluster: &Cluster<C>, leader: &Node, checks: &mut Checks) {
         let mut add = |id, none, found| checks.of_cluster(id).is(finding(found, none));
         let services = self.api_services.or_problem();
@@ -95,6 +96,13 @@ impl Obstacles {
         let found = claims.map(|it| it.iter().filter_map(terminating).collect());
         add("claims", "none", found);
         add("waiting-pods", "none", waiting(self.pods, self.deployments));
+        if let Some(found) = self
+            .sizes
+            .known()
+            .and_then(|it| capacity::reserve(cluster, it))
+        {
+            checks.of_cluster("reserved-memory").is(found);
+        }
         let workers = Vec::from_iter(cluster.nodes.iter().filter(|it| layout::runs_pods(it)));
         if workers.len() > 1 {
             let found = self.requests.or_problem().and_then(|pods| {

@@ -8,3 +8,7 @@ pub const MARK: &str = "/var/lib/arcus-kubernetes/cluster";
 pub const CLOSED: &str = "/var/lib/arcus-kubernetes/closed";
 /// Node labels and volumes, for `kubectl apply`.
 pub const OBJECTS: &str = "/var/lib/arcus-kubernetes/objects.yaml";
+/// The pods that the node had before its drain. Exists until those with a local volume are ready again.
+pub const PODS_BEFORE_DRAIN: &str = "/var/lib/arcus-kubernetes/pods-before-drain";
+/// The program that writes that file.
+pub const NOTE_PODS: &str = "/var/lib/arcus-kubernetes/note-pods";

@@ -8,7 +8,7 @@ use arcus_sdk::prelude::*;
 pub fn closed(node: &Node, note: &Observed<Option<FileFact>>) -> Option<Problem> {
     let work = note.known()?.as_ref()?.text();
     let message = format!(
-        "the {} of {} has not finished, so it accepts no new pods",
+        "the {} of {} has not finished, so it accepts no new pods, or its pods with a local volume are not back",
         work.trim(),
         node.name
     );

@@ -7,7 +7,7 @@ mod validation;
 mod workload;
 
 use anyhow::{Context, Result};
-use arcus_lab::{World, wait_until};
+use arcus_lab::{Folder, Options, World, wait_until};
 use arcus_tests::{Checkout, Scenes, bare, target};
 
 use cluster::Cluster;
@@ -22,7 +22,7 @@ const RESTORES: &str =
 const EMERGENCIES: &str = "lose-two-snapshot,lose-two,lose-two-elsewhere,add-worker,rename-host,damage-runtime,\
     damage-runtime-offline,expire-certificates,move-one,move-all";
 const STORAGE: &str = "undelete-pvcs,fill-storage,reject-peer,move-to-debian-13";
-const REAL: &str = "install-real-crds";
+const REAL: &str = "install-real-crds,use-real-provisioner";
 const HEALTH: &str = "stay-healthy,hide-bricks,stop-brick,split-file,use-up-inodes,stop-schedulers,\
     change-name-server,leave-objects,fill-root-disk";
 
@@ -64,7 +64,7 @@ fn each_fault_is_named_with_advice_that_works() -> Result<()> {
 
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long real-charts"]
-fn the_crds_of_prometheus_operator_are_installed_as_a_manifest() -> Result<()> {
+fn real_crds_and_the_real_provisioner_work_as_addons() -> Result<()> {
     live(REAL)
 }
 
@@ -114,7 +114,10 @@ pub fn replace_a_dead_machine(world: &World, checkout: &Checkout<'_>) -> Result<
 /// `names`: the operations, with commas.
 fn live(names: &str) -> Result<()> {
     let operations = operations::named(names)?;
-    let world = lab()?;
+    let world = lab(names
+        .contains("-real-")
+        .then(Folder::from_env)
+        .transpose()?)?;
     let checkout = Checkout::of_lab(&world)?.with_artifact("helm", &world.helm()?);
     let cluster = Cluster::open(&world, &checkout)?;
     let mut scenes = Scenes::default();
@@ -130,17 +133,18 @@ fn live(names: &str) -> Result<()> {
 }
 
 /// With `ARCUS_LAB_KEEP`, the lab of `cargo xtask lab`, which is started if necessary and stays up.
-fn lab() -> Result<World> {
+fn lab(folder: Option<Folder>) -> Result<World> {
+    let with_images = |options| folder.iter().fold(options, Options::folder);
     if std::env::var_os("ARCUS_LAB_KEEP").is_none() {
-        return bare(&cluster::machines(), |options| options);
+        return bare(&cluster::machines(), with_images);
     }
     let dir = target().join("lab");
     if World::attach(&dir).is_err() {
         World::end(&dir)?;
-        let kept = |options| arcus_lab::Options {
+        let kept = |options| Options {
             dir: Some(dir.clone()),
             keep: true,
-            ..options
+            ..with_images(options)
         };
         bare(&cluster::machines(), kept)?.leave();
     }

@@ -2,7 +2,6 @@
 
 use crate::config::{Config, layout};
 use crate::facts::cis::{self, CisCheck};
-use crate::facts::node_report::NodeReport;
 use arcus_kubernetes::pods;
 use arcus_sdk::prelude::*;
 
@@ -12,7 +11,7 @@ pub fn verify(cluster: &Cluster<Config>, seen: &PerNode<Observed<Output>>, check
 
     if !config.is_hardened() {
         let fails = |check: &&CisCheck| {
-            let fails = |it: &Output| check.result(&NodeReport::of(it)).is_err();
+            let fails = |it: &Output| check.result(it).is_err();
             (nodes.iter()).any(|node| check.applies_to(node) && seen.of(node).is_known_and(fails))
         };
         let failed =
@@ -27,12 +26,12 @@ pub fn verify(cluster: &Cluster<Config>, seen: &PerNode<Observed<Output>>, check
         for check in cis::CHECKS.iter().filter(|it| it.applies_to(node)) {
             let id = format!("cis-{}", check.number.replace('.', "-"));
             checks.on(node, &id).evaluate(seen.of(node), |output| {
-                let seen = NodeReport::of(output);
+                let runs = |name: &str| output.text().contains(&format!("runs {name}\n"));
                 let program = check.argument().map(|it| it.0);
-                if let Some(name) = program.filter(|name| !seen.all("runs").any(|it| it == *name)) {
+                if let Some(name) = program.filter(|name| !runs(name)) {
                     return pending(pods::START_S, format!("{name} does not run"));
                 }
-                match check.result(&seen) {
+                match check.result(output) {
                     Ok(value) => passed(value),
                     Err(why) if check.is_overridden(config) => {
                         warned(format!("{why}, because of a setting in the cluster file"))

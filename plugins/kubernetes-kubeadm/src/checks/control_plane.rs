@@ -5,7 +5,7 @@ use crate::config::layout::{self, PORT};
 use crate::config::paths::KEY;
 use crate::config::version::Version;
 use crate::facts::answers::ControlPlane;
-use crate::facts::node_report::{NodeReport, PARTS};
+use crate::facts::parts::{PARTS, Parts};
 use crate::facts::snapshot_age::{self, DAY_S};
 use crate::facts::state::State;
 use crate::facts::{etcd, expiry};
@@ -111,7 +111,7 @@ pub fn version(installed: Version, config: &Config) -> Finding {
 /// Checks the programs of a control plane. They end and start again whenever they lose the API or an election.
 pub fn check_programs(state: &State<'_>, node: &Node, checks: &mut Checks) {
     let (plane, report) = (state.plane(node), state.report(node));
-    let parts = NodeReport::seen(&plane.parts);
+    let parts = Parts::seen(&plane.parts);
     let faults = component_repair::faults(&parts, &PARTS);
     let finding = match (report.second_manifest(), faults) {
         (_, Some(it)) if it.contains("unknown flag") || it.contains("is missing") => failed(it),

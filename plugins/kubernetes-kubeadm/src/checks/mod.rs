@@ -100,7 +100,7 @@ fn check_pulls(
     checks: &mut Checks,
 ) {
     let (config, mut nodes) = (&cluster.config, layout::all(cluster));
-    nodes.retain(|it| state.answers(it) && state.report(it).first("bundle").is_none());
+    nodes.retain(|it| state.answers(it) && state.report(it).bundle.evidence().is_none());
     let pause = pause_image(config, state).filter(|_| !config.image_bundle);
     let test = pull::Test {
         mirrors: &config.mirrors(),

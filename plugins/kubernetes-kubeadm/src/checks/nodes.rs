@@ -7,6 +7,7 @@ use crate::config::{Config, paths};
 use crate::facts::answers::NodeFacts;
 use crate::facts::applied;
 use crate::facts::node_report::NodeReport;
+use crate::facts::report::observed;
 use crate::facts::state::State;
 use crate::facts::system::{self, SystemFacts};
 use crate::steps::components::component_repair;
@@ -56,11 +57,11 @@ pub fn check_machine(state: &State<'_>, node: &Node, facts: &Facts, checks: &mut
     let (system, report) = (&state.machine(node).system, state.report(node));
     facts.machine.check(checks, node, "run `arcus apply`");
     facts.kernel.check(checks, node, &kernel_parameters());
-    (checks.on(node, "swap")).evaluate(&facts.swap_target, |it| swap(system, &report, it.as_ref()));
+    (checks.on(node, "swap")).evaluate(&facts.swap_target, |it| swap(system, report, it.as_ref()));
     if let Some(missing) = &facts.missing_files {
         files::check(checks, node, missing);
     }
-    if let Some(unit) = report.first("bundle") {
+    if let Some(unit) = report.bundle.evidence() {
         checks.on(node, "bundle").is(match unit {
             "active" => passed("the node serves them"),
             other => failed(format!("arcus-bundle.socket is {other}")),
@@ -78,7 +79,7 @@ pub fn check_services(
 ) {
     let images = facts.images.as_ref().map(|it| ("images", IMAGES_UNIT, it));
     (checks.on(node, "containerd")).evaluate(&facts.containerd, |it| {
-        runtime(it.as_ref(), &state.report(node))
+        runtime(it.as_ref(), state.report(node))
     });
     let kubelet = ("kubelet", KUBELET_UNIT, &facts.kubelet);
     for (id, unit, service) in [kubelet].into_iter().chain(images) {
@@ -100,7 +101,7 @@ pub fn check_services(
 
 /// The check `containerd`.
 pub fn runtime(service: Option<&ServiceFact>, report: &NodeReport) -> Finding {
-    match report.damaged_runtime() {
+    match report.damaged_runtime.evidence() {
         Some(said) => failed(format!("its database is damaged: {said}")).help("run `arcus repair`"),
         None => runs(CONTAINERD_UNIT, service),
     }
@@ -114,10 +115,8 @@ pub fn check_report(
     checks: &mut Checks,
 ) {
     let (seen, report) = (&state.machine(node).report, state.report(node));
-    checks
-        .on(node, "resolver")
-        .evaluate(seen, preflight::resolver);
-    (checks.on(node, "outside-names")).evaluate(seen, |_| match report.old_name_server() {
+    preflight::check_resolver(node, seen, checks);
+    (checks.on(node, "outside-names")).evaluate(&observed(seen, report.old_name_server()), |found| match found {
         Some(old) => failed(format!(
             "CoreDNS still asks {old}, which the node no longer uses, so pods can fail to find outside names"
         )),
@@ -125,7 +124,7 @@ pub fn check_report(
     });
     checks
         .on(node, "service-rules")
-        .evaluate(seen, |_| match report.lacks_rules() {
+        .evaluate(&observed(seen, report.lacks_rules()), |lacks| match lacks {
             true => failed("the table nat was flushed, so Services do not work here"),
             false => passed("none is missing"),
         });
@@ -144,7 +143,13 @@ pub fn check_report(
         Some((day, false)) => checks
             .on(node, "kubelet-certificate")
             .passed(format!("valid until {day}")),
-        None => {}
+        None => {
+            if let Unknown(problem) = observed(seen, report.certificate.first())
+                && state.answers(node)
+            {
+                checks.on(node, "kubelet-certificate").unanswered(&problem);
+            }
+        }
     }
     if state.answers(node) && state.installed.known().is_some() {
         checks
@@ -159,7 +164,10 @@ pub fn check_report(
 /// The check `swap`: the kubelet does not start with it. `target`: the unit that turns it on at boot.
 fn swap(facts: &SystemFacts, report: &NodeReport, target: Option<&ServiceFact>) -> Finding {
     if !facts.may_swap(report) {
-        passed("none that the kubelet refuses")
+        report
+            .swap
+            .first()
+            .map_or_else(warned, |_| passed("none that the kubelet refuses"))
     } else if facts.swaps.is_known_and(system::swaps) {
         failed("in use, so the kubelet will not start again")
     } else if target.is_some_and(|unit| unit.masked) {
@@ -167,7 +175,7 @@ fn swap(facts: &SystemFacts, report: &NodeReport, target: Option<&ServiceFact>) 
     } else {
         failed(format!(
             "the next boot turns on swap, and the kubelet will not start: {}",
-            report.first("swap").unwrap_or_default()
+            report.swap.evidence().unwrap_or_default()
         ))
     }
 }

@@ -4,6 +4,7 @@ use super::packages::{self, Facts};
 use crate::config::version::Version;
 use crate::config::{Config, layout};
 use crate::facts::node_report::NodeReport;
+use crate::facts::report::observed;
 use crate::steps::machine::kernel;
 use crate::steps::shared::kubeadm_config;
 use arcus_kubernetes::{preflight, registry};
@@ -20,10 +21,10 @@ pub fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec
         (checks.on(node, "swap")).evaluate(&system.swaps, |it| swap(config, it));
         packages::check_containerd(version, node, seen.of(node), checks);
         if !config.kubelet.contains_key("resolvConf") {
-            checks.on(node, "resolver").evaluate(report, resolver);
+            check_resolver(node, report, checks);
         }
         if cluster.preparation.proxy.is_none()
-            && report.is_known_and(|it| NodeReport::of(it).first("proxy").is_some())
+            && report.is_known_and(|it| NodeReport::of(it).proxy.evidence().is_some())
         {
             checks.on(node, "proxy").warned("/etc/environment has a proxy: containerd ignores it, and kubeadm copies it into the pods of Kubernetes; write `machines: { proxy: URL }`");
         }
@@ -75,13 +76,19 @@ fn swap(config: &Config, output: &Output) -> Finding {
 }
 
 /// The name servers of Kubernetes pass questions on to those of the node. In a pod, a loopback address is the pod.
-pub fn resolver(report: &Output) -> Finding {
-    match NodeReport::of(report).first("loopback") {
-        Some(line) => failed(format!(
-            "{line} is a loopback address, so CoreDNS would ask itself, and end"
-        )),
-        None => passed("pods can use them"),
-    }
+pub fn check_resolver(node: &Node, answer: &Observed<Output>, checks: &mut Checks) {
+    let report = NodeReport::seen(answer);
+    checks
+        .on(node, "resolver")
+        .evaluate(
+            &observed(answer, report.loopback.first()),
+            |found| match found {
+                Some(line) => failed(format!(
+                    "{line} is a loopback address, so CoreDNS would ask itself, and end"
+                )),
+                None => passed("pods can use them"),
+            },
+        );
 }
 
 fn kernel(os: &Os) -> Finding {

@@ -1,7 +1,6 @@
 //! The scored checks of the CIS benchmark 1.12 that a cluster of kubeadm fails, and their results on a node.
 
 use crate::config::{Config, arguments, layout};
-use crate::facts::node_report::NodeReport;
 use arcus_sdk::prelude::*;
 
 /// What a check requires of a line of the query `hardening`.
@@ -37,7 +36,12 @@ impl CisCheck {
     }
 
     /// What the node has. `Err`: it fails the check.
-    pub fn result(&self, seen: &NodeReport) -> Result<String, String> {
+    pub fn result(&self, seen: &Output) -> Result<String, String> {
+        let text = seen.text();
+        let values = || {
+            text.lines()
+                .filter_map(|it| it.strip_prefix(self.line)?.strip_prefix(' '))
+        };
         let is_private = |mode: &str| u32::from_str_radix(mode, 8).is_ok_and(|it| it & !0o600 == 0);
         let passes = |value: &&str| match self.rule {
             Rule::IsSet => !value.is_empty(),
@@ -45,10 +49,7 @@ impl CisCheck {
             Rule::AtLeast(least) => value.parse().is_ok_and(|it: u32| it >= least),
             Rule::OnlyForOwner => value.split(' ').next().is_some_and(is_private),
         };
-        match (
-            seen.all(self.line).find(|it| !passes(it)),
-            seen.first(self.line),
-        ) {
+        match (values().find(|it| !passes(it)), values().next()) {
             (Some(value), _) => Err(format!("it is {value}")),
             (None, Some(value)) => Ok(value.into()),
             (None, None) => Err("it is not set".into()),

@@ -2,6 +2,7 @@
 
 use arcus_sdk::prelude::*;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use x509_cert::der::{DateTime, Decode as _};
 
 const DAY_S: i64 = 86_400;
 
@@ -22,7 +23,7 @@ impl Expiry {
         let now: i64 = lines.next()?.parse().ok()?;
         let read = |line: &str| {
             let (file, certificate) = line.split_once(' ')?;
-            let seconds_left = seconds(&end(certificate)?)?.saturating_sub(now);
+            let seconds_left = Certificate::parse(certificate)?.end_s().saturating_sub(now);
             Some(Self {
                 seconds_left,
                 file: file.into(),
@@ -42,34 +43,46 @@ pub fn days_left(output: &Output) -> Option<u32> {
     Expiry::of(output).map(|it| it.days_left())
 }
 
-/// When a certificate in Base64 expires, as `YYYYMMDDhhmmss`. A kubeconfig has a whole PEM file in Base64.
-pub fn end(certificate: &str) -> Option<String> {
-    let der = BASE64_STANDARD.decode(certificate.trim_matches('"')).ok()?;
-    if let Some(body) = str::from_utf8(&der)
-        .ok()
-        .and_then(|it| it.split("-----").nth(2))
-    {
-        return end(&String::from_iter(body.split_whitespace()));
-    }
-    // The validity is a sequence of two times. Before 2050, their years have two digits (RFC 5280, 4.1.2.5).
-    let is_validity = |it: &[u8]| matches!(it, [0x30, 30 | 32, 0x17, 13]);
-    let digits = match der.get(der.windows(4).position(is_validity)? + 17..)? {
-        [0x17, 13, time @ ..] => [b"20", time.get(..12)?].concat(),
-        [0x18, 15, time @ ..] => time.get(..14)?.to_vec(),
-        _ => return None,
-    };
-    String::from_utf8(digits).ok().filter(|it| it.is_ascii())
+pub struct Certificate {
+    end: DateTime,
+    pub common_name: Option<String>,
 }
 
-/// Converts the result of [`end`] to seconds since 1970.
-fn seconds(time: &str) -> Option<i64> {
-    let part = |start: usize| time[start..start + 2].parse::<i64>().ok();
-    // Years begin in March here, so that the leap day is their last day.
-    let months = (part(0)? * 100 + part(2)?) * 12 + part(4)? - 3;
-    let (years, month) = (months / 12, months % 12);
-    let leap_days = years / 4 - years / 100 + years / 400;
-    let days = years * 365 + leap_days + (month * 153 + 2) / 5 + part(6)? - 719_469;
-    Some(days * DAY_S + part(8)? * 3_600 + part(10)? * 60 + part(12)?)
+impl Certificate {
+    /// Reads DER in Base64. A kubeconfig has a whole PEM file in Base64.
+    pub fn parse(text: &str) -> Option<Self> {
+        let bytes = BASE64_STANDARD.decode(text.trim_matches('"')).ok()?;
+        if let Some(body) = str::from_utf8(&bytes)
+            .ok()
+            .and_then(|it| it.split("-----").nth(2))
+        {
+            return Self::parse(&String::from_iter(body.split_whitespace()));
+        }
+        let certificate = x509_cert::Certificate::from_der(&bytes).ok()?;
+        let content = certificate.tbs_certificate();
+        Some(Self {
+            end: content.validity().not_after.to_date_time(),
+            common_name: content
+                .subject()
+                .common_name()
+                .ok()?
+                .map(|it| it.value().into_owned()),
+        })
+    }
+
+    /// When it expires, in seconds since 1970.
+    pub fn end_s(&self) -> i64 {
+        self.end.unix_duration().as_secs().cast_signed()
+    }
+
+    pub fn last_day(&self) -> String {
+        format!(
+            "{}-{:02}-{:02}",
+            self.end.year(),
+            self.end.month(),
+            self.end.day()
+        )
+    }
 }
 
 #[cfg(test)]
@@ -78,10 +91,11 @@ mod tests {
 
     #[test]
     fn the_first_certificate_to_expire_counts() {
-        let early = BASE64_STANDARD.encode("0\x1e\x17\r270101000000Z\x17\r280229010203Z");
+        // From OpenSSL. One ends on a leap day, and one after 2050, where the format of times changes.
+        let early = "MIG+MHICAQEwBQYDK2VwMAwxCjAIBgNVBAMMAWEwHhcNMjcwMTAzMTkzODM0WhcNMjgwMjI5MTkzODM0WjAMMQowCAYDVQQDDAFhMCowBQYDK2VwAyEAwLo52eQC+TljSDV/kRQp+eTQ3y+Tse+0uQcitqQJgJIwBQYDK2VwA0EAssWpuQDnIzJ611bY2hrdY2fnUA/z0tJX38D0u+3rKL0ysHthbQGMA8sO60UV1WHlPDmWEqI9o/7tp31CdykzAg==";
         let pem = format!("-----BEGIN CERTIFICATE-----\n{early}\n-----END CERTIFICATE-----\n");
         let early = BASE64_STANDARD.encode(pem);
-        let late = BASE64_STANDARD.encode("0\x20\x17\r270101000000Z\x18\x0f21261231000000Z");
+        let late = "MIHAMHQCAQEwBQYDK2VwMAwxCjAIBgNVBAMMAWEwIBcNMjcwMTAzMTkzODM0WhgPMjEyNjEyMTAxOTM4MzRaMAwxCjAIBgNVBAMMAWEwKjAFBgMrZXADIQB0F5NWYrYgLdp24bj+mMPt1gM5DVZHzNf+12ySpu3XnjAFBgMrZXADQQCsWD32SLKYThzEaPF5joWfj0w8ivADjVxDOTzDCWPPRoh7OZtXJ5urZdbjJupnOjOyrCs8+LkXdWScl4Kg1/cN";
         let first = |text: String| {
             let output = Output {
                 status: 0,
@@ -92,9 +106,9 @@ mod tests {
             Expiry::of(&output).map(|it| format!("{} {}", it.file, it.seconds_left))
         };
         // The numbers are from `date +%s`.
-        assert_eq!(first(format!("0\na {late}")).unwrap(), "a 4954348800");
+        assert_eq!(first(format!("0\na {late}")).unwrap(), "a 4952605114");
         assert_eq!(
-            first(format!("1835398923\na {late}\nb {early}")).unwrap(),
+            first(format!("1835465914\na {late}\nb {early}")).unwrap(),
             "b 0"
         );
         assert_eq!(first(format!("0\na {late}\nb AAAA")), None);

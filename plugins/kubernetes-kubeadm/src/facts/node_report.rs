@@ -1,16 +1,9 @@
-//! Reads the queries `node-report` and `parts`: each line has a word, and what the node found for it.
+//! What can be wrong on any node, from the query `node-report`.
 
-use crate::facts::expiry;
+use crate::facts::expiry::Certificate;
+use crate::facts::parts::PARTS;
+use crate::facts::report::report;
 use arcus_sdk::prelude::*;
-use base64::prelude::{BASE64_STANDARD, Engine as _};
-
-/// The programs of a control plane.
-pub const PARTS: [&str; 4] = [
-    "kube-apiserver",
-    "kube-controller-manager",
-    "kube-scheduler",
-    "etcd",
-];
 
 /// How far a node is in a rebuild.
 #[derive(Default)]
@@ -22,37 +15,51 @@ pub struct Rebuild {
     pub has_joined: bool,
 }
 
-#[derive(Debug, Clone, Default)]
-pub struct NodeReport(String);
+report! {
+    pub struct NodeReport {
+        /// The time, since 1970.
+        pub seconds = "seconds",
+        /// The lines of the key of the package repository.
+        pub key = "key",
+        pub restoring = "restoring",
+        /// The version of Kubernetes in the backup that is restored.
+        pub saved = "saved",
+        pub saved_nodes = "saved-node",
+        pub no_authorities = "no-authorities",
+        /// The kubelet's client certificate.
+        pub certificate = "certificate",
+        /// A name server of the node that has a loopback address.
+        pub loopback = "loopback",
+        old_name_server = "old-name-server",
+        /// What the next boot turns on.
+        pub swap = "swap",
+        manifests = "manifest",
+        /// The files of the mirrors that Arcus has written.
+        pub mirrors = "mirror",
+        /// The state of the unit that serves the images of a bundle.
+        pub bundle = "bundle",
+        pub proxy = "proxy",
+        pub etcd_files = "etcd-file",
+        kube_proxy = "kube-proxy",
+        /// A chain of kube-proxy that somebody has emptied.
+        pub flushed = "flushed",
+        /// The host name, if the kubelet takes its name from there.
+        pub named_after = "named-after",
+        /// The address that Kubernetes has for this machine, if no interface has it any more.
+        pub old_address = "old-address",
+        /// What containerd says about its database.
+        pub damaged_runtime = "damaged-runtime",
+        rebuild_moves = "rebuild-moves",
+        pub rebuild_stays = "rebuild-stays",
+        rebuild_revision = "rebuild-revision",
+        rebuild_joined = "rebuild-joined",
+    }
+}
 
 impl NodeReport {
-    pub fn of(output: &Output) -> Self {
-        Self(output.text())
-    }
-
-    /// None, if the node did not answer.
-    pub fn seen(output: &Observed<Output>) -> Self {
-        output.known().map(Self::of).unwrap_or_default()
-    }
-
-    pub fn all<'a>(&'a self, word: &'a str) -> impl Iterator<Item = &'a str> {
-        self.0
-            .lines()
-            .filter_map(move |line| line.strip_prefix(word)?.strip_prefix(' '))
-    }
-
-    pub fn first<'a>(&'a self, word: &'a str) -> Option<&'a str> {
-        self.all(word).next()
-    }
-
-    /// Whether the folder of etcd has this entry.
-    pub fn has_etcd_file(&self, name: &str) -> bool {
-        self.all("etcd-file").any(|found| found == name)
-    }
-
     /// Whether kube-proxy runs, and somebody has emptied its chains. It notices only chains that were deleted.
-    pub fn lacks_rules(&self) -> bool {
-        self.first("flushed").is_some() && self.first("kube-proxy").is_some()
+    pub fn lacks_rules(&self) -> Result<bool, String> {
+        Ok(self.kube_proxy.first()?.is_some() && self.flushed.first()?.is_some())
     }
 
     /// A copy of a manifest. The kubelet reads it too, and may run it instead of the original.
@@ -62,14 +69,16 @@ impl NodeReport {
                 .iter()
                 .any(|name| path.ends_with(&format!("/{name}.yaml")))
         };
-        self.all("manifest").find(|path| !is_own(path))
+        self.manifests.all().find(|path| !is_own(path))
     }
 
     /// The day on which the kubelet's client certificate expires, and whether that has passed.
     pub fn expiry(&self) -> Option<(String, bool)> {
-        let end = expiry::end(self.first("certificate")?)?;
-        let day = format!("{}-{}-{}", &end[..4], &end[4..6], &end[6..8]);
-        Some((day, *end < *self.first("now")?))
+        let certificate = Certificate::parse(self.certificate.evidence()?)?;
+        Some((
+            certificate.last_day(),
+            certificate.end_s() < self.seconds.number()?,
+        ))
     }
 
     pub fn has_expired(&self) -> bool {
@@ -78,60 +87,24 @@ impl NodeReport {
 
     /// The name of this machine in Kubernetes, from the kubelet's certificate.
     pub fn node_name(&self) -> Option<String> {
-        let (der, prefix) = (
-            BASE64_STANDARD.decode(self.first("certificate")?).ok()?,
-            b"system:node:",
-        );
-        // The byte before a text is its length.
-        let start = der.windows(prefix.len()).position(|it| it == prefix)?;
-        let end = start + usize::from(*der.get(start.checked_sub(1)?)?);
-        String::from_utf8(der.get(start + prefix.len()..end)?.to_vec()).ok()
-    }
-
-    /// The address that Kubernetes has for this machine, if no interface has it any more.
-    pub fn old_address(&self) -> Option<&str> {
-        self.first("old-address")
-    }
-
-    /// The host name, if the kubelet takes its name from there.
-    pub fn named_after(&self) -> Option<&str> {
-        self.first("named-after")
+        let name = Certificate::parse(self.certificate.evidence()?)?.common_name?;
+        name.strip_prefix("system:node:").map(String::from)
     }
 
     /// A name server that CoreDNS on this node still asks, although the node has others. With a loopback address among
     /// those, a new CoreDNS would ask itself.
-    pub fn old_name_server(&self) -> Option<&str> {
-        (self.first("old-name-server")).filter(|_| self.first("loopback").is_none())
+    pub fn old_name_server(&self) -> Result<Option<&str>, String> {
+        let is_usable = self.loopback.first()?.is_none();
+        Ok(self.old_name_server.first()?.filter(|_| is_usable))
     }
 
-    /// What containerd says about its database.
-    pub fn damaged_runtime(&self) -> Option<&str> {
-        self.first("damaged-runtime")
-    }
-
-    /// `None`: the node takes part in no rebuild.
+    /// `None`: nothing shows that the node takes part in a rebuild.
     pub fn rebuild(&self) -> Option<Rebuild> {
-        let moves = self.first("rebuild-moves").is_some();
-        (moves || self.first("rebuild-stays").is_some()).then(|| Rebuild {
+        let moves = self.rebuild_moves.evidence().is_some();
+        (moves || self.rebuild_stays.evidence().is_some()).then(|| Rebuild {
             moves,
-            revision: self
-                .first("rebuild-revision")
-                .and_then(|it| it.parse().ok()),
-            has_joined: self.first("rebuild-joined").is_some(),
+            revision: self.rebuild_revision.number(),
+            has_joined: self.rebuild_joined.evidence().is_some(),
         })
-    }
-
-    /// How much of its limit the database of etcd takes, in percent.
-    pub fn etcd_use(&self) -> Option<f64> {
-        let number = |name| {
-            self.first(name)?
-                .parse::<f64>()
-                .ok()
-                .filter(|bytes| *bytes > 0.0)
-        };
-        Some(
-            100.0 * number("etcd_mvcc_db_total_size_in_bytes")?
-                / number("etcd_server_quota_backend_bytes")?,
-        )
     }
 }

@@ -37,7 +37,7 @@ fn present(cluster: &Cluster<Config>, state: &State<'_>, minor: u32) -> Option<V
     let of_node = |node: &Node| {
         let facts = &state.machine(node).system;
         let kubelet = facts.kubelet_version().filter(|_| facts.has_joined());
-        let saved = state.report(node).first("saved").and_then(Version::parse);
+        let saved = state.report(node).saved.evidence().and_then(Version::parse);
         saved.or(kubelet).filter(fits)
     };
     layout::all(cluster).into_iter().filter_map(of_node).min()

@@ -11,11 +11,13 @@ use crate::facts::node_report::NodeReport;
 use arcus_kubernetes::admin::Admin;
 use arcus_kubernetes::api::{self, Listed};
 use arcus_sdk::prelude::*;
+use std::collections::BTreeMap;
 
 /// The state of all nodes.
 pub struct State<'a> {
     pub endpoint: Endpoint<'a>,
     machines: PerNode<NodeFacts>,
+    reports: BTreeMap<String, NodeReport>,
     /// Control planes that have the administrator's kubeconfig, so they belong to the cluster.
     members: Vec<&'a Node>,
     /// All control planes answered, and none has Kubernetes.
@@ -78,7 +80,10 @@ impl<'a> State<'a> {
             .listed
             .is_known_and(|all| all.iter().any(|it| it.cordoned));
         let cordons = has_cordon.then(|| cluster.ask_node(leader, probe::list::<Cordon>()));
+        let report =
+            |(name, it): (&str, &NodeFacts)| (name.to_owned(), NodeReport::seen(&it.report));
         State {
+            reports: machines.iter().map(report).collect(),
             cordons: cordons
                 .and_then(|it| it.or_problem().ok())
                 .unwrap_or_default(),
@@ -185,8 +190,8 @@ impl<'a> State<'a> {
     }
 
     /// What can be wrong on this node.
-    pub fn report(&self, node: &Node) -> NodeReport {
-        NodeReport::seen(&self.machine(node).report)
+    pub fn report(&self, node: &Node) -> &NodeReport {
+        &self.reports[&node.name]
     }
 
     /// Whether the cluster has the key of Arcus for its Secrets, or will be created with it.
@@ -225,8 +230,7 @@ impl<'a> State<'a> {
     /// Whether a reset of this node would destroy something that works. A restore or repair moves the data aside.
     pub fn has_something_to_lose(&self, node: &Node) -> bool {
         let is_emptied = self.members.iter().any(|member| member.name == node.name)
-            && self.machine(node).report.is_known_and(OutputText::is_ok)
-            && !self.report(node).has_etcd_file("member");
+            && self.report(node).etcd_files.has("member") == Ok(false);
         !self.failed_to_join(node) && !is_emptied
     }
 
@@ -258,7 +262,8 @@ impl<'a> State<'a> {
     /// Whether `arcus restore` is building the cluster from a backup.
     pub fn is_restoring(&self) -> bool {
         self.report(self.endpoint.first)
-            .first("restoring")
+            .restoring
+            .evidence()
             .is_some()
     }
 

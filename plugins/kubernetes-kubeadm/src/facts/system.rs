@@ -48,7 +48,7 @@ impl SystemFacts {
 
     /// Whether the machine uses swap now or after a boot, as far as it answered, and its kubelet does not allow that.
     pub fn may_swap(&self, report: &NodeReport) -> bool {
-        (!self.swaps.is_known_and(|output| !swaps(output)) || report.first("swap").is_some())
+        (!self.swaps.is_known_and(|output| !swaps(output)) || report.swap.evidence().is_some())
             && self.kubelet_setting("failSwapOn").as_deref() != Some("false")
     }
 

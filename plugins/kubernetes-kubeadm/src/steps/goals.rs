@@ -11,7 +11,7 @@ use crate::steps::nodes::{
 };
 use crate::steps::recovery::{backup, kubelet_certificates, rebuild, repair, restore, runtime};
 use crate::steps::shared::{membership, snapshot};
-use arcus_kubernetes::{admin, test_app};
+use arcus_kubernetes::{admin, local_volumes, test_app};
 use arcus_sdk::prelude::*;
 
 pub fn all() -> Goals<Config> {
@@ -53,6 +53,9 @@ pub fn all() -> Goals<Config> {
         .on("presettings", settings::are_prepared)
         // nodes/
         .on("settle", admin::has_settled)
+        .on("note-pods", local_volumes::are_noted)
+        .on("local-pods", local_volumes::have_returned)
+        .on("other-local-pods", local_volumes::have_returned)
         .on("delete", admin::is_deleted)
         .on("drain", admin::is_drained)
         .on("address", init::has_address)

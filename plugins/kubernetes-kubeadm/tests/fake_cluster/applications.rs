@@ -329,3 +329,37 @@ fn objects_that_stop_applications_are_named_in_warnings() {
             .follow();
     }
 }
+
+#[test]
+fn a_worker_with_glusterfs_needs_reserved_memory() {
+    let mut lab = installed();
+    let (name, mut offer) = crate::common::storage();
+    offer.servers = vec![("10.99.0.11".into(), 24007), ("10.99.0.21".into(), 24007)];
+    lab.fixture().given.offers.storage = vec![(name, offer)];
+    let allow = |world: &mut World, memory: &str| {
+        for node in ["k1", "w1", "w2"] {
+            fake::set(world, node, "capacity", json!({ "memory": "8Gi" }));
+            fake::set(world, node, "allocatable", json!({ "memory": memory }));
+        }
+    };
+    allow(&mut lab.world(), "8092Mi");
+    let (_, check) = crate::common::faults(&lab).remove(0);
+    assert_eq!(
+        (&*check.id, &*check.detail),
+        (
+            "reserved-memory",
+            "pods may take the memory that GlusterFS needs on w1"
+        )
+    );
+    lab.fixture().config =
+        r#"{"version": "1.34.3", "kubelet": {"systemReserved": {"memory": "1Gi"}}}"#.into();
+    lab.apply();
+    assert!(
+        lab.world()
+            .text("w1", crate::common::KUBELET_CONFIG)
+            .unwrap()
+            .contains("memory: 1Gi")
+    );
+    allow(&mut lab.world(), "7068Mi");
+    assert_eq!(crate::common::faults(&lab), []);
+}

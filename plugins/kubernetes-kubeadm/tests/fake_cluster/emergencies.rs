@@ -5,7 +5,6 @@ use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::facts::Fact;
 use arcus_sdk::fake::{Lab, Trouble, World};
 use arcus_sdk::prelude::*;
-use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 /// Also checks that an apply names the repair.
 fn repairing(world: World) -> Lab<Kubeadm> {
@@ -111,7 +110,7 @@ fn a_move_is_refused_for_a_silent_member_and_for_swapped_lines() {
     let lab = repairing(moved(installed().world().clone(), &["k1", "k2", "k3"]));
     lab.world().machine("k3").reachable = false;
     assert_eq!(lab.refusal()[0].code, "kubernetes.old-member");
-    let certificate = BASE64_STANDARD.encode("\x13\x0esystem:node:k20Y");
+    let certificate = crate::programs::der::certificate("k2", "271222");
     set(
         &mut lab.world(),
         "k1",

@@ -339,7 +339,7 @@ fn a_used_machine_keeps_its_data() {
 /// What the real filter of the query `node-report` prints for this output of `iptables -S`.
 fn flushed(rules: &str) -> String {
     let query = include_str!("../../queries/node-report.sh");
-    let (_, rest) = query.split_once("-t nat -S | awk '").unwrap();
+    let (_, rest) = query.split_once("$rules\" | awk '").unwrap();
     let output = std::process::Command::new("sh")
         .args(["-c", r#"printf %s "$1" | awk "$0""#])
         .args([rest.split_once('\'').unwrap().0, rules])
@@ -366,7 +366,7 @@ fn a_flush_is_found_although_some_rules_have_returned() {
     assert_eq!(without("none"), "");
     assert_eq!(flushed(other), "", "kube-proxy can have another mode");
     for (chain, _) in own {
-        assert_eq!(without(chain), format!("flushed {chain}\n"));
+        assert_eq!(without(chain), format!("{chain}\n"));
     }
 }
 

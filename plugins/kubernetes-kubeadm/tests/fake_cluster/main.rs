@@ -2,6 +2,7 @@
 
 mod adopt;
 mod applications;
+mod approval;
 mod backup;
 mod common;
 mod drills;
@@ -13,8 +14,10 @@ mod faults;
 mod files;
 mod hardening;
 mod health;
+mod local_volumes;
 mod machines;
 mod metrics;
+mod node_report;
 mod plans;
 mod preflight;
 mod programs;

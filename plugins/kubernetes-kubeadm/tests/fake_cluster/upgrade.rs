@@ -6,13 +6,13 @@ use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::types::Problem;
 use arcus_sdk::fake::{Fixture, Lab, Trouble, World};
 
-const OLD: &str = r#"{"version": "1.33.4", "package-version": "1.33.4-1.1"}"#;
-const NEW: &str = r#"{"version": "1.34.3"}"#;
+pub const OLD: &str = r#"{"version": "1.33.4", "package-version": "1.33.4-1.1"}"#;
+pub const NEW: &str = r#"{"version": "1.34.3"}"#;
 
 type Nodes<'a> = &'a [(&'a str, &'a str, &'a [&'a str])];
 
 /// A cluster with version 1.33.4, and packages of 1.34.3.
-fn old(nodes: Nodes<'_>) -> World {
+pub fn old(nodes: Nodes<'_>) -> World {
     let mut bare = world(nodes);
     offer(&mut bare, "1.33.4");
     let mut lab = Lab::<Kubeadm>::new(with(OLD, bare));

@@ -304,7 +304,10 @@ fn each_node_is_upgraded_after_the_one_before() {
     let mut lab = Lab::<Rke2>::new(with(old, world(&NODES)));
     lab.apply();
     lab.world().pass(3_600);
-    let world = lab.world().clone();
+    let mut world = lab.world().clone();
+    for node in ["k3", "w1", "w2"] {
+        arcus_kubernetes::fake::local_replica(&mut world, node, 180);
+    }
     let mut lab = Lab::<Rke2>::new(with(CONFIG, world));
     let report = lab.apply();
     let verbs = ["snapshot", "drain", "unpack", "run", "uncordon"];

@@ -8,8 +8,8 @@ use arcus_tests::Ended;
 
 use crate::life::cluster::Cluster;
 
-const HELM: &str = "/var/lib/arcus-addons/helm --kubeconfig /etc/kubernetes/admin.conf";
-const NOTES: &str = "addons: [{ name: notes, manifest: notes.yaml }";
+pub const HELM: &str = "/var/lib/arcus-addons/helm --kubeconfig /etc/kubernetes/admin.conf";
+pub const NOTES: &str = "addons: [{ name: notes, manifest: notes.yaml }";
 
 /// Applies with one more add-on, whose file has this content. Afterwards, the cluster file is as before.
 fn apply(cluster: &Cluster<'_>, settings: &str, content: &[u8]) -> Result<Ended> {

@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 
 use anyhow::{Result, ensure};
 
+use super::local;
 use crate::life::cluster::{Cluster, Member, NEW_VERSION, OLD_VERSION};
 use crate::life::workload;
 
@@ -58,8 +59,10 @@ pub fn has_new_version(cluster: &Cluster<'_>) -> Result<()> {
 }
 
 pub fn upgrade(cluster: &Cluster<'_>) -> Result<()> {
-    begin_upgrade(cluster)?;
-    cluster.arcus(APPLY)?;
+    local::with_slow_replica(cluster, || {
+        begin_upgrade(cluster)?;
+        cluster.arcus(APPLY).map(drop)
+    })?;
     has_new_version(cluster)
 }
 
@@ -71,7 +74,11 @@ pub fn update_systems(cluster: &Cluster<'_>) -> Result<()> {
         machine.sh(include_str!("../../machines/publish-updates.sh"))?;
     }
     let names = planes.each_ref().map(|it| it.name.as_str()).join(" ");
-    cluster.arcus(&format!("node reboot --update --yes {names}"))?;
+    local::with_slow_replica(cluster, || {
+        cluster
+            .arcus(&format!("node reboot --update --yes {names}"))
+            .map(drop)
+    })?;
     for Member { machine, .. } in &planes {
         machine.sh(
             "rm /etc/apt/sources.list.d/updates.list && grep SchedulingDisabled /srv/updates/node",
@@ -106,8 +113,10 @@ pub fn remove_worker(cluster: &Cluster<'_>) -> Result<()> {
     cluster.checkout.replace(&worker_line(&old), "")?;
     let notice = format!("{} is no longer in the cluster file", old.name);
     cluster.arcus("plan")?.says(&notice)?;
-    let applied = cluster.arcus(&format!("{APPLY} --accept data-loss:{}", old.name))?;
-    applied.says("is no longer in the cluster file")?;
+    local::with_lost_replica(cluster, &old, || {
+        let applied = cluster.arcus(&format!("{APPLY} --accept data-loss:{}", old.name))?;
+        applied.says("is no longer in the cluster file")
+    })?;
     ensure!(
         cluster.refuses(&old.machine).is_err(),
         "its volumes have needed a fence"

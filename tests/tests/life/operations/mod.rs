@@ -8,6 +8,7 @@ mod diagnosis;
 mod dumps;
 mod full;
 mod ingress;
+mod local;
 mod maintenance;
 mod majority;
 mod pool;
@@ -46,6 +47,7 @@ pub const ALL: &[Operation] = &[
     new("serve-paths", &[], ingress::serve),
     new("install-late-hook", &[], addons::with_late_hook),
     new("install-real-crds", &[], addons::with_real_definitions),
+    new("use-real-provisioner", &[], local::with_real_provisioner),
     new("grow-storage", &[one_set], storage::grow),
     new("replace-disk", &[], storage::replace_disk),
     new("restore-pvc", &[], restore::pvc),

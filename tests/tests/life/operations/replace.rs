@@ -1,6 +1,7 @@
 //! A new machine replaces a dead one that had all roles, with at most one `repair` and one `apply`.
 
 use anyhow::{Result, ensure};
+use arcus_tests::Ended;
 
 use super::maintenance::{APPLY, lose_first};
 use crate::life::cluster::{Cluster, Member};
@@ -37,13 +38,18 @@ fn write_in_place(cluster: &Cluster<'_>, old: &Member<'_>, new: &Member<'_>) -> 
 
 /// Fenced, and reinstalled with empty disks.
 pub fn machine(cluster: &Cluster<'_>) -> Result<()> {
+    first_machine(cluster).map(drop)
+}
+
+/// Returns the apply.
+pub fn first_machine(cluster: &Cluster<'_>) -> Result<Ended> {
     let node = lose_first(cluster)?;
     node.machine.reinstall()?;
     cluster.trust(&node)?;
     cluster.try_arcus("status")?.never_says("there is none")?;
     plan_names_repair(cluster, &node)?;
     cluster.arcus(&repair(&node))?.says("lift the fence")?;
-    cluster.arcus(&apply(&node)).map(drop)
+    cluster.arcus(&apply(&node))
 }
 
 fn plan_names_repair(cluster: &Cluster<'_>, node: &Member<'_>) -> Result<()> {

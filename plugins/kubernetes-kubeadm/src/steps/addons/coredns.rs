@@ -25,7 +25,12 @@ pub fn plan(
 ) -> Option<Planned> {
     let planes = layout::control_planes(cluster);
     let mut outdated = layout::all(cluster);
-    outdated.retain(|it| state.report(it).old_name_server().is_some());
+    outdated.retain(|it| {
+        state
+            .report(it)
+            .old_name_server()
+            .is_ok_and(|it| it.is_some())
+    });
     if planes.len() < 2 && outdated.is_empty() {
         return None;
     }
@@ -133,7 +138,7 @@ fn is_closed(node: &Listed) -> bool {
 /// Evaluates `spread-name-servers`.
 pub fn are_spread(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     for (node, report) in case.answers::<Output>(|it| matches!(it.probe, Probe::Query(_))) {
-        if let Some(old) = NodeReport::of(report?).old_name_server() {
+        if let Some(old) = NodeReport::of(report?).old_name_server()? {
             return unmet(format!("CoreDNS on {node} asks {old}"));
         }
     }

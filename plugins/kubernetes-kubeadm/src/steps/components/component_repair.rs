@@ -4,7 +4,8 @@ use crate::config::names::KUBELET_UNIT;
 use crate::config::version::Version;
 use crate::config::{Config, layout};
 use crate::facts::api_objects::{self, Workload};
-use crate::facts::node_report::{NodeReport, PARTS};
+use crate::facts::node_report::NodeReport;
+use crate::facts::parts::{PARTS, Parts};
 use crate::facts::state::State;
 use crate::steps::components::settings_input;
 use crate::steps::shared::{Prepared, kubeadm_config, obstacles, reconfigure};
@@ -37,13 +38,12 @@ pub fn deleted_addons(config: &Config, state: &State<'_>) -> Vec<&'static str> {
 }
 
 /// Programs whose manifest is missing, or has a flag that they do not know.
-pub fn broken(parts: &NodeReport) -> Vec<&'static str> {
-    let is_broken = |name: &&str| {
-        parts
-            .first(name)
-            .is_some_and(|state| state == "missing" || state.contains("unknown flag"))
-    };
-    PARTS[..3].iter().copied().filter(is_broken).collect()
+pub fn broken(parts: &Parts) -> Vec<&'static str> {
+    let is_broken = |state: &str| state == "missing" || state.contains("unknown flag");
+    let without_etcd = parts.programs().take(3);
+    Vec::from_iter(
+        without_etcd.filter_map(|(name, it)| it.evidence().is_some_and(is_broken).then_some(name)),
+    )
 }
 
 /// The version of the node's kubelet, if its minor version is newer than the cluster's. Kubernetes forbids that.
@@ -66,7 +66,7 @@ pub fn plan(
     let joined = |node: &&Node| state.has_joined(node);
     for node in layout::all(cluster).into_iter().filter(joined) {
         done.extend(manifests_and_addons(cluster, state, node, installed, plan));
-        if state.report(node).lacks_rules() {
+        if state.report(node).lacks_rules() == Ok(true) {
             let restart = plan.command(
                 "service-rules",
                 node,
@@ -119,7 +119,7 @@ fn manifests_and_addons(
         .filter(|_| layout::is_control_plane(node))?;
     let mut addons = deleted_addons(&cluster.config, state);
     addons.retain(|_| node.name == state.leader.name);
-    let programs = broken(&NodeReport::seen(&state.plane(node).parts));
+    let programs = broken(&Parts::seen(&state.plane(node).parts));
     if programs.is_empty() && addons.is_empty() {
         return None;
     }
@@ -159,16 +159,17 @@ fn manifests_and_addons(
 }
 
 /// What is wrong with the programs of a control plane, each with the reason from its log.
-pub fn faults(parts: &NodeReport, names: &[&str]) -> Option<String> {
-    let fault = |name: &&str| match parts.first(name).unwrap_or("down") {
-        "listens" => None,
-        "missing" => Some(format!("/etc/kubernetes/manifests/{name}.yaml is missing")),
-        state => Some(format!(
+pub fn faults(parts: &Parts, names: &[&str]) -> Option<String> {
+    let wanted = parts.programs().filter(|it| names.contains(&it.0));
+    let faults = Vec::from_iter(wanted.filter_map(|(name, state)| match state.first() {
+        Ok(Some("listens")) => None,
+        Ok(Some("missing")) => Some(format!("/etc/kubernetes/manifests/{name}.yaml is missing")),
+        Ok(state) => Some(format!(
             "{name} does not run:{}",
-            state.trim_start_matches("down")
+            state.unwrap_or_default().trim_start_matches("down")
         )),
-    };
-    let faults: Vec<String> = names.iter().filter_map(fault).collect();
+        Err(why) => Some(format!("the state of {name} is unknown: {why}")),
+    }));
     (!faults.is_empty()).then(|| faults.join("; "))
 }
 
@@ -184,13 +185,14 @@ pub fn are_restored(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
             return unmet(format!("kube-proxy has the version {old}"));
         }
     }
-    faults(&NodeReport::of(case.query("parts")?), &PARTS[..3]).map_or(met(), unmet)
+    faults(&Parts::of(case.query("parts")?), &PARTS[..3]).map_or(met(), unmet)
 }
 
 /// Evaluates `service-rules`.
 pub fn have_rules(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     NodeReport::of(case.get(0)?)
-        .first("flushed")
+        .flushed
+        .first()?
         .map_or(met(), |chain| unmet(format!("{chain} lacks its rules")))
 }
 

@@ -2,7 +2,6 @@
 
 use crate::config::{Config, arguments, layout};
 use crate::facts::cis;
-use crate::facts::node_report::NodeReport;
 use crate::facts::state::State;
 use crate::steps::shared::{Prepared, reconfigure};
 use arcus_sdk::prelude::*;
@@ -50,9 +49,9 @@ pub fn plan(
 
 /// Evaluates `protect`.
 pub fn is_protected(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let (node, seen) = (case.node()?, NodeReport::of(case.get(0)?));
+    let (node, seen) = (case.node()?, case.query("hardening")?);
     let mut files =
         (cis::CHECKS.iter()).filter(|it| it.argument().is_none() && it.applies_to(node));
-    let failure = files.find_map(|it| Some(format!("{}: {}", it.line, it.result(&seen).err()?)));
+    let failure = files.find_map(|it| Some(format!("{}: {}", it.line, it.result(seen).err()?)));
     failure.map_or(met(), unmet)
 }

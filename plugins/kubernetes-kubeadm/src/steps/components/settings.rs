@@ -3,7 +3,7 @@
 
 use crate::config::{Config, ENCRYPTION, arguments, layout, paths};
 use crate::facts::applied;
-use crate::facts::node_report::PARTS;
+use crate::facts::parts::PARTS;
 use crate::facts::state::State;
 use crate::steps::components::settings_input;
 use crate::steps::keys::serving;

@@ -3,6 +3,7 @@
 use crate::config::names::CONTAINERD_UNIT;
 use crate::config::version::Version;
 use crate::config::{Config, containerd_config, paths};
+use crate::facts::report;
 use crate::facts::state::State;
 use crate::facts::system::SystemFacts;
 use arcus_kubernetes::registry;
@@ -88,11 +89,11 @@ pub fn mirrors(
     plan: &mut Plan,
 ) -> Vec<Planned> {
     let (config, report) = (&cluster.config, state.report(node));
-    let has_bundle = cluster.preparation.bundle.is_some() || report.first("bundle").is_some();
+    let has_bundle = cluster.preparation.bundle.is_some() || report.bundle.evidence().is_some();
     let registries =
         containerd_config::registries(config, &cluster.requirements.registries, has_bundle);
     let subject = |name: &str| format!("{name}@{}", node.name);
-    for path in report.all("mirror") {
+    for path in report.mirrors.all() {
         let name = path.rsplit('/').nth(1).unwrap_or_default();
         if !registries.contains_key(name) {
             let removed = plan.absent("old-mirror", node, path).of(subject(name));
@@ -120,6 +121,11 @@ pub fn mirrors(
         let folder = folder.of(subject(&name)).after([&parent]);
         let hosts = file(format!("{path}/hosts.toml")).content(text).mode(0o600);
         let hosts = plan.file("mirror", node, hosts).of(subject(&name));
+        // Without this fact, the file could lose the mirror of a bundle.
+        let hosts = hosts.known(&report::observed(
+            &state.machine(node).report,
+            report.bundle.first(),
+        ));
         written.push(hosts.after(authorities.iter().chain([&folder])));
     }
     written

@@ -11,6 +11,7 @@ pub mod timeouts;
 
 use crate::config::version::Version;
 use crate::config::{Config, paths};
+use crate::facts::report;
 use crate::facts::state::State;
 use crate::steps::machine::programs::Programs;
 use crate::steps::shared::obstacles;
@@ -27,8 +28,11 @@ pub fn plan(
     plan: &mut Plan,
 ) -> Vec<Planned> {
     let (facts, report) = (&state.machine(node).system, state.report(node));
+    for why in &report.failures {
+        plan.warn(report::unknown(format!("{}: {why}", node.name)).on(node));
+    }
     let config = &cluster.config;
-    let mut done = kernel::plan(config, node, facts, &report, plan);
+    let mut done = kernel::plan(config, node, facts, report, plan);
     if cluster.fast_failover {
         done.extend(timeouts::plan(node, facts.conntrack.is_built_in(), plan));
     }

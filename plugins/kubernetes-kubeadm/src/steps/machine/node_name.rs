@@ -9,13 +9,14 @@ use arcus_sdk::prelude::*;
 pub fn is_lost(state: &State<'_>, node: &Node) -> bool {
     state
         .report(node)
-        .named_after()
+        .named_after
+        .evidence()
         .is_some_and(|it| !it.eq_ignore_ascii_case(&node.name))
 }
 
 /// The kubelet restarts only if the host name has already changed.
 pub fn plan(state: &State<'_>, node: &Node, after: &[Planned], plan: &mut Plan) -> Option<Planned> {
-    state.report(node).named_after()?;
+    state.report(node).named_after.evidence()?;
     let program = programs::repair("name-program", node, after, plan);
     let named = plan
         .job(
@@ -38,7 +39,8 @@ pub fn plan(state: &State<'_>, node: &Node, after: &[Planned], plan: &mut Plan) 
 /// Evaluates `node-name`.
 pub fn is_fixed(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     NodeReport::of(case.get(0)?)
-        .named_after()
+        .named_after
+        .first()?
         .map_or(met(), |name| {
             unmet(format!("it uses the host name, {name}"))
         })

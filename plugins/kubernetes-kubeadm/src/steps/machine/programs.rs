@@ -45,7 +45,7 @@ pub fn plan(
     };
     let mut installed = dependencies(version, node, facts, &sources, plan);
     let downloads = cluster.preparation.bundle.is_none() && !config.image_bundle;
-    if downloads && report.first("no-authorities").is_some() && !facts.has_joined() {
+    if downloads && report.no_authorities.evidence().is_some() && !facts.has_joined() {
         installed.push(plan.package("authorities", node, "ca-certificates"));
     }
     let has_version = facts
@@ -54,7 +54,7 @@ pub fn plan(
     let source = (!config.artifacts && !has_version && cluster.preparation.bundle.is_none())
         .then(|| sources.kubernetes(version, &installed, plan));
     if source.is_none() && cluster.preparation.bundle.is_none() {
-        sources.renew_key(version, &report, plan);
+        sources.renew_key(version, report, plan);
     }
     installed.extend(
         PROGRAMS

@@ -104,14 +104,16 @@ pub fn is_offered(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 }
 
 fn has_expired_key(report: &NodeReport) -> bool {
-    let key = Vec::from_iter(report.all("key")).join("\n");
-    let now = report.first("seconds").and_then(|it| it.parse().ok());
+    let key = Vec::from_iter(report.key.all()).join("\n");
+    let now = report.seconds.number();
     (signing_key::expiry(&key).zip(now)).is_some_and(|(end, now)| end <= now)
 }
 
 /// Evaluates `renew-key`.
 pub fn has_valid_key(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match has_expired_key(&NodeReport::of(case.get::<Output>(0)?)) {
+    let report = NodeReport::of(case.get(0)?);
+    report.key.first()?;
+    match has_expired_key(&report) {
         true => unmet("the key has expired"),
         false => met(),
     }

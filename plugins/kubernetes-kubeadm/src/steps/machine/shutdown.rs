@@ -14,7 +14,7 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, before: &[Planned], plan: &m
     let shared = cluster.requirements.shared.as_ref();
     let disks = (!cluster.offers.disks.is_empty()).then_some(arcus_sdk::DISK_DIRECTORY);
     let paths = shared.map(|it| it.path.as_str()).into_iter().chain(disks);
-    let mounts = String::from_iter(paths.map(|it| format!(" {}", mount_unit(it))));
+    let mounts = String::from_iter(paths.map(|it| format!(" {}", Unit::name_of_mount(it))));
     // systemd stops units in the opposite order. Nothing starts after this one, so it delays no boot.
     let unit = Unit::new("End the pods in order before a shutdown")
         .set("Wants", "network-online.target")
@@ -37,27 +37,4 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, before: &[Planned], plan: &m
     ];
     plan.service("end-pods", node, END_PODS_UNIT)
         .after(&written);
-}
-
-/// As `systemd-escape --path --suffix=mount`.
-fn mount_unit(path: &str) -> String {
-    let mut name = String::new();
-    for (place, byte) in path.trim_matches('/').bytes().enumerate() {
-        match byte {
-            b'/' => name.push('-'),
-            b'.' if place > 0 => name.push('.'),
-            b'_' | b':' | b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' => name.push(byte.into()),
-            _ => name += &format!("\\x{byte:02x}"),
-        }
-    }
-    name + ".mount"
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn a_mount_has_the_name_that_systemd_gives_it() {
-        assert_eq!(super::mount_unit("/srv/shared"), "srv-shared.mount");
-        assert_eq!(super::mount_unit("/.a/b-c.d"), r"\x2ea-b\x2dc.d.mount");
-    }
 }

@@ -1,11 +1,13 @@
 //! Keeps new pods away from a node under the name of Arcus. After a restore, only that name shows whose cordon it is.
 
-use crate::config::Config;
+use crate::config::names::KUBELET_UNIT;
+use crate::config::{Config, paths};
 use crate::facts::answers;
 use crate::facts::api_objects::{self, Attached};
 use crate::facts::state::State;
 use arcus_kubernetes::admin;
 use arcus_kubernetes::api::Listed;
+use arcus_kubernetes::local_volumes::LocalVolumes;
 use arcus_sdk::prelude::*;
 
 /// Precedes a drain, which would cordon the node under the name of `kubectl`.
@@ -29,26 +31,61 @@ pub fn set(state: &State<'_>, node: &Node, after: &[Planned], plan: &mut Plan) -
         .after(after)
 }
 
-/// Moves the pods of a node away for this work, such as `reboot`. A cordon of the operator stays as it is.
-pub fn drain(
+/// The steps before the drain of a node that returns. Its pods with a local volume must return too.
+pub fn note_pods(
+    state: &State<'_>,
+    local: &LocalVolumes<'_>,
+    node: &Node,
+    after: &[Planned],
+    plan: &mut Plan,
+) -> Vec<Planned> {
+    if state.stays_closed(node) {
+        local
+            .refuse_cordoned(node)
+            .into_iter()
+            .for_each(|it| plan.problem(it));
+        return Vec::new();
+    }
+    local.before_drain(node, ["kubectl", paths::KUBELET], after, plan)
+}
+
+/// Cordons a node for this work, such as `reboot`. A cordon of the operator stays as it is. Returns `after` and its steps.
+pub fn close(
     state: &State<'_>,
     node: &Node,
     work: &str,
     after: &[Planned],
     plan: &mut Plan,
-) -> Planned {
+) -> Vec<Planned> {
     let mut done = after.to_vec();
     if !state.stays_closed(node) {
         done.push(admin::close(node, work, &done, plan));
         done.push(set(state, node, &done, plan));
     }
-    state.admin().drain(node, &done, plan)
+    done
+}
+
+/// Lets pods return, and waits for them. Until those with a local volume are ready, the work on the node is unfinished.
+pub fn open(
+    state: &State<'_>,
+    local: &LocalVolumes<'_>,
+    node: &Node,
+    after: &[Planned],
+    plan: &mut Plan,
+) -> Vec<Planned> {
+    let mut steps = vec![state.admin().uncordon(node, after, plan)];
+    steps.extend(local.after_uncordon(node, &steps[0], plan));
+    let opened = plan.absent("opened", node, paths::CLOSED).after(&steps);
+    steps.push(opened.title("remove the note about new pods"));
+    steps.push(state.admin().settle(node, KUBELET_UNIT, &steps, plan));
+    steps
 }
 
 /// Drains a node that will be deleted. Its kubelet reports only every ten seconds which volumes it has unmounted.
 /// Without that report, they need a fence. Those of a DaemonSet never leave, so the wait is short and cannot fail.
 pub fn empty(state: &State<'_>, node: &Node, after: &[Planned], plan: &mut Plan) -> Planned {
-    let drained = drain(state, node, "removal", after, plan);
+    let closed = close(state, node, "removal", after, plan);
+    let drained = state.admin().drain(node, &closed, plan);
     let requests = [
         probe::get::<Attached>(&node.name).on(state.leader),
         answers::job("drain", node).on(state.leader),

@@ -33,7 +33,7 @@ pub fn plan(
             version,
             endpoint,
             state.exists(),
-            &state.report(founder),
+            state.report(founder),
         );
         let written = plan
             .file(

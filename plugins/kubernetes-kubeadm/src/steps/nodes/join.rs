@@ -9,6 +9,7 @@ use crate::steps::keys::{encryption, serving};
 use crate::steps::nodes::marks::{self, Marks};
 use crate::steps::nodes::{invitation, rejoin};
 use crate::steps::shared::{Prepared, kubeadm_config, membership};
+use arcus_kubernetes::local_volumes::LocalVolumes;
 use arcus_kubernetes::{job, objects};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
@@ -54,6 +55,9 @@ pub fn plan<'a>(
     let join = |node: &Node, standing: &Standing, gate: &[Planned], plan: &mut Plan| {
         let mut before = prepared[&node.name].clone();
         before.extend(gate.iter().cloned());
+        if *standing == (Standing::Bare { replaced: true }) {
+            LocalVolumes::read(cluster, state.leader).warn_of_loss(node, plan);
+        }
         let before = rejoin::leave(state, node, standing, &before, plan);
         let joined = join(cluster, version, state, node, &before, plan);
         serving::after(cluster, state, node, joined, prepared, plan)
@@ -148,7 +152,7 @@ fn join(
             cluster,
             version,
             node,
-            &state.report(node),
+            state.report(node),
             &Marks::of(state, node).unwrap_or_default().taints,
         ))
         .mode(0o600);

@@ -1,11 +1,11 @@
 //! Moves the pods of a node away for its reboot, and lets them return.
 
+use crate::config::Config;
 use crate::config::layout::{self, Endpoint};
-use crate::config::names::KUBELET_UNIT;
-use crate::config::{Config, paths};
 use crate::facts::state::State;
 use crate::steps::nodes::{cordon, upgrade};
 use arcus_kubernetes::budgets;
+use arcus_kubernetes::local_volumes::LocalVolumes;
 use arcus_sdk::prelude::*;
 
 pub fn before(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(), Vec<Problem>> {
@@ -18,7 +18,11 @@ pub fn before(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result
     if !blocking.is_empty() && !state.is_closed(node) && !state.stays_closed(node) {
         return Err(blocking);
     }
-    let drained = cordon::drain(&state, node, "reboot", &[], plan);
+    let local = LocalVolumes::read(cluster, state.leader);
+    let others = local.wait_for_others(node, plan);
+    let mut closed = cordon::close(&state, node, "reboot", &others, plan);
+    closed.extend(cordon::note_pods(&state, &local, node, &closed, plan));
+    let drained = state.admin().drain(node, &closed, plan);
     upgrade::others_are_healthy(cluster, "others-before-restart", node, &[drained], plan);
     Ok(())
 }
@@ -37,12 +41,8 @@ pub fn after(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<
         2 * upgrade::READY_S,
     );
     if state.is_closed(node) {
-        let admin = state.admin();
-        let opened = admin.uncordon(node, &[back], plan);
-        plan.absent("opened", node, paths::CLOSED)
-            .title("remove the note about new pods")
-            .after([&opened]);
-        admin.settle(node, KUBELET_UNIT, &[opened], plan);
+        let local = LocalVolumes::read(cluster, state.leader);
+        cordon::open(&state, &local, node, &[back], plan);
     }
     Ok(())
 }

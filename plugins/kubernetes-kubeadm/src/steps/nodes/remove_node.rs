@@ -7,6 +7,7 @@ use crate::facts::etcd::{self, Member};
 use crate::facts::state::State;
 use crate::steps::nodes::{cordon, reset};
 use crate::steps::shared::{membership, snapshot};
+use arcus_kubernetes::local_volumes::LocalVolumes;
 use arcus_kubernetes::{api, mark};
 use arcus_sdk::prelude::*;
 
@@ -32,6 +33,7 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(
     if state.is_elsewhere(node) {
         return Err(mark::moved(node).into());
     }
+    LocalVolumes::read(cluster, state.leader).warn_of_loss(node, plan);
     let mut before = Vec::new();
     if layout::is_control_plane(node) {
         let members = state.etcd.as_ref().or_problem()?;

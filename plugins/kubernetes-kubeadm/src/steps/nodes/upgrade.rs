@@ -2,7 +2,7 @@
 
 use crate::config::names::KUBELET_UNIT;
 use crate::config::version::Version;
-use crate::config::{Config, layout, paths};
+use crate::config::{Config, layout};
 use crate::facts::api_objects;
 use crate::facts::installed::{self, Installed};
 use crate::facts::state::State;
@@ -11,6 +11,7 @@ use crate::steps::nodes::cordon;
 use crate::steps::nodes::upgrade_scope::{self, Upgrade};
 use crate::steps::shared::{Prepared, kubeadm_config, membership, snapshot};
 use arcus_kubernetes::api::Listed;
+use arcus_kubernetes::local_volumes::LocalVolumes;
 use arcus_kubernetes::{admin, job};
 use arcus_sdk::prelude::*;
 
@@ -37,6 +38,10 @@ pub fn plan(
     if upgrade.first.is_some() {
         before.push(snapshot::save(state, snapshot::FRESH, &before, plan));
     }
+    let local = LocalVolumes::read(cluster, state.leader);
+    if let Some(first) = upgrade.first {
+        before.extend(local.wait_for_others(first, plan));
+    }
     for node in &upgrade.nodes {
         let stays_closed = state.stays_closed(node);
         let mut done = before.clone();
@@ -45,27 +50,22 @@ pub fn plan(
             if !stays_closed {
                 done.push(admin::close(node, "upgrade", &done, plan).rolling(GROUP));
             }
-            done = vec![programs(
-                cluster, version, state, node, is_first, &done, plan,
+            let upgraded = settings(cluster, version, state, node, is_first, &done, plan);
+            done = vec![kubelet(
+                cluster, version, state, &local, node, upgraded, plan,
             )];
         }
         if !stays_closed {
-            let opened = state.admin().uncordon(node, &done, plan).rolling(GROUP);
-            plan.absent("opened", node, paths::CLOSED)
-                .title("remove the note about new pods")
-                .rolling(GROUP)
-                .after([&opened]);
-            done.push(opened.clone());
-            let settled = state.admin().settle(node, KUBELET_UNIT, &[opened], plan);
-            done.push(settled.rolling(GROUP));
+            let opened = cordon::open(state, &local, node, &done, plan);
+            done.extend(opened.into_iter().map(|it| it.rolling(GROUP)));
         }
         last.extend(done);
     }
     last
 }
 
-/// Upgrades the programs of one node. Returns the last step.
-fn programs(
+/// Upgrades kubeadm on one node, and runs it. Returns the last step.
+fn settings(
     cluster: &Cluster<Config>,
     version: Version,
     state: &State<'_>,
@@ -98,8 +98,7 @@ fn programs(
         requests.push(api_objects::node(node).on(state.leader));
     }
     let ready = others_are_healthy(cluster, "others-before-upgrade", node, &[installed], plan);
-    let upgraded = plan
-        .job("upgrade", node, argv)
+    plan.job("upgrade", node, argv)
         .until(
             requests,
             format!("{} has the settings of {version}", node.name),
@@ -109,12 +108,24 @@ fn programs(
         .title(format!("upgrade {} to Kubernetes {version}", node.name))
         .timeout_s(UPGRADE_S)
         .rolling(GROUP)
-        .after(&ready);
-    let closed = cordon::set(state, node, std::slice::from_ref(&upgraded), plan).rolling(GROUP);
-    let drained = state
-        .admin()
-        .drain(node, &[upgraded, closed], plan)
-        .rolling(GROUP);
+        .after(&ready)
+}
+
+/// Drains the node, and upgrades its kubelet. Returns the last step.
+fn kubelet(
+    cluster: &Cluster<Config>,
+    version: Version,
+    state: &State<'_>,
+    local: &LocalVolumes<'_>,
+    node: &Node,
+    upgraded: Planned,
+    plan: &mut Plan,
+) -> Planned {
+    let (config, mut done) = (&cluster.config, vec![upgraded]);
+    done.push(cordon::set(state, node, &done, plan).rolling(GROUP));
+    let noted = cordon::note_pods(state, local, node, &done, plan);
+    done.extend(noted.into_iter().map(|it| it.rolling(GROUP)));
+    let drained = state.admin().drain(node, &done, plan).rolling(GROUP);
     let kubelet = ["kubelet", "kubectl"].map(|name| {
         programs::program(config, node, name, Some(version), plan)
             .rolling(GROUP)

@@ -91,8 +91,8 @@ pub fn restore(
 /// only the version of the node that saved them.
 pub fn other_version(version: Version, state: &State<'_>) -> Option<Problem> {
     let report = state.report(state.endpoint.first);
-    let saved = Version::parse(report.first("saved")?)?;
-    let nodes = Vec::from_iter(report.all("saved-node")).join(", ");
+    let saved = Version::parse(report.saved.evidence()?)?;
+    let nodes = Vec::from_iter(report.saved_nodes.all()).join(", ");
     let message =
         format!("the backup has Kubernetes {saved} on {nodes}, and the cluster file has {version}");
     let help = format!(
@@ -116,7 +116,7 @@ fn prune(
     let names = Vec::from_iter(layout::all(cluster).iter().map(|it| it.name.as_str()));
     let report = state.report(first);
     let missing =
-        Vec::from_iter(report.all("saved-node").filter(|it| !names.contains(it))).join(", ");
+        Vec::from_iter(report.saved_nodes.all().filter(|it| !names.contains(it))).join(", ");
     if !missing.is_empty() {
         let message = format!(
             "the backup also has {missing}; the restored cluster gets only the nodes of the cluster file"

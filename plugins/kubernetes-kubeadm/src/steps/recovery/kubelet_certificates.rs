@@ -35,7 +35,8 @@ pub fn were_just_signed(cluster: &Cluster<Config>, state: &State<'_>, within_s: 
             .ok()??;
         state
             .report(node)
-            .first("seconds")?
+            .seconds
+            .evidence()?
             .parse::<u64>()
             .ok()?
             .checked_sub(job.started_s)

@@ -215,7 +215,9 @@ fn start_members(
 
 /// Evaluates `prepare-rebuild`, `rebuild` and `finish-rebuild`.
 pub fn has_run(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match (case.verb(), NodeReport::of(case.get(0)?).rebuild()) {
+    let report = NodeReport::of(case.get(0)?);
+    report.rebuild_stays.first()?;
+    match (case.verb(), report.rebuild()) {
         (
             "prepare-rebuild",
             Some(Rebuild {

@@ -21,7 +21,7 @@ impl<'a> Scope<'a> {
     pub fn of(cluster: &'a Cluster<Config>, state: &State<'a>) -> Option<Self> {
         let mut nodes = layout::all(cluster);
         let progress = |node: &&Node| state.report(node).rebuild();
-        let has_moved = |node: &&Node| state.report(node).old_address().is_some();
+        let has_moved = |node: &&Node| state.report(node).old_address.evidence().is_some();
         // Before any node stops, all have their note.
         if nodes
             .iter()
@@ -59,7 +59,7 @@ impl<'a> Scope<'a> {
             Some(format!(
                 "{} from {} to {}",
                 it.name,
-                state.report(it).old_address()?,
+                state.report(it).old_address.evidence()?,
                 it.address
             ))
         });
@@ -122,8 +122,14 @@ fn gone(cluster: &Cluster<Config>, state: &State<'_>) -> Vec<String> {
     let stored = cluster.ask_one(state.leader, probe::query("stored-members", []));
     let text = stored.known().map(OutputText::text).unwrap_or_default();
     let exists = |address: &str| {
-        left.iter()
-            .any(|it| state.report(it).old_address().unwrap_or(&it.address) == address)
+        left.iter().any(|it| {
+            state
+                .report(it)
+                .old_address
+                .evidence()
+                .unwrap_or(&it.address)
+                == address
+        })
     };
     let gone = Vec::from_iter(text.lines().filter(|it| !exists(it)).map(String::from));
     if gone.len() < left.len() {

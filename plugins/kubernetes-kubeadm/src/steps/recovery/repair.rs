@@ -5,6 +5,7 @@ use crate::config::layout::{self, Endpoint};
 use crate::config::{Config, names, paths};
 use crate::facts::etcd;
 use crate::facts::node_report::NodeReport;
+use crate::facts::parts::Parts;
 use crate::facts::state::{Standing, State};
 use crate::steps::keys::{certificates, serving};
 use crate::steps::machine::node_name;
@@ -141,9 +142,10 @@ pub fn half_joined<'a>(cluster: &'a Cluster<Config>, state: &State<'_>) -> Vec<&
 
 /// Whether etcd on this control plane ends at its start or has no manifest, while the others work.
 pub fn is_damaged(state: &State<'_>, node: &Node) -> bool {
-    let parts = NodeReport::seen(&state.plane(node).parts);
+    let parts = Parts::seen(&state.plane(node).parts);
     let ends = parts
-        .first("etcd")
+        .etcd
+        .evidence()
         .is_some_and(|log| log == "missing" || log.contains("panic") || log.contains("fatal"));
     ends && state.standing(node) == Standing::Joined && state.runs_etcd(state.leader)
 }
@@ -175,7 +177,7 @@ fn replace_member(state: &State<'_>, node: &Node, plan: &mut Plan) {
 
 /// Evaluates `move-data`.
 pub fn is_moved(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match NodeReport::of(case.get(0)?).has_etcd_file("member") {
+    match NodeReport::of(case.get(0)?).etcd_files.has("member")? {
         true => unmet("etcd still has its data"),
         false => met(),
     }
@@ -184,7 +186,7 @@ pub fn is_moved(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 /// Compacts etcd, defragments one member at a time, and ends the alarm.
 fn free_space(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
     let is_full = |node: &&Node| {
-        NodeReport::seen(&state.plane(node).parts)
+        Parts::seen(&state.plane(node).parts)
             .etcd_use()
             .is_some_and(|used| used >= NEARLY_FULL)
     };
@@ -220,7 +222,7 @@ fn free_space(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) {
 
 /// Evaluates `shrink`.
 pub fn has_space(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match NodeReport::of(case.get(0)?).etcd_use() {
+    match Parts::of(case.get(0)?).etcd_use() {
         Some(used) if used < NEARLY_FULL => met(),
         Some(used) => unmet(format!(
             "etcd takes {used:.0} % of its limit; delete objects, or raise `quota-backend-bytes`"

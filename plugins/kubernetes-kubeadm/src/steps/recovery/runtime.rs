@@ -20,7 +20,7 @@ pub fn plan(
     plan: &mut Plan,
 ) -> bool {
     let mut nodes = layout::all(cluster);
-    nodes.retain(|it| state.report(it).damaged_runtime().is_some());
+    nodes.retain(|it| state.report(it).damaged_runtime.evidence().is_some());
     let rebuilt = Vec::from_iter(nodes.iter().map(|node| {
         plan.warn(loss(cluster, node));
         let program = programs::repair("runtime-program", node, &[], plan);
@@ -92,6 +92,7 @@ fn loss(cluster: &Cluster<Config>, node: &Node) -> Problem {
 /// Evaluates `runtime`.
 pub fn works(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     NodeReport::of(case.get(0)?)
-        .damaged_runtime()
+        .damaged_runtime
+        .first()?
         .map_or(met(), unmet)
 }

@@ -167,7 +167,7 @@ pub fn join(
 
 /// kubeadm refuses a folder for etcd that is not empty, but a disk of its own always has `lost+found`.
 fn harmless(report: &NodeReport) -> &'static [&'static str] {
-    &LEFT_BY_INIT[..usize::from(report.has_etcd_file("lost+found"))]
+    &LEFT_BY_INIT[..usize::from(report.etcd_files.has("lost+found") == Ok(true))]
 }
 
 /// A kubeconfig with the token for new nodes.

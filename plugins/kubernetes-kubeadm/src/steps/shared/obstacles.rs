@@ -1,7 +1,7 @@
 //! Finds what would stop an apply half-way, or lose something, before the first change.
 
 use crate::config::{Config, layout};
-use crate::facts::node_report::{NodeReport, PARTS};
+use crate::facts::parts::{PARTS, Parts};
 use crate::facts::state::{Standing, State};
 use crate::facts::{applied, etcd};
 use arcus_kubernetes::{api, budgets};
@@ -16,7 +16,10 @@ pub fn fixed(what: &str, old: &str, new: &str) -> Problem {
 /// A machine that needs its name or address written, but is another node. This needs no API.
 pub fn other_name(state: &State<'_>, node: &Node) -> Option<Problem> {
     let (report, Node { name, address, .. }) = (state.report(node), node);
-    report.old_address().or(report.named_after())?;
+    report
+        .old_address
+        .evidence()
+        .or(report.named_after.evidence())?;
     let real = report.node_name().filter(|it| it != name)?;
     let message =
         format!("the machine at {address} is {real} in Kubernetes, and cannot become {name}");
@@ -30,14 +33,15 @@ pub fn of_node(state: &State<'_>, node: &Node) -> Option<Problem> {
     let (name, address) = (&node.name, &node.address);
     if matches!(state.standing(node), Standing::Bare { .. }) {
         let message = format!("/var/lib/etcd/member on {name} has the data of an earlier etcd");
-        let has_data = layout::is_control_plane(node) && state.report(node).has_etcd_file("member");
+        let has_data = layout::is_control_plane(node)
+            && state.report(node).etcd_files.has("member") == Ok(true);
         return has_data.then(|| {
             problem("kubernetes.old-data", message)
                 .on(node)
                 .help("move that folder away, then plan again")
         });
     }
-    if let Some(said) = state.report(node).damaged_runtime() {
+    if let Some(said) = state.report(node).damaged_runtime.evidence() {
         let message = format!("the database of containerd on {name} is damaged: {said}");
         return Some(
             problem("kubernetes.damaged-runtime", message)
@@ -127,15 +131,15 @@ pub fn manual_edits(
     let of = |node: &&Node| {
         let (had, parts) = (
             applied::had(state, node).or_problem().ok()?,
-            NodeReport::seen(&state.plane(node).parts),
+            Parts::seen(&state.plane(node).parts),
         );
         let text = match api::text(answers.of(node)) {
             Ok(text) => text,
             // kubeadm compares nothing if one manifest is missing.
             Err(_)
-                if PARTS
-                    .iter()
-                    .any(|name| parts.first(name) == Some("missing")) =>
+                if parts
+                    .programs()
+                    .any(|(_, it)| it.evidence() == Some("missing")) =>
             {
                 return None;
             }
@@ -155,10 +159,9 @@ pub fn manual_edits(
             let unknown = format!("unknown flag: --{name}");
             cluster.config.api_arguments().contains_key(name)
                 || !had["api-server"][name].is_null()
-                || programs.iter().any(|program| {
-                    parts
-                        .first(program)
-                        .is_some_and(|log| log.ends_with(&unknown))
+                || parts.programs().any(|(name, state)| {
+                    programs.contains(&name)
+                        && state.evidence().is_some_and(|log| log.ends_with(&unknown))
                 })
         };
         let mut lost = removed_arguments(&text, programs);

@@ -1,5 +1,6 @@
 //! A fake cluster with simulations of kubeadm, kubectl, etcd and the kubelet.
 
+pub mod der;
 mod failover;
 pub mod hardening;
 mod objects;

@@ -3,11 +3,10 @@
 //! A test adds lines to the queries with `signs` and `parts` in the memory of a machine. With `fails`, it
 //! names a word of the queries that fail.
 
-use super::{ADMIN, AUTHORITY, DATA, ETCD, KUBELET, KUBELET_CONFIG, SNAPSHOT, hardening};
+use super::{ADMIN, AUTHORITY, DATA, ETCD, KUBELET, KUBELET_CONFIG, SNAPSHOT, der, hardening};
 use arcus_kubernetes::{fake, yaml};
 use arcus_sdk::contract::facts::Output;
 use arcus_sdk::fake::{Invocation, World};
-use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -145,8 +144,7 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
             Some(days) => {
                 let seconds = days.parse().map_or(-1, |days: i64| days * 86_400);
                 // The certificate expires at the start of 2028, and the clock varies.
-                let certificate =
-                    BASE64_STANDARD.encode("0\x1e\x17\r270101000000Z\x17\r280101000000Z");
+                let certificate = der::certificate(node, "280101");
                 format!(
                     "{}\npki/apiserver.crt {certificate}\n",
                     1_830_297_600 - seconds
@@ -168,7 +166,7 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
 fn signs(world: &World, node: &str) -> String {
     let machine = world.at(node);
     let mut text = machine.memory.get("signs").cloned().unwrap_or_default()
-        + "now 20261226000000\nseconds 1798243200\nkube-proxy runs\n";
+        + "seconds 1798243200\nkube-proxy runs\n";
     let key = machine.memory.get("key").into_iter();
     text.extend(
         key.flat_map(|it| it.lines())
@@ -179,8 +177,7 @@ fn signs(world: &World, node: &str) -> String {
             .memory
             .get("kubelet expires")
             .map_or("271222", String::as_str);
-        let der = format!("0\x1e\x17\r251222000000Z\x17\r{end}000000Z");
-        text += &format!("certificate {}\n", BASE64_STANDARD.encode(der));
+        text += &format!("certificate {}\n", der::certificate(node, end));
     }
     if machine.directories.contains_key(DATA) {
         text += "etcd-file member\n";
