@@ -35,6 +35,8 @@ kubernetes:
   use: kubeadm
   kubeadm:
     version: 1.34.3
+    # Memory that pods cannot take, for GlusterFS and the system.
+    kubelet: { systemReserved: { memory: 1Gi } }
     # Pods on all nodes can write to this volume.
     volumes:
       uploads: 10Gi

@@ -45,3 +45,31 @@ fn init_names_the_versions_that_have_not_run() {
     let rainbond = Folder::new().run(&["init", "--platform", "rainbond"]);
     assert!(!rainbond.err.contains("Traefik"), "{rainbond:?}");
 }
+
+#[test]
+fn the_readme_has_the_settings_that_init_writes() {
+    // Words and values, in any order and style. The nodes and the cluster's name and id are the reader's own.
+    let settings = |text: &str| {
+        let lines = text.lines().filter_map(|it| it.split('#').next());
+        let lines = lines.filter(|it| !it.contains("name: ") && !it.contains(" id: "));
+        let words = lines.flat_map(|it| it.split([' ', '{', '}', ',']));
+        std::collections::BTreeSet::from_iter(words.map(String::from))
+    };
+    let folder = Folder::new();
+    folder.run(&[
+        "init",
+        "--nodes",
+        "10.0.0.11,10.0.0.12,10.0.0.13",
+        "--vip",
+        "10.0.0.100/24",
+    ]);
+    let written = folder
+        .read("cluster.yaml")
+        .replace("preflight:\n  relax: []", "");
+    for page in ["README.md", "README.zh-CN.md"] {
+        let block = manual::code()
+            .into_iter()
+            .find(|it| it.page == page && it.text.contains("\nnodes:"));
+        assert_eq!(settings(&block.unwrap().text), settings(&written), "{page}");
+    }
+}

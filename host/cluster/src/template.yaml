@@ -31,7 +31,7 @@ cluster:
 nodes:
 {nodes}
 
-# The safe defaults of this year, such as a storage that only the nodes reach, claims with an enforced size, and an audit log.
+# The safe defaults of this year, such as a storage that only the nodes reach, PVCs with an enforced size, and an audit log.
 # A newer Arcus never changes them, and your own settings win. `arcus plan -v` lists them.
 defaults: {edition}
 
@@ -60,7 +60,7 @@ storage:
     # To try Arcus on machines with one disk:
     # accept-brick-on-root: true
 
-# The virtual address of applications and of the API. It moves to another gateway if one fails.
+# The virtual IP address (VIP) of applications and of the API. It moves to another gateway if one fails.
 # Choose an unused address in the nodes' network.
 # In a cloud, use your load balancer instead: `gateway: { use: existing, existing: { address: NAME } }`.
 gateway:
@@ -76,6 +76,8 @@ kubernetes:
     version: "1.36"
     # `kubectl top`, and autoscalers.
     metrics: true
+    # Memory that pods cannot take, for GlusterFS and the system.
+    kubelet: { systemReserved: { memory: 1Gi } }
     # To download packages and images from mirrors in China:
     # region: china
 
@@ -96,7 +98,7 @@ network:
 agent:
   # A default storage class, with volumes in the storage.
   volumes: true
-  # Services of type LoadBalancer get the virtual address.
+  # Services of type LoadBalancer get the VIP.
   load-balancer: true
   # Free addresses for those whose ports are taken there, such as port 80:
   # addresses: FIRST-LAST

@@ -12,7 +12,10 @@ use arcus_tests::{Checkout, Ended, Scenes, bare, root};
 /// Longest time for a command, on a busy machine.
 const LONG: Duration = Duration::from_secs(900);
 const VERSION: &str = "    version: 1.34.3\n";
-const SETTINGS: &str = "    names: [api.corp.example]\n    kubelet: { maxPods: 200 }\n    api-server: { service-node-port-range: \"20000-32767\" }\n";
+/// How the settings of the kubelet begin in the example.
+const KUBELET: &str = "    kubelet: { ";
+const SETTINGS: &str =
+    "    names: [api.corp.example]\n    api-server: { service-node-port-range: \"20000-32767\" }\n";
 const MANIFESTS: &str = "/etc/kubernetes/manifests";
 
 #[test]
@@ -185,7 +188,7 @@ impl Cluster<'_> {
 
     fn takes_settings(&self) -> Result<()> {
         self.checkout
-            .replace(VERSION, &format!("{VERSION}{SETTINGS}"))?;
+            .replace(KUBELET, &format!("{SETTINGS}{KUBELET}maxPods: 200, "))?;
         self.checkout.converged(&[], LONG)?;
         let pods = self
             .world
@@ -251,10 +254,8 @@ impl Cluster<'_> {
     fn rolls_back(&self) -> Result<()> {
         let text = self.checkout.text()?;
         self.checkout.replace(
-            VERSION,
-            &format!(
-                "{VERSION}    kubelet: {{ maxPods: 150 }}\n    api-server: {{ no-such-flag: x }}\n"
-            ),
+            KUBELET,
+            &format!("    api-server: {{ no-such-flag: x }}\n{KUBELET}maxPods: 150, "),
         )?;
         let failed = self.arcus("apply --yes");
         self.checkout.write(&text)?;
