@@ -10,6 +10,18 @@ kind: PersistentVolumeClaim
 metadata: { name: NAME }
 spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: SIZE } } }
 ";
+const LOCAL: &str = "
+apiVersion: v1
+kind: PersistentVolume
+metadata: { name: NAME }
+spec:
+  storageClassName: local
+  capacity: { storage: SIZE }
+  accessModes: [ReadWriteOnce]
+  local: { path: /data/NAME }
+  nodeAffinity:
+    required: { nodeSelectorTerms: [{ matchExpressions: [{ key: kubernetes.io/hostname, operator: In, values: [k1] }] }] }
+---";
 const POD: &str = "
 apiVersion: v1
 kind: Pod
@@ -30,8 +42,23 @@ pub struct Claim<'u> {
 impl<'u> Claim<'u> {
     /// Creates a claim for one node, and waits until its pod runs.
     pub fn disk(users: &'u Users<'u>, name: &'u str, size: &str) -> Result<Self> {
-        let objects = CLAIM.replace("NAME", name).replace("SIZE", size);
-        users.apply(&objects)?;
+        Self::new(users, CLAIM, name, size)
+    }
+
+    /// As [`Claim::disk`], for many nodes.
+    pub fn folder(users: &'u Users<'u>, name: &'u str, size: &str) -> Result<Self> {
+        Self::new(users, &CLAIM.replace("Once", "Many"), name, size)
+    }
+
+    /// As [`Claim::disk`], on the data disk of k1.
+    pub fn local(users: &'u Users<'u>, name: &'u str, size: &str) -> Result<Self> {
+        users.world.node("k1")?.sh(&format!("mkdir /data/{name}"))?;
+        let claim = CLAIM.replace("spec: { ", "spec: { storageClassName: local, ");
+        Self::new(users, &format!("{LOCAL}{claim}"), name, size)
+    }
+
+    fn new(users: &'u Users<'u>, objects: &str, name: &'u str, size: &str) -> Result<Self> {
+        users.apply(&objects.replace("NAME", name).replace("SIZE", size))?;
         let claim = Self { users, name };
         claim.start().map(|()| claim)
     }
@@ -72,5 +99,7 @@ impl<'u> Claim<'u> {
 pub fn mount_of(users: &Users<'_>, claim: &str) -> Result<String> {
     let words = format!("get pvc {claim} -o jsonpath={{.spec.volumeName}}");
     let volume = users.until(&words, |it| !it.is_empty())?;
-    Ok(format!("/var/lib/kubelet/pods/*/volumes/*/{volume}/mount"))
+    // Only a volume of CSI has this folder. Kubernetes gives those a generated name.
+    let inner = if volume == claim { "" } else { "/mount" };
+    Ok(format!("/var/lib/kubelet/pods/*/volumes/*/{volume}{inner}"))
 }

@@ -18,6 +18,9 @@ pub struct Options {
     pub root_disk: String,
     /// Size of the data disk of each storage node.
     pub data_disk: String,
+    /// The data disks are folders in the world's folder instead of memory, so a sync takes time. They have no size.
+    #[serde(default)]
+    pub data_on_drive: bool,
     /// Settings of stand-ins: files in `/etc/arcus-lab/` on every node, by name. They exist before the node boots.
     pub knobs: BTreeMap<String, String>,
     /// The registry serves the images of this folder instead of its own of the same name.
@@ -31,6 +34,7 @@ impl Default for Options {
             keep: false,
             root_disk: "4g".into(),
             data_disk: "2g".into(),
+            data_on_drive: false,
             knobs: BTreeMap::new(),
             folder: None,
         }

@@ -197,10 +197,10 @@ impl World {
         let options = &self.saved.options;
         let mut disks = String::new();
         for node in nodes {
-            let data = if node.is("storage") {
-                options.data_disk.as_str()
-            } else {
-                "0"
+            let data = match (node.is("storage"), options.data_on_drive) {
+                (false, _) => "0",
+                (true, true) => "drive",
+                (true, false) => &options.data_disk,
             };
             let base = self
                 .saved

@@ -57,15 +57,8 @@ pub enum Bench {
         #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=20))]
         repeat: u16,
     },
-    /// Use a volume that is a folder, and one that is a disk; then take their node away
-    Volumes {
-        /// Number of measurements of each
-        #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=20))]
-        repeat: u16,
-        /// Only the table of the backups
-        #[arg(long)]
-        backups: bool,
-    },
+    /// Compare the kinds of volume: files, backups, the loss of their node, and PostgreSQL
+    Volumes(volumes::Volumes),
     /// Run `plan`, `apply` and `verify` with 10 and with 100 workers
     Workers(workers::Workers),
     /// Load and call plugins in the sandbox, and call the same code natively
@@ -110,7 +103,7 @@ pub fn run(root: &Path, bench: &Bench) -> Result<()> {
             debug_build,
         } => failover::failover(root, *repeat, !debug_build),
         Bench::Tls { repeat } => tls::tls(root, *repeat),
-        Bench::Volumes { repeat, backups } => volumes::volumes(root, *repeat, *backups),
+        Bench::Volumes(options) => volumes::volumes(root, options),
         Bench::Workers(options) => workers::workers(root, options),
         Bench::Plugins { debug_build } => plugins::plugins(root, !debug_build),
     }

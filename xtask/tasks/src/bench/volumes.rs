@@ -1,5 +1,6 @@
 //! `bench volumes`: the three kinds of volume of `examples/kubernetes`, side by side. Their pods run on the same node.
 
+mod database;
 mod second_backup;
 mod sizes;
 
@@ -33,10 +34,33 @@ const KINDS: [(&str, &str, u16); 3] = [
 ];
 const LIMIT: Duration = Duration::from_secs(600);
 
+#[derive(clap::Args)]
+pub struct Volumes {
+    /// Number of measurements of each
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=20))]
+    repeat: u16,
+    /// Only the table of the backups
+    #[arg(long)]
+    backups: bool,
+    /// Only the table of PostgreSQL
+    #[arg(long, conflicts_with = "backups")]
+    database: bool,
+}
+
 /// Runs the benchmark.
-pub fn volumes(root: &Path, repeat: u16, only_backups: bool) -> Result<()> {
+pub fn volumes(root: &Path, only: &Volumes) -> Result<()> {
     let file = root.join("examples/kubernetes/cluster.yaml");
-    let mut nodes = nodes_of(&file)?;
+    if !only.database {
+        in_memory(root, &file, only.repeat, only.backups)?;
+    }
+    if !only.backups {
+        database::print(root, &file, only.repeat)?;
+    }
+    Ok(())
+}
+
+fn in_memory(root: &Path, file: &Path, repeat: u16, only_backups: bool) -> Result<()> {
+    let mut nodes = nodes_of(file)?;
     nodes.push(backups::machine());
     // The nodes do the work, so the build of `arcus` does not matter.
     let (arcus, base, bench) = prepare(root, &nodes, false)?;
