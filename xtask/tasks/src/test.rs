@@ -2,7 +2,9 @@
 
 mod compile;
 mod level;
+mod long;
 mod parts;
+mod record;
 mod results;
 mod suite;
 
@@ -38,11 +40,30 @@ const SLOW: [&str; 4] = [
 /// Runs the wanted tests. `checks`: also runs those of `cargo xtask check`.
 pub fn test(root: &Path, wanted: &Wanted, checks: bool) -> Result<()> {
     if wanted.long && wanted.words.is_empty() {
-        parts::print();
+        parts::print(&record::Record::read(root)?);
         return Ok(());
     }
-    let programs = programs(root, wanted)?;
-    let mut suites = suite::all(&programs, wanted)?;
+    if !wanted.has_whole_parts() {
+        let name = parts::BEFORE_RELEASE;
+        ensure!(
+            wanted.words.iter().all(|it| it != name),
+            "`{name}` needs `--long`, and allows only other whole parts beside it"
+        );
+        return run_wanted(root, &programs(root, wanted)?, wanted, checks);
+    }
+    if checks {
+        crate::check::check(root)?;
+    }
+    let run = long::Run::new(root, &wanted.words)?;
+    let programs = match run.due.is_empty() {
+        true => Vec::new(),
+        false => programs(root, &Wanted::parts(run.due.clone()))?,
+    };
+    run.each(|part| run_wanted(root, &programs, &Wanted::parts(vec![part.into()]), false))
+}
+
+fn run_wanted(root: &Path, programs: &[Program], wanted: &Wanted, checks: bool) -> Result<()> {
+    let mut suites = suite::all(programs, wanted)?;
     ensure!(
         !suites.is_empty(),
         "no test has {} in its name; `cargo xtask test --long` lists the parts of the long tests",

@@ -31,7 +31,7 @@ impl Level {
 /// The tests that the developer has asked for.
 #[derive(clap::Args, Default)]
 pub struct Wanted {
-    /// Only tests whose name, or that of their crate, contains one of these words, also those of --lab; with --long, also names of parts
+    /// Only tests whose name, or that of their crate, contains one of these words, also those of --lab; with --long, also names of parts, or `before-release`
     pub words: Vec<String>,
     /// Run the tests with real programs and nodes instead; needs root
     #[arg(long, conflicts_with = "long")]
@@ -48,6 +48,19 @@ pub struct Wanted {
 }
 
 impl Wanted {
+    pub fn parts(words: Vec<String>) -> Self {
+        Self {
+            words,
+            long: true,
+            ..Self::default()
+        }
+    }
+
+    pub fn has_whole_parts(&self) -> bool {
+        let is_part = |it: &String| parts::exists(it) || it == parts::BEFORE_RELEASE;
+        self.long && !self.keep && self.operations.is_none() && self.words.iter().all(is_part)
+    }
+
     /// Whether these are all tests of the first level.
     pub fn is_default(&self) -> bool {
         !self.lab && !self.long && self.words.is_empty()

@@ -1,5 +1,11 @@
 //! The parts of the long tests. A test names its part in its `#[ignore]`.
 
+use super::record::{FILE, Record};
+
+/// The name for the parts of [`RELEASE_CHECK`].
+pub const BEFORE_RELEASE: &str = "before-release";
+/// The shortest first.
+pub const RELEASE_CHECK: [&str; 3] = ["last-release", "fence", "life"];
 /// The parts that also plant bugs.
 pub const SIMULATION: &str = "simulation";
 pub const BACKUP_MODEL: &str = "backup-model";
@@ -24,7 +30,7 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("installation", 45, "plain Cargo in a fresh clone, without root"),
     ("lab", 3, "the lab itself"),
     ("last-release", 10, "a cluster of release 5 is upgraded; its old backup and a new one return"),
-    ("life", 75, "the cluster of `arcus init` under one workload: a dead machine, upgrades, growth, restores"),
+    ("life", 82, "the cluster of `arcus init` under one workload: a dead machine, upgrades, growth, restores"),
     ("life-emergencies", 85, "two of three machines lost; new addresses; certificates, containerd, host names"),
     ("life-health", 25, "faults that leave the processes running: one cause, and advice that works"),
     ("life-replacements", 45, "other kinds of new machines; a restore and growth in another order"),
@@ -39,14 +45,14 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("rainbond-5", 22, "5.0, scaling, adoption, flannel, CentOS 7"),
     ("rainbond-6", 45, "its administrator and registry; restores from its backup; the loss of a machine"),
     ("real-backup", 37, "the same with the real Rainbond and etcd 3.6"),
-    ("real-charts", 12, "three public charts, compared with plain Helm; large CRDs"),
+    ("real-charts", 24, "three public charts, compared with plain Helm; large CRDs; local-path-provisioner"),
     ("real-networks", 33, "the real Calico, a reset, and the real flannel"),
     ("real-policies", 5, "the real kube-router against a model"),
     ("real-rainbond", 25, "the real Rainbond: closed, an application, three power losses"),
     ("releases", 21, "clusters that releases 1, 2 and 4 have built"),
     ("second-year", 32, "health, ports, credentials, a private registry; updates and a growing storage, under a writer"),
     (SIMULATION, 36, "the simulation of the engine, and planted bugs"),
-    ("vm", 76, "a virtual machine in a cluster: swap, metrics, a disk that grows, a reboot, a power loss"),
+    ("vm", 76, "a virtual machine in a cluster: swap, metrics, a disk that grows, a reboot, a power loss, no memory"),
     (WORKERS, 5, "100 workers on the fake cluster: the limits of plugins, and one more worker"),
 ];
 
@@ -88,19 +94,59 @@ pub fn seeded(name: &str) -> Option<&'static Seeded> {
     SEEDED.iter().find(|it| it.part == name)
 }
 
-pub fn print() {
-    println!("{:<17} {:>7}  TESTS", "PART", "MINUTES");
-    for (name, minutes, what) in PARTS {
-        println!("{name:<17} {minutes:>7}  {what}");
-    }
-    println!(
-        "\nrun them with `cargo xtask test --long PART...`; CONTRIBUTING.md says which ones a change needs"
+pub fn print(record: &Record<'_>) {
+    print_table(
+        record,
+        "TESTS",
+        PARTS.iter().map(|(name, _, what)| (*name, *what)),
     );
+    println!(
+        "\nthe passes are from {FILE}; AGE counts commits; ~ marks an estimate for two slow CPUs"
+    );
+    println!(
+        "run them with `cargo xtask test --long PART...`; CONTRIBUTING.md says which ones a change needs"
+    );
+    println!("`{BEFORE_RELEASE}` stands for {}", RELEASE_CHECK.join(", "));
+}
+
+/// Prints the last pass of each part, and one more column.
+pub fn print_table<'a>(
+    record: &Record<'_>,
+    column: &str,
+    rows: impl Iterator<Item = (&'a str, &'a str)>,
+) {
+    println!("\nPART              MINUTES  LAST PASS   AGE  {column}");
+    for (name, text) in rows {
+        let estimate = PARTS.iter().find(|it| it.0 == name).map_or(0, |it| it.1);
+        let (minutes, commit, age) = match record.passes.get(name) {
+            Some(it) => (
+                it.minutes.to_string(),
+                it.commit.as_str(),
+                record.age(it).unwrap_or("?".into()),
+            ),
+            None => (format!("~{estimate}"), "none", String::new()),
+        };
+        println!("{name:<17} {minutes:>7}  {commit:<9} {age:>5}  {text}");
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_record_and_the_release_check_have_only_parts_that_exist() {
+        let root = std::path::Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
+        for name in Record::read(root)
+            .unwrap()
+            .passes
+            .keys()
+            .map(String::as_str)
+            .chain(RELEASE_CHECK)
+        {
+            assert!(exists(name), "{name}");
+        }
+    }
 
     #[test]
     fn the_guide_for_contributors_names_every_part() {
