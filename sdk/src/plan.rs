@@ -314,7 +314,8 @@ impl Plan {
         self.add(verb, node, title.into(), action, timeout_s)
     }
 
-    /// Adds a warning that is shown with every plan, such as an accepted risk.
+    /// Adds a warning that is shown with every plan, such as an accepted risk. A short plan has one warning for each
+    /// code, without its help. If the code ends in `.data-loss`, it has all of them in full.
     pub fn warn(&mut self, warning: Problem) {
         self.warnings.push(warning);
     }

@@ -242,7 +242,7 @@ impl<'a> LocalVolumes<'a> {
 
     /// Names each volume that goes with this node, and how its pod starts again.
     pub fn warn_of_loss(&self, node: &Node, plan: &mut Plan) {
-        let warning = |message: String| problem("kubernetes.local-volume", message).on(node);
+        let warning = |message: String| problem("kubernetes.data-loss", message).on(node);
         let volumes = self.on(node).unwrap_or_else(|why| {
             let message = format!(
                 "cannot list the local volumes that {} loses: {}",

@@ -24,7 +24,7 @@ const MOVED: [(&str, &str); 2] = [
 ];
 
 /// Functions whose result is a code, or has one.
-const RETURN_CODES: [&str; 3] = ["code", "code_of", "path_fault"];
+const RETURN_CODES: [&str; 3] = ["code", "code_of", "path_error"];
 
 type Names = BTreeSet<String>;
 

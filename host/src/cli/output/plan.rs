@@ -6,7 +6,7 @@ use arcus_engine::{ErrorDetail, PlanPreview, PlannedLater};
 
 use crate::cli::console::count;
 use crate::cli::output::View;
-use crate::cli::output::error::{SimilarProblems, missing};
+use crate::cli::output::error::{SimilarProblems, missing, trouble};
 use crate::cli::output::name_ranges::names;
 use crate::cli::output::step_lines::{Detail, plugins};
 use crate::cli::output::steps;
@@ -297,6 +297,9 @@ fn warnings(all: &[ErrorDetail], view: View) -> Safe {
                 9,
                 view,
             ));
+        } else if warning.code.ends_with(".data-loss") {
+            // The operator needs it for the consent, and no later plan repeats it.
+            text.push(&trouble(warning, "warning", view.paint));
         } else if !distinct.contains(&warning) {
             distinct.push(warning);
         }
@@ -528,6 +531,24 @@ mod tests {
         let restored = restore(&all, View::PAGE);
         assert_eq!(restored.as_str().matches("no IPIP").count(), 5);
         assert!(restored.as_str().contains("help: install one"));
+    }
+
+    #[test]
+    fn each_warning_about_lost_data_is_shown_with_its_help() {
+        let lost = |number| ErrorDetail {
+            code: "kubernetes.data-loss".into(),
+            message: format!("db-{number} loses its volume"),
+            help: Some("delete its PVC".into()),
+            ..ErrorDetail::default()
+        };
+        let preview = PlanPreview {
+            warnings: (0..5).map(lost).collect(),
+            ..samples::preview()
+        };
+        let shown = plan(&preview, false, View::PAGE);
+        for words in ["loses its volume", "help: delete its PVC"] {
+            assert_eq!(shown.as_str().matches(words).count(), 5, "{words}");
+        }
     }
 
     #[test]

@@ -34,16 +34,23 @@ fn stops_at(lab: &mut Lab<Kubeadm>, wanted: &str) {
 
 #[test]
 fn an_upgrade_waits_three_minutes_for_each_replica_also_if_it_is_interrupted() {
-    for steps in [None, Some(1)] {
-        let mut lab = lab(NEW, &[("k2", 180), ("w1", 180)]);
-        lab.crash_after(steps);
-        assert!((0..100).any(|_| lab.converge().is_ok()));
-        for node in ["k2", "w1"] {
-            let world = lab.world();
-            let ready: u64 = world.memory[&format!("db {node}")].parse().unwrap();
-            assert!((1..=world.now).contains(&ready));
-            assert!(world.read(node, PODS_BEFORE_DRAIN).is_none());
+    let mut lab = lab(NEW, &[("k2", 180), ("w1", 180)]);
+    let runs = (1..100).find(|_| {
+        // Each run first looks for the packages of each old node again, and then makes one further step.
+        let steps = lab.steps();
+        let repeated = steps.iter().filter(|it| it.id.starts_with("repository:"));
+        lab.crash_after(Some(repeated.count() + 1));
+        match lab.converge() {
+            Err(Trouble::Crashed) => false,
+            other => other.unwrap().is_done(),
         }
+    });
+    assert!(runs > Some(5), "{runs:?}");
+    for node in ["k2", "w1"] {
+        let world = lab.world();
+        let ready: u64 = world.memory[&format!("db {node}")].parse().unwrap();
+        assert!((1..=world.now).contains(&ready));
+        assert!(world.read(node, PODS_BEFORE_DRAIN).is_none());
     }
 }
 
@@ -110,7 +117,7 @@ fn a_node_that_is_removed_or_replaced_names_only_its_own_volumes() {
     let mut lab = lab(OLD, &[("k2", 1), ("w1", 1)]);
     let warnings = |lab: &Lab<Kubeadm>| {
         let mut all = lab.plan().unwrap().warnings;
-        all.retain(|it| it.code == "kubernetes.local-volume");
+        all.retain(|it| it.code == "kubernetes.data-loss");
         all
     };
     assert_eq!(warnings(&lab), []);

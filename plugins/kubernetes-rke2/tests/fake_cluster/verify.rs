@@ -88,7 +88,7 @@ fn interrupted_upgrades_and_missing_members() {
     assert_eq!(
         messages,
         [
-            "the upgrade of w1 has not finished, so it accepts no new pods",
+            "the upgrade of w1 has not finished, so it accepts no new pods, or its pods with a local volume are not back",
             "2 of 3 control planes are members of etcd, which tolerates 0 failures"
         ]
     );

@@ -393,7 +393,7 @@ fn volume_built_by_hand_is_adopted() {
         "reserve:data",
     ];
     let mut performed = report.performed();
-    performed.retain(|id| !id.starts_with("unit"));
+    performed.retain(|id| !id.starts_with("unit") && !id.starts_with("oom"));
     performed.sort_unstable();
     assert_eq!(performed, wanted);
 }
@@ -435,7 +435,7 @@ fn pool_with_other_host_names_is_adopted() {
     assert!(plan.warnings.is_empty(), "{:?}", plan.warnings);
     let report = lab.apply();
     let mut performed = report.performed();
-    performed.retain(|id| !id.starts_with("unit"));
+    performed.retain(|id| !id.starts_with("unit") && !id.starts_with("oom"));
     performed.sort_unstable();
     assert_eq!(
         performed,
@@ -524,6 +524,7 @@ fn pool_is_created_only_if_all_storage_nodes_answer() {
                 !id.starts_with("install")
                     && !id.starts_with("client")
                     && !id.starts_with("unit")
+                    && !id.starts_with("oom")
                     && !id.starts_with("glusterd")
             })
             .collect();
@@ -727,7 +728,18 @@ fn unreachable_storage_node_does_not_block_new_clients() {
         .nodes
         .push("compute02".into());
     let report = lab.converge().unwrap_or_else(|trouble| panic!("{trouble}"));
-    assert_eq!(report.performed(), ["client:compute02", "mount:compute02"]);
+    let steps = [
+        "oom-program",
+        "oom-folder-0",
+        "oom-unit-0",
+        "oom",
+        "client",
+        "mount",
+    ];
+    assert_eq!(
+        report.performed(),
+        steps.map(|it| format!("{it}:compute02"))
+    );
     assert!(!report.is_done(), "an unreachable node is not done");
 }
 

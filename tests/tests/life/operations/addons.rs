@@ -3,12 +3,12 @@
 use std::fs;
 
 use anyhow::{Result, ensure};
-use arcus_lab::Folder;
+use arcus_lab::{Folder, Node};
 use arcus_tests::Ended;
 
 use crate::life::cluster::Cluster;
 
-pub const HELM: &str = "/var/lib/arcus-addons/helm --kubeconfig /etc/kubernetes/admin.conf";
+const HELM: &str = "/var/lib/arcus-addons/helm --kubeconfig /etc/kubernetes/admin.conf";
 pub const NOTES: &str = "addons: [{ name: notes, manifest: notes.yaml }";
 
 /// Applies with one more add-on, whose file has this content. Afterwards, the cluster file is as before.
@@ -20,16 +20,27 @@ fn apply(cluster: &Cluster<'_>, settings: &str, content: &[u8]) -> Result<Ended>
     checkout.write(&before).and(applied)
 }
 
+/// The node that has Helm, and the files of the add-ons.
+fn leader<'w>(cluster: &Cluster<'w>) -> Result<Node<'w>> {
+    Ok(cluster.planes()?[0].machine)
+}
+
+pub fn uninstall(cluster: &Cluster<'_>, words: &str) -> Result<()> {
+    leader(cluster)?
+        .sh(&format!("{HELM} uninstall {words}"))
+        .map(drop)
+}
+
 /// Runs a line in a new folder with an empty chart.
 fn in_chart(cluster: &Cluster<'_>, line: &str) -> Result<String> {
-    cluster.users()?.node.sh(&format!(
+    leader(cluster)?.sh(&format!(
         "set -e; cd $(mktemp -d); mkdir templates; echo '{{ apiVersion: v2, name: manifest, version: 1.0.0 }}' >Chart.yaml; {line}"
     ))
 }
 
 pub fn with_late_hook(cluster: &Cluster<'_>) -> Result<()> {
     let (node, objects) = (
-        cluster.users()?.node,
+        leader(cluster)?,
         include_str!("../../../cases/late-hook.yaml"),
     );
     fs::write(node.path("/root/late.yaml")?, objects)?;
@@ -48,7 +59,7 @@ pub fn with_late_hook(cluster: &Cluster<'_>) -> Result<()> {
         &chart,
     )?
     .code(0)?;
-    node.sh(&format!("{HELM} uninstall more"))?;
+    uninstall(cluster, "more")?;
     cluster.kubectl("delete configmap migrated").map(drop)
 }
 
@@ -81,5 +92,5 @@ pub fn with_real_definitions(cluster: &Cluster<'_>) -> Result<()> {
     users
         .node
         .kubectl("get prometheusrule/kept crd/thanosrulers.monitoring.coreos.com")?;
-    users.node.sh(&format!("{HELM} uninstall more")).map(drop)
+    uninstall(cluster, "more")
 }

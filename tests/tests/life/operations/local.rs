@@ -138,10 +138,7 @@ pub fn with_real_provisioner(cluster: &Cluster<'_>) -> Result<()> {
     follow_advice(cluster, &first, &replace::first_machine(cluster)?)?;
     cluster.users()?.runs("app=replica", "")?;
     delete_all(cluster)?;
-    cluster.users()?.node.sh(&format!(
-        "{} -n local-drive uninstall local-drive",
-        addons::HELM
-    ))?;
+    addons::uninstall(cluster, "-n local-drive local-drive")?;
     cluster.checkout.write(&before)
 }
 

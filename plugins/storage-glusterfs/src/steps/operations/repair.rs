@@ -1,8 +1,8 @@
 //! Gives a reinstalled storage node its place back: its UUID, its peers, its bricks and its mounts.
 
-use crate::config::Config;
 use crate::config::layout::{Layout, storage};
 use crate::config::offers::UNIT;
+use crate::config::{Config, protection};
 use crate::facts::pool::{self, Peer};
 use crate::facts::repairs::{self, KEPT, RECORD};
 use crate::facts::server::{self, FOLDER, Server};
@@ -73,6 +73,11 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
             .iter()
             .any(|it| !refill::lost_on(it, node).is_empty()),
     });
+    for (node, protection) in protection::all(cluster, layouts) {
+        if nodes.contains(&node) && is_suspect(node) {
+            protection.plan(node, plan);
+        }
+    }
     let disks = disk::plan(cluster, &mut states[0], |it| nodes.contains(&it), plan);
     let volumes = states
         .iter()
