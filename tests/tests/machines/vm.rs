@@ -20,6 +20,7 @@ use crate::storage::promises;
 const LIMIT: Duration = Duration::from_secs(3000);
 /// The checks of sizes.
 const SMALL: [&str; 3] = ["cpu", "memory", "disk-size"];
+const FORMAT_DISK: [&str; 2] = ["--accept", "data-loss:vm:scsi-0QEMU_QEMU_HARDDISK_data"];
 
 const FILE: &str = "\
 cluster: { name: vm, id: 5c1e7a92-3b64-4d08-9f27-a8d0c4e6b153 }
@@ -116,10 +117,6 @@ fn virtual_machine_joins_reboots_and_loses_its_power() -> Result<()> {
     scenes.play("its checks pass again", || {
         cluster.passes("verify", &["swap", "oom"], "")
     });
-    scenes.play(
-        "GlusterFS survives a lack of memory only with its protection",
-        || cluster.runs_out_of_memory(),
-    );
     scenes.play("a support bundle without a node and the API", || {
         cluster.gives_a_support_bundle()
     });
@@ -154,7 +151,7 @@ fn an_apply_converges_after_three_power_losses() -> Result<()> {
     }
     checkout.converged(&[], LIMIT)?;
     vm.sh("! dpkg --verify keepalived | grep -v -e /usr/share/ -e ' c /'")?;
-    memory::protected(&vm, "keepalived")?;
+    memory::protected(&vm, &["keepalived"])?;
     drop(checkout);
     world.stop()
 }
@@ -178,8 +175,7 @@ impl Cluster<'_> {
             &["cgroups", "registry", "packages"],
             "time-offset",
         )?;
-        let disk = "data-loss:vm:scsi-0QEMU_QEMU_HARDDISK_data";
-        self.checkout.applied(&["--accept", disk], LIMIT)?;
+        self.checkout.applied(&FORMAT_DISK, LIMIT)?;
         let versions = "get nodes -o jsonpath='{.items[*].status.nodeInfo.kubeletVersion}'";
         self.users
             .until(versions, |it| it == "v1.34.3 v1.34.3 v1.34.3")?;

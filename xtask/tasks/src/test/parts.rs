@@ -41,7 +41,7 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("nodes", 25, "one control plane becomes three, and one is reinstalled; ten machines"),
     ("offline", 34, "bundles, with charts and manifests; Kubernetes from files"),
     ("plugins", 23, "the guide, templates and examples for plugin authors"),
-    ("power", 12, "power losses during and after an apply"),
+    ("power", 25, "a virtual machine loses its power during an apply, and runs out of memory"),
     ("rainbond-5", 22, "5.0, scaling, adoption, flannel, CentOS 7"),
     ("rainbond-6", 45, "its administrator and registry; restores from its backup; the loss of a machine"),
     ("real-backup", 37, "the same with the real Rainbond and etcd 3.6"),
@@ -52,7 +52,7 @@ const PARTS: &[(&str, u32, &str)] = &[
     ("releases", 21, "clusters that releases 1, 2 and 4 have built"),
     ("second-year", 32, "health, ports, credentials, a private registry; updates and a growing storage, under a writer"),
     (SIMULATION, 36, "the simulation of the engine, and planted bugs"),
-    ("vm", 76, "a virtual machine in a cluster: swap, metrics, a disk that grows, a reboot, a power loss, no memory"),
+    ("vm", 76, "a virtual machine in a cluster: swap, metrics, a disk that grows, a reboot, a power loss"),
     (WORKERS, 5, "100 workers on the fake cluster: the limits of plugins, and one more worker"),
 ];
 
