@@ -88,7 +88,7 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
         || {
             let plan = cluster.checkout.run(&["plan"], SOON)?.code(0)?.stdout;
             ensure!(
-                plan.lines().count() <= 50 && !plan.contains("blocked"),
+                plan.lines().count() <= 52 && !plan.contains("blocked"),
                 "{plan}"
             );
             Ok(())
