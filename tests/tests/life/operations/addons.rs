@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use arcus_lab::{Folder, Node};
 use arcus_tests::Ended;
 
@@ -22,7 +22,10 @@ fn apply(cluster: &Cluster<'_>, settings: &str, content: &[u8]) -> Result<Ended>
 
 /// The node that has Helm, and the files of the add-ons.
 fn leader<'w>(cluster: &Cluster<'w>) -> Result<Node<'w>> {
-    Ok(cluster.planes()?[0].machine)
+    let mut planes = cluster.planes()?.into_iter().map(|it| it.machine);
+    planes
+        .find(|it| it.sh("test -x /var/lib/arcus-addons/helm").is_ok())
+        .context("no control plane has Helm")
 }
 
 pub fn uninstall(cluster: &Cluster<'_>, words: &str) -> Result<()> {
