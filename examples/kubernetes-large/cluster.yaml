@@ -41,6 +41,8 @@ kubernetes:
   use: kubeadm
   kubeadm:
     version: 1.34.3
+    # Memory that pods cannot take, for GlusterFS and the system.
+    kubelet: { systemReserved: { memory: 1Gi } }
     # Only pods that tolerate this taint run on gateways, such as an ingress controller.
     taints:
       gateway1: ["dedicated=gateway:NoSchedule"]

@@ -35,6 +35,8 @@ kubernetes:
   use: kubeadm
   kubeadm:
     version: 1.34.3
+    # Memory that pods cannot take, for GlusterFS and the system.
+    kubelet: { systemReserved: { memory: 1Gi } }
     # Only for the test lab, which has its own registry. Delete this for real machines.
     mirrors:
       _default: ["http://10.99.0.1:5000"]
