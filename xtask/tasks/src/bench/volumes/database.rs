@@ -65,28 +65,34 @@ fn install(node: &Node<'_>) -> Result<()> {
     Ok(())
 }
 
+fn start(data: &str, port: u16) -> String {
+    let options = format!("-p {port} -c fsync=on -c jit=off -k /tmp");
+    format!("pg_ctl start -D {data} -l /tmp/{port}.log -o '{options}' >/dev/null")
+}
+
 fn compare(users: &Users<'_>, repeat: u16) -> Result<()> {
     let claims = [
         Claim::disk(users, "disk", "4Gi")?,
         Claim::folder(users, "folder", "4Gi")?,
         Claim::local(users, "local", "4Gi")?,
     ];
+    // In a folder, loading the rows takes many minutes. So each volume gets a copy.
+    users.node.sh("install -d -o ops -m 700 /data/first")?;
+    for line in [
+        "initdb --no-locale /data/first".into(),
+        start("/data/first", 5432),
+        "pgbench --initialize --quiet --scale 16".into(),
+        "pg_ctl stop -D /data/first".into(),
+    ] {
+        users.node.sh(&format!("{BIN}/{line}"))?;
+    }
     for (claim, port) in claims.iter().zip(5432..) {
         let data = format!("/mnt/{port}");
         // Only root can enter the kubelet's folder.
         claim.sh(&format!(
-            "install -d -o ops -m 700 data {data}; mount --bind data {data}"
+            "cp -a /data/first data; mkdir {data}; mount --bind data {data}; sync -f ."
         ))?;
-        for line in [
-            format!("initdb --no-locale {data}"),
-            format!(
-                "pg_ctl start -D {data} -l /tmp/{port}.log -o '-p {port} -c fsync=on -c jit=off -k /tmp' >/dev/null"
-            ),
-            format!("pgbench -p {port} --initialize --quiet --scale 16"),
-        ] {
-            users.node.sh(&format!("{BIN}/{line}"))?;
-        }
-        claim.sh("sync -f .")?;
+        users.node.sh(&format!("{BIN}/{}", start(&data, port)))?;
     }
     let mut results: [[Runs; 2]; 3] = Default::default();
     for _ in 0..repeat {
