@@ -132,8 +132,9 @@ fn mistakes(folder: &str, layers: &[&str], path: &str, text: &str) -> Vec<String
     let Some(own) = level(name) else {
         return vec![format!("it is in no layer; add `{name}` in {}", file!())];
     };
+    let text = text.replace("#[cfg(test)]\nuse ", "// ");
     let code = text.split("#[cfg(test)]\nmod tests {").next();
-    let lines = code.unwrap_or(text).lines();
+    let lines = code.unwrap_or(&text).lines();
     let code = Vec::from_iter(lines.filter(|it| !it.trim().starts_with("//"))).join("\n");
     let mut found = Vec::new();
     for import in imports(&code, &module) {
