@@ -69,14 +69,29 @@ struct ManualCluster<'w> {
 const SERVERS: [&str; 2] = ["server1", "server2"];
 /// Nodes that mount the shared directory.
 const MEMBERS: [&str; 5] = ["manage01", "manage02", "manage03", "compute01", "compute02"];
+const ALL: [&str; 7] = [
+    "server1",
+    "server2",
+    "manage01",
+    "manage02",
+    "manage03",
+    "compute01",
+    "compute02",
+];
 
 /// Steps that the plan must have: verb, nodes or subject, and a part of the reason.
-const DIFFERENCES: [(&str, &[&str], &str); 24] = [
+const DIFFERENCES: [(&str, &[&str], &str); 29] = [
     // The packaged unit of glusterd ends the bricks with it.
     ("unit-folder", &SERVERS, ""),
     ("unit-program", &SERVERS, "does not exist"),
     ("unit", &SERVERS, "does not exist"),
     ("unit-loaded", &SERVERS, "can end the bricks"),
+    // Nothing protects GlusterFS from the OOM killer, or from a full disk.
+    ("oom-program", &ALL, "does not exist"),
+    ("oom-folder-0", &ALL, "does not exist"),
+    ("oom-unit-0", &ALL, "does not exist"),
+    ("oom", &ALL, "systemd has no OOM score for it"),
+    ("reserve", &["data"], "it has none"),
     // The guide's fstab entry has no `_netdev`.
     ("mount", &MEMBERS, "fstab has other options"),
     (
