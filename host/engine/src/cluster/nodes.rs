@@ -5,11 +5,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use arcus_contract::facts::NetworkInterface;
+use arcus_contract::facts::{Fact, NetworkInterface, Probe};
 use arcus_contract::types::Problem;
 use arcus_node::{
-    Answer, Batch, Change, Endpoint, Fence, Link, Lost, NodeRequest, Quiet, Report, Sink, Task,
-    Transport,
+    Answer, Batch, Change, Endpoint, Fence, Link, Lost, NodeRequest, NodeResponse, Quiet, Report,
+    Sink, Task, Transport,
 };
 use futures::future::join_all;
 use tokio::sync::Mutex as AsyncMutex;
@@ -190,6 +190,14 @@ impl Fleet {
     /// Sends one probe to one node.
     pub async fn look_one(&self, node: &str, look: NodeRequest) -> Answer {
         self.look(vec![(node.to_owned(), look)]).await.remove(0)
+    }
+
+    /// An id that changes with every boot.
+    pub async fn boot_id(&self, node: &str) -> Option<String> {
+        match self.look_one(node, NodeRequest::Probe(Probe::Os)).await {
+            Ok(NodeResponse::Fact(Fact::Os(os))) => Some(os.boot_id),
+            _ => None,
+        }
     }
 
     /// Sends the same probe to several nodes. Answers have the order of the nodes.

@@ -4,8 +4,7 @@ mod update;
 
 use std::time::{Duration, Instant};
 
-use arcus_contract::facts::{Fact, Probe};
-use arcus_node::{Batch, Change, Hidden, NodeRequest, NodeResponse, Outcome, Quiet, Task};
+use arcus_node::{Batch, Change, Hidden, Outcome, Quiet, Task};
 
 use self::update::Stage;
 use crate::cluster::site::Site;
@@ -160,6 +159,8 @@ impl Reboot<'_> {
             )
         };
         let before = self
+            .site
+            .fleet
             .boot_id(node)
             .await
             .ok_or_else(|| silent("does not answer"))?;
@@ -187,7 +188,13 @@ impl Reboot<'_> {
             ));
         }
         let end = Instant::now() + BOOT;
-        while self.boot_id(node).await.is_none_or(|now| now == before) {
+        while self
+            .site
+            .fleet
+            .boot_id(node)
+            .await
+            .is_none_or(|now| now == before)
+        {
             if Instant::now() >= end {
                 return Err(silent("has not returned within 20 minutes"));
             }
@@ -214,18 +221,6 @@ impl Reboot<'_> {
         };
         let report = self.site.fleet.run(node, &batch, &mut Quiet).await;
         report.ok()?.outcomes.pop()
-    }
-
-    async fn boot_id(&self, node: &str) -> Option<String> {
-        match self
-            .site
-            .fleet
-            .look_one(node, NodeRequest::Probe(Probe::Os))
-            .await
-        {
-            Ok(NodeResponse::Fact(Fact::Os(os))) => Some(os.boot_id),
-            _ => None,
-        }
     }
 
     fn check_stop(&self) -> Result<(), Error> {

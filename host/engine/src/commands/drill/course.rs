@@ -99,7 +99,7 @@ impl Drills<'_> {
             Err(troubles) => return self.not_injected(result, &note, fence, troubles).await,
         };
         tokio::time::sleep(BASELINE).await;
-        let boot = self.boot_id(node).await;
+        let boot = self.site.fleet.boot_id(node).await;
 
         let about = unit.map(|unit| format!("{unit} on ")).unwrap_or_default();
         let timer = result
@@ -173,7 +173,7 @@ impl Drills<'_> {
             Ok(()) => result.restored = true,
             Err(why) => troubles.push(format!("after restoring: {why}")),
         }
-        if word == "power" && boot.is_some() && self.boot_id(node).await == boot {
+        if word == "power" && boot.is_some() && self.site.fleet.boot_id(node).await == boot {
             troubles.push(format!("{node} did not reboot, so it never lost its power"));
         }
         troubles.extend(self.check_timers(node, result).await.err());

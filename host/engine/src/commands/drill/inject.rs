@@ -290,19 +290,6 @@ impl Drills<'_> {
         }
     }
 
-    /// An id that changes with every boot.
-    pub(super) async fn boot_id(&self, node: &str) -> Option<String> {
-        match self
-            .site
-            .fleet
-            .look_one(node, NodeRequest::Probe(Probe::Os))
-            .await
-        {
-            Ok(NodeResponse::Fact(Fact::Os(os))) => Some(os.boot_id),
-            _ => None,
-        }
-    }
-
     async fn interface_of(&self, node: &str) -> Option<String> {
         let address = &self.site.cluster.node(node)?.node.address;
         let look = NodeRequest::Probe(Probe::Interfaces);

@@ -12,6 +12,7 @@ use crate::steps::shared::{Prepared, kubeadm_config, membership};
 use arcus_kubernetes::local_volumes::LocalVolumes;
 use arcus_kubernetes::{job, objects};
 use arcus_sdk::prelude::*;
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
 /// Time limit of `kubeadm join` in seconds. It downloads container images.
@@ -52,11 +53,12 @@ pub fn plan<'a>(
     if has_planes || !workers.is_empty() {
         gate = invitation::invite(cluster, version, state, has_planes, &gate, plan);
     }
+    let local = LazyCell::new(|| LocalVolumes::read(cluster, state.leader));
     let join = |node: &Node, standing: &Standing, gate: &[Planned], plan: &mut Plan| {
         let mut before = prepared[&node.name].clone();
         before.extend(gate.iter().cloned());
         if *standing == (Standing::Bare { replaced: true }) {
-            LocalVolumes::read(cluster, state.leader).warn_of_loss(node, plan);
+            local.warn_of_loss(node, plan);
         }
         let before = rejoin::leave(state, node, standing, &before, plan);
         let joined = join(cluster, version, state, node, &before, plan);
