@@ -246,9 +246,10 @@ impl Cluster<'_> {
 
     fn opens(&self) -> Result<()> {
         self.checkout.replace("policies: true", "policies: false")?;
-        self.checkout.converged(&[], LIMIT)?;
-        self.agrees(&[])?;
+        self.checkout.applied(&[], LIMIT)?;
         let verified = self.checkout.run(&["verify"], LIMIT)?.code(0)?;
-        verified.says("nothing enforces blue/deny-all").map(drop)
+        verified.says("nothing enforces blue/deny-all")?;
+        self.checkout.nothing_is_left("without policies", LIMIT)?;
+        self.agrees(&[]).map(drop)
     }
 }
