@@ -187,11 +187,11 @@ impl Site<'_> {
             .run(&["-o", "json", "plan"])?
             .says("copy-images-0000:k1")?;
         plan.never_says("copy-packages-0000:k1")?;
+        self.run(&["apply", "--yes"])?.code(0)?;
         self.runs_application()
     }
 
     fn runs_application(&self) -> Result<()> {
-        self.run(&["apply", "--yes"])?.code(0)?;
         // Neither the bundle nor the passwords are needed again.
         self.checkout.nothing_is_left("applied", SOON)?;
         self.users.apply(APP)?;
@@ -346,7 +346,7 @@ impl Site<'_> {
             .code(2)?
             .says("run `arcus reset` and `arcus restore`")?
             .says("adopt:backups")?;
-        self.run(&["apply", "--yes", "--no-verify", "--accept", "adopt:backups"])?
+        self.run(&["apply", "--yes", "--accept", "adopt:backups"])?
             .code(0)?;
         self.runs_application()
     }
