@@ -109,7 +109,12 @@ fn a_cluster_of_release_1_loses_nothing() -> Result<()> {
     let plan = operator.json(&["plan"], 0, LOOK)?;
     ensure!(items(&plan["risks"]).next().is_none(), "{plan:#}");
     for step in items(&plan["steps"]).chain(items(&plan["later"])) {
-        ensure!(step["plugin"] != "gateway-keepalived", "{step:#}");
+        // The protection from the OOM killer is new. It restarts nothing, as the fingerprint shows.
+        let protects = step["id"].as_str().is_some_and(|id| id.starts_with("oom"));
+        ensure!(
+            step["plugin"] != "gateway-keepalived" || protects,
+            "{step:#}"
+        );
     }
     // A saved plan opens, but it belongs to the plugins that made it.
     let saved = operator.run(&["apply", "saved.json"], LOOK)?.code(2)?;
