@@ -123,7 +123,8 @@ fn announces(plan: &Value, service: &str) -> bool {
     let (unit, node) = service.split_once(" on ").unwrap_or_default();
     let mut steps = plan["steps"].as_array().into_iter().flatten();
     steps.any(|step| {
-        let text = format!("{} {}", step["title"], step["what"]);
+        // A drop-in with this name announces the opposite.
+        let text = format!("{} {}", step["title"], step["what"]).replace("no-restart.conf", "");
         step["node"] == node && text.contains("restart") && text.contains(unit)
     })
 }
