@@ -101,11 +101,13 @@ fn what_verify_finds_in_kubernetes_has_a_way_out() {
         "connections to the pods of a lost node fail at once",
         || connections::fail_at_once(&world),
     );
-    scenes.play("only the test pod finds a Service for names without pods", || {
+    scenes.play("the test pod finds a Service for names without pods", || {
         let control = world.node("k1")?;
         control.kubectl("-n kube-system patch service kube-dns --patch '{\"spec\": {\"selector\": {\"k8s-app\": \"none\"}}}'")?;
         wait_until("the test pod fails", Duration::from_secs(90), || {
-            Ok(cluster.arcus("verify --no-wait")?.says("it does not reach the Service").is_ok())
+            // Its check follows from that of the name servers, so only `-v` shows it.
+            let said = cluster.arcus("verify --no-wait -v")?.stdout;
+            Ok(said.contains("no name server is ready") && said.contains("it does not reach the Service"))
         })
         .map(drop)
     });
