@@ -236,7 +236,8 @@ impl Cluster<'_> {
     fn notices_an_open_storage(&self) -> Result<()> {
         let node = self.world.node("k1")?;
         node.sh("systemctl stop arcus-close-storage")?;
-        let verified = self.checkout.run(&["verify"], LIMIT)?;
+        // The text shows only the cause, which is the stopped unit.
+        let verified = self.checkout.run(&["-o", "json", "verify"], LIMIT)?;
         node.sh("systemctl start arcus-close-storage")?;
         verified.code(6)?.says("a pod reaches 10.99.0.1").map(drop)
     }
