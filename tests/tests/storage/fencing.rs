@@ -81,14 +81,9 @@ fn no_committed_row_is_lost_and_writers_never_overlap() -> Result<()> {
         ("all machines lose power, and return slowly", |it| {
             it.returns()
         }),
-    ])
-}
-
-#[test]
-#[ignore = "needs root and time: cargo xtask test --long fence"]
-fn limits_of_the_fence_hold_and_planted_faults_are_found() -> Result<()> {
-    on_a_cluster(&[
-        ("build the cluster", |it| it.checkout.converged(&[], LIMIT)),
+        ("delete the claims of both writers", |it| {
+            it.deletes_claims()
+        }),
         ("`verify` notices an open storage", |it| {
             it.notices_an_open_storage()
         }),
@@ -231,6 +226,15 @@ impl Cluster<'_> {
         promises::database_is_consistent(&users)?;
         promises::stop_the_writers(&users)?;
         self.checkout.run(&["verify"], LIMIT)?.code(0).map(drop)
+    }
+
+    /// The planted fault of the backup would also hit the disk of the database.
+    fn deletes_claims(&self) -> Result<()> {
+        let users = self.users()?;
+        let delete = "delete service/database pvc/data-database-0 pvc/writer --ignore-not-found";
+        users.until(delete, |_| true)?;
+        users.until("get pv -o name", |all| !all.contains("pvc-"))?;
+        self.heals()
     }
 
     fn notices_an_open_storage(&self) -> Result<()> {
