@@ -12,8 +12,8 @@ use std::time::Duration;
 use std::{env, fs};
 
 use anyhow::{Context, Result, ensure};
-use arcus_lab::nodes_of;
 use arcus_lab::users::Users;
+use arcus_lab::{World, nodes_of};
 use arcus_tests::{Checkout, Ended, Running, bare, root, stage};
 
 /// Longest time for a release build on a slow machine.
@@ -58,7 +58,8 @@ fn binary_from_a_git_url_works_outside_the_repository() -> Result<()> {
         user.arcus(&["validate"])?.says(COMPILING)?;
         user.arcus(&["validate"])?.never_says(COMPILING).map(drop)
     })?;
-    user.uses_arcus()
+    user.uses_arcus()?;
+    stage("build a cluster", || user.builds_a_cluster())
 }
 
 #[test]
@@ -79,6 +80,7 @@ fn binary_from_the_archive_works_outside_the_repository() -> Result<()> {
         user.arcus(&["validate"])?.never_says(COMPILING).map(drop)
     })?;
     user.uses_arcus()?;
+    stage("build the new plugin", || user.builds_the_plugin())?;
     stage("the agent is static, and needs little memory", || {
         user.runs_the_agent()
     })
@@ -118,8 +120,7 @@ impl User {
 
     fn uses_arcus(&self) -> Result<()> {
         stage("list the built-in plugins", || self.lists_plugins())?;
-        stage("create a plugin", || self.creates_a_plugin())?;
-        stage("build a cluster", || self.builds_a_cluster())
+        stage("create a plugin", || self.creates_a_plugin())
     }
 
     /// The plugins must be those of the repository's own build, byte for byte.
@@ -142,22 +143,39 @@ impl User {
         Ok(())
     }
 
+    /// The crate must be the one that the repository's own build writes. So only one of the tests has to compile it.
     fn creates_a_plugin(&self) -> Result<()> {
-        self.arcus(&["plugin", "new", "--concern", "storage", "shelf"])?;
-        let in_crate = |program: &Path, words: &[&str]| {
-            let mut command = self.command(program);
-            command
-                .current_dir(self.home.path().join("storage-shelf"))
-                .env("CARGO_TARGET_DIR", kept()?.join("plugin"));
-            run(command.args(words), LIMIT)
-        };
-        let (cargo, arcus) = (Path::new("cargo"), self.binary());
-        in_crate(cargo, &["test", "--offline"])?.says("test result: ok")?;
-        in_crate(cargo, &["tree", "--offline"])?
+        let new = ["plugin", "new", "--concern", "storage", "shelf"];
+        self.arcus(&new)?;
+        let own = self.home.path().join("own");
+        fs::create_dir(&own)?;
+        let mut arcus = self.command(arcus_tests::arcus()?);
+        run(arcus.current_dir(&own).args(new), LIMIT)?;
+        let mut diff = self.command("diff");
+        run(
+            diff.args(["-r", "own/storage-shelf", "storage-shelf"]),
+            LIMIT,
+        )?;
+        self.in_crate(Path::new("cargo"), &["tree", "--offline"])?
             .says("storage-shelf/arcus-sdk/sdk")?
             .never_says(&root().display().to_string())?
             .never_says(REPOSITORY)?;
-        in_crate(&arcus, &["plugin", "build", "--offline"])?;
+        Ok(())
+    }
+
+    fn in_crate(&self, program: &Path, words: &[&str]) -> Result<Ended> {
+        let mut command = self.command(program);
+        command
+            .current_dir(self.home.path().join("storage-shelf"))
+            .env("CARGO_TARGET_DIR", kept()?.join("plugin"));
+        run(command.args(words), LIMIT)
+    }
+
+    fn builds_the_plugin(&self) -> Result<()> {
+        let (cargo, arcus) = (Path::new("cargo"), self.binary());
+        self.in_crate(cargo, &["test", "--offline"])?
+            .says("test result: ok")?;
+        self.in_crate(&arcus, &["plugin", "build", "--offline"])?;
         let test = [
             "plugin",
             "test",
@@ -165,7 +183,7 @@ impl User {
             "--world",
             "world.toml",
         ];
-        in_crate(&arcus, &test)?.says(" 0 failed, 0 skipped")?;
+        self.in_crate(&arcus, &test)?.says(" 0 failed, 0 skipped")?;
         Ok(())
     }
 
@@ -175,11 +193,7 @@ impl User {
         let mut checkout = Checkout::new(&world, &file)?;
         checkout.use_binary(self.binary());
         checkout.converged(&[], LIMIT)?;
-        let addresses = world.node("one")?.sh("ip addr")? + &world.node("two")?.sh("ip addr")?;
-        ensure!(
-            addresses.matches("10.99.0.100/").count() == 1,
-            "{addresses}"
-        );
+        one_node_has_the_vip(&world)?;
         world.stop()
     }
 
@@ -190,6 +204,7 @@ impl User {
         let mut checkout = Checkout::new(&world, &file)?;
         checkout.use_binary(self.binary());
         checkout.converged(&[], LIMIT)?;
+        one_node_has_the_vip(&world)?;
         let users = Users::on(&world, "k2")?;
         users.apply(include_str!("../../cases/ordinary-app.yaml"))?;
         users.gets(8080, "any", "shop")?;
@@ -209,6 +224,18 @@ impl User {
         }
         world.stop()
     }
+}
+
+fn one_node_has_the_vip(world: &World) -> Result<()> {
+    let mut addresses = String::new();
+    for node in world.nodes() {
+        addresses += &node.sh("ip addr")?;
+    }
+    ensure!(
+        addresses.matches("10.99.0.100/").count() == 1,
+        "{addresses}"
+    );
+    Ok(())
 }
 
 /// The folder that stays between runs.
