@@ -15,7 +15,8 @@ use operations::Operation;
 
 const LIFE: &str = "power-loss,replace-machine,upgrade,update-systems,add-worker,remove-worker,grow-storage,\
     replace-disk,change-vip,serve-paths,install-late-hook,restore-pvc,restore-everything";
-const REPLACEMENTS: &str = "replace-half-repaired,grow-storage,replace-keeping-disks,replace-elsewhere,replace-moving-disks";
+const REPLACEMENTS: &str = "replace-half-repaired,restore-everything,grow-storage,replace-keeping-disks,\
+    replace-elsewhere,replace-moving-disks";
 const RESTORES: &str =
     "dump-local-volume,back-up-to-s3,back-up-to-sftp,add-worker,restore-etcd,restore-unfinished";
 const EMERGENCIES: &str = "lose-two-snapshot,lose-two,lose-two-elsewhere,add-worker,rename-host,damage-runtime,\
