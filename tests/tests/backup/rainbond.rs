@@ -13,7 +13,7 @@ use arcus_lab::{KUBECTL, NodeSpec, System, World, nodes_of, rainbond_chart, wait
 use arcus_tests::{Checkout, Ended, Scenes, bare, root};
 use serde_json::Value;
 
-use crate::platform::rainbond::{EXAMPLE, Rainbond, loses_a_machine, publish};
+use crate::platform::rainbond::{EXAMPLE, Rainbond};
 use crate::platform::rainbond_real::{self, Console};
 
 const APPLY: Duration = Duration::from_secs(3600);
@@ -36,24 +36,59 @@ const WRITE: &str =
 fn rainbond_returns_from_its_backup_and_survives_the_loss_of_a_machine() -> Result<()> {
     let world = bare(&nodes()?, |options| options)?;
     let chart = rainbond_chart(world.dir())?;
-    let create = |rainbond: &Rainbond<'_>| rainbond.create_application("shop", IMAGE);
-    returns(world, &chart, create, loses_a_machine)
+    let (site, mut scenes) = (Site::new(&world, &[])?, Scenes::default());
+    let rainbond = &site.rainbond;
+    scenes.require("an application runs", || {
+        site.installs(&chart, || rainbond.create_application("shop", IMAGE))
+    });
+    site.returns(&mut scenes);
+    scenes.play("the machine of the database loses power", || {
+        rainbond.survives()
+    });
+    scenes.play("apply moves the second gateway of a node", || {
+        rainbond.gateway_is_moved()
+    });
+    scenes.end();
+    drop(site);
+    world.stop()
 }
 
 #[test]
-#[ignore = "needs root and time: cargo xtask test --long real-backup"]
-fn real_rainbond_returns_from_its_backup() -> Result<()> {
+#[ignore = "needs root and time: cargo xtask test --long real-rainbond"]
+fn real_rainbond_returns_from_its_backup_and_survives_three_power_losses() -> Result<()> {
     let (folder, chart) = rainbond_real::folder()?;
     folder.require_images(["registry.k8s.io/etcd:3.6.5-0"])?;
     let world = bare(&nodes()?, |options| options.folder(&folder))?;
-    let create = |rainbond: &Rainbond<'_>| {
-        let password = rainbond.admin_password()?;
-        let console = Console::login(rainbond.world, ADDRESS, "admin", &password)?;
-        let team = console.create_team("shop")?;
-        console.deploy(&team, "shop", IMAGE).map(drop)
-    };
-    // `real-rainbond` has the losses of machines.
-    returns(world, &chart, create, |_, _| ())
+    let (site, mut scenes) = (Site::new(&world, &[])?, Scenes::default());
+    let (rainbond, mut deployed) = (&site.rainbond, None);
+    scenes.require("the administrator deploys an application", || {
+        site.installs(&chart, || {
+            let console = Console::login(&world, ADDRESS, "admin", &rainbond.admin_password()?)?;
+            let application = console.deploy(&console.create_team("shop")?, "shop", IMAGE)?;
+            let page = console.wait_for(&application, SOON)?;
+            deployed = Some((console, application, page));
+            Ok(())
+        })
+    });
+    let (console, application, page) = deployed.context("no application")?;
+    scenes.play("strangers get neither an account nor the routes", || {
+        rainbond.is_closed()
+    });
+    site.returns(&mut scenes);
+    // The database moves each time, so the drills take different machines.
+    for _ in 0..3 {
+        scenes.play("the machine of the database loses power", || {
+            rainbond.survives()?;
+            ensure!(
+                console.wait_for(&application, SOON)? == page,
+                "the application has lost its files"
+            );
+            Ok(())
+        });
+    }
+    scenes.end();
+    drop(site);
+    world.stop()
 }
 
 /// The backup is as those of release 3: without secrets and files of plugins. Without the agent, so are the volumes.
@@ -66,9 +101,7 @@ fn rainbond_with_an_external_database_returns_without_its_secrets() -> Result<()
     let mut scenes = Scenes::default();
     scenes.play("an application runs", || {
         site.use_external_database()?;
-        site.installs(&chart, |rainbond| {
-            rainbond.create_application("shop", IMAGE)
-        })
+        site.installs(&chart, || site.rainbond.create_application("shop", IMAGE))
     });
     scenes.play("one claim returns", || site.restores_claim());
     scenes.play("what is missing is named first, then all returns", || {
@@ -83,27 +116,6 @@ fn nodes() -> Result<Vec<NodeSpec>> {
     let mut nodes = nodes_of(&root().join(EXAMPLE))?;
     nodes.push(NodeSpec::new(SERVER, Ipv4Addr::new(10, 99, 0, 9)).like(System::Kubernetes));
     Ok(nodes)
-}
-
-/// `create`: starts an application from [`IMAGE`], with one volume. `then`: scenes for the restored cluster.
-fn returns(
-    world: World,
-    chart: &Path,
-    create: impl Fn(&Rainbond<'_>) -> Result<()>,
-    then: fn(&Rainbond<'_>, &mut Scenes),
-) -> Result<()> {
-    let site = Site::new(&world, &[])?;
-    let mut scenes = Scenes::default();
-    scenes.play("an application runs", || site.installs(chart, &create));
-    scenes.play("another node saves during writes", || site.saves());
-    scenes.play("one claim returns", || site.restores_claim());
-    scenes.play("all returns on reinstalled machines", || {
-        site.restores_all()
-    });
-    then(&site.rainbond, &mut scenes);
-    scenes.end();
-    drop(site);
-    world.stop()
 }
 
 struct Site<'w> {
@@ -176,17 +188,23 @@ GRANT ALL ON console.* TO rainbond; GRANT ALL ON region.* TO rainbond;
 END"#).map(drop)
     }
 
-    /// Afterwards, there is no internet.
-    fn installs(&self, chart: &Path, create: impl Fn(&Rainbond<'_>) -> Result<()>) -> Result<()> {
+    /// `create`: starts an application from [`IMAGE`], with one volume.
+    fn installs(&self, chart: &Path, create: impl FnOnce() -> Result<()>) -> Result<()> {
         let rainbond = &self.rainbond;
-        publish(rainbond.world, chart)?;
-        self.run(&["apply", "--yes"])?.code(0)?;
-        rainbond.world.unpublish()?;
+        rainbond.installs(chart, &[&PASSWORD, self.secrets].concat())?;
         (rainbond.checkout).nothing_is_left_with(self.secrets, "applied", SOON)?;
         rainbond.copy_image("docker.io/library/busybox:latest", IMAGE)?;
-        create(rainbond)?;
+        create()?;
         self.in_application(&self.application()?, "echo old-order >")?;
         self.sh("k1", "arcus-backup now").map(drop)
+    }
+
+    fn returns(&self, scenes: &mut Scenes) {
+        scenes.play("another node saves during writes", || self.saves());
+        scenes.play("one claim returns", || self.restores_claim());
+        scenes.play("all returns on reinstalled machines", || {
+            self.restores_all()
+        });
     }
 
     fn application(&self) -> Result<Application> {

@@ -1,5 +1,5 @@
-//! Rainbond 6 on three bare machines, with a stand-in for its chart or with its real programs. A new platform is closed.
-//! Every node reaches its image registry, whose password is a secret. It survives the loss of a machine.
+//! Rainbond 6 on three bare machines, with a stand-in for its chart. A new platform is closed. Every node reaches its image
+//! registry, whose password is a secret. `backup/rainbond.rs` also uses these scenes, with the real programs too.
 
 mod closed;
 mod losses;
@@ -16,8 +16,6 @@ use arcus_lab::{KUBECTL, World, nodes_of, rainbond_chart};
 use arcus_tests::{Checkout, Scenes, registry_is_at, root};
 use uuid::Uuid;
 
-use crate::platform::rainbond_real::{self, Console};
-
 /// Longest time for an apply, on a busy machine.
 const APPLY: Duration = Duration::from_secs(1800);
 /// Longest time for other commands.
@@ -31,7 +29,7 @@ pub const EXAMPLE: &str = "examples/rainbond-6/cluster.yaml";
 const ALL_ROLES: &str = "control-plane, worker, gateway, build, storage";
 
 /// Lets the lab's stand-in for the internet offer Helm and this chart, as their publishers do.
-pub fn publish(world: &World, chart: &Path) -> Result<()> {
+fn publish(world: &World, chart: &Path) -> Result<()> {
     let folder = world.dir().join("published");
     fs::create_dir_all(folder.join("linux-amd64"))?;
     fs::copy(world.helm()?, folder.join("linux-amd64/helm"))?;
@@ -68,125 +66,47 @@ pub fn publish(world: &World, chart: &Path) -> Result<()> {
     )
 }
 
-/// Installs the stand-in, and plays further scenes. `roles`: those of the second and third node.
-fn with_rainbond(roles: &str, play: impl FnOnce(&Rainbond<'_>, &mut Scenes)) {
-    let nodes = nodes_of(&root().join(EXAMPLE)).expect("the example");
-    let world = arcus_tests::bare(&nodes, |options| options).expect("a lab");
-    let chart = rainbond_chart(world.dir()).expect("the chart");
-    installed(world, &chart, roles, play);
-}
-
-/// Installs Rainbond from the internet, while a stranger tries to register. Later scenes have no internet.
-fn installed(
-    world: World,
-    chart: &Path,
-    roles: &str,
-    play: impl FnOnce(&Rainbond<'_>, &mut Scenes),
-) {
-    publish(&world, chart).expect("the downloads");
+/// With one control plane, because each further one takes a minute.
+#[test]
+#[ignore = "needs root and time: cargo xtask test --long rainbond-6"]
+fn rainbond_6_keeps_its_registry_on_every_node() -> Result<()> {
+    let world = arcus_tests::bare(&nodes_of(&root().join(EXAMPLE))?, |options| options)?;
     let rainbond = Rainbond {
-        checkout: Checkout::new(&world, &root().join(EXAMPLE)).expect("a checkout"),
+        checkout: Checkout::new(&world, &root().join(EXAMPLE))?,
         world: &world,
     };
     for node in &world.nodes()[1..] {
         let line = |roles| format!("{}, roles: [{roles}]", node.address());
-        let changed = rainbond.checkout.replace(&line(ALL_ROLES), &line(roles));
-        changed.expect("the cluster file");
+        (rainbond.checkout).replace(&line(ALL_ROLES), &line("worker, storage"))?;
     }
     let mut scenes = Scenes::default();
-    scenes.play("apply and verify", || {
-        let applied = closed::beside_a_stranger(&world, || {
-            rainbond.checkout.run(&["apply", "--yes"], APPLY)
-        })?;
-        applied
-            .code(0)?
-            .looks_healthy()?
-            .says("http://10.99.0.100:7070, user admin")?;
-        world.unpublish()?;
-        rainbond.checkout.nothing_is_left("applied", SOON)?;
-        registry_is_at(&world.nodes(), ADDRESS)
+    scenes.require("apply and verify", || {
+        rainbond.installs(&rainbond_chart(world.dir())?, &[])?;
+        rainbond.checkout.nothing_is_left("applied", SOON)
     });
-    play(&rainbond, &mut scenes);
-    scenes.end();
-    world.stop().expect("the end of the lab");
-}
-
-/// With one control plane, because each further one takes a minute.
-#[test]
-#[ignore = "needs root and time: cargo xtask test --long rainbond-6"]
-fn rainbond_6_keeps_its_registry_on_every_node() {
-    with_rainbond("worker, storage", |rainbond, scenes| {
-        scenes.play("strangers get neither an account nor the routes", || {
-            rainbond.is_closed()
-        });
-        scenes.play("the registry accepts only a generated password", || {
-            rainbond.is_generated()
-        });
-        scenes.play("verify finds a wrong line, and apply corrects it", || {
-            rainbond.is_corrected()
-        });
-        scenes.play("every node downloads an image from the registry", || {
-            rainbond.push()?;
+    scenes.play("strangers get neither an account nor the routes", || {
+        rainbond.is_closed()
+    });
+    scenes.play("the registry accepts only a generated password", || {
+        rainbond.is_generated()
+    });
+    scenes.play("verify finds a wrong line, and apply corrects it", || {
+        rainbond.is_corrected()
+    });
+    scenes.play("every node downloads an image from the registry", || {
+        rainbond.push()?;
+        rainbond.pull()
+    });
+    scenes.play(
+        "a derived password stays until a setting replaces it",
+        || {
+            rainbond.is_rotated()?;
             rainbond.pull()
-        });
-        scenes.play(
-            "a derived password stays until a setting replaces it",
-            || {
-                rainbond.is_rotated()?;
-                rainbond.pull()
-            },
-        );
-    });
-}
-
-/// For the stand-in on three nodes with all roles.
-pub fn loses_a_machine(rainbond: &Rainbond<'_>, scenes: &mut Scenes) {
-    scenes.play("the machine of the database loses power", || {
-        rainbond.survives("rainbond-database-power")
-    });
-    scenes.play("apply moves the second gateway of a node", || {
-        rainbond.gateway_is_moved()
-    });
-}
-
-#[test]
-#[ignore = "needs root and time: cargo xtask test --long real-rainbond"]
-fn real_rainbond_is_closed_and_survives_the_loss_of_a_machine() {
-    let (folder, chart) = rainbond_real::folder().expect("the folder");
-    let nodes = nodes_of(&root().join(EXAMPLE)).expect("the example");
-    let world = arcus_tests::bare(&nodes, |options| options.folder(&folder)).expect("a lab");
-    installed(world, &chart, ALL_ROLES, |rainbond, scenes| {
-        scenes.play("strangers get neither an account nor the routes", || {
-            rainbond.is_closed()
-        });
-        let mut deployed = None;
-        scenes.play("the administrator deploys an application", || {
-            let console = Console::login(
-                rainbond.world,
-                ADDRESS,
-                "admin",
-                &rainbond.admin_password()?,
-            )?;
-            let image = "goodrain.me/test/busybox:1";
-            rainbond.copy_image("docker.io/library/busybox:latest", image)?;
-            let application = console.deploy(&console.create_team("shop")?, "web", image)?;
-            let page = console.wait_for(&application, SOON)?;
-            deployed = Some((console, application, page));
-            Ok(())
-        });
-        // The database moves each time, so the drills take different machines.
-        for drill in ["rainbond-database-power"; 3] {
-            scenes.play("the machine of the database loses power", || {
-                rainbond.survives(drill)?;
-                let (console, application, page) = deployed.as_ref().context("no application")?;
-                ensure!(
-                    console.wait_for(application, SOON)? == *page,
-                    "the application has lost its files"
-                );
-                Ok(())
-            });
-        }
-    });
+        },
+    );
+    scenes.end();
+    drop(rainbond);
+    world.stop()
 }
 
 pub struct Rainbond<'w> {
@@ -195,6 +115,18 @@ pub struct Rainbond<'w> {
 }
 
 impl Rainbond<'_> {
+    /// Installs Rainbond from the internet, while a stranger tries to register. Afterwards, there is no internet.
+    pub fn installs(&self, chart: &Path, secrets: &[&str]) -> Result<()> {
+        publish(self.world, chart)?;
+        let words = [&["apply", "--yes"], secrets].concat();
+        closed::beside_a_stranger(self.world, || self.checkout.run(&words, APPLY))?
+            .code(0)?
+            .looks_healthy()?
+            .says("http://10.99.0.100:7070, user admin")?;
+        self.world.unpublish()?;
+        registry_is_at(&self.world.nodes(), ADDRESS)
+    }
+
     /// A field of an object of Rainbond.
     fn field(&self, object: &str, path: &str) -> Result<String> {
         let get = format!("{KUBECTL} -n rbd-system get {object} -o jsonpath='{{{path}}}'");

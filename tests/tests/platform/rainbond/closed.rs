@@ -67,7 +67,7 @@ impl Rainbond<'_> {
         Ok(status(self.world, &url, Some(&form), "30")? == "200")
     }
 
-    pub(super) fn is_closed(&self) -> Result<()> {
+    pub fn is_closed(&self) -> Result<()> {
         let password = self.admin_password()?;
         ensure!(
             self.logs_in("admin", &password)?,

@@ -9,8 +9,8 @@ use serde_json::Value;
 use super::{APPLY, Rainbond, SOON};
 
 impl Rainbond<'_> {
-    /// Runs this drill. Outages are printed, but never asserted, because a busy machine makes them longer.
-    pub(super) fn survives(&self, drill: &str) -> Result<()> {
+    /// The database's machine loses power. Outages are printed, but never asserted, because a busy machine makes them longer.
+    pub fn survives(&self) -> Result<()> {
         let power = Power::new(self.world)?;
         let hook = power.hook();
         let hook = hook.to_str().context("the path of the hook")?;
@@ -18,7 +18,7 @@ impl Rainbond<'_> {
             "-o",
             "json",
             "drill",
-            drill,
+            "rainbond-database-power",
             "--accept",
             "outage",
             "--yes",
@@ -56,18 +56,16 @@ impl Rainbond<'_> {
             let seconds = returned.elapsed().as_secs();
             eprintln!("          all checks pass {seconds} s after the return of the power");
         }
-        if drill.contains("database") {
-            let priority = self.field("pod rbd-db-0", ".spec.priorityClassName")?;
-            ensure!(
-                priority == "arcus-platform",
-                "the moved database has no priority"
-            );
-        }
+        let priority = self.field("pod rbd-db-0", ".spec.priorityClassName")?;
+        ensure!(
+            priority == "arcus-platform",
+            "the moved database has no priority"
+        );
         self.checkout.nothing_is_left("after the drill", SOON)
     }
 
     /// Makes the gateways as release 3 had them, with two on one node and none on the last.
-    pub(super) fn gateway_is_moved(&self) -> Result<()> {
+    pub fn gateway_is_moved(&self) -> Result<()> {
         let users = Users::on(self.world, "k1")?;
         let kubectl = |words: &str| users.node.kubectl(&format!("-n rbd-system {words}"));
         kubectl(
