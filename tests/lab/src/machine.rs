@@ -41,6 +41,7 @@ const FOR_TESTS: &[&str] = &[
     "strace",          // makes reads of e2fsck fail
     "acl",             // tests that a restore keeps ACLs
     "sudo",            // tests of logins
+    "git",             // tests of the record of long tests
     "chromium",        // opens reports
     "fonts-dejavu-core",
     "fonts-wqy-microhei", // Chinese

@@ -149,6 +149,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs Git: cargo xtask test --lab"]
     fn the_release_check_runs_only_what_has_not_passed_on_this_code() {
         let folder = repository();
         let root = folder.path();
@@ -165,6 +166,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs Git: cargo xtask test --lab"]
     fn a_change_before_or_during_a_run_prevents_its_record() {
         for name in ["code", "new"] {
             let folder = repository();
