@@ -124,7 +124,8 @@ impl Rainbond<'_> {
             .looks_healthy()?
             .says("http://10.99.0.100:7070, user admin")?;
         self.world.unpublish()?;
-        registry_is_at(&self.world.nodes(), ADDRESS)
+        // A further machine is not in the cluster.
+        registry_is_at(&self.world.nodes()[..3], ADDRESS)
     }
 
     /// A field of an object of Rainbond.
