@@ -61,7 +61,7 @@ fn kubectl(world: &mut World, run: &Invocation) -> Option<String> {
             "storage 4096 1000000 500000\n".to_owned()
                 + &kept(if is_place { "place" } else { "space" })
         }
-        () if has("sh") => world
+        () if run.stdin.starts_with(b"# disk-tools") => world
             .at(&run.node)
             .memory
             .get("lacks")
