@@ -1,6 +1,7 @@
 //! Whether the other workers have room for the pods of a lost one, and pods leave room for the storage.
 
 use arcus_sdk::Finding;
+use arcus_sdk::objects::List;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
@@ -73,6 +74,59 @@ pub fn reserve<C>(cluster: &Cluster<C>, nodes: &[Size]) -> Option<Finding> {
     )
 }
 
+/// The number of workers whose pods are read first. All pods of a large cluster are many megabytes.
+const SAMPLE: usize = 10;
+
+/// The pods of the first workers.
+pub(crate) fn ask_sample(workers: &[&Node]) -> Vec<List<Requests>> {
+    let on = |it: &&Node| probe::list::<Requests>().matching(format!("spec.nodeName={}", it.name));
+    workers.iter().take(SAMPLE).map(on).collect()
+}
+
+/// Whether the pods of the sample decide the check: it has all workers, or room for any whole one.
+pub(crate) fn is_enough(workers: &[&Node], pods: &[Requests], nodes: &[Size]) -> bool {
+    workers.len() <= SAMPLE
+        || RESOURCES.iter().all(|(key, ..)| {
+            let largest = room(key, workers, &[], nodes).into_values();
+            let free = room(key, &workers[..SAMPLE], pods, nodes);
+            // The lost worker may be in the sample.
+            let most = free.values().copied().fold(0.0, f64::max);
+            free.values().sum::<f64>() - most >= largest.fold(0.0, f64::max)
+        })
+}
+
+fn amount(all: &Amounts, key: &str) -> f64 {
+    all.get(key).and_then(|it| quantity(it)).unwrap_or(0.0)
+}
+
+impl Requests {
+    /// A pod that has ended holds nothing.
+    fn holds(&self, key: &str) -> f64 {
+        match &*self.phase {
+            "Running" | "Pending" => self.containers.iter().map(|it| amount(it, key)).sum(),
+            _ => 0.0,
+        }
+    }
+}
+
+/// What each worker has free of one resource.
+fn room<'a>(
+    key: &str,
+    workers: &[&Node],
+    pods: &[Requests],
+    nodes: &'a [Size],
+) -> BTreeMap<&'a str, f64> {
+    let is_worker = |node: &&Size| workers.iter().any(|it| it.name == node.name);
+    let sizes = nodes.iter().filter(is_worker);
+    let mut room = BTreeMap::from_iter(sizes.map(|it| (&*it.name, amount(&it.allocatable, key))));
+    for pod in pods {
+        if let Some(free) = room.get_mut(&*pod.node) {
+            *free -= pod.holds(key);
+        }
+    }
+    room
+}
+
 /// It compares sums, so it misses a pod that fits on no single node. `stays`: pods that no other node would take.
 pub fn finding(
     workers: &[&Node],
@@ -81,21 +135,12 @@ pub fn finding(
     stays: fn(&Requests) -> bool,
 ) -> Finding {
     let moves = |pod: &Requests| !["DaemonSet", "Node", ""].contains(&&*pod.owner) && !stays(pod);
-    let is_worker = |node: &&Size| workers.iter().any(|it| it.name == node.name);
-    let nodes = Vec::from_iter(nodes.iter().filter(is_worker));
     for (key, resource, unit) in RESOURCES {
-        let amount = |all: &Amounts| all.get(key).and_then(|it| quantity(it)).unwrap_or(0.0);
-        let mut room =
-            BTreeMap::from_iter(nodes.iter().map(|it| (&it.name, amount(&it.allocatable))));
+        let room = room(key, workers, pods, nodes);
         let mut moving = BTreeMap::<_, f64>::new();
-        for pod in (pods.iter()).filter(|it| ["Running", "Pending"].contains(&&*it.phase)) {
-            let Some(free) = room.get_mut(&pod.node) else {
-                continue;
-            };
-            let requested: f64 = pod.containers.iter().map(amount).sum();
-            *free -= requested;
-            if moves(pod) {
-                *moving.entry(&pod.node).or_default() += requested;
+        for pod in pods {
+            if moves(pod) && pod.holds(key) > 0.0 && room.contains_key(&*pod.node) {
+                *moving.entry(&*pod.node).or_default() += pod.holds(key);
             }
         }
         let total: f64 = room.values().sum();

@@ -1,9 +1,10 @@
 //! Objects of users that stop applications, or soon will. These checks only warn, because Arcus does not own the objects.
 //! The manifest must include `queries/applications.toml`.
 
+use crate::capacity;
 use crate::checks::of_applications;
+use crate::layout::WORKER;
 use crate::vitals::Slice;
-use crate::{capacity, layout};
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 use serde::Deserialize;
@@ -66,7 +67,7 @@ struct Service {
 }
 
 probes! {
-    pub struct Obstacles() {
+    pub struct Obstacles(workers: &[&Node]) {
         api_services: Observed<Vec<ApiService>> = probe::list::<ApiService>(),
         hooks: Vec<Observed<Vec<Hooks>>> =
             Vec::from(HOOK_KINDS.map(|it| probe::list::<Hooks>().resource(format!("admissionregistration.k8s.io/v1/{it}")))),
@@ -74,7 +75,7 @@ probes! {
         /// The pods of the system have checks of their own.
         pods: Observed<Vec<Pod>> = probe::list::<Pod>().matching("status.phase=Pending,metadata.namespace!=kube-system"),
         deployments: Observed<Vec<Deployment>> = probe::list::<Deployment>(),
-        requests: Observed<Vec<capacity::Requests>> = probe::list::<capacity::Requests>(),
+        sample: Vec<Observed<Vec<capacity::Requests>>> = capacity::ask_sample(workers),
         sizes: Observed<Vec<capacity::Size>> = probe::list::<capacity::Size>(),
     }
 }
@@ -103,10 +104,17 @@ impl Obstacles {
         {
             checks.of_cluster("reserved-memory").is(found);
         }
-        let workers = Vec::from_iter(cluster.nodes.iter().filter(|it| layout::runs_pods(it)));
+        let workers = cluster.role(WORKER);
         if workers.len() > 1 {
-            let found = self.requests.or_problem().and_then(|pods| {
-                let nodes = self.sizes.or_problem()?;
+            let found = self.sizes.or_problem().and_then(|nodes| {
+                let mut pods = Vec::new();
+                for list in self.sample {
+                    pods.extend(list.or_problem()?);
+                }
+                if !capacity::is_enough(&workers, &pods, &nodes) {
+                    let all = probe::list::<capacity::Requests>();
+                    pods = cluster.ask_node(leader, all).or_problem()?;
+                }
                 Ok(capacity::finding(&workers, &pods, &nodes, |it| {
                     it.has_host_network
                 }))

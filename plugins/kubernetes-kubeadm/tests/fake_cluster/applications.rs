@@ -331,6 +331,34 @@ fn objects_that_stop_applications_are_named_in_warnings() {
 }
 
 #[test]
+fn the_room_for_a_lost_worker_is_that_of_all_workers_and_no_control_plane() {
+    let names = Vec::from_iter((21..33).map(|it| (format!("w{it}"), format!("10.99.0.{it}"))));
+    let mut nodes = vec![("k1", "10.99.0.11", &["control-plane", "gateway"][..])];
+    nodes.extend(names.iter().map(|it| (&*it.0, &*it.1, &["worker"][..])));
+    let mut lab = Lab::<Kubeadm>::new(with(CONFIG, world(&nodes)));
+    lab.apply();
+    let fill = |world: &mut World, node: &str, is_empty| {
+        let (resource, mut pod) = large_pod(is_empty);
+        pod["metadata"]["name"] = node.into();
+        pod["spec"]["nodeName"] = node.into();
+        world.put_object(resource, pod);
+    };
+    for (node, ..) in nodes {
+        let mut world = lab.world();
+        fake::set(&mut world, node, "allocatable", json!({ "cpu": "64" }));
+        fill(&mut world, node, ["k1", "w32"].contains(&node));
+    }
+    assert_eq!(faults(&lab), []);
+    only(&mut lab, "capacity", "workers have 0.0 free", |it| {
+        fill(it, "w32", false);
+    })
+    .by_hand("lower the requests", |lab| {
+        fill(&mut lab.world(), "w21", true);
+    })
+    .follow();
+}
+
+#[test]
 fn a_worker_with_glusterfs_needs_reserved_memory() {
     let mut lab = installed();
     let (name, mut offer) = crate::common::storage();
