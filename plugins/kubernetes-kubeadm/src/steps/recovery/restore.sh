@@ -81,15 +81,18 @@ read_snapshot() {
   mv "$new.part" "$new"
 }
 
+# send SIGNAL: to the API and etcd. Fails if neither runs.
+send() { on_host pkill "-$1" -f '^[^ ]*kube-apiserver |^[^ ]*etcd[^ ]* (.* )?--data-dir=/var/lib/etcd( |$)'; }
+
 halt() {
   mkdir -p "$stopped"
-  # The kubelet ends programs whose manifest is gone.
   for name in kube-apiserver etcd; do
     if [ -e "$manifests/$name.yaml" ]; then mv "$manifests/$name.yaml" "$stopped"; fi
   done
-  # Until it notices, it can start them again.
+  # Until the kubelet notices, it can start them again. It ends them only if it has reached the API since its own start.
   sleep 2
-  while on_host pgrep kube-apiserver || on_host pgrep -f 'etcd.* --data-dir=/var/lib/etcd'; do sleep 1; done >/dev/null
+  for _ in $(seq 30); do if send TERM; then sleep 1; else return 0; fi; done
+  while send KILL; do sleep 1; done
 }
 
 stop() {
