@@ -94,12 +94,13 @@ pub fn other_disk(config: &Config, node: &Node, disks: &FileFact) -> Option<Prob
     )
 }
 
-/// Queries about chunk servers and chunks, which run on the master's node.
+/// Queries about chunk servers, chunks and space, which run on the master's node.
 pub fn asks(layout: &Layout<'_>) -> Vec<Request> {
     let address = layout.master.address.as_str();
     vec![
         probe::query("servers", [address]).on(layout.master),
         probe::query("chunks", [address]).on(layout.master),
+        probe::query("space", [address]).on(layout.master),
     ]
 }
 
@@ -151,7 +152,15 @@ pub fn error_message(output: &Output) -> String {
     message.unwrap_or_else(|| format!("exit status {}", output.status))
 }
 
-/// Evaluates `connected`: there are enough chunk servers for all copies.
+/// For some seconds after its chunk servers have connected, the master reports a size of 0.
+fn has_size(output: &Output) -> bool {
+    let text = output.text();
+    text.lines()
+        .find_map(|line| line.strip_prefix("master info:\ttotal space\t"))
+        .is_some_and(|bytes| bytes.trim() != "0")
+}
+
+/// Evaluates `connected`: there are enough chunk servers for all copies, and the master knows their space.
 pub fn are_connected(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let output = case.query("servers")?;
     match connected(output) {
@@ -164,6 +173,9 @@ pub fn are_connected(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
             found.len(),
             cluster.config.copies
         )),
+        Some(_) if !has_size(case.query("space")?) => {
+            unmet("the storage nodes have not reported their space")
+        }
         Some(_) => met(),
     }
 }

@@ -248,6 +248,14 @@ fn nothing_is_mounted_during_a_migration() {
 }
 
 #[test]
+fn the_storage_is_not_ready_before_the_master_knows_its_size() {
+    let mut world = bare_world();
+    world.memory.insert("space".into(), "0".into());
+    let (_, why) = Lab::<Moose>::new(fixture(world)).failure();
+    assert!(why.contains("have not reported their space"), "{why}");
+}
+
+#[test]
 fn the_number_of_copies_is_set_after_the_mount() {
     let mut lab = Lab::<Moose>::new(with(r#"{"copies": 3}"#, bare_world()));
     assert!(

@@ -84,6 +84,7 @@ pub fn bare_world() -> World {
             let none = world.memory.get("none").map_or("0", String::as_str);
             Some(run.prints(match *what {
                 "-SCS" => connected(world),
+                "-SIG" => format!("master info:\ttotal space\t{}\n", world.memory.get("space").map_or("37914759168", String::as_str)),
                 _ => format!("all chunks matrix:\tchunkclass missing:\t{none}\nall chunks matrix:\tchunkclass endangered:\t{few}\nall chunks matrix:\tchunkclass undergoal:\t0\nall chunks matrix:\tchunkclass stable:\t4\n"),
             }))
         }
