@@ -94,14 +94,20 @@ pub fn other_disk(config: &Config, node: &Node, disks: &FileFact) -> Option<Prob
     )
 }
 
-/// Queries about chunk servers, chunks and space, which run on the master's node.
+/// Queries about chunk servers and chunks, which run on the master's node.
 pub fn asks(layout: &Layout<'_>) -> Vec<Request> {
     let address = layout.master.address.as_str();
     vec![
         probe::query("servers", [address]).on(layout.master),
         probe::query("chunks", [address]).on(layout.master),
-        probe::query("space", [address]).on(layout.master),
     ]
+}
+
+/// The queries that [`are_connected`] reads.
+pub fn asks_with_space(layout: &Layout<'_>) -> Vec<Request> {
+    ["servers", "space"]
+        .map(|id| probe::query(id, [layout.master.address.as_str()]).on(layout.master))
+        .into()
 }
 
 /// Addresses of the connected chunk servers. `None`: the master does not answer.
