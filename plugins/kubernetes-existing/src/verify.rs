@@ -4,7 +4,7 @@ use crate::{Config, ROLE};
 use arcus_kubernetes::api::{self, Listed};
 use arcus_kubernetes::checks::{certificates, succeeded};
 use arcus_kubernetes::vitals::{self, Vitals};
-use arcus_kubernetes::{layout, machines, obstacles::Obstacles};
+use arcus_kubernetes::{machines, obstacles::Obstacles};
 use arcus_sdk::{Finding, prelude::*};
 
 /// Roles of the machines that run pods.
@@ -62,7 +62,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
             .node(node)
             .filter(|_| plane.view.listed.known().is_some())
         {
-            let asks = Obstacles::ask(&cluster.role(layout::WORKER));
+            let asks = Obstacles::ask(cluster);
             cluster.ask_node(node, asks).check(cluster, node, checks);
         }
     }

@@ -35,7 +35,7 @@ survey! {
         nodes: PerNode<Running> = survey::each_of(layout::all(cluster), |it| Running::ask(cluster, state, it)),
         servers: PerNode<Server> = survey::each(layout::control_planes(cluster), Server::ask(state.endpoint)),
         vitals: Vitals = survey::one(state.leader, Vitals::ask(None)),
-        obstacles: Obstacles = survey::one(state.leader, Obstacles::ask(&cluster.role(layout::WORKER))),
+        obstacles: Obstacles = survey::one(state.leader, Obstacles::ask(cluster)),
         images: Observed<Vec<pull::Images>> = survey::one(state.leader, probe::list::<pull::Images>()),
         dns: Observed<Vec<api::Name>> = survey::one(
             state.leader,

@@ -139,8 +139,9 @@ pub fn finding(
         let room = room(key, workers, pods, nodes);
         let mut moving = BTreeMap::<_, f64>::new();
         for pod in pods {
-            if moves(pod) && pod.holds(key) > 0.0 && room.contains_key(&*pod.node) {
-                *moving.entry(&*pod.node).or_default() += pod.holds(key);
+            let held = pod.holds(key);
+            if moves(pod) && held > 0.0 && room.contains_key(&*pod.node) {
+                *moving.entry(&*pod.node).or_default() += held;
             }
         }
         let total: f64 = room.values().sum();

@@ -67,7 +67,7 @@ struct Service {
 }
 
 probes! {
-    pub struct Obstacles(workers: &[&Node]) {
+    pub struct Obstacles(cluster: &Cluster<impl Sized>) {
         api_services: Observed<Vec<ApiService>> = probe::list::<ApiService>(),
         hooks: Vec<Observed<Vec<Hooks>>> =
             Vec::from(HOOK_KINDS.map(|it| probe::list::<Hooks>().resource(format!("admissionregistration.k8s.io/v1/{it}")))),
@@ -75,7 +75,7 @@ probes! {
         /// The pods of the system have checks of their own.
         pods: Observed<Vec<Pod>> = probe::list::<Pod>().matching("status.phase=Pending,metadata.namespace!=kube-system"),
         deployments: Observed<Vec<Deployment>> = probe::list::<Deployment>(),
-        sample: Vec<Observed<Vec<capacity::Requests>>> = capacity::ask_sample(workers),
+        sample: Vec<Observed<Vec<capacity::Requests>>> = capacity::ask_sample(&cluster.role(WORKER)),
         sizes: Observed<Vec<capacity::Size>> = probe::list::<capacity::Size>(),
     }
 }

@@ -31,7 +31,7 @@ survey! {
             survey::each_of(layout::control_planes(cluster), |it| control_plane::Facts::ask(cluster, it)),
         addons: addons::Facts = survey::one(state.leader, addons::Facts::ask(&cluster.config)),
         vitals: Vitals = survey::one(state.leader, Vitals::ask(None)),
-        obstacles: Obstacles = survey::one(state.leader, Obstacles::ask(&cluster.role(layout::WORKER))),
+        obstacles: Obstacles = survey::one(state.leader, Obstacles::ask(cluster)),
         images: Observed<Vec<pull::Images>> = survey::one(state.leader, probe::list::<pull::Images>()),
         benchmark: PerNode<Observed<Output>> = survey::each(layout::all(cluster), probe::query("hardening", [])),
     }
