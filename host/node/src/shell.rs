@@ -71,10 +71,7 @@ pub fn last_line(output: &[u8]) -> Option<String> {
 /// The message for a login shell that ended before it ran a command. `files` are its start-up files.
 pub fn shell_ended(status: &str, output: &[u8], files: &str) -> String {
     let output = match last_line(output) {
-        Some(line) => format!(
-            "last output: {}",
-            line.chars().take(200).collect::<String>()
-        ),
+        Some(line) => format!("last output: {}", crate::shortened(&line, 200)),
         None => "no output".to_owned(),
     };
     format!(
@@ -383,7 +380,7 @@ impl RunningBatch<'_> {
                 let reason = String::from_utf8_lossy(&bytes);
                 return Err(Lost {
                     untouched: self.outcomes.is_empty() && self.open.is_none(),
-                    ..self.lost(code, reason.chars().take(300).collect::<String>())
+                    ..self.lost(code, crate::shortened(&reason, 300))
                 });
             }
             Kind::Fenced => {

@@ -393,12 +393,7 @@ fn fact(indexes: Vec<usize>, fact: Result<Fact, Problem>) -> Vec<(usize, Answer)
 }
 
 fn problem(code: &str, message: impl Into<String>, retryable: bool) -> Problem {
-    let message: String = message
-        .into()
-        .chars()
-        .map(|c| if c.is_control() { ' ' } else { c })
-        .take(500)
-        .collect();
+    let message = crate::shortened(&message.into(), 500).replace(char::is_control, " ");
     Problem {
         retryable,
         ..Problem::new(code, message.trim())

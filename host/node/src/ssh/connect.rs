@@ -65,8 +65,7 @@ impl Received {
 /// Text of a server as one short line.
 fn one_line(text: &str) -> Option<String> {
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let short: String = line.chars().take(300).collect();
-    (!short.is_empty()).then_some(short)
+    (!line.is_empty()).then(|| crate::shortened(&line, 300))
 }
 
 impl HostKeyCheck {

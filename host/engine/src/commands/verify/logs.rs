@@ -1,7 +1,7 @@
 //! Finds the line in the log of a program that explains why its check has failed.
 
 use arcus_contract::facts::Fact;
-use arcus_node::{NodeRequest, NodeResponse};
+use arcus_node::{NodeRequest, NodeResponse, shortened};
 
 use crate::cluster::site::Site;
 use crate::model::verified::CheckReport;
@@ -69,7 +69,7 @@ pub async fn add_logs(site: &Site, checks: &mut [CheckReport]) {
         );
         let line = reason(&state, &log).filter(|it| !check.detail.contains(it));
         [check.log_error, check.log] =
-            [line, log.lines().last()].map(|it| Some(it?.chars().take(LONGEST).collect()));
+            [line, log.lines().last()].map(|it| Some(shortened(it?, LONGEST)));
     }
 }
 

@@ -258,7 +258,7 @@ fn last_line(tail: &[u8]) -> String {
         .rsplit(['\n', '\r'])
         .next()
         .unwrap_or_default();
-    line.chars().take(200).collect()
+    arcus_node::shortened(line, 200)
 }
 
 /// Whether the step continues on its node after the command that started it.
