@@ -73,7 +73,7 @@ pub fn trials(cluster: &Cluster<Config>, layout: &Layout<'_>) -> Vec<Drill> {
             .after_restore(
                 "healed",
                 layout.master,
-                servers::asks(layout),
+                servers::asks(layout, &["servers", "chunks"]),
                 "every storage node is connected, and every file has its copies",
                 HEAL_LIMIT_S,
             )

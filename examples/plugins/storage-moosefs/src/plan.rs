@@ -62,7 +62,7 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout<'_>, plan: &mut Plan) {
         .wait(
             "connected",
             layout.master,
-            servers::asks_with_space(layout),
+            servers::asks(layout, &["servers", "space"]),
             &expect,
             90,
         )

@@ -94,20 +94,10 @@ pub fn other_disk(config: &Config, node: &Node, disks: &FileFact) -> Option<Prob
     )
 }
 
-/// Queries about chunk servers and chunks, which run on the master's node.
-pub fn asks(layout: &Layout<'_>) -> Vec<Request> {
-    let address = layout.master.address.as_str();
-    vec![
-        probe::query("servers", [address]).on(layout.master),
-        probe::query("chunks", [address]).on(layout.master),
-    ]
-}
-
-/// The queries that [`are_connected`] reads.
-pub fn asks_with_space(layout: &Layout<'_>) -> Vec<Request> {
-    ["servers", "space"]
-        .map(|id| probe::query(id, [layout.master.address.as_str()]).on(layout.master))
-        .into()
+/// The queries with these ids, which run on the master's node.
+pub fn asks(layout: &Layout<'_>, ids: &[&str]) -> Vec<Request> {
+    let ask = |id: &str| probe::query(id, [layout.master.address.as_str()]).on(layout.master);
+    ids.iter().copied().map(ask).collect()
 }
 
 /// Addresses of the connected chunk servers. `None`: the master does not answer.
