@@ -5,6 +5,9 @@ mod model;
 mod restore;
 mod run;
 mod settings;
+// The same rule as in the host, whose crate would bring SSH and wasmtime to the nodes.
+#[path = "../../../../host/node/src/shorten.rs"]
+mod shorten;
 #[cfg(test)]
 mod simulation;
 mod system;
@@ -13,6 +16,7 @@ mod tasks;
 use std::process::ExitCode;
 
 pub use restore::image::{FEATURES, mkfs_options};
+pub use shorten::shortened;
 
 /// The binary of the agent is this program if its file has this name.
 pub const NAME: &str = "arcus-backup";

@@ -26,7 +26,7 @@ const CRATES: &[(&str, &[&str])] = &[
     (
         "plugins/backup-restic/program/src/",
         &[
-            "compat",
+            "compat shorten",
             "model",
             "settings",
             "run",

@@ -59,7 +59,7 @@ impl Failures {
             Err(error) if error.is::<InProgress>() => return,
             Err(error) => error,
         };
-        let mut cause = String::from_iter(format!("{error:#}").chars().take(MAX_CAUSE));
+        let mut cause = arcus_backup::shortened(&format!("{error:#}"), MAX_CAUSE);
         // A message with a next step has it after a semicolon.
         if !cause.contains("; ") {
             cause += "; check the storage with `arcus verify`, and see `journalctl -u arcus-agent` on this node";
@@ -121,5 +121,15 @@ mod tests {
         assert!(all.report(begun)["db"].damaged);
         drop(pod);
         assert!(all.report(later()).is_empty());
+    }
+
+    #[test]
+    fn a_long_failure_keeps_its_cause_and_its_next_step() {
+        let (pod, mut all) = (tempfile::tempdir().unwrap(), Failures(BTreeMap::new()));
+        let error = anyhow!("no space; grow the storage").context("mount failed ".repeat(100));
+        all.note("db", &pod.path().join("mount"), &Err(error));
+        let cause = &all.report(Instant::now() + GRACE)["db"].cause;
+        assert!(cause.ends_with("no space; grow the storage"), "{cause}");
+        assert_eq!(cause.len(), MAX_CAUSE);
     }
 }

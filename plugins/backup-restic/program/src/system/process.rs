@@ -13,6 +13,8 @@ use anyhow::{Context, Result, bail};
 use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::process::{Pid, Signal, kill_process};
 
+use crate::shorten::shortened;
+
 /// A program gets this long to clean up. restic removes its lock.
 const GRACE: Duration = Duration::from_secs(5);
 
@@ -202,11 +204,7 @@ impl Ended {
             (End::TimedOut, _) => format!("{} has not ended in time", self.name),
             (End::Stopped, _) => format!("{} was killed", self.name),
             (End::Status(status), None) => format!("{} has failed with status {status}", self.name),
-            (_, Some(line)) => line
-                .trim_start_matches("error: ")
-                .chars()
-                .take(400)
-                .collect(),
+            (_, Some(line)) => shortened(line.trim_start_matches("error: "), 400),
         }
     }
 

@@ -57,7 +57,7 @@ pub fn safely(e2fsck: Command, volume: &str, disk: &Path) -> Result<()> {
     let last = findings.trim().lines().last().unwrap_or_default();
     match status {
         0..4 => Ok(()),
-        4..8 => bail!(Damaged(last.trim().chars().take(200).collect())),
+        4..8 => bail!(Damaged(arcus_backup::shortened(last.trim(), 200))),
         8..16 if status & 4 != 0 || said.contains("superblock") => {
             bail!(Damaged("e2fsck cannot finish its check".into()))
         }
