@@ -49,6 +49,8 @@ fn read(path: PathBuf, folder: &Path, files: &mut Vec<(PathBuf, syn::File)>) {
             && !is_for_tests(&module.attrs)
             // Its answers only imitate those of a node.
             && module.ident != "simulated"
+            // Such a file belongs to another crate, and is read with that one.
+            && !module.attrs.iter().any(|it| it.path().is_ident("path"))
         {
             let inner = folder.join(module.ident.to_string());
             let beside = Some(inner.with_extension("rs")).filter(|path| path.exists());
