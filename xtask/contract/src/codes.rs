@@ -39,6 +39,18 @@ fn is_for_tests(attributes: &[Attribute]) -> bool {
     })
 }
 
+/// The value of `#[path = "..."]`.
+fn path_in(attributes: &[Attribute]) -> Option<String> {
+    let attribute = attributes.iter().find(|it| it.path().is_ident("path"))?;
+    match &attribute.meta.require_name_value().ok()?.value {
+        Expr::Lit(syn::ExprLit {
+            lit: syn::Lit::Str(text),
+            ..
+        }) => Some(text.value()),
+        _ => None,
+    }
+}
+
 /// Adds a file and its modules, which are in `folder`.
 fn read(path: PathBuf, folder: &Path, files: &mut Vec<(PathBuf, syn::File)>) {
     let text = fs::read_to_string(&path).unwrap_or_else(|_| panic!("no {}", path.display()));
@@ -49,12 +61,12 @@ fn read(path: PathBuf, folder: &Path, files: &mut Vec<(PathBuf, syn::File)>) {
             && !is_for_tests(&module.attrs)
             // Its answers only imitate those of a node.
             && module.ident != "simulated"
-            // Such a file belongs to another crate, and is read with that one.
-            && !module.attrs.iter().any(|it| it.path().is_ident("path"))
         {
             let inner = folder.join(module.ident.to_string());
             let beside = Some(inner.with_extension("rs")).filter(|path| path.exists());
-            read(beside.unwrap_or(inner.join("mod.rs")), &inner, files);
+            let named = path_in(&module.attrs).map(|it| path.with_file_name(it));
+            let source = named.or(beside).unwrap_or(inner.join("mod.rs"));
+            read(source, &inner, files);
         }
     }
     // It has today's codes only to look up the former ones.
