@@ -11,48 +11,48 @@ pub const SIMULATION: &str = "simulation";
 pub const BACKUP_MODEL: &str = "backup-model";
 const WORKERS: &str = "workers";
 
-/// Name, rough minutes after the build, and content.
+/// Name and content.
 #[rustfmt::skip]
-const PARTS: &[(&str, u32, &str)] = &[
-    ("adoption", 21, "a cluster of others is adopted and upgraded, grows, and returns from a snapshot"),
-    ("agent", 9, "the simulation of the agent"),
-    ("archive", 44, "`cargo xtask dist`, and its agent"),
-    ("attacks", 12, "hostile plugins, cluster files and nodes; approvals and registries"),
-    ("backup", 44, "restores of a whole cluster without the internet, with MariaDB and a grown disk"),
-    (BACKUP_MODEL, 10, "the model test of the backup, and planted bugs"),
-    ("cargo-install", 65, "`cargo install` from Git"),
-    ("disks", 29, "volumes with ext4: damage, healing, a lost storage; further addresses; alert rules"),
-    ("drills", 18, "the guide's cluster with all drills; commands that only read"),
-    ("errors", 4, "errors on real nodes; repairs of GlusterFS"),
-    ("faults", 38, "repairs of Kubernetes; hardening; a volume through a migration"),
-    ("fence", 35, "real faults against MariaDB; no false alarm; planted faults"),
-    ("firewalls", 37, "firewalls, time, reboots and a reset on Debian 12 and 13; a load balancer and a proxy"),
-    ("installation", 45, "plain Cargo in a fresh clone, without root"),
-    ("lab", 3, "the lab itself"),
-    ("last-release", 10, "a cluster of release 5 is upgraded; its old backup and a new one return"),
-    ("life", 82, "the cluster of `arcus init` under one workload: a dead machine, upgrades, growth, restores"),
-    ("life-emergencies", 85, "two of three machines lost; new addresses; certificates, containerd, host names"),
-    ("life-health", 25, "faults that leave the processes running: one cause, and advice that works"),
-    ("life-replacements", 45, "other kinds of new machines; a restore and growth in another order"),
-    ("life-restores", 50, "dumps; S3 and SFTP; etcd beside a fence; a backup from the middle of an upgrade and a removal"),
-    ("life-storage", 50, "a full storage; deleted claims; a rejected peer; the move to Debian 13"),
-    ("migration", 32, "from one storage to another, with kills"),
-    ("nfs", 44, "folders and disks on NFS; a NAS; on kernels of their own"),
-    ("nodes", 25, "one control plane becomes three, and one is reinstalled; ten machines"),
-    ("offline", 34, "bundles, with charts and manifests; Kubernetes from files"),
-    ("plugins", 23, "the guide, templates and examples for plugin authors"),
-    ("power", 25, "a virtual machine loses its power during an apply, and runs out of memory"),
-    ("rainbond-5", 22, "5.0, scaling, adoption, flannel, CentOS 7"),
-    ("rainbond-6", 45, "its administrator and registry; restores from its backup; the loss of a machine"),
-    ("real-charts", 24, "three public charts, compared with plain Helm; large CRDs; local-path-provisioner"),
-    ("real-networks", 33, "the real Calico, a reset, and the real flannel"),
-    ("real-policies", 5, "the real kube-router against a model"),
-    ("real-rainbond", 50, "the real Rainbond and etcd 3.6: closed, an application, restores, three power losses"),
-    ("releases", 21, "clusters that releases 1, 2 and 4 have built"),
-    ("second-year", 32, "health, ports, credentials, a private registry; updates and a growing storage, under a writer"),
-    (SIMULATION, 36, "the simulation of the engine, and planted bugs"),
-    ("vm", 76, "a virtual machine in a cluster: swap, metrics, a disk that grows, a reboot, a power loss"),
-    (WORKERS, 5, "100 workers on the fake cluster: the limits of plugins, and one more worker"),
+const PARTS: &[(&str, &str)] = &[
+    ("adoption", "a cluster of others is adopted and upgraded, grows, and returns from a snapshot"),
+    ("agent", "the simulation of the agent"),
+    ("archive", "`cargo xtask dist`, and its agent"),
+    ("attacks", "hostile plugins, cluster files and nodes; approvals and registries"),
+    ("backup", "restores of a whole cluster without the internet, with MariaDB and a grown disk"),
+    (BACKUP_MODEL, "the model test of the backup, and planted bugs"),
+    ("cargo-install", "`cargo install` from Git"),
+    ("disks", "volumes with ext4: damage, healing, a lost storage; further addresses; alert rules"),
+    ("drills", "the guide's cluster with all drills; commands that only read"),
+    ("errors", "errors on real nodes; repairs of GlusterFS"),
+    ("faults", "repairs of Kubernetes; hardening; a volume through a migration"),
+    ("fence", "real faults against MariaDB; no false alarm; planted faults"),
+    ("firewalls", "firewalls, time, reboots and a reset on Debian 12 and 13; a load balancer and a proxy"),
+    ("installation", "plain Cargo in a fresh clone, without root"),
+    ("lab", "the lab itself"),
+    ("last-release", "a cluster of release 5 is upgraded; its old backup and a new one return"),
+    ("life", "the cluster of `arcus init` under one workload: a dead machine, upgrades, growth, restores"),
+    ("life-emergencies", "two of three machines lost; new addresses; certificates, containerd, host names"),
+    ("life-health", "faults that leave the processes running: one cause, and advice that works"),
+    ("life-replacements", "other kinds of new machines; a restore and growth in another order"),
+    ("life-restores", "dumps; S3 and SFTP; etcd beside a fence; a backup from the middle of an upgrade and a removal"),
+    ("life-storage", "a full storage; deleted claims; a rejected peer; the move to Debian 13"),
+    ("migration", "from one storage to another, with kills"),
+    ("nfs", "folders and disks on NFS; a NAS; on kernels of their own"),
+    ("nodes", "one control plane becomes three, and one is reinstalled; ten machines"),
+    ("offline", "bundles, with charts and manifests; Kubernetes from files"),
+    ("plugins", "the guide, templates and examples for plugin authors"),
+    ("power", "a virtual machine loses its power during an apply, and runs out of memory"),
+    ("rainbond-5", "5.0, scaling, adoption, flannel, CentOS 7"),
+    ("rainbond-6", "its administrator and registry; restores from its backup; the loss of a machine"),
+    ("real-charts", "three public charts, compared with plain Helm; large CRDs; local-path-provisioner"),
+    ("real-networks", "the real Calico, a reset, and the real flannel"),
+    ("real-policies", "the real kube-router against a model"),
+    ("real-rainbond", "the real Rainbond and etcd 3.6: closed, an application, restores, three power losses"),
+    ("releases", "clusters that releases 1, 2 and 4 have built"),
+    ("second-year", "health, ports, credentials, a private registry; updates and a growing storage, under a writer"),
+    (SIMULATION, "the simulation of the engine, and planted bugs"),
+    ("vm", "a virtual machine in a cluster: swap, metrics, a disk that grows, a reboot, a power loss"),
+    (WORKERS, "100 workers on the fake cluster: the limits of plugins, and one more worker"),
 ];
 
 /// A part that runs a package's tests of the first level again, with more seeds.
@@ -94,14 +94,8 @@ pub fn seeded(name: &str) -> Option<&'static Seeded> {
 }
 
 pub fn print(record: &Record<'_>) {
-    print_table(
-        record,
-        "TESTS",
-        PARTS.iter().map(|(name, _, what)| (*name, *what)),
-    );
-    println!(
-        "\nthe passes are from {FILE}; AGE counts commits; ~ marks an estimate for two slow CPUs"
-    );
+    print_table(record, "TESTS", PARTS.iter().copied());
+    println!("\nthe passes are from {FILE}; AGE counts commits");
     println!(
         "run them with `cargo xtask test --long PART...`; CONTRIBUTING.md says which ones a change needs"
     );
@@ -116,14 +110,13 @@ pub fn print_table<'a>(
 ) {
     println!("\nPART              MINUTES  LAST PASS   AGE  {column}");
     for (name, text) in rows {
-        let estimate = PARTS.iter().find(|it| it.0 == name).map_or(0, |it| it.1);
         let (minutes, commit, age) = match record.passes.get(name) {
             Some(it) => (
                 it.minutes.to_string(),
                 it.commit.as_str(),
                 record.age(it).unwrap_or("?".into()),
             ),
-            None => (format!("~{estimate}"), "none", String::new()),
+            None => (String::new(), "none", String::new()),
         };
         println!("{name:<17} {minutes:>7}  {commit:<9} {age:>5}  {text}");
     }
