@@ -65,6 +65,7 @@ pub fn all() -> Goals<Config> {
         .on("new-id", clones::is_unique)
         .on("peer", peers::has_joined)
         .on("pack", agreement::is_packed)
+        .on("drop-nfs", agreement::is_without_nfs)
         .on("take", agreement::is_taken)
         .on("tls-key", tls::has_certificate)
         .on("rejoined", repair::has_rejoined)

@@ -39,7 +39,7 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
     let exist = states.iter().all(|it| it.existence == Existence::Exists);
     if exist {
         let Agreement { packed, taken } = agreement::plan(&states, &storage(cluster), plan)?;
-        let packed = packed.map(|it| it.after(&daemons));
+        let packed = Vec::from_iter(packed.into_iter().map(|it| it.after(&daemons)));
         // The first is the driver's own daemon.
         for joined in &pool[1..] {
             joined.clone().after(&packed);

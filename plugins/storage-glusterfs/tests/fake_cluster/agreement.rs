@@ -99,6 +99,8 @@ fn reinstalled(version: &str) -> Lab<Gluster> {
     reinstall(&mut lab, "storage02");
     let mut world = lab.world();
     world.machine("storage02").os.version = "13".into();
+    // It cannot receive the description by itself.
+    note(&mut world, "storage02", "outdated", "");
     world.offers(
         arcus_sdk::fake::Package::new("glusterfs-server", version).unit("glusterd.service"),
     );
@@ -111,7 +113,8 @@ fn the_pool_changes_before_a_reinstalled_node_joins() {
     let mut lab = reinstalled("11.1-6");
     let done = lab.apply();
     let place = |id: &str| done.performed().iter().position(|it| *it == id).unwrap();
-    assert!(place("pack:storage01") < place("glusterd:storage02"));
+    assert!(place("pack:storage01") < place("drop-nfs:storage03"));
+    assert!(place("drop-nfs:storage03") < place("glusterd:storage02"));
     assert!(place("take:storage02") < place("refill:storage02"));
     assert!(!done.performed().contains(&"take:storage03"));
     assert_only_warns_of_versions(&mut lab);
@@ -120,6 +123,25 @@ fn the_pool_changes_before_a_reinstalled_node_joins() {
         note(world, "storage02", "outdated", "")
     })
     .follow();
+    assert_only_warns_of_versions(&mut lab);
+}
+
+#[test]
+fn a_repair_continues_while_only_one_member_has_changed() {
+    let mut lab = reinstalled("11.1-6");
+    note(&mut lab.world(), "storage01", "no-nfs", "");
+    lab.apply();
+    assert_only_warns_of_versions(&mut lab);
+}
+
+#[test]
+fn a_pool_in_which_only_one_member_has_changed_is_repaired() {
+    let mut lab = converged();
+    set_version(&mut lab.world(), "storage02", "11.1-6");
+    note(&mut lab.world(), "storage01", "no-nfs", "");
+    assert_eq!(lab.refusal()[0].code, "gluster.rejected");
+    lab.repairing();
+    lab.apply();
     assert_only_warns_of_versions(&mut lab);
 }
 

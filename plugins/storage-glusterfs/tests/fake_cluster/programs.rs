@@ -267,20 +267,14 @@ fn others(world: &mut World, run: &Invocation) -> Option<Output> {
             let is_packed = world.text(node, ARCHIVE).as_ref() == Some(&own);
             return Some(run.prints(own + if is_packed { "packed\n" } else { "" }));
         }
+        ["/usr/local/sbin/arcus-gluster-description", "drop"] => drop_nfs(world, node),
         [
             "/usr/local/sbin/arcus-gluster-description",
             "pack",
             ref without @ ..,
         ] => {
-            if !without.is_empty() && !world.memory.contains_key("used-nfs") {
-                for peer in pool_of(world, node) {
-                    if peer == *node || !is_version_11(world, &peer) {
-                        world
-                            .machine(&peer)
-                            .memory
-                            .insert("no-nfs".into(), String::new());
-                    }
-                }
+            if !without.is_empty() {
+                drop_nfs(world, node);
             }
             world.write(node, ARCHIVE, description(world, node));
         }
@@ -362,6 +356,13 @@ fn is_version_11(world: &World, node: &str) -> bool {
     version.is_some_and(|it| it.starts_with("11"))
 }
 
+fn drop_nfs(world: &mut World, node: &str) {
+    if !world.memory.contains_key("used-nfs") {
+        let memory = &mut world.machine(node).memory;
+        memory.insert("no-nfs".into(), String::new());
+    }
+}
+
 /// The answer to that query. In the machine's memory, `rejected` is another checksum, and `outdated` an older version.
 fn description(world: &World, node: &str) -> String {
     if !world.machines.contains_key(node) || volume_of(world, node, "data").is_none() {
@@ -373,7 +374,7 @@ fn description(world: &World, node: &str) -> String {
         true => "used-nfs",
         false => "unused-nfs",
     };
-    let version = 5 + u8::from(has("no-nfs")) - 2 * u8::from(has("outdated"));
+    let version = 5 - 2 * u8::from(has("outdated"));
     format!("volume {version} {nfs}{} data\n{nfs}\n", has("rejected"))
 }
 
@@ -387,7 +388,7 @@ fn rejects(world: &World, one: &str, other: &str) -> bool {
     };
     if ![one, other]
         .iter()
-        .any(|it| has(it, "rejected") || has(it, "upgraded"))
+        .any(|it| has(it, "rejected") || has(it, "upgraded") || has(it, "no-nfs"))
     {
         return false;
     }

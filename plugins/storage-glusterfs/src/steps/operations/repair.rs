@@ -263,12 +263,10 @@ impl Repair<'_> {
             &mut self.repositories,
             plan,
         );
-        before.extend(
-            self.agreement
-                .packed
-                .clone()
-                .map(|it| it.after(&before).after(disks)),
-        );
+        let packed = self.agreement.packed.iter().cloned();
+        before.extend(Vec::from_iter(
+            packed.map(|it| it.after(&before).after(disks)),
+        ));
         let folder = plan.directory("folder", node, FOLDER, 0o755).after(&before);
         let record = match self.record_kept(server, plan) {
             Some(recorded) => recorded.after(disks).after([&folder]),

@@ -16,10 +16,13 @@ const PROGRAM: &str = "/usr/local/sbin/arcus-gluster-description";
 const ARCHIVE: &str = "/var/lib/glusterd/arcus-description.tar.gz";
 /// The goal of a `pack` that drops the options of NFS.
 const WITHOUT: &str = "it is packed without `nfs.disable`";
+/// The title of the steps that drop them.
+const FOR_BOTH: &str = "describe the volumes in a form that GlusterFS 10 and 11 accept";
 /// The steps, each with its kind of action.
-const VERBS: [(&str, &str); 4] = [
+const VERBS: [(&str, &str); 5] = [
     ("description-program", "file"),
     ("pack", "job"),
+    ("drop-nfs", "job"),
     ("description", "file"),
     ("take", "job"),
 ];
@@ -60,8 +63,8 @@ pub fn refusal(state: &State) -> Result<(), Problem> {
 /// The steps, if the pool needs them.
 #[derive(Default)]
 pub struct Agreement {
-    /// It should follow the installation of a new node, and precede its join.
-    pub packed: Option<Planned>,
+    /// They should follow the installation of a new node, and precede its join.
+    pub packed: Vec<Planned>,
     /// They should follow the join, and precede each command for a volume.
     pub taken: Vec<Planned>,
 }
@@ -73,8 +76,9 @@ pub fn plan(states: &[State], joining: &[&Node], plan: &mut Plan) -> Result<Agre
         .servers
         .iter()
         .filter(|it| !it.lacks_state() && it.volume().is_some());
-    let changes = |it: &Server| it.description.known().map(|it| it.changes);
-    let Some(model) = members.min_by_key(|it| (rejections(it), Reverse(changes(it)))) else {
+    // Of equal ones, the model of the last round stays: only its steps are approved.
+    let rank = |it: &Server| it.description.known().map(|it| (it.changes, it.is_packed));
+    let Some(model) = members.min_by_key(|it| (rejections(it), Reverse(rank(it)))) else {
         return Ok(Agreement::default());
     };
     let (Known(wanted), is_mixed) = (&model.description, may_be_mixed(state)) else {
@@ -99,15 +103,19 @@ pub fn plan(states: &[State], joining: &[&Node], plan: &mut Plan) -> Result<Agre
     if others.is_empty() && !drops_nfs {
         return Ok(Agreement::default());
     }
-    let others = Vec::from_iter(others.into_iter().map(|it| it.node));
+    let is_equal = |it: &&Server| drops_nfs && it.description.is_known_and(|it| it.covers(wanted));
+    let (equal, others): (Vec<_>, Vec<_>) = others.into_iter().partition(is_equal);
+    let [equal, others] = [equal, others].map(|it| Vec::from_iter(it.iter().map(|it| it.node)));
+    let mut packed = vec![pack(state, model.node, &others, is_mixed, plan)];
+    for node in equal {
+        packed.push(drop_nfs(state, model.node, node, plan).after(&packed));
+    }
     let is_packed = wanted.is_packed && !drops_nfs;
-    Ok(steps(
-        state,
-        (model.node, &others),
-        is_mixed,
-        is_packed,
-        plan,
-    ))
+    let taken = others
+        .iter()
+        .map(|node| take(state, (model.node, node), &packed, is_packed, plan))
+        .collect();
+    Ok(Agreement { packed, taken })
 }
 
 /// For volumes that this plan creates. Once they exist, [`plan`] has the steps.
@@ -144,23 +152,15 @@ fn require_same_bricks(state: &State, node: &Node, model: &Node) -> Result<(), P
     )))
 }
 
-fn steps(
-    state: &State,
-    (model, others): (&Node, &[&Node]),
-    is_mixed: bool,
-    is_packed: bool,
-    plan: &mut Plan,
-) -> Agreement {
-    let program = |node: &Node, plan: &mut Plan| {
-        let program = file(PROGRAM).content(include_str!("description.sh"));
-        plan.file("description-program", node, program.mode(0o700))
-    };
+fn program(node: &Node, plan: &mut Plan) -> Planned {
+    let program = file(PROGRAM).content(include_str!("description.sh"));
+    plan.file("description-program", node, program.mode(0o700))
+}
+
+/// `others`: the nodes that will take the description.
+fn pack(state: &State, model: &Node, others: &[&Node], is_mixed: bool, plan: &mut Plan) -> Planned {
     let (argv, title, goal) = match is_mixed {
-        true => (
-            &[PROGRAM, "pack", "without-nfs"][..],
-            "describe the volumes in a form that GlusterFS 10 and 11 accept",
-            WITHOUT,
-        ),
+        true => (&[PROGRAM, "pack", "without-nfs"][..], FOR_BOTH, WITHOUT),
         false => (
             &[PROGRAM, "pack"][..],
             "pack the description of the volumes",
@@ -170,39 +170,51 @@ fn steps(
     let mut requests = ask_pool(state, model);
     requests.extend(probe::package(PACKAGE).on_each(others.iter().copied().chain([model])));
     let written = program(model, plan);
-    let packed = plan
-        .job("pack", model, argv.iter().copied())
+    plan.job("pack", model, argv.iter().copied())
         .until(requests, goal, pool::CONNECT_S)
         .title(title)
-        .after([&written]);
+        .after([&written])
+}
+
+/// For a member that has the description which the model had before its `pack`. Until then, they reject each other.
+fn drop_nfs(state: &State, model: &Node, node: &Node, plan: &mut Plan) -> Planned {
+    follow(state, (model, node), ("drop-nfs", "drop"), plan).title(FOR_BOTH)
+}
+
+fn take(
+    state: &State,
+    (model, node): (&Node, &Node),
+    packed: &[Planned],
+    is_packed: bool,
+    plan: &mut Plan,
+) -> Planned {
     // Only the next plan sees the archive, and which nodes have received the description by themselves.
     let later = |step: Planned| step.later_unless(is_packed, "the description is packed");
-    let taken = others.iter().map(|node| {
-        let archive = file(ARCHIVE).from_node(model, ARCHIVE).mode(0o600);
-        let copied = later(plan.file("description", node, archive)).after([&packed]);
-        let written = program(node, plan);
-        let mut requests = vec![description::ask().on(model)];
-        requests.extend(ask_pool(state, node));
-        let taken = plan
-            .job("take", node, [PROGRAM, "take"])
-            .until(
-                requests,
-                "its peers accept its description",
-                pool::CONNECT_S,
-            )
-            .title(format!(
-                "take the description of the volumes from {}, and restart glusterd",
-                model.name
-            ))
-            // With a group, it is probed again just before it runs.
-            .group("description");
-        later(taken).after([&copied, &written])
-    });
-    let taken = taken.collect();
-    Agreement {
-        packed: Some(packed),
-        taken,
-    }
+    let archive = file(ARCHIVE).from_node(model, ARCHIVE).mode(0o600);
+    let copied = later(plan.file("description", node, archive)).after(packed);
+    let title = format!(
+        "take the description of the volumes from {}, and restart glusterd",
+        model.name
+    );
+    later(follow(state, (model, node), ("take", "take"), plan).title(title)).after([&copied])
+}
+
+/// The step `verb` runs the program with `word`, until the node has the model's description.
+fn follow(
+    state: &State,
+    (model, node): (&Node, &Node),
+    (verb, word): (&str, &str),
+    plan: &mut Plan,
+) -> Planned {
+    let written = program(node, plan);
+    let mut requests = vec![description::ask().on(model)];
+    requests.extend(ask_pool(state, node));
+    let goal = "its peers accept its description";
+    plan.job(verb, node, [PROGRAM, word])
+        .until(requests, goal, pool::CONNECT_S)
+        // With a group, it is probed again just before it runs.
+        .group("description")
+        .after([&written])
 }
 
 /// The peers, ids and descriptions of all nodes that answer, `first` first.
@@ -246,6 +258,15 @@ pub fn is_taken(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         }
     }
     met()
+}
+
+/// Evaluates `drop-nfs`.
+pub fn is_without_nfs(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    let mut own = answers(case, "description").filter(|it| it.0 == case.subject());
+    match own.any(|it| Description::of(it.1).has_unused_nfs) {
+        true => unmet("it has `nfs.disable`"),
+        false => is_taken(cluster, case),
+    }
 }
 
 /// Evaluates `pack`. It also refuses a new node, whose version is known only after its installation.

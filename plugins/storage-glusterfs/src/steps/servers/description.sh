@@ -1,7 +1,7 @@
 #!/bin/sh
 # Written by Arcus. Copies the description of the volumes from one glusterd to another. Bricks keep running.
-# `pack` writes it to an archive.
-# `pack without-nfs` first drops the options of an unused NFS server. GlusterFS 11 forgets them, and no command removes them.
+# `drop` removes the options of an unused NFS server. GlusterFS 11 forgets them, and no command removes them.
+# `pack` writes the description to an archive; `pack without-nfs` first does the same as `drop`.
 # `take` reads that archive. The old description is kept.
 set -eu
 umask 077
@@ -19,13 +19,18 @@ replace() {
   mv arcus-new "$1"
 }
 
-pack() {
+# The version stays, so peers reject this node until they have done the same. With a higher one, they would take the
+# description by themselves, and all restart their bricks at once.
+drop() {
   for info in vols/*/info; do
-    if [ $# = 0 ] || ! grep -qx 'nfs.disable=on' "$info"; then continue; fi
+    grep -qx 'nfs.disable=on' "$info" || continue
     stop
-    # With a higher version, peers take it over instead of comparing checksums.
-    awk -F = '$1 == "version" { $0 = "version=" ($2 + 1) } $1 !~ /^nfs[.]/' "$info" | replace "$info"
+    sed '/^nfs[.]/d' "$info" | replace "$info"
   done
+}
+
+pack() {
+  [ $# = 0 ] || drop
   tar -czf arcus-new vols/*/*info vols/*/bricks
   sync arcus-new
   mv arcus-new $archive
