@@ -267,7 +267,11 @@ fn others(world: &mut World, run: &Invocation) -> Option<Output> {
             let is_packed = world.text(node, ARCHIVE).as_ref() == Some(&own);
             return Some(run.prints(own + if is_packed { "packed\n" } else { "" }));
         }
-        ["/usr/local/sbin/arcus-gluster-description", "drop"] => drop_nfs(world, node),
+        ["/usr/local/sbin/arcus-gluster-description", "drop"] => {
+            drop_nfs(world, node);
+            let end = (world.now + 3).to_string();
+            world.memory.insert(format!("reconnected {node}"), end);
+        }
         [
             "/usr/local/sbin/arcus-gluster-description",
             "pack",
@@ -354,6 +358,12 @@ fn is_version_11(world: &World, node: &str) -> bool {
         .get(node)
         .and_then(|it| it.packages.get("glusterfs-server"));
     version.is_some_and(|it| it.starts_with("11"))
+}
+
+/// The memory has the time at which its peers see a restarted glusterd again. It sees them at once.
+fn is_reconnecting(world: &World, node: &str) -> bool {
+    let end = world.memory.get(&format!("reconnected {node}"));
+    end.is_some_and(|it| world.now < it.parse().unwrap())
 }
 
 fn drop_nfs(world: &mut World, node: &str) {
@@ -819,7 +829,7 @@ fn peer_status(world: &World, run: &Invocation) -> Output {
             .machines
             .get(peer)
             .is_none_or(|machine| machine.reachable && machine.runs(UNIT));
-        let word = if connected {
+        let word = if connected && !is_reconnecting(world, peer) {
             "Connected"
         } else {
             "Disconnected"
@@ -1109,7 +1119,7 @@ fn status(world: &World, run: &Invocation, name: &str) -> Output {
     for brick in &volume.bricks {
         let (address, path) = brick.split_once(':').unwrap();
         let node = node_of(world, address).unwrap();
-        if !up(world, &node) {
+        if !up(world, &node) || node != run.node && is_reconnecting(world, &node) {
             continue;
         }
         let online = u8::from(

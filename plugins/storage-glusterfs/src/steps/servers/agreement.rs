@@ -241,7 +241,8 @@ fn is_in_pool(case: &Case<'_>, node: &str) -> bool {
         .any(|it| it.0 == node && pool::peers(it.1).is_some_and(|it| !it.is_empty()))
 }
 
-/// Evaluates `take`: the node has the description, and is connected to all others that have it.
+/// Evaluates `take`: the node has the description, and is connected to all others that have it. They must say so, too:
+/// after a restart of its glusterd, they need some seconds more, and list none of its bricks until then.
 pub fn is_taken(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let wanted = Description::of(case.query("description")?);
     let has_it = |node: &str| {
@@ -250,11 +251,15 @@ pub fn is_taken(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     if !has_it(case.subject()) {
         return unmet("it has another description");
     }
-    let (output, identity) = (case.query("peers")?, Identity::of_case(cluster, case));
-    for peer in pool::peers(output).ok_or_else(|| error_line(output))? {
-        let name = identity.find(&peer.uuid, &peer.names).unwrap_or_default();
-        if has_it(name) && is_in_pool(case, name) && !peer.is_connected() {
-            return unmet(format!("{name}: {}", peer.state));
+    let (own, identity) = (case.query("peers")?, Identity::of_case(cluster, case));
+    pool::peers(own).ok_or_else(|| error_line(own))?;
+    for (node, output) in answers(case, "peers").filter(|it| has_it(it.0)) {
+        for peer in pool::peers(output).unwrap_or_default() {
+            let name = identity.find(&peer.uuid, &peer.names).unwrap_or_default();
+            let counts = [node, name].contains(&case.subject()) && has_it(name);
+            if counts && is_in_pool(case, name) && !peer.is_connected() {
+                return unmet(format!("{node} says of {name}: {}", peer.state));
+            }
         }
     }
     met()
