@@ -1,5 +1,6 @@
 //! Writes to all applications during an operation, and notes what they acknowledge. It judges nothing.
 
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
@@ -64,11 +65,12 @@ pub fn during(
     cluster: &Cluster<'_>,
     operation: impl FnOnce() -> Result<()>,
 ) -> Result<Vec<(Store, Duration)>> {
-    let deadline = OnceLock::new();
+    // Before the operation begins: it may be rewriting the cluster file.
+    let (vip, deadline) = (cluster.vip()?, OnceLock::new());
     let result = thread::scope(|scope| {
         let deadline = &deadline;
         let writers = Store::ALL
-            .map(|store| scope.spawn(move || Ok((store, write(cluster, store, deadline)?))));
+            .map(|store| scope.spawn(move || Ok((store, write(cluster, store, vip, deadline)?))));
         let result = operation();
         deadline
             .get_or_init(|| Instant::now() + if result.is_ok() { SOON } else { Duration::ZERO });
@@ -84,9 +86,13 @@ pub fn during(
 }
 
 /// Ends with the first acknowledged write after the operation has set the `deadline`.
-fn write(cluster: &Cluster<'_>, store: Store, deadline: &OnceLock<Instant>) -> Result<Duration> {
-    let (mut vip, mut last, mut longest) = (cluster.vip()?, Instant::now(), Duration::ZERO);
-    let first = vip;
+fn write(
+    cluster: &Cluster<'_>,
+    store: Store,
+    first: Ipv4Addr,
+    deadline: &OnceLock<Instant>,
+) -> Result<Duration> {
+    let (mut vip, mut last, mut longest) = (first, Instant::now(), Duration::ZERO);
     loop {
         let (number, deadline) = (now(), deadline.get());
         match store.write(cluster.world, vip, number) {
