@@ -120,35 +120,46 @@ pub fn has_majority(peers: &[Peer]) -> bool {
 
 /// Checks that the node and the driver's connected peers are connected to each other. The first view is the driver's.
 pub fn all_see(identity: &Identity, node: &Node, said: &[(&Node, &Output)]) -> Result<(), String> {
-    let mut views: Vec<(&Node, Vec<Peer>)> = said
+    let mut views: Vec<(&str, Vec<Peer>)> = said
         .iter()
-        .filter_map(|(of, output)| Some((*of, peers(output)?)))
+        .filter_map(|(of, output)| Some((of.name.as_str(), peers(output)?)))
         .collect();
     let Some((driver, own)) = views.first().cloned() else {
         return Ok(());
     };
-    views.retain(|(of, _)| {
-        of.name == driver.name
-            || own
-                .iter()
-                .any(|peer| identity.is(peer, of) && peer.is_connected())
-    });
-    for (one, seen) in &views {
-        for (other, _) in views.iter().filter(|(other, _)| {
-            other.name != one.name && [&one.name, &other.name].contains(&&node.name)
-        }) {
-            if !seen
-                .iter()
-                .any(|peer| identity.is(peer, other) && peer.is_connected())
-            {
-                return Err(format!(
-                    "{} and {} are not connected yet",
-                    one.name, other.name
-                ));
+    views.retain(|(of, _)| *of == driver || sees(identity, &own, of).is_ok());
+    see_each_other(identity, &node.name, &views)
+}
+
+/// Checks that `node` and each other node of `views` are connected in both directions. A view is a node with its peers.
+pub fn see_each_other(
+    identity: &Identity,
+    node: &str,
+    views: &[(&str, Vec<Peer>)],
+) -> Result<(), String> {
+    for (one, peers) in views {
+        for (other, _) in views {
+            if one != other && [*one, *other].contains(&node) {
+                sees(identity, peers, other)
+                    .map_err(|state| format!("{one} and {other} are not connected yet: {state}"))?;
             }
         }
     }
     Ok(())
+}
+
+/// Checks that the node is a connected peer. The error is its state.
+fn sees<'p>(identity: &Identity, peers: &'p [Peer], node: &str) -> Result<(), &'p str> {
+    let is_node = |it: &&Peer| identity.find(&it.uuid, &it.names) == Some(node);
+    match peers
+        .iter()
+        .filter(is_node)
+        .max_by_key(|it| it.is_connected())
+    {
+        Some(peer) if peer.is_connected() => Ok(()),
+        Some(peer) => Err(&peer.state),
+        None => Err("not a peer"),
+    }
 }
 
 #[cfg(test)]
@@ -234,7 +245,10 @@ mod tests {
         assert_eq!(pairs(view([peer(1, up), peer(2, up)])), Ok(()));
         assert_eq!(
             pairs(view([peer(1, up), peer(2, down)])),
-            Err("storage03 and storage02 are not connected yet".into())
+            Err(
+                "storage03 and storage02 are not connected yet: Peer in Cluster (Disconnected)"
+                    .into()
+            )
         );
         let late = view([peer(1, down), peer(3, up)]);
         let found = all_see(
@@ -244,7 +258,10 @@ mod tests {
         );
         assert_eq!(
             found,
-            Err("storage02 and storage01 are not connected yet".into())
+            Err(
+                "storage02 and storage01 are not connected yet: Peer in Cluster (Disconnected)"
+                    .into()
+            )
         );
         // A node without an answer is ignored: its own step waits for it.
         assert_eq!(pairs(output(1, "", "Connection failed.")), Ok(()));

@@ -147,12 +147,15 @@ pub fn simulate(world: &mut World) {
     });
 }
 
-/// The memory has the time at which the agent lifts the fence.
-fn is_fenced(world: &World, node: &str) -> bool {
-    let end = world
-        .memory
-        .get(&format!("fenced {}", address_of(world, node)));
+/// Whether the memory has a time for the key, and that time is still to come.
+fn is_before(world: &World, key: &str) -> bool {
+    let end = world.memory.get(key);
     end.is_some_and(|it| world.now < it.parse().unwrap())
+}
+
+/// Until the agent lifts the fence.
+fn is_fenced(world: &World, node: &str) -> bool {
+    is_before(world, &format!("fenced {}", address_of(world, node)))
 }
 
 /// The output of `ps` for the bricks that glusterd lists as online.
@@ -274,10 +277,10 @@ fn others(world: &mut World, run: &Invocation) -> Option<Output> {
         }
         [
             "/usr/local/sbin/arcus-gluster-description",
+            ref first @ ..,
             "pack",
-            ref without @ ..,
         ] => {
-            if !without.is_empty() {
+            if first == ["drop"] {
                 drop_nfs(world, node);
             }
             world.write(node, ARCHIVE, description(world, node));
@@ -360,10 +363,9 @@ fn is_version_11(world: &World, node: &str) -> bool {
     version.is_some_and(|it| it.starts_with("11"))
 }
 
-/// The memory has the time at which its peers see a restarted glusterd again. It sees them at once.
+/// Until its peers see a restarted glusterd again. It sees them at once.
 fn is_reconnecting(world: &World, node: &str) -> bool {
-    let end = world.memory.get(&format!("reconnected {node}"));
-    end.is_some_and(|it| world.now < it.parse().unwrap())
+    is_before(world, &format!("reconnected {node}"))
 }
 
 fn drop_nfs(world: &mut World, node: &str) {

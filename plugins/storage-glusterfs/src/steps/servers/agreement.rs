@@ -160,7 +160,7 @@ fn program(node: &Node, plan: &mut Plan) -> Planned {
 /// `others`: the nodes that will take the description.
 fn pack(state: &State, model: &Node, others: &[&Node], is_mixed: bool, plan: &mut Plan) -> Planned {
     let (argv, title, goal) = match is_mixed {
-        true => (&[PROGRAM, "pack", "without-nfs"][..], FOR_BOTH, WITHOUT),
+        true => (&[PROGRAM, "drop", "pack"][..], FOR_BOTH, WITHOUT),
         false => (
             &[PROGRAM, "pack"][..],
             "pack the description of the volumes",
@@ -253,15 +253,10 @@ pub fn is_taken(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
     let (own, identity) = (case.query("peers")?, Identity::of_case(cluster, case));
     pool::peers(own).ok_or_else(|| error_line(own))?;
-    for (node, output) in answers(case, "peers").filter(|it| has_it(it.0)) {
-        for peer in pool::peers(output).unwrap_or_default() {
-            let name = identity.find(&peer.uuid, &peer.names).unwrap_or_default();
-            let counts = [node, name].contains(&case.subject()) && has_it(name);
-            if counts && is_in_pool(case, name) && !peer.is_connected() {
-                return unmet(format!("{node} says of {name}: {}", peer.state));
-            }
-        }
-    }
+    let views = answers(case, "peers")
+        .filter(|it| has_it(it.0) && is_in_pool(case, it.0))
+        .filter_map(|(node, output)| Some((node, pool::peers(output)?)));
+    pool::see_each_other(&identity, case.subject(), &Vec::from_iter(views))?;
     met()
 }
 

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Written by Arcus. Copies the description of the volumes from one glusterd to another. Bricks keep running.
 # `drop` removes the options of an unused NFS server. GlusterFS 11 forgets them, and no command removes them.
-# `pack` writes the description to an archive; `pack without-nfs` first does the same as `drop`.
+# `pack` writes the description to an archive.
 # `take` reads that archive. The old description is kept.
 set -eu
 umask 077
@@ -30,7 +30,6 @@ drop() {
 }
 
 pack() {
-  [ $# = 0 ] || drop
   tar -czf arcus-new vols/*/*info vols/*/bricks
   sync arcus-new
   mv arcus-new $archive
@@ -52,4 +51,6 @@ take() {
   rm -r "$work/new" $archive
 }
 
-"$@"
+for action; do
+  "$action"
+done
