@@ -274,8 +274,9 @@ impl<'a> LocalVolumes<'a> {
             );
             plan.warn(warning(message).help(format!(
                 "unless that drive returns under this node's name, start its pod afterwards with an empty volume: \
-                 run `kubectl -n {namespace} delete --ignore-not-found pvc/{claim}{pods} pv/{name}`; \
-                 create the PVC again unless a StatefulSet does, and a PV unless a provisioner does"
+                 create a new PV unless a provisioner does; \
+                 then run `kubectl -n {namespace} delete --ignore-not-found pvc/{claim}{pods} pv/{name}`; \
+                 create the PVC again unless a StatefulSet does"
             )));
         }
     }

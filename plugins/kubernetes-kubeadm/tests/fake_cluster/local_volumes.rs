@@ -127,7 +127,9 @@ fn a_node_that_is_removed_or_replaced_names_only_its_own_volumes() {
         removed.message,
         "the PVC shop/data-w1 loses its local volume, /local/db on w1"
     );
-    assert!(format!("{removed:?}").contains("pvc/data-w1 pod/db-w1 pv/drive-w1`"));
+    let said = format!("{removed:?}");
+    let (_, later) = said.split_once("create a new PV ").unwrap();
+    assert!(later.contains("pvc/data-w1 pod/db-w1 pv/drive-w1`"));
     lab.planning();
     lab.world().remove("w1", KUBELET);
     assert_eq!(warnings(&lab), [removed]);

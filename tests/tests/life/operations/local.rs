@@ -23,9 +23,10 @@ fn block(text: &str) -> Result<&'static str> {
 
 fn create_volume(cluster: &Cluster<'_>, node: &Member<'_>) -> Result<()> {
     node.machine.sh("rm -rf /local/db && mkdir -p /local/db")?;
-    cluster
-        .users()?
-        .apply(&block("kind: PersistentVolume")?.replace("k1", &node.name))
+    let users = cluster.users()?;
+    users.apply(&block("kind: PersistentVolume")?.replace("k1", &node.name))?;
+    let phase = format!("get pv db-{} -o jsonpath={{.status.phase}}", node.name);
+    users.until(&phase, |it| it == "Available").map(drop)
 }
 
 fn start(cluster: &Cluster<'_>, node: &Member<'_>, class: &str) -> Result<()> {
@@ -104,8 +105,9 @@ pub fn with_lost_replica(
 ) -> Result<()> {
     create_volume(cluster, node)?;
     start(cluster, node, "local")?;
-    follow_advice(cluster, node, &remove()?)?;
+    let said = remove()?;
     create_volume(cluster, &cluster.planes()?[0])?;
+    follow_advice(cluster, node, &said)?;
     cluster.users()?.runs("app=replica", &node.name)?;
     delete_all(cluster)
 }
