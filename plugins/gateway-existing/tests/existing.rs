@@ -127,3 +127,21 @@ fn a_node_is_no_load_balancer() {
         "{refused}"
     );
 }
+
+/// The plugin for Kubernetes moves the API to a new address.
+#[test]
+fn each_change_is_applied_asks_or_is_refused() {
+    use arcus_changes::{Applied, Table, Unchanged, change, each, json};
+    let fixture = |config: &str| {
+        let mut fixture = bare();
+        fixture.config = config.into();
+        fixture
+    };
+    let offered = Unchanged("only other plugins use it, from the offer");
+    Table::<Existing>::new(json!({ "address": "lb.example" }), fixture).check([
+        change("/address", "one.example", "two.example", Applied),
+        change("/address", "one.example", "two.example", offered)
+            .with("/control-plane", "api.example"),
+        each("/control-plane", "one.example", "two.example", Applied),
+    ]);
+}

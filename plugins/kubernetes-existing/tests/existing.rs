@@ -262,3 +262,33 @@ fn every_edit_is_applied_or_refused() {
     ];
     arcus_sdk::fake::every_edit_is_applied_or_refused::<Existing>(fixture, &edits, &[]);
 }
+
+/// The settings describe a cluster of others, so this plugin changes nothing.
+#[test]
+fn each_change_is_applied_asks_or_is_refused() {
+    use arcus_changes::{Table, Unchanged, change, each};
+    let offered = Unchanged("only other plugins use it, from the offer");
+    let with = |config: &str| {
+        let mut fixture = fixture();
+        fixture.config = config.into();
+        let ready = |_: &mut World, run: &arcus_sdk::fake::Invocation| {
+            (run.argv.last()? == "/readyz").then(|| run.prints("ok"))
+        };
+        fixture.world.simulate(ready);
+        fixture
+    };
+    let kubeconfigs = ["/etc/rancher/k3s/k3s.yaml", "/etc/kubernetes/admin.conf"];
+    Table::<Existing>::new(CONFIG.parse().unwrap(), with)
+        .harmless(&["/version"])
+        .check([
+            change(
+                "/api",
+                "https://10.99.0.100:6443",
+                "https://10.99.0.101:6443",
+                offered,
+            ),
+            change("/pods", "10.244.0.0/16", "10.42.0.0/16", offered),
+            change("/services", "10.96.0.0/16", "10.43.0.0/16", offered),
+            each("/kubeconfig", kubeconfigs[0], kubeconfigs[1], offered),
+        ]);
+}

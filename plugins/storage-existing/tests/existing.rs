@@ -328,3 +328,16 @@ fn a_node_without_the_mount_does_not_count_the_inodes() {
     lab.world().machine("manage01").mounts.clear();
     assert!(lab.bad_checks().iter().any(|it| it.0 == "inodes"));
 }
+
+#[test]
+fn each_change_is_applied_asks_or_is_refused() {
+    use arcus_changes::*;
+    let other = Refused("existing.other-mounted");
+    let options = Unchanged("only nodes that the platform adds get them");
+    Table::<Existing>::new(CONFIG.parse().unwrap(), with).check([
+        change("/source", "10.99.0.9:/grdata", "10.99.0.8:/grdata", other),
+        change("/source", "10.99.0.9:/grdata", "10.99.0.9:/other", other),
+        change("/type", "nfs", "glusterfs", other),
+        each("/options", json!(["noatime"]), json!(["nodev"]), options),
+    ]);
+}
