@@ -1,10 +1,11 @@
 //! Settings of the plugin in the cluster file.
 
-pub mod compat;
+pub mod database;
 pub mod hub;
 pub mod layout;
 pub mod paths;
 pub mod private_ports;
+pub mod program;
 pub mod provisioner;
 pub mod requirements;
 pub mod values;
@@ -16,6 +17,11 @@ impl Config {
     /// Whether Arcus provides Rainbond's volumes, in the shared directory.
     pub fn has_volumes(&self) -> bool {
         self.storage_class.is_none() && !self.existing
+    }
+
+    /// Whether Rainbond may send reports to its vendor.
+    pub fn reports(&self) -> bool {
+        self.vendor_reports == Some(true)
     }
 
     /// Whether Arcus installs Rainbond's own registry, and so chooses its password.

@@ -1,6 +1,8 @@
 //! Rainbond returns from its backup on reinstalled machines, with its users, applications, files and images. Real restic
 //! saves it to rclone's REST server.
 
+mod database;
+
 use std::fs;
 use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt as _;
@@ -26,6 +28,10 @@ const BACKUP: &str =
     "backup: { use: restic, restic: { repository: 'rest:http://10.99.0.9:8000/one' } }\n";
 const PASSWORD: [&str; 2] = ["--secret", "backup-password=file:password"];
 const DATABASE_PASSWORD: [&str; 2] = ["--secret", "database-password=file:database"];
+/// The platform in the cluster file, with its own database and with the external one.
+const OWN: &str = "  use: rainbond\n";
+const EXTERNAL: &str =
+    "  use: rainbond\n  rainbond: { database: { host: 10.99.0.9, user: rainbond } }\n";
 const IMAGE: &str = "goodrain.me/test/busybox:1";
 /// Each transaction adds a row to both databases.
 const WRITE: &str =
@@ -41,7 +47,15 @@ fn rainbond_returns_from_its_backup_and_survives_the_loss_of_a_machine() -> Resu
     scenes.require("an application runs", || {
         site.installs(&chart, || rainbond.create_application("shop", IMAGE))
     });
+    site.moves(&mut scenes);
+    scenes.play(
+        "the backup is of the time before generated passwords",
+        || rainbond.has_old_passwords(&PASSWORD),
+    );
     site.returns(&mut scenes);
+    scenes.play("the restore has replaced them", || {
+        rainbond.has_new_passwords()
+    });
     scenes.play("the machine of the database loses power", || {
         rainbond.survives()
     });
@@ -74,6 +88,11 @@ fn real_rainbond_returns_from_its_backup_and_survives_three_power_losses() -> Re
     scenes.play("strangers get neither an account nor the routes", || {
         rainbond.is_closed()
     });
+    scenes.play("the passwords of an earlier release are replaced", || {
+        rainbond.has_old_passwords(&PASSWORD)?;
+        rainbond.changes_passwords(&PASSWORD)
+    });
+    site.moves(&mut scenes);
     site.returns(&mut scenes);
     // The database moves each time, so the drills take different machines.
     for _ in 0..3 {
@@ -102,6 +121,9 @@ fn rainbond_with_an_external_database_returns_without_its_secrets() -> Result<()
     scenes.play("an application runs", || {
         site.use_external_database()?;
         site.installs(&chart, || site.rainbond.create_application("shop", IMAGE))
+    });
+    scenes.play("a dead server is not left for an empty one", || {
+        site.stays_with_dead_server()
     });
     scenes.play("one claim returns", || site.restores_claim());
     scenes.play("what is missing is named first, then all returns", || {
@@ -177,9 +199,11 @@ impl<'w> Site<'w> {
                 &format!("{address}, roles: [worker, "),
             )?;
         }
-        let database =
-            "  use: rainbond\n  rainbond: { database: { host: 10.99.0.9, user: rainbond } }\n";
-        checkout.replace("  use: rainbond\n", database)?;
+        checkout.replace(OWN, EXTERNAL)?;
+        self.start_external_database()
+    }
+
+    fn start_external_database(&self) -> Result<()> {
         self.sh(SERVER, r#"printf '[mariadbd]\nbind-address=0.0.0.0\nskip-name-resolve\n' > /etc/mysql/mariadb.conf.d/70-test.cnf &&
             systemctl start mariadb && mariadb << 'END'
 CREATE DATABASE console; CREATE DATABASE region;
@@ -341,14 +365,16 @@ END"#).map(drop)
     fn restores_all(&self) -> Result<()> {
         let hub = "-n rbd-system get rainbondcluster rainbondcluster -o jsonpath={.spec.imageHub.password}";
         let (password, old_hub) = (self.rainbond.admin_password()?, self.kubectl(hub)?);
+        let stored = "ls /var/lib/arcus/*/secrets/platform-rainbond.hub-password";
+        let is_stored = self.sh("k1", stored).is_ok();
         self.reinstall()?;
         self.run(&["restore", "--yes"])?
             .code(0)?
             .never_says("rainbond.no-dump")?;
         self.is_back(&password)?;
         ensure!(
-            self.kubectl(hub)? == old_hub,
-            "the registry has another password"
+            (self.kubectl(hub)? == old_hub) == is_stored,
+            "only a generated password of the registry must stay"
         );
         let count = "SELECT COUNT(*) FROM console.written; SELECT COUNT(*) FROM region.written;";
         let rows = self.sh("k1", &format!("echo '{count}' | {}", Self::mysql()))?;

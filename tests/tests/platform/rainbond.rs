@@ -3,6 +3,7 @@
 
 mod closed;
 mod losses;
+mod passwords;
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -97,12 +98,14 @@ fn rainbond_6_keeps_its_registry_on_every_node() -> Result<()> {
         rainbond.push()?;
         rainbond.pull()
     });
+    scenes.play("the passwords of an earlier release are replaced", || {
+        rainbond.has_old_passwords(&[])?;
+        rainbond.changes_passwords(&[])?;
+        rainbond.pull()
+    });
     scenes.play(
-        "a derived password stays until a setting replaces it",
-        || {
-            rainbond.is_rotated()?;
-            rainbond.pull()
-        },
+        "apply sets a password of the database that nobody has",
+        || rainbond.replaces_unknown_password(),
     );
     scenes.end();
     drop(rainbond);
@@ -169,41 +172,7 @@ impl Rainbond<'_> {
         let is_disabled = self.field("deployment rainbond-operator", variable)? == "true";
         ensure!(is_disabled, "the operator sends reports");
         let plan = self.checkout.run(&["-o", "json", "plan"], SOON)?.code(0)?;
-        plan.never_says(&password)?
-            .never_says("rainbond.derived-password")
-            .map(drop)
-    }
-
-    /// Gives the cluster the derived password and no stored one, as release 2 did. Then replaces it.
-    fn is_rotated(&self) -> Result<()> {
-        let (first, derived, original) = (self.password()?, self.derived()?, self.checkout.text()?);
-        let choose = |origin: &str| {
-            let setting = format!("  use: rainbond\n  rainbond: {{ hub-password: {origin} }}\n");
-            self.checkout.write(&original)?;
-            self.checkout.replace("  use: rainbond\n", &setting)?;
-            self.checkout.converged(&[], APPLY)
-        };
-        choose("derived")?;
-        for node in self.world.nodes() {
-            node.sh("rm /var/lib/arcus/*/secrets/platform-rainbond.hub-password")?;
-        }
-        self.checkout.write(&original)?;
-        let plan = self.checkout.run(&["-o", "json", "plan"], SOON)?.code(0)?;
-        plan.says("rainbond.derived-password")?;
-        let (steps, _) = self.checkout.planned(SOON)?;
-        ensure!(
-            !steps.iter().any(|step| step.contains("of kubernetes-")),
-            "the nodes would get another login: {steps:?}"
-        );
-        self.checkout.converged(&[], APPLY)?;
-        ensure!(self.password()? == derived, "the password has changed");
-        ensure!(
-            self.login(&derived)? == "200",
-            "the derived password is refused"
-        );
-        choose("generated")?;
-        ensure!(self.password()? != first, "the password is the first one");
-        self.is_generated()
+        plan.never_says(&password).map(drop)
     }
 
     /// Rainbond's operator leaves such a line if the first gateway has changed.
@@ -232,8 +201,7 @@ impl Rainbond<'_> {
         let users = Users::on(self.world, "k1")?;
         users.node.kubectl(&format!(
             "-n rbd-system exec deployment/rbd-app-ui -- sh /files/sql.sh \
-             \"CREATE TABLE IF NOT EXISTS region.applications (name VARCHAR(63) PRIMARY KEY); \
-             INSERT INTO region.applications VALUES ('{name}')\""
+             \"INSERT INTO region.tenants VALUES (UUID()); INSERT INTO region.tenant_services VALUES ('{name}')\""
         ))?;
         users.apply(
             &include_str!("rainbond/application.yaml")

@@ -20,7 +20,6 @@ use arcus_plugin::{Approval, Embedded, Export, Failure, LoadError, Plugin, Sandb
 use futures::future::join_all;
 
 use crate::cluster::admission::{Admission, refused};
-use crate::cluster::compat::keep_derived_password;
 use crate::cluster::secrets::lending::LentSecrets;
 use crate::cluster::{edition, preparation, restore};
 use crate::model::error::{Error, ErrorDetail, Kind};
@@ -113,7 +112,6 @@ impl PluginSet {
         file.assign_roles(cluster, &roles, &unused)
             .map_err(Error::file)?;
         let manifests: Vec<&Manifest> = used.iter().map(|own| &**own.manifest()).collect();
-        keep_derived_password(&manifests, &mut configs);
 
         let pointers = Vec::from_iter(cluster.uses().map(|it| it.pointer.clone()));
         let sections = pointers.iter().zip(manifests).zip(configs);

@@ -3,6 +3,7 @@
 pub mod drills;
 pub mod gateways;
 pub mod nodes;
+pub mod passwords;
 pub mod platform;
 pub mod test_app;
 
@@ -38,6 +39,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Prob
     api.check(cluster, checks);
     let creator = answers.admin_created.known().find(|(_, it)| it.is_some());
     api.check_console(cluster, creator.map(|(node, _)| node), checks);
+    passwords::check(cluster, kubernetes, checks);
     deleted_claims(cluster, kubernetes, checks);
     Ok(())
 }

@@ -1,7 +1,8 @@
 //! Checks that each node can use Rainbond's registry and volumes.
 
+use crate::checks::passwords;
 use crate::config::hub::REGISTRY;
-use crate::config::{Config, compat, layout, paths};
+use crate::config::{Config, layout, paths};
 use crate::facts::setup::Settings;
 use crate::steps::{names, storage};
 use arcus_kubernetes::api;
@@ -22,7 +23,7 @@ probes! {
         /// If Arcus has installed Rainbond, the plugin of Kubernetes checks them.
         registries: Option<Observed<Output>> =
             (cluster.config.registry.is_none() && cluster.config.existing).then(|| probe::query("registries", [])),
-        derived: Option<Observed<Output>> = cluster.config.has_hub().then(|| compat::search(cluster)),
+        derived: Option<Observed<Output>> = cluster.config.has_hub().then(|| passwords::search_derived(cluster)),
         link: Option<Observed<Output>> = cluster.config.has_volumes().then(|| probe::query("link", [])),
     }
 }
@@ -55,7 +56,7 @@ impl Facts {
             checks.on(node, "registries").evaluate(files, containerd);
         }
         if let Some(files) = &self.derived {
-            (checks.on(node, "hub-password")).evaluate(files, compat::finding);
+            (checks.on(node, "hub-password")).evaluate(files, passwords::derived);
         }
         if let Some(link) = &self.link {
             (checks.on(node, "volumes")).evaluate(link, |it| volumes(cluster, it));

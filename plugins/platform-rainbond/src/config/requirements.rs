@@ -59,11 +59,7 @@ pub fn all(cluster: &Cluster<Config>) -> RequirementSet {
             },
         ],
         // Others have told containerd about the registry that they have installed.
-        registries: config
-            .has_hub()
-            .then(|| hub::registry(cluster))
-            .into_iter()
-            .collect(),
+        registries: config.has_hub().then(hub::registry).into_iter().collect(),
         ..RequirementSet::default()
     }
 }

@@ -12,25 +12,28 @@ pub const NO_REPORTS: [(&str, &str); 2] = [
     ("FIRST_DEPLOY_REPORT_URL", "http://127.0.0.1:1/"),
 ];
 
-/// The file with these settings. `fallback`: the password that Rainbond's own registry already has.
+/// Name of MinIO's password in the manifest.
+pub const MINIO_SECRET: &str = "minio-password";
+
+/// The file with these settings.
 /// `keeps_variables`: the console has variables of others, which a list in this file would replace.
-pub fn file(cluster: &Cluster<Config>, fallback: Option<&str>, keeps_variables: bool) -> FileSpec {
-    // The operator reads `RBD_HUB_PASSWORD` only once. This also changes the password of a registry that runs.
-    let hub = json!({
-        "enable": true,
-        "domain": hub::REGISTRY,
-        "namespace": "",
-        "username": hub::USER,
-        "password": hub::password(cluster),
-    });
-    let reports = cluster.config.vendor_reports == Some(true);
-    let mut values = of(cluster, &own(cluster, hub), reports);
+pub fn file(cluster: &Cluster<Config>, keeps_variables: bool) -> FileSpec {
+    let mut variables = vec![json!({ "name": "ARCUS_SETTINGS", "value": id(cluster) })];
+    variables.extend(operator_variables(&cluster.config));
+    let mut values = json!({ "Cluster": own(cluster), "operator": { "env": variables } });
     if !keeps_variables {
-        let variables = NO_REPORTS.iter().filter(|_| !reports);
+        let variables = NO_REPORTS.iter().filter(|_| !cluster.config.reports());
         let variables = variables.map(|(name, value)| json!({ "name": name, "value": value }));
         values["Component"]["rbd_app_ui"]["env"] = variables.collect();
     }
-    file_of(&values, fallback)
+    let content = yaml::pieces(&values);
+    arcus_sdk::file(paths::VALUES).content(content).mode(0o600)
+}
+
+/// The operator updates all components only when it starts. This variable restarts it after each change.
+pub fn id(cluster: &Cluster<Config>) -> String {
+    let all = json!([own(cluster), operator_variables(&cluster.config)]);
+    cluster.stable_uuid(&yaml::document(&all))
 }
 
 /// The nodes of the gateway, as Rainbond's settings have them.
@@ -48,8 +51,8 @@ pub fn builders(cluster: &Cluster<Config>) -> Value {
     layout::builders(cluster).into_iter().map(builder).collect()
 }
 
-/// The values below `Cluster`. `hub`: `imageHub` for Rainbond's own registry.
-pub fn own(cluster: &Cluster<Config>, hub: Value) -> Value {
+/// The values below `Cluster`.
+fn own(cluster: &Cluster<Config>) -> Value {
     let config = &cluster.config;
     let mut own = json!({
         "gatewayIngressIPs": layout::address(cluster),
@@ -64,37 +67,35 @@ pub fn own(cluster: &Cluster<Config>, hub: Value) -> Value {
         let used = config.database.as_ref();
         own[key] = used.map_or_else(off, |used| database(used, name));
     }
+    // The operator reads `RBD_HUB_PASSWORD` only once. This also changes the password of a registry that runs.
+    let hub = json!({
+        "enable": true,
+        "domain": hub::REGISTRY,
+        "namespace": "",
+        "username": hub::USER,
+        "password": yaml::secret(hub::SECRET),
+    });
     own["imageHub"] = config.registry.as_ref().map_or(hub, registry);
     own
 }
 
-/// These values below `Cluster`, and those of the operator. `reports`: it may send reports.
-pub fn of(cluster: &Cluster<Config>, own: &Value, reports: bool) -> Value {
-    let config = &cluster.config;
-    // The operator updates all components only when it starts. So it must restart after each change.
-    let id = cluster.stable_uuid(&yaml::document(own));
-    let class = config
-        .storage_class
-        .as_deref()
-        .unwrap_or(provisioner::CLASS);
-    let mut environment = vec![
-        json!({ "name": "ARCUS_SETTINGS", "value": id }),
+/// The passwords are values, and no references to a Secret, so that a new one restarts the operator.
+fn operator_variables(config: &Config) -> Vec<Value> {
+    let class = config.storage_class.as_deref();
+    let registry = match config.registry {
+        Some(_) => "registry-password",
+        None => hub::SECRET,
+    };
+    let mut variables = vec![
         json!({ "name": "DEPLOY_VERSION", "value": "helm" }),
-        json!({ "name": "STORAGE_CLASS_NAME", "value": class }),
+        json!({ "name": "STORAGE_CLASS_NAME", "value": class.unwrap_or(provisioner::CLASS) }),
+        json!({ "name": "RBD_HUB_PASSWORD", "value": yaml::secret(registry) }),
+        json!({ "name": "RBD_MINIO_ROOT_PASSWORD", "value": yaml::secret(MINIO_SECRET) }),
     ];
-    if config.registry.is_none() {
-        // A new password also restarts it.
-        environment.push(json!({ "name": "RBD_HUB_PASSWORD", "value": hub::password(cluster) }));
+    if !config.reports() {
+        variables.push(json!({ "name": "DISABLE_LOG", "value": "true" }));
     }
-    if !reports {
-        environment.push(json!({ "name": "DISABLE_LOG", "value": "true" }));
-    }
-    json!({ "Cluster": own, "operator": { "env": environment } })
-}
-
-pub fn file_of(values: &Value, fallback: Option<&str>) -> FileSpec {
-    let content = hub::with_fallback(yaml::pieces(values), fallback);
-    arcus_sdk::file(paths::VALUES).content(content).mode(0o600)
+    variables
 }
 
 /// Copies of the components that can have several. The registry's copies need the same volume on two nodes.

@@ -28,6 +28,8 @@ object! {
         pub anti_affinity: BTreeMap<String, Vec<Value>> = "spec.affinity.podAntiAffinity",
         pub image: String = "spec.image",
         pub variables: Vec<String> = "spec.env[*].name",
+        /// The digest of MinIO's password.
+        pub minio: String = "spec.env[name=ARCUS_MINIO_DIGEST].value",
         ready: usize = "status.readyReplicas",
     }
 
@@ -40,6 +42,7 @@ object! {
         pub anti_affinity: BTreeMap<String, Vec<Value>> = "spec.template.spec.affinity.podAntiAffinity",
         pub image: String = "spec.template.spec.containers[0].image",
         pub variables: Vec<String> = "spec.template.spec.containers[0].env[*].name",
+        pub minio: String = "spec.template.spec.containers[0].env[name=ARCUS_MINIO_DIGEST].value",
         /// The address of the gateways.
         pub address: String = "spec.template.spec.containers[0].env[name=REGION_TCP_DOMAIN].value",
         pub ready: usize = "status.readyReplicas",

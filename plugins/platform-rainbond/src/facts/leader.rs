@@ -1,37 +1,63 @@
 //! What the control plane that runs Helm knows about the installation.
 
 use crate::config::layout::{Kubernetes, NAMESPACE};
-use crate::config::{Config, compat, paths, provisioner};
+use crate::config::{Config, paths, provisioner};
 use crate::facts::components::Components;
-use crate::facts::setup::{self, Class, Operator, Settings};
+use crate::facts::setup::{self, Claim, Class, Operator, Settings};
 use crate::facts::{console, running};
 use arcus_kubernetes::helm::Revision;
 use arcus_kubernetes::pods::Pod;
 use arcus_sdk::prelude::*;
 
 probes! {
-    pub struct Observations(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>) {
+    pub struct Observations(kubernetes: Kubernetes<'_>) {
         pub helm: Observed<Option<FileFact>> = probe::file(paths::HELM),
-        /// The chart has the settings of [`compat::values`].
-        pub is_old: bool = compat::values(cluster).map(probe::file_is).convert(|it| it == Some(Known(FileMatch::Same))),
-        job: Observed<Option<JobFact>> = probe::job(format!("install:{}", kubernetes.leader.name)),
+        job: Observed<Option<JobFact>> = setup::helm_run(kubernetes.leader),
         /// When the chart changed, in its first line.
         pub changed: Observed<Output> = probe::query("changed", []),
         revisions: Observed<Vec<Revision>> = setup::revisions(),
-        settings: Observed<Option<Settings>> = setup::settings(),
+        pub settings: Observed<Option<Settings>> = setup::settings(),
         pub operator: Observed<Option<Operator>> = setup::operator(),
         pub class: Observed<Option<Class>> = probe::get::<Class>(provisioner::CLASS),
+        claims: Observed<Vec<Claim>> = probe::list::<Claim>().namespace(NAMESPACE),
         pub components: Observed<Components> = Components::ask(),
         pub pods: Observed<Vec<Pod>> = running::list(NAMESPACE),
         pub console: Observed<Output> = kubernetes.query("console"),
         admin_pending: Observed<Option<FileFact>> = probe::file(paths::ADMIN_PENDING),
         admin_created: Observed<Option<FileFact>> = probe::file(paths::ADMIN_CREATED),
+        pub admin_setting: Observed<Option<FileFact>> = probe::content(paths::ADMIN_SETTING, 64),
     }
 }
 
 impl Observations {
     pub fn status(&self) -> Option<&str> {
         setup::status(self.revisions.known()?)
+    }
+
+    /// The server that Rainbond uses. `None`: it is not installed, or does not answer.
+    pub fn present_database(&self) -> Option<String> {
+        Some(self.settings.known()?.as_ref()?.database())
+    }
+
+    /// Rainbond's own database has left a volume with older data.
+    pub fn has_older_copy(&self) -> bool {
+        (self.claims).is_known_and(|all| all.iter().any(|it| it.outdated.is_some()))
+    }
+
+    /// Kubernetes answers, and Rainbond has no volume of this storage class.
+    pub fn lacks_volumes_of(&self, class: &str) -> bool {
+        let is_one = |it: &Claim| it.phase == "Bound" && it.class == class;
+        self.claims.is_known_and(|all| !all.iter().any(is_one))
+    }
+
+    /// Helm has run here, or may have. Then new settings must wait until Arcus has seen what they would change.
+    pub fn may_be_blind(&self) -> bool {
+        let is_unknown = self
+            .settings
+            .problem()
+            .or(self.components.problem())
+            .is_some();
+        is_unknown && self.job.is_known_and(Option::is_some)
     }
 
     /// Arcus must create the console's administrator, or may have to.

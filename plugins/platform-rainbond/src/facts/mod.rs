@@ -8,7 +8,7 @@ pub mod running;
 pub mod setup;
 
 use crate::config::layout::{self, Kubernetes};
-use crate::config::{Config, compat, paths, private_ports};
+use crate::config::{Config, paths, private_ports};
 use crate::facts::charts::Chart;
 use crate::facts::leader::Observations;
 use crate::facts::setup::{Operator, Settings};
@@ -19,9 +19,10 @@ survey! {
     pub struct Facts(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>) {
         pub hosts: PerNode<Observed<FileChange>> = survey::each(layout::all(cluster), probe::file_change(paths::HOSTS)),
         pub units: PerNode<Observed<Option<ServiceFact>>> = survey::each(layout::all(cluster), private_ports::ask()),
-        pub leader: Observations = survey::one(kubernetes.leader, Observations::ask(cluster, kubernetes)),
+        pub leader: Observations = survey::one(kubernetes.leader, Observations::ask(kubernetes)),
         pub charts: PerNode<Chart> = survey::each(cluster.named(kubernetes.names), Chart::ask(cluster)),
-        pub derived: PerNode<Observed<Output>> = survey::each(compat::searched(cluster), compat::search(cluster)),
+        pub links: PerNode<Option<Observed<Output>>> =
+            survey::each(layout::all(cluster), cluster.config.has_volumes().then(|| probe::query("link", []))),
         pub no_links: PerNode<Option<Observed<Output>>> =
             survey::each(layout::all(cluster), cluster.config.has_volumes().then(|| probe::query("no-link", []))),
     }
@@ -31,5 +32,6 @@ survey! {
         pub hosts: PerNode<Observed<FileChange>> = survey::each(layout::all(cluster), probe::file_change(paths::HOSTS)),
         pub settings: Observed<Option<Settings>> = survey::one(leader, setup::settings()),
         pub operator: Observed<Option<Operator>> = survey::one(leader, setup::operator()),
+        pub helm_run: Observed<Option<JobFact>> = survey::one(leader, setup::helm_run(leader)),
     }
 }

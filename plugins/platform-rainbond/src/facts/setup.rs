@@ -1,7 +1,7 @@
 //! How Rainbond is installed: its release, its settings, its operator and its storage class.
 
-use crate::config::Config;
 use crate::config::layout::{self, NAMESPACE};
+use crate::config::{Config, database};
 use crate::facts::components::OPERATOR;
 use arcus_kubernetes::helm::{self, Revision};
 use arcus_sdk::objects::{Get, List};
@@ -12,6 +12,9 @@ object! {
         pub images: String = "spec.rainbondImageRepository",
         pub gateways: Vec<String> = "spec.nodesForGateway[*].name",
         pub builders: Vec<String> = "spec.nodesForChaos[*].name",
+        pub registry: String = "spec.imageHub.domain",
+        database_host: String = "spec.regionDatabase.host",
+        database_port: u16 = "spec.regionDatabase.port",
         for_users: Vec<String> = "spec.gatewayIngressIPs",
         for_nodes: Vec<String> = "spec.nodesForGateway[*].internalIP",
     }
@@ -32,12 +35,22 @@ object! {
     }
 
     pub struct Claim in "v1/persistentvolumeclaims" {
+        /// Only the claim of Rainbond's own database has it, after a move to another server.
+        pub outdated: Option<String> = "metadata.annotations[arcus/outdated]",
         pub class: String = "spec.storageClassName",
         pub phase: String = "status.phase",
     }
 }
 
 impl Settings {
+    /// As [`database::server`].
+    pub fn database(&self) -> String {
+        match self.database_host.as_str() {
+            "" => database::OWN.into(),
+            host => format!("{host}:{}", self.database_port),
+        }
+    }
+
     /// The addresses of the gateways: first those for users, then those for nodes.
     pub fn addresses(&self) -> Vec<&str> {
         let all = self.for_users.iter().chain(&self.for_nodes);
@@ -59,6 +72,11 @@ pub fn settings() -> Get<Settings> {
 
 pub fn operator() -> Get<Operator> {
     probe::get(OPERATOR).namespace(NAMESPACE)
+}
+
+/// The last run of Helm on this node.
+pub fn helm_run(leader: &Node) -> Ask<Option<JobFact>> {
+    probe::job(format!("install:{}", leader.name))
 }
 
 pub fn revisions() -> List<Revision> {

@@ -4,9 +4,12 @@ use crate::config::layout::Kubernetes;
 use crate::config::{AdminPassword, Config, paths};
 use crate::facts::components::Components;
 use crate::facts::console::{self, State};
+use crate::facts::leader::Observations;
 use crate::steps::ready::ANSWERS_S;
 use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
+
+const TRY_ADMIN: &str = "/var/lib/arcus-rainbond/try-admin";
 
 /// A file with the administrator's password.
 pub fn password(cluster: &Cluster<Config>, path: &str) -> FileSpec {
@@ -44,7 +47,7 @@ pub fn plan(
     folders: &[(&Node, Planned)],
     ready: &Planned,
     plan: &mut Plan,
-) {
+) -> Planned {
     let (leader, user) = (kubernetes.leader, cluster.config.admin.user.as_str());
     let mut before = vec![ready.clone()];
     // Nodes store the secrets that they use. So the password outlives the leader.
@@ -71,7 +74,59 @@ pub fn plan(
             console::url(cluster)
         ))
         .timeout_s(400)
-        .after(&before);
+        .after(&before)
+}
+
+/// Notes the setting `admin`. After a change, the console must accept the login first: Arcus changes no user that exists.
+pub fn follow(
+    cluster: &Cluster<Config>,
+    kubernetes: Kubernetes<'_>,
+    observed: &Observations,
+    last: &Planned,
+    plan: &mut Plan,
+) {
+    let (leader, user) = (kubernetes.leader, cluster.config.admin.user.as_str());
+    let origin = match cluster.config.admin.password {
+        AdminPassword::Generated => "generated",
+        AdminPassword::Given => "given",
+    };
+    let line = format!("{user} {origin}\n");
+    let setting = file(paths::ADMIN_SETTING)
+        .content(line.as_str())
+        .mode(0o600);
+    let noted = observed.admin_setting.known().and_then(Option::as_ref);
+    if observed.lacks_admin() || noted.is_none_or(|it| it.text() == line) {
+        let written = plan.file("admin-setting", leader, setting).after([last]);
+        written.title("note the login of Rainbond's administrator");
+        return;
+    }
+    let password = password(cluster, &format!("{}.new", paths::ADMIN_PASSWORD));
+    let program = file(TRY_ADMIN).content(include_str!("try-admin.sh"));
+    let before = [
+        plan.file("new-admin-password", leader, password),
+        plan.file("try-admin-program", leader, program.mode(0o755)),
+        last.clone(),
+    ];
+    let is_noted = [probe::file_is(setting).on(leader)];
+    plan.command(
+        "try-admin",
+        leader,
+        [TRY_ADMIN, kubernetes.kubeconfig, user, origin],
+    )
+    .until(is_noted, "the console accepts the login", 10)
+    .title(format!(
+        "log in to Rainbond as `{user}`, with the {origin} password"
+    ))
+    .timeout_s(120)
+    .after(&before);
+}
+
+/// Evaluates `try-admin`.
+pub fn is_accepted(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match case.files_match()? {
+        true => met(),
+        false => unmet("the setting `admin` has changed"),
+    }
 }
 
 /// Evaluates `admin`.

@@ -1,7 +1,7 @@
 //! Rainbond's part of a backup: Helm, the chart, and a dump of the database. A restore loads the dump before etcd returns.
 
 use crate::config::layout::Kubernetes;
-use crate::config::{Config, Database, paths};
+use crate::config::{Config, Database, database, paths, program};
 use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
 
@@ -10,18 +10,13 @@ const SAVE: &str = "/usr/local/sbin/arcus-save-rainbond";
 /// What that program has written, during a restore.
 const SAVED: &str = "/var/lib/arcus-restore/plugins/rainbond";
 const LOAD: &str = "/var/lib/arcus-rainbond/load-database";
-/// Host, port, user and password of an external database, one in each line.
-const LOGIN: &str = "/var/lib/arcus-rainbond/database-login";
-/// Has MySQL's clients. Bundles include it, because the chart names it.
-const IMAGE: &str = "rbd-db:8.0.19";
 /// Time limit in seconds for the start of a server, and for the dump.
 const LOAD_S: u32 = 4 * 3600;
 
 /// Writes the program that dumps the database to all control planes.
 pub fn plan(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, plan: &mut Plan) {
-    let is_external = cluster.config.database.is_some();
     let text = include_str!("database/save.sh");
-    let program = program(cluster, kubernetes, is_external, SAVE, text);
+    let program = program(cluster, kubernetes, SAVE, text);
     for node in cluster.named(kubernetes.names) {
         plan.file("save-program", node, program.clone())
             .title("write the program that dumps Rainbond's database for backups");
@@ -37,6 +32,7 @@ pub fn list_files(leader: &Node, folder: &Planned, plan: &mut Plan) {
         paths::VALUES,
         paths::ADMIN_CREATED,
         paths::ADMIN_PASSWORD,
+        paths::ADMIN_SETTING,
     ];
     let names = all.map(|path| path.rsplit('/').next().unwrap_or(path));
     let list = file(format!("{}/backup-files", paths::FOLDER)).content(names.join("\n") + "\n");
@@ -48,23 +44,20 @@ pub fn list_files(leader: &Node, folder: &Planned, plan: &mut Plan) {
 fn program(
     cluster: &Cluster<Config>,
     kubernetes: Kubernetes<'_>,
-    is_external: bool,
     path: &str,
     text: &str,
 ) -> FileSpec {
     let shared = cluster.requirements.shared.as_ref();
+    let external = cluster.config.database.as_ref();
+    let is_external = external.is_some_and(|it| !is_in_cluster(it));
     let settings = [
         ("kubeconfig", kubernetes.kubeconfig),
         ("shared", shared.map_or("", |it| &it.path)),
         ("node", &kubernetes.leader.name),
-        ("image", &format!("{}/{IMAGE}", cluster.config.images)),
+        ("image", &database::image(&cluster.config)),
         ("external", if is_external { "yes" } else { "no" }),
-    ]
-    .map(|(name, value)| format!("{name}='{}'\n", value.replace('\'', r"'\''")))
-    .concat();
-    let client = include_str!("database/client.sh");
-    let text = format!("#!/bin/sh\n# Written by Arcus.\n{settings}\n{client}\n{text}");
-    file(path).content(text).mode(0o700)
+    ];
+    program::join(path, &settings, &[include_str!("database/client.sh"), text])
 }
 
 probes! {
@@ -141,17 +134,12 @@ fn load(
     let leader = kubernetes.leader;
     let folder = plan.directory("folder", leader, paths::FOLDER, 0o700);
     let text = include_str!("database/load.sh");
-    let program = program(cluster, kubernetes, external.is_some(), LOAD, text);
+    let program = program(cluster, kubernetes, LOAD, text);
     let mut before = vec![plan.file("load-program", leader, program).after([&folder])];
     let mut title: String =
         "load the dump of Rainbond's database, unless its files have survived".into();
-    if let Some(Database { host, port, user }) = external {
-        let login = vec![
-            Piece::Text(format!("{host}\n{port}\n{user}\n")),
-            Piece::Secret("database-password".into()),
-            Piece::Text("\n".into()),
-        ];
-        let login = file(LOGIN).content(login).mode(0o600);
+    if let Some(Database { host, .. }) = external {
+        let login = database::login(&cluster.config);
         before.push(plan.file("database-login", leader, login).after([&folder]));
         title = format!("load the dump of Rainbond's database into {host}, if it has no tables");
     }

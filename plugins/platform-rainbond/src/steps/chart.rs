@@ -17,6 +17,8 @@ pub struct Copied {
     pub compared: Option<Request>,
     /// It replaces another chart.
     pub is_new: bool,
+    /// `None`: it is known only after the copy.
+    pub version: Option<[u32; 3]>,
 }
 
 /// Gives all control planes the same chart, so that it outlives the leader.
@@ -59,10 +61,16 @@ pub fn plan(
         }
     }
     let source = holder.filter(|_| !is_given && !is_other);
+    let is_new = is_other
+        || holder.map_or(is_given, |node| {
+            charts.of(node).compared == Some(Known(FileMatch::Differs))
+        });
     let mut copied = Copied {
-        is_new: is_other
-            || holder
-                .is_some_and(|node| charts.of(node).compared == Some(Known(FileMatch::Differs))),
+        is_new,
+        version: match is_given {
+            true => found.filter(|_| !is_new),
+            false => wanted.or(found),
+        },
         ..Copied::default()
     };
     for (node, folder) in folders {

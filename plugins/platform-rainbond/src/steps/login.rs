@@ -1,8 +1,8 @@
 //! Waits until Rainbond's own registry accepts its password.
 
-use crate::config::hub::{self, SECRET, USER};
+use crate::config::hub::{SECRET, USER};
 use crate::config::layout::Kubernetes;
-use crate::config::{Config, HubPassword, compat, paths};
+use crate::config::{Config, paths};
 use arcus_kubernetes::api;
 use arcus_sdk::base64_secret;
 use arcus_sdk::prelude::*;
@@ -12,19 +12,14 @@ const LOGIN_S: u32 = 600;
 
 /// Waits until the registry accepts the password that the nodes have.
 pub fn wait(
-    cluster: &Cluster<Config>,
     kubernetes: Kubernetes<'_>,
-    fallback: Option<&str>,
     folders: &[(&Node, Planned)],
     ready: &Planned,
     plan: &mut Plan,
 ) {
-    let login = match cluster.config.hub_password {
-        Some(HubPassword::Derived) => Piece::Text(compat::login(cluster)),
-        Some(HubPassword::Generated) | None => base64_secret(format!("{USER}:"), SECRET),
-    };
+    let login = base64_secret(format!("{USER}:"), SECRET);
     let options = text!["header = \"Authorization: Basic ", login, "\"\n"];
-    let options = file(paths::HUB_LOGIN).content(hub::with_fallback(options, fallback));
+    let options = file(paths::HUB_LOGIN).content(options);
     let leader = kubernetes.leader;
     let mut before = vec![ready.clone()];
     // Nodes store the secrets that they use. So the password outlives the leader, whatever installs Kubernetes.

@@ -2,7 +2,10 @@
 
 pub mod admin;
 pub mod backup;
+pub mod changes;
 pub mod chart;
+pub mod components;
+pub mod database;
 pub mod definitions;
 pub mod existing;
 pub mod login;
@@ -16,7 +19,7 @@ pub mod standby;
 pub mod storage;
 
 use crate::config::layout::{self, Kubernetes};
-use crate::config::{Config, compat, paths};
+use crate::config::{Config, HubPassword, paths};
 use crate::facts::{Existing, Facts};
 use arcus_kubernetes::layout::by_name;
 use arcus_sdk::prelude::*;
@@ -29,9 +32,15 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
     }
     if cluster.config.database.is_none() {
         let message = "Rainbond's database runs in the cluster, without a copy: if its files are damaged, users, settings and applications of Rainbond are lost";
-        plan.warn(problem("rainbond.database", message).help(
-            "set `database` to a MySQL with copies; a section `backup` saves a dump of either",
-        ));
+        plan.warn(problem("rainbond.database", message).help(match cluster.config.existing {
+            true => "a section `backup` saves a dump of it",
+            false => "set `database` to a MySQL with copies, and Arcus moves the data; a section `backup` saves a dump of either",
+        }));
+    }
+    if cluster.config.hub_password == Some(HubPassword::Derived) {
+        let message =
+            "`hub-password: derived` has no effect: the registry always gets a generated password";
+        plan.warn(problem("rainbond.derived-password", message).help("remove this line"));
     }
     Ok(())
 }
@@ -39,8 +48,6 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
 fn install(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, plan: &mut Plan) {
     let facts = cluster.survey(Facts::ask(cluster, kubernetes));
     let observed = &facts.leader;
-    let fallback = compat::fallback(cluster, &facts.derived, plan);
-    let fallback = fallback.as_deref();
 
     // 1. Prepare the nodes.
     for node in layout::all(cluster) {
@@ -55,35 +62,39 @@ fn install(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, plan: &mut Pla
     let folders = folders(by_name(cluster.named(kubernetes.names)), plan);
     let (leader, folder) = &folders[0];
 
-    // 2. Run Helm.
+    // 2. Give Rainbond its database, and run Helm.
     let inputs = release::Inputs {
-        values: release::settings(cluster, observed, fallback, plan),
+        values: release::settings(cluster, observed, plan),
         chart: chart::plan(cluster, kubernetes, &facts.charts, &folders, plan),
         before: closed,
+        database: database::plan(cluster, kubernetes, observed, &folders, plan),
     };
+    changes::keep_volumes(cluster, &facts, plan);
+    changes::refuse_downgrade(observed, inputs.chart.version, plan);
     refusals::check(cluster, leader, observed, plan);
     let helm = release::plan(cluster, kubernetes, observed, inputs, folder, plan);
 
     // 3. Spread the components over the nodes, and wait until they run.
-    let mut last = vec![helm.step.clone()];
+    let mut last = vec![components::plan(cluster, kubernetes, &folders, &helm, plan)];
     last.extend(placement::move_gateway(cluster, kubernetes, &facts, plan));
-    if !observed.is_old {
-        last.extend(placement::plan(cluster, kubernetes, observed, &helm, plan));
-    }
+    last.extend(placement::plan(cluster, kubernetes, observed, &helm, plan));
     let ready = storage::after_agent(cluster, ready::wait(kubernetes, &last, plan));
 
     // 4. Set up the logins of the registry and the console.
-    if cluster.config.has_hub() && !observed.is_old {
-        login::wait(cluster, kubernetes, fallback, &folders, &ready, plan);
+    if cluster.config.has_hub() {
+        login::wait(kubernetes, &folders, &ready, plan);
     }
-    if observed.lacks_admin() {
-        admin::plan(cluster, kubernetes, &folders, &ready, plan);
-    }
+    let last = match observed.lacks_admin() {
+        true => admin::plan(cluster, kubernetes, &folders, &ready, plan),
+        false => ready,
+    };
+    admin::follow(cluster, kubernetes, observed, &last, plan);
 }
 
 /// Points a Rainbond of others to the virtual address.
 fn adopt(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, plan: &mut Plan) {
     let facts = cluster.survey(Existing::ask(cluster, kubernetes.leader));
+    changes::keep_existing(cluster, &facts, plan);
     for node in layout::all(cluster) {
         names::plan(cluster, node, facts.hosts.of(node), plan);
     }
@@ -106,7 +117,9 @@ pub fn goals() -> Goals<Config> {
         .on("helm-version", arcus_kubernetes::helm::is_supported)
         .on("definitions", definitions::is_defined)
         .on("recover", release::is_recovered)
+        .on("use-database", database::is_used)
         .on("install", release::is_installed)
+        .on("components", components::are_set)
         .on("point", existing::is_pointed)
         .on("started", ready::has_started)
         .on("place", placement::is_placed)
@@ -116,6 +129,7 @@ pub fn goals() -> Goals<Config> {
         .on("spread", placement::is_spread)
         .on("move-gateway", placement::has_moved)
         .on("admin", admin::has_admin)
+        .on("try-admin", admin::is_accepted)
         .on("load-database", backup::is_loaded)
         .on("ready", ready::are_ready)
         .on("login", login::is_accepted)

@@ -80,7 +80,9 @@ fn operator_has_acted(cluster: &Cluster<Config>, listed: &Components) -> GoalRes
         let lacks_rule = !wanted.placement.is_empty()
             && wanted.anti_affinity.values().any(|rules| !rules.is_empty())
             && found.anti_affinity.values().all(Vec::is_empty);
-        if lacks_rule || (wanted.name == CONSOLE && is_old_console(cluster, wanted, found)) {
+        let is_old = wanted.minio != found.minio
+            || (wanted.name == CONSOLE && is_old_console(cluster, wanted, found));
+        if lacks_rule || is_old {
             return unmet(format!(
                 "Rainbond's operator has not updated {} yet",
                 wanted.name

@@ -1,11 +1,9 @@
 //! What stops an installation or a change before its first step.
 
-use crate::config::provisioner::CLASS;
 use crate::config::requirements::PORTS;
 use crate::config::{Config, layout};
 use crate::facts::leader::Observations;
 use crate::facts::running;
-use crate::facts::setup::Claim;
 use arcus_kubernetes::pods::Pod;
 use arcus_sdk::prelude::*;
 
@@ -19,9 +17,6 @@ pub fn check(cluster: &Cluster<Config>, leader: &Node, observed: &Observations, 
     // Asking for all pods takes time, so only the first installation does. Later, `verify` finds them.
     if observed.is_first() {
         used_ports(cluster, leader, plan);
-    }
-    if let Some(operator) = operator {
-        other_class(cluster, leader, &operator.class, plan);
     }
 }
 
@@ -53,29 +48,4 @@ fn used_ports(cluster: &Cluster<Config>, leader: &Node, plan: &mut Plan) {
             plan.problem(problem("rainbond.ports", message).on(node).help(help));
         }
     }
-}
-
-/// Refuses another class for Rainbond's own volumes once they exist.
-fn other_class(cluster: &Cluster<Config>, leader: &Node, old: &str, plan: &mut Plan) {
-    let new = cluster.config.storage_class.as_deref().unwrap_or(CLASS);
-    if old.is_empty() || old == new {
-        return;
-    }
-    let claims = cluster.ask_node(leader, probe::list::<Claim>().namespace(layout::NAMESPACE));
-    if claims.is_known_and(|all| !all.iter().any(|it| it.phase == "Bound" && it.class == old)) {
-        return;
-    }
-    let message =
-        format!("Rainbond's volumes have the storage class {old}, which cannot change to {new}");
-    let help = match old == CLASS {
-        true => {
-            "restore the earlier value of `storage-class`, or remove it if there was none".into()
-        }
-        false => format!("write `storage-class: {old}`"),
-    };
-    plan.problem(
-        problem("rainbond.fixed", message)
-            .at("/storage-class")
-            .help(help),
-    );
 }

@@ -1,11 +1,11 @@
 //! Installs Rainbond's chart with Helm, and again after each change of the chart or its settings.
 
 use crate::config::layout::{self, Kubernetes, NAMESPACE};
-use crate::config::{Config, compat, paths, values};
+use crate::config::{Config, paths, values};
 use crate::facts::components::Components;
 use crate::facts::leader::Observations;
 use crate::facts::setup;
-use crate::steps::{backup, chart, definitions, existing, storage};
+use crate::steps::{backup, changes, chart, definitions, existing, storage};
 use arcus_kubernetes::helm;
 use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
@@ -24,18 +24,15 @@ pub struct Inputs {
     pub chart: chart::Copied,
     pub values: FileSpec,
     pub before: Vec<Planned>,
+    /// The step that gives Rainbond its database.
+    pub database: Planned,
 }
 
-/// The chart's settings. `fallback`: the password that Rainbond's own registry already has.
-pub fn settings(
-    cluster: &Cluster<Config>,
-    observed: &Observations,
-    fallback: Option<&str>,
-    plan: &mut Plan,
-) -> FileSpec {
+/// The chart's settings.
+pub fn settings(cluster: &Cluster<Config>, observed: &Observations, plan: &mut Plan) -> FileSpec {
     let components = observed.components.known();
     let variables = components.and_then(Components::other_variables);
-    if variables == Some(true) && cluster.config.vendor_reports != Some(true) {
+    if variables == Some(true) && !cluster.config.reports() {
         let message = "Rainbond's console sends reports to its vendor, because Arcus keeps the variables that others have given it";
         let [first, second] = values::NO_REPORTS.map(|(name, value)| format!("{name}={value}"));
         let help = format!(
@@ -43,8 +40,7 @@ pub fn settings(
         );
         plan.warn(problem("rainbond.reports", message).help(help));
     }
-    let old = compat::values(cluster).filter(|_| observed.is_old);
-    old.unwrap_or_else(|| values::file(cluster, fallback, variables.is_some()))
+    values::file(cluster, variables.is_some())
 }
 
 /// Adds the steps that install the chart. `folder` creates Arcus's folder on the leader.
@@ -63,7 +59,8 @@ pub fn plan(
         before.push(storage::plan(cluster, kubernetes, class, folder, plan));
     }
     let mut requests = vec![
-        probe::job(format!("install:{}", leader.name)).on(leader),
+        setup::helm_run(leader).on(leader),
+        setup::operator().on(leader),
         setup::revisions().on(leader),
         probe::query("changed", []).on(leader),
         probe::file_is(inputs.values.clone()).on(leader),
@@ -72,8 +69,7 @@ pub fn plan(
     let program = (paths::HELM, &observed.helm);
     before.extend(helm::install(cluster, leader, program, folder, plan));
     before.extend(chart.step);
-    let written = plan.file("values", leader, inputs.values).after([folder]);
-    before.push(written.title("write the settings of Rainbond"));
+    before.push(write_values(cluster, leader, observed, inputs.values, plan).after([folder]));
     if observed.is_upgrade(chart.is_new) {
         let defined = definitions::define(kubernetes, chart.compared, &before, plan);
         before.push(defined);
@@ -81,8 +77,28 @@ pub fn plan(
     if observed.is_interrupted() {
         before.push(recover(kubernetes, observed, plan));
     }
+    before.push(inputs.database.after(&before));
     let step = install(cluster, kubernetes, observed, chart.is_new, &requests, plan).after(&before);
     HelmRun { step, requests }
+}
+
+fn write_values(
+    cluster: &Cluster<Config>,
+    leader: &Node,
+    observed: &Observations,
+    values: FileSpec,
+    plan: &mut Plan,
+) -> Planned {
+    let written = plan
+        .file("values", leader, values)
+        .later_unless(!observed.may_be_blind(), "Kubernetes answers");
+    match changes::left_registry(cluster, observed, plan) {
+        None => written.title("write the settings of Rainbond"),
+        Some(old) => written
+            .of(format!("{old}@{}", leader.name))
+            .title(format!("let Rainbond leave the registry {old}"))
+            .disrupts(Disruption::Data),
+    }
 }
 
 /// Runs Helm. `is_new`: the leader gets another chart first.
@@ -114,7 +130,7 @@ fn install(
         kubernetes.kubeconfig,
     ];
     let mut restarts = observed.restarts_gateways(cluster);
-    let installed = if is_upgrade && is_new && !restarts {
+    let installed = if is_upgrade && is_new {
         let message = "if the new chart has other images for the gateways, all of them restart at the same time";
         let help = "add `--accept outage` to allow this; otherwise, `arcus apply` then stops before the upgrade";
         plan.warn(problem("rainbond.new-chart", message).help(help));
@@ -167,7 +183,7 @@ pub fn is_recovered(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 }
 
 /// Evaluates `install`. A replaced node has no job, so Helm runs once more there.
-pub fn is_installed(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+pub fn is_installed(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let Some(job) = case.job()? else {
         return unmet("Helm has not run yet");
     };
@@ -186,7 +202,10 @@ pub fn is_installed(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let mut times = times
         .lines()
         .filter_map(|line| line.trim().parse::<u64>().ok());
-    match !case.files_match()? || times.any(|time| time > job.started_s) {
+    // An older snapshot of etcd has older settings.
+    let operator = case.objects::<setup::Operator>()?.pop();
+    let is_old = operator.is_none_or(|it| it.installed != values::id(cluster));
+    match is_old || !case.files_match()? || times.any(|time| time > job.started_s) {
         true => unmet("the chart or its settings have changed"),
         false => met(),
     }

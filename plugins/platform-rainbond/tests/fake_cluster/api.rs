@@ -1,5 +1,6 @@
 //! The objects that Kubernetes has for the state of Rainbond in `memory`.
 
+use crate::database::{OWN, data_on};
 use crate::operator::of;
 use arcus_kubernetes::fake::pod;
 use arcus_sdk::fake::World;
@@ -74,7 +75,11 @@ world.memory.get("release").map(both).unwrap_or_default() });
     });
     installed("v1/persistentvolumeclaims", |world| {
         let claim = object("data", json!({ "storageClassName": of(world, "claims") }));
-        vec![with_field(claim, "status.phase", "Bound")]
+        let mut claim = with_field(claim, "status.phase", "Bound");
+        if of(world, &data_on(OWN)) == "older" {
+            claim["metadata"]["annotations"] = json!({ "arcus/outdated": "true" });
+        }
+        vec![claim]
     });
 }
 
@@ -91,7 +96,14 @@ fn settings(world: &World) -> Value {
     let for_users = Vec::from_iter(addresses.next());
     let gateway = |name| json!({ "name": name, "internalIP": addresses.next().unwrap_or("") });
     let gateways = Vec::from_iter(gateways.split(' ').map(gateway));
-    json!({ "rainbondImageRepository": images, "gatewayIngressIPs": for_users, "nodesForGateway": gateways, "nodesForChaos": named(builders) })
+    let login = of(world, "login");
+    let database = match Vec::from_iter(login.lines())[..] {
+        [host, port, ..] if !host.is_empty() => {
+            json!({ "host": host, "port": port.parse::<u16>().ok() })
+        }
+        _ => Value::Null,
+    };
+    json!({ "regionDatabase": database, "imageHub": { "domain": of(world, "registry") }, "rainbondImageRepository": images, "gatewayIngressIPs": for_users, "nodesForGateway": gateways, "nodesForChaos": named(builders) })
 }
 
 fn pods(world: &World) -> Vec<Value> {
@@ -119,7 +131,8 @@ fn components(world: &World) -> Vec<Value> {
     let gateway = json!({ "replicas": 2, "image": of(world, "gateway image") });
     let variables = named(&format!("DB_TYPE {}", of(world, "variables")));
     let console = json!({ "replicas": consoles(world), "image": "ui", "env": variables });
-    let api = with_field(object("rbd-api", json!({})), "status.readyReplicas", 2);
+    let api = object("rbd-api", json!({ "image": of(world, "api image") }));
+    let api = with_field(api, "status.readyReplicas", 2);
     vec![
         placed(world, "placement", api),
         placed(world, "gateway rule", object("rbd-gateway", gateway)),

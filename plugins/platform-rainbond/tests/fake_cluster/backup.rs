@@ -170,6 +170,7 @@ fn the_password_of_an_external_database_is_no_argument() {
     lab.apply();
     let machine = Machine::new();
     machine.write("/installed", "");
+    machine.write("/external", "");
     machine.write("/dump", DUMP);
     machine.run(&lab, SAVE).unwrap();
     assert_eq!(machine.read("/dump.sql").unwrap(), DUMP);
@@ -210,6 +211,20 @@ fn an_external_database_gets_the_dump_only_if_it_is_empty() {
         assert_eq!(machine.run(&lab, LOAD).is_ok(), succeeds, "{databases}");
         assert_eq!(machine.has_dump(), loads, "{databases}");
         assert_eq!(machine.read("/password").unwrap(), r#" a "pass" \word"#);
+    }
+}
+
+#[test]
+fn a_restore_refuses_the_database_of_another_rainbond() {
+    let lab = loaded(EXTERNAL, &["dump.sql"]);
+    let dump = "INSERT INTO `tenant_services` VALUES ('shop','team-1');\n";
+    for (teams, is_ours) in [("team-2\nteam-1\n", true), ("team-2\n", false), ("", false)] {
+        let machine = Machine::restoring(&lab, "2");
+        machine.write(&format!("{SAVED}/dump.sql"), dump);
+        machine.write("/teams", teams);
+        assert_eq!(machine.run(&lab, LOAD).is_ok(), is_ours, "{teams}");
+        let used = machine.read("/var/lib/arcus-rainbond/database-restored");
+        assert_eq!(used.as_deref(), is_ours.then_some("db.example.com:3306\n"));
     }
 }
 

@@ -1,6 +1,6 @@
 //! A fake cluster with simulations of Helm, `kubectl` and Rainbond.
 
-use crate::{api, operator};
+use crate::{api, database, operator};
 use arcus_kubernetes::fake;
 pub use arcus_kubernetes::fake::only;
 use arcus_platform_rainbond::Rainbond;
@@ -15,7 +15,6 @@ pub const CHART: &str = "/var/lib/arcus-rainbond/rainbond-chart.tgz";
 /// Lets containerd use Rainbond's registry.
 pub const MIRROR: &str = "/etc/containerd/certs.d/goodrain.me/hosts.toml";
 const LINK: &str = "/var/lib/arcus-volumes";
-const IMAGES: &str = "registry.cn-hangzhou.aliyuncs.com/goodrain";
 
 const NODES: [(&str, &str, &[&str]); 3] = [
     (
@@ -45,6 +44,7 @@ pub fn world() -> World {
     api::serve(&mut world);
     world.simulate(fake::registries);
     world.simulate(operator::programs);
+    world.simulate(database::programs);
     world.simulate(|world, run| {
         let words: Vec<&str> = run.argv.iter().map(String::as_str).collect();
         Some(match words.as_slice() {
@@ -240,11 +240,23 @@ fn helm(world: &mut World, run: &Invocation) -> Output {
     let runs = world.memory.entry("runs".into()).or_default();
     *runs = format!("{}", runs.parse::<u32>().unwrap_or_default() + 1);
     let names = listed(&values, "nodesForGateway:", "name: ");
-    let settings = format!("{IMAGES}|{names}||");
+    let all = arcus_kubernetes::yaml::read(&values).expect("YAML");
+    let text = |pointer| all.pointer(pointer).and_then(|it| it.as_str());
+    let images = text("/Cluster/rainbondImageRepository").expect("the images");
+    let settings = format!("{images}|{names}||");
+    let external = &all["Cluster"]["regionDatabase"];
+    let server =
+        text("/Cluster/regionDatabase/host").map(|it| format!("{it}:{}", external["port"]));
+    database::starts_on(world, server.as_deref().unwrap_or(database::OWN));
+    let variables = all["operator"]["env"].to_string();
     for (key, value) in [
         ("release", "deployed"),
         ("settings", settings.as_str()),
-        ("installed id", "an-id"),
+        ("installed id", text("/operator/env/0/value").expect("id")),
+        ("registry", text("/Cluster/imageHub/domain").expect("hub")),
+        // The operator restarts only for other variables.
+        ("operator", &variables),
+        ("values", &values),
         ("data", "users"),
     ] {
         world.memory.insert(key.into(), value.into());

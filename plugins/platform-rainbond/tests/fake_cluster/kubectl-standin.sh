@@ -11,6 +11,7 @@ case $* in
       *--connect-timeout*)
         case $(cat) in
           *COUNT*) cat databases ;;
+          *uuid*) cat teams ;;
           SHOW*) printf '%s\n' console region plugin ;;
           *) echo 1 ;;
         esac
@@ -24,7 +25,7 @@ case $* in
     ;;
   *' get namespace rbd-system '* | *' get statefulset '* | *' get deployment '*) [ ! -e installed ] || echo rainbond ;;
   *regionDatabase.password*) printf %s 'a "pass" \word' ;;
-  *regionDatabase.*) echo 3306 ;;
+  *regionDatabase.*) [ ! -e external ] || echo 3306 ;;
   *' get pv '*) cat volume ;;
   *' patch '*) echo "$*" ;;
 esac

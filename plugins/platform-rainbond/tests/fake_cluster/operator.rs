@@ -58,6 +58,17 @@ pub fn programs(world: &mut World, run: &Invocation) -> Option<Output> {
                 "1"
             })
         }
+        ["/var/lib/arcus-rainbond/try-admin", _, user, origin] => {
+            let password = world.text(&run.node, &format!("{PASSWORD}.new"))?;
+            if of(world, "admin") != format!("{user}:{password}") {
+                return Some(run.fails(1, "the console refuses the user\n"));
+            }
+            world.memory.insert("tried".into(), (*user).into());
+            let setting = "/var/lib/arcus-rainbond/admin-setting";
+            let file = world.machine(&run.node).files.get_mut(setting)?;
+            file.content = format!("{user} {origin}\n").into();
+            run.prints("")
+        }
         ["/var/lib/arcus-rainbond/create-admin", _, user] => {
             if of(world, "console") == "new" {
                 let password = world.text(&run.node, PASSWORD).expect("the password");

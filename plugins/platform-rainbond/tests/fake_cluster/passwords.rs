@@ -1,9 +1,8 @@
-//! Tests the password of Rainbond's registry, the operator's passwords, and reports to the vendor.
+//! Tests the generated passwords, the operator's passwords, and reports to the vendor.
 
-use crate::common::{MIRROR, VALUES, installed, login, with, world};
+use crate::common::{MIRROR, VALUES, foreign, installed, login, only, with, world};
 use arcus_plan::manifest::Manifest;
 use arcus_platform_rainbond::Rainbond;
-use arcus_sdk::contract::checks::Outcome;
 use arcus_sdk::fake::Lab;
 
 /// What release 2 wrote for `{}`, and for [`EXTERNAL`].
@@ -20,26 +19,29 @@ const EXTERNAL: &str = r#"{
 }"#;
 const NO_REPORTS: &str = "- name: \"DISABLE_LOG\"\n      value: \"true\"\n";
 
-/// A cluster as release 2 left it. No node stores a generated password.
+/// A cluster as release 2 left it.
 fn of_release_2(config: &str, values: &str) -> Lab<Rainbond> {
-    let mut lab = installed(config);
-    {
-        let mut world = lab.world();
-        world.remove("k1", "/var/lib/arcus-rainbond/hub-login");
-        let files = &mut world.machine("k1").files;
-        files.get_mut(VALUES).unwrap().content = values.into();
-        if values.contains(DERIVED) {
-            world.memory.insert("hub password".into(), DERIVED.into());
-            world.write(
-                "w1",
-                MIRROR,
-                format!("Authorization = \"Basic {}\"\n", login(DERIVED)),
-            );
+    let lab = installed(config);
+    let mut world = lab.world();
+    for node in ["k1", "k2"] {
+        for name in [
+            "hub-login",
+            "database-login",
+            "minio-password",
+            "use-database",
+            "set-components",
+        ] {
+            world.remove(node, &format!("/var/lib/arcus-rainbond/{name}"));
         }
     }
-    let fixture = lab.fixture().clone().without_secret("hub-password");
-    let fixture = fixture.secret("database-password", "Db.pass@1");
-    *lab.fixture() = fixture.secret("registry-password", "Reg=pass#2");
+    let files = &mut world.machine("k1").files;
+    files.get_mut(VALUES).unwrap().content = values.into();
+    world.memory.remove("components");
+    if values.contains(DERIVED) {
+        world.memory.remove("login");
+        world.memory.insert("hub password".into(), DERIVED.into());
+    }
+    drop(world);
     lab
 }
 
@@ -51,97 +53,87 @@ fn hub_password(lab: &Lab<Rainbond>) -> String {
     lab.world().memory["hub password"].clone()
 }
 
-/// Whether the plan warns of the derived password, and the nodes on which `verify` does.
-fn warnings(lab: &Lab<Rainbond>) -> (bool, Vec<String>) {
-    let planned = lab.plan().unwrap().warnings;
-    let checks = lab.verify().unwrap().checks.into_iter();
-    let warned =
-        checks.filter(|check| check.id == "hub-password" && check.outcome != Outcome::Passed);
-    (
-        planned
-            .iter()
-            .any(|one| one.code == "rainbond.derived-password"),
-        warned.filter_map(|check| check.node).collect(),
-    )
+fn failed(lab: &Lab<Rainbond>) -> Vec<String> {
+    lab.bad_checks().into_iter().map(|(id, _)| id).collect()
+}
+
+fn has_generated_passwords(lab: &Lab<Rainbond>) {
+    assert!(hub_password(lab).starts_with("value-of-hub-password"));
+    let memory = lab.world().memory.clone();
+    assert!(memory["login"].contains("value-of-own-database-password"));
+    assert!(memory["operator"].contains("value-of-minio-password"));
+    assert!(memory["components"].starts_with("value-of-minio-password"));
+    assert!(memory["components"].ends_with("reports='no'"));
+    assert!(values(lab).contains(NO_REPORTS));
+    assert_eq!(failed(lab), [""; 0]);
 }
 
 #[test]
-fn a_new_installation_has_a_generated_password_and_sends_no_reports() {
-    let mut lab = Lab::<Rainbond>::new(with("{}", world()).secret("hub-password", "Random1"));
-    lab.apply();
-    assert_eq!(hub_password(&lab), "Random1");
-    assert!(!values(&lab).contains(DERIVED));
-    let copy = lab.world().text("k2", "/var/lib/arcus-rainbond/hub-login");
-    assert!(copy.unwrap().contains(&login("Random1")));
-    assert!(values(&lab).contains(NO_REPORTS));
-    assert_eq!(warnings(&lab), (false, vec![]));
-    assert!(!values(&installed(r#"{"vendor-reports": true}"#)).contains("DISABLE_LOG"));
-}
-
-#[test]
-fn an_installation_of_release_2_is_not_touched_and_gets_a_warning() {
-    let mut lab = of_release_2("{}", OLD);
-    assert_eq!(lab.apply().performed(), [""; 0]);
-    assert_eq!(warnings(&lab), (true, vec!["k1".into(), "w1".into()]));
-
-    let mut lab = of_release_2(EXTERNAL, OLD_EXTERNAL);
-    assert_eq!(lab.apply().performed(), [""; 0]);
-    assert_eq!(warnings(&lab), (false, vec![]));
-}
-
-#[test]
-fn other_changes_keep_the_derived_password_and_end_the_reports() {
-    for config in [
-        r#"{"images": "registry.example.com/goodrain"}"#,
-        r#"{"vendor-reports": false}"#,
-    ] {
-        let mut lab = of_release_2("{}", OLD);
-        lab.fixture().config = config.into();
-        lab.apply();
-        assert_eq!(hub_password(&lab), DERIVED);
-        assert!(values(&lab).contains(NO_REPORTS));
-        assert!(warnings(&lab).0);
+fn a_new_installation_has_generated_passwords_and_sends_no_reports() {
+    let lab = installed("{}");
+    has_generated_passwords(&lab);
+    for name in ["hub-login", "database-login", "minio-password"] {
+        let path = format!("/var/lib/arcus-rainbond/{name}");
+        assert_eq!(lab.world().read("k2", &path).unwrap().mode, 0o600);
     }
+    let lab = installed(r#"{"vendor-reports": true}"#);
+    assert!(!values(&lab).contains("DISABLE_LOG"));
+    assert!(lab.world().memory["components"].ends_with("reports='yes'"));
 }
 
 #[test]
-fn the_derived_password_outlives_the_node_that_runs_helm() {
-    let mut lab = of_release_2("{}", OLD);
-    lab.world().remove("k1", VALUES);
+fn an_installation_of_release_2_gets_them_without_consent() {
+    for config in ["{}", r#"{"hub-password": "derived"}"#] {
+        let mut lab = of_release_2(config, OLD);
+        assert_eq!(
+            failed(&lab),
+            ["hub-password@k1", "database", "minio-password"]
+        );
+        let (steps, report) = (lab.steps(), lab.apply());
+        let mut risky = steps.iter().filter(|step| !step.disrupts.is_empty());
+        assert!(risky.all(|step| !report.performed().contains(&step.id.as_str())));
+        has_generated_passwords(&lab);
+        let login = lab.requirements().unwrap().registries.remove(0);
+        assert_eq!(login.secret(), Some("hub-password"));
+    }
+    let mut lab = of_release_2(EXTERNAL, OLD_EXTERNAL);
     lab.apply();
-    assert_eq!(hub_password(&lab), DERIVED);
+    assert!(values(&lab).contains(NO_REPORTS));
 }
 
 #[test]
-fn a_setting_replaces_the_derived_password() {
-    let mut lab = of_release_2("{}", OLD);
-    let old = std::mem::replace(&mut *lab.world(), installed("{}").world().clone());
-    lab.advice("hub-password@k1", "follows from `cluster.id`", |world| {
-        *world = old
+fn verify_names_a_file_that_still_has_the_derived_password() {
+    let mut lab = installed("{}");
+    lab.advice("hub-password@w1", "follows from `cluster.id`", |world| {
+        let line = format!("Authorization = \"Basic {}\"\n", login(DERIVED));
+        world.write("w1", MIRROR, line);
     })
-    .by_hand("write `hub-password: generated`", |lab| {
-        *lab.fixture() = lab.fixture().clone().secret("hub-password", "Random2");
-        lab.fixture().config = r#"{"hub-password": "generated"}"#.into();
-        lab.apply();
-        assert_eq!(hub_password(lab), "Random2");
-        // The plugin of Kubernetes writes this file. `verify` names it until then.
-        assert_eq!(warnings(lab), (false, vec!["w1".into()]));
-        lab.world().remove("w1", MIRROR);
+    .by_hand("give it the new login", |lab| {
+        lab.world().remove("w1", MIRROR)
     })
     .follow();
-    lab.fixture().config = "{}".into();
-    assert_eq!(lab.apply().performed(), [""; 0]);
-    assert_eq!(warnings(&lab), (false, vec![]));
 }
 
 #[test]
-fn the_derived_password_can_be_chosen_for_an_old_plugin_of_kubernetes() {
-    let mut lab = of_release_2("{}", OLD);
-    lab.fixture().config = r#"{"hub-password": "derived"}"#.into();
-    assert_eq!(lab.apply().performed(), [""; 0]);
-    let login = lab.requirements().unwrap().registries.remove(0).login;
-    assert_eq!(login, Some(("admin".into(), DERIVED.into())));
-    assert!(warnings(&lab).0);
+fn passwords_of_an_older_snapshot_are_replaced_again() {
+    for (id, key) in [("database", "login"), ("minio-password", "components")] {
+        only(&mut installed("{}"), id, "differs", |world| {
+            world.memory.remove(key);
+        })
+        .follow();
+    }
+    let mut lab = installed("{}");
+    (lab.world().memory).insert("installed id".into(), "older".into());
+    assert!(lab.apply().performed().contains(&"install:k1"));
+}
+
+#[test]
+fn a_rainbond_of_others_keeps_its_passwords() {
+    let lab = Lab::<Rainbond>::new(with(r#"{"existing": true}"#, foreign()));
+    let plan = format!("{:?}", lab.steps());
+    for word in ["-password", "use-database", "set-components"] {
+        assert!(!plan.contains(word), "{word}");
+    }
 }
 
 #[test]

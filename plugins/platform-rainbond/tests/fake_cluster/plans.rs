@@ -2,6 +2,7 @@
 
 use crate::api::{PODS, on_port_80, with_field};
 use crate::common::{VALUES, bare, foreign, installed, with, world};
+use crate::database::LOGIN;
 use arcus_platform_rainbond::Rainbond;
 use arcus_sdk::contract::actions::{Disruption, Step};
 use arcus_sdk::contract::inputs::AddressPurpose;
@@ -114,7 +115,7 @@ fn an_interrupted_installation_continues_and_keeps_its_data() {
 }
 
 #[test]
-fn passwords_are_only_in_a_file_for_root() {
+fn passwords_are_only_in_files_for_root() {
     let lab = installed(DATABASE);
     let plan = format!("{:?}", lab.plan().unwrap());
     assert!(!plan.contains("value-of-database-password"));
@@ -125,7 +126,7 @@ fn passwords_are_only_in_a_file_for_root() {
             let has_password = text.contains("value-of-database-password");
             assert_eq!(
                 has_password,
-                path == VALUES && name == "k1",
+                (path == VALUES && name == "k1") || (path == LOGIN && name != "w1"),
                 "{path} of {name}"
             );
             assert!(!has_password || file.mode == 0o600);

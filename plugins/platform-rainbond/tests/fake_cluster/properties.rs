@@ -29,7 +29,8 @@ fn every_edit_is_applied_or_refused() {
             r#"{"host": "registry.example.com", "namespace": "apps", "user": "robot"}"#,
         ),
         ("/hub-password", r#""derived""#),
-        ("/admin", r#"{"user": "chief"}"#),
+        // `settings.rs` has the logins that the console refuses.
+        ("/admin", r#"{"user": "admin"}"#),
         ("/drill-image", r#""example.com/busybox""#),
         ("/vendor-reports", "true"),
         ("/images", r#""registry.example.com/goodrain""#),

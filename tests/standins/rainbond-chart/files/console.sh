@@ -5,7 +5,11 @@ sql() { sh /files/sql.sh "$1"; }
 
 if [ "${1:-}" != request ]; then
   until sql 'CREATE TABLE IF NOT EXISTS console.users (name VARCHAR(24) PRIMARY KEY, token CHAR(64), is_admin BOOL);
-    CREATE TABLE IF NOT EXISTS console.settings (name VARCHAR(24) PRIMARY KEY)'; do sleep 3; done
+    CREATE TABLE IF NOT EXISTS console.settings (name VARCHAR(24) PRIMARY KEY);
+    CREATE TABLE IF NOT EXISTS console.region_info (id INT PRIMARY KEY, region_id CHAR(36));
+    INSERT IGNORE INTO console.region_info VALUES (1, UUID());
+    CREATE TABLE IF NOT EXISTS region.tenants (uuid CHAR(36) PRIMARY KEY);
+    CREATE TABLE IF NOT EXISTS region.tenant_services (service_id VARCHAR(63) PRIMARY KEY)'; do sleep 3; done
   # The original migrates its tables at each start.
   sleep 20
   exec nc -ll -p 7070 -e sh "$0" request

@@ -12,12 +12,16 @@ if [ ! -e /var/lib/mysql/initialised ]; then
   cp -r /tmp/new/. /var/lib/mysql
   touch /var/lib/mysql/initialised
 fi
-cat > /tmp/init.sql << X
-CREATE DATABASE IF NOT EXISTS console;
-CREATE DATABASE IF NOT EXISTS region;
+# Only a new database gets the password. The last statement marks the end.
+if [ ! -d /var/lib/mysql/region ]; then
+  cat > /tmp/init.sql << X
+DROP USER IF EXISTS root@'127.0.0.1', root@'::1';
 GRANT ALL ON *.* TO root@'%' IDENTIFIED BY '$MYSQL_ROOT_PASSWORD' WITH GRANT OPTION;
-GRANT ALL ON *.* TO root@'127.0.0.1' IDENTIFIED BY '$MYSQL_ROOT_PASSWORD';
 GRANT ALL ON *.* TO root@localhost IDENTIFIED BY '$MYSQL_ROOT_PASSWORD';
+CREATE DATABASE IF NOT EXISTS console;
+CREATE DATABASE region;
 X
+  set -- --init-file=/tmp/init.sql
+fi
 # shellcheck disable=SC2086 # Several options.
-exec mariadbd $options --bind-address=0.0.0.0 --skip-name-resolve --init-file=/tmp/init.sql
+exec mariadbd $options --bind-address=0.0.0.0 --skip-name-resolve "$@"

@@ -5,7 +5,8 @@
 # - a component wants the chart's number of copies, also if there are fewer gateways; once ready, it keeps its status;
 # - the database tolerates all taints, so Kubernetes never takes it from a lost node, and its Service is headless;
 # - no workload keeps its copies apart, unless its component has an `affinity`; all gateways restart at the same time;
-# - it overwrites each Deployment, but never changes the database;
+# - it overwrites each Deployment, but never changes the database or its Secret, whose password is weak;
+# - it creates the database unless both logins of an external one are set;
 # - until its first restart, the console has one variable twice.
 set -eu
 
@@ -21,7 +22,6 @@ api() { kubectl --namespace "$RBD_NAMESPACE" "$@"; }
 set_spec() { api patch rainbondcluster rainbondcluster --type merge --patch "{\"spec\":{$1}}"; }
 field() { api get rbdcomponent "$1" --output "jsonpath={.spec.$2}"; }
 exists() { echo "$components" | grep -q "^$1 "; }
-own_password=standin1
 common='resources: { requests: { cpu: 100m, memory: 256Mi } }'
 files='{ name: files, mountPath: /files }'
 scripts='{ name: files, configMap: { name: rainbond-operator } }'
@@ -176,10 +176,16 @@ $(field rbd-app-ui 'env[*]' | sed 's/} {/}\n{/g' | sed 's/^/            - /')
 X
 }
 
+# The start of a Deployment with the arguments and variables of its component.
+program() {
+  deployment "$1"
+  printf '          %s\n' "args: $(field "$1" args)" "env: $(field "$1" env)"
+}
+
 others() {
-  deployment rbd-api
-  echo '          command: [sleep, infinity]'
-  deployment rbd-worker
+  program rbd-api
+  echo '          command: [sh, -c, sleep infinity]'
+  program rbd-worker
   printf '          %s\n' 'command: [sh, /files/worker.sh]' "volumeMounts: [$files]"
   echo "      volumes: [$scripts]"
 }
@@ -240,6 +246,10 @@ if [ -z "$id" ]; then
 fi
 components=$(api get rbdcomponents --output 'jsonpath={range .items[*]}{.metadata.name} {.metadata.generation}{"\n"}{end}')
 if [ "$spec $components" != "$(cat /tmp/applied 2> /dev/null)" ]; then
+  own_password=$(api get secret rbd-db --ignore-not-found --output 'jsonpath={.data.mysql-password}')
+  own_password=$(echo "$own_password" | base64 -d)
+  own_password=${own_password:-standin1}
+  servers=$(api get rainbondcluster rainbondcluster --output 'jsonpath={.spec.regionDatabase.host}|{.spec.uiDatabase.host}')
   {
     if [ "$domain" = goodrain.me ]; then hub; fi
     gateway "$names"
@@ -256,7 +266,7 @@ if [ "$spec $components" != "$(cat /tmp/applied 2> /dev/null)" ]; then
       claim rbd-app-ui-data "${APP_UI_DATA_STORAGE_REQUEST:-5}"
       service rbd-app-ui rbd-app-ui 7070
     fi
-    if exists rbd-db; then database; fi
+    case $servers in ?*\|?*) ;; *) if exists rbd-db; then database; fi ;; esac
     cat /tmp/deployments.yaml
   } > /tmp/objects.yaml
   # Only those that are missing.

@@ -4,12 +4,12 @@ metadata: { name: NAME, labels: { creator: Rainbond } }
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
-metadata: { name: NAME, namespace: NAME }
+metadata: { name: NAME, namespace: NAME, labels: { service_id: NAME, creater_id: "1" } }
 spec: { storageClassName: local-path, accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } }
 ---
 apiVersion: apps/v1
 kind: Deployment
-metadata: { name: NAME, namespace: NAME }
+metadata: { name: NAME, namespace: NAME, labels: { service_id: NAME, creater_id: "1" } }
 spec:
   selector: { matchLabels: { app: NAME } }
   template:

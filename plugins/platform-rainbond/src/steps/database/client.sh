@@ -20,7 +20,12 @@ client() {
     sh -c 'IFS= read -r given; export MYSQL_PWD="${given:-${MYSQL_ROOT_PASSWORD:-}}"; exec "$@"' sh \
     "$program" "--host=$host" "--port=$port" "--user=$user" --default-character-set=utf8mb4 "$@"
 }
-sql() { echo "$1" | client mysql --batch --skip-column-names --connect-timeout=10; }
+sql() { printf '%s\n' "$1" | client mysql --batch --skip-column-names --connect-timeout=10; }
+# With `loose`, a program ignores an option that it does not know.
+dump_databases() {
+  client mysqldump --single-transaction --no-tablespaces --skip-add-locks --hex-blob --loose-column-statistics=0 \
+    --loose-set-gtid-purged=OFF "$@"
+}
 
 # Creates `pod` for an external server. It ends by itself, if this program is killed.
 start_client() {

@@ -4,13 +4,27 @@
 cd /var/lib/arcus-restore/plugins/rainbond || exit
 namespace=arcus-database pod=database disks=/srv/arcus-disks
 
+# The ids of teams are random. A server without one of the backup would make Rainbond delete its applications.
+require_same_rainbond() {
+  # shellcheck disable=SC2016 # The quotes of MySQL.
+  grep -q '^INSERT INTO `tenant_services`' dump.sql || return 0
+  teams=$(sql 'SELECT uuid FROM region.tenants')
+  if [ -z "$teams" ] || ! grep -qF -e "$teams" dump.sql; then
+    fail "the databases console and region of $host are not those of the backup's Rainbond; name another server, or delete their tables to let Arcus load its dump"
+  fi
+}
+
 # The file `loading-NAME` shows that the tables are those of an interrupted run.
 load() {
   if [ ! -e "loading-$1" ]; then
     found=$(sql "SELECT COUNT(DISTINCT table_schema) FROM information_schema.tables WHERE table_schema IN ('console', 'region')")
     case $found in
       0) touch "loading-$1" ;;
-      2) echo "the $1 database has its tables, and stays as it is" && return 0 ;;
+      2)
+        [ "$1" = own ] || require_same_rainbond
+        echo "the $1 database has its tables, and stays as it is"
+        return 0
+        ;;
       *) fail "only one of the databases console and region of the $1 server has tables; restore the other one, or delete the tables of both to let Arcus load its dump" ;;
     esac
   fi
@@ -71,6 +85,8 @@ load_external() {
   start_client
   wait_for_server 600
   load external
+  # The backup's Rainbond may have another server. This lets `use-database` switch, and copy nothing.
+  echo "$host:$port" >/var/lib/arcus-rainbond/database-restored
   remove_pod
 }
 

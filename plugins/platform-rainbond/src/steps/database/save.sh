@@ -47,7 +47,8 @@ use_own_server() {
 own=$(get statefulset rbd-db --ignore-not-found --output name)
 operator=$(get deployment rainbond-operator --ignore-not-found --output name)
 other=
-if [ "$external" = yes ] && [ -n "$operator" ]; then other=$(server host); fi
+# Rainbond's own settings decide: those of the cluster file may not be applied yet.
+if [ -n "$operator" ]; then other=$(server host); fi
 if [ -n "$other" ]; then
   use_external_server
 elif [ -n "$own" ]; then
@@ -56,8 +57,6 @@ else
   exit 0
 fi
 set -f
-# With `loose`, a program ignores an option that it does not know.
 # shellcheck disable=SC2086 # Names of databases.
-client mysqldump --single-transaction --no-tablespaces --skip-add-locks --hex-blob --loose-column-statistics=0 \
-  --loose-set-gtid-purged=OFF --databases $databases </dev/null >dump.sql || fail "mysqldump has failed for Rainbond's database"
+dump_databases --databases $databases </dev/null >dump.sql || fail "mysqldump has failed for Rainbond's database"
 tail -n 1 dump.sql | grep -q '^-- Dump completed' || fail "the dump of Rainbond's database is not complete"
