@@ -19,6 +19,7 @@ cat files-* | sed 's/^/volume /'
 if [ -e earlier ]; then echo 'owner earlier'; elif [ -d working ]; then echo 'owner this'; fi
 sed 's/^/checked /' checked
 sort -u lost-acls | sed 's/^/lost-acls /'
+sed -n 's/^repository=/repository /p; s/^shared=/shared /p' working/settings
 sums() { (cd "$1" && sha256sum -- *); }
 [ -e working/settings ] && [ "$(sums ../wanted)" = "$(sums working)" ] || exit 0
 echo "now $(date +%s)"

@@ -4,6 +4,7 @@ mod claim;
 mod compat;
 mod config;
 mod list;
+mod losses;
 mod marks;
 mod nodes;
 mod plan;

@@ -202,11 +202,12 @@ impl<'a> Savers<'a> {
                 let holder = copies::holder(Kept::Secret(name), copies)?.ok_or_else(|| {
                     let help =
                         format!("add `--secret {name}=prompt`, or `--secret {name}=file:PATH`");
-                    problem(
-                        "backup.no-password",
-                        format!("{} needs the secret `{name}`", node.name),
-                    )
-                    .help(help)
+                    let message = format!("{} needs the secret `{name}`", node.name);
+                    let found = problem("backup.no-password", message).help(help);
+                    match name {
+                        "repository-password" => found.at("/user"),
+                        _ => found,
+                    }
                 })?;
                 if own.is_some() {
                     continue;

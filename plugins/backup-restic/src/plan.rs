@@ -2,8 +2,8 @@
 
 use crate::config::{Config, EARLIER, PROGRAM, TRANSFER_S};
 use crate::nodes::{Leftovers, Savers, Written};
-use crate::program;
 use crate::status::{self, Kind, Status};
+use crate::{losses, program};
 use arcus_sdk::prelude::*;
 
 survey! {
@@ -43,12 +43,17 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
     if owner.is_none() && seen.status.known().any(|(_, it)| it.is_earlier()) {
         plan.warn(problem("backup.earlier", EARLIER));
     }
+    let has_loss = losses::warn(cluster, &seen.status, plan)?;
     let (mut connected, mut prepared, mut saved) = (Vec::new(), Vec::new(), Vec::new());
     for node in savers.all() {
         let status = seen.status.of(node);
         let installed = savers.install(node, &seen.programs, &seen.written, plan)?;
         let first = connected.first().map(|(_, step)| step);
-        let opened = connect(&savers, node, first, plan).after(&installed);
+        let mut opened = connect(&savers, node, first, plan).after(&installed);
+        if has_loss {
+            let name = format!("backups@{}", node.name);
+            opened = opened.of(name).disrupts(Disruption::Data);
+        }
         let joined = join(node, status, owner, &opened, plan);
         let files = (savers.saves(node, Kind::Kubernetes))
             .then(|| save_files(&savers, node, &joined, plan));

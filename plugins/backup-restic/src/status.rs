@@ -111,6 +111,16 @@ impl Status {
         self.now().is_some()
     }
 
+    /// The repository to which this node saves now.
+    pub fn repository(&self) -> Option<&str> {
+        self.lines("repository").next()
+    }
+
+    /// The shared directory whose volumes are saved now.
+    pub fn shared(&self) -> Option<&str> {
+        self.lines("shared").find(|it| !it.is_empty())
+    }
+
     fn now(&self) -> Option<u64> {
         self.lines("now").next()?.parse().ok()
     }

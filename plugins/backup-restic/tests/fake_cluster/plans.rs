@@ -7,9 +7,10 @@ use serde_json::json;
 use std::fmt::Write as _;
 
 pub const PROGRAM: &str = "/usr/local/sbin/arcus-backup";
-const WANTED: &str = "/var/lib/arcus-backup/wanted/settings";
+const WANTED: &str = "/var/lib/arcus-backup/wanted";
+pub const WORKING: &str = "/var/lib/arcus-backup/notes/working";
 
-/// A stand-in for the program. The memory of the world has the repository; that of a machine, its working settings.
+/// A stand-in for the program. The memory of the world has the backups, and the passwords in `keys REPOSITORY`.
 pub fn world() -> World {
     let mut world = World::new();
     for (last, name) in (1..).zip(["k1", "k2", "w1", "w2", "w3"]) {
@@ -18,18 +19,38 @@ pub fn world() -> World {
     world.offers(Package::new("restic", "0.14"));
     world.simulate(|world, run| {
         let (node, now) = (run.node.as_str(), world.now / 3600 * 3600);
-        let wanted = world.text(node, WANTED).unwrap_or_default();
+        let read = |path: String| world.text(node, &path).unwrap_or_default();
+        let [wanted, working] = [WANTED, WORKING].map(|it| read(format!("{it}/settings")));
+        let password = read(format!("{WANTED}/password"));
         let mut text = String::new();
         match Vec::from_iter(run.argv.iter().map(String::as_str))[..] {
-            ["sh"] if world.at(node).memory.get("working") == Some(&wanted) => {
-                text = format!(
-                    "owner this\nnow {now}\n{}",
-                    world.memory.get("catalog").map_or("", String::as_str)
-                );
+            ["sh"] if working.is_empty() => {}
+            ["sh"] => {
+                let [repository, shared] = ["repository", "shared"].map(|it| setting(&working, it));
+                text = format!("owner this\nrepository {repository}\nshared {shared}\n");
+                if world.below(node, WANTED) == world.below(node, WORKING) {
+                    let catalog = world.memory.get("catalog").map_or("", String::as_str);
+                    let _ = write!(text, "now {now}\n{catalog}");
+                }
             }
-            ["sh"] => {}
             [_, "create" | "connect"] => {
-                drop(world.machine(node).memory.insert("working".into(), wanted))
+                let keys = world
+                    .memory
+                    .entry(format!("keys {}", setting(&wanted, "repository")));
+                let keys = keys.or_insert_with(|| password.clone());
+                if !keys.lines().any(|it| it == password) {
+                    return Some(run.fails(1, "the repository has another password"));
+                }
+                let copies = world.below(node, WANTED).into_iter();
+                let files = &mut world.machine(node).files;
+                files.retain(|path, _| !path.starts_with(WORKING));
+                files.extend(copies.map(|(name, file)| (format!("{WORKING}{name}"), file)));
+            }
+            [_, "forget"] => {
+                let machine = world.machine(node);
+                let is_gone = |path: &String| path.starts_with(WANTED) || path.starts_with(WORKING);
+                machine.files.retain(|path, _| !is_gone(path));
+                machine.directories.retain(|path, _| !is_gone(path));
             }
             [_, "due"] => {
                 let kinds = wanted.lines().find_map(|it| it.strip_prefix("kinds="))?;
@@ -51,6 +72,11 @@ pub fn world() -> World {
         Some(run.prints(text))
     });
     world
+}
+
+fn setting<'a>(settings: &'a str, key: &str) -> &'a str {
+    let mut all = settings.lines().filter_map(|it| it.split_once('='));
+    all.find(|it| it.0 == key).map_or("", |it| it.1)
 }
 
 pub fn bare() -> Fixture {

@@ -18,7 +18,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "marks",
             "status volumes",
             "program",
-            "nodes tasks",
+            "losses nodes tasks",
             "claim list plan released verify",
             "restore",
         ],
