@@ -1,6 +1,7 @@
 //! Installs and checks the agent (`host/agent`), which gives applications volumes, addresses and fast failover.
 
 mod addresses;
+mod changes;
 mod config;
 mod deleted;
 mod drill_app;

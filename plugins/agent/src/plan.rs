@@ -3,7 +3,7 @@
 use crate::config::Config;
 use crate::state::State;
 use crate::units::{self, AGENT, CONTROLLER, FOLDER, PROGRAM, VOLUMES};
-use crate::{lift, objects, settings, verify};
+use crate::{changes, lift, objects, settings, verify};
 use arcus_kubernetes::addon::Addon;
 use arcus_kubernetes::{api, layout};
 use arcus_sdk::{DISK_DIRECTORY, prelude::*};
@@ -26,6 +26,7 @@ survey! {
         systems: PerNode<Observed<Os>> = survey::each(settings::nodes(cluster), probe::os()),
         agents: PerNode<Observed<Option<ServiceFact>>> = survey::each(settings::nodes(cluster), probe::service(AGENT)),
         volumes: Observed<Option<ServiceFact>> = survey::one(addon.leader, probe::service(VOLUMES)),
+        had: serde_json::Value = survey::one(addon.leader, changes::ask()),
         classes: Observed<Vec<Class>> = survey::one(addon.leader, probe::list::<Class>()),
         tools: PerNode<Observed<Output>> =
             survey::each(layout::all(cluster).into_iter().filter(|_| cluster.config.disks), probe::query("disk-tools", [])),
@@ -45,12 +46,15 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     refusals.extend(lacks_tools(&facts.tools));
     refusals.extend(other_default_class(cluster, &facts));
     refusals.extend(volumes_switched_off(cluster, &facts));
+    refusals.extend(changes::moved_directory(cluster, leader, &facts.had));
     if !refusals.is_empty() {
         return Err(refusals);
     }
     if let Some(why) = verify::missing_fence(cluster) {
         plan.warn(problem("agent.no-fence", why).help(verify::WITHOUT_FENCE));
     }
+    let lost = changes::lost_addresses(cluster, leader, &facts.had);
+    lost.iter().for_each(|it| plan.warn(it.clone()));
 
     let written = settings::Settings::new(cluster, &addon.offer.api);
     let (systems, agents) = (&facts.systems, &facts.agents);
@@ -71,7 +75,11 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
                 false => step,
             };
             let at_start = file(units::AT_START).content(written.at_start(node));
-            plan.file("at-start", node, at_start).after([&step])
+            let step = plan.file("at-start", node, at_start).after([&step]);
+            match lost.is_some() && layout::is_control_plane(node) {
+                true => step.disrupts(Disruption::Outage),
+                false => step,
+            }
         })
         .collect();
     let own = nodes.iter().position(|node| node.name == leader.name);

@@ -33,9 +33,14 @@ impl Volume {
         format!("{}/{}", self.namespace, self.name)
     }
 
-    /// It has a claim, and the agent has created its folder.
+    /// The agent has created its folder.
+    pub fn has_folder(&self) -> bool {
+        self.folder_created == "true"
+    }
+
+    /// It has a claim, and a folder.
     pub fn is_in_use(&self) -> bool {
-        self.phase == "Bound" && self.folder_created == "true"
+        self.phase == "Bound" && self.has_folder()
     }
 
     /// It has the agent's class, and only one node mounts it.

@@ -52,7 +52,9 @@ pub fn serve_port_80(users: &Users<'_>, checkout: &Checkout<'_>) -> Result<()> {
     address(users, "second", "10.99.0.102")?;
     answers(users, "10.99.0.101")?;
     with("[10.99.0.102, 10.99.0.103]")?;
-    checkout.converged(&[], LIMIT)?;
+    let asked = checkout.run(&["apply", "--yes"], LIMIT)?.code(2)?;
+    asked.says("default/first (10.99.0.101)")?;
+    checkout.converged(&["--accept", "outage"], LIMIT)?;
     address(users, "first", "10.99.0.103")?;
     address(users, "second", "10.99.0.102")?;
 
