@@ -1,5 +1,8 @@
 //! Add-ons on a fake Kubernetes: their order, their secrets, and mistakes in the section. A model replaces the script.
 
+#[path = "addons/changes.rs"]
+mod changes;
+
 use arcus_addons::Addons;
 use arcus_kubernetes::fake::{FEW, finds, machines, pod, running, waiting};
 use arcus_sdk::contract::actions::Disruption;
@@ -16,21 +19,42 @@ const SECRET: &str = "/var/lib/arcus-addons/secrets/word";
 
 /// Stores a revision as Helm does.
 fn record(world: &mut World, name: &str, number: u32, status: &str, mark: &str) {
+    record_in(world, ("default", name), number, status, mark);
+}
+
+fn record_in(
+    world: &mut World,
+    (namespace, name): (&str, &str),
+    number: u32,
+    status: &str,
+    mark: &str,
+) {
     let labels = json!({ "owner": "helm", "name": name, "version": number.to_string(), "status": status, "arcus": mark });
     let metadata =
-        json!({ "namespace": "default", "name": format!("{name}.v{number}"), "labels": labels });
+        json!({ "namespace": namespace, "name": format!("{name}.v{number}"), "labels": labels });
     world.put_object("v1/secrets", json!({ "metadata": metadata }));
 }
 
 /// In the memory, `state` and `preview` have more lines for these queries. A run of Helm clears `state`, and writes its last
-/// arguments to `run`. The dry run of a manifest with the text `broken` fails.
+/// arguments to `run`, and its input to `release NAMESPACE/NAME`.
+/// The dry run of a manifest with the text `broken` fails.
 fn world() -> World {
     let mut world = machines(&FEW);
     world.simulate(|world, run| {
         if run.matches(["/var/lib/arcus-addons/helm"]).is_some() {
             return Some(run.prints("v4.2.0"));
         }
-        let [task, name, _, file, _, _, rest @ ..] =
+        if let Some([folder]) = run.matches(["ls"]) {
+            let names = world.below(&run.node, folder).into_keys();
+            return Some(
+                run.prints(
+                    names
+                        .map(|it| format!("{}\n", &it[1..]))
+                        .collect::<String>(),
+                ),
+            );
+        }
+        let [task, name, namespace, file, _, count, rest @ ..] =
             run.matches(["/var/lib/arcus-addons/addon"])?
         else {
             return None;
@@ -48,13 +72,24 @@ fn world() -> World {
             .text(&run.node, SECRET)
             .filter(|_| values.contains("<secret:"));
         let mut digest = DefaultHasher::new();
-        (&chart, values, secret, read("values-0.yaml")).hash(&mut digest);
+        let given = (
+            &chart,
+            values,
+            secret,
+            read("values-0.yaml").filter(|_| count != "0"),
+            read("secrets.yaml"),
+        );
+        given.hash(&mut digest);
+        let given = format!("{namespace} {name} {given:?}");
         let digest = digest.finish();
         if task == "install" {
             let number = rest[1].parse::<u32>().unwrap() + 1;
-            record(
+            world
+                .memory
+                .insert(format!("release {namespace}/{name}"), given);
+            record_in(
                 world,
-                name,
+                (namespace, name),
                 number,
                 "deployed",
                 &format!("{digest}-{number}"),

@@ -28,6 +28,23 @@ impl Change {
         }
     }
 
+    /// There is no release yet. `predecessor`: the namespace and name of one that has its data.
+    pub fn first(entry: &Entry, predecessor: Option<(&String, &String)>) -> Self {
+        let mut change = Self::none(entry);
+        if let Some((namespace, name)) = predecessor {
+            change.lines = vec![
+                format!(
+                    "starts without the data of {namespace}/{name}, because Helm cannot rename or move a release"
+                ),
+                format!(
+                    "to keep using that one, write `name: {name}` and `namespace: {namespace}`"
+                ),
+            ];
+            change.risks.push(Disruption::Data);
+        }
+        change
+    }
+
     /// What is known before the dry run.
     pub fn announced(entry: &Entry, history: &History<'_>, state: &State) -> Self {
         let named = entry.chart.clone().zip(entry.version.clone());

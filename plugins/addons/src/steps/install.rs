@@ -2,6 +2,7 @@
 
 use super::change::Change;
 use super::files::{self, Copied};
+use super::unlisted;
 use crate::config::{Config, Entry, EntryWait, PROGRAM};
 use crate::facts::history::{History, Mode};
 use crate::facts::{self, state::State};
@@ -49,13 +50,11 @@ pub fn plan(
     for ((entry, copied), facts) in all.zip(facts) {
         let (next, change) = match revisions.map(|it| History::of(entry, it)) {
             None => (Next::Later, Change::none(entry)),
-            Some(None) => (
-                Next::Run {
-                    mode: Mode::Install,
-                    last: 0,
-                },
-                Change::none(entry),
-            ),
+            Some(None) => {
+                let (mode, all) = (Mode::Install, revisions.unwrap_or_default());
+                let old = unlisted::predecessor(cluster, addon.leader, entry, all);
+                (Next::Run { mode, last: 0 }, Change::first(entry, old))
+            }
             Some(Some(history)) => decide(cluster, addon, entry, &history, &facts),
         };
         for line in &change.lines {

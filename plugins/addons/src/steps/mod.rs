@@ -4,13 +4,12 @@ mod change;
 mod files;
 pub mod install;
 mod secrets;
+mod unlisted;
 
 use crate::config::{Config, FOLDER, HELM, PROGRAM};
-use crate::facts::history::MARK;
 use arcus_kubernetes::addon::Addon;
 use arcus_kubernetes::helm::{self, Revision};
 use arcus_sdk::prelude::*;
-use std::collections::BTreeSet;
 
 probes! {
     struct Facts(config: &Config) {
@@ -25,7 +24,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
     let leader = addon.leader;
     let facts = cluster.ask_node(leader, Facts::ask(&cluster.config));
     let revisions = facts.revisions.known().map(Vec::as_slice);
-    warn_of_unlisted(&cluster.config, addon, revisions.unwrap_or_default(), plan);
+    unlisted::warn(&cluster.config, addon, revisions.unwrap_or_default(), plan);
     if cluster.config.is_empty() {
         return Ok(());
     }
@@ -37,26 +36,6 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
     let copied = files::plan(&cluster.config, leader, &facts.charts, &secrets, &top, plan);
     install::plan(cluster, addon, revisions, &copied, programs, plan);
     Ok(())
-}
-
-/// Arcus never uninstalls a release: its volumes would go, too.
-fn warn_of_unlisted(config: &Config, addon: Addon<'_>, revisions: &[Revision], plan: &mut Plan) {
-    let is_listed = |own: &Revision| {
-        config
-            .iter()
-            .any(|it| it.name == own.name && it.namespace == own.namespace)
-    };
-    let is_past = |it: &Revision| ["superseded", "uninstalled"].contains(&it.status.as_str());
-    let unlisted = revisions
-        .iter()
-        .filter(|it| !it.label(MARK).is_empty() && !is_past(it) && !is_listed(it));
-    let (node, kubeconfig) = (&addon.leader.name, &addon.offer.kubeconfig);
-    for (namespace, name) in BTreeSet::from_iter(unlisted.map(|it| (&it.namespace, &it.name))) {
-        let message = format!(
-            "the add-on {namespace}/{name} still runs, but is not in the cluster file; to remove it with its claims, run on {node}: {HELM} --kubeconfig {kubeconfig} --namespace {namespace} uninstall {name}"
-        );
-        plan.warn(problem("addons.unlisted", message));
-    }
 }
 
 /// The name of a download lacks its repository, so the last add-on with this chart and version decides.
