@@ -4,6 +4,7 @@ mod adopt;
 mod applications;
 mod approval;
 mod backup;
+mod changes;
 mod common;
 mod drills;
 mod edits;

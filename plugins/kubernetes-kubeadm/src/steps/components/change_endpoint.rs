@@ -45,10 +45,10 @@ pub fn plan(
     };
     let joined = |node: &&Node| state.standing(node) == Standing::Joined;
     let mut certified = Vec::new();
-    let Known(installed) = &state.installed else {
+    let Some(installed) = installed(cluster, state) else {
         return Change::default();
     };
-    let old = Some(installed).filter(|old| !is_current(cluster, endpoint, &old.endpoint));
+    let old = Some(&installed).filter(|old| !is_current(cluster, endpoint, &old.endpoint));
     if let Some(old) = old {
         plan.warn(explanation(old, endpoint));
         let planes = layout::control_planes(cluster).into_iter().filter(joined);
@@ -98,6 +98,16 @@ pub fn plan(
         }
     }
     change
+}
+
+/// The settings of the cluster. If the gateways have already given up the old address, only the leader's own API has them.
+fn installed(cluster: &Cluster<Config>, state: &State<'_>) -> Option<Installed> {
+    let leader = state.leader;
+    if state.installed.known().is_some() || wrong_files(cluster, state, leader).is_empty() {
+        return state.installed.known().cloned();
+    }
+    let own = cluster.ask_node(leader, Installed::ask().local(layout::PORT));
+    Installed::seen(&own, leader).or_problem().ok()
 }
 
 /// What the operator must know before this change.

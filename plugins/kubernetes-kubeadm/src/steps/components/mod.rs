@@ -4,5 +4,6 @@ pub mod change_endpoint;
 pub mod component_repair;
 pub mod failover;
 pub mod hardening;
+pub mod risks;
 pub mod settings;
 pub mod settings_input;

@@ -5,7 +5,7 @@ use crate::config::{Config, ENCRYPTION, arguments, layout, paths};
 use crate::facts::applied;
 use crate::facts::parts::PARTS;
 use crate::facts::state::State;
-use crate::steps::components::settings_input;
+use crate::steps::components::{risks, settings_input};
 use crate::steps::keys::serving;
 use crate::steps::shared::{self, Prepared, membership, obstacles, reconfigure};
 use arcus_sdk::prelude::*;
@@ -114,6 +114,7 @@ pub fn plan(
         return done;
     };
     // A new address of the API rewrites the same settings first.
+    let mut warnings = Vec::new();
     let settled = shared::known_after(before, "the API has its new address");
     for Change {
         task,
@@ -150,11 +151,20 @@ pub fn plan(
             .title(format!("change {}", names.join(", ")))
             .timeout_s(900)
             .after(&written);
+        let (disrupts, own): (Vec<_>, Vec<_>) = risks::of(&old, &new).into_iter().unzip();
+        for risk in [Disruption::Data, Disruption::Outage] {
+            if disrupts.contains(&risk) {
+                changed = changed.disrupts(risk);
+            }
+        }
+        warnings.retain(|it| !own.contains(it));
+        warnings.extend(own);
         if names.contains(&"kubelet") && state.is_initialised() {
             changed = serving::after(cluster, state, node, changed, prepared, plan);
         }
         done.push(changed);
     }
+    warnings.into_iter().for_each(|it| plan.warn(it));
     done
 }
 

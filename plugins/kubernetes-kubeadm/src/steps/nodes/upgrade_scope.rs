@@ -139,7 +139,7 @@ fn changed(cluster: &Cluster<Config>, installed: &Installed, driver: &str) -> Ve
     .map(|(key, what, old, new)| {
         let found = obstacles::fixed(what, old, new);
         // The network plugin can set the range of the pods.
-        match key == "pods" && config.pods.is_none() {
+        match key == "pods" && cluster.offers.network.is_some() {
             true => found,
             false if key == "image-repository" && [old, new].contains(&config::CHINA) => found.at("/region").help(format!(
                 "`region: china` selects another one; to keep the cluster's, write `image-repository: {old}`")),

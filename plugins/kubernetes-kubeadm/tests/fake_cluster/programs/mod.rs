@@ -490,7 +490,9 @@ fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
             "error: stat /etc/kubernetes/admin.conf: no such file or directory\n",
         );
     }
-    if !has_quorum(world) {
+    let server = world.text(&node, ADMIN).unwrap_or_default();
+    let is_gone = (world.memory.get("old address")).is_some_and(|it| server.contains(it));
+    if !has_quorum(world) || is_gone && !words.contains(&"--server") {
         return run.fails(
             1,
             "The connection to the server 10.99.0.100:6443 was refused\n",
