@@ -21,6 +21,9 @@ const FIXED: [(&str, &str); 8] = [
     ("disable-kube-proxy", "false"),
     ("egress-selector-mode", "agent"),
 ];
+/// Arguments of the API server that say where its objects are, and how it reads them.
+const FIXED_OF_API: [&str; 3] = ["encryption-provider-config", "etcd-prefix", "etcd-servers"];
+const API_ARGUMENTS: &str = "kube-apiserver-arg";
 /// Annotation of a node with the arguments of its service.
 const ARGUMENTS: &str = "rke2.io/node-args";
 const INGRESS: &str = "ingress-controller";
@@ -140,6 +143,7 @@ fn changed(cluster: &Cluster<Config>, state: &State<'_>) -> Vec<Problem> {
         let help = format!("write `{line}`");
         found.push(problem("kubernetes.fixed", message).at(pointer).help(help));
     }
+    found.extend(other_data(cluster, state, entry));
     let is_chosen = cluster.config.settings.contains_key(INGRESS);
     if state.is_adopted(state.leader) && !is_chosen {
         let disabled = argument(entry, "disable").unwrap_or_default();
@@ -152,6 +156,40 @@ fn changed(cluster: &Cluster<Config>, state: &State<'_>) -> Vec<Problem> {
         }
     }
     found
+}
+
+/// Refuses arguments with which the API server would no longer find or read its objects.
+fn other_data(cluster: &Cluster<Config>, state: &State<'_>, entry: &Listed) -> Option<Problem> {
+    let given = |key: &str| cluster.config.settings.get(key).map(plain);
+    let (replaced, added) = (given(API_ARGUMENTS), given(&format!("{API_ARGUMENTS}+")));
+    let running = argument(entry, API_ARGUMENTS).unwrap_or_default();
+    // Those in the operator's own file stay, unless the cluster file replaces the list.
+    let written = state.machine(state.leader).settings.known()?;
+    let written = written.as_ref().map(FileText::text).unwrap_or_default();
+    let value = |list: &str, name: &str| {
+        let mut all = list.rsplit(',').map(|it| it.trim_start_matches("--"));
+        all.find(|it| it.split('=').next() == Some(name))
+            .map(str::to_owned)
+    };
+    FIXED_OF_API.iter().find_map(|name| {
+        let old = value(&running, name);
+        let is_kept = replaced.is_none() && !written.contains(name);
+        let mut wanted = added.iter().chain(&replaced);
+        let new = wanted.find_map(|it| value(it, name));
+        let new = new.or_else(|| old.clone().filter(|_| is_kept));
+        let help = match &old {
+            _ if old == new => return None,
+            Some(old) => format!("write `{old}` in `{API_ARGUMENTS}`"),
+            None => format!("remove `{name}` from `{API_ARGUMENTS}`"),
+        };
+        let message =
+            format!("`{name}` of the API server cannot change: the cluster would lose its objects");
+        Some(
+            problem("kubernetes.fixed", message)
+                .at("/settings")
+                .help(help),
+        )
+    })
 }
 
 /// Refuses releases that the cluster cannot get now.

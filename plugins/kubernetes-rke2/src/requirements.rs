@@ -9,11 +9,19 @@ use arcus_kubernetes::requirements::{self, connection, counts, health, range};
 use arcus_sdk::net;
 use arcus_sdk::prelude::*;
 
-/// Fields of `config.yaml` that Arcus sets, with the setting of the cluster file that changes them.
-const OWN: [(&str, &str); 10] = [
+const ONLY_ONCE: &str =
+    "RKE2 would reset etcd at each start; run `rke2 server` with this option by hand";
+const ONLY_ETCD: &str = "remove it: Arcus keeps the objects of Kubernetes in etcd, on each server";
+
+/// Fields of `config.yaml` that Arcus sets, or with which a server would leave its data, and what to do instead.
+const OWN: [(&str, &str); 14] = [
     ("cluster-cidr", "write `pods` instead"),
+    ("cluster-reset", ONLY_ONCE),
+    ("cluster-reset-restore-path", ONLY_ONCE),
     ("cni", "write `cni` beside `settings` instead"),
     ("data-dir", "mount a disk on /var/lib/rancher instead"),
+    ("datastore-endpoint", ONLY_ETCD),
+    ("disable-etcd", ONLY_ETCD),
     ("node-ip", "Arcus uses the address of the node"),
     ("node-name", "Arcus uses the name of the node"),
     ("server", "Arcus uses the address of the gateway plugin"),

@@ -29,7 +29,7 @@ probes! {
         /// Id of the cluster that it belongs to. `None`: Arcus has installed nothing.
         pub mark: Observed<Option<FileFact>> = probe::content(paths::MARK, 100),
         started: Observed<Option<FileFact>> = probe::file(first_file(node)),
-        settings: Observed<Option<FileFact>> = probe::content(paths::SETTINGS, 16_384),
+        pub settings: Observed<Option<FileFact>> = probe::content(paths::SETTINGS, 16_384),
         pub registries: Observed<Option<FileFact>> = probe::file(paths::REGISTRIES),
         /// Why Arcus keeps new pods away.
         pub closed: Observed<Option<FileFact>> = probe::content(paths::CLOSED, 100),
