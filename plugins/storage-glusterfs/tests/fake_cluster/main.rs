@@ -2,6 +2,7 @@
 
 mod access;
 mod agreement;
+mod changes;
 mod common;
 mod drills;
 mod failover;

@@ -52,8 +52,23 @@ pub fn set(config: &Config, state: &State, plan: &mut Plan) -> Planned {
     words.extend(pairs.chain(&marks).map(String::as_str));
     let shown = Vec::from_iter(wanted.iter().map(|(name, value)| format!("{name} {value}")));
     let expect = "the volume has the options of the cluster file";
-    volumes::change(state, "options", &words, expect, plan)
-        .title(format!("set volume options: {}", shown.join(", ")))
+    let step = volumes::change(state, "options", &words, expect, plan)
+        .title(format!("set volume options: {}", shown.join(", ")));
+    match (state.driver().volume()).is_some_and(|it| locks_out(config, it)) {
+        true => step.disrupts(Disruption::Outage),
+        false => step,
+    }
+}
+
+/// Whether the operator's options change who may use a volume that runs. The bricks disconnect all others at once.
+fn locks_out(config: &Config, volume: &Volume) -> bool {
+    let is_new = |(name, value): (&String, String)| {
+        name.starts_with("auth.")
+            && volume.option(name) != Some(&value)
+            && !options::FAST.contains(&(name, &value))
+    };
+    let mut given = config.options.iter();
+    volume.is_started() && given.any(|(name, value)| is_new((name, value.word())))
 }
 
 /// Resets the removed options, one after another because each command locks the volume. Returns the last step.
