@@ -469,3 +469,30 @@ fn the_plan_names_the_restart_of_a_running_traefik() {
     add_class(&mut lab.world(), "traefik", true);
     assert!(names_it());
 }
+
+#[test]
+fn each_change_is_applied_asks_or_is_refused() {
+    use arcus_changes::{Applied, Table, each};
+    let trusts = |range: &str| {
+        json!([format!(
+            "--entryPoints.web.forwardedHeaders.trustedIPs={range}"
+        )])
+    };
+    let fixture = |config: &str| running(include_str!("../manifest.toml"), config, world());
+    Table::<Traefik>::new(json!({}), fixture)
+        .harmless(&["/strict"])
+        .check([
+            each(
+                "/arguments",
+                trusts("10.1.0.0/24"),
+                trusts("10.2.0.0/24"),
+                Applied,
+            ),
+            each(
+                "/image",
+                "one.example/traefik:v3.7.1",
+                "two.example/traefik:v3.7.1",
+                Applied,
+            ),
+        ]);
+}

@@ -71,7 +71,8 @@ impl<'a> Route<'a> {
                         "migrate.exclude",
                         format!("{name} is not a node that uses {}", shared.path),
                     )
-                    .at(&pointer),
+                    .at(&pointer)
+                    .help("correct the name, or remove it"),
                 );
             } else if old.offer.local.is_empty() {
                 let message = format!(
@@ -89,7 +90,8 @@ impl<'a> Route<'a> {
                         "migrate.exclude",
                         format!("{name} is the server of the old storage and cannot be excluded"),
                     )
-                    .at(&pointer),
+                    .at(&pointer)
+                    .help("start that node, and remove its name"),
                 );
             }
         }

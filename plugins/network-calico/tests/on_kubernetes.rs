@@ -227,3 +227,17 @@ fn packet_loss_and_a_crashed_pod_are_found_on_their_node() {
     })
     .follow();
 }
+
+#[test]
+fn each_change_is_applied_asks_or_is_refused() {
+    use arcus_changes::{Refused, Table, each, json};
+    let fixture = |config: &str| {
+        let mut fixture = bare();
+        fixture.config = config.into();
+        fixture
+    };
+    let refused = Refused("calico.pods-changed");
+    Table::<Calico>::new(json!({}), fixture)
+        .harmless(&["/version"])
+        .check([each("/pods", "10.77.0.0/16", "10.78.0.0/16", refused)]);
+}

@@ -495,3 +495,48 @@ fn every_edit_is_applied_or_refused() {
     };
     arcus_sdk::fake::every_edit_is_applied_or_refused::<Midonet>(with_spares, &edits, &[]);
 }
+
+/// The settings describe a network of others. This plugin changes nothing, and refuses a server that does not answer.
+#[test]
+fn each_change_is_applied_asks_or_is_refused() {
+    use arcus_changes::{Refused, Table, Unchanged, add, change, delete, each, json};
+    let with = |config: &str| {
+        let mut fixture = standing();
+        fixture.config = config.into();
+        fixture
+    };
+    let checked = Unchanged("only the checks use it");
+    let offered = Unchanged("Kubernetes refuses another range");
+    let zookeeper = |last: &str| json!(["10.99.0.51", "10.99.0.52", last]);
+    let api = |host: &str| format!("http://{host}:8080/midonet-api");
+    let keystone = |host: &str| format!("http://{host}:5000/v3");
+    Table::<Midonet>::new(CONFIG.parse().unwrap(), with).check([
+        each("/pods", "172.17.0.0/16", "172.18.0.0/16", offered),
+        change(
+            "/zookeeper",
+            zookeeper("10.99.0.53"),
+            zookeeper("10.99.0.54"),
+            Refused("midonet.zookeeper"),
+        ),
+        each(
+            "/cassandra",
+            json!(["10.99.0.54"]),
+            json!(["10.99.0.53"]),
+            checked,
+        ),
+        change(
+            "/api",
+            api("10.99.0.55"),
+            api("10.99.0.57"),
+            Refused("midonet.api"),
+        ),
+        add("/keystone", keystone("10.99.0.56"), checked),
+        change(
+            "/keystone",
+            keystone("10.99.0.56"),
+            keystone("10.99.0.57"),
+            Refused("midonet.keystone"),
+        ),
+        delete("/keystone", keystone("10.99.0.56"), checked),
+    ]);
+}

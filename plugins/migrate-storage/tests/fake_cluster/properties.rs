@@ -28,3 +28,20 @@ fn every_edit_is_applied_or_refused() {
         &["compute01"],
     );
 }
+
+/// The storages have tables of their own. This one has the settings after all nodes have moved.
+#[test]
+fn each_change_is_applied_asks_or_is_refused() {
+    use arcus_changes::*;
+    let fixture = |config: &str| {
+        let mut fixture = common::served();
+        fixture.config = config.into();
+        fixture
+    };
+    let (one, other) = (json!(["compute01"]), json!(["nobody"]));
+    Table::<Migrate>::new(json!({}), fixture).check([
+        add("/exclude", one.clone(), Unchanged("the node has moved")),
+        change("/exclude", one.clone(), other, Refused("migrate.exclude")),
+        delete("/exclude", one, Applied).seen_as("compute01", common::NFS),
+    ]);
+}
