@@ -1,6 +1,7 @@
 //! Tests the plugin on the fake cluster. One program builds faster than one for each file.
 
 mod addresses;
+mod changes;
 mod common;
 mod drills;
 mod init;

@@ -44,8 +44,8 @@ fn every_edit_is_applied_or_refused() {
         ("/installer-checks", "false"),
         ("/timeouts", r#"{"init": 600}"#),
     ];
-    // The address that the installer would tell the vendor.
-    let history = ["vendor"];
+    // The address that the installer would tell the vendor, and its arguments.
+    let history = ["vendor", common::ARGUMENTS];
     arcus_sdk::fake::every_edit_is_applied_or_refused::<arcus_platform_rainbond_5::Rainbond>(
         fixture, &edits, &history,
     );

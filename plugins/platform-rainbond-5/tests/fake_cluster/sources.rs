@@ -119,7 +119,7 @@ fn a_bundle_with_another_digest_is_not_unpacked() {
 
 const DATABASE: &str = r#"{"version": "5.1", "database": {"host": "10.99.0.9", "user": "rainbond"}, "accept-argv-secret": "exdb"}"#;
 
-fn with_database(config: &str) -> Fixture {
+pub fn with_database(config: &str) -> Fixture {
     let mut world = world("5.1");
     world.offers(Package::new("mariadb-client", "10.11"));
     world
@@ -247,6 +247,10 @@ fn a_user_that_begins_with_a_digit_is_refused_only_before_the_installation() {
     let mut installed = lab(with_database(DATABASE));
     done(&mut installed);
     installed.fixture().config = config;
+    let arguments = crate::common::ARGUMENTS;
+    let text = installed.world().text("manage01", arguments).unwrap();
+    let text = text.replace("USER=\"", "USER=\"5");
+    installed.world().write("manage01", arguments, text);
     assert!(installed.plan().is_ok());
 }
 

@@ -33,6 +33,19 @@ pub fn warn(cluster: &Cluster<Config>, bootstrap: &Node, plan: &mut Plan) {
     );
 }
 
+/// The settings with which Arcus logs in.
+pub fn client(external: &crate::config::Database) -> arcus_sdk::FileSpec {
+    let settings = text![
+        format!(
+            "# Written by Arcus: settings for Rainbond's database.\n[client]\nhost={}\nport={}\nuser={}\npassword=\"",
+            external.host, external.port, external.user
+        ),
+        secret("exdb"),
+        "\"\n"
+    ];
+    file(paths::DATABASE).content(settings).mode(0o600)
+}
+
 /// Prepares the database client and checks the external database. Returns the step that `init` must wait for.
 pub fn prepare(
     cluster: &Cluster<Config>,
@@ -46,21 +59,7 @@ pub fn prepare(
     };
     let node = bootstrap.node;
     let client = plan.software("database-client", node, Software::MariadbClient, os);
-    let settings = text![
-        format!(
-            "# Written by Arcus: settings for Rainbond's database.\n[client]\nhost={}\nport={}\nuser={}\npassword=\"",
-            external.host, external.port, external.user
-        ),
-        secret("exdb"),
-        "\"\n"
-    ];
-    let settings = plan
-        .file(
-            "database-settings",
-            node,
-            file(paths::DATABASE).content(settings).mode(0o600),
-        )
-        .after([folder]);
+    let settings = (plan.file("database-settings", node, self::client(external))).after([folder]);
     if bootstrap.stage != Stage::Bare {
         return None;
     }

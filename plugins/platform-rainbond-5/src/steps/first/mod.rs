@@ -2,6 +2,7 @@
 
 pub mod bundle;
 pub mod database;
+pub mod fixed;
 pub mod network;
 pub mod tool;
 
@@ -15,6 +16,7 @@ survey! {
     pub struct Facts(cluster: &Cluster<Config>, bootstrap: &BootstrapNode<'_>) {
         os: Observed<Os> = survey::one(bootstrap.node, probe::os()),
         exposed: Vec<Observed<Option<FileFact>>> = survey::one(bootstrap.node, database::files()),
+        fixed: Option<fixed::Facts> = fixed::ask(cluster, bootstrap),
         tool: PerNode<Observed<Option<FileFact>>> = tool::ask(cluster, bootstrap),
     }
 }
@@ -28,6 +30,9 @@ pub fn plan(
 ) -> Result<Planned, Problem> {
     let config = &cluster.config;
     let node = bootstrap.node;
+    if let Some(facts) = &facts.fixed {
+        fixed::refuse(cluster, node, facts, plan);
+    }
     // The installer and its folder are needed only until `init` has started.
     let started = matches!(bootstrap.stage, Stage::Done | Stage::Running);
     if !started {

@@ -18,6 +18,7 @@ pub const SCRIPT: &str = "/opt/rainbond/scripts/start-etcd.sh";
 pub const DATA: &str = "/opt/rainbond/data/etcd";
 pub const TOOL: &str = "/root/.rbd/grctl.yaml";
 pub const CHOSEN_NETWORK: &str = "/opt/rainbond/rainbond-ansible/roles/rainvar/defaults/main.yml";
+pub const ARGUMENTS: &str = "/opt/rainbond/rainbond-ansible/scripts/installer/global.sh";
 pub const NETWORK_SERVICES: &str = "/opt/rainbond/conf/network.yaml";
 pub const CERTIFICATES: &str = "/opt/rainbond/etc/rbd-api/region.goodrain.me/ssl";
 
@@ -148,6 +149,10 @@ fn program(world: &mut World, run: &Invocation) -> Option<Output> {
     match words.as_slice() {
         ["/opt/arcus/grctl" | "/usr/local/bin/grctl", ..] if !there(world, words[0]) => None,
         ["/opt/arcus/grctl" | "/usr/local/bin/grctl", rest @ ..] => Some(grctl(world, run, rest)),
+        ["grep", "-E", _, ARGUMENTS] => Some(match world.text(&run.node, ARGUMENTS) {
+            Some(text) => run.prints(text.split("EXDB_PASSWD").next()?),
+            None => run.fails(2, "grep: No such file or directory"),
+        }),
         ["/opt/arcus/grctl-with-database", "init", rest @ ..] => {
             let settings = world.text(&run.node, "/opt/arcus/database.cnf")?;
             assert!(
@@ -443,13 +448,22 @@ fn init(world: &mut World, run: &Invocation, words: &[&str]) -> Output {
     if flag(words, "--exdb-host").is_none() {
         world.machine(&node).unit("rbd-db.service").active = true;
     }
-    for path in [
-        "/opt/rainbond/rainbond-ansible/scripts/installer/global.sh",
-        "/opt/rainbond/.init/.db_info",
-        "/opt/rainbond/.init/db",
-    ] {
+    for path in ["/opt/rainbond/.init/.db_info", "/opt/rainbond/.init/db"] {
         world.write(&node, path, "DB_PASS");
     }
+    let client = world
+        .text(&node, "/opt/arcus/database.cnf")
+        .unwrap_or_default();
+    let password = client.split_once("password=").map_or("\"\"\n", |it| it.1);
+    let lines = ["eip", "exdb-host", "exdb-port", "exdb-user"].map(|name| {
+        let value = flag(words, &format!("--{name}")).unwrap_or_default();
+        format!("{}=\"{value}\"\n", name.to_uppercase().replace('-', "_"))
+    });
+    world.write(
+        &node,
+        ARGUMENTS,
+        format!("{}EXDB_PASSWD={password}", lines.concat()),
+    );
     let network = flag(words, "--network").unwrap_or_else(|| "calico".into());
     world.write(
         &node,
