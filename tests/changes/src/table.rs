@@ -46,6 +46,9 @@ fn set(at: &mut Value, keys: &[&str], value: &Value) {
     let [key, rest @ ..] = keys else {
         return at.clone_from(value);
     };
+    if at.is_null() && *key == "0" {
+        *at = json!([]);
+    }
     if let (Value::Array(all), Ok(place)) = (&mut *at, key.parse::<usize>()) {
         all.resize(all.len().max(place + 1), Value::Null);
         set(&mut all[place], rest, value);
