@@ -244,6 +244,21 @@ fn without_an_answer_there_is_no_kubeconfig() {
 }
 
 #[test]
+fn a_limit_that_would_be_none_is_refused_before_a_connection() {
+    let create = |role, namespace| {
+        let words = ["kubeconfig", "create", "ann", "-o", "json", "--role", role];
+        Folder::with(GOOD).run(&[&words[..], &["--namespace", namespace]].concat())
+    };
+    create("cluster-admin", "shop").must_fail(3, "kubeconfig.wider-rights");
+    create("edit", "shop,2-blog").must_fail(3, "kubeconfig.no-kubernetes");
+    for namespace in ["", "shop,", "Shop", "shop-"] {
+        let ran = create("edit", namespace);
+        let said = format!("{}{}", ran.out, ran.err);
+        assert!(ran.code == 3 && said.contains("up to 63"), "{ran:?}");
+    }
+}
+
+#[test]
 fn colours_only_where_they_are_wanted() {
     let folder = Folder::with("nodes: 1\n");
     let coloured = |arguments: &[&str], environment: &[(&str, &str)]| {

@@ -531,15 +531,21 @@ pub struct Kubeconfig {
 pub enum Credential {
     /// Create a kubeconfig file for one person or program
     #[command(
-        after_help = "Example:\n  arcus kubeconfig create ann --role view --lifetime 30d --out ann.conf"
+        after_help = "Examples:\n  arcus kubeconfig create ann --role view --lifetime 30d --out ann.conf\n  arcus kubeconfig create bo --role edit --namespace shop --out bo.conf"
     )]
     Create {
         /// Name of the credential
         #[arg(value_parser = credential_name)]
         name: String,
-        /// What it may do, in all namespaces
+        /// What it may do
         #[arg(long, value_parser = ["view", "edit", "cluster-admin"])]
         role: String,
+        /// Limit it to these namespaces, and enforce the Pod Security level baseline there. Default: all namespaces
+        #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = namespace_name)]
+        namespace: Vec<String>,
+        /// Accept that running pods which violate this level cannot start again: outage
+        #[arg(long, value_name = "RISK", requires = "namespace")]
+        accept: Vec<String>,
         /// How long it is valid, such as 30m, 8h or 90d
         #[arg(long, value_name = "TIME", default_value = "90d", value_parser = lifetime_s)]
         lifetime: u64,
@@ -561,15 +567,22 @@ pub enum Credential {
 
 /// Each namespace has its own account `default`.
 fn credential_name(text: &str) -> Result<String, &'static str> {
-    let is_word = |it: &str| {
-        !it.is_empty()
-            && it
-                .bytes()
-                .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit())
-    };
+    let is_word = |it: &str| !it.is_empty() && it.bytes().all(is_lower_or_digit);
     (text.len() <= 63 && text != "default" && text.split(['-', '.']).all(is_word))
         .then(|| text.to_owned())
         .ok_or("use up to 63 lower-case letters and digits, with `-` or `.` between them; not `default`")
+}
+
+/// An empty name, as from a variable that is not set, must not stand for all namespaces.
+fn namespace_name(text: &str) -> Result<String, &'static str> {
+    let is_name = text.bytes().all(|it| is_lower_or_digit(it) || it == b'-');
+    (is_name && (1..=63).contains(&text.len()) && text.trim_matches('-') == text)
+        .then(|| text.to_owned())
+        .ok_or("use up to 63 lower-case letters and digits, with `-` between them")
+}
+
+fn is_lower_or_digit(byte: u8) -> bool {
+    byte.is_ascii_lowercase() || byte.is_ascii_digit()
 }
 
 /// Kubernetes issues no token for less than 10 minutes.

@@ -1,6 +1,10 @@
 //! `arcus kubeconfig`: reads the kubeconfig file of the cluster's administrator from a control plane.
 
+mod api;
+mod baseline;
+pub mod limit;
 pub mod named;
+mod rights;
 
 use arcus_contract::inputs::KubernetesOffer;
 use arcus_node::{Hidden, NodeRequest, NodeResponse};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use arcus_engine::{Error, Kind, NamedCredential};
+use arcus_engine::{Error, Kind, NamedCredential, Violation};
 use arcus_node::Hidden;
 
 use crate::cli::args::{Credential, Kubeconfig};
@@ -11,10 +11,26 @@ use crate::cli::output::table::table;
 use crate::cli::safe::Safe;
 use crate::cli::session::ClusterSession;
 use crate::cli::untrusted::Untrusted;
-use crate::cli::{Context, write};
+use crate::cli::{Context, prompts, write};
 use crate::safe;
 
+const OUTAGE: &str = "outage";
+
 pub async fn run(context: &Context, args: &Kubeconfig) -> Result<(), Error> {
+    if let Some(Credential::Create {
+        role,
+        namespace,
+        accept,
+        ..
+    }) = &args.named
+    {
+        prompts::check_accepted(accept, |it| it == OUTAGE, "the only risk is `outage`")?;
+        if role == "cluster-admin" && !namespace.is_empty() {
+            let message = "the role `cluster-admin` can lift the limits of its namespace";
+            return Err(Error::new(Kind::Input, "kubeconfig.wider-rights", message)
+                .help("with --namespace, use `--role edit` or `--role view`"));
+        }
+    }
     let session = ClusterSession::open(context).await?;
     let result = perform(&context.console, args, &session).await;
     // Not `end`: one control plane is enough, so the others may be down.
@@ -37,14 +53,25 @@ async fn perform(
         .await?;
     session.pause();
     match command {
-        Credential::List => list(console, &credentials.all),
+        Credential::List => {
+            list(console, &credentials.all);
+            let broken = credentials.broken_limits().await?;
+            console.report("broken_limits", &broken);
+            for way in &broken {
+                console.say(safe!("warning: {}", Untrusted::line(way)));
+            }
+        }
         Credential::Create {
             name,
             role,
+            namespace,
+            accept,
             lifetime,
             out,
         } => {
-            let (created, file) = credentials.create(name, role, *lifetime).await?;
+            let draft = credentials.draft(name, role, namespace).await?;
+            confirm(console, &draft.violations, !accept.is_empty())?;
+            let (created, file) = credentials.create(&draft, *lifetime).await?;
             if let Err(error) = deliver(console, &file, out.as_deref().or(args.out.as_deref())) {
                 // Nobody has the token, and the name must be free for the next attempt.
                 credentials.revoke(name).await?;
@@ -52,6 +79,15 @@ async fn perform(
             }
             console.changed();
             console.report("credential", &created);
+            console.report("pod_security", &draft.levels());
+            for (namespace, level) in draft.levels() {
+                let namespace = Untrusted::word(namespace);
+                console.note(safe!(
+                    "{} enforces the Pod Security level {}",
+                    namespace,
+                    level
+                ));
+            }
             console.note(safe!("valid until {}", Untrusted::line(&created.expires)));
         }
         Credential::Revoke { name } => {
@@ -64,15 +100,57 @@ async fn perform(
     Ok(())
 }
 
+/// Names the pods that their namespace will refuse, and asks for consent.
+fn confirm(console: &Console, violations: &[Violation], is_accepted: bool) -> Result<(), Error> {
+    console.report("violations", &violations);
+    if violations.is_empty() {
+        return Ok(());
+    }
+    console.say("these pods violate the limits that their namespace gets:");
+    for it in violations {
+        console.say(safe!(
+            "  {}/{}: {}",
+            Untrusted::word(&it.namespace),
+            Untrusted::line(&it.pod),
+            Untrusted::line(&it.reasons)
+        ));
+    }
+    console.say("they keep running, but Kubernetes will not create them again");
+    console
+        .say("until they end, the role `edit` can enter them, and use what they have of the node");
+    let is_confirmed = || {
+        matches!(
+            console.ask("Continue? [y/N]").as_deref(),
+            Some("y" | "Y" | "yes" | "Yes")
+        )
+    };
+    if is_accepted || is_confirmed() {
+        return Ok(());
+    }
+    let message = "nothing was changed, because running pods violate the limits of their namespace";
+    Err(Error::new(Kind::Pending, "kubeconfig.unaccepted", message)
+        .help("correct these pods, or move them to another namespace; to accept the risk: --accept outage"))
+}
+
 fn list(console: &Console, all: &[NamedCredential]) {
     console.report("credentials", &all);
-    let mut rows = vec![vec![safe!("NAME"), safe!("ROLE"), safe!("VALID UNTIL")]];
+    let mut rows = vec![vec![
+        safe!("NAME"),
+        safe!("ROLE"),
+        safe!("VALID UNTIL"),
+        safe!("NAMESPACES"),
+    ]];
     rows.extend(all.iter().map(|it| {
         let expired = if it.expired { " (expired)" } else { "" };
+        let namespaces = match it.namespaces.is_empty() {
+            true => "(all)".into(),
+            false => it.namespaces.join(","),
+        };
         vec![
             safe!("{}", Untrusted::word(&it.name)),
             safe!("{}", Untrusted::word(&it.role)),
             safe!("{}{}", Untrusted::line(&it.expires), expired),
+            safe!("{}", Untrusted::line(&namespaces)),
         ]
     }));
     console.data(table(&rows));

@@ -1,26 +1,30 @@
-//! Named credentials. Each is a `ServiceAccount` with one token and one `ClusterRoleBinding`.
+//! Named credentials. Each is a `ServiceAccount` with one token. It has one `ClusterRoleBinding`, or a `RoleBinding`
+//! in each of its namespaces.
 //!
 //! Kubernetes stores them all, so every operator sees the same list. They take no lock, because a revocation must not
 //! wait for an apply. Each command is safe to repeat.
 
-use arcus_contract::facts::Fact;
+use std::collections::BTreeMap;
+
+use arcus_contract::inputs::KubernetesOffer;
 use arcus_contract::text::quoted;
-use arcus_contract::types::Problem;
-use arcus_node::{Hidden, MAX_OUTPUT, NodeRequest, NodeResponse};
+use arcus_node::Hidden;
 use arcus_plan::manifest::Concern;
 use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{for_other_machines, offer};
-use crate::cluster::nodes::PATIENCE_S;
+use super::api::Api;
+use super::limit::{self, Limit, Namespace, Violation};
+use super::{for_other_machines, offer, rights};
 use crate::cluster::site::Site;
-use crate::model::error::{Error, ErrorDetail, Kind};
+use crate::model::error::{Error, Kind};
 
-const NAMESPACE: &str = "arcus-users";
+pub(super) const NAMESPACE: &str = "arcus-users";
 /// Its value is the name of the credential. Arcus lists and deletes only objects that have it.
-const LABEL: &str = "arcus/credential";
+pub(super) const LABEL: &str = "arcus/credential";
 const EXPIRES: &str = "arcus/expires";
+const BINDINGS: &str = "clusterrolebindings,rolebindings";
 
 /// A credential, without its token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -28,69 +32,122 @@ pub struct NamedCredential {
     pub name: String,
     /// A `ClusterRole`.
     pub role: String,
+    /// Where it has this role. Empty: everywhere.
+    pub namespaces: Vec<String>,
     /// In UTC, as in RFC 3339.
     pub expires: String,
     pub expired: bool,
 }
 
 impl NamedCredential {
-    fn of(binding: &Value) -> Self {
-        let expires = text(&binding["metadata"]["annotations"][EXPIRES]);
-        Self {
-            name: text(&binding["metadata"]["labels"][LABEL]).into(),
-            role: text(&binding["roleRef"]["name"]).into(),
-            expires: expires.into(),
-            expired: expires
-                .parse()
-                .is_ok_and(|it: Timestamp| it < Timestamp::now()),
+    /// The credentials of these bindings, by name.
+    fn of(bindings: &[Value]) -> Vec<Self> {
+        let mut all = BTreeMap::new();
+        for binding in bindings {
+            let metadata = &binding["metadata"];
+            let (name, role) = (
+                text(&metadata["labels"][LABEL]),
+                text(&binding["roleRef"]["name"]),
+            );
+            let (expires, namespace) = (
+                text(&metadata["annotations"][EXPIRES]),
+                metadata["namespace"].as_str(),
+            );
+            // A `RoleBinding` must not hide a wider binding of the same name.
+            let credential = all
+                .entry((name, role, namespace.is_some()))
+                .or_insert_with(|| Self {
+                    name: name.into(),
+                    role: role.into(),
+                    namespaces: Vec::new(),
+                    expires: expires.into(),
+                    expired: expires
+                        .parse()
+                        .is_ok_and(|it: Timestamp| it < Timestamp::now()),
+                });
+            credential.namespaces.extend(namespace.map(String::from));
         }
+        all.into_values().collect()
+    }
+}
+
+/// A credential that can be created. Nothing has changed yet.
+#[derive(Debug)]
+pub struct Draft {
+    name: String,
+    role: String,
+    limits: Vec<Limit>,
+    /// They need the operator's consent.
+    pub violations: Vec<Violation>,
+}
+
+impl Draft {
+    /// The Pod Security level that each namespace will enforce.
+    pub fn levels(&self) -> BTreeMap<&str, &'static str> {
+        let limits = self.limits.iter();
+        limits.map(|it| (it.namespace.as_str(), it.level)).collect()
+    }
+
+    fn bindings(&self, expires: &str) -> Vec<Value> {
+        let name = &self.name;
+        let everywhere = json!({
+            "apiVersion": "rbac.authorization.k8s.io/v1",
+            "kind": "ClusterRoleBinding",
+            "metadata": {
+                "name": format!("{NAMESPACE}:{name}"),
+                "labels": { LABEL: name },
+                "annotations": { EXPIRES: expires },
+            },
+            "roleRef": { "apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": self.role },
+            "subjects": [{ "kind": "ServiceAccount", "name": name, "namespace": NAMESPACE }],
+        });
+        if self.limits.is_empty() {
+            return vec![everywhere];
+        }
+        let inside = |limit: &Limit| {
+            let mut binding = everywhere.clone();
+            binding["kind"] = "RoleBinding".into();
+            binding["metadata"]["namespace"] = limit.namespace.as_str().into();
+            binding
+        };
+        self.limits.iter().map(inside).collect()
     }
 }
 
 /// The credentials of a cluster, through a control plane whose API answers.
 pub struct NamedCredentials<'a> {
-    site: &'a Site,
-    node: &'a str,
-    api: &'a str,
-    kubectl: [&'a str; 4],
+    cluster: &'a str,
+    offer: &'a KubernetesOffer,
+    api: Api<'a>,
     /// As they were when the control plane answered.
     pub all: Vec<NamedCredential>,
 }
 
 impl<'a> NamedCredentials<'a> {
     pub(crate) async fn open(site: &'a Site) -> Result<Self, Error> {
-        let offer = offer(site)?;
+        Self::through(site, offer(site)?).await
+    }
+
+    async fn through(site: &'a Site, offer: &'a KubernetesOffer) -> Result<Self, Error> {
         let mut manifests = site.plugins.instances.iter().map(|it| it.plugin.manifest());
         let installer = manifests.find(|it| it.concern == Concern::Kubernetes);
         let program = installer.and_then(|it| it.permissions.kubectl.as_deref());
         let mut failures = Vec::new();
         for node in &offer.nodes {
-            let mut this = Self {
-                site,
+            let api = Api {
+                fleet: &site.fleet,
                 node,
-                api: &offer.api,
-                kubectl: [
-                    program.unwrap_or("kubectl"),
-                    "--kubeconfig",
-                    &offer.kubeconfig,
-                    "--request-timeout=10s",
-                ],
-                all: Vec::new(),
+                program: program.unwrap_or("kubectl"),
+                kubeconfig: &offer.kubeconfig,
             };
-            match this
-                .json(&[
-                    "get",
-                    "clusterrolebindings",
-                    "--selector",
-                    LABEL,
-                    "--output=json",
-                ])
-                .await
-            {
-                Ok(list) => {
-                    let bindings = list["items"].as_array().into_iter().flatten();
-                    this.all = bindings.map(NamedCredential::of).collect();
-                    return Ok(this);
+            match api.list(BINDINGS, LABEL).await {
+                Ok(bindings) => {
+                    return Ok(Self {
+                        cluster: &site.cluster.name,
+                        offer,
+                        api,
+                        all: NamedCredential::of(&bindings),
+                    });
                 }
                 Err(error) => failures.extend(error.troubles),
             }
@@ -98,16 +155,16 @@ impl<'a> NamedCredentials<'a> {
         Err(Error::many(Kind::Unreachable, failures))
     }
 
-    /// Creates a credential, and returns it with its kubeconfig file. The API server can shorten the lifetime.
+    /// Checks a new credential, and changes nothing. Without `namespaces`, it has its role everywhere.
     ///
     /// # Errors
-    /// If a valid one has this name, or Kubernetes refuses.
-    pub async fn create(
+    /// If a valid one has this name, or it would have rights outside its namespaces.
+    pub async fn draft(
         &self,
         name: &str,
         role: &str,
-        lifetime_s: u64,
-    ) -> Result<(NamedCredential, Hidden), Error> {
+        namespaces: &[String],
+    ) -> Result<Draft, Error> {
         if let Some(old) = self.all.iter().find(|it| it.name == name && !it.expired) {
             let message = format!(
                 "the credential `{name}` exists, and is valid until {}",
@@ -119,6 +176,40 @@ impl<'a> NamedCredentials<'a> {
                 )),
             );
         }
+        let mut draft = Draft {
+            name: name.into(),
+            role: role.into(),
+            limits: Vec::new(),
+            violations: Vec::new(),
+        };
+        if namespaces.is_empty() {
+            return Ok(draft);
+        }
+        namespaces
+            .iter()
+            .try_for_each(|it| limit::refuse_system(it))?;
+        let (objects, existing) = self.surroundings().await?;
+        refuse_wider(rights::beyond(&objects, name, namespaces))?;
+        for namespace in namespaces {
+            if draft.limits.iter().all(|it| it.namespace != *namespace) {
+                let limit = Limit::plan(&self.api, &existing, namespace).await?;
+                draft.violations.extend(limit.violations(&self.api).await?);
+                draft.limits.push(limit);
+            }
+        }
+        Ok(draft)
+    }
+
+    /// Creates a credential, and returns it with its kubeconfig file. The API server can shorten the lifetime.
+    ///
+    /// # Errors
+    /// If Kubernetes refuses, or does not enforce the limits of a namespace.
+    pub async fn create(
+        &self,
+        draft: &Draft,
+        lifetime_s: u64,
+    ) -> Result<(NamedCredential, Hidden), Error> {
+        let (api, name) = (&self.api, draft.name.as_str());
         let cluster = [
             "config",
             "view",
@@ -126,30 +217,65 @@ impl<'a> NamedCredentials<'a> {
             "--flatten",
             "--output=jsonpath={.clusters[0].cluster}",
         ];
-        let cluster = self.json(&cluster).await?;
+        let cluster = api.json(&cluster).await?;
+        for limit in &draft.limits {
+            limit.enforce(api, &self.offer.version).await?;
+        }
         // An interrupted revocation can have left the account. Its old token must not get the new role.
         self.delete(name).await?;
-        self.apply(&account(name)).await?;
+        api.apply(account(name)).await?;
         let duration = format!("--duration={lifetime_s}s");
-        let issued = self
-            .json(&["create", "token", name, &duration, "--output=json"])
-            .await?;
-        // Until this last step, the token allows nothing.
-        let binding = binding(name, role, text(&issued["status"]["expirationTimestamp"]));
-        self.apply(&binding).await?;
-        let file = file(
-            &self.site.cluster.name,
-            &cluster,
+        let words = [
+            "create",
+            "token",
             name,
+            "--namespace",
+            NAMESPACE,
+            &duration,
+            "--output=json",
+        ];
+        let issued: Value = api.json(&words).await?;
+        // Until this last step, the token allows nothing.
+        let bindings = draft.bindings(text(&issued["status"]["expirationTimestamp"]));
+        let created = NamedCredential::of(&bindings).remove(0);
+        if let Err(error) = api.apply(bindings).await {
+            // Some bindings may exist, and would keep the name from the next attempt.
+            let _ = self.delete(name).await;
+            return Err(error);
+        }
+        let file = file(
+            self.cluster,
+            &cluster,
+            draft,
             text(&issued["status"]["token"]),
         );
-        Ok((
-            NamedCredential::of(&binding),
-            for_other_machines(&file, self.api),
-        ))
+        Ok((created, for_other_machines(&file, &self.offer.api)))
     }
 
-    /// Ends a credential.
+    /// How valid credentials can get out of their namespaces, after changes by others. One sentence for each way.
+    ///
+    /// # Errors
+    /// If Kubernetes does not answer.
+    pub async fn broken_limits(&self) -> Result<Vec<String>, Error> {
+        let is_limited = |it: &&NamedCredential| !it.expired && !it.namespaces.is_empty();
+        let mut found = Vec::new();
+        if !self.all.iter().any(|it| is_limited(&it)) {
+            return Ok(found);
+        }
+        let (objects, existing) = self.surroundings().await?;
+        for credential in self.all.iter().filter(is_limited) {
+            let (name, own) = (&credential.name, &credential.namespaces);
+            let mut ways = rights::beyond(&objects, name, own);
+            for namespace in existing.iter().filter(|it| own.contains(&it.metadata.name)) {
+                ways.extend(namespace.lost_label());
+            }
+            let sentence = |way| format!("`{name}` is not limited to its namespaces: {way}");
+            found.extend(ways.into_iter().map(sentence));
+        }
+        Ok(found)
+    }
+
+    /// Ends a credential. Its namespaces keep their limits, which others may need.
     ///
     /// # Errors
     /// If none has this name, or Kubernetes refuses.
@@ -162,86 +288,59 @@ impl<'a> NamedCredentials<'a> {
             .help("`arcus kubeconfig list` shows the names"))
     }
 
-    /// Returns whether anything existed. The binding goes first, because the API remembers a valid token for 10 s.
+    async fn surroundings(&self) -> Result<(Vec<rights::Object>, Vec<Namespace>), Error> {
+        let objects = self.api.list(rights::KINDS, "").await?;
+        Ok((objects, self.api.list("namespaces", "").await?))
+    }
+
+    /// Returns whether anything existed. The bindings go first, because the API remembers a valid token for 10 s.
     async fn delete(&self, name: &str) -> Result<bool, Error> {
-        let selector = format!("--selector={LABEL}={name}");
-        let words = [
-            "delete",
-            "clusterrolebindings,serviceaccounts",
-            &selector,
-            "--output=name",
-        ];
-        Ok(self.run(&words, String::new()).await?.contains(&b'/'))
-    }
-
-    async fn apply(&self, object: &Value) -> Result<(), Error> {
-        let words = ["apply", "--server-side", "--validate=false", "--filename=-"];
-        self.run(&words, object.to_string()).await.map(drop)
-    }
-
-    async fn json(&self, words: &[&str]) -> Result<Value, Error> {
-        let output = self.run(words, String::new()).await?;
-        serde_json::from_slice(&output).map_err(|_| self.failed(words, "its output is not JSON"))
-    }
-
-    async fn run(&self, words: &[&str], stdin: String) -> Result<Vec<u8>, Error> {
-        let argv = [&self.kubectl[..], &["--namespace", NAMESPACE], words].concat();
-        let look = NodeRequest::Command {
-            argv: argv.into_iter().map(String::from).collect(),
-            stdin,
-            timeout_s: PATIENCE_S,
-            limit: MAX_OUTPUT,
-        };
-        match self.site.fleet.look_one(self.node, look).await {
-            Ok(NodeResponse::Fact(Fact::Query(output))) if output.status == 0 => Ok(output.stdout),
-            Ok(NodeResponse::Fact(Fact::Query(output))) => {
-                let said = String::from_utf8_lossy(&output.stderr);
-                Err(self.failed(words, said.trim().lines().next_back().unwrap_or_default()))
-            }
-            Ok(_) => Err(self.failed(words, "the node's answer is not understood")),
-            Err(problem) => Err(Error::one(
-                Kind::Unreachable,
-                ErrorDetail::of(None, problem),
-            )),
+        let (selector, own) = (
+            format!("--selector={LABEL}={name}"),
+            format!("--namespace={NAMESPACE}"),
+        );
+        let mut existed = false;
+        for (kinds, place) in [(BINDINGS, "--all-namespaces"), ("serviceaccounts", &own)] {
+            let words = ["delete", kinds, place, &selector, "--output=name"];
+            existed |= self
+                .api
+                .run(&words, String::new())
+                .await?
+                .stdout
+                .contains(&b'/');
         }
+        Ok(existed)
     }
+}
 
-    fn failed(&self, words: &[&str], why: &str) -> Error {
-        let problem = Problem::new("kubeconfig.failed", format!("`kubectl {}` failed: {why}", words[0]))
-            .on(self.node)
-            .help("`arcus status` shows whether the API answers; named credentials need Kubernetes 1.24 or later");
-        Error::one(Kind::Step, ErrorDetail::of(None, problem))
-    }
+fn refuse_wider(bindings: Vec<String>) -> Result<(), Error> {
+    let detail = |binding| {
+        let message = format!("the credential would not be limited to its namespaces: {binding}");
+        Error::new(Kind::Input, "kubeconfig.wider-rights", message).troubles
+    };
+    Error::many(Kind::Input, bindings.into_iter().flat_map(detail).collect())
+        .help("if nothing needs such a binding, delete it with `kubectl delete`; otherwise choose a namespace and a name that it does not apply to")
+        .into_result()
 }
 
 fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-fn account(name: &str) -> Value {
-    json!({ "apiVersion": "v1", "kind": "List", "items": [
-        { "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": NAMESPACE } },
-        { "apiVersion": "v1", "kind": "ServiceAccount", "automountServiceAccountToken": false,
-          "metadata": { "name": name, "labels": { LABEL: name } } },
-    ]})
-}
-
-fn binding(name: &str, role: &str, expires: &str) -> Value {
-    json!({
-        "apiVersion": "rbac.authorization.k8s.io/v1",
-        "kind": "ClusterRoleBinding",
-        "metadata": {
-            "name": format!("{NAMESPACE}:{name}"),
-            "labels": { LABEL: name },
-            "annotations": { EXPIRES: expires },
-        },
-        "roleRef": { "apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": role },
-        "subjects": [{ "kind": "ServiceAccount", "name": name, "namespace": NAMESPACE }],
-    })
+fn account(name: &str) -> Vec<Value> {
+    vec![
+        json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": NAMESPACE } }),
+        json!({ "apiVersion": "v1", "kind": "ServiceAccount", "automountServiceAccountToken": false,
+          "metadata": { "name": name, "namespace": NAMESPACE, "labels": { LABEL: name } } }),
+    ]
 }
 
 /// `cluster`: server and authority, as the administrator's file has them.
-fn file(cluster_name: &str, cluster: &Value, name: &str, token: &str) -> Hidden {
+fn file(cluster_name: &str, cluster: &Value, draft: &Draft, token: &str) -> Hidden {
+    let name = &draft.name;
+    let first = draft.limits.first();
+    let namespace = first.map(|it| format!(", namespace: {}", quoted(&it.namespace)));
+    let namespace = namespace.unwrap_or_default();
     let (user, cluster_name) = (
         quoted(&format!("{name}@{cluster_name}")),
         quoted(cluster_name),
@@ -264,48 +363,11 @@ users:
     token: {token}
 contexts:
 - name: {user}
-  context: {{ cluster: {cluster_name}, user: {user} }}
+  context: {{ cluster: {cluster_name}, user: {user}{namespace} }}
 current-context: {user}
 "
     ))
 }
 
 #[cfg(test)]
-mod tests {
-    use arcus_contract::facts::Output;
-
-    use super::*;
-    use crate::testing::{TestEngine, answering};
-
-    #[tokio::test]
-    async fn only_an_expired_name_is_given_again() {
-        let transport = answering(|_, _| {
-            let stdout =
-                json!({ "server": "https://127.0.0.1:6443", "status": { "token": "t0ken" } });
-            Ok(NodeResponse::Fact(Fact::Query(Output {
-                status: 0,
-                stdout: stdout.to_string().into(),
-                stderr: vec![],
-                truncated: false,
-            })))
-        });
-        let engine = TestEngine::new(transport).await;
-        let until = |name, time| NamedCredential::of(&binding(name, "view", time));
-        let credentials = NamedCredentials {
-            site: engine.site(),
-            node: "m1",
-            api: "https://10.0.0.100:6443",
-            kubectl: ["kubectl"; 4],
-            all: vec![
-                until("ann", "2999-01-01T00:00:00Z"),
-                until("bo", "2020-01-01T00:00:00Z"),
-            ],
-        };
-        let error = credentials.create("ann", "edit", 600).await.unwrap_err();
-        assert_eq!(error.troubles[0].code, "kubeconfig.exists");
-        let (created, file) = credentials.create("bo", "edit", 600).await.unwrap();
-        let file = String::from_utf8_lossy(file.reveal());
-        assert_eq!(created.role, "edit");
-        assert!(file.contains("token: t0ken") && file.contains("server: https://10.0.0.100:6443"));
-    }
-}
+mod tests;
