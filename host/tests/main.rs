@@ -2,6 +2,7 @@
 
 mod common;
 
+mod addon_values;
 mod editions;
 mod files;
 mod manifests;

@@ -30,3 +30,4 @@ mod shared_reads;
 pub mod site;
 pub mod support;
 pub mod vrrp;
+pub mod yaml;

@@ -1,5 +1,6 @@
 //! One module for each command that does more than plan.
 
+mod addon_values;
 pub mod apply;
 pub mod backups;
 pub mod drill;

@@ -91,6 +91,13 @@ impl TestEngine {
         self
     }
 
+    /// With these lines at the end of the cluster file. They load no plugin.
+    pub fn with_lines(mut self, lines: &str) -> Self {
+        let file = File::parse("cluster.yaml", &format!("{FILE}{lines}\n"));
+        self.engine.site_mut().file = file.unwrap();
+        self
+    }
+
     /// With the option `--only gateway`, where `plugin` is the one of this section.
     pub fn only_gateway(mut self, plugin: &str) -> Self {
         let site = self.engine.site_mut();

@@ -2,5 +2,6 @@
 
 pub mod artifacts;
 pub mod lending;
+pub mod patterns;
 pub mod redact;
 pub mod store;

@@ -4,6 +4,8 @@
 mod acceptance;
 mod history;
 
+use std::mem::take;
+
 use arcus_plan::manifest::Permissions;
 use arcus_report::{
     Approved, Check, Cluster, Node, Permission, Plugin, Relaxed, Report, SharedDirectory, Title,
@@ -13,6 +15,7 @@ use serde_json::Value;
 
 use crate::cluster::plugins::PluginInstance;
 use crate::cluster::site::Site;
+use crate::commands::addon_values::AddonValues;
 use crate::commands::report::acceptance::acceptance;
 use crate::commands::report::history::{drills, run};
 use crate::local::folder::existing_state_folder;
@@ -49,8 +52,23 @@ pub fn report(site: &Site, arcus: &str) -> Report {
         drills: drills(&runs),
         acceptance: vec![],
     };
+    remove_values(&AddonValues::of(site), &mut report);
     report.acceptance = acceptance(site, &report);
     report
+}
+
+/// Only failures and warnings quote other programs.
+fn remove_values(values: &AddonValues, report: &mut Report) {
+    let checks = report.verification.iter_mut().flat_map(|it| &mut it.checks);
+    for check in checks.filter(|it| it.result != "passed") {
+        check.detail = values.detail(&check.plugin, take(&mut check.detail));
+    }
+    for step in report.runs.iter_mut().flat_map(|it| &mut it.steps) {
+        step.detail = values.detail(&step.plugin, take(&mut step.detail));
+    }
+    for drill in &mut report.drills {
+        drill.detail = values.text(take(&mut drill.detail));
+    }
 }
 
 /// The report without names and addresses, to show it in public.

@@ -1,15 +1,15 @@
 //! `arcus support-bundle`: collects what others need to find a fault. Each part can fail without the others.
 
 use std::collections::BTreeSet;
-use std::sync::LazyLock;
 
 use arcus_contract::facts::Fact;
 use arcus_node::{NodeRequest, NodeResponse};
-use regex_lite::Regex;
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::cluster::observer::command;
 use crate::cluster::site::Site;
+use crate::commands::addon_values::AddonValues;
 use crate::commands::preflight::preflight;
 use crate::commands::verify::{VerifyOptions, verify};
 use crate::local::folder::existing_state_folder;
@@ -40,28 +40,32 @@ pub async fn collect(site: &Site, planner: Planner<'_>, arcus: &str) -> Vec<(Str
         verify(site, options),
         preflight(site)
     );
-    let versions = serde_json::json!({ "arcus": arcus, "plugins": site.plugins.digests() });
-    let mut files = vec![
-        ("versions.json".to_owned(), json(Ok(versions))),
-        ("cluster.json".to_owned(), json(Ok(site.file.value()))),
-        ("plan.json".to_owned(), json(plan.map(without_files))),
-        ("verify.json".to_owned(), json(checks)),
-        ("preflight.json".to_owned(), json(machines)),
+    let mut results = vec![
+        ("plan.json".to_owned(), as_json(plan.map(without_files))),
+        ("verify.json".to_owned(), as_json(checks)),
+        ("preflight.json".to_owned(), as_json(machines)),
     ];
     if let Some(state) = existing_state_folder(&site.folder) {
-        for run in Journal::runs(&state)
-            .unwrap_or_default()
-            .iter()
-            .rev()
-            .take(RUNS)
-        {
-            files.push((format!("runs/{run}.json"), json(Journal::read(&state, run))));
+        let runs = Journal::runs(&state).unwrap_or_default();
+        for run in runs.iter().rev().take(RUNS) {
+            results.push((
+                format!("runs/{run}.json"),
+                as_json(Journal::read(&state, run)),
+            ));
         }
     }
-    files.extend(of_nodes(site).await);
-    let redactor = site.store.redactor();
-    let clean = |(name, text)| (name, without_credentials(&redactor.text(text)));
-    files.into_iter().map(clean).collect()
+    let logs = of_nodes(site).await;
+    let values = AddonValues::of(site);
+    results.iter_mut().for_each(|(_, it)| values.remove(it));
+    let versions = json!({ "arcus": arcus, "plugins": site.plugins.digests() });
+    let first = [
+        ("versions.json".to_owned(), versions),
+        ("cluster.json".to_owned(), values.cluster_file.clone()),
+    ];
+    let results = first.into_iter().chain(results);
+    let results = results.map(|(name, it)| (name, values.without_secrets(format!("{it:#}\n"))));
+    let logs = logs.into_iter().map(|(name, it)| (name, values.text(it)));
+    results.chain(logs).collect()
 }
 
 /// The differences of files would show what others have written on the nodes.
@@ -72,14 +76,11 @@ fn without_files(mut plan: PlanPreview) -> PlanPreview {
     plan
 }
 
-fn json(result: Result<impl Serialize, Error>) -> String {
-    let text = match result {
-        Ok(value) => serde_json::to_string_pretty(&value),
-        Err(error) => {
-            serde_json::to_string_pretty(&serde_json::json!({ "errors": error.troubles }))
-        }
-    };
-    text.unwrap_or_else(|error| error.to_string()) + "\n"
+fn as_json(result: Result<impl Serialize, Error>) -> Value {
+    match result {
+        Ok(value) => serde_json::to_value(value).unwrap_or_else(|error| error.to_string().into()),
+        Err(error) => json!({ "errors": error.troubles }),
+    }
 }
 
 async fn of_nodes(site: &Site) -> Vec<(String, String)> {
@@ -135,50 +136,60 @@ async fn of_nodes(site: &Site) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Removes what looks like a credential. Arcus does not know those that other programs have created.
-fn without_credentials(text: &str) -> String {
-    // The groups stay.
-    static PATTERNS: LazyLock<[Regex; 6]> = LazyLock::new(|| {
-        [
-            r#"(-----BEGIN [A-Z ]*PRIVATE KEY-----)[^"]*?(?:-----END [A-Z ]*-----|$)"#,
-            r#"(://[^/:@\s"]*:)[^/@\s"]+(@)"#,
-            r#"(?i)(authorization\\?"?[:=] *\\?"?(?:basic|bearer) +)[^\s"\\]+"#,
-            r#"(?i)((?:password|passwd|secret|token|key|auth_pass)[\w-]*": ")(?:[^"\\]|\\.)+"#,
-            r#"(?i)((?:password|passwd|token|[_-]secret|[_-]key)(?:=\\?"?|: )|--(?:password|token|certificate-key) )[^\s"\\]+"#,
-            // A JSON Web Token, and a token of kubeadm.
-            r"()\b(?:eyJ[\w-]+\.[\w-]+\.[\w-]+|[a-z0-9]{6}\.[a-z0-9]{16}\b)",
-        ]
-        .map(|pattern| Regex::new(pattern).expect("a valid pattern"))
-    });
-    PATTERNS.iter().fold(text.to_owned(), |text, pattern| {
-        pattern.replace_all(&text, "${1}(secret)${2}").into_owned()
-    })
-}
-
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use arcus_contract::facts::Output;
 
-    #[test]
-    fn credentials_of_other_programs_are_removed() {
-        for line in [
-            "proxy http://eva:HIDE@10.0.0.9:3128/",
-            "Authorization: Basic HIDE",
-            r#"msg="failed password=\"HIDE\" user=eva""#,
-            r#"  "dbPassword": "a \"HIDE\" b","#,
-            "AWS_SECRET_ACCESS_KEY=HIDE",
-            "kubeadm join --token HIDE",
-            "invalid bearer eyJHIDE.eyJzdWIi.c2ln",
-            "-----BEGIN RSA PRIVATE KEY-----\nHIDE\n-----END RSA PRIVATE KEY-----",
+    use super::*;
+    use crate::testing::{TestEngine, answering, not_simulated};
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_logs_of_nodes_have_no_value_of_an_addon() {
+        let root = std::env::temp_dir().join(format!("arcus-logs-{}", uuid::Uuid::new_v4()));
+        for (path, text) in [
+            (
+                "lib/arcus/1/jobs/addons.install%3ashop/output",
+                "Error: an earlier MARKER",
+            ),
+            ("lib/arcus/1/jobs/machines.update/output", "3 upgraded"),
+            (
+                "log/pods/kube-system_csi/csi/0.log",
+                "login to 10.0.0.11 as MARKER-user, pin 73519024, password=MARKER, dsn db://a:MARKER@db/MARKER",
+            ),
         ] {
-            let clean = without_credentials(line);
-            assert!(
-                !clean.contains("HIDE") && clean.contains("(secret)"),
-                "{clean}"
-            );
+            let path = root.join(path);
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(path, text).unwrap();
         }
-        assert_eq!(without_credentials("abcdef.0123456789abcdef"), "(secret)");
-        let harmless = "https://10.0.0.1:6443/readyz: the token has expired";
-        assert_eq!(without_credentials(harmless), harmless);
+        let script = FILES.replace(" /var/", &format!(" {}/", root.display()));
+        let printed = std::process::Command::new("sh")
+            .args(["-c", &script])
+            .output();
+        let stdout = printed.unwrap().stdout;
+        std::fs::remove_dir_all(root).unwrap();
+        let transport = answering(move |_, look| match look {
+            NodeRequest::Command { stdin, .. } if stdin.contains(FILES) => {
+                Ok(NodeResponse::Fact(Fact::Query(Output {
+                    status: 0,
+                    stdout: stdout.clone(),
+                    stderr: vec![],
+                    truncated: false,
+                })))
+            }
+            _ => Err(not_simulated()),
+        });
+        let addons = "addons: [{ name: csi, values: { a: [MARKER-user, 73519024, 10.0.0.11, password, 'db://a:MARKER@db/MARKER'] } }]";
+        let engine = TestEngine::new(transport).await.with_lines(addons);
+        let files = engine.support_bundle("1").await;
+        let (_, log) = files
+            .iter()
+            .find(|it| it.0 == "nodes/m1/files.log")
+            .unwrap();
+        assert!(log.contains("3 upgraded"), "{log}");
+        assert!(
+            log.contains("login to 10.0.0.11 as (secret), pin (secret)"),
+            "{log}"
+        );
+        assert!(!format!("{files:?}").contains("MARKER"), "{files:?}");
     }
 }
