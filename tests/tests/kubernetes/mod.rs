@@ -9,3 +9,4 @@ mod large;
 pub mod new_cluster;
 mod nodes;
 mod second_year;
+mod tenant;

@@ -124,6 +124,9 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
         hardening::holds(&world)
     });
     let users = Users::on(&world, "k2").expect("a node");
+    scenes.play("a colleague stays in one namespace", || {
+        super::tenant::stays_in_the_namespace(&users, cluster.checkout)
+    });
     scenes.play("an ordinary application runs unchanged", || {
         applications::run_unchanged(&users)
     });
