@@ -49,7 +49,7 @@ network:
   use: routes
   routes:
     pods: 10.244.0.0/16
-    # Only for the test lab, which has no image of kube-router. Delete this for real machines.
+    # Only for the test lab, which lacks the real kube-router. Delete this for real machines.
     policies: false
 
 # HTTP and HTTPS for applications, at the virtual address.

@@ -41,13 +41,11 @@ kubernetes:
     mirrors:
       _default: ["http://10.99.0.1:5000"]
 
-# Each node gets a /24 of this range.
+# Each node gets a /24 of this range. Rainbond turns network policies on, so each node also runs kube-router.
 network:
   use: routes
   routes:
     pods: 10.244.0.0/16
-    # Only for the test lab, which has no image of kube-router. Delete this for real machines.
-    policies: false
 
 # Arcus downloads Helm and the chart.
 platform:

@@ -118,7 +118,12 @@ fn cluster_files_of_the_releases_are_valid() {
         ];
         paths.extend(others.map(|name| fixture(release, name)));
         for path in paths {
-            let file = fs::read_to_string(&path).unwrap();
+            let mut file = fs::read_to_string(&path).unwrap();
+            // This example had a line for the test lab, which the changelog tells users to delete.
+            if path.ends_with("release-5/examples/rainbond-6.yaml") {
+                json(&Folder::with(&file), &["validate"]).must_fail(3, "cluster.policies-needed");
+                file = file.replace("    policies: false\n", "");
+            }
             let ran = json(&Folder::with(&file), &["validate"]);
             assert_eq!(ran.code, 0, "{}: {ran:?}", path.display());
             let lines = file.lines().map(str::trim_start);

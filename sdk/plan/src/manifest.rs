@@ -54,6 +54,10 @@ pub struct Manifest {
     /// Settings that `defaults: YEAR` in the cluster file changes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub defaults: Vec<EditionDefault>,
+    /// The plugin protects its pods with network policies. If the network plugin has the setting `policies`, Arcus turns
+    /// it on, and refuses `false`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_policies: bool,
     /// Titles of the plugin's checks, by id. Every check needs one.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub checks: BTreeMap<String, Title>,

@@ -154,6 +154,20 @@ shell() {
   for name in $(in_root busybox --list); do ln -s /usr/lib/lab/busybox "$files/bin/$name"; done
 }
 
+firewall() {
+  for deb in "$root"/srv/repo/iptables_*.deb; do dpkg-deb -x "$deb" "$work/disk/iptables"; done
+  mkdir -p "$files/usr/sbin" "$files$libraries"
+  cp "$work/disk/iptables/usr/sbin/xtables-nft-multi" "$files/usr/sbin/"
+  cp -r "$work/disk/iptables$libraries/xtables" "$files$libraries/"
+  for link in iptables iptables-save iptables-restore ip6tables ip6tables-save ip6tables-restore; do ln -s xtables-nft-multi "$files/usr/sbin/$link"; done
+}
+
+libraries_of() { # programs of the base
+  for name in $(in_root ldd "$@" | awk '$2 == "=>" { print $1 }' | sort -u); do
+    install -D -m 755 "$root$libraries/$name" "$files$libraries/$name"
+  done
+}
+
 shell
 image 'library/busybox:latest goodrain/alpine:3 goodrain/rbd-api:v6.9.3-release' '"/bin/sh"'
 # For the other parts of the stand-in for Rainbond's chart. `base.rs` inserts the program.
@@ -167,6 +181,16 @@ image 'goodrain/rainbond-operator:v6.9.3-release goodrain/local-path-provisioner
   goodrain/apisix:3.9.1-debian-fix goodrain/rbd-worker:v6.9.3-release' '"/bin/sh"'
 program "$work/disk/debian/usr/bin/docker-registry"
 image goodrain/registry:2.6.2 ''
+# The stand-in for kube-router, with Debian's Python. `base.rs` inserts the program.
+shell
+firewall
+install -D -m 755 "$root/usr/bin/python3.11" "$files/usr/bin/python3"
+cp -r "$root/usr/lib/python3.11" "$files/usr/lib/"
+libraries_of /usr/bin/python3.11 /usr/lib/python3.11/lib-dynload/_ssl.cpython-311-x86_64-linux-gnu.so
+cat > "$files/kube-router.py" << 'END'
+POLICY_CONTROLLER
+END
+image cloudnativelabs/kube-router:v2.11.1 '"python3","/kube-router.py"'
 program "$work/disk/1.34.3/bin/traefik"
 image library/traefik:v3.7.1 '"traefik"'
 # Debian's MariaDB, without the start script of the official image.
@@ -178,9 +202,7 @@ for name in sbin/mariadbd bin/mariadb bin/mariadb-dump bin/mariadb-install-db bi
 done
 ln -s mariadb "$files/usr/bin/mysql"
 ln -s mariadb-dump "$files/usr/bin/mysqldump"
-for name in $(in_root ldd /usr/sbin/mariadbd /usr/bin/mariadb /usr/bin/mariadb-dump | awk '$2 == "=>" { print $1 }' | sort -u); do
-  install -D -m 755 "$root$libraries/$name" "$files$libraries/$name"
-done
+libraries_of /usr/sbin/mariadbd /usr/bin/mariadb /usr/bin/mariadb-dump
 image 'lab/mariadb:10.11 goodrain/rbd-db:8.0.19 goodrain/rainbond:v6.9.3-release' '"/bin/sh"'
 
 for version in 1.33.4 1.34.3; do
@@ -197,11 +219,7 @@ for version in 1.33.4 1.34.3; do
 exec /usr/local/bin/kube-proxy.real "$@"
 X
         chmod 755 "$files/usr/local/bin/kube-proxy"
-        for deb in "$root"/srv/repo/iptables_*.deb; do dpkg-deb -x "$deb" "$work/disk/iptables"; done
-        mkdir -p "$files/usr/sbin" "$files$libraries"
-        cp "$work/disk/iptables/usr/sbin/xtables-nft-multi" "$files/usr/sbin/"
-        cp -r "$work/disk/iptables$libraries/xtables" "$files$libraries/"
-        for link in iptables iptables-save iptables-restore ip6tables ip6tables-save ip6tables-restore; do ln -s xtables-nft-multi "$files/usr/sbin/$link"; done
+        firewall
         image "$name" ''
         ;;
       kube-*)

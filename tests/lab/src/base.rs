@@ -98,6 +98,7 @@ const KUBERNETES: &str = include_str!("../base/kubernetes.sh");
 const DEBIAN_13: &str = include_str!("../base/debian-13.sh");
 const VM: &str = include_str!("../base/vm.sh");
 const CONTAINERS: &str = include_str!("../base/containers.sh");
+const KUBE_ROUTER: &str = include_str!("../../standins/lib/kube-router.py");
 const PROVISIONER: &str = include_str!("../../standins/lib/local-path-provisioner.sh");
 
 /// The root file system below all nodes.
@@ -171,8 +172,9 @@ impl Base {
 
     /// Adds the layer for another system. It is built from the base.
     pub fn with(mut self, system: System, say: &mut dyn FnMut(&str)) -> Result<Self> {
-        let kubernetes =
-            with_conda(KUBERNETES).replace("LOCAL_PATH_PROVISIONER", PROVISIONER.trim_end());
+        let kubernetes = with_conda(KUBERNETES)
+            .replace("LOCAL_PATH_PROVISIONER", PROVISIONER.trim_end())
+            .replace("POLICY_CONTROLLER", KUBE_ROUTER.trim_end());
         let (kind, script, what) = match system {
             System::Debian12 => return Ok(self),
             System::El7 => ("el7", EL7, "the layer for nodes like CentOS 7"),

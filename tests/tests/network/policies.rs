@@ -30,7 +30,7 @@ const DENY_ALL: &str = "{ apiVersion: networking.k8s.io/v1, kind: NetworkPolicy,
 #[ignore = "needs root and time: cargo xtask test --long real-policies"]
 fn the_real_kube_router_follows_the_model() -> Result<()> {
     let folder = Folder::from_env()?;
-    folder.require_images(["docker.io/cloudnativelabs/kube-router:v2.11.1"])?;
+    folder.require_images([super::KUBE_ROUTER])?;
     let node =
         |(name, last)| NodeSpec::new(name, Ipv4Addr::new(10, 99, 0, last)).like(System::Kubernetes);
     let nodes = [("k1", 11), ("k2", 12), ("online", 9)].map(node);

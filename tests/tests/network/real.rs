@@ -15,7 +15,7 @@ use crate::storage::promises;
 const APPLY: Duration = Duration::from_secs(1200);
 const SOON: Duration = Duration::from_secs(300);
 const ROUTES: &str = "network:\n  use: routes\n  routes:\n    pods: 10.244.0.0/16\n    \
-    # Only for the test lab, which has no image of kube-router. Delete this for real machines.\n    policies: false\n";
+    # Only for the test lab, which lacks the real kube-router. Delete this for real machines.\n    policies: false\n";
 const FLANNEL: &str =
     "https://github.com/flannel-io/flannel/releases/download/v0.28.9/kube-flannel.yml";
 /// GitHub sends the files of a release from another host.

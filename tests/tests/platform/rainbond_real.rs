@@ -35,6 +35,7 @@ const DEPLOYMENT: Duration = Duration::from_secs(600);
 pub fn folder() -> Result<(Folder, PathBuf)> {
     let folder = Folder::from_env()?;
     folder.require_images(IMAGES.map(|name| format!("goodrain/{name}")))?;
+    folder.require_images([crate::network::KUBE_ROUTER])?;
     let chart = folder.file("charts/rainbond-6.9.3.tgz")?;
     Ok((folder, chart))
 }

@@ -1,9 +1,10 @@
 //! What the plugins need from a bundle, and what they learn about the one that the operator gives.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arcus_bundle::{ARTIFACT, Bundle, Needs, Package};
-use arcus_cluster::File;
+use arcus_cluster::{Diagnostic, File, POLICIES};
 use arcus_contract::inputs;
 use arcus_plan::manifest::{Concern, Manifest};
 
@@ -93,14 +94,43 @@ fn refuse_unlisted(instance: &PluginInstance, own: &inputs::DownloadSet) -> Resu
     Err(error.help("tell its author"))
 }
 
-/// Refuses a bundle for another cluster file. Otherwise, tells the plugins of it.
+/// The images that the network has only for the policies that another plugin needs.
+async fn images_for_policies(plugins: &PluginSet, file: &File) -> Result<BTreeSet<String>, Error> {
+    let mut all = plugins.instances.iter();
+    let is_needed = all.clone().any(|it| it.plugin.manifest().needs_policies);
+    let network = all.find(|it| it.plugin.manifest().concern == Concern::Network);
+    let Some(network) = network.filter(|_| is_needed) else {
+        return Ok(BTreeSet::new());
+    };
+    let mut config: serde_json::Value =
+        serde_json::from_str(&network.input.config).unwrap_or_default();
+    match config.get_mut(POLICIES) {
+        Some(setting) => *setting = false.into(),
+        None => return Ok(BTreeSet::new()),
+    }
+    let off = inputs::Input {
+        config: config.to_string(),
+        ..network.input.clone()
+    };
+    let images = async |input| match network.plugin.downloads(input).await {
+        Ok(own) => Ok(BTreeSet::from_iter(own.images)),
+        Err(failure) => Err(failed(file, network, failure)),
+    };
+    Ok(&images(&network.input).await? - &images(&off).await?)
+}
+
+/// Refuses a bundle for another cluster file. Otherwise, tells the plugins of it, and returns the warnings.
 pub async fn offer(
     bundle: &Arc<Bundle>,
     plugins: &mut PluginSet,
     file: &File,
-) -> Result<(), Error> {
+) -> Result<Vec<Diagnostic>, Error> {
     let index = &bundle.index;
-    let lacking = needs(plugins, file).await?.beyond(&index.needs);
+    let mut needs = needs(plugins, file).await?;
+    // The operator cannot turn these policies off, and the site must still protect ports, replace nodes and restore.
+    let later = &images_for_policies(plugins, file).await? - &index.needs.images;
+    needs.images.retain(|it| !later.contains(it));
+    let lacking = needs.beyond(&index.needs);
     if !lacking.is_empty() {
         let message = format!(
             "the bundle was made for another cluster file or version, and lacks {}",
@@ -130,5 +160,13 @@ pub async fn offer(
             instance.plugin = instance.plugin.with_manifest(manifest);
         }
     }
-    Ok(())
+    let warning = |image: &String| {
+        let message = format!(
+            "the bundle lacks the image {image}; a node without it enforces no network policies, and `verify` fails"
+        );
+        file.diagnose("bundle.no-policies", "/network", message)
+            .help("apply now; then run `arcus bundle create` with this cluster file, and apply the new bundle")
+            .warning()
+    };
+    Ok(later.iter().map(warning).collect())
 }

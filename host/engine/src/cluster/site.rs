@@ -112,7 +112,8 @@ impl Site {
         let mut plugins =
             PluginSet::load(&sandbox, setup.embedded, &file, &mut cluster, &gate, read).await?;
         if let Some(bundle) = &setup.bindings.bundle {
-            super::bundle::offer(bundle, &mut plugins, &file).await?;
+            let warnings = super::bundle::offer(bundle, &mut plugins, &file).await?;
+            cluster.notes.extend(warnings);
         }
         Self::with_plugins(setup, file, cluster, plugins)
     }
