@@ -10,6 +10,7 @@ mod manual;
 mod old_plugins;
 mod plugin_new;
 mod plugins;
+mod policies;
 mod release_1;
 mod spellings;
 mod stored;

@@ -230,6 +230,31 @@ fn a_bundle_of_a_release_still_fits_its_cluster_file() {
     }
 }
 
+/// Before, this site had neither network policies nor the image for them.
+#[test]
+fn a_bundle_without_the_image_for_the_policies_of_a_platform_still_fits() {
+    let mut file = text(LAST, "bundle/cluster.yaml").replace(", routes: { policies: false }", "");
+    for last in [31, 32] {
+        file = at_closed_port(&file, last);
+    }
+    let mut index: Index = serde_json::from_value(bundle_index(LAST)).unwrap();
+    index.pieces.clear();
+    // The fixture is that of a cluster without a platform.
+    let package = json!({ "name": "curl", "version": null });
+    (index.needs.packages).insert(serde_json::from_value(package).unwrap());
+    let folder = Folder::with(&file);
+    let writer = Writer::create(&folder.path().join("b"), index);
+    writer.unwrap().finish().unwrap();
+    // Without the platform, the operator can write `policies: false`.
+    json(&folder, &["plan", "--bundle", "b"]).must_fail(3, "bundle.other-cluster");
+    file = file.replace("worker, storage", "worker, gateway, build, storage");
+    file += "platform: { use: rainbond, rainbond: { existing: true } }\n";
+    folder.write("cluster.yaml", &file);
+    // It continues to the nodes, which do not answer.
+    let ran = json(&folder, &["plan", "--bundle", "b"]);
+    assert_eq!(ran.code, 4, "{ran:?}");
+}
+
 /// `known_hosts` pins the recorded keys for the closed ports, and `accepted` is the operator's record.
 fn status_with_keys(release: u8, accepted: &str) -> Ran {
     let folder = without_nodes(release);

@@ -1,6 +1,7 @@
 //! What `defaults: YEAR` sets, with the manifests of the built-in plugins.
 
-use arcus_cluster::{Configured, File};
+use arcus_cluster::{Cluster, Configured, File};
+use arcus_plan::manifest::Manifest;
 use serde_json::{Value, json};
 
 use crate::documentation::plugins;
@@ -14,18 +15,26 @@ fn file(year: &str, sections: &str) -> File {
     File::parse("cluster.yaml", &text).unwrap()
 }
 
-/// The names of what the edition sets, and the settings that each plugin then has.
-fn resolved(sections: &str) -> (Vec<String>, Value) {
-    let (file, all) = (file("2027", sections), plugins());
-    let cluster = file.cluster().unwrap();
-    let used = Vec::from_iter(cluster.uses().map(|used| {
+fn configured<'a>(
+    file: &File,
+    cluster: &'a Cluster,
+    all: &'a [(String, Manifest)],
+) -> Vec<Configured<'a>> {
+    Vec::from_iter(cluster.uses().map(|used| {
         let (_, manifest) = all.iter().find(|it| it.0 == used.plugin).unwrap();
         Configured {
             manifest,
             pointer: &used.pointer,
             config: file.config(&used.pointer, &manifest.schema).unwrap(),
         }
-    }));
+    }))
+}
+
+/// The names of what the edition sets, and the settings that each plugin then has.
+fn resolved(sections: &str) -> (Vec<String>, Value) {
+    let (file, all) = (file("2027", sections), plugins());
+    let cluster = file.cluster().unwrap();
+    let used = configured(&file, &cluster, &all);
     let settings = file.edition_settings(2027, &used);
     let mut configs = json!({});
     for Configured {
@@ -125,6 +134,33 @@ fn a_default_applies_only_where_it_can_work() {
         ),
     ] {
         assert_eq!(resolved(sections).0, wanted, "{sections}");
+    }
+}
+
+#[test]
+fn a_platform_turns_policies_on_without_an_edition() {
+    const KUBERNETES: &str = "kubernetes: { use: kubeadm, kubeadm: { version: 1.34.3 } }";
+    let all = plugins();
+    let policies = |sections: &str| {
+        let text = format!(
+            "cluster: {{ name: a, id: 4f1c2f0e-7d3a-4c56-9b1e-2a8f0c6d5e41 }}\n\
+             nodes: [{{ name: a, address: 10.0.0.1, roles: [worker] }}]\n{KUBERNETES}\n{sections}"
+        );
+        let file = File::parse("cluster.yaml", &text).unwrap();
+        let cluster = file.cluster().unwrap();
+        let mut used = configured(&file, &cluster, &all);
+        file.enforce_policies(&cluster, &mut used).unwrap();
+        let on = used.iter().filter(|it| it.config["policies"] == true);
+        Vec::from_iter(on.map(|it| it.manifest.name.clone())).join(" ")
+    };
+    for (sections, wanted) in [
+        ("network: routes\nplatform: rainbond", "network-routes"),
+        ("network: flannel\nplatform: rainbond", "network-flannel"),
+        ("network: calico\nplatform: rainbond", ""),
+        ("platform: rainbond", ""),
+        ("network: routes", ""),
+    ] {
+        assert_eq!(policies(sections), wanted, "{sections}");
     }
 }
 

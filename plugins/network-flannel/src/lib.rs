@@ -3,12 +3,14 @@
 
 mod by_platform;
 mod on_kubernetes;
+mod policies;
 mod prerequisites;
 mod segment;
 mod store;
 mod subnets;
 
 use arcus_network::daemon_set;
+use arcus_network::kube_router::{self, Settings as _};
 use arcus_network::range::Share;
 use arcus_sdk::prelude::*;
 use on_kubernetes::FLANNEL;
@@ -35,14 +37,17 @@ impl Plugin for Flannel {
 
     fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
         match &cluster.offers.kubernetes {
-            Some(kubernetes) => on_kubernetes::plan(cluster, kubernetes, plan),
+            Some(kubernetes) => {
+                on_kubernetes::plan(cluster, kubernetes, plan);
+                policies::plan(cluster, plan)?;
+            }
             None => prerequisites::plan(cluster, Backend::HostGw, plan),
         }
         Ok(())
     }
 
     fn goals() -> Goals<Config> {
-        Goals::new()
+        kube_router::goals(Goals::new())
             .on("apply", daemon_set::is_applied)
             .on("restart", |cluster, case| FLANNEL.is_running(cluster, case))
             .on("running", |cluster, case| FLANNEL.is_running(cluster, case))
@@ -55,8 +60,14 @@ impl Plugin for Flannel {
         Ok(())
     }
 
+    fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
+        kube_router::check_offers(cluster)
+    }
+
     fn downloads(cluster: &Cluster<Config>) -> Result<DownloadSet, Vec<Problem>> {
-        Ok(FLANNEL.downloads(cluster))
+        let mut all = FLANNEL.downloads(cluster);
+        all.images.extend(cluster.config.image().map(String::from));
+        Ok(all)
     }
 
     fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {

@@ -2,7 +2,7 @@
 
 use crate::{Backend, Config, prerequisites};
 use arcus_network::daemon_set::{DaemonSet, Files, Fixed, Wanted};
-use arcus_network::{Policies, Underlay};
+use arcus_network::{Underlay, kube_router};
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
 
@@ -79,7 +79,7 @@ fn patches(cluster: &Cluster<Config>, backend: &str) -> [Value; 2] {
 
 survey! {
     struct Facts(cluster: &Cluster<Config>) {
-        policies: Policies = arcus_network::ask_policies(cluster),
+        policies: kube_router::Facts = kube_router::Facts::ask(cluster),
         underlay: Underlay = Underlay::ask(&cluster.pod_nodes(), prerequisites::modules(backend(cluster))),
     }
 }
@@ -87,6 +87,6 @@ survey! {
 pub fn verify(cluster: &Cluster<Config>, kubernetes: &KubernetesOffer, checks: &mut Checks) {
     FLANNEL.verify(cluster, kubernetes, |_| traffic(cluster), checks);
     let facts = cluster.survey(Facts::ask(cluster));
-    arcus_network::check_policies(&facts.policies, "flannel has no network policies", checks);
+    facts.policies.check(cluster, checks);
     facts.underlay.check(&cluster.pod_nodes(), checks);
 }

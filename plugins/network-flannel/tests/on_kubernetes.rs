@@ -1,11 +1,13 @@
 //! flannel on a fake Kubernetes: installation from the official manifest, updates, and verification.
 
+use arcus_network::fake::kube_router::{add_policy, has_rules};
 use arcus_network::fake::{Names, add_interface, kernel, kubernetes, of, on_kubernetes};
 use arcus_network_flannel::Flannel;
 use arcus_sdk::contract::checks::{Check, Outcome};
 use arcus_sdk::contract::files::Content;
 use arcus_sdk::fake::{Fixture, Lab, World};
 use arcus_sdk::prelude::*;
+use serde_json::json;
 
 const MANIFEST: &str = include_str!("../manifest.toml");
 const FOLDER: &str = "/var/lib/arcus-flannel";
@@ -152,9 +154,13 @@ fn every_edit_is_applied_or_refused() {
         ("/pods", r#""10.77.0.0/16""#),
         ("/backend", r#""host-gw""#),
         ("/version", r#""1.2.3""#),
+        ("/policies", "false"),
+        ("/policies-image", r#""r.example.com/kube-router:v2""#),
         ("/nodes/w1/address", r#""10.99.0.25""#),
     ];
-    arcus_sdk::fake::every_edit_is_applied_or_refused::<Flannel>(bare, &edits, &[]);
+    // Without kube-router, its files and the marks on the nodes have no effect.
+    let history = ["/policies", "mark "];
+    arcus_sdk::fake::every_edit_is_applied_or_refused::<Flannel>(policies::bare, &edits, &history);
 }
 
 #[test]
@@ -371,4 +377,52 @@ fn packet_loss_and_a_crashed_pod_are_found_on_their_node() {
         unset(lab, "w1", "crashes");
     })
     .follow();
+}
+
+/// kube-router beside flannel. The tests of `routes` have the cases that do not depend on the network.
+mod policies {
+    use super::*;
+
+    const ON: &str = r#"{"policies": true}"#;
+    const NODES: [&str; 4] = ["k1", "k2", "w1", "w2"];
+
+    pub fn bare() -> Fixture {
+        with(ON, world())
+    }
+
+    arcus_sdk::properties!(Flannel, bare);
+
+    #[test]
+    fn kube_router_gets_the_range_that_kubernetes_gave_the_node() {
+        let mut lab = Lab::<Flannel>::new(bare());
+        lab.apply();
+        let all = ["2/31", "4/30", "8/29", "16/28", "32/27", "64/26", "128/25"]
+            .map(|it| format!("10.244.2.{it}"));
+        assert_eq!(lab.world().memory["mark w1"], all.join(","));
+        lab.advice("policies@w1", "lacks the label", |world| {
+            world.memory.remove("mark w1");
+        })
+        .follow();
+    }
+
+    #[test]
+    fn policies_of_users_are_named_until_they_are_enforced_with_consent() {
+        let mut lab = installed_then("{}");
+        lab.advice("policies", "nothing enforces blue/deny;", |world| {
+            add_policy(world, "blue", "deny", &json!({}));
+        })
+        .by_hand("write `policies: true` below `flannel`", |lab| {
+            lab.fixture().config = ON.into();
+            assert_eq!(lab.step("policies:k1").disrupts, [Disruption::Outage]);
+            let warnings = lab.plan().unwrap().warnings;
+            assert!(warnings[0].message.ends_with("blue/deny"), "{warnings:?}");
+        })
+        .follow();
+        assert!(NODES.iter().all(|node| has_rules(&lab.world(), node)));
+
+        lab.fixture().config = "{}".into();
+        lab.apply();
+        assert!(NODES.iter().all(|node| !has_rules(&lab.world(), node)));
+        assert!(lab.apply().performed().is_empty());
+    }
 }

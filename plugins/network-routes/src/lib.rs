@@ -14,6 +14,7 @@ mod reach;
 mod remove_node;
 mod verify;
 
+use arcus_network::kube_router::{self, Settings as _};
 use arcus_network::range::Share;
 use arcus_sdk::prelude::*;
 
@@ -45,15 +46,10 @@ impl Plugin for Routes {
     }
 
     fn goals() -> Goals<Config> {
-        Goals::new()
+        kube_router::goals(Goals::new())
             .on("mesh", kernel::is_meshed)
             .on("old-bridge", plan::has_no_old_bridge)
             .on("rules", firewall::has_rules)
-            .on("apply", arcus_kubernetes::addon::is_applied)
-            .on("mark", policies::is_marked)
-            .on("enforces", policies::is_enforced)
-            .on("end-policies", policies::have_ended)
-            .on("open", policies::is_open)
             .on("connected", drills::reached)
             .on("reconnected", drills::reached)
     }
@@ -78,13 +74,12 @@ impl Plugin for Routes {
     }
 
     fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
-        let missing = arcus_kubernetes::addon::offer(cluster, "`policies`").err();
-        Vec::from_iter(missing.filter(|_| cluster.config.policies))
+        kube_router::check_offers(cluster)
     }
 
     fn downloads(cluster: &Cluster<Config>) -> Result<DownloadSet, Vec<Problem>> {
         Ok(DownloadSet {
-            images: Vec::from_iter(policies::image(&cluster.config).map(String::from)),
+            images: Vec::from_iter(cluster.config.image().map(String::from)),
             ..DownloadSet::default()
         })
     }

@@ -2,7 +2,8 @@
 
 use crate::files::{self, BRIDGE, CNI, CNI_FOLDER, FOLDER, FORWARDING, PEERS, UNIT, UNIT_FILE};
 use crate::layout::{Endpoint, Layout};
-use crate::{Config, SHARE, firewall, kernel, networkd, policies};
+use crate::{Config, SHARE, firewall, kernel, networkd};
+use arcus_network::kube_router::{self, Settings as _};
 use arcus_sdk::net::{IpNet, Ipv4Net};
 use arcus_sdk::prelude::*;
 
@@ -21,7 +22,7 @@ probes! {
         unit: Observed<Option<FileFact>> = probe::content(UNIT_FILE, 8_192),
         desired: Observed<FileMatch> = probe::file_is(unit),
         manager: networkd::Manager = networkd::Manager::ask(),
-        open_program: Observed<Option<FileFact>> = probe::file(policies::OPEN),
+        open_program: Observed<Option<FileFact>> = kube_router::ask_remover::<Config>(),
     }
 }
 
@@ -46,12 +47,12 @@ pub fn plan(
         plan_pods(config, endpoint, plan);
         networkd::plan(config, node, &seen.manager, plan);
     }
-    if config.policies {
-        return policies::plan(cluster, layout, plan);
+    if let Some(image) = config.image() {
+        return kube_router::plan(cluster, image, plan);
     }
     let mut closed = cluster.pod_nodes();
     closed.retain(|node| nodes.of(node).open_program.is_known_and(Option::is_some));
-    policies::remove(cluster, &closed, plan)
+    kube_router::remove(cluster, &closed, plan)
 }
 
 fn observe(cluster: &Cluster<Config>, layout: &Layout<'_>) -> PerNode<Seen> {

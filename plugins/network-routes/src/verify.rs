@@ -4,9 +4,9 @@ use crate::files::{self, BRIDGE, CNI_FOLDER, FORWARDING, PEERS, UNIT};
 use crate::layout::{Endpoint, Layout};
 use crate::plan::OVERHEAD;
 use crate::reach::{SETTLE, full, near};
-use crate::{Config, firewall, kernel, networkd, plan, pods, policies};
+use crate::{Config, firewall, kernel, networkd, plan, pods};
 use arcus_network::pods::Host;
-use arcus_network::{Policies, Underlay};
+use arcus_network::{Underlay, kube_router};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
@@ -28,8 +28,7 @@ probes! {
 survey! {
     struct Facts(cluster: &Cluster<Config>, layout: &Layout<'_>) {
         nodes: PerNode<Seen> = survey::pairs(layout.endpoints.iter().map(|it| (it.node, Seen::ask(cluster, layout, it)))),
-        enforced: Option<policies::Facts> = survey::optional(cluster.config.policies.then(|| policies::Facts::ask(cluster))),
-        ignored: Option<Policies> = survey::optional((!cluster.config.policies).then(|| arcus_network::ask_policies(cluster))),
+        policies: kube_router::Facts = kube_router::Facts::ask(cluster),
     }
 
     /// A second round trip, because only the first finds the pods. It has all probes that wait for a node that is off.
@@ -65,15 +64,10 @@ pub fn verify(cluster: &Cluster<Config>, layout: &Layout<'_>, checks: &mut Check
         networkd::check(config, node, &seen.manager, checks);
         let answers = near(layout, place).into_iter().zip(pings.tunnels.of(node));
         check_tunnels(config, endpoint, &Vec::from_iter(answers), checks);
-        if let Some(policies) = &facts.enforced {
-            policies.check(endpoint, checks);
-        }
     }
     pods::check(config, &hosts, &lists, &pings.pods, checks);
     pings.underlay.check(&cluster.pod_nodes(), checks);
-    if let Some(policies) = &facts.ignored {
-        arcus_network::check_policies(policies, "write `policies: true` below `routes`", checks);
-    }
+    facts.policies.check(cluster, checks);
 }
 
 /// The quick check. It sends no packets.

@@ -1,5 +1,7 @@
 //! Test helpers for the network plugins: a simulated kernel, a simulated Kubernetes, and a search for checks.
 
+pub mod kube_router;
+
 use arcus_sdk::contract::checks::Check;
 use arcus_sdk::fake::{Fixture, Invocation, World};
 use arcus_sdk::prelude::*;
@@ -55,6 +57,7 @@ pub fn kubernetes(names: Names) -> World {
     for (name, address, role) in NODES {
         world.node(name, address, &[role]);
     }
+    kube_router::simulate(&mut world);
     world.simulate(move |world, run| {
         let words = run.matches(["kubectl", "--kubeconfig", KUBECONFIG])?;
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
@@ -160,13 +163,19 @@ fn kubectl(world: &mut World, run: &Invocation, names: Names, words: &[&str]) ->
 }
 
 fn nodes(world: &World) -> Vec<Value> {
-    Vec::from(NODES.map(|(node, ..)| {
+    Vec::from_iter(NODES.iter().enumerate().map(|(place, (node, ..))| {
         let message = match world.at(node).memory.contains_key("unloaded") {
             true => "NetworkReady=false reason:NetworkPluginNotReady",
             false => "kubelet is posting ready status",
         };
         let ready = json!({ "type": "Ready", "status": "True", "message": message });
-        json!({ "metadata": { "name": node }, "status": { "conditions": [ready] } })
+        let mut object = kube_router::node(world, node);
+        object["status"] = json!({ "conditions": [ready] });
+        // Nodes join after the network's objects exist.
+        if world.memory.contains_key("objects") {
+            object["spec"] = json!({ "podCIDR": format!("10.244.{place}.0/24") });
+        }
+        object
     }))
 }
 

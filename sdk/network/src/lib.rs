@@ -1,10 +1,11 @@
-//! Shared code of the network plugins: pod range, other pod networks, kernel settings, and networks on Kubernetes.
+//! Shared code of the network plugins: pod range, other pod networks, kernel settings, policies, and networks on Kubernetes.
 
 pub mod bridge;
 pub mod compat;
 pub mod daemon_set;
 #[cfg(not(target_family = "wasm"))]
 pub mod fake;
+pub mod kube_router;
 pub mod loss;
 pub mod module;
 pub mod other_networks;

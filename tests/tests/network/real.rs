@@ -1,6 +1,8 @@
 //! flannel and Calico on Kubernetes: their manifests come from the stand-in for the internet, and their real programs from
 //! the lab's folder of images.
 
+mod policies;
+
 use std::fs;
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -31,7 +33,7 @@ spec: { podSelector: {}, policyTypes: [Ingress, Egress] }
 /// Prints all that a network can leave on a node.
 const TRACES: &str = "{ ip -o address; ip route; iptables-save; iptables-legacy-save; cat /proc/mounts; \
     find /etc/cni /opt/cni /usr/lib/cni /run/flannel /run/calico /var/lib/calico /var/lib/arcus-* ! -type d; } 2>/dev/null | \
-    grep -Ei 'flannel|cali|cni0|10[.]244[.]' || :";
+    grep -Ei 'flannel|cali|cni0|kube-router|10[.]244[.]' || :";
 
 /// `examples/kubernetes` with this line for the network.
 fn with_network(line: &str) -> Result<String> {
@@ -109,6 +111,7 @@ fn a_manifest_is_downloaded_once_and_bundled() -> Result<()> {
 fn the_real_flannel_follows_the_real_calico() -> Result<()> {
     let folder = Folder::from_env()?;
     let flannel = fs::read(folder.manifest("kube-flannel.yml")?)?;
+    folder.require_images([super::KUBE_ROUTER])?;
     let calico = fs::read(folder.manifest("calico.yaml")?)?;
     let world = bare(&nodes_of(&promises::example())?, |it| it.folder(&folder))?;
     let (cluster, mut scenes) = (Cluster::of(&world)?, Scenes::default());
@@ -126,6 +129,9 @@ fn the_real_flannel_follows_the_real_calico() -> Result<()> {
     stage("install flannel on the same nodes", || {
         cluster.installs("flannel", "0.28.9")
     })?;
+    scenes.play("policies begin to block only with consent", || {
+        cluster.begins_to_enforce()
+    });
     cluster.play(
         &mut scenes,
         "10-flannel.conflist",

@@ -115,11 +115,12 @@ impl PluginSet {
 
         let pointers = Vec::from_iter(cluster.uses().map(|it| it.pointer.clone()));
         let sections = pointers.iter().zip(manifests).zip(configs);
-        let mut written = Vec::from_iter(sections.map(|((pointer, manifest), config)| Configured {
-            manifest,
-            pointer,
-            config,
-        }));
+        let mut written =
+            Vec::from_iter(sections.map(|((pointer, manifest), config)| Configured {
+                manifest,
+                pointer,
+                config,
+            }));
         file.check_marks(cluster, &written).map_err(Error::file)?;
         file.enforce_policies(cluster, &mut written)
             .map_err(Error::file)?;

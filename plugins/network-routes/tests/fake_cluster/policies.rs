@@ -1,67 +1,48 @@
-//! kube-router: a model runs it on each node that has its label. The long test `policies` has the real one.
+//! kube-router beside `routes`. The long test `real-policies` has the real one.
 
 use crate::common::{MANIFEST, simulate};
-use arcus_kubernetes::fake::{FEW, finds, machines, names, pod, running};
+use arcus_kubernetes::fake::{FEW, finds, machines, remember, running};
+use arcus_network::fake::kube_router::{self, add_policy, has_rules};
 use arcus_network_routes::Routes;
+use arcus_sdk::contract::checks::Outcome;
+use arcus_sdk::contract::inputs::Bundle;
 use arcus_sdk::fake::{Fixture, Lab, World};
-use serde_json::{Value, json};
+use arcus_sdk::prelude::*;
+use serde_json::json;
 
 const ON: &str = r#"{"policies": true}"#;
-const APPLIED: &str = "objects /etc/arcus-vxlan/policies.yaml";
+const POLICIES: &str = "networking.k8s.io/v1/networkpolicies";
 
 fn world() -> World {
     let mut world = machines(&FEW);
-    let enforcing = |world: &World| {
-        let mut nodes = names(world, "mark");
-        nodes.retain(|_| world.memory.contains_key(APPLIED));
-        nodes
-    };
+    kube_router::simulate(&mut world);
     world.serve("v1/nodes", |world| {
-        Vec::from_iter(names(world, "mark").iter().map(|node| {
-            let annotations = json!({ "kube-router.io/pod-cidrs": world.memory[&format!("mark {node}")] });
-            json!({ "metadata": { "name": node, "labels": { "arcus/policies": "true" }, "annotations": annotations } })
+        Vec::from(FEW.map(|(name, ..)| {
+            let mut node = kube_router::node(world, name);
+            // `routes` does not use this range.
+            node["spec"] = json!({ "podCIDR": "10.244.0.0/24" });
+            node
         }))
-    });
-    world.serve("v1/pods", move |world| {
-        Vec::from_iter(enforcing(world).iter().map(|node| {
-            let mut pod = pod("kube-system", node, node);
-            pod["metadata"]["labels"] = json!({ "app": "arcus-policies" });
-            pod
-        }))
-    });
-    world.simulate(move |world, run| {
-        let has = |word: &str| run.argv.iter().any(|it| it == word);
-        for node in enforcing(world) {
-            (world.machine(&node).memory).insert("rules".into(), String::new());
-        }
-        let text = match () {
-            () if has("patch") => {
-                let patch: Value = world.text(&run.node, run.argv.last()?)?.parse().ok()?;
-                let addresses =
-                    patch["metadata"]["annotations"]["kube-router.io/pod-cidrs"].as_str()?;
-                world
-                    .memory
-                    .insert(format!("mark {}", run.argv[5]), addresses.into())
-                    .map(|_| String::new())
-                    .unwrap_or_default()
-            }
-            () if has("delete") => world.memory.remove(APPLIED).map(|_| String::new())?,
-            () if has("/etc/arcus-vxlan/open-pods") => {
-                world.machine(&run.node).memory.remove("rules")?
-            }
-            () if has("-S") && world.at(&run.node).memory.contains_key("rules") => {
-                "-A FORWARD -j KUBE-ROUTER-FORWARD\n".into()
-            }
-            () if has("-S") => String::new(),
-            () => return None,
-        };
-        Some(run.prints(text))
     });
     for (name, ..) in FEW {
         world.directory(name, "/etc/systemd/system");
     }
     simulate(&mut world);
     world
+}
+
+/// A cluster that has run without policies, and whose file now has them.
+fn turned_on() -> Lab<Routes> {
+    let mut lab = Lab::new(running(MANIFEST, "{}", world()));
+    lab.apply();
+    lab.fixture().config = ON.into();
+    lab
+}
+
+fn warnings(lab: &Lab<Routes>) -> Vec<String> {
+    let all = lab.plan().unwrap().warnings.into_iter();
+    all.map(|it| format!("{}: {}", it.code, it.message))
+        .collect()
 }
 
 pub fn bare() -> Fixture {
@@ -89,22 +70,102 @@ fn without_the_line_all_rules_go_and_each_policy_is_named() {
     lab.apply();
     lab.fixture().config = "{}".into();
     lab.apply();
-    assert!(
-        lab.world()
-            .machines
-            .values()
-            .all(|it| !it.memory.contains_key("rules"))
-    );
+    assert!(FEW.iter().all(|it| !has_rules(&lab.world(), it.0)));
     let before = lab.bad_checks().len();
     lab.advice("policies", "nothing enforces a/one, b/two;", |world| {
-        for (namespace, name) in [("a", "one"), ("b", "two")] {
-            let policy = json!({ "metadata": { "namespace": namespace, "name": name } });
-            world.put_object("networking.k8s.io/v1/networkpolicies", policy);
-        }
+        add_policy(world, "a", "one", &json!({}));
+        add_policy(world, "b", "two", &json!({}));
     })
     .by_hand("write `policies: true`", |lab| {
         assert_eq!(lab.bad_checks().len(), before + 1);
         lab.fixture().config = ON.into();
     })
     .follow();
+}
+
+#[test]
+fn policies_of_users_need_consent_once() {
+    let mut lab = turned_on();
+    let own = json!({ "app.kubernetes.io/managed-by": "arcus" });
+    add_policy(&mut lab.world(), "platform", "own", &own);
+    assert!(lab.step("policies:k1").disrupts.is_empty() && warnings(&lab).is_empty());
+
+    for number in 10..35 {
+        add_policy(&mut lab.world(), "shop", &format!("p{number}"), &json!({}));
+    }
+    assert_eq!(lab.step("policies:k1").disrupts, [Disruption::Outage]);
+    let said = warnings(&lab);
+    assert!(said.iter().all(|it| it.starts_with("policies.changes: ")));
+    let said = said.join("\n");
+    assert!((10..35).all(|number| said.contains(&format!("shop/p{number}"))));
+    assert!(!said.contains("platform/own"), "{said}");
+
+    lab.apply();
+    lab.fixture().config = r#"{"policies": true, "policies-image": "other"}"#.into();
+    assert!(lab.step("policies:k1").disrupts.is_empty() && warnings(&lab).is_empty());
+}
+
+#[test]
+fn enforcement_does_not_begin_while_the_policies_are_unknown() {
+    let mut lab = turned_on();
+    lab.world().refuse_resource(POLICIES, "connection refused");
+    let left = lab.converge().unwrap().left();
+    assert!(left["policies:k1"].contains("lists the network policies"));
+    assert!(!has_rules(&lab.world(), "w1"));
+}
+
+#[test]
+fn a_cluster_without_kubernetes_yet_needs_no_further_round() {
+    let lab = turned_on();
+    let why = "error: stat /etc/kubernetes/admin.conf: no such file or directory";
+    lab.world().refuse_resource(POLICIES, why);
+    assert!(matches!(lab.step("policies:k1").action, Action::Command(_)));
+}
+
+#[test]
+fn a_node_that_is_away_keeps_no_other_open() {
+    let mut lab = turned_on();
+    let mut fixture = Fixture::new(MANIFEST, ON, World::new());
+    fixture.given = lab.fixture().given.clone();
+    *lab.fixture() = fixture.provided(milestone::KUBERNETES_JOINED, &["k1", "k2"]);
+    lab.world().machine("w1").reachable = false;
+    lab.converge().unwrap();
+    assert!(has_rules(&lab.world(), "k1") && has_rules(&lab.world(), "k2"));
+}
+
+fn give_bundle(lab: &mut Lab<Routes>, id: &str) {
+    let bundle = Bundle {
+        id: id.into(),
+        ..Bundle::default()
+    };
+    lab.fixture().given.preparation.bundle = Some(bundle);
+}
+
+#[test]
+fn without_the_image_the_apply_ends_and_verify_says_what_to_bring() {
+    let mut lab = turned_on();
+    give_bundle(&mut lab, "old");
+    for key in ["lacks image", "backs off"] {
+        remember(&mut lab.world(), "w1", key, "");
+    }
+    lab.apply();
+    assert!(lab.apply().performed().is_empty());
+    let said = warnings(&lab).join("\n");
+    assert!(said.starts_with("policies.no-image") && said.contains("w1"));
+
+    let mut bad = lab.bad_checks();
+    bad.retain(|it| it.1.id == "policies");
+    let [(name, check)] = &bad[..] else {
+        panic!("{bad:?}")
+    };
+    let image = "docker.io/cloudnativelabs/kube-router:v2.11.1";
+    assert!(name == "policies@w1" && check.detail.contains(image));
+    assert!(matches!(check.outcome, Outcome::Pending(_)), "{check:?}");
+    assert!(check.remedy.as_ref().unwrap().contains("bundle create"));
+
+    lab.world().machine("w1").memory.remove("lacks image");
+    give_bundle(&mut lab, "new");
+    assert!(lab.apply().performed().contains(&"pull-again:w1"));
+    assert!(has_rules(&lab.world(), "w1") && warnings(&lab).is_empty());
+    assert!(lab.bad_checks().iter().all(|it| it.1.id != "policies"));
 }
