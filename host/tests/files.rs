@@ -69,6 +69,7 @@ fn init_writes_a_valid_file_for_each_network_and_for_rainbond() {
             assert_eq!(ran.code, 0, "{ran:?}");
             let text = folder.read("cluster.yaml");
             assert!(text.contains(&format!("\n  use: {network}\n")), "{text}");
+            assert_eq!(text.contains("policies: true"), network == "flannel");
             assert_eq!(text.contains("\nplatform:"), !platform.is_empty(), "{text}");
             let checked = folder.run(&["validate"]);
             assert_eq!(checked.code, 0, "{checked:?}");

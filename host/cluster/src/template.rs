@@ -28,6 +28,9 @@ const RAINBOND: &str = "\
 platform:
   use: rainbond";
 
+/// `defaults` turns this on only for `routes`, because a released edition never changes.
+const POLICIES: &str = "    # Enforce network policies.\n    policies: true\n";
+
 /// What the operator chooses for a new cluster file.
 #[derive(Debug, Clone)]
 pub struct Choices {
@@ -71,7 +74,12 @@ pub fn template_for(name: &str, id: Uuid, choices: &Choices) -> String {
         };
         format!("  - {{ name: node{number}, address: {address}, roles: [{roles}] }}\n")
     };
+    let policies = match choices.network.as_str() {
+        "flannel" => POLICIES,
+        _ => "",
+    };
     include_str!("template.yaml")
+        .replace("{policies}\n", policies)
         .replace("{nodes}\n", &(1..).zip(nodes).map(line).collect::<String>())
         .replace("{vip}", &choices.vip)
         .replace("{edition}", &NEWEST_EDITION.to_string())

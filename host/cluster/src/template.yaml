@@ -83,14 +83,15 @@ kubernetes:
 
 # Network of the pods. Choose it now: only a reset can change it.
 #   routes    is part of Arcus. It enforces network policies with kube-router
-#   flannel   does not enforce network policies
-#   calico    enforces them
+#   flannel   also uses kube-router for them
+#   calico    enforces them itself
 # Arcus downloads the manifest of flannel or Calico from its publisher.
 network:
   use: {network}
   {network}:
     # Addresses of the pods. Nothing else may use this range.
     pods: 10.244.0.0/16
+{policies}
 
 {applications}
 

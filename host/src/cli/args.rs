@@ -362,7 +362,7 @@ pub struct Init {
     /// An unused address in their network, for applications and the API
     #[arg(long, value_name = "ADDRESS", requires = "nodes")]
     pub vip: Option<String>,
-    /// Network of the pods. `flannel` enforces no network policies
+    /// Network of the pods
     #[arg(long, value_name = "NAME", value_parser = ["routes", "flannel", "calico"], default_value = "routes")]
     pub network: String,
     /// A platform for applications. It replaces the ingress

@@ -99,7 +99,7 @@ fn advise(console: &Console, choices: &Choices, has_addresses: bool) {
         untested("Traefik 3.7.13", "3.7.1");
     }
     console.note(safe!(
-        "network: {}; the choices are routes, flannel and calico. With flannel, network policies have no effect",
+        "network: {}; the choices are routes, flannel and calico",
         Untrusted::word(&choices.network)
     ));
     if !choices.rainbond {
