@@ -1,9 +1,11 @@
 //! Settings of the plugin in the cluster file.
 
 pub mod database;
+pub mod gate;
 pub mod hub;
 pub mod layout;
 pub mod paths;
+pub mod policy;
 pub mod private_ports;
 pub mod program;
 pub mod provisioner;

@@ -6,8 +6,8 @@ mod facts;
 mod steps;
 
 use crate::checks::{drills, platform, test_app};
-use crate::config::layout::{self, Kubernetes};
-use crate::config::{paths, requirements};
+use crate::config::layout::Kubernetes;
+use crate::config::{gate, paths, requirements};
 use crate::steps::{backup, chart};
 use arcus_sdk::prelude::*;
 
@@ -32,11 +32,7 @@ impl Plugin for Rainbond {
     }
 
     fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
-        // Applications, the console and its WebSocket.
-        let gateways = layout::gateways(cluster);
-        Ok([80, 443, 6060, 7070]
-            .map(|port| firewall::public(&gateways, port))
-            .into())
+        Ok(gate::openings(cluster))
     }
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {

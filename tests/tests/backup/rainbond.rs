@@ -78,15 +78,23 @@ fn real_rainbond_returns_from_its_backup_and_survives_three_power_losses() -> Re
     scenes.require("the administrator deploys an application", || {
         site.installs(&chart, || {
             let console = Console::login(&world, ADDRESS, "admin", &rainbond.admin_password()?)?;
-            let application = console.deploy(&console.create_team("shop")?, "shop", IMAGE)?;
+            let team = console.create_team("shop")?;
+            let application = console.deploy(&team, "shop", IMAGE)?;
             let page = console.wait_for(&application, SOON)?;
-            deployed = Some((console, application, page));
+            deployed = Some((console, team, application, page));
             Ok(())
         })
     });
-    let (console, application, page) = deployed.context("no application")?;
+    let (console, team, application, page) = deployed.context("no application")?;
     scenes.play("strangers get neither an account nor the routes", || {
         rainbond.is_closed()
+    });
+    scenes.play("no other route or port works without a login", || {
+        rainbond.has_only_public_routes()?;
+        rainbond.has_only_public_ports(IMAGE)
+    });
+    scenes.play("files, logs and the terminal are for the own team", || {
+        rainbond.keeps_teams_apart(&console, &team)
     });
     scenes.play("the passwords of an earlier release are replaced", || {
         rainbond.has_old_passwords(&PASSWORD)?;

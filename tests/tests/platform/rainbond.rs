@@ -2,6 +2,7 @@
 //! registry, whose password is a secret. `backup/rainbond.rs` also uses these scenes, with the real programs too.
 
 mod closed;
+mod gate;
 mod losses;
 mod passwords;
 

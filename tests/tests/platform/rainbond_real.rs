@@ -44,7 +44,7 @@ pub fn folder() -> Result<(Folder, PathBuf)> {
 pub struct Console<'w> {
     world: &'w World,
     address: Ipv4Addr,
-    token: String,
+    pub token: String,
 }
 
 /// A web server that serves its volume, `/data`. At its first start, it writes its pod's name to `index.html` there.
@@ -62,7 +62,7 @@ impl<'w> Console<'w> {
         };
         let (name, password) = (format!("nick_name={name}"), format!("password={password}"));
         let form = ["--data-urlencode", &name, "--data-urlencode", &password];
-        console.token = text(&console.request("users/login", &form)?["token"])?;
+        console.token = text(&console.request("users/login", &form)?["bean"]["token"])?;
         Ok(console)
     }
 
@@ -70,6 +70,24 @@ impl<'w> Console<'w> {
     pub fn create_team(&self, name: &str) -> Result<String> {
         let team = json!({ "team_alias": name, "namespace": name, "useable_regions": "rainbond" });
         text(&self.send("POST", "teams/add-teams", &team)?["tenant_name"])
+    }
+
+    /// Creates a user, perhaps as a member of this team, and logs in.
+    pub fn create_user(&self, name: &str, team: Option<&str>) -> Result<Self> {
+        let password = "A-long-password-1";
+        let mut user = json!({
+            "user_name": name, "email": format!("{name}@example.com"), "password": password, "re_password": password,
+        });
+        if let Some(team) = team {
+            // A new team has three roles. The second is that of developers.
+            let roles = self.answer("GET", &format!("teams/{team}/roles"), &json!({}))?;
+            user["tenant_name"] = team.into();
+            user["role_ids"] = json!([roles["list"][1]["ID"]]);
+        }
+        let own = self.send("GET", "users/details", &json!({}))?;
+        let path = format!("enterprise/{}/users", text(&own["enterprise_id"])?);
+        self.send("POST", &path, &user)?;
+        Self::login(self.world, self.address, name, password)
     }
 
     /// Deploys an image of busybox from `goodrain.me`, with a volume and a route. Waits until it answers.
@@ -130,14 +148,18 @@ impl<'w> Console<'w> {
         }
     }
 
+    /// Returns the object that the answer is about.
     fn send(&self, method: &str, path: &str, body: &Value) -> Result<Value> {
+        Ok(self.answer(method, path, body)?["bean"].take())
+    }
+
+    fn answer(&self, method: &str, path: &str, body: &Value) -> Result<Value> {
         let login = format!("Authorization: GRJWT {}", self.token);
         let body = body.to_string();
         let options = ["--request", method, "--header", &login, "--json", &body];
         self.request(path, &options)
     }
 
-    /// Returns the object that the answer is about.
     fn request(&self, path: &str, options: &[&str]) -> Result<Value> {
         let url = format!("http://{}:7070/console/{path}", self.address);
         let region = "X-Region-Name: rainbond";
@@ -145,7 +167,7 @@ impl<'w> Console<'w> {
             self.curl(&[options, &["--max-time", "120", "--header", region, &url]].concat());
         let mut answer: Value = serde_json::from_str(&answer.context(url.clone())?)?;
         ensure!(answer["code"] == 200, "{url}: {answer}");
-        Ok(answer["data"]["bean"].take())
+        Ok(answer["data"].take())
     }
 
     fn curl(&self, words: &[&str]) -> Result<String> {

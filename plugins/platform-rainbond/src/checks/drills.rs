@@ -2,7 +2,7 @@
 
 use crate::checks::test_app::{self, PAGE, STARTS};
 use crate::config::layout::{self, Kubernetes, NAMESPACE};
-use crate::config::{AdminPassword, Config, paths};
+use crate::config::{AdminPassword, Config, gate, paths};
 use crate::facts::components::DATABASE;
 use crate::facts::{console, running};
 use crate::steps::{admin, ready};
@@ -125,7 +125,7 @@ fn complete(
         let login = responds("use-console", [pages.as_str(), user]);
         drill = drill.monitor("login", runner, login, EVERY_USE, CONSOLE);
     } else {
-        let page = get(address, console::PORT, console::INFO);
+        let page = get(address, gate::CONSOLE_PORT, console::INFO);
         drill = drill.monitor("console", runner, page, EVERY_USE, CONSOLE);
     }
     if cluster.config.registry.is_none() {

@@ -1,5 +1,6 @@
 //! Checks and drills.
 
+pub mod access;
 pub mod drills;
 pub mod gateways;
 pub mod nodes;
@@ -16,7 +17,8 @@ survey! {
     struct Answers(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>) {
         nodes: PerNode<nodes::Facts> = survey::each(layout::all(cluster), nodes::Facts::ask(cluster)),
         gateways: Vec<gateways::Facts> =
-            survey::all(layout::gateways(cluster).into_iter().map(|node| gateways::Facts::ask(cluster, node))),
+            survey::all(layout::gateways(cluster).into_iter().map(gateways::Facts::ask)),
+        access: access::Facts = access::Facts::ask(cluster, kubernetes),
         platform: platform::Facts = survey::one(kubernetes.leader, platform::Facts::ask(cluster, kubernetes)),
         admin_created: PerNode<Observed<Option<FileFact>>> =
             survey::each(cluster.named(kubernetes.names), probe::file(paths::ADMIN_CREATED)),
@@ -37,6 +39,9 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Prob
         facts.check(cluster, node, pods, checks);
     }
     api.check(cluster, checks);
+    answers
+        .access
+        .check(cluster, api.has_administrator(), checks);
     let creator = answers.admin_created.known().find(|(_, it)| it.is_some());
     api.check_console(cluster, creator.map(|(node, _)| node), checks);
     passwords::check(cluster, kubernetes, checks);

@@ -87,6 +87,10 @@ impl Facts {
         }
     }
 
+    pub fn has_administrator(&self) -> bool {
+        State::known(&self.console).is_some_and(|it| it.has_user)
+    }
+
     pub fn check_console(
         &self,
         cluster: &Cluster<Config>,

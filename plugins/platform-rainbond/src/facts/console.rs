@@ -1,11 +1,11 @@
 //! The console's address and its public settings.
 
+use crate::config::gate::CONSOLE_PORT;
 use crate::config::{Config, layout};
 use arcus_kubernetes::api;
 use arcus_sdk::prelude::*;
 use serde_json::Value;
 
-pub const PORT: u16 = 7070;
 /// A page that needs no login, and reads the database.
 pub const INFO: &str = "/console/config/info";
 
@@ -40,5 +40,5 @@ impl State {
 }
 
 pub fn url(cluster: &Cluster<Config>) -> String {
-    format!("http://{}:{PORT}", layout::address(cluster))
+    format!("http://{}:{CONSOLE_PORT}", layout::address(cluster))
 }

@@ -17,11 +17,11 @@ pub fn plan(
     cluster: &Cluster<Config>,
     kubernetes: Kubernetes<'_>,
     observed: &Existing,
+    folder: &Planned,
     plan: &mut Plan,
 ) -> Option<Planned> {
     cluster.offers.gateway.as_ref()?;
     let leader = kubernetes.leader;
-    let folder = plan.directory("folder", leader, paths::FOLDER, 0o700);
     let written = plan
         .file(
             "address",
@@ -29,24 +29,31 @@ pub fn plan(
             file(paths::EXISTING).content(objects(cluster)),
         )
         .title("write the address and nodes of Rainbond")
-        .after([&folder]);
+        .after([folder]);
     let requests = [setup::settings().on(leader), setup::operator().on(leader)];
     let mut pointed = plan
         .command("point", leader, kubernetes.apply(paths::EXISTING))
         .until(requests, "Rainbond has the address and nodes", 10)
-        .of(format!("{ADOPTION}@{}", leader.name))
         .title(format!("point Rainbond to {}", layout::address(cluster)))
         .after([&written])
         .needs(milestone::KUBERNETES_JOINED, [leader])
         .needs(milestone::KUBERNETES_JOINED, layout::gateways(cluster));
-    if !matches!(&observed.operator, Known(Some(it)) if !it.changed.is_empty()) {
-        pointed = pointed.disrupts(Disruption::Adopt);
-    }
+    let is_new = !matches!(&observed.operator, Known(Some(it)) if !it.changed.is_empty());
+    pointed = ask(leader, is_new, pointed);
     // Rainbond restarts all gateways at the same time.
     if !matches!(&observed.settings, Known(Some(it)) if it.has_gateways_of(cluster)) {
         pointed = pointed.disrupts(Disruption::Outage);
     }
     Some(pointed)
+}
+
+/// Names the step after the adoption. `is_new`: Arcus makes this change for the first time, so it needs consent.
+pub fn ask(node: &Node, is_new: bool, step: Planned) -> Planned {
+    let step = step.of(format!("{ADOPTION}@{}", node.name));
+    match is_new {
+        true => step.disrupts(Disruption::Adopt),
+        false => step,
+    }
 }
 
 /// Parts of two objects. The operator updates all components only when it starts: a new id of the settings restarts it.

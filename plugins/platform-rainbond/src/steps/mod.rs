@@ -11,6 +11,7 @@ pub mod existing;
 pub mod login;
 pub mod names;
 pub mod placement;
+pub mod policy;
 pub mod ports;
 pub mod ready;
 pub mod refusals;
@@ -20,6 +21,7 @@ pub mod storage;
 
 use crate::config::layout::{self, Kubernetes};
 use crate::config::{Config, HubPassword, paths};
+use crate::facts::components::Components;
 use crate::facts::{Existing, Facts};
 use arcus_kubernetes::layout::by_name;
 use arcus_sdk::prelude::*;
@@ -58,15 +60,23 @@ fn install(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, plan: &mut Pla
         }
     }
     backup::plan(cluster, kubernetes, plan);
-    let closed = ports::plan(cluster, &facts.units, plan);
+    let closed = ports::plan(cluster, &facts.access, plan);
     let folders = folders(by_name(cluster.named(kubernetes.names)), plan);
     let (leader, folder) = &folders[0];
+    let mut before = closed.steps.clone();
+    before.push(policy::plan(
+        cluster,
+        kubernetes,
+        &facts.access,
+        folder,
+        plan,
+    ));
 
     // 2. Give Rainbond its database, and run Helm.
     let inputs = release::Inputs {
         values: release::settings(cluster, observed, plan),
         chart: chart::plan(cluster, kubernetes, &facts.charts, &folders, plan),
-        before: closed,
+        before,
         database: database::plan(cluster, kubernetes, observed, &folders, plan),
     };
     changes::keep_volumes(cluster, &facts, plan);
@@ -79,6 +89,9 @@ fn install(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, plan: &mut Pla
     last.extend(placement::move_gateway(cluster, kubernetes, &facts, plan));
     last.extend(placement::plan(cluster, kubernetes, observed, &helm, plan));
     let ready = storage::after_agent(cluster, ready::wait(kubernetes, &last, plan));
+    let runs = |it: &Components| !it.all.is_empty() && it.waiting(&cluster.config).is_none();
+    let starts = (!observed.components.is_known_and(runs)).then_some(&ready);
+    ports::builds(&closed, &facts.access, starts, plan);
 
     // 4. Set up the logins of the registry and the console.
     if cluster.config.has_hub() {
@@ -91,7 +104,7 @@ fn install(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, plan: &mut Pla
     admin::follow(cluster, kubernetes, observed, &last, plan);
 }
 
-/// Points a Rainbond of others to the virtual address.
+/// Closes a Rainbond of others, and points it to the virtual address.
 fn adopt(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, plan: &mut Plan) {
     let facts = cluster.survey(Existing::ask(cluster, kubernetes.leader));
     changes::keep_existing(cluster, &facts, plan);
@@ -99,7 +112,11 @@ fn adopt(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, plan: &mut Plan)
         names::plan(cluster, node, facts.hosts.of(node), plan);
     }
     backup::plan(cluster, kubernetes, plan);
-    if let Some(pointed) = existing::plan(cluster, kubernetes, &facts, plan) {
+    let closed = ports::plan(cluster, &facts.access, plan);
+    ports::builds(&closed, &facts.access, None, plan);
+    let folder = plan.directory("folder", kubernetes.leader, paths::FOLDER, 0o700);
+    policy::plan(cluster, kubernetes, &facts.access, &folder, plan);
+    if let Some(pointed) = existing::plan(cluster, kubernetes, &facts, &folder, plan) {
         ready::wait(kubernetes, &[pointed], plan);
     }
 }
@@ -112,6 +129,7 @@ fn folders<'a>(nodes: Vec<&'a Node>, plan: &mut Plan) -> Vec<(&'a Node, Planned)
 
 pub fn goals() -> Goals<Config> {
     Goals::new()
+        .on("policy", arcus_kubernetes::addon::is_applied)
         .on("link", storage::is_linked)
         .on("apply-storage", storage::is_applied)
         .on("helm-version", arcus_kubernetes::helm::is_supported)

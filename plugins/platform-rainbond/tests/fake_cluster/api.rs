@@ -1,6 +1,7 @@
 //! The objects that Kubernetes has for the state of Rainbond in `memory`.
 
 use crate::database::{OWN, data_on};
+use crate::network::component;
 use crate::operator::of;
 use arcus_kubernetes::fake::pod;
 use arcus_sdk::fake::World;
@@ -36,7 +37,7 @@ pub fn on_port_80(pod: Value) -> Value {
 
 pub fn serve(world: &mut World) {
     world.serve("v1/nodes", |_| {
-let node = |(name, cpu, memory)| json!({ "metadata": { "name": name }, "status": { "allocatable": { "cpu": cpu, "memory": memory } } });
+let node = |(name, cpu, memory)| json!({ "metadata": { "name": name }, "status": { "conditions": [{ "type": "Ready", "status": "True" }], "allocatable": { "cpu": cpu, "memory": memory } } });
 let sizes = [("k1", "4", "8Gi"), ("k2", "4", "8Gi"), ("w1", "3500m", "8000000Ki")]; sizes.map(node).into() });
     world.serve(CLASSES, |world| {
 let class = |(provisioner, id)| json!({ "metadata": { "name": "local-path", "annotations": { "arcus": id } }, "provisioner": provisioner });
@@ -113,7 +114,7 @@ fn pods(world: &World) -> Vec<Value> {
     let gateway = |node| pod("rbd-system", &format!("rbd-gateway-{node}"), node);
     let job = pod("rbd-system", "hosts-job-x", "k1");
     let job = with_field(job, "status", json!({ "phase": "Succeeded" }));
-    let others = [pod("rbd-system", "rbd-api-x", "k1"), job];
+    let others = [component("rbd-api", "10.244.1.5", "k1"), job];
     nodes.split(' ').map(gateway).chain(others).collect()
 }
 

@@ -115,7 +115,7 @@ fn after_a_reset_the_first_plan_has_the_administrator_again() {
 #[test]
 fn an_older_installation_keeps_its_users_and_gets_a_warning() {
     let mut lab = of_release_3();
-    warns(&lab, "private-ports", "port 12379 gives all routes");
+    assert_eq!(check(&lab, "private-ports").0, Outcome::Failed);
     let steps = lab.plan().unwrap().steps;
     assert!(steps.iter().all(|step| step.disrupts.is_empty()));
     lab.apply();
@@ -125,12 +125,6 @@ fn an_older_installation_keeps_its_users_and_gets_a_warning() {
     assert!(lab.world().text("k1", PASSWORD).is_none());
 
     let mut lab = installed("{}");
-    for name in ["private-ports@k1", "port-rules@k1"] {
-        lab.advice(name, "", |world| {
-            world.machine("k1").unit(PORTS).active = false
-        })
-        .follow();
-    }
     let console = |world: &mut World, state: &str| {
         world.memory.insert("console".into(), state.into());
     };
@@ -146,11 +140,10 @@ fn an_older_installation_keeps_its_users_and_gets_a_warning() {
 }
 
 #[test]
-fn a_rainbond_of_others_gets_only_warnings() {
+fn a_rainbond_of_others_without_a_user_gets_a_warning() {
     let mut lab = Lab::<Rainbond>::new(with(r#"{"existing": true}"#, foreign()));
     lab.world().memory.insert("console".into(), "new".into());
     lab.apply();
-    warns(&lab, "private-ports", "close them in the firewall");
     warns(&lab, "registration", "first becomes its administrator");
 }
 

@@ -1,6 +1,6 @@
 //! A fake cluster with simulations of Helm, `kubectl` and Rainbond.
 
-use crate::{api, database, operator};
+use crate::{api, database, network, operator};
 use arcus_kubernetes::fake;
 pub use arcus_kubernetes::fake::only;
 use arcus_platform_rainbond::Rainbond;
@@ -42,6 +42,7 @@ pub fn world() -> World {
         world.offers(Package::new(name, "1"));
     }
     api::serve(&mut world);
+    network::simulate(&mut world);
     world.simulate(fake::registries);
     world.simulate(operator::programs);
     world.simulate(database::programs);
@@ -327,7 +328,9 @@ pub fn with(config: &str, world: World) -> Fixture {
         .provided("kubernetes.joined", &all)
         .provided("agent.running", &all)
         .given(|given| {
-            given.artifacts = vec!["helm".into(), "rainbond-chart".into()];
+            given.artifacts = ["agent-amd64", "helm", "rainbond-chart"]
+                .map(Into::into)
+                .into();
             given.requirements.shared = Some(shared);
             let storage = StorageOffer {
                 servers: vec![],

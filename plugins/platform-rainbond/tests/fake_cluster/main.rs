@@ -1,5 +1,6 @@
 //! Tests the plugin on the fake cluster. One program builds faster than one for each file.
 
+mod access;
 mod api;
 mod backup;
 mod closed;
@@ -7,6 +8,7 @@ mod common;
 mod database;
 mod drills;
 mod files;
+mod network;
 mod operator;
 mod passwords;
 mod placement;

@@ -46,18 +46,6 @@ pub fn programs(world: &mut World, run: &Invocation) -> Option<Output> {
         [_, "template", "rainbond", CHART] => {
             run.prints(format!("    image: {}\n", chart(world, &run.node)?.1))
         }
-        ["curl", .., "%{num_connects}", url] => {
-            let node = world
-                .nodes
-                .iter()
-                .find(|node| url.contains(&node.address))?;
-            let unit = world.at(&node.name).units.get(PORTS);
-            run.prints(if unit.is_some_and(|unit| unit.active) {
-                "0"
-            } else {
-                "1"
-            })
-        }
         ["/var/lib/arcus-rainbond/try-admin", _, user, origin] => {
             let password = world.text(&run.node, &format!("{PASSWORD}.new"))?;
             if of(world, "admin") != format!("{user}:{password}") {

@@ -206,9 +206,17 @@ fn apply_waits_until_a_new_gateway_node_has_its_gateway() {
 fn rainbond_of_others_changes_only_for_a_virtual_address() {
     let fixture = with(EXISTING, foreign()).given(|given| given.offers.gateway = None);
     let mut lab = Lab::<Rainbond>::new(fixture);
-    let report = lab.apply();
-    // Only backups run this program.
-    assert_eq!(report.performed(), ["save-program:k1", "save-program:k2"]);
+    let before = lab.world().memory.clone();
+    lab.apply();
+    // Only its network policies are new.
+    lab.world().memory.remove("policy");
+    assert_eq!(lab.world().memory, before);
+    assert!(
+        !lab.world()
+            .text("k1", "/etc/hosts")
+            .unwrap()
+            .contains("goodrain.me")
+    );
 }
 
 #[test]

@@ -15,8 +15,8 @@ mkdir -p /www
 echo "gateway of a stand-in for Rainbond" > /www/index.html
 echo ok > /www/healthz
 : > /tmp/routes
-# The last two stand for the admin API and the store of routes, which answer everybody.
-for port in 7080 9180 12379; do httpd -p $port -h /www; done
+# The last three stand for the API's port for browsers, the admin API and the store of routes, which answer everybody.
+for port in 7080 6060 9180 12379; do httpd -p $port -h /www; done
 nc -ll -p 80 -e sh "$0" request &
 nc -ll -p 7070 -e nc rbd-app-ui 7070 &
 nc -ll -p 443 -e nc rbd-hub 5000 &

@@ -265,6 +265,7 @@ if [ "$spec $components" != "$(cat /tmp/applied 2> /dev/null)" ]; then
     if exists rbd-app-ui; then
       claim rbd-app-ui-data "${APP_UI_DATA_STORAGE_REQUEST:-5}"
       service rbd-app-ui rbd-app-ui 7070
+      service rbd-api-websocket rbd-api 6060
     fi
     case $servers in ?*\|?*) ;; *) if exists rbd-db; then database; fi ;; esac
     cat /tmp/deployments.yaml

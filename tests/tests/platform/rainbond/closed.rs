@@ -85,29 +85,63 @@ impl Rainbond<'_> {
         for name in ["RAINBOND_TELEMETRY_DISABLED", "FIRST_DEPLOY_REPORT_URL"] {
             ensure!(variables.contains(name), "the console lacks {name}");
         }
+        self.closes_again(&password)?;
+        self.trusts_without_a_gate()
+    }
+
+    /// How many ways into the first gateway are open without a login.
+    fn open_ways(&self) -> Result<usize> {
+        let mut count = 0;
+        for port in [6060, 7070, 9180, 12379] {
+            let address = self.world.nodes()[0].address();
+            let url = format!("http://{address}:{port}/console/perms");
+            let status = status(self.world, &url, None, "30")?;
+            count += usize::from(!["000", "401"].contains(&status.as_str()));
+        }
+        Ok(count)
+    }
+
+    fn closes_again(&self, password: &str) -> Result<()> {
         let gateway = &self.world.nodes()[0];
-        let open = || -> Result<usize> {
-            let mut count = 0;
-            for port in [9180, 12379] {
-                let url = format!("http://{}:{port}/", gateway.address());
-                count += usize::from(status(self.world, &url, None, "5")? != "000");
-            }
-            Ok(count)
-        };
-        ensure!(open()? == 0, "a private port is open");
-        gateway.sh("iptables -t mangle -F INPUT")?;
+        ensure!(self.open_ways()? == 0, "a private port is open");
+        gateway.sh("iptables -t mangle -F INPUT && iptables -t nat -F ARCUS-RAINBOND")?;
         wait_until("the rules after a reload of the firewall", SOON, || {
-            Ok(open()? == 0)
+            Ok(self.open_ways()? == 0)
         })?;
         gateway.sh("systemctl stop arcus-rainbond-ports")?;
-        ensure!(open()? == 2, "the ports are closed without the rules, too");
+        gateway.kubectl("-n rbd-system delete networkpolicy arcus-platform")?;
+        let open = self.open_ways()?;
+        ensure!(open == 4, "only {open} ports are open without the rules");
         self.checkout
-            .run(&["verify"], SOON)?
+            .run(&["verify", "--no-wait", "-v"], SOON)?
             .code(6)?
-            .says("port 12379 gives all routes")?;
+            .says("another node reaches port 6060 of k1, port 9180 of k1, port 12379 of k1, port 7070 of k1")?
+            .says("port 3306 of rbd-db")?;
         let applied = self.checkout.run(&["apply", "--yes"], SOON)?.code(0)?;
-        applied.never_says(&password)?;
-        ensure!(open()? == 0, "apply has not closed the ports");
+        applied.never_says(password)?;
+        ensure!(self.open_ways()? == 0, "apply has not closed the ports");
+        Ok(())
+    }
+
+    /// As on a node for which Arcus has no program.
+    fn trusts_without_a_gate(&self) -> Result<()> {
+        let gateway = &self.world.nodes()[0];
+        let url = format!("http://{}:7070/console/config/info", gateway.address());
+        let answers = |wanted: &str| {
+            let has_it = || Ok(status(self.world, &url, None, "30")? == wanted);
+            wait_until(&format!("the status {wanted}"), SOON, has_it)
+        };
+        gateway.sh("systemctl disable --now arcus-rainbond-gate && rm /etc/systemd/system/arcus-rainbond-gate.service && systemctl daemon-reload")?;
+        answers("000")?;
+        let operator = self.world.operator_address()?;
+        gateway.sh(&format!("echo {operator} >> /etc/arcus-trusted"))?;
+        answers("200")?;
+        ensure!(self.open_ways()? == 1, "a private port is open, too");
+        let from_node = format!("curl --silent --noproxy '*' --max-time 2 {url}");
+        let is_open = self.world.nodes()[1].sh(&from_node).is_ok();
+        ensure!(!is_open, "pods get in with the address of their node");
+        self.checkout.converged(&[], SOON)?;
+        ensure!(self.open_ways()? == 0, "the gate is not back");
         Ok(())
     }
 }

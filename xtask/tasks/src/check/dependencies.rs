@@ -9,8 +9,8 @@ use serde_json::Value;
 use crate::build::{HOST, cargo};
 
 /// Maximum number of crates from registries in a Linux build with tests. Raise it only for a crate that is worth its
-/// build time. 68 are only for the agent. `Cargo.lock` keeps textwrap at 0.16.2, because 0.16.4 needs 21 more.
-const MAX_CRATES: usize = 411;
+/// build time. 72 are only for the agent. `Cargo.lock` keeps textwrap at 0.16.2, because 0.16.4 needs 21 more.
+const MAX_CRATES: usize = 415;
 /// Maximum number of crates that are built in several versions.
 const MAX_DUPLICATES: usize = 14;
 

@@ -1,0 +1,18 @@
+"""Prints a path for each route of the real console. `manage.py shell` runs it there."""
+
+from django.urls import get_resolver
+from django.utils.regex_helper import normalize
+
+
+def paths(patterns, start):
+    for pattern in patterns:
+        template, names = normalize(pattern.pattern.regex.pattern)[0]
+        path = start + template % dict.fromkeys(names, "1")
+        if hasattr(pattern, "url_patterns"):
+            yield from paths(pattern.url_patterns, path)
+        else:
+            yield path
+
+
+for path in paths(get_resolver().url_patterns, "/"):
+    print("route", path)
