@@ -5,6 +5,7 @@
 //!                    ▲ probes, one round trip per node
 //! ```
 
+mod abandoned;
 pub mod cached;
 pub mod change;
 mod downloads;

@@ -490,7 +490,7 @@ pub struct ApplyFlags {
     /// Skip the confirmation prompt. Does not accept risks
     #[arg(short, long)]
     pub yes: bool,
-    /// Accept a risk of the plan: data-loss:NAME, quorum, outage, replace:NAME, adopt:NAME
+    /// Accept a risk of the plan: data-loss:NAME, quorum, outage, replace:NAME, adopt:NAME, abandon:SECTION
     #[arg(long, value_name = "RISK", value_delimiter = ',', add = ArgValueCompleter::new(complete::risks))]
     pub accept: Vec<String>,
     /// Apply even if many nodes are not reached

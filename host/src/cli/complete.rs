@@ -44,7 +44,14 @@ pub fn drills(typed: &OsStr) -> Vec<CompletionCandidate> {
 pub fn risks(typed: &OsStr) -> Vec<CompletionCandidate> {
     words(
         typed,
-        &["outage", "quorum", "data-loss:", "replace:", "adopt:"],
+        &[
+            "outage",
+            "quorum",
+            "data-loss:",
+            "replace:",
+            "adopt:",
+            "abandon:",
+        ],
     )
 }
 

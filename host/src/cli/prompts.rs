@@ -120,11 +120,11 @@ pub fn by_name(
 /// Refuses risks that no plan has.
 pub fn check_risks(accept: &[String]) -> Result<(), Error> {
     let is_known = |word: &str| match word.split_once(':') {
-        Some(("data-loss" | "replace" | "adopt", name)) => !name.is_empty(),
+        Some(("data-loss" | "replace" | "adopt" | "abandon", name)) => !name.is_empty(),
         Some(_) => false,
         None => matches!(word, "quorum" | "outage"),
     };
-    let help = "risks: data-loss:NAME, replace:NAME and adopt:NAME, as the plan names them; quorum; outage";
+    let help = "risks: data-loss:NAME, replace:NAME, adopt:NAME and abandon:SECTION, as the plan names them; quorum; outage";
     check_accepted(accept, is_known, help)
 }
 
@@ -162,6 +162,7 @@ mod tests {
                 && check("data-loss:storage01:/srv/data")
                 && check("replace:10.0.0.50")
                 && check("adopt:kubernetes")
+                && check("abandon:agent")
                 && check("quorum")
                 && check("outage")
         );

@@ -19,7 +19,7 @@ use crate::run::consent::{Confirm, Consent};
 /// What the operator accepts in addition to confirming the plan.
 #[derive(Debug, Clone, Default)]
 pub struct ApplyOptions {
-    /// Accepted risks: `data-loss:NAME`, `quorum`, `outage`, `replace:NAME`, `adopt:NAME`.
+    /// Accepted risks: `data-loss:NAME`, `quorum`, `outage`, `replace:NAME`, `adopt:NAME`, `abandon:SECTION`.
     pub accept: Vec<String>,
     /// Apply even if many nodes cannot be reached.
     pub despite_unreachable: bool,

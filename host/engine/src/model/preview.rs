@@ -30,6 +30,9 @@ pub struct PlanPreview {
     pub satisfied: usize,
     /// Nodes that are still in the cluster, but no longer in the cluster file. Apply removes them first.
     pub leaving: Vec<String>,
+    /// Sections whose plugin the cluster file no longer uses, although applications can depend on it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub abandoned: Vec<String>,
     /// Plugins outside `--only`, with the number of their steps that are not in sync.
     pub left_out: BTreeMap<String, usize>,
     /// Number of `steps` and `later` that are no drift, such as a weekly snapshot.
@@ -184,18 +187,22 @@ impl PlanPreview {
 
     /// Whether nothing is left to change, now or later.
     pub fn is_empty(&self) -> bool {
-        self.steps.is_empty() && self.later.is_empty() && self.leaving.is_empty()
+        self.steps.is_empty() && self.later.is_empty() && !self.has_deletions()
     }
 
     /// Whether more than routine steps are left.
     pub fn has_drift(&self) -> bool {
-        self.steps.len() + self.later.len() > self.routine || !self.leaving.is_empty()
+        self.steps.len() + self.later.len() > self.routine || self.has_deletions()
+    }
+
+    fn has_deletions(&self) -> bool {
+        !self.leaving.is_empty() || !self.abandoned.is_empty()
     }
 
     /// Risks that the operator must accept explicitly: `data-loss:NAME` (a volume, `NODE:PATH`, or a node), `quorum`,
-    /// `outage`, `adopt:NAME`, `replace:NAME` (an address, port, export, mount point or unit).
+    /// `outage`, `adopt:NAME`, `replace:NAME` (an address, port, export, mount point or unit), `abandon:SECTION`.
     pub fn risks(&self) -> Vec<String> {
-        let mut risks = Vec::new();
+        let mut risks = Vec::from_iter(self.abandoned.iter().map(|it| format!("abandon:{it}")));
         let steps = self
             .steps
             .iter()

@@ -115,6 +115,8 @@ impl Planner<'_> {
             .map(|(plugin, warning)| ErrorDetail::of(Some(plugin), warning.clone()))
             .collect();
         warnings.extend(outside);
+        let abandoned = self.abandoned(&mode);
+        warnings.extend(abandoned.iter().map(|it| it.warning.clone()));
         let items = evaluated.sequence.items();
         let selected = items
             .iter()
@@ -143,6 +145,7 @@ impl Planner<'_> {
             runnable,
             satisfied,
             leaving,
+            abandoned: abandoned.into_iter().filter_map(|it| it.risk).collect(),
             routine,
             left_out,
             warnings,

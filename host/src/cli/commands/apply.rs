@@ -76,6 +76,10 @@ pub async fn apply(context: &Context, args: &Apply, session: &ClusterSession) ->
             if let Some(error) = preview.standstill() {
                 return Err(error);
             }
+            // No step runs, but the stored copy of the cluster file loses the section.
+            if !preview.abandoned.is_empty() {
+                prompts::confirm_plan(console, &preview, true, &args.flags.accept)?;
+            }
             console.data(if preview.steps.is_empty() {
                 safe!("no changes")
             } else {

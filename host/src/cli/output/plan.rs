@@ -362,6 +362,10 @@ pub fn describe_risk(risk: &str) -> Safe {
             "`{}` stops working: the plan replaces a file of others that provides it",
             Untrusted::word(name)
         ),
+        Some(("abandon", section)) => safe!(
+            "Arcus no longer manages the `{}` that runs",
+            Untrusted::word(section)
+        ),
         _ if risk == "quorum" => safe!("a group of nodes may lose its quorum"),
         _ if risk == "outage" => safe!("users may be disconnected for a moment"),
         _ => safe!("unknown"),

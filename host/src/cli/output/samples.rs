@@ -147,6 +147,7 @@ pub fn preview() -> PlanPreview {
         runnable: 6,
         satisfied: 12,
         leaving: vec![],
+        abandoned: vec![],
         left_out: BTreeMap::new(),
         routine: 0,
         warnings: vec![ErrorDetail {
