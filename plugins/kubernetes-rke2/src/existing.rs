@@ -59,6 +59,13 @@ fn wrong_machine(cluster: &Cluster<Config>, state: &State<'_>, node: &Node) -> O
             "change its roles back, run `arcus node remove {name}`, and add it again"
         )));
     }
+    if machine.kubelet.is_known_and(is_active) && !state.has_started(node) {
+        let message = format!(
+            "another Kubernetes runs on {name}, and RKE2 would start a second, empty cluster"
+        );
+        let help = "write `use: kubeadm` or `use: existing`, or use another machine";
+        return Some(problem("kubernetes.foreign", message).on(node).help(help));
+    }
     let is_foreign = mark::is_foreign(cluster, &machine.mark);
     if !is_foreign && !state.is_adopted(node) {
         // Under a new name, RKE2 would register a second node and leave the first.

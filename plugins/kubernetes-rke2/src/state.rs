@@ -35,6 +35,8 @@ probes! {
         pub closed: Observed<Option<FileFact>> = probe::content(paths::CLOSED, 100),
         /// The service of the other role.
         pub other_unit: Observed<Option<ServiceFact>> = probe::service(other_unit(node)),
+        /// RKE2 has no such service, but kubeadm has.
+        pub kubelet: Observed<Option<ServiceFact>> = probe::service("kubelet.service"),
         pub certificates: Observed<Output> = probe::query("certificates", []),
         pub pause_image: Option<Observed<Output>> = layout::is_control_plane(node).then(|| probe::query("pause-image", [])),
     }

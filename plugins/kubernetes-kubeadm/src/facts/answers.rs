@@ -27,6 +27,8 @@ probes! {
         pub kubelet: Observed<Option<FileFact>> = probe::file(paths::KUBELET),
         /// Exists if Arcus has changed the address of the API in the kubelet's kubeconfig.
         pub old_kubelet: Observed<Option<FileFact>> = probe::file(paths::OLD_KUBELET),
+        /// The services of RKE2, which runs its own kubelet.
+        pub rke2: Vec<Observed<Option<ServiceFact>>> = ["rke2-server.service", "rke2-agent.service"].map(probe::service).to_vec(),
         pub join: Observed<Option<JobFact>> = job("join", node),
         /// Why Arcus keeps new pods away.
         pub closed: Observed<Option<FileFact>> = probe::content(paths::CLOSED, 100),

@@ -404,6 +404,15 @@ impl<'a> State<'a> {
     pub fn foreign(&self, cluster: &Cluster<Config>, nodes: &[&Node]) -> Vec<Problem> {
         let problem_of = |node: &&Node| {
             let machine = self.machine(node);
+            let runs = |unit: &Option<ServiceFact>| unit.as_ref().is_some_and(|it| it.active);
+            if machine.rke2.iter().any(|it| it.is_known_and(runs)) {
+                let message = format!(
+                    "RKE2 runs on {}, and kubeadm would start a second, empty cluster",
+                    node.name
+                );
+                let help = "write `use: rke2`, or use another machine";
+                return Some(problem("kubernetes.foreign", message).on(node).help(help));
+            }
             let Known(mark) = &machine.mark else {
                 return None;
             };

@@ -1,10 +1,10 @@
 //! Changes of ranges, addresses, folders, registries and keys on a running cluster.
 
-use crate::common::{FEW, storage, with, world};
+use crate::common::{CONFIG, FEW, storage, with, world};
 use arcus_changes::*;
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::inputs::SharedDirectory;
-use arcus_sdk::fake::{Fixture, World};
+use arcus_sdk::fake::{Fixture, Lab, World, with_nodes};
 
 const FIXED: Outcome = Refused("kubernetes.fixed");
 const LOSES_DATA: Outcome = Consent("data-loss:k1 data-loss:k2");
@@ -183,4 +183,13 @@ fn each_change_is_applied_asks_or_is_refused() {
                 OUTAGE,
             ),
         ]);
+}
+
+#[test]
+fn a_change_of_use_from_rke2_is_refused() {
+    let mut machines = world(&FEW);
+    machines.machine("k2").unit("rke2-server.service").active = true;
+    machines.machine("w1").unit("rke2-agent.service").active = true;
+    let found = with_nodes(&Lab::<Kubeadm>::new(with(CONFIG, machines)).refusal());
+    assert_eq!(found, ["kubernetes.foreign k2", "kubernetes.foreign w1"]);
 }

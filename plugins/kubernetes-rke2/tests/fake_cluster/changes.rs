@@ -1,10 +1,10 @@
 //! Changes of ranges, addresses, folders and registries on a running cluster.
 
-use crate::common::{FEW, RELEASE, with, world};
+use crate::common::{CONFIG, FEW, RELEASE, with, world};
 use arcus_changes::*;
 use arcus_kubernetes_rke2::Rke2;
 use arcus_sdk::contract::inputs::{SharedDirectory, StorageOffer};
-use arcus_sdk::fake::Fixture;
+use arcus_sdk::fake::{Fixture, Lab, with_nodes};
 
 const FIXED: Outcome = Refused("kubernetes.fixed");
 const LOGIN: &str = "/registries/quay.io/login";
@@ -32,6 +32,13 @@ fn fixture(config: &str) -> Fixture {
     })
 }
 
+fn move_vip(fixture: &mut Fixture, address: &Value) {
+    let address = address.as_str().unwrap();
+    fixture.given.offers.gateway.as_mut().unwrap().address = address.into();
+    let interface = &mut fixture.world.machine("k1").interfaces[1];
+    *interface.addresses.last_mut().unwrap() = format!("{address}/24");
+}
+
 #[test]
 fn each_change_is_applied_asks_or_is_refused() {
     let login = |user: &str, secret: &str| json!({ "user": user, "password": format!("<secret:{secret}>") });
@@ -42,6 +49,7 @@ fn each_change_is_applied_asks_or_is_refused() {
         .check([
             each("/services", "10.97.0.0/16", "10.98.0.0/16", FIXED),
             each("/pods", "10.77.0.0/16", "10.78.0.0/16", FIXED),
+            change("the VIP", "10.99.0.100", "10.99.0.101", Applied).also(move_vip),
             each("/cni", "calico", "cilium", FIXED),
             each("/names", list("one.example"), list("two.example"), Applied),
             each("/volumes/uploads", "10Gi", "20Gi", Applied),
@@ -109,4 +117,12 @@ fn each_change_is_applied_asks_or_is_refused() {
             never("/settings/datastore-endpoint", "postgres://one.example"),
             never("/settings/cluster-reset-restore-path", "/srv/one/snapshot"),
         ]);
+}
+
+#[test]
+fn a_change_of_use_from_kubeadm_is_refused() {
+    let mut machines = world(&FEW);
+    machines.machine("k2").unit("kubelet.service").active = true;
+    let found = with_nodes(&Lab::<Rke2>::new(with(CONFIG, machines)).refusal());
+    assert_eq!(found, ["kubernetes.foreign k2"]);
 }
