@@ -426,3 +426,36 @@ mod policies {
         assert!(lab.apply().performed().is_empty());
     }
 }
+
+#[test]
+fn each_change_is_applied_asks_or_is_refused() {
+    use arcus_changes::{Applied, Consent, Refused, Row, Table, add, delete, each};
+    let policies = |row: Row| row.seen_as("true", "cloudnativelabs/kube-router");
+    let add_policy = |world: &mut World| add_policy(world, "blue", "deny", &json!({}));
+    Table::<Flannel>::new(json!({}), |config| with(config, world()))
+        .harmless(&["/version"])
+        .check([
+            each(
+                "/pods",
+                "10.77.0.0/16",
+                "10.78.0.0/16",
+                Refused("flannel.pods-changed"),
+            ),
+            each(
+                "/backend",
+                "host-gw",
+                "vxlan",
+                Refused("flannel.backend-changed"),
+            ),
+            policies(add("/policies", true, Applied)),
+            policies(add("/policies", true, Consent("outage"))).running(add_policy),
+            policies(delete("/policies", true, Applied)),
+            each(
+                "/policies-image",
+                "one.example/router:v2",
+                "two.example/router:v2",
+                Applied,
+            )
+            .with("/policies", true),
+        ]);
+}

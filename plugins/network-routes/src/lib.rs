@@ -1,6 +1,7 @@
 //! Connects pods on different nodes through VXLAN tunnels. Each node has a /24 of the pods' range and a tunnel to every
 //! other node. Files with all routes are made from the cluster file. A systemd unit gives them to the kernel at boot.
 
+mod changes;
 mod drills;
 mod files;
 mod firewall;

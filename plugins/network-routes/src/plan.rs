@@ -2,7 +2,7 @@
 
 use crate::files::{self, BRIDGE, CNI, CNI_FOLDER, FOLDER, FORWARDING, PEERS, UNIT, UNIT_FILE};
 use crate::layout::{Endpoint, Layout};
-use crate::{Config, SHARE, firewall, kernel, networkd};
+use crate::{Config, SHARE, changes, firewall, kernel, networkd};
 use arcus_network::kube_router::{self, Settings as _};
 use arcus_sdk::net::{IpNet, Ipv4Net};
 use arcus_sdk::prelude::*;
@@ -174,6 +174,11 @@ fn plan_tunnels(
             "write the unit that creates the tunnels at boot, with {} for {}",
             endpoint.block, node.name
         ));
+    let old = seen.unit.known().and_then(Option::as_ref);
+    let unit = match old.is_some_and(|it| changes::interrupts(config, &it.text())) {
+        true => unit.disrupts(Disruption::Outage),
+        false => unit,
+    };
     // A reload updates routes without interrupting traffic. It does not apply a changed unit file.
     let run = plan
         .service("run", node, UNIT)

@@ -1,5 +1,6 @@
 //! Tests the plugin on the fake cluster. One program builds faster than one for each file.
 
+mod changes;
 mod common;
 mod drift;
 mod loss;
