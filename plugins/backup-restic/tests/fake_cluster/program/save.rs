@@ -106,6 +106,26 @@ fn a_wrong_new_password_is_refused_and_stops_no_backup() {
 
 #[test]
 #[ignore = "needs restic: cargo xtask test --lab"]
+fn another_repository_needs_consent_and_the_old_one_keeps_its_backups() {
+    let mut cluster = TestCluster::saved(&FILES);
+    cluster.lab.fixture().config = r#"{"repository": "/srv/nas/other"}"#.into();
+    let warning = cluster.warnings().remove(0);
+    assert!(warning.contains("in /srv/nas/backups stay"), "{warning}");
+    let step = cluster.lab.step("connect:backups@k1");
+    assert_eq!(step.disrupts, [Disruption::Data]);
+    assert!(
+        cluster
+            .lab
+            .apply()
+            .performed()
+            .contains(&"save-kubernetes:k1")
+    );
+    assert!(cluster.warnings().is_empty());
+    assert_eq!(counts(&cluster), [1, 1]);
+}
+
+#[test]
+#[ignore = "needs restic: cargo xtask test --lab"]
 fn new_backups_after_a_long_outage_leave_old_ones() {
     let mut cluster = TestCluster::new();
     cluster.write(&FILES);
