@@ -32,6 +32,18 @@ fn subject(leader: &Node) -> String {
     format!("{OLD}@{}", leader.name)
 }
 
+fn last_run(leader: &Node) -> Ask<Option<JobFact>> {
+    probe::job(format!("use-database:{}", subject(leader)))
+}
+
+/// Rainbond may start without its users. Then the first one to register would become its administrator.
+pub fn starts_empty(cluster: &Cluster<Config>, leader: &Node, observed: &Observations) -> bool {
+    matches!(
+        Consent::needed(cluster, leader, observed),
+        Some(Consent::StartEmpty)
+    )
+}
+
 /// Adds the steps, and returns the last one. `folders`: the step that creates Arcus's folder on each control plane.
 pub fn plan(
     cluster: &Cluster<Config>,
@@ -54,21 +66,19 @@ pub fn plan(
             before.extend(written);
         }
     }
-    let job = probe::job(format!("use-database:{}", subject(leader)));
     let server = database::server(&cluster.config);
     let present = observed.present_database().filter(|it| *it != server);
     let mut title = format!("give Rainbond the login of its database {server}");
-    let mut consent = None;
+    let consent = Consent::needed(cluster, leader, observed);
     if let Some(present) = present {
         title = format!("move Rainbond's data from {present} to {server}");
         let message = format!(
             "Rainbond's console and builds stop while its data moves from {present} to {server}; applications keep running"
         );
         plan.warn(problem("rainbond.database-moves", message));
-        consent = Consent::needed(cluster, observed, &cluster.ask_one(leader, job.clone()));
     }
     let requests = [
-        job.on(leader),
+        last_run(leader).on(leader),
         probe::file_is(login).on(leader),
         differences(kubernetes).on(leader),
     ];
@@ -120,12 +130,10 @@ enum Consent {
 
 impl Consent {
     /// From the last run for this server. The volume of Rainbond's own server is known to have a copy.
-    fn needed(
-        cluster: &Cluster<Config>,
-        observed: &Observations,
-        last: &Observed<Option<JobFact>>,
-    ) -> Option<Self> {
+    fn needed(cluster: &Cluster<Config>, leader: &Node, observed: &Observations) -> Option<Self> {
         let server = database::server(&cluster.config);
+        observed.present_database().filter(|it| *it != server)?;
+        let last = cluster.ask_one(leader, last_run(leader));
         let last = last.known().and_then(Option::as_ref);
         let last = last.filter(|job| reason(job).split(' ').any(|word| word == server));
         let has_copy = cluster.config.database.is_none() && observed.has_older_copy();

@@ -97,7 +97,7 @@ fn install(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, plan: &mut Pla
     if cluster.config.has_hub() {
         login::wait(kubernetes, &folders, &ready, plan);
     }
-    let last = match observed.lacks_admin() {
+    let last = match observed.lacks_admin() || database::starts_empty(cluster, leader, observed) {
         true => admin::plan(cluster, kubernetes, &folders, &ready, plan),
         false => ready,
     };

@@ -261,7 +261,9 @@ fn a_dead_server_is_left_for_an_empty_one_only_with_consent() {
     configure(&mut lab, DB_HOST);
     assert_eq!(lab.failure().1, "two:3306 is empty");
     assert_eq!(risks(&lab), ["old-database"]);
+    lab.world().memory.remove("console");
     lab.apply();
+    assert_eq!(lab.world().memory["console"], "closed");
 }
 
 #[test]
