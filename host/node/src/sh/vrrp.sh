@@ -7,15 +7,18 @@ vrrp() {
     return 1
   }
   index=${index%%:*}
-  # Both programs listen with a raw socket for protocol 112, bound to the interface (SO_BINDTODEVICE, 25) and joined
-  # to the group 224.0.0.18 (IP_ADD_MEMBERSHIP, 35).
+  # Both programs join the group 224.0.0.18 (IP_ADD_MEMBERSHIP, 35) with a raw socket. They listen with a packet socket
+  # (AF_PACKET, 17), which also gets what nftables then drops. Its filter (SO_ATTACH_FILTER, 26) lets protocol 112 pass,
+  # unless the packet is for another host.
   if command -v perl >/dev/null; then
     timeout 2.2 perl -e '
-      my ($interface, $index) = @ARGV;
+      my ($index) = @ARGV;
       $| = 1;
-      socket(S, 2, 3, 112) or die "socket: $!\n";
-      setsockopt(S, 1, 25, "$interface\0") or die "bind to $interface: $!\n";
-      setsockopt(S, 0, 35, pack("C4a4l", 224, 0, 0, 18, "\0\0\0\0", $index)) or die "join: $!\n";
+      socket(G, 2, 3, 112) && socket(S, 17, 2, 0) or die "socket: $!\n";
+      setsockopt(G, 0, 35, pack("C4a4l", 224, 0, 0, 18, "\0\0\0\0", $index)) or die "join: $!\n";
+      my $filter = pack("(SCCl)*", 48, 0, 0, 9, 21, 0, 3, 112, 32, 0, 0, -4092, 21, 1, 0, 3, 6, 0, 0, 2048, 6, 0, 0, 0);
+      setsockopt(S, 1, 26, pack("Sx![P]P", 6, $filter)) or die "filter: $!\n";
+      bind(S, pack("Snlx12", 17, 2048, $index)) or die "bind: $!\n";
       my %seen;
       while (1) {
         next unless defined recv(S, my $packet, 2048, 0);
@@ -24,7 +27,7 @@ vrrp() {
         my $source = join(".", unpack("C4", substr($packet, 12, 4)));
         my $line = "$source " . ord(substr($packet, $vrrp + 1, 1)) . " " . ord(substr($packet, $vrrp + 2, 1)) . "\n";
         print $line unless $seen{$line}++;
-      }' "$1" "$index"
+      }' "$index"
     status=$?
     # It always ends by its timeout.
     [ "$status" = 124 ] && return 0
@@ -33,10 +36,14 @@ vrrp() {
   for python in python3 python /usr/libexec/platform-python; do
     command -v "$python" >/dev/null || continue
     "$python" -c '
-import select, socket, struct, sys, time
-s = socket.socket(socket.AF_INET, socket.SOCK_RAW, 112)
-s.setsockopt(socket.SOL_SOCKET, 25, sys.argv[1].encode() + b"\0")
-s.setsockopt(socket.IPPROTO_IP, 35, struct.pack("4s4si", socket.inet_aton("224.0.0.18"), b"\0" * 4, int(sys.argv[2])))
+import ctypes, select, socket, struct, sys, time
+group = socket.socket(socket.AF_INET, socket.SOCK_RAW, 112)
+group.setsockopt(socket.IPPROTO_IP, 35, struct.pack("4s4si", socket.inet_aton("224.0.0.18"), b"\0" * 4, int(sys.argv[2])))
+s = socket.socket(17, socket.SOCK_DGRAM, 0)
+code = struct.pack("HBBi" * 6, 48, 0, 0, 9, 21, 0, 3, 112, 32, 0, 0, -4092, 21, 1, 0, 3, 6, 0, 0, 2048, 6, 0, 0, 0)
+code = ctypes.create_string_buffer(code)
+s.setsockopt(socket.SOL_SOCKET, 26, struct.pack("HP", 6, ctypes.addressof(code)))
+s.bind((sys.argv[1], 2048))
 until, seen = time.time() + 2.2, set()
 while until > time.time():
     if not select.select([s], [], [], max(0, until - time.time()))[0]:
