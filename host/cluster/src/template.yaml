@@ -39,7 +39,9 @@ defaults: {edition}
 failover: fast
 
 machines:
-  # Open the ports of the cluster in firewalld or ufw, if a machine uses one. Internal ports are open to the nodes only.
+  # Only the nodes reach internal ports, pods and ClusterIPs. Further machines that may, such as a Prometheus:
+  # trusted: [10.1.0.5]
+  # Open the ports of the cluster in firewalld or ufw, if a machine uses one.
   firewall: true
   # Set up chrony if nothing keeps the time. Without the internet, the control planes serve it.
   time-sync: true

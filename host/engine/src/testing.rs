@@ -58,7 +58,6 @@ impl TestEngine {
             jobs: 4,
             limit: limit.iter().map(|node| (*node).to_owned()).collect(),
             only: vec![],
-            with_machines: false,
             operator: Operator {
                 user: "eva".into(),
                 host: "desk".into(),

@@ -39,24 +39,15 @@ pub struct ClusterSession {
 impl ClusterSession {
     /// Reads the cluster file, asks for missing approvals and loads the plugins. Does not connect to nodes yet.
     pub async fn open(context: &Context) -> Result<Self, Error> {
-        Self::open_with(context, |ssh| ssh, false).await
-    }
-
-    /// Like [`ClusterSession::open`], with the plugin that undoes the steps of all others.
-    pub async fn open_to_reset(context: &Context) -> Result<Self, Error> {
-        Self::open_with(context, |ssh| ssh, true).await
+        Self::open_with(context, |ssh| ssh).await
     }
 
     /// Like [`ClusterSession::open`], for a command that reports the present state. It does not wait for a node to return.
     pub async fn open_to_read(context: &Context) -> Result<Self, Error> {
-        Self::open_with(context, Ssh::without_patience, false).await
+        Self::open_with(context, Ssh::without_patience).await
     }
 
-    async fn open_with(
-        context: &Context,
-        adjust: fn(Ssh) -> Ssh,
-        with_machines: bool,
-    ) -> Result<Self, Error> {
+    async fn open_with(context: &Context, adjust: fn(Ssh) -> Ssh) -> Result<Self, Error> {
         let folder = Folder::open(&context.global.file)?;
         let cluster = folder.cluster()?;
         require_plugins(&cluster)?;
@@ -92,7 +83,6 @@ impl ClusterSession {
             ssh: settings,
             bindings: bindings.clone(),
             events: events.clone(),
-            with_machines,
             stop: stop.clone(),
             ..offline(context, folder, admission.approvals)
         };
@@ -283,7 +273,6 @@ fn offline(context: &Context, folder: Folder, approvals: Option<Arc<Approvals>>)
         jobs: usize::from(context.global.pace.jobs),
         limit: context.global.pace.limit.clone(),
         only: context.global.pace.only.clone(),
-        with_machines: false,
         operator: operator(context),
         events: Arc::new(|_| ()),
         stop: CancellationToken::new(),

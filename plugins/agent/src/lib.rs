@@ -21,7 +21,7 @@ mod units;
 mod verify;
 mod volumes;
 
-use arcus_kubernetes::addon;
+use arcus_kubernetes::{addon, layout};
 use arcus_sdk::prelude::*;
 pub use config::Config;
 
@@ -54,6 +54,18 @@ impl Plugin for Agent {
             .on("placed", drills::are_placed)
             .on("moved", drills::have_moved)
             .on("rejoined", drills::has_rejoined)
+    }
+
+    fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
+        let internal = |nodes, port| firewall::internal(nodes, Protocol::Tcp, port..=port);
+        let (servers, all) = (
+            layout::control_planes(cluster),
+            Vec::from_iter(&cluster.nodes),
+        );
+        Ok(vec![
+            internal(&servers, config::CONTROLLER_PORT),
+            internal(&all, config::NODE_PORT),
+        ])
     }
 
     fn reset(cluster: &Cluster<Config>, _: bool, plan: &mut Plan) -> Result<(), Vec<Problem>> {
@@ -136,4 +148,4 @@ impl Plugin for Agent {
     }
 }
 
-arcus_sdk::export!(agent + requirements + membership + fencing + pending + drills + downloads + maintenance + restore + health: Agent);
+arcus_sdk::export!(agent + requirements + membership + fencing + firewall + pending + drills + downloads + maintenance + restore + health: Agent);

@@ -65,10 +65,13 @@ impl Plugin for Kubeadm {
     }
 
     fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
-        Ok(vec![firewall::public(
-            &layout::control_planes(cluster),
-            layout::PORT,
-        )])
+        let (servers, all) = (layout::control_planes(cluster), layout::all(cluster));
+        let internal = |nodes, port| firewall::internal(nodes, Protocol::Tcp, port..=port);
+        // etcd, the controller manager and the scheduler; then the kubelet.
+        let mut openings = Vec::from([2379, 2380, 10257, 10259].map(|it| internal(&servers, it)));
+        openings.push(internal(&all, 10250));
+        openings.push(firewall::public(&servers, layout::PORT));
+        Ok(openings)
     }
 
     fn reset(cluster: &Cluster<Config>, _: bool, plan: &mut Plan) -> Result<(), Vec<Problem>> {

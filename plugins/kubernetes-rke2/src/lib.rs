@@ -87,6 +87,20 @@ impl Plugin for Rke2 {
         requirements::all(cluster)
     }
 
+    fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
+        let (servers, all) = (layout::control_planes(cluster), layout::all(cluster));
+        let internal = |nodes, port| firewall::internal(nodes, Protocol::Tcp, port..=port);
+        // etcd, and the kubelet.
+        let mut openings = Vec::from([2379, 2380].map(|it| internal(&servers, it)));
+        openings.push(internal(&all, 10250));
+        // Behind a load balancer, nodes join from its addresses, which Arcus does not know.
+        if !layout::has_load_balancer(cluster) {
+            openings.push(internal(&servers, settings::SUPERVISOR));
+        }
+        openings.push(firewall::public(&servers, layout::PORT));
+        Ok(openings)
+    }
+
     fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
         requirements::mistakes_in_offers(cluster)
     }
@@ -129,4 +143,4 @@ impl Kubernetes for Rke2 {
     }
 }
 
-arcus_sdk::export!(kubernetes + requirements + membership + pending + preflight + health: Rke2);
+arcus_sdk::export!(kubernetes + requirements + membership + firewall + pending + preflight + health: Rke2);

@@ -1,6 +1,6 @@
 //! Opens the ports of all plugins in firewalld or ufw. `firewall.sh` turns the rules into those of each program.
 
-use crate::{Config, Folder};
+use crate::{Config, Folder, table};
 use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeSet;
@@ -30,9 +30,35 @@ fn program() -> FileSpec {
         .mode(0o700)
 }
 
+/// The ports that plugins need on their machines are open to the other nodes.
+fn required(cluster: &Cluster<Config>) -> Vec<Opening> {
+    let opening =
+        |role: &str, port| firewall::internal(&cluster.role(role), Protocol::Tcp, port..=port);
+    let mut all = Vec::new();
+    for machine in &cluster.requirements.machines {
+        all.extend(
+            machine
+                .ports
+                .iter()
+                .map(|port| opening(&machine.role, *port)),
+        );
+        all.extend(
+            machine
+                .connections
+                .iter()
+                .map(|it| opening(&it.to, it.port)),
+        );
+    }
+    all
+}
+
 /// A line for each rule: `SOURCE PROTOCOL FIRST-LAST`, or `RANGE pods -`.
 fn rules(cluster: &Cluster<Config>, node: &Node) -> FileSpec {
-    let own = cluster.preparation.openings.iter();
+    let (declared, required) = (&cluster.preparation.openings, required(cluster));
+    let own = declared
+        .iter()
+        .chain(&required)
+        .filter(|_| cluster.preparation.firewall);
     let own: Vec<&Opening> = own.filter(|it| it.nodes.contains(&node.name)).collect();
     let mut lines = BTreeSet::new();
     for opening in &own {
@@ -49,6 +75,14 @@ fn rules(cluster: &Cluster<Config>, node: &Node) -> FileSpec {
         }
         let others = cluster.nodes.iter().filter(|other| other.name != node.name);
         lines.extend(others.map(|other| format!("{} {traffic}\n", other.address)));
+        if declared.contains(opening) && !table::is_storage(cluster, node, opening) {
+            let trusted = cluster
+                .config
+                .trusted
+                .iter()
+                .filter_map(|it| table::source(it));
+            lines.extend(trusted.map(|it| format!("{it} {traffic}\n")));
+        }
     }
     let offers = &cluster.offers;
     let pods = offers.kubernetes.as_ref().map(|it| &it.pods);

@@ -1,40 +1,20 @@
-//! Closes the storage to pods, and its servers in the cluster to other machines. `close-storage.sh` has the rules.
+//! Closes the storage to pods, and its servers in the cluster to other machines. `keeper.sh` has the rules.
 
-use crate::{Config, Folder};
+use crate::{Config, Folder, keeper};
 use arcus_sdk::net::{self, IpNet};
 use arcus_sdk::prelude::*;
-use arcus_sdk::{FileSpec, Unit};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-const PROGRAM: &str = "/usr/local/sbin/arcus-close-storage";
-const RULES: &str = "/var/lib/arcus-machines/storage";
-const UNIT: &str = "arcus-close-storage.service";
+pub const RULES: &str = "/var/lib/arcus-machines/storage";
 
 type Ports = (u16, u16);
 
-probes! {
-    pub struct Installed(cluster: &Cluster<Config>, node: &Node) {
-        rules: Observed<Option<FileFact>> = probe::content(RULES, 65_536),
-        /// Only the rules of a server change with each new node.
-        server: Option<Running> = (wanted(cluster).is_some() && !own_ports(cluster, node).is_empty()).then(Running::ask),
-    }
+/// The rules that a node has.
+pub type Written = Observed<Option<FileFact>>;
 
-    struct Running() {
-        service: Observed<Option<ServiceFact>> = probe::service_with(UNIT, [PROGRAM]),
-        files: Vec<Observed<FileMatch>> = vec![probe::file_is(program()), probe::file_is(unit())],
-    }
-}
-
-impl Running {
-    /// Whether it runs with the desired program and unit.
-    fn is_current(&self) -> bool {
-        matches!(&self.service, Known(Some(it)) if it.active && !it.stale)
-            && self
-                .files
-                .iter()
-                .all(|it| matches!(it, Known(FileMatch::Same)))
-    }
+pub fn ask() -> Ask<Option<FileFact>> {
+    probe::content(RULES, 65_536)
 }
 
 /// The file systems of all storages, also those for disks.
@@ -44,7 +24,7 @@ fn offers(cluster: &Cluster<Config>) -> impl Iterator<Item = &StorageOffer> {
 }
 
 /// The ports at which this node serves the storage. A server that others have set up can have other clients.
-fn own_ports(cluster: &Cluster<Config>, node: &Node) -> BTreeSet<Ports> {
+pub fn own_ports(cluster: &Cluster<Config>, node: &Node) -> BTreeSet<Ports> {
     let offers =
         offers(cluster).filter(|it| !it.servers.is_empty() && !it.fstype.starts_with("nfs"));
     let servers = offers.flat_map(shared::servers);
@@ -82,54 +62,17 @@ fn rules(cluster: &Cluster<Config>, clients: &[String], node: &Node) -> String {
     String::from_iter(lines)
 }
 
-fn program() -> FileSpec {
-    file(PROGRAM)
-        .content(include_str!("close-storage.sh"))
-        .mode(0o700)
-}
-
-fn unit() -> FileSpec {
-    let users = "glusterd.service containerd.service docker.service kubelet.service rke2-agent.service rke2-server.service";
-    Unit::new("Close the storage to pods and other machines")
-        .set("After", "local-fs.target nftables.service")
-        .set("Before", users)
-        .set("StartLimitIntervalSec", "0")
-        .section("Service")
-        .set("ExecStartPre", format!("{PROGRAM} load"))
-        .set("ExecStart", format!("{PROGRAM} keep"))
-        .set("ExecReload", format!("{PROGRAM} load"))
-        .set("ExecStop", Unit::only_at_stop(format!("{PROGRAM} open")))
-        .restart_after(2)
-        .at_boot()
-        .file(UNIT)
-}
-
-/// The step that closes the storage on one node.
-pub struct Closing {
-    step: Planned,
-    /// It serves the storage, and answers.
-    serves: bool,
-    is_new: bool,
-}
-
-/// `sources`: steps that packages need.
+/// Writes or removes the rules of one node.
 pub fn plan(
     cluster: &Cluster<Config>,
-    installed: &Installed,
+    written: &Written,
     folder: &mut Folder<'_>,
-    sources: &[Planned],
     plan: &mut Plan,
-) -> Option<Closing> {
-    let (node, written) = (folder.node, &installed.rules);
+) -> Option<Planned> {
+    let node = folder.node;
     let Some(clients) = wanted(cluster) else {
-        if written.is_known_and(Option::is_some) {
-            let stopped = plan
-                .service("open-storage", node, UNIT)
-                .stopped()
-                .disabled();
-            plan.absent("forget-storage", node, RULES).after([&stopped]);
-        }
-        return None;
+        let has_rules = written.is_known_and(Option::is_some);
+        return has_rules.then(|| plan.absent("forget-storage", node, RULES));
     };
     let (text, folder) = (rules(cluster, clients, node), folder.created(plan));
     let changes = written.is_known_and(|it| it.as_ref().is_none_or(|it| it.text() != text));
@@ -152,24 +95,7 @@ pub fn plan(
         );
         rules = rules.disrupts(Disruption::Outage);
     }
-    let before = [
-        plan.package("nftables", node, "nftables").after(sources),
-        plan.file("storage-program", node, program()),
-        plan.file("storage-unit", node, unit()),
-        rules,
-    ];
-    // The rules stay during a restart. A reload would not apply a changed unit.
-    let mut step = plan
-        .service("close-storage", node, UNIT)
-        .newer_than([PROGRAM, RULES]);
-    if installed.server.as_ref().is_some_and(Running::is_current) {
-        step = step.reload();
-    }
-    Some(Closing {
-        step: step.after(&before),
-        serves: written.known().is_some() && !own_ports(cluster, node).is_empty(),
-        is_new: written.is_known_and(Option::is_none),
-    })
+    Some(rules)
 }
 
 /// Refuses a range of clients that pods are in.
@@ -195,11 +121,16 @@ pub fn check_clients(cluster: &Cluster<Config>) -> Result<(), Problem> {
     }
 }
 
-/// A new node can mount only when the servers know it.
-pub fn servers_first(all: &[Closing]) {
-    let servers = all.iter().filter(|it| it.serves).map(|it| &it.step);
-    for new in all.iter().filter(|it| it.is_new && !it.serves) {
-        new.step.clone().after(servers.clone());
+/// A new node can mount only when the servers know it. `all`: each node, its present rules, and the step that loads the new ones.
+pub fn servers_first(cluster: &Cluster<Config>, all: &[(&Node, &Written, Planned)]) {
+    let serves = |node: &Node| !own_ports(cluster, node).is_empty();
+    let servers = all
+        .iter()
+        .filter(|(node, written, _)| serves(node) && written.known().is_some());
+    for (node, written, step) in all {
+        if wanted(cluster).is_some() && !serves(node) && written.is_known_and(Option::is_none) {
+            step.clone().after(servers.clone().map(|it| &it.2));
+        }
     }
 }
 
@@ -258,23 +189,15 @@ pub fn warn_of_unknown_ports(cluster: &Cluster<Config>, checks: &mut Checks) {
 probes! {
     pub struct Closed(cluster: &Cluster<Config>, clients: &[String], node: &Node) {
         rules: Observed<FileMatch> = probe::file_is(file(RULES).content(rules(cluster, clients, node))),
-        unit: Observed<Option<ServiceFact>> = probe::service_with(UNIT, [PROGRAM, RULES]),
-        in_kernel: Observed<Output> = probe::query("closed", []),
+        loaded: keeper::Loaded = keeper::Loaded::ask(cluster, "closed"),
     }
 }
 
 impl Closed {
     pub fn check(&self, node: &Node, checks: &mut Checks) {
-        let runs = matches!(&self.unit, Known(Some(it)) if it.active && it.enabled && !it.stale);
-        let check = checks.on(node, "storage");
-        check.evaluate(&self.rules, |rules| match &self.in_kernel {
-            _ if *rules != FileMatch::Same => failed("it has no rules for this cluster file"),
-            _ if !runs => failed(format!(
-                "{UNIT} does not run with its current files, or is not enabled"
-            )),
-            Known(closed) if closed.is_ok() => passed("in the kernel"),
-            Known(closed) => pending(10, closed.text().trim()),
-            Unknown(problem) => failed(problem.message.clone()),
+        checks.on(node, "storage").evaluate(&self.rules, |rules| {
+            let fault = self.loaded.fault(node, *rules == FileMatch::Same);
+            fault.unwrap_or_else(|| passed("in the kernel"))
         });
     }
 }

@@ -35,6 +35,10 @@ pub fn opening(cluster: &Cluster<Config>) -> Option<Opening> {
         .then(|| firewall::internal(&servers, Protocol::Udp, PORT..=PORT))
 }
 
+pub fn is_opening(opening: &Opening) -> bool {
+    (opening.protocol, opening.ports) == (Protocol::Udp, (PORT, PORT))
+}
+
 /// How a system has set up chrony.
 #[derive(Clone, Copy)]
 enum Setup {

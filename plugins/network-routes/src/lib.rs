@@ -86,7 +86,12 @@ impl Plugin for Routes {
     }
 
     fn requirements(cluster: &Cluster<Config>) -> Result<RequirementSet, Vec<Problem>> {
-        SHARE.requirements(&cluster.config.pods)
+        let mut all = SHARE.requirements(&cluster.config.pods)?;
+        if !cluster.config.masquerade {
+            // With this purpose, the plugin `machines` leaves the pods open to other machines.
+            all.ranges[0].purpose = "routed pods".into();
+        }
+        Ok(all)
     }
 
     fn remove_node(

@@ -5,6 +5,7 @@ pub mod console;
 pub mod init;
 pub mod member;
 pub mod mistakes;
+pub mod openings;
 pub mod paths;
 pub mod requirements;
 pub mod role;

@@ -10,7 +10,7 @@ mod facts;
 mod steps;
 
 use crate::checks::{drills, pending, preflight};
-use crate::config::{mistakes, requirements};
+use crate::config::{mistakes, openings, requirements};
 use crate::steps::goals;
 use crate::steps::nodes::{remove_node, repair};
 use arcus_sdk::prelude::*;
@@ -77,6 +77,10 @@ impl Plugin for Rainbond {
         }
     }
 
+    fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
+        Ok(openings::all(cluster))
+    }
+
     fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
         mistakes::in_offers(cluster)
     }
@@ -91,4 +95,4 @@ impl Preflight for Rainbond {
     }
 }
 
-arcus_sdk::export!(platform + requirements + membership + pending + drills + preflight + health: Rainbond);
+arcus_sdk::export!(platform + requirements + membership + firewall + pending + drills + preflight + health: Rainbond);

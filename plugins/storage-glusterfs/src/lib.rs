@@ -44,7 +44,11 @@ impl Plugin for Gluster {
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
         verify::verify(cluster, &layout::read(cluster)?, checks);
 
-        shared::warn_if_open(cluster, "any machine in the network, and any pod,", checks);
+        shared::warn_if_open(
+            cluster,
+            "any pod, and with `close-storage: false` any machine,",
+            checks,
+        );
         Ok(())
     }
 

@@ -75,7 +75,6 @@ pub fn open(machine: &str, limit: &[String]) -> (usize, Engine) {
         jobs: 100,
         limit: limit.to_vec(),
         only: vec![],
-        with_machines: false,
         operator: Operator {
             user: "eva".into(),
             // No process has this id, so Arcus takes over from every earlier run on the same machine. Runs that overlap need

@@ -105,6 +105,18 @@ impl Scenario {
 pub fn empty_world() -> World {
     let mut world = arcus_kubernetes::fake::machines(&[]);
     world.simulate(api::simulate);
+    // The programs that keep the tables of nftables.
+    world.simulate(|world, run| {
+        match Vec::from_iter(run.argv.iter().map(String::as_str))[..] {
+            ["/var/lib/arcus-machines/install-nftables", ..] => {
+                let packages = &mut world.machine(&run.node).packages;
+                packages.insert("nftables".into(), "1.0.6".into());
+            }
+            ["/usr/local/sbin/arcus-close-storage", _] => {}
+            _ => return None,
+        }
+        Some(run.prints(""))
+    });
     // Arcus fetches files with `dd`.
     world.simulate(|world, run| {
         let path = run.matches(["dd"])?[0].strip_prefix("if=")?;

@@ -29,6 +29,9 @@ const INIT: &str = "begin   install Rainbond 5.1 on the first node";
 
 /// Builds the cluster of this file on bare nodes, which have the knob `init-waits`.
 pub fn next_apply_continues(world: &World, file: &str) -> Result<()> {
+    // The first stages stop the installation of other plugins' packages, which comes after that of nftables.
+    let prepare = [APPLY, &["--only", "machines"]].concat();
+    (Checkout::from_text(world, file)?.run(&prepare, LIMIT)?).code(0)?;
     let cluster = Cluster {
         world,
         one: Checkout::from_text(world, file)?,

@@ -1,6 +1,7 @@
 //! A real Kubernetes on three bare machines, each with every role. Arcus is killed while it builds the cluster.
 //! Ordinary applications run there, survive the replacement of a machine, and get their files back from a backup.
 
+mod access;
 pub mod applications;
 pub mod hardening;
 
@@ -129,6 +130,17 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
     });
     scenes.play("an ordinary application runs unchanged", || {
         applications::run_unchanged(&users)
+    });
+    scenes.play(
+        "other machines reach no internal port, pod or ClusterIP",
+        || access::only_public_ports_are_open(&world),
+    );
+    scenes.play(
+        "only nodes send into the tunnel, or use our router id",
+        || access::only_nodes_use_tunnels_and_vrrp(&world),
+    );
+    scenes.play("a trusted machine reaches all but the storage", || {
+        access::the_list_opens_all_but_the_storage(&world, cluster.checkout)
     });
     scenes.play("a claim is mounted on one node during a rollout", || {
         applications::write_on_one_node_at_a_time(&users)

@@ -4,6 +4,7 @@ mod bundles;
 mod el7;
 mod firewalls;
 mod offline;
+pub mod outside;
 pub mod prepared;
 pub mod updates;
 mod vm;

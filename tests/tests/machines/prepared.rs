@@ -182,13 +182,10 @@ impl Site<'_> {
     }
 
     fn is_closed_to_others(&self) -> Result<()> {
-        for (node, is_open) in NODES.into_iter().zip([false, false, true]) {
+        for node in NODES {
             let address = (self.world.node(node)?.address(), 24007).into();
             let connect = || TcpStream::connect_timeout(&address, Duration::from_secs(2)).is_ok();
-            ensure!(
-                self.world.in_network(connect)? == is_open,
-                "port 24007 of {node}"
-            );
+            ensure!(!self.world.in_network(connect)?, "port 24007 of {node}");
         }
         Ok(())
     }

@@ -201,6 +201,7 @@ impl ManualCluster<'_> {
             .collect();
         let reasons: BTreeMap<String, String> = steps
             .iter()
+            .filter(|step| step["plugin"] != "machines")
             .map(|step| {
                 (
                     step["id"].as_str().unwrap_or_default().to_owned(),

@@ -56,7 +56,7 @@ fn an_interrupted_init_of_release_1_is_finished_and_starts_once() -> Result<()> 
     let run = status["holder"]["run"].as_str();
     let run = run.with_context(|| format!("the lock is not held: {status:#}"))?;
     operator.run(&["unlock", "--run", run], LOOK)?.code(0)?;
-    let mut apply = operator.start(&["apply", "--yes"])?;
+    let mut apply = operator.start(&["apply", "--yes", "--accept", "outage"])?;
     apply.says("begin   install Rainbond 5.1 on the first node", LIMIT)?;
     signal("CONT")?;
     let applied = apply.end(LIMIT)?.code(0)?;
@@ -107,7 +107,8 @@ fn a_cluster_of_release_1_loses_nothing() -> Result<()> {
 
     operator.use_binary(arcus()?);
     let plan = operator.json(&["plan"], 0, LOOK)?;
-    ensure!(items(&plan["risks"]).next().is_none(), "{plan:#}");
+    // Port 6060 closes.
+    ensure!(plan["risks"] == serde_json::json!(["outage"]), "{plan:#}");
     for step in items(&plan["steps"]).chain(items(&plan["later"])) {
         // The protection from the OOM killer is new. It restarts nothing, as the fingerprint shows.
         let protects = step["id"].as_str().is_some_and(|id| id.starts_with("oom"));
@@ -119,7 +120,9 @@ fn a_cluster_of_release_1_loses_nothing() -> Result<()> {
     // A saved plan opens, but it belongs to the plugins that made it.
     let saved = operator.run(&["apply", "saved.json"], LOOK)?.code(2)?;
     saved.says("~ plugin platform-rainbond-5")?;
-    operator.run(&["apply", "--yes"], LIMIT)?.code(0)?;
+    operator
+        .run(&["apply", "--yes", "--accept", "outage"], LIMIT)?
+        .code(0)?;
     operator.run(&["verify"], LIMIT)?.code(0)?;
     operator.nothing_is_left("after the apply", LOOK)?;
     let after = fingerprint(&world)?;

@@ -89,7 +89,6 @@ fn setup(place: &Path, folder: &Path) -> Result<Setup> {
         jobs: 32,
         limit: vec![],
         only: vec![],
-        with_machines: false,
         operator: Operator {
             user: "figures".into(),
             host: "here".into(),

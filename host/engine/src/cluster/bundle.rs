@@ -13,6 +13,11 @@ use crate::model::error::{Error, Kind};
 
 /// Collects the downloads of all plugins.
 pub async fn needs(plugins: &PluginSet, file: &File) -> Result<Needs, Error> {
+    collect(plugins, file, true).await
+}
+
+/// `with_optional`: also those that an apply can do without, and that bundles of earlier releases lack.
+async fn collect(plugins: &PluginSet, file: &File, with_optional: bool) -> Result<Needs, Error> {
     let mut all = Needs::default();
     for instance in &plugins.instances {
         let (plugin, input) = (&instance.plugin, &instance.input);
@@ -21,11 +26,12 @@ pub async fn needs(plugins: &PluginSet, file: &File) -> Result<Needs, Error> {
             .await
             .map_err(|failure| failed(file, instance, failure))?;
         refuse_unlisted(instance, &own)?;
-        // It is loaded for every run with a bundle, also without its section.
         let is_machines = plugin.manifest().concern == Concern::Machines;
         let is_needed = |name: &&String| match name.as_str() {
             "chrony" if is_machines => input.preparation.time_sync,
-            "nftables" if is_machines => input.preparation.storage_clients.is_some(),
+            "nftables" if is_machines => {
+                with_optional || input.preparation.storage_clients.is_some()
+            }
             // For the connections to public servers, which a bundle replaces.
             "ca-certificates" => instance.outside.is_some(),
             _ => true,
@@ -126,7 +132,7 @@ pub async fn offer(
     file: &File,
 ) -> Result<Vec<Diagnostic>, Error> {
     let index = &bundle.index;
-    let mut needs = needs(plugins, file).await?;
+    let mut needs = collect(plugins, file, false).await?;
     // The operator cannot turn these policies off, and the site must still protect ports, replace nodes and restore.
     let later = &images_for_policies(plugins, file).await? - &index.needs.images;
     needs.images.retain(|it| !later.contains(it));

@@ -144,7 +144,7 @@ pub fn refuse(cluster: &Cluster, mode: &PlanMode) -> Result<(), Error> {
     }
 }
 
-/// Plans a migration. Only the new storage and the migration plugin have steps; with `close-storage` also the machines,
+/// Plans a migration. Only the new storage and the migration plugin have steps, and the machines,
 /// so that the new storage is closed before it has data.
 pub async fn plan(
     cluster: &Cluster,
@@ -158,12 +158,7 @@ pub async fn plan(
         .is_some_and(|used| used.plugin == instance.plugin.name());
     match (instance.plugin.manifest().concern, way) {
         (Concern::Storage, _) if new => instance.plugin.plan(handle, &instance.input).await,
-        (Concern::Machines, Direction::Forward)
-            if instance.input.preparation.storage_clients.is_some() =>
-        {
-            instance.plugin.plan(handle, &instance.input).await
-        }
-        (Concern::Migration, Direction::Forward) => {
+        (Concern::Machines | Concern::Migration, Direction::Forward) => {
             instance.plugin.plan(handle, &instance.input).await
         }
         (Concern::Migration, Direction::Back) => {

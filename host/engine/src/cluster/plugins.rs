@@ -369,16 +369,25 @@ impl PluginSet {
             preparation::of(machines.plugin.manifest(), &machines.input),
             Findings::new(file),
         );
-        if preparation.firewall {
-            for instance in &self.instances {
-                match instance.plugin.openings(&instance.input).await {
-                    Ok(openings) => preparation.openings.extend(openings),
-                    Err(failure) => findings.add(instance, failure),
-                }
+        for instance in &self.instances {
+            // A pod network that Arcus does not install stays as it is.
+            let network = instance.input.offers.network.as_ref();
+            if instance.plugin.manifest().concern == Concern::Network
+                && network.is_some_and(|it| it.by_platform)
+            {
+                continue;
+            }
+            match instance.plugin.openings(&instance.input).await {
+                Ok(openings) => preparation.openings.extend(openings),
+                Err(failure) => findings.add(instance, failure),
             }
         }
         for instance in self.instances.iter_mut().chain(&mut self.preflight) {
             instance.input.preparation = preparation.clone();
+            // The plugin `machines` also needs them for its own table.
+            if !preparation.firewall && instance.plugin.manifest().concern != Concern::Machines {
+                instance.input.preparation.openings.clear();
+            }
         }
         findings.error.into_result()
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use arcus_contract::inputs::{AgentOffer, Input, Opening, Preparation, Protocol, Proxy};
+use arcus_contract::inputs::{AgentOffer, Input, Preparation, Proxy};
 use arcus_plan::manifest::Manifest;
 use arcus_plan::marks::{self, Mark};
 use serde::Deserialize;
@@ -39,7 +39,7 @@ pub fn of_agent(manifest: &Manifest, input: &Input) -> AgentOffer {
     AgentOffer { disks, addresses }
 }
 
-/// For the plugin of the concern `machines`. `input` has requirements and offers. The plugins can add openings.
+/// For the plugin of the concern `machines`. `input` has requirements and offers. The plugins add their openings.
 pub fn of(manifest: &Manifest, input: &Input) -> Preparation {
     let settings = offered(manifest, input);
     let proxy = settings.proxy.map(|url| Proxy {
@@ -47,10 +47,7 @@ pub fn of(manifest: &Manifest, input: &Input) -> Preparation {
         direct: [own_addresses(input), settings.no_proxy].concat(),
     });
     Preparation {
-        openings: match settings.firewall {
-            true => required_ports(input),
-            false => Vec::new(),
-        },
+        openings: Vec::new(),
         firewall: settings.firewall,
         time_sync: settings.time_sync,
         proxy,
@@ -80,32 +77,4 @@ fn own_addresses(input: &Input) -> Vec<String> {
     all.sort();
     all.dedup();
     all
-}
-
-/// The ports that plugins need on their machines are open to the other nodes.
-fn required_ports(input: &Input) -> Vec<Opening> {
-    let opening = |role: &str, port: u16| {
-        let nodes = input.nodes.iter().filter(|node| node.has_role(role));
-        Opening {
-            nodes: nodes.map(|node| node.name.clone()).collect(),
-            protocol: Protocol::Tcp,
-            ports: (port, port),
-            public: false,
-        }
-    };
-    let machines = input.requirements.machines.iter();
-    machines
-        .flat_map(|machine| {
-            let own = machine
-                .ports
-                .iter()
-                .map(|port| opening(&machine.role, *port));
-            own.chain(
-                machine
-                    .connections
-                    .iter()
-                    .map(|it| opening(&it.to, it.port)),
-            )
-        })
-        .collect()
 }

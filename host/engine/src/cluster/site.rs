@@ -51,12 +51,21 @@ pub struct Setup {
     pub limit: Vec<String>,
     /// Concerns whose plugins may change something; all if empty. The others still plan, because steps can depend on them.
     pub only: Vec<Concern>,
-    /// Loads the plugin `machines` also if the file has no such section. A reset needs it.
-    pub with_machines: bool,
     pub operator: Operator,
     pub events: Events,
     /// When cancelled, the engine starts nothing new and ends cleanly.
     pub stop: CancellationToken,
+}
+
+impl Setup {
+    /// Every cluster gets the plugin `machines`, which closes its internal ports, also without that section. But its steps
+    /// come first, so they would hold back a run that `--only` limits to other sections.
+    fn needs_machines(&self) -> bool {
+        let name = Concern::Machines.as_str();
+        let is_selected = self.only.is_empty() || self.only.contains(&Concern::Machines);
+        self.bindings.bundle.is_some()
+            || is_selected && self.embedded.iter().any(|it| it.name == name)
+    }
 }
 
 /// What plans and commands work with. Opening it connects to no node.
@@ -85,7 +94,7 @@ impl Site {
     pub async fn open(mut setup: Setup) -> Result<Self, Error> {
         let file = File::read(&setup.folder, &setup.file).map_err(Error::file)?;
         let mut cluster = file.cluster().map_err(Error::file)?;
-        if (setup.with_machines || setup.bindings.bundle.is_some()) && cluster.machines.is_none() {
+        if cluster.machines.is_none() && setup.needs_machines() {
             cluster.machines = Some(Use::built_in(Concern::Machines, BTreeMap::new()));
         }
         // Before the plugins are loaded, which can take seconds.

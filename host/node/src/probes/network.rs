@@ -47,6 +47,8 @@ pub fn interfaces(text: &str) -> Vec<NetworkInterface> {
                         peer.split('/').nth(1).unwrap_or("32")
                     ));
                 }
+                // A privacy address is replaced every day.
+                ["inet6", ..] if words.contains(&"temporary") => {}
                 ["inet" | "inet6", address, ..] => last.addresses.push((*address).into()),
                 _ => {}
             }

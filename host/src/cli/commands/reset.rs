@@ -9,7 +9,7 @@ use crate::cli::{Context, commands, prompts};
 
 pub async fn run(context: &Context, delete_data: bool, flags: &ApplyFlags) -> Result<(), Error> {
     prompts::check_risks(&flags.accept)?;
-    let session = ClusterSession::open_to_reset(context).await?;
+    let session = ClusterSession::open(context).await?;
     let result = reset(context, delete_data, flags, &session).await;
     commands::apply::end(context, &session).await;
     context.console.data(match result? {

@@ -62,10 +62,7 @@ pub fn bare(workers: usize) -> World {
 /// The programs of `machines`, and `kubectl` for the objects of Traefik and the agent.
 fn others(world: &mut World, run: &Invocation) -> Option<Output> {
     let words = Vec::from_iter(run.argv.iter().map(String::as_str));
-    if let ["ss", "-tn", ..]
-    | ["/usr/local/sbin/arcus-close-storage", _]
-    | ["find", "/var/log/pods/", ..] = words[..]
-    {
+    if let ["ss", "-tn", ..] | ["find", "/var/log/pods/", ..] = words[..] {
         return Some(run.prints(""));
     }
     let path = words.iter().skip_while(|it| **it != "--filename").nth(1)?;

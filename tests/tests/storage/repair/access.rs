@@ -12,11 +12,19 @@ const APPLY: [&str; 5] = ["apply", "--yes", "--no-verify", "--accept", "outage"]
 
 pub fn closes_to_a_stranger(world: &World, operator: &Checkout<'_>) -> Result<()> {
     let (stranger, one) = (world.node("stranger")?, world.node("one")?);
+    let connects = || {
+        stranger
+            .sh("timeout 3 bash -c ': </dev/tcp/10.99.0.31/24007'")
+            .is_ok()
+    };
+    ensure!(!connects(), "the volume is open without a setting");
+    operator.write(&(operator.text()? + "machines: { close-storage: false }\n"))?;
+    operator.run(&APPLY[..3], LIMIT)?.code(0)?;
     stranger.sh(&format!(
         "apt-get -q update && apt-get -q -y install glusterfs-client && {MOUNT}"
     ))?;
     let client = one.sh(super::CLIENT)?;
-    operator.write(&(operator.text()? + "machines: { close-storage: true }\n"))?;
+    operator.replace("close-storage: false", "close-storage: true")?;
     operator
         .run(&APPLY[..3], LIMIT)?
         .code(2)?
@@ -28,11 +36,6 @@ pub fn closes_to_a_stranger(world: &World, operator: &Checkout<'_>) -> Result<()
     one.sh("echo x | dd of=/grdata/x conv=fsync")?;
     ensure!(one.sh(super::CLIENT)? == client, "a node has mounted again");
 
-    let connects = || {
-        stranger
-            .sh("timeout 3 bash -c ': </dev/tcp/10.99.0.31/24007'")
-            .is_ok()
-    };
     ensure!(!connects(), "glusterd answers a stranger");
     one.sh("nft flush ruleset")?;
     wait_until("the rules are back", LIMIT / 10, || Ok(!connects()))?;

@@ -1,10 +1,13 @@
 //! The plugin on the fake cluster. The lab suite `machines` runs its scripts with real firewalls.
 
+mod table;
+
 use arcus_machines::Machines;
 use arcus_sdk::contract::inputs::{Preparation, Proxy};
 use arcus_sdk::fake::{Fixture, Lab, Package, World};
 use arcus_sdk::prelude::*;
 
+const FOLDER: &str = "/var/lib/arcus-machines";
 const RULES: &str = "/var/lib/arcus-machines/rules";
 const CHRONY: &str = "/etc/chrony/chrony.conf";
 
@@ -30,10 +33,36 @@ fn world() -> World {
                 world.machine(node).memory.insert("open".into(), rules);
                 String::new()
             }
+            _ if run.argv[0].ends_with("install-nftables") => {
+                match own("offline") {
+                    Some(_) => world.write(node, &format!("{FOLDER}/no-nftables-from-{last}"), ""),
+                    None => drop(
+                        world
+                            .machine(node)
+                            .packages
+                            .insert("nftables".into(), "1.0.6".into()),
+                    ),
+                }
+                String::new()
+            }
+            "check-cluster" if own("offline").is_some() => {
+                let output = run.prints("it cannot load its rules: nftables is not installed");
+                return Some(Output {
+                    status: 3,
+                    ..output
+                });
+            }
+            "check-cluster" | "load" => String::new(),
+            _ if run.argv[0] == "kubectl" => "ok".into(),
+            "bash" => own("reached").unwrap_or_default(),
+            "sh" if run.stdin.starts_with(b"# nftables") && own("offline").is_some() => {
+                return Some(run.fails(1, ""));
+            }
+            "sh" if run.stdin.starts_with(b"# flows") => own("flows").unwrap_or_default(),
             "check" if run.argv[0].ends_with("storage") => String::new(),
             "check" if own("open") == world.text(node, RULES) => String::new(),
             "check" => "missing: allow 80/tcp\n".into(),
-            "24007" => own("connections").unwrap_or_default(),
+            _ if run.argv[0] == "ss" => own("connections").unwrap_or_default(),
             "tracking" => "0A000001,10.0.0.1,11,0,0,Normal\n".into(),
             "sh" => own("notes").unwrap_or_default(),
             _ => return None,
@@ -56,7 +85,7 @@ fn on(world: World) -> Fixture {
         direct: vec!["localhost".into()],
     });
     let config = r#"{"time-servers": ["ntp.example"]}"#;
-    Fixture::new(include_str!("../manifest.toml"), config, world).given(|given| {
+    Fixture::new(include_str!("../../manifest.toml"), config, world).given(|given| {
         given.lock_nodes = vec!["a".into(), "b".into()];
         given.preparation = Preparation {
             firewall: true,
@@ -266,9 +295,7 @@ mod closed {
 
         lab.fixture().given.preparation.storage_clients = None;
         lab.apply();
-        assert!(
-            rules(&lab, "a").is_none() && !lab.world().at("a").runs("arcus-close-storage.service")
-        );
+        assert!(rules(&lab, "a").is_none());
     }
 
     #[test]
