@@ -285,6 +285,16 @@ fn apply_restarts_the_pod_of_a_node_that_has_lost_a_file() {
     repairs(&|world| set(world, "w1", "unloaded"), "has not loaded");
 }
 
+/// Its pod has no readiness probe.
+#[test]
+fn a_round_that_begins_before_a_new_pod_has_its_files_stays_in_the_approved_scope() {
+    let mut lab = Lab::<Flannel>::new(bare());
+    let approved = lab.announce().unwrap();
+    assert!(!lab.apply().performed().contains(&"restart:w1"));
+    lab.world().remove("w1", "/run/flannel/subnet.env");
+    assert!(lab.converge_within(&approved).unwrap().is_done());
+}
+
 fn set(world: &mut World, node: &str, key: &str) {
     world.machine(node).memory.insert(key.into(), String::new());
 }

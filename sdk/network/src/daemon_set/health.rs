@@ -14,6 +14,8 @@ const RESTART_S: u32 = 240;
 const REPORT_S: u32 = 30;
 /// In the message of a node whose container runtime has loaded no CNI file.
 const NO_NETWORK: &str = "NetworkPluginNotReady";
+/// The goal of a step `restart` that a plan only announces.
+const NOT_STARTED: &str = "the pod has not started, so it needs no restart";
 
 survey! {
     /// What a control plane and the nodes say.
@@ -139,23 +141,21 @@ impl DaemonSet {
             let files = state.files.of(node).known();
             let damage =
                 files.and_then(|files| self.damage(cluster, &node.name, files, &state.kubelets));
-            let (Some(pod), Some(damage)) = (self.started_on(node, state.pods()), damage) else {
+            let Some(pod) = self.started_on(node, state.pods()) else {
+                // A new pod can be Ready a moment before it writes its files. If a later round begins then, it has this
+                // step, which must be in the approved scope. It does not run now.
+                plan.job("restart", leader, self.delete_pod(kubernetes, self.name))
+                    .until([self.ask_files(cluster).on(leader)], NOT_STARTED, 10)
+                    .about(node);
                 continue;
             };
-            let kubectl = ["kubectl", "--kubeconfig", &kubernetes.kubeconfig];
-            let delete = [
-                "--namespace",
-                self.namespace,
-                "delete",
-                "pod",
-                "--ignore-not-found",
-                "--wait=false",
-                &pod.name,
-            ];
+            let Some(damage) = damage else {
+                continue;
+            };
             let expect = format!("{} runs on {}", self.network, node.name);
             // A job about a node runs beside the other steps of the leader. Those can wait for the very same node.
             let restart = plan
-                .job("restart", leader, kubectl.into_iter().chain(delete))
+                .job("restart", leader, self.delete_pod(kubernetes, &pod.name))
                 .until(requests(vec![node]), expect, RESTART_S)
                 .about(node)
                 .title(format!(
@@ -178,8 +178,26 @@ impl DaemonSet {
         .needs_anywhere(milestone::KUBERNETES_JOINED);
     }
 
+    fn delete_pod<'a>(&self, kubernetes: &'a KubernetesOffer, pod: &'a str) -> [&'a str; 10] {
+        [
+            "kubectl",
+            "--kubeconfig",
+            &kubernetes.kubeconfig,
+            "--namespace",
+            self.namespace,
+            "delete",
+            "pod",
+            "--ignore-not-found",
+            "--wait=false",
+            pod,
+        ]
+    }
+
     /// Evaluates `running` and `restart`. The requests are the pods, the nodes, and the files of some nodes.
     pub fn is_running<C>(&self, cluster: &Cluster<C>, case: &Case<'_>) -> GoalResult {
+        if case.expect == NOT_STARTED {
+            return met();
+        }
         let (pods, nodes) = (case.list(0)?, case.list(1)?);
         for place in 2..case.len() {
             let node = case.raw(place).map_or("", |(request, _)| &request.node);
