@@ -15,7 +15,7 @@ use arcus_kubernetes::addon::{self, Addon};
 use arcus_kubernetes::layout;
 use arcus_kubernetes::pods::{self, Pod};
 use arcus_sdk::net::Ipv4Net;
-use arcus_sdk::objects::List;
+use arcus_sdk::objects::{Get, List};
 use arcus_sdk::prelude::*;
 use arcus_sdk::quoted;
 use marks::Member;
@@ -44,6 +44,16 @@ pub trait Settings: Sized {
     fn blocks(cluster: &Cluster<Self>) -> Option<Blocks>;
 }
 
+object! {
+    struct DaemonSet in "apps/v1/daemonsets" {
+        name: String = "metadata.name",
+    }
+}
+
+fn daemon_set() -> Get<DaemonSet> {
+    probe::get(NAME).namespace(NAMESPACE)
+}
+
 fn enforcers() -> List<Pod> {
     let all = probe::list().namespace(NAMESPACE);
     all.labels(format!("app={NAME}"))
@@ -60,7 +70,7 @@ pub fn goals<C: Settings>(goals: Goals<C>) -> Goals<C> {
         .on("mark", marks::is_marked)
         .on("pull-again", removal::have_ended)
         .on("enforces", has_settled)
-        .on("end-policies", removal::have_ended)
+        .on("end-policies", removal::is_gone)
         .on("open", removal::is_open)
 }
 
@@ -102,6 +112,10 @@ pub fn plan<C: Settings>(
             false => folder(node, plan),
         };
         let remover = removal::write_remover::<C>(node, plan).after([&there]);
+        if node.name == leader.name {
+            // Only this file makes a later plan remove kube-router.
+            applied.clone().after([&remover]);
+        }
         let marked = marks::plan::<C>(addon, node, blocks.get(&node.name), &own, plan);
         let retried = retries.plan(addon, node, &there, plan);
         let requests = [enforcers().on(leader), ask_rules().on(node)];

@@ -106,6 +106,22 @@ fn policies_of_users_need_consent_once() {
 }
 
 #[test]
+fn an_interrupted_start_is_undone_so_that_the_next_one_asks() {
+    for steps in 1..8 {
+        let mut lab = turned_on();
+        lab.crash_after(Some(steps));
+        lab.converge().unwrap_err();
+        lab.crash_after(None);
+        lab.fixture().config = "{}".into();
+        lab.apply();
+        add_policy(&mut lab.world(), "shop", "deny", &json!({}));
+        lab.fixture().config = ON.into();
+        let risks = lab.step("policies:k1").disrupts;
+        assert_eq!(risks, [Disruption::Outage], "after {steps} steps");
+    }
+}
+
+#[test]
 fn enforcement_does_not_begin_while_the_policies_are_unknown() {
     let mut lab = turned_on();
     lab.world().refuse_resource(POLICIES, "connection refused");
@@ -160,7 +176,7 @@ fn without_the_image_the_apply_ends_and_verify_says_what_to_bring() {
     };
     let image = "docker.io/cloudnativelabs/kube-router:v2.11.1";
     assert!(name == "policies@w1" && check.detail.contains(image));
-    assert!(matches!(check.outcome, Outcome::Pending(_)), "{check:?}");
+    assert_eq!(check.outcome, Outcome::Failed);
     assert!(check.remedy.as_ref().unwrap().contains("bundle create"));
 
     lab.world().machine("w1").memory.remove("lacks image");

@@ -1,21 +1,15 @@
 //! Asks before the policies of users, which have had no effect so far, begin to block connections.
 
-use super::{NAME, NAMESPACE};
+use super::{DaemonSet, daemon_set};
 use arcus_kubernetes::api::Name;
 use arcus_sdk::prelude::*;
 
 /// Number of policies in one warning. A plan shows all warnings of this code.
 const PER_WARNING: usize = 10;
 
-object! {
-    struct DaemonSet in "apps/v1/daemonsets" {
-        name: String = "metadata.name",
-    }
-}
-
 probes! {
     pub(super) struct Seen() {
-        installed: Observed<Option<DaemonSet>> = probe::get::<DaemonSet>(NAME).namespace(NAMESPACE),
+        installed: Observed<Option<DaemonSet>> = daemon_set(),
         of_users: Observed<Vec<Name>> = probe::list::<Name>()
             .resource("networking.k8s.io/v1/networkpolicies")
             .labels("app.kubernetes.io/managed-by!=arcus"),

@@ -1,6 +1,6 @@
 //! Ends kube-router, and removes its rules. If only its pods ended, the rules would keep every new pod closed.
 
-use super::{NAME, NAMESPACE, Settings, ask_rules, enforcers};
+use super::{DaemonSet, NAME, NAMESPACE, Settings, ask_rules, daemon_set, enforcers};
 use arcus_kubernetes::addon::Addon;
 use arcus_kubernetes::pods::Pod;
 use arcus_sdk::prelude::*;
@@ -38,9 +38,10 @@ pub fn remove<C: Settings>(
         NAME,
         "--ignore-not-found",
     ];
+    let requests = [daemon_set().on(addon.leader), enforcers().on(addon.leader)];
     let deleted = plan
         .command("end-policies", addon.leader, addon.kubectl(&words))
-        .until([enforcers().on(addon.leader)], "kube-router has ended", 120)
+        .until(requests, "kube-router has ended", 120)
         .title("stop enforcing network policies");
     let path = remover::<C>();
     for node in nodes {
@@ -55,7 +56,15 @@ pub fn remove<C: Settings>(
     Ok(())
 }
 
-/// Evaluates `end-policies` and `pull-again`.
+/// Evaluates `end-policies`. A daemon set has no pods if an apply has ended before the marks.
+pub(super) fn is_gone<C>(cluster: &Cluster<C>, case: &Case<'_>) -> GoalResult {
+    match case.object::<DaemonSet>(0)? {
+        Some(_) => unmet("its daemon set still exists"),
+        None => have_ended(cluster, case),
+    }
+}
+
+/// Evaluates `pull-again`.
 pub(super) fn have_ended<C>(_: &Cluster<C>, case: &Case<'_>) -> GoalResult {
     match case.objects::<Pod>()?.first() {
         None => met(),

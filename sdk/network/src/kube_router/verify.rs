@@ -7,9 +7,6 @@ use arcus_kubernetes::addon;
 use arcus_kubernetes::pods::{self, Pod};
 use arcus_sdk::prelude::*;
 
-/// Time in seconds in which a kubelet repeats its first failed pull.
-const SECOND_PULL_S: u32 = 30;
-
 survey! {
     struct Enforced(nodes: Vec<&Node>, pods: Survey<Observed<Vec<Pod>>>, members: Survey<Observed<Vec<Member>>>) {
         pods: Observed<Vec<Pod>> = pods,
@@ -73,7 +70,7 @@ impl Enforced {
 fn finding(node: &Node, image: &str, listed: &[Pod], rules: &Output) -> arcus_sdk::Finding {
     if image::waiting_on(node, listed).is_some() {
         let why = format!("they are not enforced, because the node cannot pull {image}");
-        return pending(SECOND_PULL_S, why).help(image::ADVICE);
+        return failed(why).help(image::ADVICE);
     }
     match enforces(node, listed, rules) {
         Ok(()) => passed("kube-router enforces them"),
