@@ -93,6 +93,9 @@ impl Plugin for Machines {
     type Config = Config;
 
     fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        if let Some(warning) = time::unused_servers(cluster) {
+            plan.warn(warning);
+        }
         Ok(prepare(cluster, &Vec::from_iter(&cluster.nodes), plan)?)
     }
 

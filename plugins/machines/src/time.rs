@@ -39,6 +39,20 @@ pub fn is_opening(opening: &Opening) -> bool {
     (opening.protocol, opening.ports) == (Protocol::Udp, (PORT, PORT))
 }
 
+/// Only the chrony of Arcus gets `time-servers`.
+pub fn unused_servers(cluster: &Cluster<Config>) -> Option<Problem> {
+    let is_unused = !cluster.config.time_servers.is_empty() && !cluster.preparation.time_sync;
+    let found = problem(
+        "machines.time-servers",
+        "`time-servers` has no effect without `time-sync`",
+    );
+    is_unused.then(|| {
+        found
+            .at("/time-servers")
+            .help("add `time-sync: true`, or remove this line")
+    })
+}
+
 /// How a system has set up chrony.
 #[derive(Clone, Copy)]
 enum Setup {

@@ -1,5 +1,6 @@
 //! The plugin on the fake cluster. The lab suite `machines` runs its scripts with real firewalls.
 
+mod changes;
 mod table;
 
 use arcus_machines::Machines;

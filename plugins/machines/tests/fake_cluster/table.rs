@@ -12,7 +12,7 @@ const RULES: &str = "/var/lib/arcus-machines/cluster";
 const UNIT: &str = "arcus-close-storage.service";
 
 /// Kubernetes with a pod network of Arcus, a VIP, and GlusterFS on `a`. The file has nothing about machines but `config`.
-fn on(world: World, config: &str) -> Fixture {
+pub fn on(world: World, config: &str) -> Fixture {
     let nodes = world.nodes.clone();
     let names = Vec::from_iter(nodes.iter().map(|it| it.name.clone()));
     let nodes = Vec::from_iter(&nodes);
