@@ -157,11 +157,12 @@ impl Trust {
         own
     }
 
-    /// One address or network in each line.
+    /// A line for each address of a node, then one for each entry of `trusted`.
     pub fn list(&self) -> String {
-        let nodes = self.nodes.all().into_iter().map(IpNet::from);
-        let all = BTreeSet::from_iter(nodes.chain(self.others.iter().copied()));
-        String::from_iter(all.into_iter().map(|it| word(it) + "\n"))
+        let nodes = self.nodes.all().into_iter();
+        let nodes = nodes.map(|it| format!("node {it}\n"));
+        let others = self.others.iter();
+        String::from_iter(nodes.chain(others.map(|it| format!("other {}\n", word(*it)))))
     }
 }
 

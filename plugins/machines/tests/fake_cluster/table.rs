@@ -78,7 +78,7 @@ fn rules(lab: &Lab<Machines>, node: &str) -> String {
 /// The list on `a`, in one line.
 fn trusted(lab: &Lab<Machines>) -> String {
     let list = lab.world().text("a", "/etc/arcus-trusted").unwrap();
-    Vec::from_iter(list.lines()).join(" ")
+    Vec::from_iter(list.lines().filter_map(|it| it.split(' ').nth(1))).join(" ")
 }
 
 fn chain(rules: &str, name: &str) -> String {

@@ -15,7 +15,7 @@ use hyper::{Request, Response, StatusCode, Uri, Version};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use crate::login::{Credentials, Logins, User};
+use crate::login::{self, Credentials, Logins, User};
 use crate::refusal::Refusal;
 use crate::routes::{self, Access};
 use crate::upstream::{self, Body, Upstream};
@@ -116,6 +116,7 @@ impl<U: Upstream> Gate<U> {
         let (who, console) = (Credentials::of(&head.headers), &self.console);
         let user = match access {
             Access::Public => return Ok(None),
+            Access::Registration => return login::check_has_user(console).await.map(|()| None),
             Access::Login => return self.logins.check(who?, console).await.map(|()| None),
             Access::Key => return who?.check_key(console).await.map(|()| None),
             _ => who?.user(console).await?,

@@ -9,6 +9,7 @@ use hyper::body::Bytes;
 use hyper::header::{AUTHORIZATION, CONNECTION, COOKIE, HOST, HeaderMap, HeaderName, HeaderValue};
 use hyper::{Request, StatusCode};
 use serde::Deserialize;
+use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::refusal::Refusal;
@@ -115,6 +116,16 @@ impl Credentials {
         }
         let answer = self.ask(console, "/openapi/v1/currentuser").await?;
         parse::<Bean<Owner>>(&answer).map(drop)
+    }
+}
+
+/// Refuses while the console has no user.
+pub async fn check_has_user(console: &impl Upstream) -> Result<(), Refusal> {
+    let anybody = Credentials(Vec::new());
+    let info: Value = parse(&anybody.ask(console, "/console/config/info").await?)?;
+    match info["data"]["bean"]["is_user_register"]["value"] == true {
+        true => Ok(()),
+        false => Err(Refusal::NoAdministrator),
     }
 }
 

@@ -12,6 +12,8 @@ const MAX_TARGET_BYTES: usize = 8192;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Access {
     Public,
+    /// Public, once the console has a user. The first one would become its administrator.
+    Registration,
     /// Any user. The console checks the rest.
     Login,
     /// An access key of the console's OpenAPI.
@@ -81,11 +83,12 @@ fn own_route(method: &Method, path: &[&str], target: &Uri) -> Result<Access, Ref
     Ok(match (method.as_str(), path) {
         ("GET", ["config", "info"] | ["captcha" | "checksource"])
         | ("GET", ["oauth", "redirect" | "authorize"])
-        | ("POST", ["users", "login" | "login-by-phone" | "register" | "register-by-phone"])
+        | ("POST", ["users", "login" | "login-by-phone"])
         | ("POST", ["sms", "send-code"] | ["oauth", "user", "logout"])
         // The id of a component is the key of its webhooks. The last two have a secret, too.
         | ("POST", ["webhooks", _] | ["image", "webhooks", _] | ["custom", "deploy", _])
         | ("GET" | "PUT" | "DELETE", ["third_party", _]) => Access::Public,
+        ("POST", ["users", "register" | "register-by-phone"]) => Access::Registration,
         ("GET", ["oauth", "user"]) if has_code(target) => Access::Public,
         ("GET", ["custom_configs"]) => Access::Login,
         ("GET", ["regions", _, "static", "plugins", _]) => plain(path).map(|_| Access::Login)?,

@@ -141,9 +141,12 @@ fn components(cluster: &Cluster<Config>, listed: &Components) -> Finding {
 fn registration(cluster: &Cluster<Config>, state: State) -> Finding {
     let url = console::url(cluster);
     match (state.has_user, state.registers) {
-        (false, _) if cluster.config.existing => warned(format!(
-            "the console has no user, and the first becomes its administrator; register now at {url}"
-        )).help(format!("register at {url}, and switch off the registration in the settings of the platform")),
+        (false, _) if cluster.config.existing => {
+            warned("the console has no user, and the first becomes its administrator").help(
+                "run `ssh -L 7070:127.0.0.1:7070 GATEWAY`, register at http://127.0.0.1:7070, and switch off the registration in the settings of the platform"
+                    .replace("GATEWAY", layout::address(cluster)),
+            )
+        }
         (false, _) => warned("the console has no administrator yet; run `arcus apply`").help("run `arcus apply`"),
         (true, true) => warned(format!(
             "anybody can create an account at {url}; as administrator, switch off the registration in the console's settings"

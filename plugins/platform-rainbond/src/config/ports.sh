@@ -22,8 +22,8 @@ filter() {
       echo "$tcp $GATE_PORT -j DROP"
     elif [ "$1" = iptables ] && [ ! -e $gate ]; then
       # A pod connects with the address of its node.
-      for source in $UNTRUSTED; do echo "$tcp $console -s $source -j DROP"; done
-      grep -s '^[0-9./]*$' $trusted | sed -n "s|..*|$tcp $console -s & -j RETURN|p"
+      sed -n -e "s|^node \\([0-9.]*\\)\$|$tcp $console -s \\1 -j DROP|p" \
+        -e "s|^other \\([0-9./]*\\)\$|$tcp $console -s \\1 -j RETURN|p" $trusted 2>/dev/null
     fi
     echo "$tcp $PRIVATE_PORTS,$console -j DROP"
   fi

@@ -1,7 +1,7 @@
 //! The service that closes Rainbond's private ports, and leads requests to the gates.
 
+use crate::config::Config;
 use crate::config::gate::Gate;
-use crate::config::{Config, layout};
 use arcus_sdk::prelude::*;
 use arcus_sdk::{FileSpec, Unit};
 
@@ -45,16 +45,11 @@ pub fn files(cluster: &Cluster<Config>, node: &Node) -> [FileSpec; 2] {
     ]
 }
 
-fn variables(cluster: &Cluster<Config>, node: &Node) -> [(&'static str, String); 7] {
+fn variables(cluster: &Cluster<Config>, node: &Node) -> [(&'static str, String); 6] {
     let is_gateway = Gate::Console.is_on(cluster, node);
     let private = PRIVATE.iter().filter(|_| is_gateway).map(u16::to_string);
     let kubernetes = cluster.offers.kubernetes.as_ref();
     let services = kubernetes.map(|it| it.services.clone());
-    let nodes = layout::all(cluster)
-        .into_iter()
-        .map(|it| it.address.as_str());
-    let untrusted = nodes.chain(kubernetes.map(|it| it.pods.as_str()));
-    let untrusted = Vec::from_iter(untrusted.filter(|it| it.contains('.')));
     // Others create the administrator of their own Rainbond.
     let waits = is_gateway && !cluster.config.existing;
     [
@@ -64,6 +59,5 @@ fn variables(cluster: &Cluster<Config>, node: &Node) -> [(&'static str, String);
         ("GATE_PORT", Gate::Console.port().to_string()),
         ("PRIVATE_PORTS", Vec::from_iter(private).join(",")),
         ("SERVICES", services.unwrap_or_default()),
-        ("UNTRUSTED", untrusted.join(" ")),
     ]
 }

@@ -134,7 +134,7 @@ impl Rainbond<'_> {
         gateway.sh("systemctl disable --now arcus-rainbond-gate && rm /etc/systemd/system/arcus-rainbond-gate.service && systemctl daemon-reload")?;
         answers("000")?;
         let operator = self.world.operator_address()?;
-        gateway.sh(&format!("echo {operator} >> /etc/arcus-trusted"))?;
+        gateway.sh(&format!("echo other {operator}/24 >> /etc/arcus-trusted"))?;
         answers("200")?;
         ensure!(self.open_ways()? == 1, "a private port is open, too");
         let from_node = format!("curl --silent --noproxy '*' --max-time 2 {url}");

@@ -37,6 +37,8 @@ pub enum Health {
 #[derive(Default)]
 pub struct State {
     pub health: Health,
+    /// It has no user yet.
+    pub is_new: bool,
     /// How often the gate has asked for a user.
     pub questions: usize,
     /// All other requests.
@@ -55,6 +57,10 @@ impl Console {
     async fn answer(self, mut request: Request<Incoming>) -> Response<Body> {
         let (status, text) = match request.uri().path() {
             "/console/users/details" | "/openapi/v1/currentuser" => self.user(&request).await,
+            "/console/config/info" if request.headers().contains_key("host") => {
+                let setting = json!({ "is_user_register": { "value": !self.state().is_new } });
+                (200, json!({ "data": { "bean": setting } }).to_string())
+            }
             _ => {
                 // Like the real one, it makes a WebSocket of any route.
                 let is_socket = request.headers().contains_key("upgrade");

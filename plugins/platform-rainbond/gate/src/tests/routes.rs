@@ -36,6 +36,14 @@ async fn the_login_static_files_and_webhooks_need_no_login() {
 }
 
 #[tokio::test]
+async fn nobody_registers_as_the_first_user() {
+    let (site, line) = (Site::of_console(), ["POST /console/users/register"]);
+    expect(&site, &line, [200; 6]).await;
+    site.server.state().is_new = true;
+    expect(&site, &line, [403; 6]).await;
+}
+
+#[tokio::test]
 async fn an_unknown_route_needs_a_login() {
     let lines = [
         "GET /console/of/a/later/version",
