@@ -225,7 +225,7 @@ fn runs(name: &str, unit: Option<&ServiceFact>) -> Finding {
 }
 
 impl Own {
-    /// Checks a gate. `page`: what another node gets from the console through it.
+    /// Checks a gate. `page`: the console's answer to another node.
     fn check(
         &self,
         cluster: &Cluster<Config>,

@@ -1,4 +1,4 @@
-//! What strangers, pods and the users of other teams get from the real Rainbond.
+//! Strangers, pods and the users of other teams try the real Rainbond.
 
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
