@@ -945,7 +945,7 @@ pub struct Preparation {
     /// Arcus opens `openings` in firewalld and ufw.
     #[cfg_attr(feature = "host", component(name = "firewall"))]
     pub firewall: bool,
-    /// What all plugins need. Empty without `firewall`.
+    /// What `openings` of all plugins return.
     #[cfg_attr(feature = "host", component(name = "openings"))]
     pub openings: Vec<crate::inputs::Opening>,
     /// Arcus sets up chrony if nothing keeps the time.
