@@ -42,7 +42,10 @@ redirects() {
 }
 
 # first PROGRAM TABLE HOOK: whether the hook jumps to the chain, and before kube-proxy takes the packet.
-first() { $1 -w 5 -t "$2" -S "$3" | grep -m 1 -e "-j $chain" -e '-j KUBE-SERVICES' | grep -q $chain; }
+first() {
+  hook=$($1 -w 5 -t "$2" -S "$3")
+  case ${hook%%-j KUBE-SERVICES*} in *"-j $chain"*) ;; *) return 1 ;; esac
+}
 
 # load PROGRAM TABLE HOOK: replaces the chain by the one on stdin, all at once.
 load() {

@@ -20,7 +20,7 @@ use crate::platform::rainbond_real::Console;
 const PORT: &str = "/console/regions/rainbond/websocket";
 const MARKER: &str = "only-for-the-shop";
 /// All that the gate passes without a login, of the routes that `routes.py` prints.
-const PUBLIC: [&str; 20] = [
+const PUBLIC: [&str; 19] = [
     "DELETE /console/third_party/1",
     "GET /",
     "GET /console/captcha",
@@ -30,7 +30,6 @@ const PUBLIC: [&str; 20] = [
     "GET /console/oauth/redirect",
     "GET /console/third_party/1",
     "GET /favicon.ico",
-    "GET /static/1",
     "POST /console/custom/deploy/1",
     "POST /console/image/webhooks/1",
     "POST /console/oauth/user/logout",
