@@ -161,7 +161,7 @@ impl Trust {
     pub fn list(&self) -> String {
         let nodes = self.nodes.all().into_iter();
         let nodes = nodes.map(|it| format!("node {it}\n"));
-        let others = self.others.iter();
+        let others = BTreeSet::from_iter(&self.others).into_iter();
         String::from_iter(nodes.chain(others.map(|it| format!("other {}\n", word(*it)))))
     }
 }
