@@ -79,7 +79,6 @@ pub fn plan(
         plan.file("storage-unit", node, unit()),
     ];
     let step = (plan.service("close-storage", node, UNIT))
-        .title("load the rules of nftables")
         .newer_than(inputs(cluster))
         .after(installed.iter().chain(&files).chain(rules));
     // The rules stay during a restart. A reload would not apply a changed unit.
