@@ -101,7 +101,7 @@ fn warn_of_exports(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) {
         .any(|(_, offer)| offer.local.contains(&node.name))
     {
         let message = format!(
-            "the installer replaces /etc/exports on {}: whoever reaches its NFS server can then mount {} and folders of Rainbond, with root access",
+            "the installer replaces /etc/exports on {}: any client of its NFS server can then mount {} and folders of Rainbond, with root access",
             node.name,
             paths::SHARED
         );
