@@ -95,10 +95,10 @@ wait_for_administrator() {
       if [ $patience = 0 ] || says is_regist '"enable": *false'; then break; fi
       patience=$((patience - 1))
     elif says is_user_register '"value": *false'; then
-      patience=60
+      patience=30
     fi
     rules closed
-    sleep 1
+    sleep 2
   done
 }
 

@@ -3,13 +3,17 @@
 # Arguments: KUBECONFIG USER. It can run again after an interruption.
 set -eu
 cd /var/lib/arcus-rainbond
-console=$(kubectl --kubeconfig "$1" --request-timeout=30s --namespace rbd-system get service rbd-app-ui \
-  --output 'jsonpath=http://{.spec.clusterIP}:{.spec.ports[0].port}/console')
+kubeconfig=$1
+kube() { kubectl --kubeconfig "$kubeconfig" --request-timeout=60s --namespace rbd-system "$@"; }
+console=$(kube get service rbd-app-ui --output 'jsonpath=http://{.spec.clusterIP}:{.spec.ports[0].port}/console')
 ask() { curl --silent --show-error --noproxy '*' --max-time 60 "$@"; }
 # says NAME VALUE: whether this setting of the console has this part.
 says() { ask "$console/config/info" | grep -q "\"$1\": *{[^}]*$2"; }
 
 if says is_user_register '"value": *false'; then
+  # The console registers this cluster only at the end of its very first start, which Kubernetes ends after 4 minutes.
+  # Without the cluster, it creates half a user. Its program changes nothing a second time, and prints a key.
+  kube exec deployment/rbd-app-ui -- python default_region.py >/dev/null || true
   touch admin-pending
   answer=$(ask "$console/users/register" --data-urlencode "user_name=$2" --data-urlencode "email=$2@rainbond.invalid" \
     --data-urlencode password@admin-password --data-urlencode password_repeat@admin-password --data enter_name=Rainbond)
