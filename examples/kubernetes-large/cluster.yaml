@@ -50,22 +50,9 @@ kubernetes:
     # Pods on all nodes can write to this volume.
     volumes:
       uploads: 10Gi
-    # Only for the test lab, which has its own registry. Delete this for real machines.
-    mirrors:
-      _default: ["http://10.99.0.1:5000"]
 
 # Each node of Kubernetes gets a /24 of this range.
 network:
   use: routes
   routes:
     pods: 10.244.0.0/16
-
-# Only for the test lab, whose nodes are small. Delete this for real machines.
-preflight:
-  relax:
-    - cpu
-    - memory
-    - disk-size
-    - os
-    - time-sync
-    - cgroups

@@ -15,9 +15,6 @@ nodes:
 # Applications of a lost machine run elsewhere within seconds.
 failover: fast
 
-# The safe defaults, such as a storage that only the nodes reach. `arcus plan -v` lists them.
-defaults: 2027
-
 # Three copies of every file.
 storage:
   use: glusterfs
@@ -40,36 +37,18 @@ kubernetes:
     # Pods on all nodes can write to this volume.
     volumes:
       uploads: 10Gi
-    # Only for the test lab, which has its own registry. Delete this for real machines.
-    mirrors:
-      _default: ["http://10.99.0.1:5000"]
 
 # Each node gets a /24 of this range.
 network:
   use: routes
   routes:
     pods: 10.244.0.0/16
-    # Only for the test lab, which lacks the real kube-router. Delete this for real machines.
-    policies: false
 
 # HTTP and HTTPS for applications, at the virtual address.
 ingress:
   use: traefik
-  traefik:
-    # Only for the test lab, which has no newer one. Delete this for real machines.
-    image: traefik:v3.7.1
 
 # A default storage class with disks, and addresses for Services of type LoadBalancer.
 agent:
   volumes: true
   load-balancer: true
-
-# Only for the test lab, whose nodes are small. Delete this for real machines.
-preflight:
-  relax:
-    - cpu
-    - memory
-    - disk-size
-    - os
-    - time-sync
-    - cgroups

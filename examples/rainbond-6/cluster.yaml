@@ -15,9 +15,6 @@ nodes:
 # Rainbond's database and registry, and applications, run elsewhere within a minute after the loss of a machine.
 failover: fast
 
-# The safe defaults, such as a storage that only the nodes reach. `arcus plan -v` lists them.
-defaults: 2027
-
 # Three copies of every file: volumes of applications, their images, and Rainbond's own data.
 storage:
   use: glusterfs
@@ -37,9 +34,6 @@ kubernetes:
     version: 1.34.3
     # Memory that pods cannot take, for GlusterFS and the system.
     kubelet: { systemReserved: { memory: 1Gi } }
-    # Only for the test lab, which has its own registry. Delete this for real machines.
-    mirrors:
-      _default: ["http://10.99.0.1:5000"]
 
 # Each node gets a /24 of this range. Rainbond turns network policies on, so each node also runs kube-router.
 network:
@@ -50,13 +44,3 @@ network:
 # Arcus downloads Helm and the chart.
 platform:
   use: rainbond
-
-# Only for the test lab, whose nodes are small. Delete this for real machines.
-preflight:
-  relax:
-    - cpu
-    - memory
-    - disk-size
-    - os
-    - time-sync
-    - cgroups

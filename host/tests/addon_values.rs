@@ -21,7 +21,7 @@ addons:
     values:
       login: *shared
       pin: 73517024
-      code: 0735170
+      code: "0735170"
       "MARKER as a key": true
       env: [{ name: DSN, value: MARKER-in-a-list }]
       settings: |
@@ -91,7 +91,6 @@ fn a_support_bundle_names_the_addons_without_their_values() {
     for part in [
         r#""chart": "web""#,
         r#""values": "(left out)""#,
-        r#""code": "config.helm-differs""#,
         r#""title": "install the add-on shop""#,
         "cannot start a Secret: (secret), (secret), (secret), (secret)",
     ] {
@@ -107,7 +106,7 @@ fn other_spellings_hide_the_same() {
     let one = format!("{before}{shop}{mail}").replace("values:", "Values:");
     let text = bundle(&folder(&one.replace("addons:", "Add_Ons:")));
     has_no_value(&text);
-    assert!(text.contains("config.helm-differs"), "{text}");
+    assert!(text.contains(r#""chart": "web""#), "{text}");
 }
 
 #[test]

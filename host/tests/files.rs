@@ -69,7 +69,6 @@ fn init_writes_a_valid_file_for_each_network_and_for_rainbond() {
             assert_eq!(ran.code, 0, "{ran:?}");
             let text = folder.read("cluster.yaml");
             assert!(text.contains(&format!("\n  use: {network}\n")), "{text}");
-            assert_eq!(text.contains("policies: true"), network == "flannel");
             assert_eq!(text.contains("\nplatform:"), !platform.is_empty(), "{text}");
             let checked = folder.run(&["validate"]);
             assert_eq!(checked.code, 0, "{checked:?}");
@@ -374,8 +373,8 @@ fn an_error_does_not_show_a_password_from_the_file() {
         "\n          usr: robot\n          Password: x7531902",
     ] {
         let registry =
-            format!("    registries:\n      hub.example:\n        login: {login}\n    mirrors:");
-        let folder = Folder::with(&example.replace("    mirrors:", &registry));
+            format!("    registries:\n      hub.example:\n        login: {login}\n    kubelet:");
+        let folder = Folder::with(&example.replace("    kubelet:", &registry));
         for arguments in [&["validate"][..], &["validate", "-o", "json"]] {
             let ran = folder.run(arguments);
             assert_eq!(ran.code, 3, "{ran:?}");

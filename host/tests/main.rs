@@ -3,17 +3,17 @@
 mod common;
 
 mod addon_values;
-mod editions;
+mod defaults;
 mod files;
 mod manifests;
 mod manual;
-mod old_plugins;
 mod plugin_new;
 mod plugins;
 mod policies;
 mod release_1;
 mod spellings;
 mod stored;
+mod stored_plugins;
 mod terminal;
 mod trust;
 mod usage;

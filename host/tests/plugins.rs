@@ -321,18 +321,6 @@ fn a_backup_plugin_that_would_miss_the_offered_disks_is_refused() {
     );
     let valid = desk.run(&["validate"]);
     assert_eq!(valid.code, 0, "{valid:?}");
-
-    install(
-        &format!("{lifecycle})").replace("@0.5", "@0.3"),
-        &MANIFEST.replace("storage", "backup").replace("0.5", "0.3"),
-    );
-    desk.folder
-        .write("cluster.yaml", &format!("{FILE}backup: {{ use: wat }}\n"));
-    let refused = desk.run(&["validate"]).json().to_string();
-    assert!(
-        refused.contains("plugin.old-contract") && refused.contains("/srv/arcus-disks"),
-        "{refused}"
-    );
 }
 
 #[test]

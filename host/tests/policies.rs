@@ -10,11 +10,7 @@ fn policies_cannot_be_turned_off_beside_it() {
     let existing = "use: rainbond\n  rainbond: { existing: true }\n";
     for network in ["routes", "flannel"] {
         let file = EXAMPLE.replace("routes", network);
-        for file in [
-            file.replace("defaults: 2027\n", ""),
-            file.replace("use: rainbond\n", existing),
-            file,
-        ] {
+        for file in [file.replace("use: rainbond\n", existing), file] {
             let validate = |line: &str| {
                 let file = file.replace(PODS, &format!("{PODS}{line}"));
                 Folder::with(&file).run(&["validate", "-o", "json"])
@@ -33,7 +29,7 @@ fn policies_cannot_be_turned_off_beside_it() {
 
 #[test]
 fn flannel_has_no_policies_without_kubernetes() {
-    let file = include_str!("../../examples/flannel/cluster.yaml");
+    let file = include_str!("../../examples/rainbond-5/flannel/cluster.yaml");
     let validate = |line: &str| {
         let file = file.replace(PODS, &format!("{PODS}{line}"));
         Folder::with(&file).run(&["validate", "-o", "json"])

@@ -1,26 +1,16 @@
-//! The built binary reads the files, commands and local state of release 1.
+//! The built binary migrates the local state of release 1.
 
 use std::fs;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::common::{Folder, GOOD};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-/// All names that release 1 accepted under `preflight.relax`.
-const RELAXATIONS: &str = "answers, cidr-overlap, cpu, disk-cache, disk-data, disk-docker, disk-grlocaldata, \
-    disk-opt-rainbond, disk-room, disk-root, disk-type, dns, docker-network, firewalld, hostname-resolves, \
-    hostname-unique, installer-changes, kernel, machine-id-unique, memory, os, arch, overcommit, ports, reach, root, \
-    selinux, swap, systemd, time-offset, time-sync, manager-count, compute-count, storage-count, network-nodes, vip";
-const RAINBOND: &str = "platform: { use: rainbond, rainbond: { version: \"5.1\" } }\n";
-
-fn fixtures() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures/release-1")
-}
-
 fn fixture(path: &str) -> String {
-    fs::read_to_string(fixtures().join(path)).unwrap()
+    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures/release-1");
+    fs::read_to_string(fixtures.join(path)).unwrap()
 }
 
 fn write_private(path: &Path, text: &str) {
@@ -29,6 +19,15 @@ fn write_private(path: &Path, text: &str) {
     folder.create(path.parent().unwrap()).unwrap();
     fs::write(path, text).unwrap();
     fs::set_permissions(path, fs::Permissions::from_mode(0o600)).unwrap();
+}
+
+/// The file of the fixture, after the upgrade steps of the changelog.
+fn todays_file() -> String {
+    let text = fixture("lab/cluster.yaml")
+        .replace("disk-root, disk-docker, disk-data", "disk-size")
+        .replace("manager-count", "manage-count");
+    let file = arcus_cluster::File::parse("cluster.yaml", &text);
+    file.unwrap().migrated().unwrap()
 }
 
 fn add_journal(folder: &Folder, text: &str) {
@@ -42,93 +41,9 @@ fn entries(folder: &Folder) -> Vec<Value> {
 }
 
 #[test]
-fn all_examples_are_valid_and_have_hints() {
-    let examples: Vec<_> = fixtures().join("clusters").read_dir().unwrap().collect();
-    assert_eq!(examples.len(), 8);
-    for example in examples {
-        let text = fs::read_to_string(example.unwrap().path()).unwrap();
-        let ran = Folder::with(&text).run(&["validate"]);
-        assert_eq!(ran.code, 0, "{ran:?}");
-        let meaning = "platform-rainbond-5; relaxed: cpu, memory, disk-size, os, time-sync";
-        assert!(ran.out.contains(meaning), "{ran:?}");
-        let hints = ran.err.lines().filter(|line| line.starts_with("hint: "));
-        let wanted = 2 + text.matches("managers: 10").count() + text.matches("-count").count();
-        assert_eq!(hints.count(), wanted, "{ran:?}");
-    }
-}
-
-#[test]
-fn all_relaxations_are_accepted_with_and_without_a_platform() {
-    for platform in ["", RAINBOND] {
-        let text = format!("{GOOD}{platform}preflight: {{ relax: [{RELAXATIONS}] }}\n");
-        let ran = Folder::with(&text).run(&["validate"]);
-        assert_eq!(ran.code, 0, "{ran:?}");
-        assert_eq!(ran.out.contains("swap"), !platform.is_empty(), "{ran:?}");
-    }
-}
-
-#[test]
-fn an_even_number_of_managers_has_its_former_code_and_relaxation() {
-    let text = GOOD.replacen("[compute]", "[compute, manage]", 1) + RAINBOND;
-    let ran = Folder::with(&text).run(&["validate", "-o", "json"]);
-    ran.must_fail(3, "cluster.node-count");
-    assert_eq!(ran.json()["error"]["former_code"], "cluster.manager-count");
-    let relaxed = text + "preflight: { relax: [manager-count] }\n";
-    assert_eq!(Folder::with(&relaxed).run(&["validate"]).code, 0);
-}
-
-#[test]
-fn managers_are_gateways_without_a_platform() {
-    let gateway = "gateway: { use: keepalived, keepalived: { vip: 10.99.0.100/24 } }\n";
-    let text = GOOD.replace("[manage, gateway]", "[manage]") + gateway;
-    let ran = Folder::with(&text).run(&["validate", "-o", "json"]);
-    assert_eq!(ran.code, 0, "{ran:?}");
-    let note = &ran.json()["diagnostics"][0];
-    assert_eq!(note["former_code"], "cluster.gateways-default");
-    assert!(note["message"].as_str().unwrap().ends_with(": manage01"));
-}
-
-#[test]
-fn former_commands_do_the_same_as_todays() {
-    // Without a cluster file, a command with valid arguments ends with `file.missing`.
-    let folder = Folder::new();
-    for (former, today) in [
-        ("mend --yes", "repair --yes"),
-        ("drill back", "drill restore"),
-        ("drill back vip", "drill restore vip"),
-        ("drill vip --accept blackout", "drill vip --accept outage"),
-        ("apply --accept blackout", "apply --accept outage"),
-        ("apply --accept live:storage-x", "apply"),
-        ("migrate start --accept blackout", "migrate start"),
-        ("node remove one --accept blackout", "node remove one"),
-        ("plugin bundle --out a.tar", "plugin pack --out a.tar"),
-    ] {
-        let run = |line: &str| folder.run(&line.split(' ').chain(["--json"]).collect::<Vec<_>>());
-        let (former, today) = (run(former), run(today));
-        assert_eq!(former.json(), today.json());
-        let (hint, rest) = former.err.split_once('\n').unwrap();
-        assert!(hint.starts_with("hint: "), "{former:?}");
-        assert_eq!(rest, today.err);
-    }
-    assert!(!folder.run(&["--help"]).out.contains(" mend"));
-    assert!(!folder.run(&["plugin", "--help"]).out.contains("bundle"));
-}
-
-#[test]
-fn pack_without_a_cluster_file_packs_the_current_folder() {
-    let folder = Folder::new();
-    folder.write("storage-x.wasm", "not a component");
-    let ran = folder.run(&["plugin", "pack"]);
-    assert!(ran.err.contains("storage-x.wasm"), "{ran:?}");
-    folder.write("cluster.yaml", GOOD);
-    let ran = folder.run(&["plugin", "pack", "-o", "json"]);
-    ran.must_fail(3, "plugin.none-there");
-}
-
-#[test]
 fn a_journal_opens_whole_with_todays_names() {
     let text = fixture("lab/journal.jsonl");
-    let folder = Folder::with(&fixture("lab/cluster.yaml"));
+    let folder = Folder::with(&todays_file());
     add_journal(&folder, &text);
     let entries = entries(&folder);
     assert_eq!(entries.len(), text.lines().count());
@@ -161,18 +76,20 @@ fn live_events_and_renamed_steps_open() {
 }
 
 #[test]
-fn the_password_of_an_installed_database_is_accepted_under_its_former_name() {
-    let platform = "platform: { use: rainbond, rainbond: { version: \"5.1\", \
+fn the_password_of_an_installed_database_stays_accepted() {
+    let platform = "platform: { use: rainbond-5, rainbond-5: { version: \"5.1\", \
         database: { host: 10.99.0.9, user: 5u }, accept-argv-secret: exdb } }\n";
     let folder = Folder::with(&format!("{GOOD}{platform}"));
-    let secret = "platform-rainbond/exdb=env:PASSWORD";
+    let secret = "platform-rainbond-5/exdb=env:PASSWORD";
     let plan = ["plan", "--secret", secret, "-o", "json"];
     let run = || folder.run_with(&plan, &[("PASSWORD", "12345")], "");
     run().must_fail(3, "secret.unusable");
     add_journal(&folder, &fixture("lab/journal.jsonl"));
     // It continues to the nodes, which do not answer.
-    let ran = run();
-    assert_eq!(ran.code, 4, "{ran:?}");
+    for _before_and_after_the_migration in 0..2 {
+        let ran = run();
+        assert_eq!(ran.code, 4, "{ran:?}");
+    }
 }
 
 #[test]
@@ -188,14 +105,57 @@ fn only_accepted_host_keys_are_trusted() {
     let environment = [("XDG_STATE_HOME", state.path().to_str().unwrap())];
     let status = || folder.run_with(&["status", "-o", "json"], &environment, "");
 
+    let mode =
+        |mode| fs::set_permissions(record.parent().unwrap(), fs::Permissions::from_mode(mode));
+    mode(0o777).unwrap();
+    status().must_fail(3, "trust.unusable-record");
+    mode(0o700).unwrap();
+    status().must_fail(3, "trust.not-accepted");
+    assert!(!record.exists());
+
     let ran = status();
     ran.must_fail(3, "trust.not-accepted");
     let error = &ran.json()["error"];
-    assert_eq!(error["former_code"], "trust.not-met");
     assert_eq!(error["troubles"].as_array().unwrap().len(), 1);
     assert_eq!(error["troubles"][0]["node"], "compute01");
+}
 
-    let shared = fs::Permissions::from_mode(0o777);
-    fs::set_permissions(record.parent().unwrap(), shared).unwrap();
-    status().must_fail(3, "trust.unusable-record");
+/// A kill leaves each file either old or new, and perhaps a temporary one.
+#[test]
+fn a_migration_continues_from_each_point_at_which_it_can_be_killed() {
+    let cluster = arcus_cluster::File::parse("cluster.yaml", &todays_file()).unwrap();
+    let applied = format!(".arcus/applied-{}.yaml", cluster.cluster().unwrap().id);
+    let names = [
+        ".arcus/any-secret-platform-rainbond-5",
+        ".arcus/runs/first.jsonl",
+        &applied,
+    ];
+    let migrated = |done: &[String]| {
+        let folder = Folder::with(&todays_file());
+        add_journal(&folder, &fixture("lab/journal.jsonl"));
+        folder.write(&applied, &fixture("lab/cluster.yaml"));
+        for (name, content) in names.iter().zip(done) {
+            folder.write(name, content);
+        }
+        if let Some(next) = names.get(done.len()) {
+            folder.write(&format!("{next}.new.1"), "{");
+        }
+        let ran = folder.run(&["report", "-o", "json"]);
+        assert_eq!(ran.code, 0, "{ran:?}");
+        names.map(|name| folder.read(name))
+    };
+    let whole = migrated(&[]);
+    assert!(whole[2].contains("rainbond-5"));
+    for count in 1..=names.len() {
+        assert_eq!(migrated(&whole[..count]), whole);
+    }
+}
+
+#[test]
+fn old_names_get_ordinary_errors() {
+    let folder = Folder::with(&fixture("lab/cluster.yaml"));
+    assert_eq!(folder.run(&["validate"]).code, 3);
+    folder
+        .run(&["mend", "-o", "json"])
+        .must_fail(3, "cli.usage");
 }

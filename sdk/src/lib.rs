@@ -89,68 +89,50 @@
 //!   ([`Cluster::stable_uuid`] gives ids) and no hash maps where their order is visible.
 
 mod ask;
-pub mod backup;
-pub mod bundle;
-mod checks;
-pub mod claims;
-mod cluster;
-mod content;
-pub mod copies;
-mod drill;
+mod check;
 mod export;
-mod fact;
 #[cfg(not(target_family = "wasm"))]
 pub mod fake;
-pub mod files;
-pub mod firewall;
-mod goal;
-#[doc(hidden)]
-pub mod guest;
 mod host;
-pub mod inodes;
-pub mod kernel;
-pub mod milestone;
-pub mod net;
-pub mod objects;
-pub mod oom;
-pub mod parse;
+mod parts;
 mod plan;
-mod plugin;
-pub mod probe;
-mod probes;
 mod problem;
-pub mod shared;
-pub mod survey;
-mod system;
-pub mod timer;
-mod unit;
 pub mod worlds;
+
+pub use ask::{net, objects, parse, probe, survey};
+pub use check::inodes;
+#[doc(hidden)]
+pub use export::guest;
+pub use parts::{backup, bundle, claims, copies, files, firewall, kernel, oom, shared, timer};
+pub use plan::milestone;
 
 pub use arcus_contract as contract;
 pub use arcus_contract::DISK_DIRECTORY;
 pub use arcus_contract::secret_name;
 pub use arcus_contract::text::{quoted, secret_password};
 pub use arcus_settings::settings;
-pub use ask::{Ask, Batch, Got, Observed, PerNode, Probes, Ticket};
-pub use checks::{
+pub use ask::answers::{Ask, Observed, PerNode, Probes};
+pub use ask::cluster::Cluster;
+pub use ask::fact::{FactType, FileText, Interfaces, JobText, Mounts, OsKind, OutputText, Sockets};
+pub use ask::probes::Asks;
+pub use ask::survey::Survey;
+pub use check::drill::{DrillBuilder, connect, get, ping, post, responds, write};
+pub use check::findings::{
     Checking, Checks, Finding, failed, passed, pending, startup_time_left, unknown, warned,
 };
-pub use cluster::Cluster;
-pub use content::{
+pub use export::plugin::{
+    Disks, Gateway, Kubernetes, Migration, Network, Plugin, Preflight, Storage,
+};
+pub use plan::content::{
     FileSpec, IntoPiece, MountSpec, base64_secret, bind, file, mount, quoted_secret, secret,
 };
-pub use drill::{DrillBuilder, connect, get, ping, post, responds, write};
-pub use fact::{FactType, FileText, Interfaces, JobText, Mounts, OsKind, OutputText, Sockets};
-pub use goal::{Case, GoalResult, Goals, met, remaining, unmet, will_fail};
-pub use plan::{CommandStep, Plan, Planned};
-pub use plugin::{Disks, Gateway, Kubernetes, Migration, Network, Plugin, Preflight, Storage};
-pub use probes::Asks;
+pub use plan::goal::{Case, GoalResult, Goals, met, remaining, unmet, will_fail};
+pub use plan::steps::{CommandStep, Plan, Planned};
+pub use plan::system::{Family, Software};
+pub use plan::unit::Unit;
 pub use problem::problem;
 #[doc(hidden)]
 pub use serde_json as __json;
-pub use survey::Survey;
-pub use system::{Family, Software};
-pub use unit::Unit;
 
 #[cfg(not(target_family = "wasm"))]
 #[doc(hidden)]
@@ -159,7 +141,7 @@ pub use host::{debug, info, warn};
 
 /// What most plugins need: `use arcus_sdk::prelude::*;`.
 pub mod prelude {
-    pub use crate::ask::Observed::{Known, Unknown};
+    pub use crate::Observed::{Known, Unknown};
     pub use crate::{
         Ask, Asks, Case, Checks, Cluster, Disks, DrillBuilder, Family, FileText, Gateway,
         GoalResult, Goals, Interfaces, JobText, Kubernetes, Migration, Mounts, Network, Observed,

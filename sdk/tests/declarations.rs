@@ -72,7 +72,7 @@ fn units_keep_their_bytes() {
 }
 
 const HEAD: &str =
-    "name = 'storage-x'\nversion = '0.1.0'\nconcern = 'storage'\ncontract = '0.4'\nsummary = 'x'\n";
+    "name = 'storage-x'\nversion = '0.1.0'\nconcern = 'storage'\ncontract = '0.5'\nsummary = 'x'\n";
 const INCLUDE: &str = "include = [{ file = 'shared/space.toml', with = { folder = '/srv' } }]\n";
 
 fn manifest(text: &str) -> Result<Manifest, String> {

@@ -256,7 +256,7 @@ const MANIFEST: &str = r#"
 name = "storage-echo"
 version = "0.1.0"
 concern = "storage"
-contract = "0.2"
+contract = "0.5"
 summary = "For the harness's tests."
 [checks]
 members = { en = "members", zh = "成员" }

@@ -34,7 +34,10 @@ impl<'w> Checkout<'w> {
     /// If the folder cannot be created or the binary does not exist.
     pub fn new(world: &'w World, file: &Path) -> Result<Self> {
         let text = fs::read_to_string(file).with_context(|| file.display().to_string())?;
-        Self::from_text(world, &text)
+        match file.starts_with(crate::root().join("examples")) {
+            true => Self::from_text(world, &arcus_lab::fit(&text)),
+            false => Self::from_text(world, &text),
+        }
     }
 
     /// As [`Checkout::new`], with this text as cluster file.

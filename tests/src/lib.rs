@@ -90,7 +90,7 @@ pub fn component(folder: &str) -> Result<PathBuf> {
 /// The cluster file of the demo and of most scenarios.
 #[must_use]
 pub fn example() -> PathBuf {
-    root().join("examples/ha/cluster.yaml")
+    root().join("examples/rainbond-5/ha/cluster.yaml")
 }
 
 /// A lab with the bare nodes of the example. The stand-in for the installer runs as fast as possible.

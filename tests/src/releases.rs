@@ -28,6 +28,7 @@ fn find_or_build(release: u8) -> Result<PathBuf> {
         3 => "cfc33e9a404c74b7e89e7941d5841be1c176a31b",
         4 => "eacc529051f21547c4c1643ed2053c403abbda2c",
         5 => "536950c3d18fe61d1534b53228048050ebd8cded",
+        6 => "4b9f21a00bd9bf12e5880758919800f8a93f00f4",
         _ => bail!("there is no such release"),
     };
     let variable = format!("ARCUS_RELEASE_{release}");

@@ -160,6 +160,10 @@ fn kubeadm(
     add("domain", word(&stored["networking"]["dnsDomain"]));
     add("image-repository", word(&stored["imageRepository"]));
     add("cgroup-driver", facts.cgroup_driver.as_deref().map(string));
+    let is_hardened = stored["apiServer"]["extraArgs"]
+        .to_string()
+        .contains("/arcus");
+    add("hardening", (!is_hardened).then(|| "none".into()));
     // Clients can stay at a name, because it can point to another address.
     let name = api
         .as_ref()

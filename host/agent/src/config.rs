@@ -27,7 +27,8 @@ pub struct Config {
     pub fixed: Value,
     /// URL of the API.
     pub api: String,
-    /// Notice lost nodes, and move their pods. Otherwise only the operator declares a node lost.
+    /// Notice lost nodes before Kubernetes does, and reject connections to their pods.
+    #[serde(default)]
     pub fast_failover: bool,
     pub nodes: Members,
     /// The address ranges of Kubernetes. Release 3 wrote none.

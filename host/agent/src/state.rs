@@ -1,20 +1,21 @@
 //! What the controller and the nodes tell each other through Kubernetes. The controller writes the ConfigMap `state`.
 //! Each node writes a report to its own Lease.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::Write as _;
-use std::net::IpAddr;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+pub use arcus_agent_types::{Failure, Lost, Phase, Report};
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::ResourceExt as _;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 
+/// Follows the name of the claim in the folder of an ephemeral volume. No name of Kubernetes has capitals.
+pub const EPHEMERAL: &str = ".EPHEMERAL";
 pub const NAMESPACE: &str = "arcus-system";
 /// Name of the ConfigMap.
 pub const STATE: &str = "state";
@@ -42,75 +43,6 @@ pub struct State {
     pub deleted: BTreeMap<String, String>,
     /// Folders of new volumes, each with the node that creates it.
     pub new: BTreeMap<String, String>,
-}
-
-/// A lost node, until it has returned.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
-pub struct Lost {
-    /// When it was declared lost. Nodes name a fence by this time and the node.
-    pub since: String,
-    pub phase: Phase,
-    /// What was observed.
-    pub reason: String,
-    /// What must happen next, for people.
-    pub waits: String,
-    /// Pods with state cannot move yet.
-    pub blocks_pods: bool,
-    /// Addresses from which it connects to the storage.
-    pub addresses: BTreeSet<IpAddr>,
-    /// It is a server of the storage, and does not know of its fence. Its old pods can hold locks there.
-    pub avoid: bool,
-    /// It has the operator's taint, which says that it is off.
-    pub declared: bool,
-    /// It is no longer in the cluster file, so it never rejoins.
-    pub removed: bool,
-    /// A new machine has its place, and has not joined yet.
-    pub replaced: bool,
-    /// Its fence is from before a restore of etcd. Kubernetes no longer knows that its pods were replaced.
-    pub recovered: bool,
-    /// Only on a server of the storage: [`State::last_fences`] has had this fence. Earlier releases note none.
-    pub noted: bool,
-    /// Ids of the pods that were deleted after the fence.
-    pub pods: BTreeSet<String>,
-    /// It gives no sign at all. A node that has only lost the API is not silent.
-    pub silent: bool,
-    /// It runs, and is lost because it does not reach the storage.
-    pub without_storage: bool,
-    /// The addresses that its pods had when it became silent.
-    pub pod_addresses: BTreeSet<IpAddr>,
-}
-
-/// How far the failover of a node is.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Phase {
-    /// Pods without state move. The storage is still open.
-    #[default]
-    Lost,
-    /// The servers of the storage are asked to refuse it.
-    Fencing,
-    /// It cannot write, so all pods move.
-    Fenced,
-    /// Its old pods and its old mount have ended. It may mount again.
-    Rejoining,
-}
-
-impl Lost {
-    /// Whether the servers of the storage must refuse the node.
-    pub fn is_blocked(&self) -> bool {
-        matches!(self.phase, Phase::Fencing | Phase::Fenced)
-    }
-
-    /// Names this fence in reports.
-    pub fn id(&self, node: &str) -> String {
-        format!("{node} {}", self.since)
-    }
-
-    /// Names this fence and its pods in the report of the fenced node. Pods are only added.
-    pub fn cleanup_id(&self) -> String {
-        format!("{} {}", self.since, self.pods.len())
-    }
 }
 
 impl State {
@@ -155,58 +87,9 @@ pub fn field<T: DeserializeOwned + Default>(map: &ConfigMap, key: &str) -> Resul
     Ok(value.unwrap_or_default())
 }
 
-/// What a node has done, and what it sees.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
-pub struct Report {
-    /// Addresses from which it connects to the storage.
-    pub addresses: BTreeSet<IpAddr>,
-    /// Fences that it enforces, also after a reboot: [`Lost::id`].
-    pub fences: BTreeSet<String>,
-    /// Those of them that a restore of etcd has removed from the state, by node.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub forgotten: BTreeMap<String, Lost>,
-    /// It has ended these pods and its mount: [`Lost::cleanup_id`].
-    pub cleaned: Option<String>,
-    /// The shared directory and the place for disks work.
-    pub mounted: bool,
-    /// One of them cannot be mounted, or its client says that it lacks its servers.
-    pub disconnected: bool,
-    /// Size of the shared directory. 0: unknown.
-    pub storage_bytes: u64,
-    /// The kubelet has accepted the driver for volumes.
-    pub registered: bool,
-    /// A migration needs its pods with volumes to stop.
-    pub paused: bool,
-    /// A migration has changed its storage, and the settings still have the fence of the old one.
-    pub migrated: bool,
-    /// Folders of deleted volumes that it has moved away.
-    pub archived: BTreeSet<String>,
-    /// Folders of new volumes that it has created.
-    pub created: BTreeSet<String>,
-    /// Volumes that its pods wait for, by the name of their folder.
-    pub failed: BTreeMap<String, Failure>,
-    /// Ports at the virtual address on which programs listen, such as `22/TCP`.
-    pub ports: BTreeSet<String>,
-    /// kube-proxy runs in the mode IPVS.
-    pub ipvs: bool,
-}
-
-/// Why a node cannot mount a volume.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Failure {
-    /// With the next step, for people.
-    pub cause: String,
-    /// It is a disk that only a restore or `arcus repair` brings back.
-    pub damaged: bool,
-}
-
-impl Report {
-    /// `None`: the node has never reported.
-    pub fn of(lease: &Lease) -> Option<Self> {
-        serde_json::from_str(lease.annotations().get(REPORT)?).ok()
-    }
+/// `None`: the node has never reported.
+pub fn report_of(lease: &Lease) -> Option<Report> {
+    serde_json::from_str(lease.annotations().get(REPORT)?).ok()
 }
 
 /// Name of a node's Lease.

@@ -34,11 +34,17 @@ impl Found {
 pub fn check(source: &Source) -> Vec<Diagnostic> {
     let mut found = Found::default();
     let text = source.text();
+    let mut is_undecoded = false;
     for (at, c) in text.char_indices() {
+        if at == 0 || text.as_bytes()[at - 1] == b'\n' {
+            let line = text[at..].lines().next().unwrap_or_default();
+            is_undecoded = line.contains(char::REPLACEMENT_CHARACTER);
+        }
         let allowed = match c {
             '\r' => text[at + 1..].starts_with('\n'),
             '\u{feff}' => at == 0,
-            c => !hidden(c),
+            // In a comment in GBK, two bytes can be any character by chance. Values have a check of their own.
+            c => !hidden(c) || is_undecoded && !c.is_ascii(),
         };
         if !allowed {
             found.add(c, at);

@@ -9,8 +9,6 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::edition::EDITIONS;
-
 /// Newest version of the format of the cluster file.
 pub const FORMAT: u32 = 1;
 /// Key under `storage` with the name of the old storage.
@@ -29,9 +27,9 @@ pub struct Document {
     pub format: Option<u32>,
     /// Name and id of the cluster.
     pub cluster: Identity,
-    /// Year of the safe defaults that the plugins use. Your own settings win. Later years need a newer Arcus.
+    /// Has no effect: the safe defaults always apply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(schema_with = "edition")]
+    #[schemars(schema_with = "year")]
     pub defaults: Option<u32>,
     /// SSH settings for all nodes. A node can override them.
     #[serde(default)]
@@ -72,8 +70,8 @@ pub struct Document {
 }
 
 /// It has no `type`, so that the error for every wrong value lists the years.
-fn edition(_: &mut SchemaGenerator) -> Schema {
-    json_schema!({ "enum": EDITIONS, "x-code": "unknown-edition" })
+fn year(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({ "enum": [2027] })
 }
 
 // Patterns, each with its description in error messages.

@@ -9,7 +9,6 @@ use uuid::Uuid;
 
 use crate::diagnostic::{Diagnostic, Severity, in_order};
 use crate::document::{Document, FORMAT, Failover, MIGRATING_FROM, MIGRATION, Section};
-use crate::encoding::{self, UNKNOWN};
 use crate::folder::leads_out;
 use crate::model::{Cluster, Concern, Jump, Member, Migrating, Relaxation, Ssh, Use};
 use crate::positioned_text::PositionedText;
@@ -17,12 +16,15 @@ use crate::requirements::VIRTUAL_ADDRESS;
 use crate::schema::{self, Finding};
 use crate::source::{Source, Span};
 use crate::valid_parts::{self, ValidParts};
-use crate::{characters, compat, pointer, rules, tidy, wording, yaml};
+use crate::{characters, pointer, rules, tidy, wording, yaml};
 use arcus_contract::types::Node;
 use arcus_plan::schema::Schema;
 
 /// Most bytes in a cluster file. A node needs about 100 bytes.
 const MAX_BYTES: u64 = 1 << 20;
+
+/// Stands for bytes of another encoding, such as GBK.
+const UNKNOWN: char = char::REPLACEMENT_CHARACTER;
 
 /// A cluster file whose YAML was read, with the positions of all values.
 #[derive(Debug)]
@@ -33,8 +35,9 @@ pub struct File {
     pub(crate) clean: Value,
     mistakes: Vec<Diagnostic>,
     broken: Vec<String>,
-    hints: Vec<String>,
     dir: Option<Dir>,
+    /// See [`File::into_record`].
+    pub(crate) is_record: bool,
 }
 
 impl File {
@@ -85,10 +88,7 @@ impl File {
         if bytes.len() as u64 > MAX_BYTES {
             return Err(vec![too_large(&Source::new(name, ""))]);
         }
-        if let Ok(text) = std::str::from_utf8(bytes) {
-            return Self::parse(name, text);
-        }
-        let text = encoding::decode(bytes);
+        let text = arcus_plan::text::decode(bytes);
         let refusal = |at: usize| {
             let error = Diagnostic::about(
                 &Source::new(name, &text),
@@ -101,7 +101,7 @@ impl File {
                     .at(at..at + UNKNOWN.len_utf8()),
             ]
         };
-        if let Some(at) = encoding::outside_comments(&text) {
+        if let Some(at) = outside_comments(&text) {
             return Err(refusal(at));
         }
         let file = Self::parse(name, &text)?;
@@ -118,19 +118,19 @@ impl File {
         let source = Source::new(name, text);
         let mut tree = yaml::read(&source).map_err(in_order)?;
         tidy::drop_anchors(&mut tree.value);
-        let mut text = PositionedText::new(source, tree.places);
+        let text = PositionedText::new(source, tree.places);
         let mut value = tree.value.clone();
         let written = |at: &str| text.written(at);
         let findings = schema::check(schema::of_document(), "", &mut value, &written);
         tidy::sections(&mut value);
         let mut file = Self {
-            hints: compat::rename_keys(&mut text, &mut value),
             text,
             value: tree.value,
             clean: value,
             mistakes: Vec::new(),
             broken: tree.broken,
             dir: None,
+            is_record: false,
         };
         let found = findings.into_iter();
         let found = found.filter_map(|finding| file.diagnose_finding("cluster", finding));
@@ -142,6 +142,15 @@ impl File {
     pub fn plain_yaml(text: &str) -> Option<Value> {
         let source = (text.len() as u64 <= MAX_BYTES).then(|| Source::new("", text))?;
         Some(yaml::read(&source).ok()?.value)
+    }
+
+    /// For the copy of a file that was applied. It only describes the cluster, so rules that protect an apply do not refuse it.
+    #[must_use]
+    pub fn into_record(self) -> Self {
+        Self {
+            is_record: true,
+            ..self
+        }
     }
 
     pub fn source(&self) -> &Source {
@@ -270,9 +279,7 @@ impl File {
                 error.to_string(),
             )]
         })?;
-        let mut cluster = self.model(document, found)?;
-        self.select_former_plugins(&mut cluster);
-        Ok(cluster)
+        self.model(document, found)
     }
 
     fn model(
@@ -360,11 +367,10 @@ impl File {
         };
         let fast_failover = failover == Failover::Fast;
         let agent = agent.or_else(|| fast_failover.then(Default::default));
-        let machines = machines.or_else(|| defaults.map(|_| BTreeMap::new()));
         Ok(Cluster {
             name: cluster.name,
             id,
-            edition: defaults,
+            has_defaults_line: defaults.is_some(),
             nodes: members,
             lock_nodes: Vec::new(),
             virtual_addresses: Vec::new(),
@@ -395,7 +401,6 @@ impl File {
             plugins,
             notes,
             relaxed: Vec::new(),
-            hints: self.hints.clone(),
         })
     }
 
@@ -445,7 +450,7 @@ impl File {
         let unknown = cluster
             .relax
             .iter()
-            .filter(|one| !all.contains(&one.name.as_str()));
+            .filter(|one| !self.is_record && !all.contains(&one.name.as_str()));
         let found = unknown.map(|one| {
             let help = wording::did_you_mean(&one.name, all.iter().copied())
                 .unwrap_or_else(|| format!("known requirements: {}", all.join(", ")));
@@ -458,6 +463,15 @@ impl File {
         });
         in_order(found.collect())
     }
+}
+
+/// The first unknown character that has no `#` before it in its line.
+fn outside_comments(text: &str) -> Option<usize> {
+    let mut in_comment = false;
+    text.find(|c| {
+        in_comment = c == '#' || in_comment && c != '\n';
+        c == UNKNOWN && !in_comment
+    })
 }
 
 fn too_large(source: &Source) -> Diagnostic {

@@ -91,13 +91,13 @@ mod tests {
     use crate::{Configured, Diagnostic, File};
 
     /// `Ok`: the warnings.
-    fn check(values: &str, more: &str) -> Result<Vec<Diagnostic>, Vec<Diagnostic>> {
+    fn check(values: &str) -> Result<Vec<Diagnostic>, Vec<Diagnostic>> {
         let text = format!(
             "cluster: {{ name: a, id: 4f1c2f0e-7d3a-4c56-9b1e-2a8f0c6d5e41 }}\n\
              nodes: [{{ name: a, address: 10.0.0.1, roles: [worker] }}]\n\
-             addons: [{{ values: {{ {values} }} }}]\n{more}"
+             addons: [{{ values: {{ {values} }} }}]"
         );
-        let manifest = "name = 'addons'\nversion = '1.0.0'\nconcern = 'addons'\ncontract = '0.4'\nsummary = 'x'\n\
+        let manifest = "name = 'addons'\nversion = '1.0.0'\nconcern = 'addons'\ncontract = '0.5'\nsummary = 'x'\n\
             schema.items.properties.values.x-helm-values = true";
         let (manifest, pointer) = (&Manifest::from_toml(manifest).unwrap(), "/addons");
         let file = File::parse("cluster.yaml", &text).unwrap();
@@ -116,13 +116,13 @@ mod tests {
 
     #[test]
     fn a_difference_does_not_show_a_password() {
-        let shown = check("rootPassword: 0755", "").unwrap()[0].to_string();
+        let shown = check("rootPassword: 0755").unwrap_err()[0].to_string();
         assert!(!shown.contains("755") && !shown.contains("493"), "{shown}");
     }
 
     /// Helm 4.2.0 has read each of these.
     #[test]
-    fn each_difference_is_a_warning_and_with_an_edition_an_error() {
+    fn each_difference_is_an_error() {
         for (values, helms) in [
             ("guests: no", "false"),
             ("usePassword: no", "false"),
@@ -134,14 +134,13 @@ mod tests {
             ("y: 1", "`true`"),
             ("1.10: a", "`1.1`"),
         ] {
-            let found = check(values, "").unwrap();
+            let found = check(values).unwrap_err();
             assert!(
                 found.len() == 1 && found[0].message.ends_with(helms),
                 "{found:?}"
             );
-            assert!(check(values, "defaults: 2027").is_err(), "{values}");
         }
         let same = "'on': 'no', 80: [True, 0, 007, 08, 1.10, 1e3, 0x10, 0o17, 1:30, 2027-01-02, 1.2.3, nO, nan, _1, ~]";
-        assert!(check(same, "defaults: 2027").unwrap().is_empty());
+        assert!(check(same).unwrap().is_empty());
     }
 }

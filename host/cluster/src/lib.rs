@@ -15,16 +15,15 @@
 
 mod aliases;
 mod characters;
-mod compat;
+mod defaults;
 mod diagnostic;
 mod document;
-mod edition;
 mod editor;
-mod encoding;
 mod file;
 mod folder;
 mod helm_values;
 mod marks;
+mod migration;
 mod model;
 mod passwords;
 mod pointer;
@@ -40,11 +39,10 @@ mod valid_parts;
 mod wording;
 mod yaml;
 
+pub use defaults::{Configured, DefaultSetting};
 pub use diagnostic::{Diagnostic, Related, Severity};
 pub use document::FORMAT;
-pub use edition::{Configured, EditionSetting, NEWEST_EDITION};
 pub use editor::{editor_schema, settings_place};
-pub use encoding::decode;
 pub use file::File;
 pub use folder::check_folder;
 pub use model::{Cluster, Concern, Jump, Member, Migrating, Relaxation, Ssh, Use};

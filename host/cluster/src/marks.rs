@@ -8,7 +8,7 @@ use crate::valid_parts::ip;
 use crate::{Cluster, Configured, Diagnostic, File, helm_values};
 
 impl File {
-    /// Checks the marked settings of these plugins. Adds their virtual addresses and warnings to `cluster`.
+    /// Checks the marked settings of these plugins. Adds their virtual addresses to `cluster`.
     ///
     /// # Errors
     /// All findings, if at least one is an error.
@@ -20,12 +20,9 @@ impl File {
         let mut found = Vec::new();
         for plugin in plugins {
             for (mark, setting) in marks::find(plugin.manifest, &plugin.config) {
-                if mark == Mark::HelmValues {
+                if mark == Mark::HelmValues && !self.is_record {
                     let all = helm_values::differences(&self.text, plugin.pointer, &setting);
-                    found.extend(all.into_iter().map(|it| match cluster.edition {
-                        Some(_) => it,
-                        None => it.warning(),
-                    }));
+                    found.extend(all);
                 }
                 let text = setting.value.as_str().unwrap_or_default();
                 if mark == Mark::Address

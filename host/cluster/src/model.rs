@@ -16,15 +16,15 @@ pub struct Cluster {
     pub name: String,
     /// Identifies the cluster's state on the nodes.
     pub id: Uuid,
-    /// The year after `defaults`.
-    pub edition: Option<u32>,
+    /// The file has `defaults: 2027`, with which earlier releases applied the defaults, too.
+    pub has_defaults_line: bool,
     /// In the order of the file. [`crate::File::assign_roles`] adds roles that no node has in the file.
     pub nodes: Vec<Member>,
     /// Names of the nodes that store Arcus's lock. Set by [`crate::File::assign_roles`].
     pub lock_nodes: Vec<String>,
     /// Each with its JSON Pointer. Set by [`crate::File::check_marks`].
     pub virtual_addresses: Vec<(String, IpAddr)>,
-    /// Plugin that prepares the machines. An edition needs it, too.
+    /// Plugin that prepares the machines.
     pub machines: Option<Use>,
     /// Plugin for the shared storage.
     pub storage: Option<Use>,
@@ -56,8 +56,6 @@ pub struct Cluster {
     pub notes: Vec<Diagnostic>,
     /// Unmet requirements that `preflight.relax` allows. Set by [`crate::File::check_requirements`].
     pub relaxed: Vec<Diagnostic>,
-    /// What to write instead of names of an earlier release, one line each. Untrusted text.
-    pub hints: Vec<String>,
 }
 
 impl Cluster {

@@ -1,4 +1,4 @@
-//! Turns on the network policies that a plugin needs, with or without the line `defaults`.
+//! Turns on the network policies that a plugin needs.
 
 use crate::{Cluster, Concern, Configured, Diagnostic, File};
 
@@ -17,7 +17,7 @@ impl File {
     ) -> Result<(), Vec<Diagnostic>> {
         let user = plugins.iter().find(|it| it.manifest.needs_policies);
         // Without Kubernetes, there are no policies, and that plugin reports the missing section.
-        let Some(user) = user.filter(|_| cluster.kubernetes.is_some()) else {
+        let Some(user) = user.filter(|_| cluster.kubernetes.is_some() && !self.is_record) else {
             return Ok(());
         };
         let name = user.manifest.name.clone();

@@ -51,13 +51,6 @@ impl PositionedText {
         at
     }
 
-    /// Lets the key `today` in the mapping at `parent` lead to the position of `former`.
-    pub fn rename(&mut self, parent: &str, former: &str, today: &str) {
-        let former = self.typed(&pointer::join(parent, former));
-        self.spellings
-            .insert((self.typed(parent), tidy::folded(today)), former);
-    }
-
     pub fn source(&self) -> &Source {
         &self.source
     }

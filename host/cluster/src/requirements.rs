@@ -74,8 +74,7 @@ impl File {
         }
         self.add(cluster, std::mem::take(&mut found))?;
         for (name, role) in declared {
-            let fallback = role.fallback.as_deref();
-            let Some(fallback) = fallback.or_else(|| crate::compat::fallback(cluster, name)) else {
+            let Some(fallback) = role.fallback.as_deref() else {
                 continue;
             };
             if cluster.with(name).next().is_some() || cluster.with(fallback).next().is_none() {

@@ -4,8 +4,6 @@ use std::net::Ipv4Addr;
 
 use uuid::Uuid;
 
-use crate::edition::NEWEST_EDITION;
-
 /// The help for a file without a virtual address.
 pub(crate) const ADD_GATEWAY: &str =
     "add `gateway: { use: keepalived, keepalived: { vip: ADDRESS/PREFIX } }`";
@@ -14,22 +12,14 @@ pub(crate) const ADD_GATEWAY: &str =
 pub const FIRST_NODES: usize = 3;
 
 const INGRESS: &str = "\
-# Brings HTTP and HTTPS at the virtual address to applications that have an Ingress.
+# HTTP and HTTPS for applications. Rainbond has its own gateway: for it, write `platform: rainbond` instead.
 ingress:
-  use: traefik
-
-# Rainbond is a platform for applications. It has its own gateway: to install it, delete the section `ingress`.
-# platform:
-#   use: rainbond";
+  use: traefik";
 
 const RAINBOND: &str = "\
-# Rainbond, a platform for applications. Its gateway serves HTTP and HTTPS, so this file has no section `ingress`.
-# Arcus downloads Helm and Rainbond's chart from their publishers.
+# Rainbond, a platform for applications. Its gateway serves HTTP and HTTPS.
 platform:
   use: rainbond";
-
-/// `defaults` turns this on only for `routes`, because a released edition never changes.
-const POLICIES: &str = "    # Enforce network policies.\n    policies: true\n";
 
 /// What the operator chooses for a new cluster file.
 #[derive(Debug, Clone)]
@@ -74,15 +64,9 @@ pub fn template_for(name: &str, id: Uuid, choices: &Choices) -> String {
         };
         format!("  - {{ name: node{number}, address: {address}, roles: [{roles}] }}\n")
     };
-    let policies = match choices.network.as_str() {
-        "flannel" => POLICIES,
-        _ => "",
-    };
     include_str!("template.yaml")
-        .replace("{policies}\n", policies)
         .replace("{nodes}\n", &(1..).zip(nodes).map(line).collect::<String>())
         .replace("{vip}", &choices.vip)
-        .replace("{edition}", &NEWEST_EDITION.to_string())
         .replace("{network}", &choices.network)
         .replace("{applications}", applications)
         .replace("{id}", &id.to_string())

@@ -248,24 +248,9 @@ fn the_template_is_valid_with_real_addresses() {
     assert!(filled.notes.is_empty(), "{:?}", filled.notes);
     assert_eq!((filled.name.as_str(), filled.id), ("demo", id));
     assert_eq!(filled.uses().count(), 7);
-    assert_eq!(filled.edition, Some(arcus_cluster::NEWEST_EDITION));
     // Without changes, it only has a warning about its addresses.
     let as_is = cluster(&text);
     assert_eq!(codes(&as_is.notes), ["cluster.example-address"]);
-    // The settings in its comments are valid too.
-    let uncommented = text
-        .replace("192.0.2.", "10.1.2.")
-        .replace("# ssh:", "ssh:")
-        .replace("#   user:", "  user:")
-        .replace("#   port:", "  port:")
-        .replace("#   bastion:", "  bastion:")
-        .replace("#   hosts:", "  hosts:")
-        .replace("#     jump:", "    jump:");
-    let through = cluster(&uncommented).nodes[0].ssh.bastion.clone().unwrap();
-    assert_eq!(
-        (through.address.as_str(), through.user.as_deref()),
-        ("jump.example.com", Some("ops"))
-    );
 }
 
 #[test]

@@ -21,7 +21,7 @@ fn page() -> String {
         "# Settings\n\n<!-- Generated from the manifests and host/cluster/src/document.rs: {WRITE} -->\n\n\
          All keys of [the cluster file](cluster-file.md). `a.b` is the key `b` below `a`, and `a[]` is an entry of the list `a`.\n\
          A required key below an optional one is only needed if you write the optional one.\n\
-         [Safe defaults](cluster-file.md#safe-defaults) explains the changes of `defaults: YEAR`. In its conditions, a key that is\n\
+         [Safe defaults](cluster-file.md#safe-defaults) explains the defaults below the tables. In their conditions, a key that is\n\
          `false` counts as missing.\n\n\
          ## General keys\n\n`SECTION` is a key that selects a plugin, such as `storage`.\n\n{COLUMNS}"
     );
@@ -42,17 +42,17 @@ fn page() -> String {
             "\n## {name}\n\n{summary}\n[This plugin](../../plugins/{name}) has its settings below `{section}{key}{list}`.\n\n{COLUMNS}"
         );
         page += &rows(schema, entry.unwrap_or(schema), "");
-        page += &editions(&manifest);
+        page += &defaults(&manifest);
     }
     page
 }
 
-fn editions(manifest: &Manifest) -> String {
+fn defaults(manifest: &Manifest) -> String {
     let path = |pointer: &String| format!("`{}`", pointer[1..].replace('/', "."));
     let mut text = String::new();
     for it in &manifest.defaults {
         let (setting, value) = (path(&it.setting), code(&it.value));
-        text += &format!("\n`defaults: {}` sets {setting} to {value}", it.edition);
+        text += &format!("\n{setting} is {value} by default");
         for (word, keys, joint) in [("if", &it.needs, " and "), ("unless", &it.unless, " or ")] {
             if !keys.is_empty() {
                 let keys = Vec::from_iter(keys.iter().map(path)).join(joint);

@@ -10,7 +10,6 @@
 //! This crate never prints and never reads the environment.
 
 mod bad_answers;
-mod compat;
 mod component;
 mod trials;
 mod world;

@@ -7,8 +7,6 @@ use arcus_plan::manifest::{Concern, Manifest};
 use arcus_sdk::fake::{Fixture, Package, World};
 use serde::Deserialize;
 
-use crate::compat;
-
 /// The author's description of the fake cluster, a TOML file.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -147,14 +145,10 @@ impl Description {
         let names: Vec<String> = world.nodes.iter().map(|node| node.name.clone()).collect();
         // Nodes that this plugin has no role for use its storage and run pods.
         let own = |role: &String| manifest.roles.contains_key(role);
-        let old = compat::cluster(manifest);
         let nodes: Vec<String> = world
             .nodes
             .iter()
-            .filter(|node| match old {
-                Some(old) => old.users.iter().any(|role| node.has_role(role)),
-                None => !node.roles.iter().any(own),
-            })
+            .filter(|node| !node.roles.iter().any(own))
             .map(|node| node.name.clone())
             .collect();
         let mut fixture = Fixture::of(manifest.clone(), config, world);
@@ -174,7 +168,7 @@ impl Description {
                 cni_programs: "/opt/cni/bin".into(),
             });
             given.requirements.shared = Some(SharedDirectory {
-                path: old.map_or("/srv/shared", |old| old.shared).into(),
+                path: "/srv/shared".into(),
                 nodes,
                 attach: true,
                 users: vec![],
@@ -194,14 +188,9 @@ impl Description {
 
     fn world(&self, manifest: &Manifest) -> World {
         let mut world = World::new();
-        let old = compat::cluster(manifest);
         if self.node.is_empty() {
             let own = manifest.roles.keys().map(String::as_str);
-            let roles = match old {
-                Some(old) => old.roles.to_vec(),
-                None => own.chain(["control", "worker"]).collect(),
-            };
-            for (place, role) in roles.into_iter().enumerate() {
+            for (place, role) in own.chain(["control", "worker"]).enumerate() {
                 for number in 1..=2 {
                     world.node(
                         &format!("{role}0{number}"),
@@ -258,9 +247,6 @@ impl Description {
                 run.fails(program.status, program.prints.clone())
             })
         });
-        if old.is_some() {
-            world.simulate(compat::sysctl);
-        }
         let starts = self.start.clone();
         world.on_start(move |world, node, unit| {
             starts

@@ -2,11 +2,10 @@
 
 pub mod admission;
 pub mod bundle;
-pub mod compat;
 mod deadline;
+pub mod defaults;
 mod disks;
 pub mod downloads;
-pub mod edition;
 pub mod endpoints;
 pub mod goals;
 mod kubectl;

@@ -12,6 +12,7 @@ mod downloads;
 pub mod evaluated;
 pub(crate) mod explain;
 pub mod missing_secrets;
+mod new_defaults;
 pub mod prefetch;
 mod refresh;
 mod repair;

@@ -97,6 +97,10 @@ impl TestEngine {
         self
     }
 
+    pub fn add_default(&mut self, setting: arcus_cluster::DefaultSetting) {
+        self.engine.site_mut().plugins.defaults.push(setting);
+    }
+
     /// With the option `--only gateway`, where `plugin` is the one of this section.
     pub fn only_gateway(mut self, plugin: &str) -> Self {
         let site = self.engine.site_mut();
@@ -172,9 +176,9 @@ pub fn not_simulated() -> Problem {
 }
 
 /// The text of a file in `tests/fixtures/release-N`, for each release since the second.
-pub fn released(name: &str) -> [String; 4] {
+pub fn released(name: &str) -> [String; 5] {
     let folder = env!("CARGO_MANIFEST_DIR");
-    [2, 3, 4, 5].map(|release| {
+    [2, 3, 4, 5, 6].map(|release| {
         let path = format!("{folder}/../../tests/fixtures/release-{release}/{name}");
         std::fs::read_to_string(&path).expect(&path)
     })

@@ -331,6 +331,13 @@ pub struct LockOwner {
     pub verb: String,
 }
 
+impl LockOwner {
+    /// An apply has asked for consent to the safe defaults. Empty machines need none.
+    pub(crate) fn brings_defaults(&self) -> bool {
+        self.verb == "apply" || self.verb.starts_with("reset") || self.epoch == 1
+    }
+}
+
 /// The lock as stored on one node.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LockFact {
@@ -340,6 +347,8 @@ pub struct LockFact {
     pub owner: Option<LockOwner>,
     /// Seconds since the owner's last heartbeat, by the node's clock.
     pub idle_s: u64,
+    /// The node has state, but no run with the safe defaults has locked it.
+    pub lacks_defaults: bool,
 }
 
 /// Result of a change.

@@ -109,7 +109,7 @@ pub enum KnownHostsError {
 impl KnownHosts {
     /// Reads a file. A missing file is empty.
     pub fn load(path: &Path) -> Result<Self, KnownHostsError> {
-        match std::fs::read_to_string(path) {
+        match std::fs::read(path).map(arcus_plan::text::decode) {
             Ok(text) => Self::parse(&text),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Self::default()),
             Err(error) => Err(KnownHostsError::Io {
@@ -122,9 +122,8 @@ impl KnownHosts {
     /// Reads somebody else's file, which may have lines that Arcus cannot read. They are skipped.
     pub fn read_foreign(bytes: &[u8]) -> (Self, Vec<SkippedLine>) {
         let (mut lines, mut skipped) = (Vec::new(), Vec::new());
-        for (index, line) in bytes.split(|byte| *byte == b'\n').enumerate() {
-            // Comments can have any encoding.
-            let text = String::from_utf8_lossy(line).into_owned();
+        for (index, line) in arcus_plan::text::decode(bytes).split('\n').enumerate() {
+            let text = line.to_owned();
             match parse_line(&text) {
                 Ok(pin) => lines.push(Line { text, pin }),
                 Err(reason) => {
@@ -482,6 +481,20 @@ mod tests {
             hosts.fingerprints().collect::<Vec<_>>(),
             [good.fingerprint()]
         );
+    }
+
+    #[test]
+    fn a_byte_order_mark_is_no_part_of_the_first_host() {
+        let (good, file) = (
+            key("ssh-ed25519", 1),
+            tempfile::NamedTempFile::new().unwrap(),
+        );
+        let text = format!("\u{feff}{}", line("h", &good));
+        std::fs::write(&file, &text).unwrap();
+        let own = KnownHosts::load(file.path()).unwrap();
+        for hosts in [own, KnownHosts::read_foreign(text.as_bytes()).0] {
+            assert_eq!(hosts.check("h", 22, &good), Verdict::Pinned);
+        }
     }
 
     #[test]

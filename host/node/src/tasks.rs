@@ -446,7 +446,8 @@ impl Rendered {
                     .number(owner.epoch)
                     .number(u64::from(*stale_after_s))
                     .word(&over.as_deref().map(quote::file_name).unwrap_or_default())
-                    .plain(&feed);
+                    .plain(&feed)
+                    .flag(owner.brings_defaults());
             }
             Change::StopRun { run } => {
                 self.call.plain("stop_run").word(&quote::file_name(run));

@@ -1,4 +1,4 @@
-//! Embeds the text of each contract, for modules that were built without the SDK and so have no types.
+//! Embeds the text of the contract, for modules that were built without the SDK and so have no types.
 
 use std::{env, fmt::Write as _, fs, path::Path};
 
@@ -8,18 +8,7 @@ fn main() {
         .canonicalize()
         .expect("wit/ is part of the sources");
     println!("cargo::rerun-if-changed={}", wit.display());
-    embed(&wit, "current");
-    for entry in fs::read_dir(&wit).expect("wit/ can be read") {
-        let entry = entry.expect("wit/ can be read");
-        if entry.path().is_dir() {
-            embed(&entry.path(), &entry.file_name().to_string_lossy());
-        }
-    }
-}
-
-/// Writes `NAME.rs`, a list of the WIT files in a folder.
-fn embed(folder: &Path, name: &str) {
-    let mut files: Vec<_> = fs::read_dir(folder)
+    let mut files: Vec<_> = fs::read_dir(&wit)
         .expect("wit/ can be read")
         .map(|entry| entry.expect("wit/ can be read").path())
         .filter(|path| path.extension().is_some_and(|extension| extension == "wit"))
@@ -32,7 +21,7 @@ fn embed(folder: &Path, name: &str) {
     }
     source.push_str("]\n");
     fs::write(
-        Path::new(&env::var("OUT_DIR").expect("set by cargo")).join(format!("{name}.rs")),
+        Path::new(&env::var("OUT_DIR").expect("set by cargo")).join("wit.rs"),
         source,
     )
     .expect("OUT_DIR can be written");

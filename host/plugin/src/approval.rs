@@ -7,8 +7,8 @@ use arcus_component::Inspection;
 use arcus_plan::manifest::Permissions;
 use serde::{Deserialize, Serialize};
 
-use crate::compat;
 use crate::format::{self, FORMAT, Unreadable};
+use crate::migrations;
 use crate::permissions::permissions_digest;
 
 /// The approval of a plugin in a cluster.
@@ -56,7 +56,7 @@ impl Approval {
         let invalid = |error: serde_json::Error| Unreadable::Invalid(error.to_string());
         let mut document: serde_json::Map<_, _> = serde_json::from_slice(text).map_err(invalid)?;
         format::check(document.remove(format::KEY).map(|format| format.as_i64()))?;
-        compat::files::approval(&mut document);
+        migrations::approval(&mut document);
         serde_json::from_value(document.into()).map_err(invalid)
     }
 

@@ -7,7 +7,6 @@ use arcus_contract::types::Problem;
 use miette::Diagnostic;
 use wasmtime::{Trap, WasmBacktrace};
 
-use crate::compat;
 use crate::export::Export;
 
 /// Distinguishes a plugin that reports problems from one that is broken.
@@ -72,8 +71,6 @@ pub enum Kind {
     Missing,
     /// The host could not run it.
     Host,
-    /// It was built for an earlier contract, which cannot express a value of the call.
-    OldContract,
 }
 
 /// Why the sandbox ended a call.
@@ -118,16 +115,12 @@ impl Diagnostic for CallError {
             Kind::Output => "plugin.output",
             Kind::Missing => "plugin.missing",
             Kind::Host => "plugin.host",
-            Kind::OldContract => "plugin.old-contract",
         }))
     }
 
     fn help<'a>(&'a self) -> Option<Box<dyn Display + 'a>> {
         Some(Box::new(match self.kind {
             Kind::Missing => "use a plugin of the right concern",
-            Kind::OldContract => {
-                "use a version of the plugin for today's contract; docs/writing-plugins/versions-of-the-contract.md tells its author how to build one"
-            }
             Kind::Host => {
                 "free memory or address space on this machine, then run the same command again"
             }
@@ -148,8 +141,6 @@ impl CallError {
     ) -> Self {
         let (kind, message) = if let Some(stop) = error.downcast_ref::<Stop>() {
             (stop.kind(), stop.to_string())
-        } else if let Some(error) = error.downcast_ref::<compat::Error>() {
-            (Kind::OldContract, error.message())
         } else if let Some(trap) = error.downcast_ref::<Trap>() {
             match trap {
                 Trap::StackOverflow => (

@@ -11,7 +11,7 @@ use crate::{CONTRACT_VERSION, ask, failure::Stop, guest::Guest, log::Level};
 
 /// Adds the functions of the contract, and nothing else.
 pub(crate) fn link(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
-    link_log(linker, CONTRACT_VERSION)?;
+    link_log(linker)?;
     linker
         .instance(&format!("arcus:plugin/observe@{CONTRACT_VERSION}"))?
         .func_wrap_async("ask", |store, (requests,): (Vec<Request>,)| {
@@ -19,9 +19,8 @@ pub(crate) fn link(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
         })
 }
 
-/// Adds `log.emit`, which is the same in all versions of the contract.
-pub(crate) fn link_log(linker: &mut Linker<Guest>, version: &str) -> wasmtime::Result<()> {
-    let log = format!("arcus:plugin/log@{version}");
+fn link_log(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
+    let log = format!("arcus:plugin/log@{CONTRACT_VERSION}");
     linker.instance(&log)?.func_wrap(
         "emit",
         |mut store: StoreContextMut<'_, Guest>, (level, message): (Level, WasmStr)| {
@@ -41,7 +40,7 @@ pub(crate) fn link_log(linker: &mut Linker<Guest>, version: &str) -> wasmtime::R
     )
 }
 
-pub(crate) async fn answer(
+async fn answer(
     mut store: StoreContextMut<'_, Guest>,
     requests: Vec<Request>,
 ) -> wasmtime::Result<Vec<Answer>> {

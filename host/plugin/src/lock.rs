@@ -10,8 +10,8 @@ use cap_std::fs::Dir;
 use rustix::fs::OFlags;
 use serde::{Deserialize, Serialize};
 
-use crate::compat;
 use crate::format::{self, FORMAT, Unreadable};
+use crate::migrations;
 use crate::permissions::without_empty_fields;
 use crate::private::{open_file, replace_file};
 
@@ -116,9 +116,9 @@ impl Lock {
                 "it has more than {MAX_SIZE} bytes"
             )));
         }
-        let mut text = String::new();
-        file.take(MAX_SIZE).read_to_string(&mut text)?;
-        Self::parse(&text)
+        let mut bytes = Vec::new();
+        file.take(MAX_SIZE).read_to_end(&mut bytes)?;
+        Self::parse(&arcus_plan::text::decode(bytes))
     }
 
     /// Parses the text of a lock file.
@@ -131,7 +131,7 @@ impl Lock {
             return Err(LockError::Shape("it is empty".into()));
         }
         let document: Document =
-            format::from_toml(text, compat::files::lock).map_err(|error| match error {
+            format::from_toml(text, migrations::lock).map_err(|error| match error {
                 Unreadable::Newer(_) => LockError::Newer(error.to_string()),
                 Unreadable::Invalid(reason) => LockError::Shape(reason),
             })?;
@@ -181,7 +181,7 @@ mod tests {
 
     fn lock() -> Lock {
         let manifest = arcus_plan::manifest::Manifest::from_toml(
-            "name = \"storage-x\"\nversion = \"1.2.0\"\nconcern = \"storage\"\ncontract = \"0.2\"\nsummary = \"x\"\n[permissions]\nactions = [\"command\"]\n[[permissions.command]]\nargv = [\"x\", \"<uint>\"]\n[permissions.secrets.s]\norigin = \"operator\"\n",
+            "name = \"storage-x\"\nversion = \"1.2.0\"\nconcern = \"storage\"\ncontract = \"0.5\"\nsummary = \"x\"\n[permissions]\nactions = [\"command\"]\n[[permissions.command]]\nargv = [\"x\", \"<uint>\"]\n[permissions.secrets.s]\norigin = \"operator\"\n",
         )
         .unwrap();
         let pin = Pin {

@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     fn permissions(text: &str) -> Permissions {
-        let head = "name = \"storage-x\"\nversion = \"1.0.0\"\nconcern = \"storage\"\ncontract = \"0.2\"\nsummary = \"x\"\n[permissions]\n";
+        let head = "name = \"storage-x\"\nversion = \"1.0.0\"\nconcern = \"storage\"\ncontract = \"0.5\"\nsummary = \"x\"\n[permissions]\n";
         arcus_plan::manifest::Manifest::from_toml(&format!("{head}{text}"))
             .unwrap()
             .permissions

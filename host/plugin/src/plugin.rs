@@ -3,7 +3,7 @@
 use std::{
     collections::HashMap,
     fmt,
-    sync::{Arc, LazyLock, Mutex, PoisonError},
+    sync::{Arc, LazyLock},
 };
 
 use arcus_component::{ComponentError, Inspection};
@@ -16,8 +16,7 @@ use arcus_contract::{
     },
     types::Problem,
 };
-use arcus_plan::manifest::{Manifest, Title};
-use serde::{Serialize, de::DeserializeOwned};
+use arcus_plan::manifest::Manifest;
 use wasmtime::{
     Store,
     component::{ComponentExportIndex, ComponentNamedList, InstancePre, Lift, Lower},
@@ -25,7 +24,6 @@ use wasmtime::{
 
 use crate::{
     ask::Asker,
-    compat::{Release, Titles},
     export::Export,
     failure::{CallError, Failure, Kind, Stop},
     guest::{self, Guest},
@@ -44,10 +42,6 @@ pub(crate) struct Loaded {
     pub runtime: Arc<Runtime>,
     pub inspection: Inspection,
     pub code: LazyLock<Result<Code, ComponentError>, Link>,
-    /// The adapter, if the plugin was built for an earlier contract.
-    pub release: Option<&'static Release>,
-    /// Titles that came with the last checks, by function.
-    pub titles: Mutex<HashMap<Export, Titles>>,
 }
 
 type Link = Box<dyn FnOnce() -> Result<Code, ComponentError> + Send>;
@@ -104,30 +98,6 @@ impl Plugin {
     /// Name, settings and permissions.
     pub fn manifest(&self) -> &Arc<Manifest> {
         &self.manifest
-    }
-
-    /// The title of one of its checks on a node.
-    pub fn title(&self, id: &str, node: Option<&str>) -> Option<Title> {
-        if let Some(title) = self.manifest.checks.get(id) {
-            return Some(title.clone());
-        }
-        let titles = self.loaded.titles.lock();
-        let titles = titles.unwrap_or_else(PoisonError::into_inner);
-        let title = [node, None].into_iter().find_map(|node| {
-            let key = (id.to_owned(), node.map(str::to_owned));
-            [Export::Verify, Export::Inspect]
-                .iter()
-                .find_map(|export| titles.get(export)?.get(&key))
-        })?;
-        Some(Title {
-            en: title.clone(),
-            zh: title.clone(),
-            preflight: false,
-            remedy: None,
-            log: None,
-            health: None,
-            depends_on: Vec::new(),
-        })
     }
 
     /// SHA-256 of its file, lower-case hex.
@@ -468,7 +438,7 @@ impl Plugin {
 
     async fn call_offline<T>(&self, export: Export, input: &Input) -> Result<T, Failure>
     where
-        Given<T>: ComponentNamedList + Lift + DeserializeOwned + Send + Sync + 'static,
+        Given<T>: ComponentNamedList + Lift + Send + Sync + 'static,
     {
         let (given,): Given<T> = self.call(export, None, (input,)).await?;
         self.settle(export, given)
@@ -481,7 +451,7 @@ impl Plugin {
         input: &Input,
     ) -> Result<T, Failure>
     where
-        Given<T>: ComponentNamedList + Lift + DeserializeOwned + Send + Sync + 'static,
+        Given<T>: ComponentNamedList + Lift + Send + Sync + 'static,
     {
         let (given,): Given<T> = self.call(export, Some(Arc::new(asker)), (input,)).await?;
         self.settle(export, given)
@@ -499,12 +469,7 @@ impl Plugin {
         }
     }
 
-    pub(crate) fn failed(
-        &self,
-        export: Export,
-        kind: Kind,
-        message: impl Into<String>,
-    ) -> Box<CallError> {
+    fn failed(&self, export: Export, kind: Kind, message: impl Into<String>) -> Box<CallError> {
         Box::new(CallError {
             plugin: self.name().to_owned(),
             export,
@@ -515,34 +480,8 @@ impl Plugin {
         })
     }
 
-    pub(crate) fn missing(&self, export: Export) -> Box<CallError> {
-        let message = "the plugin does not export this function";
-        self.failed(export, Kind::Missing, message)
-    }
-
-    /// Calls a function with the types of today's contract.
+    /// Runs a function in a new instance. Dropping the future ends the call.
     async fn call<P, R>(
-        &self,
-        export: Export,
-        asker: Option<Arc<dyn Asker>>,
-        params: P,
-    ) -> Result<R, Box<CallError>>
-    where
-        P: ComponentNamedList + Lower + Serialize + Send + Sync,
-        R: ComponentNamedList + Lift + DeserializeOwned + Send + Sync + 'static,
-    {
-        let Some(release) = self.loaded.release else {
-            return self.run(export, asker, params).await;
-        };
-        let (result, titles) = release.call(self, export, asker, params).await?;
-        let all = self.loaded.titles.lock();
-        all.unwrap_or_else(PoisonError::into_inner)
-            .insert(export, titles);
-        Ok(result)
-    }
-
-    /// Runs a function in a new instance, with the types of the plugin's contract. Dropping the future ends the call.
-    pub(crate) async fn run<P, R>(
         &self,
         export: Export,
         asker: Option<Arc<dyn Asker>>,
@@ -559,7 +498,8 @@ impl Plugin {
             CallError::from_wasmtime(self.name(), export, &error, None)
         })?;
         let Some(index) = code.exports.get(&export) else {
-            return Err(self.missing(export));
+            let message = "the plugin does not export this function";
+            return Err(self.failed(export, Kind::Missing, message));
         };
         let limits = &options.limits;
         let guest = Guest::new(export, Arc::clone(&self.manifest), asker, options);

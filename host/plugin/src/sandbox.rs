@@ -8,12 +8,13 @@ use std::{
     io::Read as _,
     num::NonZero,
     path::{Path, PathBuf},
-    sync::{Arc, LazyLock, Mutex},
+    sync::{Arc, LazyLock},
     thread,
 };
 
 use arcus_component::{
-    Anatomy, ComponentError, Contract, Inspection, MAX_SIZE, check_complexity, check_header, digest,
+    Anatomy, CONTRACT_VERSION, ComponentError, Inspection, MAX_SIZE, check_complexity,
+    check_header, digest,
 };
 use arcus_contract::{
     actions::Desired,
@@ -37,7 +38,6 @@ use wasmtime::{
 
 use crate::{
     cache::{Compiled, MAGIC, entry, is_whole},
-    compat::Release,
     export::Export,
     guest::Guest,
     limits::Limits,
@@ -343,10 +343,8 @@ impl Inner {
             && matches!(read.code, Some(Compiled::Embedded(_)));
         let loaded = Loaded {
             runtime: Arc::clone(&self.runtime),
-            release: Release::of(inspection.contract()),
             inspection,
             code: LazyLock::new(Box::new(move || inner.link(&read))),
-            titles: Mutex::default(),
         };
         if !can_wait && let Err(error) = &*loaded.code {
             return Err(error.clone());
@@ -358,16 +356,6 @@ impl Inner {
         let (component, cached) = self.compile(read)?;
         let inspection = &read.inspection;
         let mut linker = self.runtime.linker.clone();
-        let contract = inspection.contract();
-        if let Some(release) = Release::of(contract) {
-            release.link(&mut linker).map_err(|error| {
-                ComponentError::new(
-                    "plugin.engine",
-                    format!("its contract cannot be served: {}", chain(&error)),
-                    "Report this with the plugin's file.",
-                )
-            })?;
-        }
         if !inspection.withheld.is_empty() {
             // Language libraries import some interfaces of WASI. A call of these functions ends the plugin's call.
             linker
@@ -391,7 +379,7 @@ impl Inner {
                 "Build it against the contract's own `wit/`, with the version of the SDK that belongs to this Arcus.",
             )
         })?;
-        let exports = exports(&component, &pre, contract)?;
+        let exports = exports(&component, &pre)?;
         Ok(Code {
             cached,
             pre,
@@ -440,16 +428,11 @@ impl Inner {
 fn exports(
     component: &Component,
     pre: &InstancePre<Guest>,
-    contract: Contract,
 ) -> Result<HashMap<Export, ComponentExportIndex>, ComponentError> {
     let mut found = HashMap::new();
     for export in Export::ALL {
-        let old = match Release::of(contract).map(|release| release.function(export)) {
-            Some(None) => continue,
-            old => old.flatten(),
-        };
-        let (interface, function) = old.as_ref().map_or(export.names(), |old| old.names);
-        let name = format!("arcus:plugin/{interface}@{}", contract.version());
+        let (interface, function) = export.names();
+        let name = format!("arcus:plugin/{interface}@{CONTRACT_VERSION}");
         let Some((_, instance)) = component.get_export(None, name.as_str()) else {
             continue;
         };
@@ -458,11 +441,7 @@ fn exports(
         else {
             continue;
         };
-        let checked = match old {
-            Some(old) => (old.typecheck)(&ty, pre),
-            None => typecheck(export, &ty, pre),
-        };
-        if let Err(error) = checked {
+        if let Err(error) = typecheck(export, &ty, pre) {
             return Err(ComponentError::new(
                 "plugin.export-type",
                 format!(
@@ -477,7 +456,7 @@ fn exports(
     Ok(found)
 }
 
-/// Compares the type of a function with today's contract.
+/// Compares the type of a function with the contract.
 fn typecheck(export: Export, ty: &ComponentFunc, pre: &InstancePre<Guest>) -> wasmtime::Result<()> {
     type Problems = Vec<Problem>;
     let types = &pre.instance_type();

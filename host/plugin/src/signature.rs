@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use minisign_verify::{Error, PublicKey, Signature};
 use serde::Deserialize;
 
-use crate::compat;
 use crate::format::{self, Unreadable};
+use crate::migrations;
 
 /// The operator's policy for all clusters.
 #[derive(Debug, Clone, Default)]
@@ -98,7 +98,7 @@ impl Policy {
     /// If it is invalid, or contains an invalid key.
     pub fn parse(text: &str) -> Result<Self, SignatureError> {
         let document: Document =
-            format::from_toml(text, compat::files::policy).map_err(|error| match error {
+            format::from_toml(text, migrations::policy).map_err(|error| match error {
                 Unreadable::Newer(format) => SignatureError::NewerPolicy(format),
                 Unreadable::Invalid(reason) => SignatureError::Policy(reason),
             })?;

@@ -12,7 +12,7 @@ const OTHER: &str = "9b1f7a52-6c0e-4d8e-9f43-5d2b8c7a1e60";
 
 fn component(version: &str, write: &str) -> Inspection {
     let text = format!(
-        "name = \"storage-x\"\nversion = {version:?}\nconcern = \"storage\"\ncontract = \"0.2\"\nsummary = \"x\"\n[permissions]\nroles = [\"storage\"]\nactions = [\"file\"]\nwrite = [{write:?}]\n"
+        "name = \"storage-x\"\nversion = {version:?}\nconcern = \"storage\"\ncontract = \"0.5\"\nsummary = \"x\"\n[permissions]\nroles = [\"storage\"]\nactions = [\"file\"]\nwrite = [{write:?}]\n"
     );
     let manifest = Manifest::from_toml(&text).unwrap();
     Inspection {

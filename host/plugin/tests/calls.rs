@@ -77,10 +77,8 @@ async fn only_a_storage_that_exports_disks_offers_them() {
     let body =
         format!("(i32.store8 offset=4 (i32.const {NOTHING}) (i32.const 1)) (i32.const {NOTHING})");
     let bench = Bench::new();
-    for contract in ["", "v0.3"] {
-        let plugin = bench.load(&Guest::new(&body).frozen(contract)).await;
-        assert_eq!(plugin.offer_disks(&input()).await.unwrap(), None);
-    }
+    let plugin = bench.load(&Guest::new(&body)).await;
+    assert_eq!(plugin.offer_disks(&input()).await.unwrap(), None);
     let mut guest = Guest::new(&body);
     guest.also.push(("disks", "offer"));
     let plugin = bench.load(&guest).await;
@@ -149,6 +147,26 @@ async fn functions_that_a_plugin_does_not_export_have_empty_results() {
     ] {
         assert_eq!(desired.unwrap().steps, []);
     }
+}
+
+#[tokio::test]
+async fn the_plugin_of_release_6_repairs() {
+    let built = include_bytes!(
+        "../../../tests/fixtures/release-6/plugins/cluster/plugins/network-mesh.wasm"
+    );
+    let sandbox = Bench::new().sandbox();
+    let source = arcus_plugin::Source::Bytes("mesh", built);
+    let plugin = sandbox.load(source).await.unwrap();
+    let mut input = input();
+    input.config = r#"{"pods": "10.244.0.0/16", "strict": true}"#.into();
+    input.requirements.pods = Some(arcus_contract::inputs::PodNodes {
+        nodes: vec!["n1".into()],
+        cni_directory: "/etc/cni/net.d".into(),
+        cni_programs: "/opt/cni/bin".into(),
+    });
+    let steps = plugin.repair(Parrot, &input).await.unwrap().steps;
+    assert_eq!(steps.len(), 1, "{steps:?}");
+    assert!(steps[0].title.ends_with("the forwarding"));
 }
 
 #[tokio::test]

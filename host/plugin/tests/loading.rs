@@ -162,7 +162,7 @@ async fn unsupported_contract_version_is_reported() {
     assert!(
         error
             .message
-            .ends_with("this version of Arcus supports 0.5.0 and all earlier versions"),
+            .ends_with("this version of Arcus supports 0.5.0"),
         "{error}"
     );
 }

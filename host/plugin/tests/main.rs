@@ -5,6 +5,5 @@ mod support;
 mod admission;
 mod cache;
 mod calls;
-mod compat;
 mod loading;
 mod probe_batch;

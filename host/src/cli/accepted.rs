@@ -18,7 +18,6 @@ use cap_std::fs::{Dir, MetadataExt as _, OpenOptions, OpenOptionsExt as _};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use crate::cli::compat::files::former_accepted_keys;
 use crate::cli::environment::Environment;
 use crate::cli::folder::{Folder, KNOWN_HOSTS};
 
@@ -87,15 +86,14 @@ impl AcceptedHostKeys {
         check_private(&dir.dir_metadata().map_err(unusable)?).map_err(unusable)?;
         let path = project.display().to_string();
         let name = format!("{}.json", hex::encode(Sha256::digest(&path)));
-        let record = match read(&dir, &name).map_err(unusable)? {
-            Some(text) => Some(parse(&store.join(&name), &text)?),
-            None => read_former(&former_accepted_keys(&store), &project, &name)?,
-        };
+        migrate(&store, &project, &dir, &name).map_err(unusable)?;
+        let text = read(&dir, &name).map_err(unusable)?;
+        let record = text.map(|text| parse(&store.join(&name), &text));
         Ok(Some(Self {
             dir,
             name,
             path,
-            record,
+            record: record.transpose()?,
         }))
     }
 
@@ -176,19 +174,17 @@ fn check_private(meta: &cap_std::fs::Metadata) -> std::io::Result<()> {
     exposed(meta.uid(), meta.mode()).map_or(Ok(()), |why| Err(std::io::Error::other(why)))
 }
 
-/// Reads the record in the store of an earlier release, with the same checks as in today's.
-fn read_former(store: &Path, project: &Path, name: &str) -> Result<Option<Record>, Error> {
-    let text = || {
-        if !store.try_exists()? || store.canonicalize()?.starts_with(project) {
-            return Ok(None);
-        }
-        let dir = Dir::open_ambient_dir(store, ambient_authority())?;
-        check_private(&dir.dir_metadata()?)?;
-        read(&dir, name)
-    };
-    let text =
-        text().map_err(|error| unusable(&store.display().to_string(), &error.to_string()))?;
-    text.map(|text| parse(&store.join(name), &text)).transpose()
+/// Moves the record from the folder in which release 1 kept it. One that others could have written is an error.
+fn migrate(store: &Path, project: &Path, dir: &Dir, name: &str) -> std::io::Result<()> {
+    let old = store.with_file_name("met");
+    if dir.exists(name) || !old.join(name).try_exists()? || old.canonicalize()?.starts_with(project)
+    {
+        return Ok(());
+    }
+    let from = Dir::open_ambient_dir(&old, ambient_authority())?;
+    check_private(&from.dir_metadata()?)
+        .map_err(|why| std::io::Error::other(format!("{}: {why}", old.display())))?;
+    from.rename(name, dir, name)
 }
 
 fn read(dir: &Dir, name: &str) -> std::io::Result<Option<Vec<u8>>> {

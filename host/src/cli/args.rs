@@ -234,7 +234,7 @@ pub enum Command {
     #[command(after_help = "Examples:\n  arcus adopt root@10.0.0.11\n  arcus adopt inventory.ini")]
     Adopt(Adopt),
     /// Check the cluster file without connecting to nodes
-    #[command(after_help = "Example:\n  arcus validate examples/ha/cluster.yaml")]
+    #[command(after_help = "Example:\n  arcus validate examples/rainbond-5/ha/cluster.yaml")]
     Validate {
         /// The cluster file; `-` reads standard input. Default: the value of `--file`
         #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
@@ -490,7 +490,7 @@ pub struct ApplyFlags {
     /// Skip the confirmation prompt. Does not accept risks
     #[arg(short, long)]
     pub yes: bool,
-    /// Accept a risk of the plan: data-loss:NAME, quorum, outage, replace:NAME, adopt:NAME, abandon:SECTION
+    /// Accept a risk of the plan: data-loss:NAME, quorum, outage, replace:NAME, adopt:NAME, abandon:SECTION, defaults
     #[arg(long, value_name = "RISK", value_delimiter = ',', add = ArgValueCompleter::new(complete::risks))]
     pub accept: Vec<String>,
     /// Apply even if many nodes are not reached

@@ -225,14 +225,7 @@ mod tests {
         std::fs::write(folder.path().join("image"), vec![1; 20_000]).unwrap();
         for name in ["images.tar", "images.tar.gz"] {
             let mut tar = Command::new("tar");
-            // The bytes of the archive must not depend on the machine: a few incomplete gzip archives are not noticed.
             tar.current_dir(folder.path())
-                .args([
-                    "--mtime=@0",
-                    "--mode=644",
-                    "--owner=root:0",
-                    "--group=root:0",
-                ])
                 .args(["--auto-compress", "-cf", name, "image"]);
             assert!(tar.status().unwrap().success());
         }

@@ -51,6 +51,7 @@ pub fn risks(typed: &OsStr) -> Vec<CompletionCandidate> {
             "replace:",
             "adopt:",
             "abandon:",
+            "defaults",
         ],
     )
 }

@@ -195,7 +195,6 @@ impl Console {
         }
         let causes = self.causes();
         let mut object = report;
-        crate::cli::compat::json::add_former_keys(&mut object);
         let all: Vec<&str> = causes.all().map(exit::word).collect();
         object.insert(
             "exit".into(),

@@ -115,8 +115,13 @@ pub fn first_line(path: &Path) -> Result<SecretString, Error> {
         )
         .help(format!("chmod 600 {shown}")));
     }
-    let text = std::fs::read_to_string(path).map_err(unusable)?;
-    Ok(text.lines().next().unwrap_or_default().to_owned().into())
+    let text = arcus_plan::text::decode(std::fs::read(path).map_err(unusable)?);
+    let line = text.lines().next().unwrap_or_default();
+    if line.contains(char::REPLACEMENT_CHARACTER) {
+        let invalid = unusable(std::io::Error::other("its first line is not UTF-8"));
+        return Err(invalid.help("save the file as UTF-8"));
+    }
+    Ok(line.to_owned().into())
 }
 
 /// Provides passwords during the login. Prompts once for each, one prompt at a time.
@@ -273,6 +278,20 @@ mod tests {
         );
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).unwrap();
         assert_eq!(first_line(&path).unwrap().expose_secret(), "secret");
+    }
+
+    #[test]
+    fn a_password_is_the_same_however_it_was_saved() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let read = |bytes: &[u8]| {
+            std::fs::write(&file, bytes).unwrap();
+            first_line(file.path())
+        };
+        for saved in ["\u{feff}密\r\n".as_bytes(), b"\xff\xfe\xc6\x5b\r\0\n\0"] {
+            assert_eq!(read(saved).unwrap().expose_secret(), "密");
+        }
+        let in_gbk = read(b"\xc3\xdc\n").unwrap_err();
+        assert_eq!(in_gbk.troubles[0].code, "cli.secret-file");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Tests that each `arcus` command in the manual parses, without the former names of release 1.
+//! Tests that each `arcus` command in the manual parses.
 
 #[path = "../../tests/common/manual.rs"]
 mod pages;

@@ -11,7 +11,6 @@ mod archive;
 mod args;
 mod bindings;
 mod commands;
-mod compat;
 mod complete;
 mod console;
 mod environment;
@@ -27,8 +26,6 @@ mod policy;
 mod progress;
 mod prompts;
 mod registries;
-#[cfg(test)]
-mod released;
 mod safe;
 mod saved;
 mod session;
@@ -87,7 +84,7 @@ pub fn main() -> ExitCode {
         .var(commands::completion::VARIABLE)
         .complete();
     let environment = Environment::read();
-    let matches = compat::arguments::with_aliases(args::command()).try_get_matches();
+    let matches = args::command().try_get_matches();
     let mut cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) => return misuse(&error, &environment),
@@ -107,8 +104,6 @@ pub fn main() -> ExitCode {
         environment,
         global: cli.global,
     };
-    let typed: Vec<_> = std::env::args_os().collect();
-    compat::arguments::rename(&context, &mut cli.command, &typed);
     if let Err(error) = commands::run(&context, cli.command) {
         tell(&context.console, &error);
     }

@@ -14,7 +14,7 @@ pub fn policy(context: &Context) -> Result<Policy, Error> {
     let Some(path) = context.environment.policy() else {
         return Ok(Policy::default());
     };
-    match std::fs::read_to_string(&path) {
+    match std::fs::read(&path).map(arcus_plan::text::decode) {
         Ok(text) => {
             check_private(context, &path)?;
             Policy::parse(&text).map_err(|error| to_error(&error))

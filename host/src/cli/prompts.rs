@@ -122,9 +122,9 @@ pub fn check_risks(accept: &[String]) -> Result<(), Error> {
     let is_known = |word: &str| match word.split_once(':') {
         Some(("data-loss" | "replace" | "adopt" | "abandon", name)) => !name.is_empty(),
         Some(_) => false,
-        None => matches!(word, "quorum" | "outage"),
+        None => matches!(word, "quorum" | "outage" | "defaults"),
     };
-    let help = "risks: data-loss:NAME, replace:NAME, adopt:NAME and abandon:SECTION, as the plan names them; quorum; outage";
+    let help = "risks: data-loss:NAME, replace:NAME, adopt:NAME and abandon:SECTION, as the plan names them; quorum; outage; defaults";
     check_accepted(accept, is_known, help)
 }
 

@@ -174,9 +174,9 @@ fn logins(environment: &Environment) -> Result<Logins, Error> {
 
 fn read(path: &Path) -> Result<Option<String>, Error> {
     use std::io::Read as _;
-    let mut text = String::new();
-    match std::fs::File::open(path).and_then(|file| file.take(MAX_SIZE).read_to_string(&mut text)) {
-        Ok(_) => Ok(Some(text)),
+    let mut bytes = Vec::new();
+    match std::fs::File::open(path).and_then(|file| file.take(MAX_SIZE).read_to_end(&mut bytes)) {
+        Ok(_) => Ok(Some(arcus_plan::text::decode(bytes))),
         Err(error)
             if matches!(
                 error.kind(),

@@ -102,7 +102,6 @@ pub fn read(path: &Path, cluster: &Cluster) -> Result<Saved, Error> {
         return Err(unreadable("not a saved plan".into()));
     }
     let bytes = std::fs::read(path).map_err(|error| unreadable(error.to_string()))?;
-    let bytes = crate::cli::compat::files::saved_plan(bytes);
     let saved: Saved = stored::parse(&bytes, FORMAT).map_err(|why| match why {
         Unreadable::Newer { .. } => unreadable(why.to_string()).help(stored::NEWER_HELP),
         Unreadable::Damaged(why) => unreadable(format!("not a saved plan: {why}")),
@@ -311,7 +310,7 @@ mod tests {
 
     #[test]
     fn plans_of_the_releases_open() {
-        for release in [2, 3, 4, 5] {
+        for release in [2, 3, 4, 5, 6] {
             let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures");
             let path = fixtures.join(format!("release-{release}/small/plan.json"));
             let mut cluster = cluster();
@@ -322,7 +321,8 @@ mod tests {
             assert_eq!(stored["digest"], saved.digest);
             assert_eq!(stored["steps"].as_array().unwrap().len(), saved.steps.len());
             assert_eq!(stored["later"].as_array().unwrap().len(), saved.later.len());
-            let first = &saved.steps[0];
+            let first = saved.steps.iter().find(|it| it.id == "install:one");
+            let first = first.unwrap();
             assert_eq!(
                 [&first.plugin, &first.id, &first.node, &first.what],
                 [

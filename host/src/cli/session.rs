@@ -20,7 +20,7 @@ use crate::cli::folder::Folder;
 use crate::cli::policy::policy;
 use crate::cli::progress::{Progress, RunSummary};
 use crate::cli::untrusted::Untrusted;
-use crate::cli::{bindings, compat, interrupt, ssh};
+use crate::cli::{bindings, interrupt, ssh};
 use crate::safe;
 
 pub struct ClusterSession {
@@ -71,9 +71,8 @@ impl ClusterSession {
             ssh::transport(context, &folder, &cluster, &settings, notes).await?;
         let transport = Arc::new(adjust(transport));
         // Before the progress display starts, because this may prompt for secrets.
-        let mut bindings =
+        let bindings =
             bindings::bindings(&context.global.bind, &context.environment, &context.console)?;
-        compat::arguments::rename_secrets(&context.console, &cluster, &mut bindings);
         let display = Progress::begin(&context.console, context.global.quiet);
         let events = display.events();
         let _ = late_events.set(events.clone());
@@ -88,7 +87,6 @@ impl ClusterSession {
         };
         let opened = async {
             let engine = Engine::open(setup).await?;
-            compat::hints(&context.console, engine.cluster());
             engine.check_stored()?;
             tokio::select! {
                 trusted = ssh::require_trust(&transport, &unpinned) => trusted?,
@@ -254,9 +252,7 @@ pub async fn open_offline(context: &Context, folder: Folder) -> Result<Engine, E
     let cluster = folder.cluster()?;
     require_plugins(&cluster)?;
     let approvals = approvals(context, &folder, &cluster)?;
-    let engine = Engine::open(offline(context, folder, approvals)).await?;
-    compat::hints(&context.console, engine.cluster());
-    Ok(engine)
+    Engine::open(offline(context, folder, approvals)).await
 }
 
 /// What an engine needs to check the cluster file.

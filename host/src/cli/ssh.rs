@@ -182,7 +182,7 @@ fn home_of(user: u32, passwd: &str) -> Option<PathBuf> {
 
 /// Reads the pinned host keys from `known_hosts` next to the cluster file.
 pub fn pins(folder: &Folder) -> Result<KnownHosts, Error> {
-    let text = match folder.dir.read_to_string(KNOWN_HOSTS) {
+    let text = match folder.dir.read(KNOWN_HOSTS).map(arcus_plan::text::decode) {
         Ok(text) => text,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
         Err(error) => {

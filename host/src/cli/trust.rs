@@ -436,7 +436,7 @@ mod tests {
             "demo",
             "4f1c2f0e-7d57-4c9e-9c5e-3b1d6c1e9a01".parse().unwrap(),
         );
-        let text = text.replace("# ssh:\n", "ssh: { bastion: node1 }\n");
+        let text = text + "ssh: { bastion: node1 }\n";
         let cluster = arcus_cluster::File::parse("cluster.yaml", &text)
             .unwrap()
             .cluster()

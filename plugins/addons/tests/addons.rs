@@ -380,14 +380,17 @@ fn a_workload_that_was_scaled_to_0_by_hand_starts_again() {
     assert_eq!(lab.apply().performed(), ["install:db"]);
 }
 
-/// The node still has the script of release 4.
 #[test]
 fn verify_finds_pods_that_are_not_ready() {
     let mut lab = Lab::<Addons>::new(with(TWO, installed()));
     let says = "db: Deployment web has 0 of 2 pods ready (not on k2; not on w1); app";
     lab.advice("addon", says, |world| {
-        let pods = "Deployment web 2 <none> <none> <none>\nDaemonSet logs <none> <none> 3 3\n";
-        world.memory.insert("state".into(), pods.into());
+        let web = json!({ "live": { "kind": "Deployment", "name": "web", "pods": 2 } });
+        let logs =
+            json!({ "live": { "kind": "DaemonSet", "name": "logs", "pods": 3, "ready": 3 } });
+        world
+            .memory
+            .insert("state".into(), format!("{web}\n{logs}\n"));
         for (name, node) in [("web-1", "k2"), ("web-2", "w1"), ("other-1", "k1")] {
             world.put_object(
                 "v1/pods",

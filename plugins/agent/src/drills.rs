@@ -241,7 +241,7 @@ pub fn have_moved(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 /// Evaluates `rejoined`.
 pub fn has_rejoined(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     match State::of_goal(case)?.lost.iter().next() {
-        Some((node, lost)) => unmet(lost.describe(node)),
+        Some((node, lost)) => unmet(crate::state::describe(node, lost)),
         None => met(),
     }
 }

@@ -57,7 +57,7 @@ pub fn replaced(
         return Ok(steps);
     };
     for (name, lost) in state.lost.iter().filter(|(_, it)| it.is_blocked()) {
-        let by_address = bare.iter().find(|it| lost.addresses.contains(&it.address));
+        let by_address = bare.iter().find(|it| lost.has_address(&it.address));
         let by_name = settings.and(bare.iter().find(|it| it.name == *name));
         let (node, title) = match (by_address, by_name) {
             (Some(node), _) => (

@@ -17,7 +17,7 @@ pub fn pending(cluster: &Cluster<Config>) -> Result<Vec<Problem>, Vec<Problem>> 
     };
     let lost = state.lost.iter().filter(|(_, lost)| !lost.is_over());
     Ok(lost
-        .map(|(node, lost)| problem("agent.node-lost", lost.describe(node)))
+        .map(|(node, lost)| problem("agent.node-lost", crate::state::describe(node, lost)))
         .collect())
 }
 

@@ -50,7 +50,10 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     if !refusals.is_empty() {
         return Err(refusals);
     }
-    if let Some(why) = verify::missing_fence(cluster) {
+    let no_fence = verify::missing_fence(cluster);
+    // So far, Kubernetes has moved these pods after five minutes.
+    let begins_to_hold = no_fence.is_some() && facts.had["fast-failover"] == false;
+    if let Some(why) = no_fence {
         plan.warn(problem("agent.no-fence", why).help(verify::WITHOUT_FENCE));
     }
     let lost = changes::lost_addresses(cluster, leader, &facts.had);
@@ -60,15 +63,13 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     let (systems, agents) = (&facts.systems, &facts.agents);
     let installed: Vec<Planned> = (nodes.iter())
         .map(|node| {
-            let has_agent = agents.of(node).is_known_and(Option::is_some);
-            let step = install(
-                cluster,
-                node,
-                systems.of(node),
-                has_agent,
-                &written.text,
-                plan,
-            );
+            let step = install(cluster, node, systems.of(node), &written.text, plan);
+            let step = match begins_to_hold && layout::is_control_plane(node) {
+                true => step
+                    .title("let stateful pods of a lost node wait for `arcus node fence`")
+                    .disrupts(Disruption::Outage),
+                false => step,
+            };
             // An agent that learns of the place before it exists would take the storage for broken.
             let step = match is_place_new(&facts.settings, node) {
                 true => step.needs(milestone::STORAGE_MOUNTED, [*node]),
@@ -164,7 +165,7 @@ fn hidden_place(mounts: &PerNode<Observed<Vec<Mounted>>>) -> Option<Problem> {
     let message = format!(
         "{node} mounts {DISK_DIRECTORY}, but the cluster file has no place for disks; pods would not find theirs"
     );
-    let help = "write the setting of the storage again, such as `shards: true` or `defaults: 2027`";
+    let help = "write the setting of the storage again, such as `shards: true`";
     Some(problem("agent.hidden-disks", message).help(help))
 }
 
@@ -241,7 +242,6 @@ fn install(
     cluster: &Cluster<Config>,
     node: &Node,
     os: &Observed<Os>,
-    has_agent: bool,
     settings: &str,
     plan: &mut Plan,
 ) -> Planned {
@@ -249,8 +249,7 @@ fn install(
         copy_program(node, os, plan),
         plan.directory("folder", node, FOLDER, 0o755),
     ];
-    // An older node may be offline, with a bundle that lacks the package. It then rejects no connections to lost pods.
-    if settings::fence(cluster).is_some() || (cluster.fast_failover && !has_agent) {
+    if settings::fence(cluster).is_some() || cluster.fast_failover {
         done.push(plan.package("nftables", node, "nftables"));
     }
     plan.file("settings", node, file(units::SETTINGS).content(settings))

@@ -110,7 +110,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
         true => give_up(cluster, addon, &facts, &gone, plan),
         false => lift::replaced(cluster, addon, &bare, None, plan)?,
     };
-    // The controller of release 5 would fence a new machine for a pod that the old one has left, and its agent checks no disks.
+    // An emergency cannot wait for an apply, and an earlier agent lacks parts of the repair.
     let updated: &[&str] = if moves || lacks_majority {
         &[AGENT, CONTROLLER]
     } else {
@@ -167,7 +167,7 @@ fn require_no_writer(
         files.known().filter_map(|(_, it)| read(it)).collect();
     for node in moved {
         let mut fences = stored.iter().filter_map(|it| it.get(&node.name));
-        if let Some(fence) = fences.find(|it| !it.addresses.contains(&node.address)) {
+        if let Some(fence) = fences.find(|it| !it.has_address(&node.address)) {
             lift::require_boot(cluster, leader, node, &node.name, fence)?;
         }
     }

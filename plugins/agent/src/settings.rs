@@ -141,7 +141,6 @@ fn content(cluster: &Cluster<Config>, api: &str) -> Value {
     };
     let mut all = json!({
         "api": api,
-        "fast-failover": cluster.fast_failover,
         "nodes": Vec::from_iter(nodes(cluster).into_iter().map(node)),
         "pods": range(|offer| &offer.pods),
         "services": range(|offer| &offer.services),
@@ -150,8 +149,10 @@ fn content(cluster: &Cluster<Config>, api: &str) -> Value {
         "fence": fence,
     });
     let (config, place) = (&cluster.config, disk_directory(cluster));
-    let fences = cluster.fast_failover && fence.is_some();
+    let fences = fence.is_some();
     for (key, is_on) in [
+        // Never `false`: that marks the settings of an agent that held no pods.
+        ("fast-failover", cluster.fast_failover),
         ("disks", config.disks),
         ("trim", config.trim && place.is_some()),
         (

@@ -4,6 +4,7 @@ use crate::config::Config;
 use crate::settings;
 use crate::state::State;
 use crate::volumes::{self, Volume};
+use arcus_sdk::contract::text::size;
 use arcus_sdk::prelude::*;
 use arcus_sdk::{DISK_DIRECTORY, Finding};
 use std::collections::{BTreeMap, BTreeSet};
@@ -146,13 +147,6 @@ impl Space {
             () if self.is_almost_full() => warned(format!("only {text}")),
             () => passed(text),
         }
-    }
-}
-
-fn size(bytes: u64) -> String {
-    match bytes >> 30 {
-        0..10 => format!("{} MiB", bytes.div_ceil(1 << 20)),
-        gib => format!("{gib} GiB"),
     }
 }
 

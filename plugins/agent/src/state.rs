@@ -1,10 +1,11 @@
-//! Reads what the agent has stored in Kubernetes. `host/agent/src/state.rs` describes it.
+//! Reads what the agent has stored in Kubernetes.
 
 use crate::objects;
+use arcus_agent_types::Phase;
+pub use arcus_agent_types::{Lost, Report};
 use arcus_sdk::contract::facts::Fact;
 use arcus_sdk::objects::{List, Object};
 use arcus_sdk::prelude::*;
-use serde::Deserialize;
 use std::collections::BTreeMap;
 
 const NAMESPACE: &str = "arcus-system";
@@ -37,36 +38,7 @@ pub struct State {
     current: BTreeMap<String, Lease>,
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
-pub struct Lost {
-    pub since: String,
-    phase: String,
-    reason: String,
-    waits: String,
-    pub blocks_pods: bool,
-    pub addresses: Vec<String>,
-    removed: bool,
-    /// A new machine has its place.
-    pub replaced: bool,
-    /// It runs, but does not reach the storage.
-    pub without_storage: bool,
-}
-
-/// What a node says about itself.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub struct Report {
-    /// Its kubelet has accepted the driver for volumes.
-    pub registered: bool,
-    /// It cannot mount the storage, or has lost its connection.
-    pub disconnected: bool,
-    failed: BTreeMap<String, Failure>,
-}
-
 /// A volume that a node cannot mount.
-#[derive(Default, Deserialize)]
-#[serde(default)]
 pub struct Failure {
     pub node: String,
     pub folder: String,
@@ -169,7 +141,13 @@ impl State {
         for lease in self.current.values() {
             for (folder, it) in lease.report().failed {
                 let node = lease.holder.clone();
-                all.push(Failure { node, folder, ..it });
+                let (cause, damaged) = (it.cause, it.damaged);
+                all.push(Failure {
+                    node,
+                    folder,
+                    cause,
+                    damaged,
+                });
             }
         }
         all.sort_by(|a, b| a.folder.cmp(&b.folder));
@@ -181,34 +159,13 @@ impl State {
     }
 }
 
-impl Lost {
-    pub fn is_fenced(&self) -> bool {
-        self.phase == "fenced"
-    }
-
-    /// The storage refuses it, or is about to.
-    pub fn is_blocked(&self) -> bool {
-        self.is_fenced() || self.phase == "fencing"
-    }
-
-    /// It has left the cluster, and stays fenced. Nothing waits for it.
-    pub fn is_over(&self) -> bool {
-        self.removed && self.is_fenced()
-    }
-
-    /// Its state, for people.
-    pub fn describe(&self, node: &str) -> String {
-        let state = match self.phase.as_str() {
-            "fenced" => "is fenced",
-            "rejoining" => "rejoins",
-            _ => "is lost",
-        };
-        let Self {
-            since,
-            reason,
-            waits,
-            ..
-        } = self;
-        format!("{node} {state}: {waits} (since {since}: {reason})")
-    }
+/// The state of a lost node, for people.
+pub fn describe(node: &str, lost: &Lost) -> String {
+    let state = match lost.phase {
+        Phase::Fenced => "is fenced",
+        Phase::Rejoining => "rejoins",
+        Phase::Lost | Phase::Fencing => "is lost",
+    };
+    let (since, reason, waits) = (&lost.since, &lost.reason, &lost.waits);
+    format!("{node} {state}: {waits} (since {since}: {reason})")
 }

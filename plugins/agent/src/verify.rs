@@ -78,12 +78,10 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         Err(why) => failed(why),
     });
     pending::verify(cluster, leader, facts.pending, checks);
-    if cluster.fast_failover {
-        checks.of_cluster("fence").is(match missing_fence(cluster) {
-            Some(why) => warned(format!("{why}; {WITHOUT_FENCE}")),
-            None => passed("the storage can shut a node out"),
-        });
-    }
+    checks.of_cluster("fence").is(match missing_fence(cluster) {
+        Some(why) => warned(format!("{why}; {WITHOUT_FENCE}")),
+        None => passed("the storage can shut a node out"),
+    });
     if let Some((shared, volumes)) = shared(cluster).zip(facts.volumes) {
         space::verify(cluster, leader, shared, &volumes, &state, checks);
     }
@@ -148,7 +146,12 @@ fn lost(cluster: &Cluster<Config>, state: &State, none: &str) -> Finding {
         over.iter()
             .map(|(node, _)| format!("; {node} was removed, and stays fenced")),
     );
-    match Vec::from_iter(lost.iter().map(|(node, lost)| lost.describe(node))).join("; ") {
+    match Vec::from_iter(
+        lost.iter()
+            .map(|(node, lost)| crate::state::describe(node, lost)),
+    )
+    .join("; ")
+    {
         text if text.is_empty() => passed(format!("{none}{over}")),
         text => match lost.iter().find_map(|(name, _)| help(name)) {
             Some(help) => failed(text).help(help),
@@ -160,7 +163,7 @@ fn lost(cluster: &Cluster<Config>, state: &State, none: &str) -> Finding {
 
 /// Why pods with state will not move by themselves.
 pub fn missing_fence(cluster: &Cluster<Config>) -> Option<&'static str> {
-    (cluster.fast_failover && settings::fence(cluster).is_none()).then_some(
+    settings::fence(cluster).is_none().then_some(
         "no storage of this cluster can fence a lost node, so its pods with state will wait",
     )
 }

@@ -4,6 +4,7 @@ use crate::config::Config;
 use crate::status::{self, Kind, Status};
 use crate::volumes::{self, Volume, parts, without_id};
 use crate::{marks, tasks};
+use arcus_backup_types::{Doubt, Inspection};
 use arcus_sdk::contract::text;
 use arcus_sdk::{claims, prelude::*};
 
@@ -25,12 +26,12 @@ pub fn plan(
     plan: &mut Plan,
 ) -> Result<(), Problem> {
     // A chosen id can be that of one volume's snapshot, which only the program knows.
-    let (id, time) = match (
+    let (id, backup) = match (
         tasks::last(status, Kind::Volumes, request),
         tasks::chosen(request),
     ) {
         (Err(_), Some(id)) => (id, None),
-        (found, _) => found.map(|it| (it.id, Some(it.time)))?,
+        (found, _) => found.map(|it| (it.id.as_str(), Some(it)))?,
     };
     let claim = format!("{namespace}/{name}");
     let (leader, seen) = look(cluster, namespace)?;
@@ -44,10 +45,12 @@ pub fn plan(
         )
         .help("create the claim again, and wait until `kubectl get pvc` shows it as Bound")
     })?;
-    let mut behind = status.behind(id);
     let own = format!("{parent}/{folder}");
-    behind.retain(|(path, _)| without_id(path) == without_id(&own));
-    tasks::warn_of_older(&behind, plan);
+    let behind = backup.into_iter().flat_map(|it| &it.behind);
+    tasks::warn_of_older(
+        behind.filter(|it| without_id(&it.path) == without_id(&own)),
+        plan,
+    );
     let size = volume
         .disk_bytes()
         .map_or("folder".into(), |it| it.to_string());
@@ -55,15 +58,13 @@ pub fn plan(
     words.extend(parts(folder));
     // Without an answer, the download checks the space itself.
     let inspected = cluster.ask_one(node, probe::query("inspect", words[1..].iter().copied()));
-    let inspected = inspected.known().map(Output::text).unwrap_or_default();
+    let inspected = inspected.known().and_then(|it| status::parse(it).ok());
+    let inspected: Inspection = inspected.unwrap_or_default();
     check_download(&inspected, &claim, request.before.is_some(), plan)?;
-    let value = |start| inspected.lines().find_map(|it| it.strip_prefix(start));
-    let time = value("time ")
-        .or(time)
+    let time = (inspected.time.as_ref())
+        .or(backup.map(|it| &it.time))
         .map_or(format!("from {id}"), |it| format!("as on {it} UTC"));
-    let bytes = value("size ")
-        .and_then(status::bytes)
-        .map(|it| format!(" ({})", text::size(it)));
+    let bytes = inspected.bytes.map(|it| format!(" ({})", text::size(it)));
     let fetched = tasks::run(&words, node, &format!("fetched-{}", request.id), plan).title(
         format!("download {claim} {time}{}", bytes.unwrap_or_default()),
     );
@@ -83,50 +84,52 @@ pub fn plan(
 }
 
 /// Warns of a mark or a dump, and refuses a download that would fill the storage, or bring back nothing.
-/// `inspected`: the output of the query `inspect`.
 fn check_download(
-    inspected: &str,
+    inspected: &Inspection,
     claim: &str,
     has_chosen: bool,
     plan: &mut Plan,
 ) -> Result<(), Problem> {
-    let is_more = |one: &str, other: &str| Some(one.parse::<u64>().ok()? > other.parse().ok()?);
     let choose =
         format!("`arcus restore --list --claim {claim}` shows its backups; choose one with --from");
-    for line in inspected.lines() {
-        let rest = line.split_once(' ').unwrap_or_default().1;
-        let empty = || {
-            problem(
-                "backup.empty",
-                format!("this backup of {claim} has no files{rest}"),
-            )
-            .help(&choose)
-        };
-        match line.splitn(4, ' ').collect::<Vec<_>>()[..] {
-            ["mark", mark] => plan.warn(marks::warning(&marks::describe(claim, mark))),
-            ["dump", ..] => tasks::warn_of_dump(rest, true, plan),
-            ["others", ..] if !has_chosen => plan.warn(
-                problem("backup.other-volumes", format!("{claim} has had several volumes, and gets {rest}")).help(&choose),
-            ),
-            ["refused", ..] => return Err(problem("backup.no-choice", rest).help(choose)),
-            ["recreated", ..] if !has_chosen => return Err(empty()),
-            ["recreated" | "empty", ..] => plan.warn(empty()),
-            ["acls"] => plan.warn(
-                problem("backup.acls", format!("files of {claim} can have ACLs, which a folder keeps only if its storage has ACLs"))
-                    .help("run `arcus verify` before you start the pods; its check `acls` warns if any were lost"),
-            ),
-            ["space", needed, free, directory] if is_more(needed, free) == Some(true) => {
-                let message = format!(
-                    "the restore of {claim} needs {needed} MiB beside the present files, and {directory} has {free} MiB free"
-                );
-                return Err(problem("backup.no-space", message).help(format!(
-                    "enlarge the storage, or delete what you no longer need, for example in {directory}/deleted-claims"
-                )));
-            }
-            _ => {}
-        }
+    if let Some(why) = &inspected.refused {
+        return Err(problem("backup.no-choice", why).help(choose));
     }
-    Ok(())
+    if let Some(mark) = &inspected.mark {
+        plan.warn(marks::warning(&marks::describe(claim, mark)));
+    }
+    for arguments in &inspected.dumps {
+        tasks::warn_of_dump(arguments, true, plan);
+    }
+    let empty = |choices| {
+        let message = format!("this backup of {claim} has no files{choices}");
+        problem("backup.empty", message).help(&choose)
+    };
+    match &inspected.doubt {
+        Some((Doubt::Recreated, choices)) if !has_chosen => return Err(empty(choices)),
+        Some((Doubt::Recreated | Doubt::Empty, choices)) => plan.warn(empty(choices)),
+        Some((Doubt::OtherVolumes, taken)) if !has_chosen => {
+            let message = format!("{claim} has had several volumes, and gets {taken}");
+            plan.warn(problem("backup.other-volumes", message).help(&choose));
+        }
+        _ => {}
+    }
+    if inspected.has_acls {
+        plan.warn(
+            problem("backup.acls", format!("files of {claim} can have ACLs, which a folder keeps only if its storage has ACLs"))
+                .help("run `arcus verify` before you start the pods; its check `acls` warns if any were lost"),
+        );
+    }
+    let Some(space) = (inspected.space.as_ref()).filter(|it| it.needed_mib > it.free_mib) else {
+        return Ok(());
+    };
+    let (needed, free, directory) = (space.needed_mib, space.free_mib, &space.directory);
+    let message = format!(
+        "the restore of {claim} needs {needed} MiB beside the present files, and {directory} has {free} MiB free"
+    );
+    Err(problem("backup.no-space", message).help(format!(
+        "enlarge the storage, or delete what you no longer need, for example in {directory}/deleted-claims"
+    )))
 }
 
 /// Evaluates `unused` and `still-unused`.

@@ -1,7 +1,6 @@
 //! Saves Kubernetes and the files of volumes with restic, on a timer, and restores them.
 
 mod claim;
-mod compat;
 mod config;
 mod list;
 mod losses;
@@ -9,8 +8,6 @@ mod marks;
 mod nodes;
 mod plan;
 mod program;
-#[cfg(test)]
-mod released;
 mod restore;
 mod status;
 mod tasks;
@@ -110,14 +107,14 @@ impl Plugin for Restic {
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
         let savers = Savers::of(cluster);
-        savers.remove(&cluster.ask_each([node], Leftovers::ask(&savers)), plan);
+        savers.remove(&cluster.ask_each([node], Leftovers::ask(&savers)), plan)?;
         Ok(())
     }
 
     fn reset(cluster: &Cluster<Config>, _: bool, plan: &mut Plan) -> Result<(), Vec<Problem>> {
         let savers = Savers::of(cluster);
         let seen = cluster.ask_each(&cluster.nodes, Leftovers::ask(&savers));
-        savers.remove(&seen, plan);
+        savers.remove(&seen, plan)?;
         Ok(())
     }
 
@@ -137,8 +134,20 @@ impl Plugin for Restic {
     }
 }
 
+/// A setting that is not for this repository, with those that it is for.
 fn unused_setting(config: &Config) -> Option<(&'static str, &'static [&'static str])> {
-    program::new_settings(config)
+    let all = [
+        config
+            .authority
+            .as_ref()
+            .map(|_| ("authority", &["s3:", "rest:https:"][..])),
+        config
+            .s3_path_style
+            .then_some(("s3-path-style", &["s3:"][..])),
+        config.sftp_port.map(|_| ("sftp-port", &["sftp:"][..])),
+    ];
+    all.into_iter()
+        .flatten()
         .find(|(_, kinds)| !kinds.iter().any(|it| config.repository.starts_with(it)))
 }
 

@@ -2,45 +2,43 @@
 
 use crate::config::Config;
 use crate::nodes::Savers;
-use crate::status::{self, Backup, Installed, Kind, Status};
+use crate::status::{self, Backup, Kind};
 use crate::tasks::CHOICE;
 use crate::volumes::{self, Volume};
+use arcus_backup_types::{Listing, VolumeCopy};
 use arcus_sdk::prelude::*;
+use serde::de::DeserializeOwned;
 
 pub fn backups(
     cluster: &Cluster<Config>,
     request: &RestoreRequest,
 ) -> Result<Option<Vec<SavedBackup>>, Problem> {
     let savers = Savers::of(cluster);
-    let seen = cluster.ask_each(savers.all(), Status::ask());
+    let seen = cluster.ask_each(savers.all(), status::ask());
     let mut known = savers
         .all()
         .into_iter()
         .filter_map(|it| Some((it, seen.of(it).known()?)));
-    let Some((node, noted)) = known.find(|(_, it)| it.is_connected()) else {
+    let Some((node, _)) = known.find(|(_, it)| it.is_connected()) else {
         return Ok(None);
     };
     let has_volumes = !savers.of_kind(Kind::Volumes).is_empty();
-    let has_binary = noted.program() == Some(Installed::Binary);
     Ok(Some(match &request.claim {
-        None if has_binary => of_cluster(&ask(cluster, node, vec!["all"])?, has_volumes),
-        Some(names) if has_binary => of_claim(cluster, node, names)?,
-        // The script knows only the list of its last hourly run.
-        None => of_cluster(noted, has_volumes),
-        Some(_) => noted
-            .backups(Kind::Volumes)
-            .iter()
-            .map(|it| line(noted, it, None))
-            .collect(),
+        None => of_cluster(&ask(cluster, node, vec!["all"])?, has_volumes),
+        Some(names) => of_claim(cluster, node, names)?,
     }))
 }
 
-fn ask(cluster: &Cluster<Config>, node: &Node, words: Vec<&str>) -> Result<Status, Problem> {
+fn ask<T: DeserializeOwned>(
+    cluster: &Cluster<Config>,
+    node: &Node,
+    words: Vec<&str>,
+) -> Result<T, Problem> {
     let output = cluster
         .ask_one(node, probe::query("list", words))
         .or_problem()?;
     if output.status == 0 {
-        return Ok(Status::of(&output));
+        return status::parse(&output);
     }
     let said = String::from_utf8_lossy(&output.stderr);
     let found = problem(
@@ -53,8 +51,8 @@ fn ask(cluster: &Cluster<Config>, node: &Node, words: Vec<&str>) -> Result<Statu
 }
 
 /// Each backup of the volumes goes with the last one of Kubernetes before it. The others of Kubernetes get lines of their own.
-fn of_cluster(status: &Status, has_volumes: bool) -> Vec<SavedBackup> {
-    let [kubernetes, volumes] = Kind::ALL.map(|it| status.backups(it));
+fn of_cluster(listing: &Listing, has_volumes: bool) -> Vec<SavedBackup> {
+    let [kubernetes, volumes] = Kind::ALL.map(|it| listing.of(it));
     let mut lines = Vec::new();
     for (own, others) in [(&volumes, &kubernetes), (&kubernetes, &volumes)] {
         for backup in own {
@@ -64,9 +62,9 @@ fn of_cluster(status: &Status, has_volumes: bool) -> Vec<SavedBackup> {
                 .or(others.first());
             let is_shown = lines
                 .iter()
-                .any(|it: &SavedBackup| it.before.contains(backup.id));
+                .any(|it: &SavedBackup| it.before.contains(&backup.id));
             if !is_shown && (other.is_some() || !has_volumes) {
-                lines.push(line(status, backup, other));
+                lines.push(line(backup, other.copied()));
             }
         }
     }
@@ -74,28 +72,31 @@ fn of_cluster(status: &Status, has_volumes: bool) -> Vec<SavedBackup> {
     lines
 }
 
-fn line(status: &Status, backup: &Backup<'_>, other: Option<&Backup<'_>>) -> SavedBackup {
-    let ids = Vec::from_iter([backup].into_iter().chain(other).map(|it| it.id));
-    let about = |word| ids.iter().flat_map(move |id| status.about(id, word));
-    let mut marks = Vec::from_iter(about("mark").map(String::from));
-    for (word, mark) in [
-        ("behind", "incomplete"),
-        ("waiting", "old dump"),
-        ("unfinished", "unfinished"),
-        ("partial", "partly expired"),
-    ] {
-        marks.extend(about(word).next().map(|_| mark.into()));
+fn line(backup: &Backup, other: Option<&Backup>) -> SavedBackup {
+    let both = Vec::from_iter([backup].into_iter().chain(other));
+    let mut marks = Vec::new();
+    for it in &both {
+        marks.extend(it.marks.iter().cloned());
+        for (applies, mark) in [
+            (!it.behind.is_empty(), "incomplete"),
+            (!it.waiting.is_empty(), "old dump"),
+            (it.is_unfinished, "unfinished"),
+            (it.is_partial, "partly expired"),
+        ] {
+            marks.extend(applies.then(|| mark.into()));
+        }
     }
     marks.extend(backup.is_future.then(|| "future".into()));
     if let Some(hours @ 1..) = other.map(|it| it.seconds.abs_diff(backup.seconds) / 3600) {
         marks.push(format!("Kubernetes and volumes are {hours} h apart"));
     }
+    let ids = Vec::from_iter(both.iter().map(|it| it.id.as_str()));
     SavedBackup {
-        id: backup.id.into(),
+        id: backup.id.clone(),
         time: backup.seconds,
-        bytes: ids
+        bytes: both
             .iter()
-            .try_fold(0, |sum, id| status.bytes(id)?.checked_add(sum)),
+            .try_fold(0, |sum, it| it.bytes?.checked_add(sum)),
         marks,
         before: format!("{CHOICE}{}", ids.join(" ")),
     }
@@ -113,32 +114,22 @@ fn of_claim(
         format!("{}_{}_0", names.0, names.1),
     );
     let (parent, folder) = found.map_or(("claims", &*usual), |it| it.1);
-    let status = ask(
+    let copies: Vec<VolumeCopy> = ask(
         cluster,
         node,
         [vec![parent], volumes::parts(folder)].concat(),
     )?;
-    let read = |line: &str| {
-        let [id, seconds, kib, path, ref words @ ..] = line.split(' ').collect::<Vec<_>>()[..]
-        else {
-            return None;
-        };
-        let mut marks = Vec::from_iter(
-            words
-                .iter()
-                .filter(|it| **it != "-")
-                .map(ToString::to_string),
-        );
-        if path != "." && path.split_once('/') != Some((parent, folder)) {
-            marks.push(format!("earlier volume {path}"));
+    let line = |mut it: VolumeCopy| {
+        if it.path != "." && it.path.split_once('/') != Some((parent, folder)) {
+            it.marks.push(format!("earlier volume {}", it.path));
         }
-        Some(SavedBackup {
-            id: id.into(),
-            time: seconds.parse().ok()?,
-            bytes: status::bytes(kib),
-            marks,
-            before: format!("{CHOICE}{id}"),
-        })
+        SavedBackup {
+            before: format!("{CHOICE}{}", it.id),
+            id: it.id,
+            time: it.seconds,
+            bytes: it.bytes,
+            marks: it.marks,
+        }
     };
-    Ok(status.lines("copy").filter_map(read).collect())
+    Ok(copies.into_iter().map(line).collect())
 }

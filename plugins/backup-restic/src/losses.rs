@@ -18,7 +18,7 @@ pub fn warn(
 
 /// No section needs the shared directory anymore, but its PVCs can still exist.
 fn drops_volumes(cluster: &Cluster<Config>, status: &PerNode<Observed<Status>>) -> Option<Problem> {
-    let old = status.known().find_map(|(_, it)| it.shared())?;
+    let old = status.known().find_map(|(_, it)| it.shared.as_ref())?;
     let message = format!(
         "no section of the cluster file uses {old} anymore, so new backups lack its volumes"
     );
@@ -34,7 +34,8 @@ fn moves(
 ) -> Result<Option<Problem>, Problem> {
     let new = &cluster.config.repository;
     let known = status.known();
-    let used = Vec::from_iter(known.filter_map(|(node, it)| Some((node, it.repository()?))));
+    let used =
+        Vec::from_iter(known.filter_map(|(node, it)| Some((node, it.repository.as_deref()?))));
     let is_new = |it: &str| it.trim_end_matches('/') == new.trim_end_matches('/');
     let first = used.first().filter(|_| !used.iter().any(|it| is_new(it.1)));
     let Some((node, old)) = first.and_then(|(name, old)| Some((cluster.node(name)?, old))) else {

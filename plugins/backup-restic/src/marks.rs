@@ -1,41 +1,18 @@
 //! Explains the marks of backups whose files may not fit together.
 
+use arcus_backup_types::Marked;
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 
 /// A check names at most so many volumes.
 const SHOWN: usize = 20;
 
-/// A volume or dump whose last backup has a mark.
-pub struct Marked<'a> {
-    path: &'a str,
-    mark: &'a str,
-    /// The time of its last backup without a mark, in UTC.
-    unmarked: Option<&'a str>,
-}
-
-impl<'a> Marked<'a> {
-    /// Reads `PATH MARK TIME` of the catalog.
-    pub fn of(line: &'a str) -> Option<Self> {
-        let (path, rest) = line.split_once(' ')?;
-        let (mark, time) = rest.split_once(' ')?;
-        let unmarked = (time != "never").then_some(time);
-        Some(Self {
-            path,
-            mark,
-            unmarked,
-        })
-    }
-
-    fn describe(&self) -> String {
-        let unmarked = self
-            .unmarked
-            .map_or("none".into(), |it| format!("{it} UTC"));
-        format!(
-            "{} (last backup without a mark: {unmarked})",
-            describe(self.path, self.mark)
-        )
-    }
+fn with_last_good(it: &Marked) -> String {
+    let unmarked = (it.unmarked.as_ref()).map_or("none".into(), |it| format!("{it} UTC"));
+    format!(
+        "{} (last backup without a mark: {unmarked})",
+        describe(&it.path, &it.mark)
+    )
 }
 
 pub fn describe(path: &str, mark: &str) -> String {
@@ -53,16 +30,15 @@ pub fn describe(path: &str, mark: &str) -> String {
 }
 
 /// The check `consistency`.
-pub fn finding(all: &[Marked<'_>]) -> Finding {
+pub fn finding(all: &[Marked]) -> Finding {
     if all.is_empty() {
         return passed("no backup of a volume has a mark");
     }
-    let mut texts = Vec::from_iter(all.iter().take(SHOWN).map(Marked::describe));
+    let mut texts = Vec::from_iter(all.iter().take(SHOWN).map(with_last_good));
     if all.len() > SHOWN {
         texts.push(format!(
-            "and {} more, which `grep ^marked {}/catalog` lists on a node that saves volumes",
-            all.len() - SHOWN,
-            crate::config::NOTES
+            "and {} more, which `arcus-backup status` lists on a node that saves volumes",
+            all.len() - SHOWN
         ));
     }
     warned(texts.join("; "))

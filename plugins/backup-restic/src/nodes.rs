@@ -187,7 +187,12 @@ impl<'a> Savers<'a> {
             .directory("settings-folder", node, WANTED, 0o700)
             .after([&folder]);
         let mut steps = vec![plan.package("install", node, "restic")];
-        steps.extend(program::install(self.cluster, node, programs, plan)?);
+        steps.extend(program::install(
+            self.cluster,
+            node,
+            programs.of(node),
+            plan,
+        )?);
         steps.push(match self.authority() {
             Some(copy) => plan.file("authority", node, copy).after([&folder]),
             None => plan.absent("no-authority", node, format!("{WANTED}/authority")),
@@ -224,7 +229,7 @@ impl<'a> Savers<'a> {
     }
 
     /// Removes the timer and the passwords from those of these nodes that have them. The repository stays.
-    pub fn remove(&self, seen: &PerNode<Leftovers>, plan: &mut Plan) {
+    pub fn remove(&self, seen: &PerNode<Leftovers>, plan: &mut Plan) -> Result<(), Problem> {
         let timer = self.timer();
         for node in &self.cluster.nodes {
             let Some(Leftovers {
@@ -239,9 +244,10 @@ impl<'a> Savers<'a> {
                 .is_known_and(Option::is_some)
                 .then(|| timer.remove(node, plan));
             if wanted.is_known_and(Option::is_some) {
-                let lacks_one = matches!(program.installed(), None | Some(Installed::Other));
-                let own = program.binary(self.cluster).unwrap_or_else(program::script);
-                let written = lacks_one.then(|| plan.file("program", node, own).timeout_s(600));
+                let written = match program.installed() {
+                    Some(Installed::Binary) => None,
+                    _ => program::install(self.cluster, node, program, plan)?,
+                };
                 plan.job("forget", node, [PROGRAM, "forget"])
                     .until(
                         [probe::directory(WANTED).on(node)],
@@ -253,5 +259,6 @@ impl<'a> Savers<'a> {
                     .after(&written);
             }
         }
+        Ok(())
     }
 }

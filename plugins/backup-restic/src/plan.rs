@@ -8,7 +8,7 @@ use arcus_sdk::prelude::*;
 
 survey! {
     struct Facts(cluster: &Cluster<Config>, savers: &Savers<'_>) {
-        status: PerNode<Observed<Status>> = survey::each(savers.all(), Status::ask()),
+        status: PerNode<Observed<Status>> = survey::each(savers.all(), status::ask()),
         programs: PerNode<program::Facts> = survey::each(savers.all(), program::Facts::ask()),
         written: PerNode<Vec<Written>> = savers.written(savers.all()),
         others: PerNode<Leftovers> =
@@ -19,7 +19,16 @@ survey! {
 pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
     let savers = Savers::of(cluster);
     let seen = cluster.survey(Facts::ask(cluster, &savers));
-    if seen.status.known().any(|(_, it)| it.is_restoring()) {
+    // Only today's program says where a node saves, and whether that needs consent. The next round has the other steps.
+    let mut outdated = savers.all();
+    outdated.retain(|it| status::lacks_program(seen.status.of(it)));
+    if !outdated.is_empty() {
+        for node in outdated {
+            program::install(cluster, node, seen.programs.of(node), plan)?;
+        }
+        return Ok(());
+    }
+    if seen.status.known().any(|(_, it)| it.restoring.is_some()) {
         let message = "a restore is not finished, so no backups are saved";
         plan.warn(problem("backup.restoring", message).help("run `arcus restore` again"));
         return Ok(());
@@ -40,7 +49,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
     }
     let is_owner = |node: &&Node| seen.status.of(node).is_known_and(Status::is_owner);
     let owner = savers.all().into_iter().find(is_owner);
-    if owner.is_none() && seen.status.known().any(|(_, it)| it.is_earlier()) {
+    if owner.is_none() && seen.status.known().any(|(_, it)| it.is_earlier) {
         plan.warn(problem("backup.earlier", EARLIER));
     }
     let has_loss = losses::warn(cluster, &seen.status, plan)?;
@@ -72,7 +81,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
     for (node, joined) in &connected {
         savers.timer().plan(node, &saved, plan).after([joined]);
     }
-    savers.remove(&seen.others, plan);
+    savers.remove(&seen.others, plan)?;
     Ok(())
 }
 
@@ -107,7 +116,7 @@ fn join(
             .after([opened])
     };
     let joined = step("join").title("save to the repository of the other nodes");
-    if owner.is_some() || !status.is_known_and(Status::is_earlier) {
+    if owner.is_some() || !status.is_known_and(|it| it.is_earlier) {
         return joined;
     }
     step("adopt")
@@ -150,7 +159,7 @@ fn save_files(savers: &Savers<'_>, node: &Node, opened: &Planned, plan: &mut Pla
 
 /// Evaluates `save-files`. With new settings, the repository can be another one.
 pub fn are_files_saved(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match Status::of(case.query("status")?).are_files_saved() {
+    match status::of_goal(case)?.are_files_saved {
         None => met(),
         Some(true) if case.files_match()? => met(),
         Some(_) => unmet("they have changed"),
@@ -167,7 +176,7 @@ pub fn has_joined(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Evaluates `adopt`.
 pub fn is_owner(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match Status::of(case.query("status")?).is_owner() {
+    match status::of_goal(case)?.is_owner() {
         true => met(),
         false => unmet("the node does not know whose backups these are"),
     }
@@ -179,7 +188,7 @@ pub fn is_connected(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
         case.get::<FileMatch>(place)
             .is_ok_and(|it| *it != FileMatch::Same)
     };
-    match Status::of(case.query("status")?).is_connected() && !(1..case.len()).any(changes) {
+    match status::of_goal(case)?.is_connected() && !(1..case.len()).any(changes) {
         true => met(),
         false => unmet("the node has not opened the repository with these settings"),
     }
@@ -188,7 +197,7 @@ pub fn is_connected(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 /// Evaluates `save-KIND`: the settings of the node, then the status of all that save this kind.
 pub fn is_saved(cluster: &Cluster<Config>, case: &Case<'_>, kind: Kind) -> GoalResult {
     let all = (1..case.len()).filter_map(|place| case.get::<Output>(place).ok());
-    let all = Vec::from_iter(all.map(Status::of));
+    let all = Vec::from_iter(all.flat_map(status::read));
     let last = status::last(all.iter().filter(|it| it.is_owner()), kind);
     match case.files_match()? && last.is_some_and(|it| !it.is_late(&cluster.config)) {
         true => met(),

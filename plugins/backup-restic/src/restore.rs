@@ -2,9 +2,10 @@
 
 use crate::config::{Config, PROGRAM, TRANSFER_S};
 use crate::nodes::Savers;
-use crate::status::{Backup, Kind, Status};
+use crate::status::{self, Backup, Kind, Status};
 use crate::tasks::{last, run, warn_of_dump, warn_of_older};
 use crate::{claim, marks, program};
+use arcus_backup_types::Outcome;
 use arcus_sdk::backup::RESTORING;
 use arcus_sdk::contract::text::size;
 use arcus_sdk::prelude::*;
@@ -16,15 +17,26 @@ pub fn plan(
     plan: &mut Plan,
 ) -> Result<(), Problem> {
     let savers = Savers::of(cluster);
-    let mut answers = cluster.ask_each(savers.all(), Status::ask());
+    let mut answers = cluster.ask_each(savers.all(), status::ask());
     let nodes = savers.all().into_iter();
     let mut seen = Vec::from_iter(nodes.filter_map(|it| Some((it, answers.remove(it)?))));
+    if request.claim.is_some() {
+        // A reinstalled node has neither the password nor the volumes.
+        seen.sort_by_key(|(_, it)| {
+            let is_connected = it.is_known_and(Status::is_connected);
+            (!is_connected, !status::lacks_program(it))
+        });
+    }
+    for (_, status) in &mut seen {
+        // This stage installs it.
+        if request.stage == RestoreStage::Open && status::lacks_program(status) {
+            *status = Known(Status::default());
+        }
+    }
     if request.claim.is_some() {
         let is_usable = |(node, status): &(&Node, Observed<Status>)| {
             savers.saves(node, Kind::Volumes) && status.known().is_some()
         };
-        // A reinstalled node has neither the password nor the volumes.
-        seen.sort_by_key(|(_, status)| !status.is_known_and(Status::is_connected));
         seen = Vec::from_iter(seen.into_iter().find(is_usable));
     }
     let seen = seen
@@ -37,7 +49,8 @@ pub fn plan(
                 .help("`arcus status` shows the nodes"),
         );
     };
-    let chosen = seen.iter().find_map(|(_, it)| it.restoring());
+    let chosen = seen.iter().find_map(|(_, it)| it.restoring.as_ref());
+    let chosen = chosen.map(|ids| Vec::from_iter(ids.iter().map(String::as_str)));
     match (request.stage, &request.claim) {
         (RestoreStage::Open, _) => {
             let nodes = seen.iter().map(|(node, _)| *node);
@@ -84,12 +97,12 @@ pub fn plan(
 
 /// Names the volumes that the stage `data` has not restored, or has restored from a backup with a mark or a dump.
 fn warn_of_volumes(status: &Status, plan: &mut Plan) {
-    for word in ["dump", "only-dump"] {
-        for arguments in BTreeSet::from_iter(status.volumes(word)) {
-            warn_of_dump(arguments, word == "dump", plan);
+    for outcome in [Outcome::Dump, Outcome::OnlyDump] {
+        for arguments in BTreeSet::from_iter(status.with_outcome(outcome)) {
+            warn_of_dump(arguments, outcome == Outcome::Dump, plan);
         }
     }
-    for arguments in status.volumes("spare-dump") {
+    for arguments in status.with_outcome(Outcome::SpareDump) {
         let pod = arguments.split(' ').next().unwrap_or_default();
         let message = format!(
             "the shared volumes of the pod {pod} have survived, and are newer than its dump"
@@ -98,7 +111,7 @@ fn warn_of_volumes(status: &Status, plan: &mut Plan) {
             "if it also had data on a node, load the output of `arcus-backup dump {arguments}`"
         )));
     }
-    if let empty @ [_, ..] = &status.volumes("empty")[..] {
+    if let empty @ [_, ..] = &status.with_outcome(Outcome::Empty)[..] {
         let message = format!(
             "these are empty, because their PVCs were excluded from the backup: {}",
             empty.join(", ")
@@ -107,33 +120,35 @@ fn warn_of_volumes(status: &Status, plan: &mut Plan) {
             problem("backup.excluded", message).help("their applications must fill them again"),
         );
     }
-    let marked = status.volumes("marked");
+    let marked = status.with_outcome(Outcome::Marked);
     if !marked.is_empty() {
         plan.warn(marks::warning(&marked.join(", ")));
     }
-    for (word, code, why, help) in [
+    for (outcome, code, why, help) in [
         (
-            "left",
+            Outcome::Left,
             "backup.left",
             "they still have files",
             "to replace the files of one, run `arcus restore --claim NAMESPACE/NAME`",
         ),
         (
-            "lacks",
+            Outcome::Lacks,
             "backup.lacks",
             "the backup lacks them",
             "try an earlier backup with `arcus restore --claim NAMESPACE/NAME --before TIME`",
         ),
         (
-            "failed",
+            Outcome::Failed,
             "backup.lacks",
             "their download has failed",
             "correct the cause, and run `arcus restore --claim NAMESPACE/NAME`; if the backup is damaged, add `--before TIME`",
         ),
     ] {
-        let paths = status.volumes(word);
+        let paths = status.with_outcome(outcome);
         // The kubelet creates these folders.
-        let empty = match word != "left" && paths.iter().any(|it| it.starts_with("rainbond/")) {
+        let empty = match outcome != Outcome::Left
+            && paths.iter().any(|it| it.starts_with("rainbond/"))
+        {
             true => "; pods start with an empty folder for those in rainbond/, so stop them now",
             false => "",
         };
@@ -181,18 +196,15 @@ fn download(
                 ),
             );
         }
-        warn_of_older(
-            &[status.behind(backup.id), status.waiting(backup.id)].concat(),
-            plan,
-        );
-        let size = status.bytes(backup.id).map(|it| format!(" ({})", size(it)));
+        warn_of_older(backup.behind.iter().chain(&backup.waiting), plan);
+        let size = backup.bytes.map(|it| format!(" ({})", size(it)));
         title.push(format!(
             "{} as on {} UTC{}",
             kind.title(),
             backup.time,
             size.unwrap_or_default()
         ));
-        ids.push(backup.id);
+        ids.push(backup.id.as_str());
     }
     let title = match &chosen {
         Some(_) => "continue the restore".into(),

@@ -2,6 +2,7 @@
 
 use crate::config::{NOTES, PROGRAM, TRANSFER_S};
 use crate::status::{Backup, Kind, Status};
+use arcus_backup_types::Older;
 use arcus_sdk::prelude::*;
 
 /// In a line of `arcus restore --list`, `before` is this word and the ids of its snapshots.
@@ -12,9 +13,10 @@ pub fn chosen(request: &RestoreRequest) -> Option<&str> {
 }
 
 /// Names volumes that return from an earlier backup than the chosen one.
-pub fn warn_of_older(behind: &[(&str, &str)], plan: &mut Plan) {
-    if !behind.is_empty() {
-        let all = Vec::from_iter(behind.iter().map(|(path, time)| format!("{path} ({time})")));
+pub fn warn_of_older<'a>(behind: impl IntoIterator<Item = &'a Older>, plan: &mut Plan) {
+    let describe = |it: &Older| format!("{} ({})", it.path, it.time.as_deref().unwrap_or("never"));
+    let all = Vec::from_iter(behind.into_iter().map(describe));
+    if !all.is_empty() {
         let message = format!(
             "this backup could not save all volumes; the last complete ones, in UTC: {}",
             all.join(", ")
@@ -42,7 +44,7 @@ pub fn last<'a>(
     status: &'a Status,
     kind: Kind,
     request: &RestoreRequest,
-) -> Result<Backup<'a>, Problem> {
+) -> Result<&'a Backup, Problem> {
     let all = status.backups(kind);
     let help = match all.first() {
         Some(oldest) => format!("the oldest is of {} UTC; give a later time", oldest.time),
@@ -50,9 +52,9 @@ pub fn last<'a>(
     };
     // If all are from the future, the clock of this node is wrong.
     let has_past = all.iter().any(|it| !it.is_future);
-    let fits = |it: &Backup<'_>| match request.before.as_deref() {
+    let fits = |it: &&Backup| match request.before.as_deref() {
         Some(ids) if ids.starts_with(CHOICE) => ids.split(' ').any(|id| id == it.id),
-        Some(before) => it.time < before,
+        Some(before) => it.time.as_str() < before,
         None => !(it.is_future && has_past),
     };
     let message = format!("the repository has no such backup of {}", kind.title());

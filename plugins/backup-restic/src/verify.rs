@@ -5,12 +5,13 @@ use crate::nodes::Savers;
 use crate::status::{self, Backup, Kind, Last, Status};
 use crate::volumes::Coverage;
 use crate::{marks, program};
+use arcus_backup_types::Older;
 use arcus_sdk::prelude::*;
 use arcus_sdk::{Finding, timer::Installed};
 
 survey! {
     struct Facts(savers: &Savers<'_>) {
-        status: PerNode<Observed<Status>> = survey::each(savers.all(), Status::ask()),
+        status: PerNode<Observed<Status>> = survey::each(savers.all(), status::ask()),
         timers: PerNode<Installed> = survey::each_of(savers.all(), |it| Installed::ask(&savers.timer(), it, &[])),
         programs: PerNode<program::Facts> = survey::each(savers.all(), program::Facts::ask()),
     }
@@ -22,9 +23,10 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
     for node in savers.all() {
         (savers.timer()).check(checks, node, "timer", seen.timers.of(node));
         let status = seen.status.of(node);
-        (checks.on(node, "program")).evaluate(status, |_| seen.programs.of(node).finding(cluster));
+        seen.programs.of(node).check(node, checks);
         check_run(node, status, checks);
-        let lost = status.known().map(Status::lost_acls).unwrap_or_default();
+        let lost = status.known().into_iter().flat_map(|it| &it.lost_acls);
+        let lost = Vec::from_iter(lost.map(String::as_str));
         if !lost.is_empty() {
             checks.on(node, "acls").warned(format!(
                 "the storage has refused the ACLs of {}, so users and groups have lost their rights to those files",
@@ -36,7 +38,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
         let own = Vec::from_iter(savers.of_kind(kind).iter().map(|it| seen.status.of(it)));
         let last = check_age(&cluster.config, kind, &own, "", checks);
         if let Some(last) = last.filter(|_| kind == Kind::Volumes) {
-            (checks.of_cluster("consistency")).is(marks::finding(&last.marked));
+            (checks.of_cluster("consistency")).is(marks::finding(&last.backup.marked));
         }
     }
     let planes = savers.of_kind(Kind::Kubernetes);
@@ -62,7 +64,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) {
 /// The quick checks of `arcus status`.
 pub fn health(cluster: &Cluster<Config>, checks: &mut Checks) {
     let savers = Savers::of(cluster);
-    let seen = cluster.ask_each(savers.all(), Status::ask());
+    let seen = cluster.ask_each(savers.all(), status::ask());
     for node in savers.all() {
         check_run(node, seen.of(node), checks);
     }
@@ -74,7 +76,7 @@ pub fn health(cluster: &Cluster<Config>, checks: &mut Checks) {
 
 /// If most machines are new, the operator chooses between the data of the others and the backup.
 pub fn name_last_backup(cluster: &Cluster<Config>, plan: &mut Plan) {
-    let seen = cluster.ask_each(Savers::of(cluster).all(), Status::ask());
+    let seen = cluster.ask_each(Savers::of(cluster).all(), status::ask());
     let (old, new): (Vec<_>, Vec<_>) = seen
         .known()
         .map(|(_, it)| it)
@@ -83,7 +85,7 @@ pub fn name_last_backup(cluster: &Cluster<Config>, plan: &mut Plan) {
         return;
     }
     let times = Kind::ALL.map(|kind| {
-        let last = status::last(old.iter().copied(), kind).map(|it| it.time);
+        let last = status::last(old.iter().copied(), kind).map(|it| &it.backup.time);
         format!(
             "{}: {}",
             kind.title(),
@@ -103,22 +105,22 @@ pub fn name_last_backup(cluster: &Cluster<Config>, plan: &mut Plan) {
 fn check_run(node: &Node, status: &Observed<Status>, checks: &mut Checks) {
     checks
         .on(node, "run")
-        .evaluate(status, |status| match status.error() {
-            _ if status.is_restoring() => {
+        .evaluate(status, |status| match &status.error {
+            _ if status.restoring.is_some() => {
                 failed("a restore is not finished").help("run `arcus restore` again")
             }
             _ if !status.is_connected() => {
                 failed("the repository has not opened with the current settings and password")
                     .help("run `arcus apply`")
             }
-            _ if status.is_earlier() => {
+            _ if status.is_earlier => {
                 let (fact, next_step) = crate::config::EARLIER.split_once("; ").unwrap_or_default();
                 failed(fact).help(next_step)
             }
             Some(error) => warned(error),
             None => passed("no error"),
         });
-    match status.known().and_then(Status::checked) {
+    match status.known().and_then(|it| it.checked.as_ref()) {
         Some(Ok(())) => checks
             .on(node, "repository")
             .passed("complete, and a sample is readable"),
@@ -139,7 +141,7 @@ fn check_age<'a>(
         return None;
     }
     let known = Vec::from_iter(own.iter().filter_map(|it| it.known()));
-    let why = known.iter().find_map(|it| it.error());
+    let why = known.iter().find_map(|it| it.error.as_ref());
     let why = why.map(|it| format!(": {it}")).unwrap_or_default();
     let future = known
         .iter()
@@ -166,12 +168,11 @@ fn check_age<'a>(
         Some(last) => age(config, last, future, label, &why),
         None => failed(format!("{label}there is none{why}")),
     });
-    if let Some(last) = last.as_ref().filter(|it| !it.waiting.is_empty()) {
-        let describe = |(path, time): &(&str, &str)| {
-            let dump = if *time == "never" {
-                "it has no dump".into()
-            } else {
-                format!("its dump of {time} UTC stays")
+    if let Some(last) = last.as_ref().filter(|it| !it.backup.waiting.is_empty()) {
+        let describe = |Older { path, time }: &Older| {
+            let dump = match time {
+                None => "it has no dump".into(),
+                Some(time) => format!("its dump of {time} UTC stays"),
             };
             format!(
                 "the pod {} does not run, and {dump}",
@@ -180,7 +181,7 @@ fn check_age<'a>(
         };
         checks
             .of_cluster("dumps")
-            .warned(Vec::from_iter(last.waiting.iter().map(describe)).join("; "));
+            .warned(Vec::from_iter(last.backup.waiting.iter().map(describe)).join("; "));
     }
     last
 }
@@ -189,7 +190,7 @@ fn check_age<'a>(
 fn age(
     config: &Config,
     last: &Last<'_>,
-    future: Option<Backup<'_>>,
+    future: Option<&Backup>,
     label: &str,
     why: &str,
 ) -> Finding {
@@ -202,7 +203,7 @@ fn age(
     match (last.behind, future) {
         (Some(path), _) if last.is_late(config) => failed(format!("{label}{old} for {path}{why}")),
         (None, _) if last.is_late(config) => failed(format!("{label}{old}{why}")),
-        (Some(_), _) if last.is_unfinished => {
+        (Some(_), _) if last.backup.is_unfinished => {
             passed(format!("{label}{old}; a newer one is not finished"))
         }
         (Some(path), _) => warned(format!(
@@ -219,9 +220,5 @@ fn age(
 }
 
 fn old(seconds: u64) -> String {
-    match seconds / 60 {
-        minutes @ ..120 => format!("{minutes} min old"),
-        minutes @ ..2880 => format!("{} hours old", minutes / 60),
-        minutes => format!("{} days old", minutes / 1440),
-    }
+    format!("{} old", arcus_sdk::contract::text::age(seconds))
 }

@@ -25,13 +25,8 @@ const READY_S: u32 = 600;
 arcus_sdk::settings!();
 
 impl Config {
-    /// Clusters without `strict` keep the older one, which their bundles have.
     fn image(&self) -> &str {
-        let default = match self.strict {
-            true => "traefik:v3.7.13",
-            false => "traefik:v3.7.1",
-        };
-        self.image.as_deref().unwrap_or(default)
+        self.image.as_deref().unwrap_or("traefik:v3.7.13")
     }
 }
 

@@ -329,7 +329,7 @@ fn without_strict_the_objects_stay_and_verify_warns() {
     let mut lab = Lab::<Traefik>::new(bare());
     lab.apply();
     let objects = lab.world().memory[APPLIED].clone();
-    assert!(objects.contains("\"traefik:v3.7.1\"") && !objects.contains("nginx"));
+    assert!(objects.contains("\"traefik:v3.7.13\"") && !objects.contains("nginx"));
     only(&mut lab, "strict", "uploads end after 60 s", |world| {
         add(world, None, json!({}), &[web("/", "Prefix")]);
     })
@@ -490,8 +490,8 @@ fn each_change_is_applied_asks_or_is_refused() {
             ),
             each(
                 "/image",
-                "one.example/traefik:v3.7.1",
-                "two.example/traefik:v3.7.1",
+                "one.example/traefik:v3.7.13",
+                "two.example/traefik:v3.7.13",
                 Applied,
             ),
         ]);

@@ -75,6 +75,13 @@ damaged_runtime() {
     END { if (found earlier != "") print substr(found != "" ? found : earlier, 1, 200) }'
 }
 certificate() { awk '/END CERTIFICATE/ { exit } begun { printf "%s", $1 } /BEGIN CERTIFICATE/ { begun = 1 }' "$1"; }
+authorities() {
+  cd /etc/kubernetes/pki || return
+  for name in ca etcd/ca front-proxy-ca; do
+    [ -e $name.key ] && holds=key || holds=copy
+    [ ! -e $name.crt ] || echo "$name $holds $(certificate $name.crt)"
+  done
+}
 fstab_swap() { awk '$1 !~ /^#/ && $3 == "swap" && !/noauto/' "$1"; }
 swap_units() { units=$(systemctl show --property=Wants --property=Requires swap.target) && printf '%s\n' "$units" | search grep -o '[^ =]*[.]swap'; }
 empty_mirrors() { find "$1" -mindepth 1 -maxdepth 1 -type d -empty -printf '%p/hosts.toml\n'; }
@@ -86,6 +93,10 @@ of saved /var/lib/arcus-restore/version cat
 of saved-node /var/lib/arcus-restore/nodes cat
 [ -e /etc/ssl/certs/ca-certificates.crt ] || of no-authorities /etc/debian_version echo
 of certificate /var/lib/kubelet/pki/kubelet-client-current.pem certificate
+of authority /etc/kubernetes/pki authorities
+of trusted /etc/kubernetes/kubelet.conf sed -n 's/^ *certificate-authority-data: //p'
+of encryption /etc/kubernetes/manifests/kube-apiserver.yaml sed -n 's/^ *- --encryption-provider-config=//p'
+of reading-key /etc/kubernetes/pki/arcus-reading.yaml echo
 fact loopback loopback
 of swap /etc/fstab fstab_swap
 # systemd also turns on what fstab does not have: partitions of the type for swap, and zram.

@@ -1,6 +1,8 @@
-//! Prepares every machine: access to the cluster and its storage, firewall, time, proxy, bundle and updates. In a reset, it undoes the steps of all plugins.
+//! Prepares every machine: access to the cluster and its storage, firewall, time, proxy, bundle, updates and daily copies.
+//! In a reset, it undoes the steps of all plugins.
 
 mod bundle;
+mod daily;
 mod keeper;
 mod ports;
 mod proxy;
@@ -34,6 +36,7 @@ probes! {
 probes! {
     /// What `verify` reads from each node. `None`: the cluster file does not ask for it.
     struct CheckFacts(cluster: &Cluster<Config>, node: &Node) {
+        daily: daily::Facts = daily::Facts::ask(cluster, node),
         proxy: Option<Observed<FileMatch>> = proxy::settings(cluster).map(probe::file_is),
         ports: Option<ports::Opened> = cluster.preparation.firewall.then(|| ports::Opened::ask(cluster, node)),
         storage: Option<storage::Closed> = storage::wanted(cluster).map(|it| storage::Closed::ask(cluster, it, node)),
@@ -67,6 +70,7 @@ fn prepare(cluster: &Cluster<Config>, nodes: &[&Node], plan: &mut Plan) -> Resul
         let mut sources = Vec::from_iter(bundle::plan(cluster, node, facts.bundle.as_ref(), plan));
         sources.push(proxy::plan(cluster, node, plan));
         updates::plan(node, &facts.os, plan);
+        daily::plan(cluster, &mut folder, plan);
         ports::plan(cluster, &facts.ports, &mut folder, plan);
         time::plan(cluster, &facts.time, &mut folder, &sources, plan);
         let mut steps = Vec::from(tables.write(&mut folder, refusing.contains(&node.name), plan));
@@ -125,6 +129,7 @@ impl Plugin for Machines {
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
         table::remove(cluster, node, plan);
+        daily::remove(cluster, node, plan);
         Ok(())
     }
 
@@ -133,6 +138,7 @@ impl Plugin for Machines {
             .on("known", table::is_known)
             .on("try-nftables", keeper::was_tried)
             .on("unload-table", table::is_unloaded)
+            .on("forget-daily", daily::is_forgotten)
             .on("open", ports::are_open)
             .on("unpack", bundle::is_unpacked)
             .on("undo-services", reset::is_undone)
@@ -153,6 +159,7 @@ impl Plugin for Machines {
             facts.storage.iter().for_each(|it| it.check(node, checks));
             facts.table.check(&tables, node, checks);
             facts.time.iter().for_each(|it| it.check(node, checks));
+            facts.daily.check(cluster, node, checks);
             facts.updates.check(node, checks);
         }
         Ok(())

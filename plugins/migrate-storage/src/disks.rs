@@ -65,7 +65,7 @@ fn mounts_of<'m>(member: &'m Member) -> impl Iterator<Item = &'m Mounted> {
 pub fn mismatch(route: &Route, seen: &Observations, phase: Phase) -> Option<Problem> {
     let old = route.old.name;
     let help = format!(
-        "keep `defaults`, `agent` and the section `{old}` of the cluster file as in the last apply, until the migration is confirmed"
+        "keep `agent` and the section `{old}` of the cluster file as in the last apply, until the migration is confirmed"
     );
     let is_offered = |mounted: &Mounted| route.disks.is_some_and(|offer| is(mounted, offer));
     for member in &seen.members {

@@ -2,8 +2,9 @@
 
 use crate::network_manager::Manager;
 use crate::{Config, prerequisites};
-use arcus_network::Underlay;
+use arcus_kubernetes::api::{self, Name};
 use arcus_network::daemon_set::{DaemonSet, Files, Fixed, Wanted};
+use arcus_network::{Policies, Underlay};
 use arcus_sdk::prelude::*;
 use serde_json::json;
 
@@ -19,7 +20,22 @@ pub const CALICO: DaemonSet = DaemonSet {
         others: &["/var/lib/calico/nodename"],
     },
     interfaces: &["cali", VXLAN, "tunl0"],
+    policies,
 };
+
+/// The kinds of policies depend on the version of Calico, so a query finds them. It prints the namespace of each policy.
+fn policies(kubernetes: &KubernetesOffer) -> Asks<Policies> {
+    let policy = |namespace: &str| Name {
+        namespace: namespace.replace("<none>", ""),
+        name: String::new(),
+    };
+    probe::query("policies", [kubernetes.kubeconfig.as_str()]).convert(
+        move |answer| match api::text(&answer) {
+            Ok(text) => Known(text.split_whitespace().map(policy).collect()),
+            Err(why) => Unknown(problem("kubernetes.silent", why).retryable()),
+        },
+    )
+}
 
 /// The interface of the variant `calico-vxlan.yaml`.
 pub const VXLAN: &str = "vxlan.calico";

@@ -18,6 +18,7 @@ pub const FLANNEL: DaemonSet = DaemonSet {
         others: &[crate::subnets::FILE],
     },
     interfaces: &["cni0", "flannel."],
+    policies: arcus_network::policies,
 };
 
 /// What passes between the nodes.

@@ -119,8 +119,7 @@ pub struct ObjectsProbe {
     /// Asks the API server on the node itself at this port, and not the one in the kubeconfig.
     #[cfg_attr(feature = "host", component(name = "local-port"))]
     pub local_port: Option<u16>,
-    /// For libraries that also serve older manifests: if the manifest has this query, and does not permit the resource, the
-    /// query runs instead. The fact is then its output.
+    /// Arcus ignores it.
     #[cfg_attr(feature = "host", component(name = "former-query"))]
     pub former_query: Option<crate::facts::Query>,
 }

@@ -38,6 +38,15 @@ pub fn size(bytes: u64) -> String {
     format!("{}.{} {unit}", tenths / 10, tenths % 10)
 }
 
+/// An age for people, such as `5 hours`.
+pub fn age(seconds: u64) -> String {
+    match seconds / 60 {
+        minutes @ ..120 => format!("{minutes} min"),
+        minutes @ ..2880 => format!("{} hours", minutes / 60),
+        minutes => format!("{} days", minutes / 1440),
+    }
+}
+
 /// The password for the login of a [`Registry`] that refers to this secret.
 pub fn secret_password(name: &str) -> String {
     format!("<secret:{name}>")

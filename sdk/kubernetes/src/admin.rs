@@ -3,7 +3,7 @@
 
 use crate::api::{self, Listed};
 use crate::pods::{self, Pod};
-use crate::{compat, job, paths};
+use crate::{job, paths};
 use arcus_sdk::prelude::*;
 
 /// Time in seconds in which pods must have left a node.
@@ -55,10 +55,10 @@ impl Admin<'_> {
         plan.job("drain", self.node, argv)
             .until(
                 [
-                    compat::list::<Listed>("nodes").on(self.node),
+                    probe::list::<Listed>().on(self.node),
                     probe::job(format!("drain:{}", node.name)).on(self.node),
                     probe::query("undrained", [node.name.as_str()]).on(self.node),
-                    compat::list::<Tolerant>("tolerant-pods")
+                    probe::list::<Tolerant>()
                         .matching(format!("spec.nodeName={}", node.name))
                         .on(self.node),
                 ],
@@ -79,7 +79,7 @@ impl Admin<'_> {
             self.kubectl(&["uncordon", &node.name]),
         )
         .until(
-            [compat::list::<Listed>("nodes").on(self.node)],
+            [probe::list::<Listed>().on(self.node)],
             format!("{} accepts new pods", node.name),
             30,
         )
@@ -92,7 +92,7 @@ impl Admin<'_> {
     /// application. `unit`: the node's kubelet, which has just started.
     pub fn settle(self, node: &Node, unit: &str, after: &[Planned], plan: &mut Plan) -> Planned {
         let requests = [
-            compat::list::<Pod>("all-pods").on(self.node),
+            probe::list::<Pod>().on(self.node),
             probe::service(unit).on(node),
         ];
         plan.wait(
@@ -110,7 +110,7 @@ impl Admin<'_> {
         let argv = self.kubectl(&["delete", "node", &node.name]);
         plan.command("delete", self.node, argv)
             .until(
-                [compat::list::<Listed>("nodes").on(self.node)],
+                [probe::list::<Listed>().on(self.node)],
                 format!("the API does not list {}", node.name),
                 30,
             )
@@ -129,7 +129,7 @@ pub fn close(node: &Node, work: &str, after: &[Planned], plan: &mut Plan) -> Pla
 }
 
 object! {
-    pub(crate) struct Tolerant in "v1/pods" formerly compat::tolerant {
+    pub(crate) struct Tolerant in "v1/pods" {
         pub namespace: String = "metadata.namespace",
         pub name: String = "metadata.name",
         pub tolerations: Vec<Toleration> = "spec.tolerations",

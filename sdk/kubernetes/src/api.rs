@@ -1,8 +1,6 @@
 //! Objects that many plugins read, and the output of `kubectl`.
 
-use crate::compat;
-pub use crate::compat::nodes;
-use arcus_sdk::objects::{Object, Parse, Values};
+use arcus_sdk::objects::{Object, Values};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
@@ -57,7 +55,7 @@ impl Listed {
 
 object! {
     /// Any object. Choose its resource with [`arcus_sdk::objects::Objects::resource`].
-    pub struct Name in "" formerly compat::names {
+    pub struct Name in "" {
         /// Empty if the resource has no namespaces.
         pub namespace: String = "metadata.namespace",
         pub name: String = "metadata.name",
@@ -105,7 +103,6 @@ struct Address {
 impl Object for Listed {
     const RESOURCE: &str = NodeFields::RESOURCE;
     const FIELDS: &[&str] = NodeFields::FIELDS;
-    const FORMERLY: Option<Parse<Self>> = Some(nodes);
 
     fn decode(values: &mut Values) -> Result<Self, String> {
         let node = NodeFields::decode(values)?;

@@ -1,10 +1,9 @@
 //! Finds disruption budgets that would stop the drain of a node.
 
-use crate::compat;
 use arcus_sdk::prelude::*;
 
 object! {
-    pub(crate) struct Budget in "policy/v1/poddisruptionbudgets" formerly compat::budgets {
+    pub(crate) struct Budget in "policy/v1/poddisruptionbudgets" {
         pub namespace: String = "metadata.namespace",
         pub name: String = "metadata.name",
         pub allowed: i32 = "status.disruptionsAllowed",
@@ -15,7 +14,7 @@ object! {
 /// A problem for each budget that lets no pod leave. The manifest must permit to read `policy/v1/poddisruptionbudgets`,
 /// and for Kubernetes 1.20 also `policy/v1beta1/poddisruptionbudgets`.
 pub fn blocking<C>(cluster: &Cluster<C>, leader: &Node) -> Vec<Problem> {
-    let mut answer = cluster.ask_node(leader, compat::list::<Budget>("budgets"));
+    let mut answer = cluster.ask_node(leader, probe::list::<Budget>());
     if matches!(&answer, Unknown(it) if it.code == "kubernetes.no-resource") {
         let beta = probe::list::<Budget>().resource("policy/v1beta1/poddisruptionbudgets");
         answer = cluster.ask_node(leader, beta);

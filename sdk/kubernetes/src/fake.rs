@@ -251,7 +251,7 @@ pub fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Ou
             world.memory.remove(&format!("node {name}"));
             run.prints("")
         }
-        _ => run.prints(crate::compat::fake::get(world, words)?),
+        _ => return None,
     })
 }
 

@@ -6,7 +6,6 @@ pub mod api;
 pub mod budgets;
 pub mod capacity;
 pub mod checks;
-mod compat;
 #[cfg(not(target_family = "wasm"))]
 pub mod fake;
 pub mod helm;

@@ -4,7 +4,7 @@
 //! The manifest must permit to read `v1/nodes`, `v1/configmaps` and `v1/persistentvolumes`.
 
 use crate::admin::Admin;
-use crate::{api, compat, layout, paths, yaml};
+use crate::{api, layout, paths, yaml};
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -85,9 +85,9 @@ pub fn plan<C>(
             [
                 probe::file_is(objects).on(leader),
                 probe::content(paths::OBJECTS, 1_024).on(leader),
-                record.formerly(probe::query("record", [])).on(leader),
-                compat::list::<api::Listed>("nodes").on(leader),
-                compat::list::<Volume>("volumes").on(leader),
+                record.on(leader),
+                probe::list::<api::Listed>().on(leader),
+                probe::list::<Volume>().on(leader),
             ],
             "the API has the labels and volumes",
             10,
@@ -98,19 +98,19 @@ pub fn plan<C>(
 }
 
 object! {
-    pub(crate) struct Volume in "v1/persistentvolumes" formerly compat::volumes {
+    pub(crate) struct Volume in "v1/persistentvolumes" {
         pub name: String = "metadata.name",
         pub folder: String = "spec.hostPath.path",
     }
 
-    pub(crate) struct Record in "v1/configmaps" formerly compat::record {
+    pub(crate) struct Record in "v1/configmaps" {
         pub id: String = "data.objects",
     }
 }
 
 probes! {
     struct Folders(paths: &[String]) {
-        listed: Observed<Vec<Volume>> = compat::list::<Volume>("volumes"),
+        listed: Observed<Vec<Volume>> = probe::list::<Volume>(),
         mounts: Observed<Vec<Mounted>> = probe::mounts(),
         folders: Vec<Observed<Option<DirectoryFact>>> = Vec::from_iter(paths.iter().map(probe::directory)),
     }

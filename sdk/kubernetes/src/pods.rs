@@ -1,7 +1,6 @@
 //! Reads lists of pods, and says which are not ready. Goals and checks use it for everything that starts pods.
 
-pub use crate::compat::{all, current, runs_on};
-use arcus_sdk::objects::{Object, Parse, Values};
+use arcus_sdk::objects::{Object, Values};
 use arcus_sdk::prelude::*;
 
 /// Time in seconds that a check waits for pods that are starting.
@@ -69,7 +68,6 @@ object! {
 impl Object for Pod {
     const RESOURCE: &str = PodFields::RESOURCE;
     const FIELDS: &[&str] = PodFields::FIELDS;
-    const FORMERLY: Option<Parse<Self>> = Some(current);
 
     fn decode(values: &mut Values) -> Result<Self, String> {
         let pod = PodFields::decode(values)?;

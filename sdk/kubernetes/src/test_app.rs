@@ -1,7 +1,6 @@
 //! Drills whose names begin with `app-`: a machine fails, and a test application must keep answering at the virtual
 //! address. It must not lose what it has stored. Each drill brings the application and removes it.
 
-use crate::compat;
 use arcus_sdk::prelude::*;
 
 /// The application's objects, with words in capitals for what differs.
@@ -42,7 +41,7 @@ pub struct TestApp<'a> {
 }
 
 object! {
-    pub(crate) struct HostPorts in "v1/pods" formerly compat::host_ports {
+    pub(crate) struct HostPorts in "v1/pods" {
         pub ports: Vec<u16> = "spec.containers[*].ports[*].hostPort",
     }
 }
@@ -51,7 +50,7 @@ survey! {
     struct Facts(gateways: &[&Node], planes: &[&Node]) {
         interfaces: PerNode<Observed<Vec<NetworkInterface>>> = survey::each(gateways.iter().copied(), probe::interfaces()),
         sockets: PerNode<Observed<Vec<Socket>>> = survey::each(gateways.iter().copied(), probe::sockets()),
-        pods: PerNode<Observed<Vec<HostPorts>>> = survey::each(planes.iter().copied(), compat::list::<HostPorts>("host-ports")),
+        pods: PerNode<Observed<Vec<HostPorts>>> = survey::each(planes.iter().copied(), probe::list::<HostPorts>()),
     }
 }
 

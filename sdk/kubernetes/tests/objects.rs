@@ -1,7 +1,7 @@
-//! Tests the probe of Kubernetes on the fake cluster: fields, selectors, errors, permissions and old manifests.
+//! Tests the probe of Kubernetes on the fake cluster: fields, selectors, errors and permissions.
 
-use arcus_kubernetes::api::{Listed, Name};
-use arcus_kubernetes::{budgets, fake};
+use arcus_kubernetes::api::Name;
+use arcus_kubernetes::fake;
 use arcus_sdk::fake::{Lab, World};
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
@@ -25,7 +25,7 @@ impl Plugin for Runner {
 
 /// Runs `test` inside a plugin with these permissions.
 fn run(permissions: &str, world: World, test: Test) {
-    let head = "name = 'ingress-x'\nversion = '1.0.0'\nconcern = 'ingress'\ncontract = '0.4'\nsummary = 'x'";
+    let head = "name = 'ingress-x'\nversion = '1.0.0'\nconcern = 'ingress'\ncontract = '0.5'\nsummary = 'x'";
     let manifest = format!("{head}\n[permissions]\n{permissions}");
     TEST.set(Some(test));
     let _ = Lab::<Runner>::new(fake::running(&manifest, "{}", world)).verify();
@@ -140,29 +140,5 @@ fn a_manifest_cannot_permit_more_than_lists() {
         let panic = std::panic::catch_unwind(|| run(permissions, world(), |_, _| ()));
         let message = panic.unwrap_err().downcast::<String>().unwrap();
         assert!(message.contains("permissions.kube"), "{message}");
-    }
-}
-
-#[test]
-fn a_manifest_of_release_4_gets_the_same_facts_from_its_queries() {
-    let mut world = world();
-    fake::register(&mut world, "k1", json!({ "cordoned": true }));
-    world.memory.insert("budgets".into(), "a/b 0 2\n".into());
-    let budget =
-        json!({ "metadata": { "namespace": "a", "name": "b" }, "status": { "expectedPods": 2 } });
-    world.put_object("policy/v1/poddisruptionbudgets", budget);
-    world.simulate(|world, run| fake::kubectl(world, run, &[&run.argv[1], &run.argv[2]]));
-    for permissions in [
-        "kubernetes = ['v1/nodes', 'policy/v1/poddisruptionbudgets']",
-        "query = [{ id = 'nodes', argv = ['kubectl', 'get', 'nodes'] },
-                  { id = 'budgets', argv = ['kubectl', 'get', 'poddisruptionbudgets'] }]",
-    ] {
-        run(permissions, world.clone(), |cluster, node| {
-            let found = budgets::blocking(cluster, node);
-            assert!(found[0].message.contains("a/b lets none of its 2 pods"));
-            let nodes = probe::list::<Listed>().formerly(probe::query("nodes", []));
-            let nodes = cluster.ask_node(node, nodes).or_problem().unwrap();
-            assert!(nodes[0].cordoned && nodes[0].addresses == ["10.99.0.11"]);
-        });
     }
 }

@@ -1,8 +1,5 @@
 //! Removes the boot files that release 1 wrote for Calico and flannel. Today's files have other names.
 
-pub(crate) mod batches;
-pub(crate) mod queries;
-
 use arcus_sdk::prelude::*;
 
 type Probes = (Ask<Option<FileFact>>, Ask<Option<FileFact>>);

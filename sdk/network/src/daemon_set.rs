@@ -15,7 +15,7 @@ const SETTLE: u32 = 120;
 const KUBELET: u16 = 10250;
 
 /// A network with an official manifest, and the names there. The plugin's own manifest includes
-/// `queries/daemon-set.toml`, has the query `version`, and permits `networking.k8s.io/v1/networkpolicies`.
+/// `queries/daemon-set.toml`, and has the query `version`.
 pub struct DaemonSet {
     /// Name of the network, of the artifact and of the folder on the nodes.
     pub network: &'static str,
@@ -30,6 +30,8 @@ pub struct DaemonSet {
     pub files: Files,
     /// Beginnings of the names of its interfaces.
     pub interfaces: &'static [&'static str],
+    /// Lists the network policies of all kinds that it enforces. [`crate::policies`] has those of Kubernetes.
+    pub policies: fn(&KubernetesOffer) -> Asks<crate::Policies>,
 }
 
 /// Files on a node.
@@ -115,8 +117,8 @@ probes! {
     }
 
     /// What a control plane knows about the nodes of the network.
-    struct Members(kubernetes: &KubernetesOffer, folder: &str) {
-        pods: Observed<Vec<listing::Pod>> = listing::pods(kubernetes),
+    struct Members(folder: &str) {
+        pods: Observed<Vec<listing::Pod>> = probe::list::<listing::Pod>(),
         manifest: Observed<Option<FileFact>> = probe::file(format!("{folder}/manifest.yaml")),
     }
 }
@@ -180,7 +182,7 @@ impl DaemonSet {
             return;
         };
         let probes = Plane::ask(kubernetes, &path, &artifact, &settings);
-        let state = self.ask_state(cluster, kubernetes, first);
+        let state = self.ask_state(cluster, first);
         let Facts { seen, mut state } = cluster.survey(Facts::ask(&planes, probes, state));
 
         let installed: Vec<String> = seen
@@ -199,7 +201,7 @@ impl DaemonSet {
         let leader = leader.min_by_key(|node| !has_manifest(node));
         let leader = leader.unwrap_or(first);
         if leader.name != first.name {
-            state = cluster.survey(self.ask_state(cluster, kubernetes, leader));
+            state = cluster.survey(self.ask_state(cluster, leader));
         }
         let copies = planes.iter().copied().filter(has_manifest);
         let copies = copies.map(|node| (node, seen.of(node).version.known().map(OutputText::text)));
@@ -371,7 +373,7 @@ impl DaemonSet {
                 continue;
             };
             // The kubelet of a member can be stopped.
-            let probes = Members::ask(kubernetes, &self.folder());
+            let probes = Members::ask(&self.folder());
             let known = cluster.ask_each(control_planes(cluster, kubernetes), probes);
             let may_belong = known.iter().any(|(_, plane)| match &plane.pods {
                 Known(pods) => pods.iter().any(|pod| pod.node == node.name),

@@ -157,7 +157,6 @@ fn kubectl(world: &mut World, run: &Invocation, names: Names, words: &[&str]) ->
             run.prints("")
         }
         [_, "get", "--raw", "/readyz"] => run.prints("ok"),
-        [_, "get", kind, ..] => run.prints(crate::compat::queries::printed(world, kind)),
         other => panic!("no simulation of kubectl {other:?}"),
     }
 }

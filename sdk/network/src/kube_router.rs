@@ -2,6 +2,7 @@
 //!
 //! The plugin's manifest includes `queries/kube-router.toml`, and has the query `api`.
 
+mod boot;
 mod consent;
 mod image;
 mod marks;
@@ -120,10 +121,12 @@ pub fn plan<C: Settings>(
         let retried = retries.plan(addon, node, &there, plan);
         let requests = [enforcers().on(leader), ask_rules().on(node)];
         let expect = "kube-router enforces network policies, or lacks its image";
-        plan.wait("enforces", node, requests, expect, READY_S)
+        let settled = plan
+            .wait("enforces", node, requests, expect, READY_S)
             .after([&applied, &marked.after([&remover])])
             .after(&retried)
             .needs(milestone::KUBERNETES_JOINED, [node]);
+        boot::plan::<C>(node, listed, retried.is_some(), [&remover, &settled], plan);
     }
     image::warn(image, listed, plan);
     Ok(())

@@ -15,7 +15,6 @@ pub mod range;
 use arcus_kubernetes::addon;
 use arcus_kubernetes::api::Name;
 use arcus_sdk::kernel;
-use arcus_sdk::objects::List;
 use arcus_sdk::prelude::*;
 
 /// Largest number of other nodes that each node tests.
@@ -33,11 +32,6 @@ pub fn peers<T: Copy>(members: &[T], place: usize) -> Vec<T> {
 /// The names of all network policies.
 pub type Policies = Observed<Vec<Name>>;
 
-/// [`ask_policies`] and [`check_policies`], in a round trip of their own.
-pub fn warn_of_policies<C>(cluster: &Cluster<C>, remedy: &str, checks: &mut Checks) {
-    check_policies(&cluster.survey(ask_policies(cluster)), remedy, checks);
-}
-
 /// All network policies, if there is a Kubernetes. The manifest must permit `networking.k8s.io/v1/networkpolicies`.
 pub fn ask_policies<C>(cluster: &Cluster<C>) -> Survey<Policies> {
     let kubernetes = cluster.offers.kubernetes.clone().unwrap_or_default();
@@ -54,10 +48,10 @@ pub fn check_policies(listed: &Policies, remedy: &str, checks: &mut Checks) {
     }
 }
 
-/// All network policies. A network with further kinds of them has the query `policies` instead of the permission. It
-/// prints the namespace of each one, or `<none>`.
-fn policies(kubernetes: &KubernetesOffer) -> List<Name> {
-    compat::queries::list("policies", kubernetes).resource("networking.k8s.io/v1/networkpolicies")
+/// The network policies of Kubernetes itself.
+pub fn policies(_: &KubernetesOffer) -> Asks<Policies> {
+    let all = probe::list::<Name>().resource("networking.k8s.io/v1/networkpolicies");
+    all.convert(|listed| listed)
 }
 
 /// Enables IPv4 forwarding, which every pod network needs on every node.
@@ -65,11 +59,6 @@ pub fn forward(node: &Node, plan: &mut Plan) -> Planned {
     plan.sysctl("forward", node, "net.ipv4.ip_forward", "1")
         .title("enable IPv4 forwarding")
         .provides(milestone::NETWORK_READY)
-}
-
-/// Adds the check `at-boot` on each node with pods: a reboot keeps IPv4 forwarding and these kernel modules.
-pub fn verify_kernel<C>(cluster: &Cluster<C>, modules: &[&str], checks: &mut Checks) {
-    kernel::verify(cluster, checks, cluster.pod_nodes(), &FORWARDING, modules);
 }
 
 survey! {
@@ -81,7 +70,7 @@ survey! {
 }
 
 impl Underlay {
-    /// Adds the checks of [`verify_kernel`] and [`loss::Loss::check`].
+    /// Adds the check `at-boot`, and that of [`loss::Loss::check`].
     pub fn check(&self, members: &[&Node], checks: &mut Checks) {
         for node in members {
             self.kernels.of(node).check(checks, node, &FORWARDING);

@@ -1,7 +1,6 @@
 //! Finds pod networks other than the one in the cluster file, by their units and CNI files, before anything changes.
 
 use crate::cni_file;
-pub use crate::compat::batches::{Search, find, search};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
 
@@ -39,14 +38,14 @@ const TRACES: [Trace; 4] = [
 
 probes! {
     /// What a node has of one network.
-    pub struct Found(unit: &str, paths: &[String]) {
+    struct Found(unit: &str, paths: &[String]) {
         unit: Observed<Option<ServiceFact>> = probe::service(unit),
         files: BTreeMap<String, Observed<Option<FileFact>>> = BTreeMap::from_iter(paths.iter().map(|it| (it.clone(), probe::file(it)))),
     }
 }
 
 /// The probes for each of [`TRACES`].
-pub(crate) fn traces<C>(cluster: &Cluster<C>) -> Vec<Asks<Found>> {
+fn traces<C>(cluster: &Cluster<C>) -> Vec<Asks<Found>> {
     Vec::from_iter(TRACES.map(|trace| {
         let paths = trace.cni.iter().map(|name| cni_file(cluster, name));
         Found::ask(trace.unit, &Vec::from_iter(paths))
@@ -64,11 +63,7 @@ pub fn ask<C>(
         .convert(move |found| problems(&Vec::from_iter(&nodes), network, &found))
 }
 
-pub(crate) fn problems(
-    members: &[&Node],
-    network: &str,
-    answers: &PerNode<Vec<Found>>,
-) -> Vec<Problem> {
+fn problems(members: &[&Node], network: &str, answers: &PerNode<Vec<Found>>) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (place, trace) in TRACES.iter().enumerate() {
         if trace.network == network {

@@ -1,6 +1,5 @@
 //! Tests whether pods on different nodes reach each other: every node sends packets to the newest pods of the others.
 
-pub use crate::compat::batches::ask;
 use crate::peers;
 use arcus_sdk::net::IpNet;
 use arcus_sdk::prelude::*;

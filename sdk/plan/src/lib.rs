@@ -7,8 +7,7 @@
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
 pub mod boot_file;
-pub mod compat;
-pub mod edition;
+pub mod defaults;
 pub mod envelope;
 pub mod file_match;
 #[cfg(test)]
@@ -31,4 +30,5 @@ pub mod schema;
 pub mod sequence;
 pub mod source;
 pub mod status;
+pub mod text;
 pub mod vet;

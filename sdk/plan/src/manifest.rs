@@ -6,8 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::compat;
-use crate::edition::{self, EditionDefault};
+use crate::defaults::{self, DefaultEntry};
 use crate::marks::{self, FromSettings, MarkedFile};
 use crate::pattern;
 use crate::schema::{self, Schema};
@@ -51,9 +50,9 @@ pub struct Manifest {
     /// JSON Schema of the plugin's section in the cluster file; see [`crate::schema`].
     #[serde(default = "any_schema")]
     pub schema: serde_json::Value,
-    /// Settings that `defaults: YEAR` in the cluster file changes.
+    /// Defaults that depend on the rest of the cluster file.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub defaults: Vec<EditionDefault>,
+    pub defaults: Vec<DefaultEntry>,
     /// The plugin protects its pods with network policies. If the network plugin has the setting `policies`, Arcus turns
     /// it on, and refuses `false`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -82,9 +81,6 @@ pub struct Manifest {
     /// The files that the settings name. Set by [`marks::grant`].
     #[serde(skip)]
     pub files: Vec<MarkedFile>,
-    /// The manifest as it was written, if it is of a plugin for release 1; see [`crate::compat`].
-    #[serde(skip)]
-    pub release_1: Option<serde_json::Value>,
 }
 
 /// What a check checks, in at most five words: `free space for packages`. Values such as addresses belong in the check's
@@ -472,9 +468,6 @@ pub enum ManifestError {
         /// Why the value is invalid.
         reason: String,
     },
-    /// A plugin of release 1 that runs its own code on nodes.
-    #[error("it needs live steps (the action `call`), which only release 1 of Arcus had")]
-    LiveSteps,
 }
 
 fn wrong(field: &str, reason: String) -> Result<(), ManifestError> {
@@ -490,10 +483,9 @@ impl Manifest {
     /// # Errors
     /// If it is not valid JSON, or has wrong fields or values.
     pub fn parse(section: &[u8]) -> Result<Self, ManifestError> {
-        match serde_json::from_slice::<Self>(section) {
-            Ok(manifest) => manifest.check().map(|()| manifest),
-            Err(error) => compat::manifest(serde_json::from_slice(section).ok(), error.to_string()),
-        }
+        let manifest: Self = serde_json::from_slice(section)
+            .map_err(|error| ManifestError::Shape(error.to_string()))?;
+        manifest.check().map(|()| manifest)
     }
 
     /// Parses a `manifest.toml` that names no other files; see also [`Manifest::read`].
@@ -501,19 +493,14 @@ impl Manifest {
     /// # Errors
     /// As [`Manifest::parse`].
     pub fn from_toml(text: &str) -> Result<Self, ManifestError> {
-        match toml::from_str::<Self>(text) {
-            Ok(manifest) => manifest.check().map(|()| manifest),
-            Err(error) => compat::manifest(toml::from_str(text).ok(), error.to_string()),
-        }
+        let manifest: Self =
+            toml::from_str(text).map_err(|error| ManifestError::Shape(error.to_string()))?;
+        manifest.check().map(|()| manifest)
     }
 
     /// The content of the custom section.
     pub fn to_section(&self) -> Vec<u8> {
-        let section = match &self.release_1 {
-            Some(written) => serde_json::to_vec(written),
-            None => serde_json::to_vec(self),
-        };
-        section.expect("a manifest is plain data")
+        serde_json::to_vec(self).expect("a manifest is plain data")
     }
 
     /// Ids of the checks that the cluster file can relax.
@@ -560,11 +547,11 @@ impl Manifest {
                 format!("{:?} must begin with `{expected}`", self.name),
             );
         }
-        if self.contract != CONTRACT && !compat::CONTRACTS.contains(&self.contract.as_str()) {
+        if self.contract != CONTRACT {
             return wrong(
                 "contract",
                 format!(
-                    "{:?} is not supported; this Arcus supports {CONTRACT} and all earlier versions",
+                    "{:?} is not supported; this Arcus supports {CONTRACT}",
                     self.contract
                 ),
             );
@@ -577,7 +564,7 @@ impl Manifest {
         }
         match Schema::parse(&self.schema) {
             Ok(schema) => {
-                edition::check(self, &schema).or_else(|why| wrong("defaults", why))?;
+                defaults::check(self, &schema).or_else(|why| wrong("defaults", why))?;
                 marks::check(self, &schema).or_else(|why| wrong("schema", why))?;
             }
             Err(reason) => return wrong("schema", reason),
@@ -886,7 +873,7 @@ mod tests {
         name = "storage-x"
         version = "0.1.0"
         concern = "storage"
-        contract = "0.2"
+        contract = "0.5"
         summary = "A storage."
         [permissions]
         roles = ["storage"]
@@ -923,7 +910,7 @@ mod tests {
     fn invalid_values_are_refused() {
         for (from, to, want) in [
             ("storage-x", "Storage X", "name"),
-            ("contract = \"0.2\"", "contract = \"9.9\"", "contract"),
+            ("contract = \"0.5\"", "contract = \"9.9\"", "contract"),
             ("\"package\", ", "\"reboot\", ", "permissions.actions"),
             (
                 "[permissions]",

@@ -7,7 +7,6 @@ use arcus_contract::secret_name;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::compat;
 use crate::manifest::{Concern, Login, Manifest, Publisher, Secret};
 use crate::schema::{OtherKeys, Schema, join};
 
@@ -70,7 +69,7 @@ pub enum FromSettings {
 }
 
 /// The values of `x-offer`: what the contract's `agent-offer` and `preparation` are made of.
-pub(crate) fn offers(concern: Concern) -> &'static [&'static str] {
+fn offers(concern: Concern) -> &'static [&'static str] {
     match concern {
         Concern::Agent => &["disks", "addresses"],
         Concern::Machines => &[
@@ -229,8 +228,8 @@ pub struct MarkedFile {
 
 /// The marked values in a plugin's settings.
 pub fn find<'a>(manifest: &Manifest, config: &'a Value) -> Vec<(Mark, Setting<'a>)> {
-    let (earlier, mut found) = (compat::marked_schema(manifest), Vec::new());
-    if let Ok(schema) = Schema::parse(earlier.as_ref().unwrap_or(&manifest.schema)) {
+    let mut found = Vec::new();
+    if let Ok(schema) = Schema::parse(&manifest.schema) {
         Setting::top(config).collect(&schema, &mut found);
     }
     found
@@ -238,7 +237,7 @@ pub fn find<'a>(manifest: &Manifest, config: &'a Value) -> Vec<(Mark, Setting<'a
 
 /// Adds the artifacts and secrets that the settings name to the permissions. `config` is JSON.
 pub fn grant(manifest: &mut Manifest, config: &str) {
-    if manifest.permissions.from_settings.is_empty() && compat::marked_schema(manifest).is_none() {
+    if manifest.permissions.from_settings.is_empty() {
         return;
     }
     let config = serde_json::from_str(config).unwrap_or_default();
@@ -326,7 +325,7 @@ mod tests {
         name = "gateway-x"
         version = "1.0.0"
         concern = "gateway"
-        contract = "0.4"
+        contract = "0.5"
         summary = "x"
         permissions.from-settings = ["files", "downloads", "secrets"]
         [schema.properties.hosts.additionalProperties.properties]
@@ -359,7 +358,7 @@ mod tests {
 
     #[test]
     fn a_mark_needs_its_permission_and_a_value_of_the_operator() {
-        let default = "[[defaults]]\nedition = 2027\nsetting = '/hosts/a'\nvalue.authority = 'key'";
+        let default = "[[defaults]]\nsetting = '/hosts/a'\nvalue.authority = 'key'";
         for (text, why) in [
             (MANIFEST.replace(r#""files", "#, ""), r#"needs "files""#),
             (format!("{MANIFEST}{default}"), "only the operator"),
@@ -367,14 +366,6 @@ mod tests {
         ] {
             let error = Manifest::from_toml(&text).unwrap_err().to_string();
             assert!(error.contains(why), "{error}");
-        }
-    }
-
-    #[test]
-    fn a_gateway_of_an_earlier_contract_needs_no_mark() {
-        for (contract, count) in [("0.3", 1), ("0.4", 0)] {
-            let manifest = Manifest::from_toml(&MANIFEST.replace("0.4", contract)).unwrap();
-            assert_eq!(find(&manifest, &json!({ "vip": "10.0.0.1" })).len(), count);
         }
     }
 }

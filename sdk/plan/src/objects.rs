@@ -3,9 +3,7 @@
 //! Every request is a list of one permitted resource. Its path never has the name of an object, so it cannot reach a
 //! subresource such as `exec` or `proxy`.
 
-use std::borrow::Cow;
-
-use arcus_contract::facts::{Answer, Fact, ObjectsProbe, Output, Probe, Request};
+use arcus_contract::facts::{Answer, Fact, ObjectsProbe, Output};
 use arcus_contract::types::Problem;
 use serde_json::Value;
 
@@ -100,24 +98,6 @@ pub fn permit(permissions: &Permissions, probe: &ObjectsProbe) -> Result<(), Str
         true => Ok(()),
         false => Err("a plugin can read only the name, namespace and labels of a Secret".into()),
     }
-}
-
-/// The request that runs for this one: its `former-query`, if the manifest has that instead of the permission.
-pub fn effective<'a>(manifest: &Manifest, request: &'a Request) -> Cow<'a, Request> {
-    if let Probe::Objects(probe) = &request.probe
-        && let Some(query) = &probe.former_query
-        && !manifest
-            .permissions
-            .kubernetes
-            .contains(&probe.api_resource)
-        && manifest.query(&query.id).is_some()
-    {
-        return Cow::Owned(Request {
-            node: request.node.clone(),
-            probe: Probe::Query(query.clone()),
-        });
-    }
-    Cow::Borrowed(request)
 }
 
 /// `kubectl` with its kubeconfig. `None`: the cluster has no Kubernetes.

@@ -100,7 +100,7 @@ pub const KEYWORDS: [(&str, &str); 39] = [
     ),
     (
         "x-helm-values",
-        "`true`: Arcus warns about each key and value below it that Helm would read differently, such as `no` or `0755`. With `defaults`, that is an error.",
+        "`true`: Arcus refuses each key and value below it that Helm would read differently, such as `no` or `0755`.",
     ),
 ];
 

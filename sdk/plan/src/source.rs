@@ -69,7 +69,7 @@ impl Manifest {
 }
 
 fn read(path: &Path) -> Result<String, String> {
-    let text = fs::read_to_string(path);
+    let text = fs::read(path).map(crate::text::decode);
     let text = text.map_err(|error| format!("cannot read {}: {error}", path.display()))?;
     // Git can check files out with the line endings of Windows, which a shell does not accept.
     Ok(text.replace("\r\n", "\n"))

@@ -162,7 +162,7 @@ pub fn permit(manifest: &Manifest, request: &Request) -> Result<(), Problem> {
         )))
     };
     let denied = |permission: String| refuse(format!("missing permission {permission}"));
-    match &crate::objects::effective(manifest, request).probe {
+    match &request.probe {
         Probe::File(file) if file.content > 0 && is_private(&file.path) => {
             refuse(format!("no plugin may read {}", file.path))
         }
@@ -553,7 +553,7 @@ mod tests {
     use super::*;
     use arcus_contract::actions::{CopyTree, MayReplace, Mount, Sysctl};
 
-    const MANIFEST: &str = "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.2\"\nsummary = \"x\"\n\
+    const MANIFEST: &str = "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.5\"\nsummary = \"x\"\n\
         [permissions]\nactions = [\"file\"]\nwrite = [\"/srv\"]\nartifacts = [\"mine\"]\n[permissions.secrets.mine]\norigin = \"operator\"\n";
 
     #[test]

@@ -32,7 +32,6 @@ pub(super) fn plain_answer(
     contents: &dyn Contents,
     request: &Request,
 ) -> Answer {
-    let request = &*arcus_plan::objects::effective(manifest, request);
     let node = request.node.as_str();
     match world.borrow().machines.get(node) {
         None => return Err(request.problem("node.unknown", format!("there is no node {node}"))),

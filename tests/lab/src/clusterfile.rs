@@ -132,7 +132,7 @@ mod tests {
 
     #[test]
     fn the_example_cluster_file_is_valid() {
-        let text = include_str!("../../../examples/ha/cluster.yaml");
+        let text = include_str!("../../../examples/rainbond-5/ha/cluster.yaml");
         let file = File::parse("cluster.yaml", text)
             .map_err(|mistakes| format!("{mistakes:?}"))
             .unwrap();

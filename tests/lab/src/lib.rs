@@ -4,7 +4,7 @@
 //! ```no_run
 //! use arcus_lab::{Base, Options, World, nodes_of};
 //! let base = Base::ensure(&mut |line| eprintln!("{line}"))?;
-//! let world = World::start(&base, &nodes_of("examples/ha/cluster.yaml".as_ref())?, &Options::default())?;
+//! let world = World::start(&base, &nodes_of("examples/rainbond-5/ha/cluster.yaml".as_ref())?, &Options::default())?;
 //! world.node("manage01")?.power_off()?;
 //! # anyhow::Ok(())
 //! ```
@@ -19,6 +19,7 @@ mod cgroup;
 pub mod claim;
 mod clean;
 mod clusterfile;
+mod fit;
 mod folder;
 mod go;
 mod images;
@@ -40,6 +41,7 @@ pub use base::Base;
 pub use browser::chromium;
 pub use clean::CleanMachine;
 pub use clusterfile::{NodeSpec, nodes_of};
+pub use fit::fit;
 pub use folder::Folder;
 pub use kubeadm::kubeadm;
 pub use machine::{ensure, ensure_packages, ensure_root, install};

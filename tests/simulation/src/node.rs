@@ -124,6 +124,7 @@ impl State {
             NodeRequest::Lock => {
                 let Node { token, lock, .. } = self.node(node);
                 NodeResponse::Lock(LockFact {
+                    lacks_defaults: false,
                     epoch: *token,
                     owner: lock.as_ref().map(|(owner, _)| owner.clone()),
                     idle_s: lock

@@ -77,7 +77,7 @@ impl Scenario {
             }
             Kubernetes | Upgrade => format!(
                 "kubernetes: {{ use: kubeadm, kubeadm: {{ version: {version}, package-version: {version}-1.1 }} }}\n\
-                 network: {{ use: routes, routes: {{ pods: 10.244.0.0/16 }} }}"
+                 network: {{ use: routes, routes: {{ pods: 10.244.0.0/16, policies: false }} }}"
             ),
         };
         format!(
@@ -105,6 +105,7 @@ impl Scenario {
 pub fn empty_world() -> World {
     let mut world = arcus_kubernetes::fake::machines(&[]);
     world.simulate(api::simulate);
+    world.offers(arcus_sdk::fake::Package::new("nftables", "1.0.6"));
     // The programs that keep the tables of nftables.
     world.simulate(|world, run| {
         match Vec::from_iter(run.argv.iter().map(String::as_str))[..] {

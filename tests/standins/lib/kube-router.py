@@ -107,6 +107,7 @@ def write(wanted, before):
     old = [it[3:] for it in present if it.startswith("-N ") and it[3:].startswith(OWN) and it[3:] not in wanted]
     lines = ["*filter"] + [f":{it} - [0:0]" for it in [*wanted, *old]]
     lines += [f"-A {name} {rule}" for name, rules in wanted.items() for rule in rules]
+    lines += ["-D" + it[2:] for it in present if it.startswith("-A FORWARD ") and it.split()[-1] in old]
     lines += [f"-X {it}" for it in old] + ([] if has_jump else [f"-I FORWARD -j {MAIN}"]) + ["COMMIT", ""]
     subprocess.run(["iptables-restore", "-w", "--noflush"], check=True, input="\n".join(lines), text=True)
 

@@ -168,7 +168,7 @@ impl Site<'_> {
         self.checkout
             .run(&["validate"], LIMIT)?
             .code(3)?
-            .says("addons.unreadable")?;
+            .says("config.unreadable")?;
         self.publish()?;
         fs::write(folder.join("notes.yaml"), format!("{NOTES}{MORE}"))?;
         fs::copy(self.world.helm()?, folder.join("helm"))?;

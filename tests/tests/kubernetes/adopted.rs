@@ -2,6 +2,8 @@
 //! Rainbond 6. Arcus writes its cluster file and makes it highly available, section by section, while an application
 //! answers. It also upgrades the cluster, and restores a snapshot: one cluster for all of this saves minutes.
 
+mod daily;
+mod keys;
 mod restore;
 
 use std::net::Ipv4Addr;
@@ -112,6 +114,8 @@ fn cluster_of_others_is_adopted_upgraded_and_restored() -> Result<()> {
                     "add the other control planes, and compare the data",
                     Cluster::has_the_old_data,
                 ),
+                ("keep daily copies", Cluster::keeps_daily_copies),
+                ("renew authorities that expire", Cluster::renews_authorities),
                 ("lose the first control plane", Cluster::survives),
             ],
         )
@@ -234,7 +238,9 @@ impl Cluster<'_> {
     }
 
     fn is_managed(&self) -> Result<()> {
+        self.stores_secret_in_clear()?;
         let risks = self.apply(&[])?;
+        self.has_encrypted_secret()?;
         ensure!(
             risks.iter().any(|risk| risk.starts_with("adopt:")),
             "the plan did not ask before it adopts the cluster: {risks:?}"

@@ -22,12 +22,12 @@ const GLUSTERFS: &str = "  glusterfs:\n    volume: data\n    brick: /data/brick\
 fn an_application_keeps_its_volume_through_an_upgrade_a_migration_and_a_loss() -> Result<()> {
     let file = root().join("examples/kubernetes/cluster.yaml");
     // These volumes need a shared directory that only root can change, and MooseFS's is open to all.
-    let example =
-        std::fs::read_to_string(&file)?.replace("    volumes:\n      uploads: 10Gi\n", "");
+    let example = arcus_lab::fit(&std::fs::read_to_string(&file)?)
+        .replace("    volumes:\n      uploads: 10Gi\n", "");
     let moosefs = outside("storage-moosefs")?;
     let world = bare(&nodes_of(&file)?, |options| options)?;
     hardening::remove_user_etcd(&world)?;
-    let plain = without_agent(&example).replace("defaults: 2027\n", "");
+    let plain = without_agent(&example);
     let checkout = Checkout::from_text(&world, &plain)?;
     let users = Users::on(&world, "k2")?;
     stage("build a cluster without the agent", || {

@@ -151,7 +151,8 @@ fn builds_kubernetes_for_an_application_that_stays_up() {
         promises::claim_returns_from_its_backup(&world, &users, cluster.checkout)
     });
     scenes.play("a claim with mixed modes has one writer", || {
-        promises::mixed_modes_have_one_writer(&users)
+        promises::mixed_modes_have_one_writer(&users)?;
+        promises::read_only_claim_refuses_writes(&users)
     });
     scenes.play(
         "a fenced node writes nothing, although its writer lives",

@@ -33,8 +33,8 @@ fn cluster_behind_firewalls_is_rebooted_reset_and_built_again() -> Result<()> {
     firewalls::ufw(&world.node("k2")?)?;
     let checkout = Checkout::new(&world, &file)?;
     checkout.replace(
-        "defaults: 2027\n",
-        "defaults: 2027\nmachines:\n  firewall: true\n  time-sync: true\n",
+        "failover: fast\n",
+        "failover: fast\nmachines:\n  firewall: true\n  time-sync: true\n",
     )?;
     let users = Users::on(&world, "k3")?;
     let serves = || {
@@ -120,7 +120,7 @@ kubernetes:
     image-repository: registry.k8s.io
     mirrors: { _default: ['http://10.99.0.1:5000'] }
 network: { use: routes }
-ingress: { use: traefik }
+ingress: { use: traefik, traefik: { image: 'traefik:v3.7.1' } }
 preflight: { relax: [cpu, memory, disk-size, os, time-sync, cgroups] }
 ";
 

@@ -42,7 +42,7 @@ storage:
 gateway: { use: keepalived, keepalived: { vip: 10.99.0.100/24 } }
 kubernetes: { use: kubeadm, kubeadm: { version: 1.34, metrics: true, mirrors: { _default: ['http://10.99.0.1:5000'] } } }
 network: { use: routes }
-ingress: { use: traefik }
+ingress: { use: traefik, traefik: { image: 'traefik:v3.7.1' } }
 agent: { volumes: true, disks: true, load-balancer: true }
 preflight: { relax: [cpu, memory, disk-size, time-sync, cgroups, gateway-count, control-plane-count] }
 ";

@@ -17,7 +17,7 @@ const LOOK: Duration = Duration::from_secs(120);
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long rainbond-5"]
 fn flannel_connects_pods_of_different_nodes() -> Result<()> {
-    let file = root().join("examples/flannel/cluster.yaml");
+    let file = root().join("examples/rainbond-5/flannel/cluster.yaml");
     let world = bare(&nodes_of(&file)?, |options| options)?;
     let flannel = Flannel {
         world: &world,

@@ -50,6 +50,10 @@ fn the_real_kube_router_follows_the_model() -> Result<()> {
         cluster.closes_a_new_pod()
     });
     scenes.play(
+        "after a boot, pods are closed until kube-router runs",
+        || cluster.closes_at_boot(),
+    );
+    scenes.play(
         "without the line, pods are open, and `verify` warns",
         || cluster.opens(),
     );
@@ -101,6 +105,10 @@ impl Cluster<'_> {
         )?;
         self.users.apply(&pod.objects())?;
         self.users.runs(&format!("name={}", pod.name), "")?;
+        self.serves(pod)
+    }
+
+    fn serves(&self, pod: &Pod) -> Result<()> {
         let serve = format!("systemd-run {} serve", Self::inside(pod));
         self.world.node(pod.node)?.sh(&serve).map(drop)
     }
@@ -242,6 +250,39 @@ impl Cluster<'_> {
         node.sh("pkill -CONT -x kube-router")?;
         ensure!(closed? == "000", "a connection of the new pod is open");
         self.reaches(&new, true).map(drop)
+    }
+
+    fn closes_at_boot(&self) -> Result<()> {
+        let node = self.world.node("k2")?;
+        // Without this label, the node has no kube-router.
+        self.users.node.kubectl("label node k2 arcus/policies-")?;
+        self.users.until(
+            "-n kube-system get pods -l app=arcus-policies -o wide",
+            |all| !all.contains("k2"),
+        )?;
+        node.sh("sync")?;
+        node.power_off()?;
+        node.power_on()?;
+        for pod in [&PODS[1], &PODS[3]] {
+            let line = format!("{} try TCP:127.0.0.1:7000", Self::inside(pod));
+            wait_until("the pod", SOON, || Ok(node.sh(&line).is_ok()))?;
+            self.serves(pod)?;
+        }
+        let own = |pod| anyhow::Ok([format!("TCP:{}:7000", self.addresses(pod)?[0])]);
+        wait_until("its program", SOON, || {
+            Ok(self.tries(&PODS[1], &own(&PODS[1])?)? == "1")
+        })?;
+        for from in [&PODS[2], &PODS[3]] {
+            ensure!(
+                self.tries(from, &own(&PODS[1])?)? == "0",
+                "{} passes the policy",
+                from.name
+            );
+        }
+        self.checkout.converged(&GIVEN, LIMIT)?;
+        self.reaches(&PODS[3], true)?;
+        self.reaches(&PODS[1], false)?;
+        node.sh("! iptables -S | grep BOOT").map(drop)
     }
 
     fn opens(&self) -> Result<()> {

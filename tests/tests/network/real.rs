@@ -17,7 +17,7 @@ use crate::storage::promises;
 const APPLY: Duration = Duration::from_secs(1200);
 const SOON: Duration = Duration::from_secs(300);
 const ROUTES: &str = "network:\n  use: routes\n  routes:\n    pods: 10.244.0.0/16\n    \
-    # Only for the test lab, which lacks the real kube-router. Delete this for real machines.\n    policies: false\n";
+    policies: false\n";
 const FLANNEL: &str =
     "https://github.com/flannel-io/flannel/releases/download/v0.28.9/kube-flannel.yml";
 /// GitHub sends the files of a release from another host.
@@ -37,8 +37,11 @@ const TRACES: &str = "{ ip -o address; ip route; iptables-save; iptables-legacy-
 
 /// `examples/kubernetes` with this line for the network.
 fn with_network(line: &str) -> Result<String> {
-    let example = fs::read_to_string(promises::example())?;
+    let example = arcus_lab::fit(&fs::read_to_string(promises::example())?);
     ensure!(example.contains(ROUTES), "the example has changed");
+    // One scene turns flannel's policies on.
+    let line = line.replace("flannel }", "flannel, flannel: { } }");
+    let line = line.replace("flannel: {", "flannel: { policies: false,");
     Ok(example.replace(ROUTES, &format!("network: {line}\n")))
 }
 

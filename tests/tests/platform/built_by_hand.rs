@@ -19,7 +19,7 @@ const LOOK: Duration = Duration::from_secs(120);
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long rainbond-5"]
 fn adopts_a_cluster_built_by_hand() -> Result<()> {
-    let file = root().join("examples/guide/cluster.yaml");
+    let file = root().join("examples/rainbond-5/guide/cluster.yaml");
     let world = bare(&nodes_of(&file)?, |options| {
         options
             .knob("version", "5.0\n")

@@ -28,7 +28,10 @@ const VIP: &str = "10.99.0.100";
 const UNKNOWN: u64 = 15;
 
 fn example(name: &str) -> PathBuf {
-    root().join("examples").join(name).join("cluster.yaml")
+    root()
+        .join("examples/rainbond-5")
+        .join(name)
+        .join("cluster.yaml")
 }
 
 fn sh(world: &World, node: &str, line: &str) -> Result<String> {
@@ -129,7 +132,7 @@ fn other_ssh_port(world: &World, file: &Path) -> Result<()> {
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long rainbond-5"]
 fn rainbond_5_0_moves_kubernetes_api_to_another_port() -> Result<()> {
-    let file = example("rainbond-5.0");
+    let file = example("5.0");
     let world = bare(&nodes_of(&file)?, |options| {
         options.knob("apiserver-port", "6443\n")
     })?;

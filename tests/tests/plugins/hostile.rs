@@ -848,8 +848,9 @@ fn embedded_plugins_import_only_log_and_observe() {
 #[test]
 fn examples_are_valid() {
     let operator = Operator::new().unwrap();
-    let files: Vec<PathBuf> = fs::read_dir(root().join("examples"))
-        .unwrap()
+    let files: Vec<PathBuf> = ["examples", "examples/rainbond-5"]
+        .into_iter()
+        .flat_map(|folder| fs::read_dir(root().join(folder)).unwrap())
         .map(|folder| folder.unwrap().path().join("cluster.yaml"))
         .filter(|file| file.exists())
         .collect();

@@ -1,6 +1,6 @@
 //! What earlier releases have built and printed still works.
 
+mod output;
 mod release_1;
 mod release_2;
-mod release_2_output;
-mod release_4;
+mod take_over;

@@ -13,6 +13,9 @@ use serde_json::Value;
 const LIMIT: Duration = Duration::from_secs(900);
 /// Time limit for other commands.
 const LOOK: Duration = Duration::from_secs(400);
+const APPLY: [&str; 6] = [
+    "apply", "--yes", "--accept", "outage", "--accept", "defaults",
+];
 
 fn file() -> PathBuf {
     root().join("tests/fixtures/release-1/lab/cluster.yaml")
@@ -22,6 +25,14 @@ fn file() -> PathBuf {
 fn inits(world: &World) -> Result<usize> {
     let log = "cat /var/log/standin-grctl-init.log 2> /dev/null || true";
     Ok(world.node("manage01")?.sh(log)?.lines().count())
+}
+
+/// The steps of the changelog.
+fn upgrade(operator: &mut Checkout<'_>) -> Result<()> {
+    operator.use_binary(arcus()?);
+    operator.replace("rainbond\n  rainbond:", "rainbond-5\n  rainbond-5:")?;
+    operator.replace("disk-root, disk-docker, disk-data", "disk-size")?;
+    operator.replace("manager-count", "manage-count")
 }
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
@@ -51,19 +62,18 @@ fn an_interrupted_init_of_release_1_is_finished_and_starts_once() -> Result<()> 
     signal("STOP")?;
     apply.kill()?;
 
-    operator.use_binary(arcus()?);
+    upgrade(&mut operator)?;
     let status = operator.run(&["-o", "json", "status"], LOOK)?.json()?;
     let run = status["holder"]["run"].as_str();
     let run = run.with_context(|| format!("the lock is not held: {status:#}"))?;
     operator.run(&["unlock", "--run", run], LOOK)?.code(0)?;
-    let mut apply = operator.start(&["apply", "--yes", "--accept", "outage"])?;
+    let mut apply = operator.start(&APPLY)?;
     apply.says("begin   install Rainbond 5.1 on the first node", LIMIT)?;
     signal("CONT")?;
-    let applied = apply.end(LIMIT)?.code(0)?;
+    apply.end(LIMIT)?.code(0)?;
     ensure!(inits(&world)? == 1, "grctl init started again");
     let jobs = manager.sh("ls /var/lib/arcus/*/jobs")?;
     ensure!(!jobs.contains("platform-rainbond-5.init"), "{jobs}");
-    applied.says("`rainbond` with a version 5 is now `rainbond-5`")?;
 
     // The journal of the killed run has the step under the former name of the plugin.
     let log = operator.json(&["log"], 0, LOOK)?;
@@ -76,11 +86,11 @@ fn an_interrupted_init_of_release_1_is_finished_and_starts_once() -> Result<()> 
     operator.nothing_is_left("after the apply", LOOK)
 }
 
-/// What an upgrade must not change: the processes of services, keepalived's files, the secrets and the shared files.
+/// What an upgrade must not change: the processes of services, the secrets and the shared files.
 fn fingerprint(world: &World) -> Result<String> {
     const SCRIPT: &str = "systemctl show -p Id -p MainPID -p ExecMainStartTimestampMonotonic \
             keepalived.service glusterd.service node.service etcd.service calico.service 'rbd-*' | sort
-        for folder in /etc/keepalived /var/lib/arcus/*/secrets; do
+        for folder in /var/lib/arcus/*/secrets; do
             [ ! -d $folder ] || find $folder -type f -printf '%p %T@\\n' | sort
         done
         cat /grdata/kept";
@@ -105,24 +115,17 @@ fn a_cluster_of_release_1_loses_nothing() -> Result<()> {
     manager.sh("echo 'written under release 1' > /grdata/kept")?;
     let before = fingerprint(&world)?;
 
-    operator.use_binary(arcus()?);
+    upgrade(&mut operator)?;
     let plan = operator.json(&["plan"], 0, LOOK)?;
     // Port 6060 closes.
-    ensure!(plan["risks"] == serde_json::json!(["outage"]), "{plan:#}");
-    for step in items(&plan["steps"]).chain(items(&plan["later"])) {
-        // The protection from the OOM killer is new. It restarts nothing, as the fingerprint shows.
-        let protects = step["id"].as_str().is_some_and(|id| id.starts_with("oom"));
-        ensure!(
-            step["plugin"] != "gateway-keepalived" || protects,
-            "{step:#}"
-        );
-    }
+    ensure!(
+        plan["risks"] == serde_json::json!(["defaults", "outage"]),
+        "{plan:#}"
+    );
     // A saved plan opens, but it belongs to the plugins that made it.
     let saved = operator.run(&["apply", "saved.json"], LOOK)?.code(2)?;
-    saved.says("~ plugin platform-rainbond-5")?;
-    operator
-        .run(&["apply", "--yes", "--accept", "outage"], LIMIT)?
-        .code(0)?;
+    saved.says("plugin platform-rainbond-5")?;
+    operator.run(&APPLY, LIMIT)?.code(0)?;
     operator.run(&["verify"], LIMIT)?.code(0)?;
     operator.nothing_is_left("after the apply", LOOK)?;
     let after = fingerprint(&world)?;

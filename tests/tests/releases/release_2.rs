@@ -32,7 +32,7 @@ const UNITS: [&str; 5] = [
 #[ignore = "needs root and time: cargo xtask test --long releases"]
 fn takes_over_a_cluster_of_release_2() -> Result<()> {
     let release = releases::binary(2);
-    let file = root().join("tests/fixtures/release-2/examples/kubernetes.yaml");
+    let file = root().join("tests/fixtures/release-2/lab/cluster.yaml");
     let world = arcus_tests::bare(&nodes_of(&file)?, |options| options)?;
     let mut checkout = Checkout::new(&world, &file)?;
     checkout.use_binary(release);
@@ -61,6 +61,9 @@ fn takes_over_a_cluster_of_release_2() -> Result<()> {
     let runs = runs.context("release 2 has no runs")?;
 
     checkout.use_binary(arcus_tests::arcus()?);
+    // The line that the plan shows, and what the lab lacks.
+    checkout.replace("  kubeadm:\n", "  kubeadm:\n    hardening: none\n")?;
+    checkout.replace("  routes:\n", "  routes:\n    policies: false\n")?;
     let mut scenes = Scenes::default();
     scenes.play("the report has the verification of release 2", || {
         let report = checkout.json(&["report"], 0, SOON)?;
@@ -68,12 +71,13 @@ fn takes_over_a_cluster_of_release_2() -> Result<()> {
         Ok(())
     });
     let plan = checkout.json(&["plan"], 0, SOON)?;
-    scenes.play("the plan has no risks", || {
-        ensure!(plan["risks"] == serde_json::json!([]), "{plan:#}");
+    scenes.play("the only risk is that of the defaults", || {
+        ensure!(plan["risks"] == serde_json::json!(["defaults"]), "{plan:#}");
         Ok(())
     });
     scenes.play("apply and verify pass; the next plan is empty", || {
-        app.measure(|| checkout.converged(&[], APPLY))?.report()
+        app.measure(|| checkout.converged(&["--accept", "defaults"], APPLY))?
+            .report()
     });
     let after = Snapshot::take(&world, &checkout)?;
     scenes.play("no container has restarted", || {

@@ -296,7 +296,7 @@ impl Cluster<'_> {
         verified
             .says("can still grow by 10")?
             .says("largest claims: default/disk")?
-            .says("default/folder 3 MiB")?;
+            .says("default/folder 3.0 MiB")?;
         self.users.node.kubectl("delete pvc large").map(drop)
     }
 

@@ -313,3 +313,37 @@ pub fn mixed_modes_have_one_writer(users: &Users<'_>) -> Result<()> {
         .until("delete pod/reader pod/second --wait=false", |_| true)
         .map(drop)
 }
+
+/// A pod cannot write to a `ReadOnlyMany` claim, also after the remount of runc 1.2. The shared directory keeps ACLs.
+pub fn read_only_claim_refuses_writes(users: &Users<'_>) -> Result<()> {
+    let claim = CLAIM.replace("[ReadWriteOnce]", "[ReadOnlyMany]");
+    users.apply(&claim.replace("orders", "fixed"))?;
+    let pod = POD.replace(
+        "spec:\n",
+        &format!("spec:\n  nodeName: {}\n", users.node.name()),
+    );
+    users.apply(&pod.replace("orders", "fixed"))?;
+    users.until("exec fixed -- ls /files", |_| true)?;
+    // The user 1001 has no rights.
+    let acl = "0x0200000001000600ffffffff02000000e903000004000400ffffffff10000400ffffffff20000400ffffffff";
+    users.node.sh(&format!(
+        "cd /srv/shared/claims/default_fixed_* && echo one >row && echo two >denied && \
+         setfattr -n system.posix_acl_access -v {acl} denied"
+    ))?;
+    users.until("exec fixed -- cat /files/row", |row| row == "one\n")?;
+    let denied = users
+        .node
+        .kubectl("exec fixed -- sh -c 'cat /files/denied 2>&1 || :'")?;
+    ensure!(denied.contains("Permission denied"), "{denied}");
+    let written = users.node.sh(
+        "cd $(findmnt --list --noheadings --output FSROOT,TARGET | awk '/default_fixed_/ { print $2 }') && \
+         mount -o remount,bind,rw . && ! touch new 2>&1",
+    )?;
+    ensure!(written.contains("Read-only file system"), "{written}");
+    users.until("delete pod fixed", |_| true)?;
+    let has_ended = "while pgrep -f 'glusterf[s] .*--read-only'; do sleep 0.2; done";
+    users
+        .node
+        .sh(&format!("timeout 30 sh -c \"{has_ended}\""))
+        .map(drop)
+}

@@ -1,13 +1,9 @@
 //! `cargo xtask contract`: generates `sdk/contract/src/*.rs`, `docs/writing-plugins/contract.md` and `docs/writing-plugins/manifest.md` from `wit/` and
-//! from the code that reads manifests. Fails if the contract or the SDK breaks plugins of a release.
+//! from the code that reads manifests.
 
-#[cfg(test)]
-mod codes;
 mod manifest;
 mod page;
-mod published;
 mod rust;
-mod sdk;
 
 use std::{
     fmt::Write as _,
@@ -27,13 +23,7 @@ fn main() -> Result<()> {
     let check = match std::env::args().nth(1).as_deref() {
         None => false,
         Some("--check") => true,
-        // The list to store with the fixtures of a release.
-        Some("--sdk-items") => {
-            let checkout = std::env::args_os().nth(2).map_or_else(root, PathBuf::from);
-            print!("{}", sdk::list(&checkout)?);
-            return Ok(());
-        }
-        Some(other) => bail!("unknown argument {other}; use --check or --sdk-items [CHECKOUT]"),
+        Some(other) => bail!("unknown argument {other}; use --check"),
     };
     generate(&root(), check)
 }
@@ -45,8 +35,6 @@ fn root() -> PathBuf {
 
 /// Generates the modules and pages. With `check`, only compares them and fails if one is out of date.
 pub fn generate(root: &Path, check: bool) -> Result<()> {
-    published::check(&root.join("wit"))?;
-    sdk::check(root)?;
     let mut resolve = Resolve::default();
     let (package, _) = resolve
         .push_path(root.join("wit"))

@@ -11,7 +11,7 @@ use syn::{
 };
 
 const MANIFEST: &str = "sdk/plan/src/manifest.rs";
-const EDITION: &str = "sdk/plan/src/edition.rs";
+const DEFAULTS: &str = "sdk/plan/src/defaults.rs";
 const PLACEHOLDERS: &str = "sdk/plan/src/placeholders.rs";
 const PATTERN: &str = "sdk/plan/src/pattern.rs";
 const SOURCE: &str = "sdk/plan/src/source.rs";
@@ -20,7 +20,7 @@ const POWERS: &str = "host/src/cli/output/permissions.rs";
 const EXAMPLE: &str = "sdk/templates/storage/manifest.toml.in";
 
 const HEAD: &str = "\
-<!-- Written by `cargo xtask contract` from sdk/plan/src/manifest.rs, edition.rs, pattern.rs, placeholders.rs, schema.rs, source.rs and host/src/cli/output/permissions.rs: edit those. -->
+<!-- Written by `cargo xtask contract` from sdk/plan/src/manifest.rs, defaults.rs, pattern.rs, placeholders.rs, schema.rs, source.rs and host/src/cli/output/permissions.rs: edit those. -->
 # The manifest
 
 `manifest.toml` is next to a plugin's `Cargo.toml`. It names the plugin, its settings and its permissions. `arcus plugin build`
@@ -53,7 +53,7 @@ pub fn page(root: &Path) -> Result<String> {
         out.push('\n');
         if name == "Manifest" {
             schema(&mut out, &Source::read(root, SCHEMA)?)?;
-            defaults(&mut out, &Source::read(root, EDITION)?)?;
+            defaults(&mut out, &Source::read(root, DEFAULTS)?)?;
         }
     }
     secrets(&mut out, manifest.choice("Secret")?)?;
@@ -208,7 +208,7 @@ fn schema(out: &mut String, source: &Source) -> Result<()> {
 }
 
 fn defaults(out: &mut String, source: &Source) -> Result<()> {
-    let item = source.structure("EditionDefault")?;
+    let item = source.structure("DefaultEntry")?;
     let _ = writeln!(out, "## `[[defaults]]`\n\n{}\n", docs(&item.attrs));
     fields(out, &item.fields)?;
     out.push('\n');
@@ -271,7 +271,7 @@ fn plain(ty: &Type) -> Result<String> {
         "Value" => "table".into(),
         "Concern" => "[one of these](#concerns)".into(),
         "Permissions" | "Support" => "table, below".into(),
-        "Acceptance" | "Command" | "EditionDefault" | "Query" | "Repository" => {
+        "Acceptance" | "Command" | "DefaultEntry" | "Query" | "Repository" => {
             "tables, below".into()
         }
         other => bail!("the type {other} has no name for the manual"),

@@ -42,7 +42,7 @@ const HEAD: &str = "\
 # The contract
 
 All data and functions between Arcus and plugins: the package `{package}`, written in
-[WIT](https://component-model.bytecodealliance.org/design/wit.html) in the folder `wit/`. Two more pages describe [its versions](versions-of-the-contract.md)
+[WIT](https://component-model.bytecodealliance.org/design/wit.html) in the folder `wit/`. Two more pages describe [its compatibility](../reference/compatibility.md#plugins)
 and [the manifest](manifest.md).
 
 ";

@@ -109,6 +109,7 @@ fn run_batch(node: &str, batch: &Batch) -> BatchReport {
         NodeRequest::Content { .. } => Ok(NodeResponse::Content(None)),
         NodeRequest::Names { .. } => Ok(NodeResponse::Names(vec![])),
         NodeRequest::Lock => Ok(NodeResponse::Lock(LockFact {
+            lacks_defaults: false,
             epoch: 0,
             owner: None,
             idle_s: 0,

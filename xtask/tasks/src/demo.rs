@@ -37,7 +37,7 @@ const KUBERNETES: Example = Example {
 
 /// Rainbond's guide of 2019 on eight machines. Its installer is a stand-in.
 const RAINBOND_5: Example = Example {
-    file: "examples/ha/cluster.yaml",
+    file: "examples/rainbond-5/ha/cluster.yaml",
     drill: "vip",
     fault: "the holder of the virtual address stops, is isolated, and loses power",
     kubectl_on: None,
@@ -105,7 +105,8 @@ impl<'a> Demo<'a> {
         let folder = home.join("cluster");
         fs::create_dir_all(&folder)?;
         let file = folder.join("cluster.yaml");
-        fs::copy(root.join(example.file), &file).context("copying the example")?;
+        let text = fs::read_to_string(root.join(example.file))?;
+        fs::write(&file, arcus_lab::fit(&text)).context("copying the example")?;
         // The lab created the nodes' host keys, so they can be copied. An operator would run `arcus trust`.
         fs::copy(world.known_hosts(), folder.join("known_hosts"))
             .context("copying the host keys")?;

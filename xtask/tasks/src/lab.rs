@@ -213,6 +213,12 @@ fn up(dir: &Path, file: &Path, version: &str, options: Options) -> Result<()> {
         began.elapsed().as_secs_f32()
     );
     let hook = power_hook(dir)?;
+    let mut file = file.canonicalize()?;
+    if file.ancestors().any(|it| it.ends_with("examples")) {
+        let text = arcus_lab::fit(&std::fs::read_to_string(&file)?);
+        file = dir.join("cluster.yaml");
+        std::fs::write(&file, text)?;
+    }
     for node in &nodes {
         println!(
             "{:<14} {:<15} {}",

@@ -80,7 +80,7 @@ impl Cache {
 
     /// The last report of a node, however old.
     pub fn report(&self, node: &str) -> Option<Report> {
-        Report::of(&*self.lease(node)?)
+        crate::state::report_of(&*self.lease(node)?)
     }
 
     /// The nodes that report the present fence of this one.

@@ -134,7 +134,7 @@ fn may_declare(own: &Controller) -> bool {
             lost += usize::from(loss(own, name, Some(&node)).is_some());
         }
     }
-    own.config.fast_failover && own.election.api_works_for() >= SETTLE && 2 * lost <= all
+    own.election.api_works_for() >= SETTLE && 2 * lost <= all
 }
 
 impl<'a> Round<'a> {
@@ -155,7 +155,7 @@ impl<'a> Round<'a> {
         let begins = declared_off || (loss.is_some() || is_cut) && matters && may_declare(own);
         let without_storage = lost.map_or(is_cut, |it| it.without_storage);
         let lost = lost.cloned().or_else(|| begins.then(Lost::default));
-        let is_unready = own.config.fast_failover && node.as_deref().is_some_and(nodes::is_unready);
+        let is_unready = node.as_deref().is_some_and(nodes::is_unready);
         let pods = match lost.is_some() || is_unready || report.paused {
             true => pods::on(own, name).await?,
             false => Vec::new(),
@@ -320,7 +320,7 @@ impl<'a> Round<'a> {
             false => Ok(()),
         };
         let is_unready = self.node.as_deref().is_some_and(nodes::is_unready);
-        let held = match is_unready && own.config.fast_failover {
+        let held = match is_unready {
             true => pods::hold(own, self.pods.iter().filter(|pod| !leaves(pod))).await,
             false => Ok(()),
         };

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::{disks, pods};
 use crate::config::Config;
-use crate::state::{self, Lost, Report, State};
+use crate::state::{self, Lost, State};
 
 const RELEASES: [u8; 3] = [3, 4, 5];
 
@@ -58,7 +58,7 @@ fn the_decisions_and_reports_name_the_same_fence() {
         let mut confirmed = 0;
         for name in ["k1", "k2", "k3"].map(state::lease_name) {
             let lease = leases.iter().find(|it| it.name_any() == name).unwrap();
-            let report = Report::of(lease).unwrap();
+            let report = crate::state::report_of(lease).unwrap();
             assert_whole(
                 &report,
                 &lease.annotations()["arcus/report"].parse().unwrap(),

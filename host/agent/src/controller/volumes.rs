@@ -14,7 +14,7 @@ use serde_json::json;
 use super::classes::Rules;
 use super::{Controller, attachments, disks, failures, host_paths, pods};
 use crate::client::{answer, done};
-use crate::state::{DRIVER, Report, STATE, State};
+use crate::state::{DRIVER, EPHEMERAL, Report, STATE, State};
 
 /// Characters of a claim's name in that of its folder. File names have at most 255.
 const NAME_LIMIT: usize = 120;
@@ -105,10 +105,21 @@ fn ignored(class: &StorageClass) -> Option<String> {
     })
 }
 
+/// Kubernetes creates such a claim for one pod, and names it after that.
+fn is_ephemeral(claim: &PersistentVolumeClaim) -> bool {
+    let (name, mut owners) = (claim.name_any(), claim.owner_references().iter());
+    owners.any(|it| {
+        it.kind == "Pod"
+            && it.controller == Some(true)
+            && name.starts_with(&format!("{}-", it.name))
+    })
+}
+
 fn volume_for(claim: &PersistentVolumeClaim, class: &StorageClass) -> serde_json::Value {
     let (spec, uid) = (claim.spec.clone().unwrap_or_default(), claim.uid());
     let uid = uid.unwrap_or_default();
-    let name: String = claim.name_any().chars().take(NAME_LIMIT).collect();
+    let mark = if is_ephemeral(claim) { EPHEMERAL } else { "" };
+    let name = String::from_iter(claim.name_any().chars().take(NAME_LIMIT - mark.len())) + mark;
     let folder = format!("{}_{name}_{uid}", claim.namespace().unwrap_or_default());
     let mut modes = spec.access_modes.unwrap_or_default();
     if Rules::of(class).shares(claim) {
@@ -233,6 +244,21 @@ mod tests {
         let uid = "0a1b2c3d-0000-4000-8000-000000000001";
         let metadata = json!({ "name": name, "namespace": "n".repeat(63), "uid": uid });
         serde_json::from_value(json!({ "metadata": metadata, "spec": spec })).unwrap()
+    }
+
+    #[test]
+    fn only_the_claim_that_kubernetes_creates_for_a_pod_is_ephemeral() {
+        for (name, kind, wanted) in [
+            ("db-0-scratch", "Pod", true),
+            ("data-db-0", "Pod", false),
+            ("db-0-data", "StatefulSet", false),
+        ] {
+            let mut claim = claim(name, json!({}));
+            let owner = json!({ "apiVersion": "v1", "kind": kind, "name": "db-0", "uid": "1", "controller": true });
+            claim.metadata.owner_references = serde_json::from_value(json!([owner])).unwrap();
+            let volume = volume_for(&claim, &StorageClass::default()).to_string();
+            assert_eq!(volume.contains(EPHEMERAL), wanted, "{name}");
+        }
     }
 
     #[test]

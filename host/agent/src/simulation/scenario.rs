@@ -163,7 +163,7 @@ impl Scenario {
         self
     }
 
-    /// With the settings of `defaults: 2027`.
+    /// With the defaults of the plugin.
     pub fn with_defaults(self) -> Self {
         Self {
             has_place: true,

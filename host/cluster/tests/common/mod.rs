@@ -32,7 +32,7 @@ const GATEWAY: &str = "
 name = 'gateway-keepalived'
 version = '1.0.0'
 concern = 'gateway'
-contract = '0.4'
+contract = '0.5'
 summary = 'Has a marked setting.'
 schema.properties.vip.x-address = true
 ";

@@ -167,6 +167,19 @@ impl Lock<'_> {
         (holder.is_none() && answered > self.managers.len() / 2).then_some(epoch)
     }
 
+    /// Whether the cluster exists, and no manager that answers has seen a run with the safe defaults.
+    pub async fn lacks_defaults(&self) -> bool {
+        let answers = self
+            .fleet
+            .look_on_each(self.managers, &NodeRequest::Lock)
+            .await;
+        let used = answers.iter().filter_map(|answer| match answer {
+            Ok(NodeResponse::Lock(fact)) if fact.epoch > 0 => Some(fact.lacks_defaults),
+            _ => None,
+        });
+        used.reduce(|one, other| one && other).unwrap_or(false)
+    }
+
     /// The highest fencing token, who holds the lock, and how many managers answered.
     async fn read(&self) -> Result<(u64, Option<Holder>, usize), Error> {
         let managers = self.managers;

@@ -3,7 +3,6 @@
 use std::io::Read as _;
 
 use arcus_cluster::File;
-use arcus_plan::manifest::Concern;
 use arcus_plan::marks::{FileContent, MarkedFile};
 use cap_std::fs::Dir;
 
@@ -43,11 +42,7 @@ pub fn read_all(
                 Ok(content) => files.push((name.clone(), content)),
                 Err(why) => {
                     let message = format!("{}: {why}", marked.path);
-                    let mistake = match manifest.concern {
-                        // The code of release 4.
-                        Concern::Addons => file.diagnose("addons.unreadable", &at, message),
-                        _ => file.diagnose("config.unreadable", &at, message),
-                    };
+                    let mistake = file.diagnose("config.unreadable", &at, message);
                     mistakes.push(mistake.help(help(marked.content)));
                 }
             }
@@ -82,15 +77,20 @@ fn read(folder: &Dir, file: &MarkedFile) -> Result<Vec<u8>, String> {
     if read.map_err(|error| error.to_string())? as u64 > MAX_FILE << 20 {
         return Err(format!("it is larger than {MAX_FILE} MiB"));
     }
-    let text = str::from_utf8(&content);
-    let has = |part: &str| text.is_ok_and(|it| it.contains(part));
+    if file.content == FileContent::Chart {
+        let is_packed = content.starts_with(&[0x1f, 0x8b]);
+        return is_packed
+            .then_some(content)
+            .ok_or_else(|| "it is no packed chart".into());
+    }
+    let text = arcus_plan::text::decode(content);
+    let has = |part: &str| text.contains(part);
     let why = match file.content {
-        FileContent::Text if text.is_err() => "it is not UTF-8",
+        _ if text.contains(char::REPLACEMENT_CHARACTER) => "it is not UTF-8",
         FileContent::Certificates if has("PRIVATE KEY") => "it has a private key",
         FileContent::Certificates if !has("BEGIN CERTIFICATE") => "it has no certificate",
-        FileContent::Chart if !content.starts_with(&[0x1f, 0x8b]) => "it is no packed chart",
-        FileContent::Objects if !has("kind") => "it has no objects of Kubernetes in UTF-8",
-        _ => return Ok(content),
+        FileContent::Objects if !has("kind") => "it has no objects of Kubernetes",
+        _ => return Ok(text.into_bytes()),
     };
     Err(why.into())
 }

@@ -1,6 +1,5 @@
 //! Converts probes of plugins and of the host into requests to nodes, and the results into facts of the contract.
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
@@ -126,16 +125,6 @@ impl Observer {
             }
             reader.receive(prerequisites::look(&self.fleet, known, asks).await);
         }
-    }
-
-    /// The probe that runs for this one; see [`objects::effective`].
-    fn effective(&self, mut wanted: Wanted) -> Wanted {
-        if let Some(manifest) = self.manifest(&wanted)
-            && let Cow::Owned(request) = objects::effective(manifest, &wanted.request)
-        {
-            wanted.request = request;
-        }
-        wanted
     }
 
     /// The `kubectl` that answers a probe of Kubernetes.
@@ -436,7 +425,6 @@ impl Fetch for Observer {
     }
 
     async fn fetch(&self, wanted: Vec<Wanted>) -> Vec<Answer> {
-        let wanted = Vec::from_iter(wanted.into_iter().map(|it| self.effective(it)));
         let known: Vec<Option<Answer>> = wanted
             .iter()
             .map(|want| {

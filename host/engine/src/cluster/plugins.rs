@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use arcus_cluster::{
-    Cluster, Concern, Configured, Diagnostic, EditionSetting, File, Use, relax_count,
+    Cluster, Concern, Configured, DefaultSetting, Diagnostic, File, Use, relax_count,
 };
 use arcus_contract::inputs::{
     Input, Offers, PodNodes, Preparation, RequirementSet, SharedDirectory,
@@ -21,7 +21,7 @@ use futures::future::join_all;
 
 use crate::cluster::admission::{Admission, refused};
 use crate::cluster::secrets::lending::LentSecrets;
-use crate::cluster::{edition, preparation, restore};
+use crate::cluster::{defaults, preparation, restore};
 use crate::model::error::{Error, ErrorDetail, Kind};
 
 /// The plugin that checks machines. Cluster files do not name it.
@@ -53,8 +53,8 @@ pub struct PluginSet {
     pub instances: Vec<PluginInstance>,
     /// The plugin that checks machines.
     pub preflight: Option<PluginInstance>,
-    /// What `defaults: YEAR` has added to their settings.
-    pub defaults: Vec<EditionSetting>,
+    /// What the defaults have added to their settings.
+    pub defaults: Vec<DefaultSetting>,
 }
 
 impl PluginSet {
@@ -104,7 +104,6 @@ impl PluginSet {
         }
         let (roles, unused) = roles(embedded, &used);
         let relaxable = relaxable(used.iter().chain(&preflight), &roles);
-        file.rename_relaxations(cluster, &relaxable);
         diagnostics.extend(file.unknown_relaxations(cluster, &relaxable));
         if !diagnostics.is_empty() {
             return Err(Error::file(diagnostics));
@@ -131,9 +130,9 @@ impl PluginSet {
                 pointer: pointer.to_owned(),
                 plugin: plugin.clone(),
             };
-        let with_defaults = |defaults: &[EditionSetting]| -> Result<Self, Error> {
+        let with_defaults = |defaults: &[DefaultSetting]| -> Result<Self, Error> {
             let instances = used.iter().zip(&written).map(|(plugin, own)| {
-                edition::config(file, own, defaults).map(|it| instance(plugin, &it, own.pointer))
+                defaults::config(file, own, defaults).map(|it| instance(plugin, &it, own.pointer))
             });
             Ok(Self {
                 instances: instances.collect::<Result<_, Error>>()?,
@@ -142,15 +141,12 @@ impl PluginSet {
                 defaults: defaults.to_vec(),
             })
         };
-        let defaults = cluster
-            .edition
-            .map(|year| file.edition_settings(year, &written));
-        let attempt = |defaults: &[EditionSetting]| {
+        let defaults = file.default_settings(&written);
+        let attempt = |defaults: &[DefaultSetting]| {
             let (set, mut cluster) = (with_defaults(defaults), cluster.clone());
             async move { Ok((Self::connect(set?, file, &mut cluster).await?, cluster)) }
         };
-        let ((set, checked), warnings) =
-            edition::settle(file, defaults.unwrap_or_default(), attempt).await?;
+        let ((set, checked), warnings) = defaults::settle(file, defaults, attempt).await?;
         *cluster = checked;
         cluster.notes.extend(warnings);
         Ok(set)

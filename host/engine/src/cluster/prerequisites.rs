@@ -188,7 +188,7 @@ mod tests {
         name = "storage-x"
         version = "0.1.0"
         concern = "storage"
-        contract = "0.2"
+        contract = "0.5"
         summary = "x"
         [[permissions.query]]
         id = "up"

@@ -14,7 +14,6 @@ use cap_std::fs::Dir;
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster::admission::Admission;
-use crate::cluster::compat::accepts_any_secret;
 use crate::cluster::downloads::Downloads;
 use crate::cluster::endpoints::endpoint;
 use crate::cluster::lock::Lock;
@@ -23,6 +22,8 @@ use crate::cluster::plugins::{PluginInstance, PluginSet, broken, place};
 use crate::cluster::prober::Prober;
 use crate::cluster::scope::Scope;
 use crate::cluster::secrets::store::{Bindings, SecretStore};
+use crate::local::applied;
+use crate::local::migrations::{accepts_any_secret, migrate};
 use crate::model::error::{Error, ErrorDetail, Kind};
 use crate::model::event::{Event, Events};
 use crate::model::operator::Operator;
@@ -59,12 +60,13 @@ pub struct Setup {
 
 impl Setup {
     /// Every cluster gets the plugin `machines`, which closes its internal ports, also without that section. But its steps
-    /// come first, so they would hold back a run that `--only` limits to other sections.
-    fn needs_machines(&self) -> bool {
+    /// come first, so they would hold back a run that `--only` limits to other sections. A storage would open without it.
+    fn needs_machines(&self, cluster: &Cluster) -> bool {
         let name = Concern::Machines.as_str();
         let is_selected = self.only.is_empty() || self.only.contains(&Concern::Machines);
         self.bindings.bundle.is_some()
-            || is_selected && self.embedded.iter().any(|it| it.name == name)
+            || (is_selected || cluster.storage.is_some())
+                && self.embedded.iter().any(|it| it.name == name)
     }
 }
 
@@ -75,8 +77,6 @@ pub struct Site {
     pub file: File,
     pub cluster: Cluster,
     pub plugins: PluginSet,
-    /// Plugins that are part of the binary, in use or not.
-    pub embedded: &'static [Embedded],
     pub fleet: Arc<Fleet>,
     pub store: Arc<SecretStore>,
     pub downloads: Downloads,
@@ -92,9 +92,13 @@ pub struct Site {
 impl Site {
     /// Reads and checks the cluster file, loads the plugins and collects their offers.
     pub async fn open(mut setup: Setup) -> Result<Self, Error> {
-        let file = File::read(&setup.folder, &setup.file).map_err(Error::file)?;
+        migrate(&setup.folder)?;
+        let mut file = File::read(&setup.folder, &setup.file).map_err(Error::file)?;
+        if applied::is_copy(&setup.file) {
+            file = file.into_record();
+        }
         let mut cluster = file.cluster().map_err(Error::file)?;
-        if cluster.machines.is_none() && setup.needs_machines() {
+        if cluster.machines.is_none() && setup.needs_machines(&cluster) {
             cluster.machines = Some(Use::built_in(Concern::Machines, BTreeMap::new()));
         }
         // Before the plugins are loaded, which can take seconds.
@@ -169,7 +173,6 @@ impl Site {
             file,
             cluster,
             plugins,
-            embedded: setup.embedded,
             fleet,
             store,
             downloads,

@@ -73,7 +73,7 @@ mod tests {
             name = "kubernetes-x"
             version = "0.1.0"
             concern = "kubernetes"
-            contract = "0.3"
+            contract = "0.5"
             summary = "x"
             maintained-until = { "1.9" = "2020-01-31", "1.10" = "2021-01-31" }
             "#,

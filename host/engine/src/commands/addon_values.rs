@@ -145,7 +145,9 @@ fn of_files(site: &Site) -> Vec<String> {
         };
         // A packed chart is no text. Invalid YAML has never reached the cluster.
         let content = site.store.artifacts.content(&file.artifact);
-        let text = content.and_then(|it| String::from_utf8(it).ok());
+        let text = content
+            .filter(|_| file.content != FileContent::Chart)
+            .map(arcus_plan::text::decode);
         let _ = walk(&text.unwrap_or_default(), |path, text| {
             texts.extend(is_value(path).then(|| text.to_owned()));
         });

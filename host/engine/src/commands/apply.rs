@@ -19,7 +19,7 @@ use crate::run::consent::{Confirm, Consent};
 /// What the operator accepts in addition to confirming the plan.
 #[derive(Debug, Clone, Default)]
 pub struct ApplyOptions {
-    /// Accepted risks: `data-loss:NAME`, `quorum`, `outage`, `replace:NAME`, `adopt:NAME`, `abandon:SECTION`.
+    /// Accepted risks: `data-loss:NAME`, `quorum`, `outage`, `replace:NAME`, `adopt:NAME`, `abandon:SECTION`, `defaults`.
     pub accept: Vec<String>,
     /// Apply even if many nodes cannot be reached.
     pub despite_unreachable: bool,
@@ -319,6 +319,7 @@ mod tests {
             NodeRequest::Lock => {
                 count.fetch_add(1, Ordering::SeqCst);
                 Ok(NodeResponse::Lock(LockFact {
+                    lacks_defaults: false,
                     epoch: u64::from(node == "c2"),
                     owner: None,
                     idle_s: 0,

@@ -371,6 +371,7 @@ mod tests {
         });
         let transport = answering(move |_, look| match look {
             NodeRequest::Lock => Ok(NodeResponse::Lock(LockFact {
+                lacks_defaults: false,
                 epoch: 1,
                 owner: owner.clone(),
                 idle_s: 3,

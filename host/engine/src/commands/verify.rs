@@ -22,7 +22,7 @@ use crate::cluster::support;
 use crate::commands::preflight::new_nodes;
 use crate::commands::verify::batches::Batches;
 use crate::commands::verify::causes::{blame, trace};
-use crate::commands::verify::checks::{deny_untitled, mark_defaults, report};
+use crate::commands::verify::checks::{deny_untitled, no_backup, report};
 use crate::commands::verify::deadlines::{CheckKey, Deadlines};
 use crate::commands::verify::facts::{asset, node_facts};
 use crate::commands::verify::logs::add_logs;
@@ -77,7 +77,6 @@ pub async fn verify(site: &Site, options: VerifyOptions) -> Result<Verified, Err
             }
             _ => {
                 add_logs(site, &mut verified.checks).await;
-                mark_defaults(site, &mut verified.checks);
                 save_verification(site, &verified);
                 return Ok(verified);
             }
@@ -121,6 +120,7 @@ async fn verify_once(
                     checks.push(report(instance, check, &[]));
                 }
                 checks.extend(support::ended(instance).map(|it| report(instance, it.check(), &[])));
+                checks.extend(no_backup(site, instance).map(|it| report(instance, it, &[])));
                 witnessed.extend(tested);
             }
             Err(failure) => site.blame(instance, failure, &mut error),

@@ -14,6 +14,11 @@ fn name(cluster: &Cluster) -> String {
     format!("applied-{}.yaml", cluster.id)
 }
 
+/// Whether this path is one from [`last_applied`].
+pub fn is_copy(path: &str) -> bool {
+    path.starts_with(".arcus/applied-")
+}
+
 /// The last applied file of this cluster: its path, from the folder of the cluster file, and its content.
 pub fn last_applied(folder: &Dir, cluster: &Cluster) -> Option<(String, Cluster)> {
     existing_state_folder(folder)?;
@@ -44,15 +49,21 @@ pub fn check(state: &Dir, cluster: &Cluster) -> Result<(), Error> {
     read().map_err(|why| why.error(&name, loss))
 }
 
+fn defaults_name(cluster: &Cluster) -> String {
+    format!("defaults-{}", cluster.id)
+}
+
+/// Whether a whole apply from this folder has had the safe defaults. That saves a plan the question to the nodes.
+pub fn has_defaults(folder: &Dir, cluster: &Cluster) -> bool {
+    existing_state_folder(folder).is_some_and(|state| state.exists(defaults_name(cluster)))
+}
+
 /// Stores the copy.
 pub fn keep(folder: &Dir, cluster: &Cluster, file: &File) -> std::io::Result<()> {
     let text = file.source().text();
-    replace_file(
-        &state_folder(folder)?,
-        name(cluster),
-        0o600,
-        text.as_bytes(),
-    )
+    let state = state_folder(folder)?;
+    replace_file(&state, name(cluster), 0o600, text.as_bytes())?;
+    state.write(defaults_name(cluster), "")
 }
 
 /// Deletes the copy. One that stays only keeps the next apply from checking the machines first.

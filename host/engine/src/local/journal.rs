@@ -9,7 +9,7 @@ use arcus_plan::file_match;
 use cap_std::fs::{Dir, File, OpenOptions};
 use serde::{Deserialize, Serialize};
 
-use crate::local::{compat, stored};
+use crate::local::stored;
 use crate::model::drill::{DrillResult, Timeline};
 use crate::model::error::{Error, Kind};
 use crate::model::time::now;
@@ -196,7 +196,7 @@ impl Journal {
         let name = format!("runs/{run}.jsonl");
         let read = || {
             let bytes = stored::content(state, &name)?.unwrap_or_default();
-            stored::parse_lines(&bytes, FORMAT, compat::reader(&bytes))
+            stored::parse_lines(&bytes, FORMAT, serde_json::from_value)
         };
         read().map_err(|why| why.error(&name, "the history lacks this run"))
     }

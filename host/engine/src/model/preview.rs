@@ -41,12 +41,12 @@ pub struct PlanPreview {
     pub warnings: Vec<ErrorDetail>,
     /// Requirements that the cluster file relaxes. Every plan shows them.
     pub relaxed: Vec<String>,
-    /// What `defaults: YEAR` sets in this cluster, by the name of the setting.
+    /// What the defaults of plugins set in this cluster, by the name of the setting.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub defaults: BTreeMap<String, serde_json::Value>,
-    /// The last applied cluster file had no such line, or another year.
-    #[serde(skip)]
-    pub has_new_edition: bool,
+    /// Those of `defaults` without which the cluster has run so far.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub new_defaults: Vec<NewDefault>,
     /// Nodes that were not reached, with the reason.
     pub missing: BTreeMap<String, ErrorDetail>,
     /// Nodes on which some probes failed.
@@ -132,6 +132,18 @@ pub struct Diff {
     pub note: Option<String>,
 }
 
+/// A default that changes a running cluster.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub struct NewDefault {
+    /// Such as `ingress.traefik.strict`.
+    pub setting: String,
+    pub value: serde_json::Value,
+    /// What can go wrong.
+    pub risk: Option<String>,
+    /// The line that prevents the change, and its place.
+    pub keep: Option<String>,
+}
+
 impl PlanPreview {
     /// What the operator must resolve, if there is something.
     pub fn conflicts(&self) -> Option<Error> {
@@ -200,9 +212,13 @@ impl PlanPreview {
     }
 
     /// Risks that the operator must accept explicitly: `data-loss:NAME` (a volume, `NODE:PATH`, or a node), `quorum`,
-    /// `outage`, `adopt:NAME`, `replace:NAME` (an address, port, export, mount point or unit), `abandon:SECTION`.
+    /// `outage`, `adopt:NAME`, `replace:NAME` (an address, port, export, mount point or unit), `abandon:SECTION`,
+    /// `defaults`.
     pub fn risks(&self) -> Vec<String> {
         let mut risks = Vec::from_iter(self.abandoned.iter().map(|it| format!("abandon:{it}")));
+        if self.new_defaults.iter().any(|it| it.risk.is_some()) {
+            risks.push("defaults".into());
+        }
         let steps = self
             .steps
             .iter()

@@ -62,9 +62,6 @@ pub struct CheckReport {
     /// A check that this one depends on, if its failure explains the result.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follows_from: Option<CheckName>,
-    /// It only warns that a setting is off, and the newest edition would turn that on.
-    #[serde(skip)]
-    pub needs_edition: bool,
 }
 
 /// Tells a check from all others.

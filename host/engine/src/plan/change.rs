@@ -282,7 +282,7 @@ mod tests {
     use crate::cluster::secrets::store::NodeFiles;
     use crate::testing::{TestEngine, not_simulated, step};
 
-    const MANIFEST: &str = "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.2\"\nsummary = \"x\"\n\
+    const MANIFEST: &str = "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.5\"\nsummary = \"x\"\n\
         [permissions]\nactions = [\"file\"]\nwrite = [\"/opt\"]\nartifacts = [\"bundle\"]\n";
 
     /// A node that has at most one file. It reads the stream that it is sent, and then knows its digest.

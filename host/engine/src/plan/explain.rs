@@ -115,6 +115,10 @@ impl Planner<'_> {
             .map(|(plugin, warning)| ErrorDetail::of(Some(plugin), warning.clone()))
             .collect();
         warnings.extend(outside);
+        let new_defaults = match steps.is_empty() && later.is_empty() {
+            true => Vec::new(),
+            false => self.new_defaults(&mode).await,
+        };
         let abandoned = self.abandoned(&mode);
         warnings.extend(abandoned.iter().map(|it| it.warning.clone()));
         let items = evaluated.sequence.items();
@@ -159,7 +163,7 @@ impl Planner<'_> {
             defaults: (self.site.plugins.defaults.iter())
                 .map(|it| (it.name(), it.entry.value.clone()))
                 .collect(),
-            has_new_edition: self.has_new_edition(),
+            new_defaults,
             unanswered: evaluated
                 .unanswered
                 .iter()
@@ -173,13 +177,6 @@ impl Planner<'_> {
             digest,
             envelope,
         }
-    }
-
-    fn has_new_edition(&self) -> bool {
-        let cluster = &self.site.cluster;
-        cluster.edition.is_some()
-            && last_applied(&self.site.folder, cluster)
-                .is_some_and(|(_, last)| last.edition != cluster.edition)
     }
 
     fn planned_later(&self, item: &Item, why: &str) -> PlannedLater {

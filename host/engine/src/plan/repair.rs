@@ -1,7 +1,6 @@
 //! Adds to the repairs of the plugins what they need from each other.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use arcus_cluster::Concern;
 use arcus_contract::actions::{Action, Desired, Disruption, Step};
@@ -71,7 +70,8 @@ impl Planner<'_> {
             }) = &step.action
                 && let Some(age) = self.site.store.artifacts.age(name)
             {
-                let message = format!("the file for {name} is {} old", in_words(age));
+                let age = arcus_contract::text::age(age.as_secs());
+                let message = format!("the file for {name} is {age} old");
                 warnings.push(Problem::new("repair.artifact-age", message));
             }
         }
@@ -88,13 +88,5 @@ fn needs(step: &Step, concern: Concern, node: &str) -> bool {
         }
         Concern::Gateway => step.needs.iter().any(|it| it.milestone.starts_with("vip.")),
         _ => false,
-    }
-}
-
-fn in_words(age: Duration) -> String {
-    match age.as_secs() / 60 {
-        minutes @ ..120 => format!("{minutes} min"),
-        minutes @ ..2880 => format!("{} hours", minutes / 60),
-        minutes => format!("{} days", minutes / 1440),
     }
 }

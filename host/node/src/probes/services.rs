@@ -230,47 +230,14 @@ fn nanoseconds(text: &str) -> Option<i128> {
 
 /// Parses `Mon 2026-11-23 23:06:01.123456 UTC`. Refuses times without a fraction, because whole seconds are too coarse.
 fn timestamp(text: &str) -> Option<i128> {
-    let mut words = text.split(' ');
-    let (_day, date, time, zone) = (words.next()?, words.next()?, words.next()?, words.next()?);
-    let (clock, fraction) = time.split_once('.')?;
-    if zone != "UTC" {
-        return None;
-    }
-    let mut date = date.split('-').map(|part| part.parse::<i64>());
-    let (year, month, day) = (date.next()?.ok()?, date.next()?.ok()?, date.next()?.ok()?);
-    let mut clock = clock.split(':').map(|part| part.parse::<i64>());
-    let (hour, minute, second) = (
-        clock.next()?.ok()?,
-        clock.next()?.ok()?,
-        clock.next()?.ok()?,
-    );
-    // Refuse invalid dates, so that the calculation cannot overflow.
-    if !(1970..10_000).contains(&year)
-        || !(1..=12).contains(&month)
-        || !(1..=31).contains(&day)
-        || [hour, minute, second]
-            .iter()
-            .any(|part| !(0..=60).contains(part))
-    {
-        return None;
-    }
-    let days = days_since_1970(year, month, day);
+    let (_weekday, time) = text.split_once(' ')?;
+    let time = jiff::civil::DateTime::strptime("%Y-%m-%d %H:%M:%S.%f UTC", time).ok()?;
     Some(
-        i128::from(((days * 24 + hour) * 60 + minute) * 60 + second) * 1_000_000_000
-            + nanoseconds(&format!("0.{fraction}"))?,
+        jiff::tz::Offset::UTC
+            .to_timestamp(time)
+            .ok()?
+            .as_nanosecond(),
     )
-}
-
-/// In the Gregorian calendar. The year starts in March here, so that the leap day is its last day.
-fn days_since_1970(year: i64, month: i64, day: i64) -> i64 {
-    let year = if month <= 2 { year - 1 } else { year };
-    let month = (month + 9) % 12;
-    365 * year + year.div_euclid(4) - year.div_euclid(100)
-        + year.div_euclid(400)
-        + (month * 306 + 5) / 10
-        + day
-        - 1
-        - 719_468
 }
 
 #[cfg(test)]

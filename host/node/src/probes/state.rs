@@ -94,13 +94,14 @@ fn lock(parts: &Parts, id: u32, state: &str) -> Result<LockFact, Problem> {
     let nonsense = || damaged(&format!("{state}/lock"), help);
     let text = part.text();
     let mut lines = text.lines();
-    let epoch = lines
-        .next()
-        .and_then(|line| line.trim().parse().ok())
-        .ok_or_else(|| damaged(&format!("{state}/epoch"), help))?;
+    let first = lines.next().unwrap_or_default();
+    let lacks_defaults = first.ends_with(" old");
+    let epoch = first.trim_end_matches(" old").trim().parse();
+    let epoch = epoch.map_err(|_| damaged(&format!("{state}/epoch"), help))?;
     let Some(times) = lines.next() else {
         return Ok(LockFact {
             epoch,
+            lacks_defaults,
             owner: None,
             idle_s: 0,
         });
@@ -110,6 +111,7 @@ fn lock(parts: &Parts, id: u32, state: &str) -> Result<LockFact, Problem> {
     let Ok(beat) = beat.trim().parse::<u64>() else {
         return Ok(LockFact {
             epoch,
+            lacks_defaults,
             owner: None,
             idle_s: 0,
         });
@@ -121,6 +123,7 @@ fn lock(parts: &Parts, id: u32, state: &str) -> Result<LockFact, Problem> {
     let Some(_run) = lines.next() else {
         return Ok(LockFact {
             epoch,
+            lacks_defaults,
             owner: None,
             idle_s: 0,
         });
@@ -128,6 +131,7 @@ fn lock(parts: &Parts, id: u32, state: &str) -> Result<LockFact, Problem> {
     let owner = serde_json::from_str(lines.next().unwrap_or_default()).map_err(|_| nonsense())?;
     Ok(LockFact {
         epoch,
+        lacks_defaults,
         owner: Some(owner),
         idle_s,
     })

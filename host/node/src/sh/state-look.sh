@@ -8,6 +8,7 @@ lock_fact() {
   fi
   read_line "$STATE/epoch"
   text=${REPLY:-0}
+  if [ -n "$REPLY" ] && [ ! -e "$STATE/defaults" ]; then text="$text old"; fi
   if [ -e "$STATE/lock" ]; then
     text="$text
 $(date +%s) $(stat -c %Y "$STATE/lock" 2>/dev/null)

@@ -11,8 +11,8 @@ under_guard() {
   exec 9>&-
 }
 
-# lock_take RUN TOKEN STALE OVER FEED: takes the lock for RUN. Refused if another run has it and showed itself within
-# STALE seconds, unless that is the run OVER. FEED prints the owner.
+# lock_take RUN TOKEN STALE OVER FEED DEFAULTS: takes the lock for RUN. Refused if another run has it and showed itself within
+# STALE seconds, unless that is the run OVER. FEED prints the owner. With DEFAULTS 1, notes that the safe defaults apply.
 lock_take() {
   local run="$1" token="$2" stale="$3" over="$4" feed="$5" owner silent
   read_line "$STATE/lock"
@@ -30,7 +30,8 @@ lock_take() {
     refused lock.epoch "this node has already seen the fencing token $REPLY"
     return
   fi
-  if ! replace_file "$STATE/epoch" .new printf '%s\n' "$token" || ! mark_format ||
+  if ! { [ "$6" = 0 ] || true >>"$STATE/defaults"; } ||
+    ! replace_file "$STATE/epoch" .new printf '%s\n' "$token" || ! mark_format ||
     ! replace_file "$STATE/lock" .new print_lock "$run" "$feed"; then
     failed state.failed "$STATE cannot be written"
     return

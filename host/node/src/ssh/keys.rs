@@ -138,10 +138,7 @@ impl KeyFiles {
 
 async fn read(path: &Path) -> KeyFile {
     let content = match tokio::fs::read(path).await {
-        Ok(bytes) => match String::from_utf8(bytes) {
-            Ok(text) => content(path, text.into()).await,
-            Err(_) => Content::Unusable("it is not a text file".into()),
-        },
+        Ok(bytes) => content(path, arcus_plan::text::decode(bytes).into()).await,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Content::Missing,
         Err(error) => Content::Unusable(error.to_string()),
     };
@@ -157,7 +154,7 @@ async fn read(path: &Path) -> KeyFile {
 
 /// A certificate from a file. None: there is none that can be read.
 pub async fn certificate(path: &Path) -> Option<Certificate> {
-    let text = tokio::fs::read_to_string(path).await.ok()?;
+    let text = arcus_plan::text::decode(tokio::fs::read(path).await.ok()?);
     Certificate::from_openssh(text.trim()).ok()
 }
 
@@ -184,7 +181,8 @@ async fn content(path: &Path, text: SecretString) -> Content {
                 Ok(key) => Some(key.public_key().clone()),
                 Err(_) => {
                     let beside = format!("{}.pub", path.display());
-                    let text = tokio::fs::read_to_string(beside).await.unwrap_or_default();
+                    let text =
+                        arcus_plan::text::decode(tokio::fs::read(beside).await.unwrap_or_default());
                     PublicKey::from_openssh(text.trim()).ok()
                 }
             };

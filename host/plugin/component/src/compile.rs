@@ -7,9 +7,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use arcus_plan::manifest::{Manifest, ManifestError};
+use arcus_plan::manifest::Manifest;
 
-use crate::{ComponentError, compat};
+use crate::ComponentError;
 
 /// The compilation target of plugins.
 pub const TARGET: &str = "wasm32-unknown-unknown";
@@ -71,7 +71,9 @@ pub fn source(folder: &Path) -> Result<Source, ComponentError> {
         )
     };
     let read = |path: &Path| {
-        fs::read_to_string(path).map_err(|error| wrong(path, format!("cannot be read: {error}")))
+        fs::read(path)
+            .map(arcus_plan::text::decode)
+            .map_err(|error| wrong(path, format!("cannot be read: {error}")))
     };
     let cargo: toml::Table = read(&path)?
         .parse()
@@ -101,17 +103,16 @@ pub fn source(folder: &Path) -> Result<Source, ComponentError> {
 /// If it is missing or invalid.
 pub fn manifest(folder: &Path) -> Result<Manifest, ComponentError> {
     let path = folder.join("manifest.toml");
-    let text = fs::read_to_string(&path).map_err(|error| {
-        ComponentError::new(
-            "plugin.no-crate",
-            format!("{}: cannot be read: {error}", path.display()),
-            "to create a plugin crate, run `arcus plugin new`",
-        )
-    })?;
+    let text = fs::read(&path)
+        .map(arcus_plan::text::decode)
+        .map_err(|error| {
+            ComponentError::new(
+                "plugin.no-crate",
+                format!("{}: cannot be read: {error}", path.display()),
+                "to create a plugin crate, run `arcus plugin new`",
+            )
+        })?;
     Manifest::from_source(&text, folder).map_err(|error| {
-        if matches!(error, ManifestError::LiveSteps) {
-            return compat::live_steps();
-        }
         ComponentError::new(
             "plugin.manifest-wrong",
             format!("{}: {error}", path.display()),
@@ -163,12 +164,10 @@ pub fn compile(
         .output()
         .map_err(|error| no_toolchain("cargo", &error))?;
     if !output.status.success() {
-        let mut manifests = sources.iter().map(|source| &source.manifest);
-        let help = manifests.find_map(compat::build_help);
         return Err(ComponentError::new(
             "plugin.build",
             format!("it does not compile (cargo ended with {})", output.status),
-            help.unwrap_or_else(|| "fix the errors that the compiler printed above".into()),
+            "fix the errors that the compiler printed above",
         ));
     }
     let mut modules = BTreeMap::new();

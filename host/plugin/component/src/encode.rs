@@ -8,7 +8,10 @@ use wasmparser::{Parser, Payload};
 use wit_component::{ComponentEncoder, StringEncoding};
 use wit_parser::{Resolve, SourceMap};
 
-use crate::{ComponentError, Contract, Inspection, contract::PACKAGE, inspect};
+use crate::{CONTRACT_VERSION, ComponentError, Inspection, contract::PACKAGE, inspect};
+
+/// The files of the contract, as (name, text).
+const WIT: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/wit.rs"));
 
 /// Converts a core module into a component with this manifest, and checks the result like a plugin that is loaded.
 ///
@@ -55,7 +58,7 @@ fn encode(module: &[u8]) -> Result<Vec<u8>, String> {
 
 /// Adds the contract's types to a module that was built without the SDK. The names of its exports tell which interfaces it has.
 fn with_types(module: &[u8]) -> Result<Vec<u8>, String> {
-    let (mut interfaces, mut functions) = (BTreeSet::new(), Vec::new());
+    let mut interfaces = BTreeSet::new();
     for payload in Parser::new(0).parse_all(module) {
         match payload.map_err(|error| error.to_string())? {
             Payload::CustomSection(section) if section.name().starts_with("component-type") => {
@@ -66,7 +69,6 @@ fn with_types(module: &[u8]) -> Result<Vec<u8>, String> {
                     let export = export.map_err(|error| error.to_string())?;
                     if let Some((interface, _)) = export.name.split_once('#') {
                         interfaces.insert(interface.to_owned());
-                        functions.push(export.name.to_owned());
                     }
                 }
             }
@@ -74,10 +76,8 @@ fn with_types(module: &[u8]) -> Result<Vec<u8>, String> {
         }
     }
     let mut module = module.to_vec();
-    let contract = Contract::of(&functions);
-    let version = contract.version();
     let mut files = SourceMap::new();
-    for (name, text) in contract.files() {
+    for (name, text) in WIT {
         files.push(std::path::Path::new(name), *text);
     }
     let mut resolve = Resolve::default();
@@ -90,7 +90,7 @@ fn with_types(module: &[u8]) -> Result<Vec<u8>, String> {
         .map(|interface| format!(" export {interface};"))
         .collect();
     let world = format!(
-        "package arcus:built; world built {{ import {PACKAGE}/log@{version}; import {PACKAGE}/observe@{version};{exports} }}"
+        "package arcus:built; world built {{ import {PACKAGE}/log@{CONTRACT_VERSION}; import {PACKAGE}/observe@{CONTRACT_VERSION};{exports} }}"
     );
     let package = resolve
         .push_str("built.wit", &world)

@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 
 use arcus_plan::file_match::digest;
-use arcus_plan::manifest::{Manifest, ManifestError, SECTION};
+use arcus_plan::manifest::{Manifest, SECTION};
 
 use crate::{
     Anatomy, ComponentError,
     anatomy::Item,
-    compat::{self, Contract},
     contract::{
         CONTRACT_VERSION, EXPECTED_IMPORTS, InterfaceName, concern_of, is_of_libraries,
         required_functions,
@@ -105,11 +104,9 @@ impl Anatomy {
     /// Same as [`inspect`].
     pub fn inspect(&self, digest: String, size: usize) -> Result<Inspection, ComponentError> {
         let exports: Vec<String> = self.exports.iter().map(Item::to_string).collect();
-        let contract = Contract::of(self.interfaces.iter().chain(&exports));
-        self.check_versions(contract)?;
-        contract.check_interfaces(&self.interfaces)?;
+        self.check_versions()?;
         self.check_imports()?;
-        let manifest = self.manifest(contract)?;
+        let manifest = self.manifest()?;
         self.check_exports(&manifest)?;
         Ok(Inspection {
             digest,
@@ -138,22 +135,11 @@ impl Anatomy {
     }
 
     /// Checks the contract version first: without a supported version, later errors would be misleading.
-    fn check_versions(&self, contract: Contract) -> Result<(), ComponentError> {
+    fn check_versions(&self) -> Result<(), ComponentError> {
         for name in &self.interfaces {
             if let Some(name) = InterfaceName::parse(name)
-                && !name.has_version(contract.version())
+                && !name.has_version(CONTRACT_VERSION)
             {
-                if name.has_version(CONTRACT_VERSION) {
-                    return Err(ComponentError::new(
-                        "plugin.contract-version",
-                        format!(
-                            "it mixes the versions {} and {} of the contract",
-                            contract.version(),
-                            name.version
-                        ),
-                        "build all parts of the plugin for one version",
-                    ));
-                }
                 let version = if name.version.is_empty() {
                     "no version"
                 } else {
@@ -162,10 +148,10 @@ impl Anatomy {
                 return Err(ComponentError::new(
                     "plugin.contract-version",
                     format!(
-                        "it was built for {version} of the contract (interface `{}`), but this version of Arcus supports {CONTRACT_VERSION} and all earlier versions",
+                        "it was built for {version} of the contract (interface `{}`), but this version of Arcus supports {CONTRACT_VERSION}",
                         name.interface
                     ),
-                    "use a version of the plugin for this contract, or a version of Arcus that supports the other one",
+                    "get the plugin for this contract with `arcus plugin update`; its author sets `contract` in manifest.toml, and builds it with the SDK of this Arcus",
                 ));
             }
         }
@@ -212,7 +198,7 @@ impl Anatomy {
         Ok(())
     }
 
-    fn manifest(&self, contract: Contract) -> Result<Manifest, ComponentError> {
+    fn manifest(&self) -> Result<Manifest, ComponentError> {
         let section = match self.sections.as_slice() {
             [] => {
                 return Err(ComponentError::new(
@@ -243,10 +229,7 @@ impl Anatomy {
                 section.len()
             )));
         }
-        contract.manifest(section).map_err(|error| match error {
-            ManifestError::LiveSteps => compat::live_steps(),
-            ManifestError::Shape(_) | ManifestError::Value { .. } => wrong(error.to_string()),
-        })
+        Manifest::parse(section).map_err(|error| wrong(error.to_string()))
     }
 
     fn check_exports(&self, manifest: &Manifest) -> Result<(), ComponentError> {

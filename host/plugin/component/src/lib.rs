@@ -3,7 +3,6 @@
 //! This crate is separate from the sandbox, so that building a plugin does not need a WebAssembly compiler.
 
 mod anatomy;
-mod compat;
 pub mod compile;
 mod complexity;
 mod contract;
@@ -13,7 +12,6 @@ mod inspect;
 
 pub use anatomy::Anatomy;
 pub use arcus_plan::file_match::digest;
-pub use compat::Contract;
 pub use complexity::check_complexity;
 pub use contract::{CONTRACT_VERSION, EXPECTED_IMPORTS, required_functions};
 pub use encode::componentize;

@@ -19,11 +19,9 @@ use wasmtime::component::ComponentType as _;
 use wit_component::StringEncoding;
 use wit_parser::{Resolve, WorldId};
 
-/// The files of the contract in this folder below `wit/`, as (name, text).
-pub fn contract(folder: &str) -> Vec<(String, String)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../../wit")
-        .join(folder);
+/// The files of the contract, as (name, text).
+pub fn contract() -> Vec<(String, String)> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../wit");
     let mut files: Vec<_> = std::fs::read_dir(folder)
         .unwrap()
         .map(|entry| entry.unwrap().path())
@@ -48,8 +46,6 @@ pub struct Guest {
     pub more: String,
     /// Replacements in the text of the contract that it is built for.
     pub wit: Vec<(&'static str, &'static str)>,
-    /// The folder of that contract below `wit/`. Empty: today's.
-    pub folder: &'static str,
     pub concern: Concern,
     /// Whether it also has the functions that no concern requires.
     pub optional: bool,
@@ -82,7 +78,6 @@ impl Guest {
             body: body.to_owned(),
             more: String::new(),
             wit: Vec::new(),
-            folder: "",
             concern,
             optional: true,
             also: Vec::new(),
@@ -92,12 +87,6 @@ impl Guest {
     /// Only the functions that its concern requires.
     pub fn required_only(mut self) -> Self {
         self.optional = false;
-        self
-    }
-
-    /// Builds it for the contract of a release.
-    pub fn frozen(mut self, folder: &'static str) -> Self {
-        self.folder = folder;
         self
     }
 
@@ -126,7 +115,7 @@ impl Guest {
     fn resolve(&self) -> (Resolve, WorldId, String) {
         let folder = tempfile::tempdir().unwrap();
         let mut found = vec![false; self.wit.len()];
-        for (name, mut text) in contract(self.folder) {
+        for (name, mut text) in contract() {
             for ((from, to), found) in self.wit.iter().zip(&mut found) {
                 *found |= text.contains(from);
                 text = text.replace(from, to);
@@ -291,7 +280,7 @@ pub fn manifest_of(concern: Concern) -> Manifest {
         name = "{concern}-tried"
         version = "0.1.0"
         concern = "{concern}"
-        contract = "0.2"
+        contract = "0.5"
         summary = "A test plugin."
         "#
     ))

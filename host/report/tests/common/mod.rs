@@ -8,7 +8,7 @@ use arcus_report::{
 };
 use jiff::tz::TimeZone;
 
-/// The steps of `examples/ha` on new machines: plugin, node, other node, action, title.
+/// The steps of `examples/rainbond-5/ha` on new machines: plugin, node, other node, action, title.
 const STEPS: &str = include_str!("../../../src/cli/output/samples.txt");
 
 /// Plugin, id, titles, role of the nodes (`-`: the whole cluster).

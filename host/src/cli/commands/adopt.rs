@@ -81,7 +81,7 @@ fn machines(source: &str) -> Result<(Vec<Machine>, Vec<String>), Error> {
         return Err(unreadable("it is no file of up to 1 MiB".into()));
     }
     let bytes = std::fs::read(path).map_err(|error| unreadable(error.to_string()))?;
-    let text = arcus_cluster::decode(&bytes);
+    let text = arcus_plan::text::decode(bytes);
     Ok((
         adopt::machines(source, &text)?,
         adopt::unusable_logins(source, &text),

@@ -323,13 +323,13 @@ fn download_images(
 }
 
 fn images_of(path: &Path) -> io::Result<Vec<String>> {
-    let mut text = String::new();
+    let mut bytes = Vec::new();
     let file = fs::File::open(path)?;
     if file.metadata()?.len() > MAX_OBJECTS {
         return Err(io::Error::other("it is larger than 16 MiB"));
     }
-    file.take(MAX_OBJECTS).read_to_string(&mut text)?;
-    Ok(images_in(&text))
+    file.take(MAX_OBJECTS).read_to_end(&mut bytes)?;
+    Ok(images_in(&arcus_plan::text::decode(bytes)))
 }
 
 /// The values of all keys `image`, in YAML of any style and in JSON. Also those of options like `--solver-image=`, which

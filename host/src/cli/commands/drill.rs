@@ -5,7 +5,7 @@ use arcus_engine::{DrillOptions, Error, Kind, PowerHook};
 use crate::cli::args::Drill;
 use crate::cli::session::ClusterSession;
 use crate::cli::untrusted::Untrusted;
-use crate::cli::{Context, compat, output, prompts};
+use crate::cli::{Context, output, prompts};
 use crate::safe;
 
 /// Argument that only restores after an interrupted drill.
@@ -92,12 +92,11 @@ async fn drill(
     } else {
         args.what.clone()
     };
-    let vantage = |given: &str| compat::arguments::vantage(console, &session.cluster, given);
     let options = DrillOptions {
         only,
         power_hook,
         accept: vec!["outage".into()],
-        vantage: args.vantage.as_deref().map(vantage),
+        vantage: args.vantage.clone(),
     };
     let report = session.engine.drill(&options).await;
     session.pause();

@@ -23,6 +23,7 @@ pub fn run(context: &Context, args: &Log) -> Result<(), Error> {
         Ok(_) => Some(state_folder(&folder.dir).map_err(|error| unreadable(".arcus", error))?),
         Err(_) => None,
     };
+    arcus_engine::migrate(&folder.dir)?;
     let known = match &state {
         Some(state) => Journal::runs(state).map_err(|error| unreadable(".arcus/runs", error))?,
         None => vec![],

@@ -39,7 +39,6 @@ pub fn run(context: &Context, path: Option<PathBuf>) -> Result<(), Error> {
             })?;
         let file = File::from_bytes("standard input", &bytes).map_err(Error::file)?;
         let mut cluster = file.cluster().map_err(Error::file)?;
-        crate::cli::compat::hints(&context.console, &cluster);
         let checked = check_sections(&file, &mut cluster);
         notes(context, &cluster);
         require_plugins(&cluster)?;

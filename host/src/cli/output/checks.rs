@@ -1,8 +1,7 @@
 //! Results of `verify` and `preflight`. The same check on several nodes is shown once; the totals come last.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 
-use arcus_cluster::NEWEST_EDITION;
 use arcus_engine::{CheckReport, Verified};
 
 use crate::cli::console::count;
@@ -28,11 +27,8 @@ pub fn checks(verified: &Verified, relaxed: &[String], view: View) -> Safe {
         return safe!("Arcus has installed nothing yet; run `arcus apply` (-v shows the checks)\n");
     }
     let is_relaxed = |check: &CheckReport| check.result == "warned" && relaxed.contains(&check.id);
-    let (off, others): (Vec<_>, Vec<_>) =
-        (verified.checks.iter()).partition(|check| check.needs_edition && !view.details);
-    let off = defaults_are_off(&off);
     let mut rows = rows(
-        others.into_iter().chain(&off).filter(|check| {
+        verified.checks.iter().filter(|check| {
             view.details
                 || check.id == WEB_ADDRESS && !check.is_consequence()
                 || (check.result != "passed" && !is_relaxed(check) && !check.is_consequence())
@@ -73,20 +69,6 @@ pub fn worst_first<'a>(checks: impl Iterator<Item = &'a CheckReport>, view: View
     let mut rows = rows(checks, view);
     rows.sort_by_key(|row| std::cmp::Reverse(position(&row.first.result)));
     rows.iter().map(|row| row.shown(view)).collect()
-}
-
-/// One warning instead of all those that `defaults: YEAR` would end.
-fn defaults_are_off(checks: &[&CheckReport]) -> Option<CheckReport> {
-    let titles = BTreeSet::from_iter(checks.iter().map(|check| check.title.as_str()));
-    (!titles.is_empty()).then(|| CheckReport {
-        title: "safe defaults are off".into(),
-        result: "warned".into(),
-        detail: format!("{} (-v shows the risks)", Vec::from_iter(titles).join(", ")),
-        remedy: Some(format!(
-            "write `defaults: {NEWEST_EDITION}` in the cluster file; `arcus plan` then shows what changes"
-        )),
-        ..CheckReport::default()
-    })
 }
 
 fn position(result: &str) -> usize {
@@ -312,24 +294,6 @@ mod tests {
         };
         insta::assert_snapshot!(super::checks(&verified, &[], View::PAGE).as_str());
         insta::assert_snapshot!(super::checks(&verified, &[], View::DETAILS).as_str());
-    }
-
-    #[test]
-    fn settings_that_are_off_share_one_warning() {
-        let off = |id| CheckReport {
-            needs_edition: true,
-            ..check(id, None, "warned", "a risk")
-        };
-        let other = check("quorum", None, "warned", "2 of 3");
-        let verified = Verified {
-            checks: vec![off("closed"), other, off("disks")],
-            ..Verified::default()
-        };
-        let text = |view| checks(&verified, &[], view).as_str().to_owned();
-        let page = text(View::PAGE);
-        assert_eq!(page.matches("warning ").count(), 2, "{page}");
-        assert!(page.contains("The closed, The disks") && page.contains("`defaults: 2027`"));
-        assert_eq!(text(View::DETAILS).matches("a risk").count(), 2);
     }
 
     #[test]

@@ -313,7 +313,7 @@ mod tests {
         name = "gateway-x"
         version = "0.1.0"
         concern = "gateway"
-        contract = "0.1"
+        contract = "0.5"
         summary = "A virtual address."
         tested-on = ["debian 12"]
         [permissions]
@@ -342,7 +342,7 @@ mod tests {
             manifest: Manifest::from_toml(MANIFEST).unwrap(),
             digest: "ab".repeat(32),
             size: 1234,
-            imports: vec!["arcus:plugin/log@0.1.0#emit".into()],
+            imports: vec!["arcus:plugin/log@0.5.0#emit".into()],
             withheld: vec![],
             exports: vec![],
             interfaces: vec![],

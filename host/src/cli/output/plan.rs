@@ -217,14 +217,37 @@ fn leaving(preview: &PlanPreview, paint: Paint) -> Safe {
     text
 }
 
-/// What `defaults: YEAR` sets. Without `-v`, only if the line is new.
+/// The defaults that change this cluster. With `-v`, all that it has.
 fn defaults(preview: &PlanPreview, view: View) -> Safe {
+    let mut lines = Vec::new();
+    for new in &preview.new_defaults {
+        let risk = String::from_iter(new.risk.iter().map(|it| format!("; {it}")));
+        lines.push(("  ", format!("{}: {}{risk}", new.setting, new.value)));
+        lines.extend(
+            new.keep
+                .iter()
+                .map(|it| ("    ", format!("to prevent it, write {it}"))),
+        );
+    }
+    let title = if lines.is_empty() {
+        "defaults in use:"
+    } else {
+        "new defaults for this cluster:"
+    };
+    if lines.is_empty() && view.details {
+        lines.extend(
+            preview
+                .defaults
+                .iter()
+                .map(|(name, value)| ("  ", format!("{name}: {value}"))),
+        );
+    }
     let mut text = Safe::new();
-    if !preview.defaults.is_empty() && (view.details || preview.has_new_edition) {
-        text.line(&view.paint.bold("the line `defaults` sets:"));
-        for (name, value) in &preview.defaults {
-            text.line(&safe!("  {}", Untrusted::line(&format!("{name}: {value}"))));
-        }
+    if !lines.is_empty() {
+        text.line(&view.paint.bold(title));
+    }
+    for (indent, line) in lines {
+        text.line(&safe!("{}{}", indent, Untrusted::line(&line)));
     }
     text
 }
@@ -366,6 +389,7 @@ pub fn describe_risk(risk: &str) -> Safe {
             "Arcus no longer manages the `{}` that runs",
             Untrusted::word(section)
         ),
+        _ if risk == "defaults" => safe!("new defaults change this running cluster"),
         _ if risk == "quorum" => safe!("a group of nodes may lose its quorum"),
         _ if risk == "outage" => safe!("users may be disconnected for a moment"),
         _ => safe!("unknown"),
@@ -384,18 +408,23 @@ mod tests {
     };
 
     #[test]
-    fn the_settings_of_a_new_edition_are_listed() {
-        let lists = |has_new_edition, view| {
-            let shown = PlanPreview {
-                defaults: BTreeMap::from([("agent.disks".into(), true.into())]),
-                has_new_edition,
-                ..samples::preview()
-            };
-            let text = plan(&shown, false, view);
-            text.as_str().contains("sets:\n  agent.disks: true\n")
+    fn new_defaults_are_listed_with_their_risk_and_the_way_out() {
+        let mut shown = PlanPreview {
+            defaults: BTreeMap::from([("agent.disks".into(), true.into())]),
+            ..samples::preview()
         };
-        assert!(lists(true, View::PAGE) && lists(false, View::DETAILS));
-        assert!(!lists(false, View::PAGE));
+        let text = |shown: &PlanPreview, view| plan(shown, false, view).as_str().to_owned();
+        assert!(text(&shown, View::DETAILS).contains("in use:\n  agent.disks: true\n"));
+        assert!(!text(&shown, View::PAGE).contains("agent.disks"));
+        shown.new_defaults.push(arcus_engine::NewDefault {
+            setting: "agent.disks".into(),
+            value: true.into(),
+            risk: Some("slower".into()),
+            keep: Some("this".into()),
+        });
+        let page = text(&shown, View::PAGE);
+        assert!(page.contains("agent.disks: true; slower\n    to prevent it, write this\n"));
+        assert!(page.contains("--accept defaults"), "{page}");
     }
 
     #[test]

@@ -159,7 +159,7 @@ pub fn preview() -> PlanPreview {
         }],
         relaxed: vec!["cpu".into(), "memory".into()],
         defaults: BTreeMap::new(),
-        has_new_edition: false,
+        new_defaults: vec![],
         missing: BTreeMap::from([(
             "storage03".into(),
             ErrorDetail {
@@ -184,7 +184,7 @@ pub fn preview() -> PlanPreview {
     }
 }
 
-/// The plan of `examples/ha` on new machines, with this number of compute nodes.
+/// The plan of `examples/rainbond-5/ha` on new machines, with this number of compute nodes.
 pub fn ha(compute: usize) -> PlanPreview {
     let mut steps = Vec::new();
     let mut later = Vec::new();

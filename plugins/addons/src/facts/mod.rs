@@ -1,6 +1,5 @@
 //! What Helm and Kubernetes have of an add-on.
 
-mod compat;
 pub mod history;
 pub mod objects;
 pub mod state;

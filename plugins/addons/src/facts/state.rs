@@ -1,6 +1,5 @@
 //! Reads the output of `addon.sh state`, and compares the workloads of a release with those that run.
 
-use super::compat;
 use super::objects::{Chart, Object};
 use crate::config::Entry;
 use arcus_kubernetes::api;
@@ -50,11 +49,9 @@ impl State {
             ..Self::default()
         };
         for line in lines {
-            let earlier = || compat::live_object(line).filter(|_| !line.starts_with('{'));
-            let read = serde_json::from_str(line)
-                .ok()
-                .or_else(|| earlier().map(Line::Live));
-            match read.ok_or_else(|| format!("cannot read the answer `{line}`"))? {
+            match serde_json::from_str(line)
+                .map_err(|_| format!("cannot read the answer `{line}`"))?
+            {
                 Line::Installed(chart) => state.installed.push(chart),
                 Line::Released(object) => state.released.push(object),
                 Line::Live(object) => state.live.push(object),

@@ -47,10 +47,6 @@ pub fn plan(
             copied.steps.extend(secret.steps.clone());
             copied.files.extend(secret.files.clone());
         }
-        // The script of release 4 leaves these files out of its digest.
-        if !entry.values_files.is_empty() {
-            copied.files.push(script());
-        }
         all.push(copied);
     }
     all

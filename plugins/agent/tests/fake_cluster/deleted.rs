@@ -138,7 +138,7 @@ fn a_repair_names_the_largest_volumes_of_a_full_storage() {
     lab.repairing();
     let said = &lab.plan().unwrap().warnings[0].message;
     assert!(
-        said.ends_with("largest claims: a/db 3072 MiB; `deleted-claims` has 2 MiB"),
+        said.ends_with("largest claims: a/db 3.0 GiB; `deleted-claims` has 2.0 MiB"),
         "{said}"
     );
 }

@@ -133,7 +133,7 @@ fn verify_finds_each_part_that_does_not_work() {
     only(
         lab,
         "deleted-claims",
-        "(folders: 1, size: 0 MiB);",
+        "(folders: 1, size: 0.0 KiB);",
         |world| world.directory("k1", day),
     )
     .by_hand("remove the folders", |lab| {
@@ -258,4 +258,26 @@ fn the_goal_of_a_node_decodes_no_lease_of_another() {
     lab.world()
         .put_object("coordination.k8s.io/v1/leases", lease);
     assert_eq!(lab.apply().performed(), [""; 0]);
+}
+
+#[test]
+fn pods_begin_to_wait_for_a_fence_only_with_consent() {
+    for has_fence in [true, false] {
+        let mut lab = Lab::<Agent>::new(with(ALL, world(3)).given(|given| {
+            given.fast_failover = false;
+            given.offers.fence = given.offers.fence.take().filter(|_| has_fence);
+        }));
+        let asks = |lab: &Lab<Agent>| !lab.step("settings:k1").disrupts.is_empty();
+        assert!(!asks(&lab));
+        lab.apply();
+        for name in ["config", "at-start"] {
+            let path = format!("/etc/arcus-agent/{name}.json");
+            let old = lab.world().text("k1", &path).unwrap();
+            let old = old.replacen('{', "{\"fast-failover\": false,", 1);
+            lab.world().write("k1", &path, old);
+        }
+        assert_eq!(asks(&lab), !has_fence);
+        lab.apply();
+        assert!(!asks(&lab));
+    }
 }

@@ -38,7 +38,7 @@ fn verify_warns_of_folders_without_a_limit_and_of_disks_without_space() {
         lab.fixture().config = r#"{"volumes": true, "load-balancer": true, "disks": true}"#.into();
     })
     .follow();
-    let says = "can still grow by 3072 MiB, but only 1954 MiB of 3907 MiB are free; largest claims: a/db at least 1024 MiB, a/web at least 2 MiB";
+    let says = "can still grow by 3.0 GiB, but only 1.9 GiB of 3.8 GiB are free; largest claims: a/db at least 1.0 GiB, a/web at least 2.0 MiB";
     only(&mut installed(3), "space", says, |world| {
         let space = "claims 2048 web\nclaims 1048576 db\nunfinished claims\n";
         has(world, "", Some(4096), space);
@@ -155,12 +155,12 @@ fn verify_covers_the_place_for_disks() {
         ("", "disk 268435456 db", "leftovers", "none"),
         ("", "", "folders", "missing: claims/db of a/db"),
         ("", "bare", "folders", "is not mounted"),
-        ("", "claims 2048 db", "space", "a/db 2 MiB"),
+        ("", "claims 2048 db", "space", "a/db 2.0 MiB"),
         (
             "",
             "disk 67108864 db",
             "volumes",
-            "a/db has 64 MiB instead of 256 MiB",
+            "a/db has 64.0 MiB instead of 256.0 MiB",
         ),
         ("", "leftover /a/db.new", "leftovers", "/a/db.new"),
         ("", "disk 1 gone", "leftovers", "claims/gone (it has no"),

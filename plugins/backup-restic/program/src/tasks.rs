@@ -16,10 +16,11 @@ use crate::run::{locks, save};
 use crate::system::connect::connect;
 use crate::system::machine::{self, Machine};
 use crate::system::notes::{self, BACKUP_LOCK, NOTES, RESTORE_LOCK, RESTORING, WANTED, WORKING};
-use crate::system::{self, check, metrics, restic};
+use crate::system::{self, check, metrics, restic, status};
 
 const USAGE: &str = "usage:
   arcus-backup now            save a backup
+  arcus-backup status         print what this node knows about the backups, as JSON
   arcus-backup check          check the repository, and read a sample of its data
   arcus-backup dump NAMESPACE/NAME [--before TIME]
                               print the last dump of a pod, or of the pod with this PVC
@@ -45,6 +46,7 @@ pub fn run(arguments: &[OsString]) -> Result<()> {
         ("save-files", []) => {
             may_save().and_then(|()| save::save_files(&mut Session::open(&machine()?)?))?
         }
+        ("status", []) => print(&status::read()?)?,
         ("list", _) => list(&machine()?, rest)?,
         ("open", [run]) => {
             connect(false)?;
@@ -53,7 +55,7 @@ pub fn run(arguments: &[OsString]) -> Result<()> {
                 .try_for_each(notes::remove_all)?;
             notes::write(format!("opened-{run}"), "")?;
         }
-        ("inspect", _) => Request::parse(rest)?.inspect(&machine()?)?,
+        ("inspect", _) => print(&Request::parse(rest)?.inspect(&machine()?))?,
         ("fetch", _) => Request::parse(rest)?.fetch(&machine()?)?,
         ("claim", _) => Request::parse(rest)?.replace(&machine()?)?,
         ("download", [_, ..]) => kubernetes::download(&machine()?, rest)?,
@@ -154,12 +156,13 @@ fn noted(work: impl FnOnce(&Machine) -> Result<Vec<Error>>) -> Result<()> {
 /// For `arcus restore --list`: the backups of `all`, or those of a volume. It changes no note.
 fn list(machine: &Machine, volume: &[&str]) -> Result<()> {
     let catalog = Catalog::new(machine.restic.snapshots()?.0, system::now());
-    println!("now {}", catalog.now);
     match volume {
-        ["all"] => report::text(&catalog)
-            .lines()
-            .for_each(|it| println!("backup {it}")),
-        _ => claim::print_copies(&catalog, &claim::path(volume)?),
+        ["all"] => print(&report::listing(&catalog)),
+        _ => print(&claim::copies(&catalog, &claim::path(volume)?)),
     }
+}
+
+fn print(answer: &impl serde::Serialize) -> Result<()> {
+    println!("{}", serde_json::to_string(answer)?);
     Ok(())
 }

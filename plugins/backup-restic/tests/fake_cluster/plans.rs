@@ -1,10 +1,10 @@
 //! Plans and checks on several nodes, with a stand-in for the program.
 
 use arcus_backup_restic::Restic;
+use arcus_backup_types::{Backup, Kind, Listing, Status};
 use arcus_sdk::fake::{Fixture, Lab, Package, World};
 use arcus_sdk::prelude::*;
 use serde_json::json;
-use std::fmt::Write as _;
 
 pub const PROGRAM: &str = "/usr/local/sbin/arcus-backup";
 const WANTED: &str = "/var/lib/arcus-backup/wanted";
@@ -17,21 +17,33 @@ pub fn world() -> World {
         world.node(name, &format!("10.0.0.{last}"), &["worker"]);
     }
     world.offers(Package::new("restic", "0.14"));
+    // A backup at the time 0 counts as none.
+    world.now += 3600;
     world.simulate(|world, run| {
         let (node, now) = (run.node.as_str(), world.now / 3600 * 3600);
         let read = |path: String| world.text(node, &path).unwrap_or_default();
         let [wanted, working] = [WANTED, WORKING].map(|it| read(format!("{it}/settings")));
         let password = read(format!("{WANTED}/password"));
-        let mut text = String::new();
         match Vec::from_iter(run.argv.iter().map(String::as_str))[..] {
-            ["sh"] if working.is_empty() => {}
             ["sh"] => {
-                let [repository, shared] = ["repository", "shared"].map(|it| setting(&working, it));
-                text = format!("owner this\nrepository {repository}\nshared {shared}\n");
-                if world.below(node, WANTED) == world.below(node, WORKING) {
-                    let catalog = world.memory.get("catalog").map_or("", String::as_str);
-                    let _ = write!(text, "now {now}\n{catalog}");
-                }
+                let value =
+                    |key| Some(setting(&working, key).to_owned()).filter(|it| !it.is_empty());
+                let is_connected =
+                    !working.is_empty() && world.below(node, WANTED) == world.below(node, WORKING);
+                let status = Status {
+                    listing: is_connected.then(|| Listing {
+                        now,
+                        backups: backups(world),
+                    }),
+                    repository: value("repository"),
+                    shared: value("shared"),
+                    ..Status::default()
+                };
+                return Some(match world.text(node, PROGRAM) {
+                    None if working.is_empty() => run.prints(""),
+                    Some(it) if !it.starts_with("#!") => run.prints(json!(status).to_string()),
+                    _ => run.fails(1, ""),
+                });
             }
             [_, "create" | "connect"] => {
                 let keys = world
@@ -54,24 +66,29 @@ pub fn world() -> World {
             }
             [_, "due"] => {
                 let kinds = wanted.lines().find_map(|it| it.strip_prefix("kinds="))?;
-                for kind in kinds.split(' ') {
-                    let catalog = world.memory.entry("catalog".into()).or_default();
-                    let _ = writeln!(
-                        catalog,
-                        "backup {kind} {kind}{now} {now} 2026-05-01 10:00:00"
-                    );
-                }
+                let mut all = backups(world);
+                let saved = Kind::ALL.into_iter().filter(|it| kinds.contains(it.word()));
+                all.extend(saved.map(|kind| Backup {
+                    kind,
+                    id: format!("{}{now}", kind.word()),
+                    time: "2026-05-01 10:00:00".into(),
+                    seconds: now,
+                    ..Backup::default()
+                }));
+                world
+                    .memory
+                    .insert("catalog".into(), json!(all).to_string());
             }
             _ => return None,
         }
-        match world.text(node, PROGRAM) {
-            Some(program) if program.starts_with("#!") => text += "program script\n",
-            Some(_) => text += "program binary\n",
-            None => {}
-        }
-        Some(run.prints(text))
+        Some(run.prints(""))
     });
     world
+}
+
+fn backups(world: &World) -> Vec<Backup> {
+    let stored = world.memory.get("catalog");
+    stored.map_or(Vec::new(), |it| serde_json::from_str(it).unwrap())
 }
 
 fn setting<'a>(settings: &'a str, key: &str) -> &'a str {
@@ -148,14 +165,36 @@ fn an_apply_connects_a_reinstalled_node_and_starts_its_timer() {
 }
 
 #[test]
+fn an_earlier_program_is_replaced_first_so_that_a_move_still_needs_consent() {
+    let mut fixture = with(r#"{"repository": "rest:http://other:8000/a"}"#);
+    fixture.world = applied().world().clone();
+    for node in ["k1", "k2", "w1", "w2"] {
+        fixture.world.write(node, PROGRAM, "#!/bin/sh");
+    }
+    let mut lab = Lab::<Restic>::new(fixture);
+    let mut checks = lab.health().unwrap().into_iter();
+    assert!(checks.all(|it| it.outcome.word() == "unknown"));
+    assert!(lab.steps().iter().all(|it| it.id.starts_with("program:")));
+    lab.crash_after(Some(4));
+    drop(lab.converge());
+    let connects = lab
+        .steps()
+        .into_iter()
+        .filter(|it| it.id.starts_with("connect:"));
+    assert_eq!(
+        Vec::from_iter(connects.map(|it| it.disrupts)),
+        [[Disruption::Data]; 4]
+    );
+}
+
+#[test]
 fn a_backup_is_not_late_while_a_run_as_long_as_the_last_one_is_at_work() {
     let lab = applied();
-    let catalog = lab.world().memory["catalog"].clone();
-    let id = catalog
-        .lines()
-        .find_map(|it| it.strip_prefix("backup volumes ")?.split(' ').next());
-    let took = format!("backup took {} {}\n", id.unwrap(), 6 * 3600);
-    lab.world().memory.insert("catalog".into(), catalog + &took);
+    let mut all = backups(&lab.world());
+    for backup in all.iter_mut().filter(|it| it.kind == Kind::Volumes) {
+        backup.took_s = 6 * 3600;
+    }
+    (lab.world().memory).insert("catalog".into(), json!(all).to_string());
     lab.world().now += 32 * 3600;
     assert_eq!(lab.bad_checks().len(), 1, "only Kubernetes");
     lab.world().now += 2 * 3600;

@@ -109,8 +109,8 @@ fn daemon(
     });
     let place = state.place(&instance.address());
     let text = conf::text(cluster, instance, member, &names, vrid, &place);
-    let mut files = conf::files(text, &place, state);
-    files.extend(conf::programs(instance, state).into_iter().map(|it| it.1));
+    let mut files = conf::files(text, &place);
+    files.extend(conf::programs(instance).into_iter().map(|it| it.1));
     files.extend((config.version == 2).then(conf::auth));
     let copies = conf::copies(instance, state).into_iter().map(|it| it.1);
     let files = files.into_iter().map(File::from).chain(copies).collect();

@@ -5,7 +5,6 @@ use crate::config::health;
 use crate::config::paths::{ADDED, AUTH, HEAD, Place, scripts};
 use crate::config::vrrp::{InterfaceNames, Member, VrrpInstance};
 use crate::facts::gateways::GatewayState;
-use crate::steps::compat;
 use arcus_sdk::FileSpec;
 use arcus_sdk::prelude::*;
 
@@ -115,8 +114,7 @@ pub fn text(
 }
 
 /// The files with the configuration. The first write keeps a copy of the original.
-pub fn files(text: String, place: &Place, gateway: &GatewayState) -> Vec<FileSpec> {
-    let text = compat::desired(gateway, place.path(), text);
+pub fn files(text: String, place: &Place) -> Vec<FileSpec> {
     let file = arcus_sdk::file(place.path()).content(text);
     if !place.added {
         return vec![file.keep_original()];
@@ -128,12 +126,11 @@ pub fn files(text: String, place: &Place, gateway: &GatewayState) -> Vec<FileSpe
 }
 
 /// The scripts of the health checks, each with the verb of its step.
-pub fn programs(instance: &VrrpInstance, gateway: &GatewayState) -> Vec<(&'static str, FileSpec)> {
+pub fn programs(instance: &VrrpInstance) -> Vec<(&'static str, FileSpec)> {
     let script = |path: &str, text: String| arcus_sdk::file(path).content(text).mode(0o755);
     let mut programs = Vec::new();
     if let Some(check) = &instance.check {
-        let text = compat::desired(gateway, health::PATH, check.program());
-        programs.push(("health", script(health::PATH, text)));
+        programs.push(("health", script(health::PATH, check.program())));
     }
     if !instance.applications.is_empty() {
         let text = health::Check::program_of_all(&instance.applications);
@@ -158,7 +155,7 @@ pub fn copies(instance: &VrrpInstance, gateway: &GatewayState) -> Vec<(String, F
             },
         )
     };
-    programs(instance, gateway).into_iter().map(copy).collect()
+    programs(instance).into_iter().map(copy).collect()
 }
 
 /// The password file.

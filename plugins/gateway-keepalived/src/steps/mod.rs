@@ -1,6 +1,5 @@
 //! The desired state. `plan` has its phases.
 
-pub mod compat;
 pub mod conf;
 pub mod further;
 pub mod holder;

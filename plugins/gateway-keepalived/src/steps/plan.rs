@@ -106,7 +106,7 @@ fn prepare<'a>(
     let installs_last = leftovers::has_unused_instances(state);
     let first = Vec::from_iter((!installs_last).then(|| installed.clone()));
     let mut steps = first.clone();
-    for (verb, program) in conf::programs(instance, state) {
+    for (verb, program) in conf::programs(instance) {
         steps.push(plan.file(verb, node, program).after(&first));
     }
     let copies = conf::copies(instance, state);
@@ -132,7 +132,7 @@ fn prepare<'a>(
         .known()
         .map(|names| conf::text(cluster, instance, member, names, vrid, &place))
         .unwrap_or_default();
-    let files = conf::files(text.clone(), &place, state);
+    let files = conf::files(text.clone(), &place);
     let theirs = leftovers::of_paused(state, &instance.address());
     if !theirs.is_empty() {
         plan.warn(leftovers::warning(node, &theirs, place.added));

@@ -4,7 +4,7 @@ use crate::config::Config;
 use crate::config::vrrp::{InterfaceNames, VrrpInstance};
 use crate::facts::gateways::GatewayStates;
 use crate::facts::vrid::{self, HeardRouters};
-use crate::steps::{compat, conf, further, unlisted};
+use crate::steps::{conf, further, unlisted};
 use arcus_sdk::prelude::*;
 
 probes! {
@@ -88,7 +88,6 @@ fn changes(
         };
         let place = state.place(&instance.address());
         let text = conf::text(cluster, instance, member, names, vrid, &place);
-        let text = compat::desired(state, place.path(), text);
         unit.as_ref().is_none_or(|it| !it.active || it.stale)
             || files.file(place.path()) != Some(&text)
     })

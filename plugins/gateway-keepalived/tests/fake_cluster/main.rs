@@ -3,7 +3,6 @@
 mod applications;
 mod changes;
 mod common;
-mod compat;
 mod edits;
 mod health;
 mod machines;

@@ -66,6 +66,8 @@ pub fn check_keys(
     if state.exists() && state.encrypts() {
         let of_leader = &state.plane(state.leader).key;
         (checks.on(node, "encryption")).evaluate(&plane.key, |key| match (key, of_leader) {
+            _ if state.lacks_encryption() => failed("Secrets are in clear in etcd")
+                .help("run `arcus apply`, which encrypts them"),
             (None, _) => failed(format!("{KEY} is missing, so the API cannot start again"))
                 .help("run `arcus apply`, which copies it from another control plane"),
             (Some(key), Known(Some(other))) if other.sha256 != key.sha256 => {

@@ -13,6 +13,7 @@ pub mod preflight;
 use crate::config::Config;
 use crate::config::layout::{self, Endpoint};
 use crate::facts::state::State;
+use crate::steps::keys::authorities;
 use arcus_kubernetes::checks::unlisted;
 use arcus_kubernetes::obstacles::Obstacles;
 use arcus_kubernetes::pressure;
@@ -72,6 +73,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
     (checks.of_cluster("version")).evaluate(&state.installed, |it| {
         control_plane::version(it.version, &cluster.config)
     });
+    authorities::check(cluster, state, checks);
     control_plane::check_members(cluster, state, checks);
     check_pulls(cluster, state, &facts.images, checks);
     benchmark::verify(cluster, &facts.benchmark, checks);

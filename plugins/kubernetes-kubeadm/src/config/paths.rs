@@ -61,6 +61,13 @@ pub const RESTORED: &str = "/var/lib/arcus-kubernetes/restored";
 pub const CA: &str = "/etc/kubernetes/pki/ca.crt";
 /// Keys and certificates. The container of the API server has the same folder.
 pub const PKI: &str = "/etc/kubernetes/pki";
+/// The program that renews the certificate authorities.
+pub const AUTHORITIES: &str = "/var/lib/arcus-kubernetes/renew-authorities";
+/// The program that turns on encryption in a running cluster, and the settings that it stores.
+pub const ENCRYPT: &str = "/var/lib/arcus-kubernetes/encrypt";
+pub const ENCRYPT_SETTINGS: &str = "/var/lib/arcus-kubernetes/encrypt.yaml";
+/// As [`KEY`], for an API server that only reads with it.
+pub const READING_KEY: &str = "/etc/kubernetes/pki/arcus-reading.yaml";
 /// The key that encrypts Secrets.
 pub const KEY: &str = "/etc/kubernetes/pki/arcus-encryption.yaml";
 /// That of the snapshot that is restored.

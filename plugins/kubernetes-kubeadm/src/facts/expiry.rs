@@ -4,7 +4,7 @@ use arcus_sdk::prelude::*;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use x509_cert::der::{DateTime, Decode as _};
 
-const DAY_S: i64 = 86_400;
+pub const DAY_S: i64 = 86_400;
 
 /// The certificate of a control plane that expires first.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,7 +23,11 @@ impl Expiry {
         let now: i64 = lines.next()?.parse().ok()?;
         let read = |line: &str| {
             let (file, certificate) = line.split_once(' ')?;
-            let seconds_left = Certificate::parse(certificate)?.end_s().saturating_sub(now);
+            let certificate = match file.starts_with("pki/") {
+                true => Certificate::from_der(certificate),
+                false => Certificate::from_kubeconfig(certificate),
+            };
+            let seconds_left = certificate?.end_s().saturating_sub(now);
             Some(Self {
                 seconds_left,
                 file: file.into(),
@@ -46,22 +50,32 @@ pub fn days_left(output: &Output) -> Option<u32> {
 pub struct Certificate {
     end: DateTime,
     pub common_name: Option<String>,
+    pub public_key: Vec<u8>,
+    pub is_self_signed: bool,
 }
 
 impl Certificate {
-    /// Reads DER in Base64. A kubeconfig has a whole PEM file in Base64.
-    pub fn parse(text: &str) -> Option<Self> {
-        let bytes = BASE64_STANDARD.decode(text.trim_matches('"')).ok()?;
-        if let Some(body) = str::from_utf8(&bytes)
-            .ok()
-            .and_then(|it| it.split("-----").nth(2))
-        {
-            return Self::parse(&String::from_iter(body.split_whitespace()));
-        }
+    /// Reads a PEM file in Base64.
+    pub fn from_kubeconfig(text: &str) -> Option<Self> {
+        let pem = String::from_utf8(BASE64_STANDARD.decode(text.trim_matches('"')).ok()?).ok()?;
+        Self::from_der(&String::from_iter(
+            pem.split("-----").nth(2)?.split_whitespace(),
+        ))
+    }
+
+    /// Reads DER in Base64.
+    pub fn from_der(text: &str) -> Option<Self> {
+        let bytes = BASE64_STANDARD.decode(text).ok()?;
         let certificate = x509_cert::Certificate::from_der(&bytes).ok()?;
         let content = certificate.tbs_certificate();
         Some(Self {
             end: content.validity().not_after.to_date_time(),
+            public_key: content
+                .subject_public_key_info()
+                .subject_public_key
+                .raw_bytes()
+                .into(),
+            is_self_signed: content.issuer() == content.subject(),
             common_name: content
                 .subject()
                 .common_name()
@@ -106,12 +120,15 @@ mod tests {
             Expiry::of(&output).map(|it| format!("{} {}", it.file, it.seconds_left))
         };
         // The numbers are from `date +%s`.
-        assert_eq!(first(format!("0\na {late}")).unwrap(), "a 4952605114");
         assert_eq!(
-            first(format!("1835465914\na {late}\nb {early}")).unwrap(),
+            first(format!("0\npki/a {late}")).unwrap(),
+            "pki/a 4952605114"
+        );
+        assert_eq!(
+            first(format!("1835465914\npki/a {late}\nb {early}")).unwrap(),
             "b 0"
         );
-        assert_eq!(first(format!("0\na {late}\nb AAAA")), None);
+        assert_eq!(first(format!("0\npki/a {late}\nb AAAA")), None);
         assert_eq!(first("0\n".into()), None);
     }
 }

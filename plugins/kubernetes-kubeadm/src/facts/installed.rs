@@ -84,6 +84,11 @@ impl Installed {
         self.text.contains(paths::KEY)
     }
 
+    /// Whether the API server has a key of anybody.
+    pub fn has_encryption(&self) -> bool {
+        self.text.contains(crate::config::ENCRYPTION)
+    }
+
     /// Whether etcd runs on machines of its own.
     pub fn has_external_etcd(&self) -> bool {
         self.text.lines().any(|line| line.trim() == "external:")

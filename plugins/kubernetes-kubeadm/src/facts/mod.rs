@@ -3,6 +3,7 @@
 pub mod answers;
 pub mod api_objects;
 pub mod applied;
+pub mod authorities;
 pub mod cis;
 pub mod etcd;
 pub mod expiry;

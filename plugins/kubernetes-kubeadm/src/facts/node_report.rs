@@ -28,6 +28,14 @@ report! {
         pub no_authorities = "no-authorities",
         /// The kubelet's client certificate.
         pub certificate = "certificate",
+        /// Of each authority: its name, `key` or `copy`, and its certificate.
+        pub authorities = "authority",
+        /// The authority in the kubelet's kubeconfig.
+        pub trusted = "trusted",
+        /// The file with which the API server encrypts.
+        pub encryption = "encryption",
+        /// Exists until all Secrets of a running cluster are encrypted.
+        pub reading_key = "reading-key",
         /// A name server of the node that has a loopback address.
         pub loopback = "loopback",
         old_name_server = "old-name-server",
@@ -74,7 +82,7 @@ impl NodeReport {
 
     /// The day on which the kubelet's client certificate expires, and whether that has passed.
     pub fn expiry(&self) -> Option<(String, bool)> {
-        let certificate = Certificate::parse(self.certificate.evidence()?)?;
+        let certificate = Certificate::from_der(self.certificate.evidence()?)?;
         Some((
             certificate.last_day(),
             certificate.end_s() < self.seconds.number()?,
@@ -87,7 +95,7 @@ impl NodeReport {
 
     /// The name of this machine in Kubernetes, from the kubelet's certificate.
     pub fn node_name(&self) -> Option<String> {
-        let name = Certificate::parse(self.certificate.evidence()?)?.common_name?;
+        let name = Certificate::from_der(self.certificate.evidence()?)?.common_name?;
         name.strip_prefix("system:node:").map(String::from)
     }
 

@@ -2,9 +2,11 @@
 
 use crate::config::layout::{self, Endpoint};
 use crate::config::version::Version;
-use crate::config::{Config, paths};
+use crate::config::{Config, ENCRYPTION, paths};
 use crate::facts::answers::{Answers, ControlPlane, NodeFacts};
 use crate::facts::api_objects::{Addon, Cordon};
+use crate::facts::applied;
+use crate::facts::authorities::Authorities;
 use crate::facts::etcd::{self, Member};
 use crate::facts::installed::{self, Installed};
 use crate::facts::node_report::NodeReport;
@@ -24,6 +26,8 @@ pub struct State<'a> {
     has_no_cluster: bool,
     /// The operator has not configured the encryption of Secrets.
     wants_key: bool,
+    /// All control planes have said with which file their API server encrypts.
+    knows_encryption: bool,
     /// The job that creates the cluster.
     init: Observed<Option<JobFact>>,
     /// The control plane that runs commands for the whole cluster.
@@ -82,8 +86,12 @@ impl<'a> State<'a> {
         let cordons = has_cordon.then(|| cluster.ask_node(leader, probe::list::<Cordon>()));
         let report =
             |(name, it): (&str, &NodeFacts)| (name.to_owned(), NodeReport::seen(&it.report));
+        let reports: BTreeMap<String, NodeReport> = machines.iter().map(report).collect();
+        let knows = |(name, _): (&str, _)| reports[name].encryption.first().is_ok();
+        let knows_encryption = planes.iter().all(knows);
         State {
-            reports: machines.iter().map(report).collect(),
+            knows_encryption,
+            reports,
             cordons: cordons
                 .and_then(|it| it.or_problem().ok())
                 .unwrap_or_default(),
@@ -194,10 +202,30 @@ impl<'a> State<'a> {
         &self.reports[&node.name]
     }
 
-    /// Whether the cluster has the key of Arcus for its Secrets, or will be created with it.
+    /// Whether a running cluster has Secrets in clear, and can get the key of Arcus now.
+    pub fn lacks_encryption(&self) -> bool {
+        let reports = || self.members.iter().map(|it| self.report(it));
+        let mut files = reports().flat_map(|it| it.encryption.all());
+        // The operator's own key has left the cluster file.
+        let drops_own = self.members.iter().any(|it| {
+            applied::had(self, it).is_known_and(|had| !had["api-server"][ENCRYPTION].is_null())
+        });
+        let is_open = |installed: &Installed| match installed.has_key() {
+            true => reports().any(|it| it.reading_key.evidence().is_some()),
+            false => drops_own || !installed.has_encryption(),
+        };
+        self.wants_key
+            && self.knows_encryption
+            && self.is_initialised()
+            && !self.is_restoring()
+            && self.installed.is_known_and(is_open)
+            && (drops_own || files.all(|it| [paths::KEY, paths::READING_KEY].contains(&it)))
+    }
+
+    /// Whether the cluster has the key of Arcus for its Secrets, or gets it in this apply.
     pub fn encrypts(&self) -> bool {
         match self.is_initialised() {
-            true => self.installed.is_known_and(Installed::has_key),
+            true => self.installed.is_known_and(Installed::has_key) || self.lacks_encryption(),
             false => self.wants_key,
         }
     }
@@ -384,20 +412,27 @@ impl<'a> State<'a> {
         self.exists()
             && machine.kubelet.is_known_and(Option::is_some)
             && machine.mark.is_known_and(Option::is_none)
-            && self.authority(node).is_some()
-            && self.authority(node) == self.authority(self.leader)
+            && self.shares_authority(node) == Some(true)
     }
 
     /// Whether the machine trusts the authority of another cluster: somebody has moved it there.
     pub fn is_elsewhere(&self, node: &Node) -> bool {
-        let both = self.authority(node).zip(self.authority(self.leader));
-        both.is_some_and(|(own, ours)| own != ours)
+        self.shares_authority(node) == Some(false)
     }
 
-    /// Digest of the authority that the machine trusts.
-    fn authority(&self, node: &Node) -> Option<&str> {
-        let file = self.machine(node).authority.known()?.as_ref()?;
-        Some(&file.sha256)
+    /// Whether the machine trusts the same authority as the leader. A renewed one has another file, but the same key.
+    fn shares_authority(&self, node: &Node) -> Option<bool> {
+        let digest = |node| Some(&self.machine(node).authority.known()?.as_ref()?.sha256);
+        let key = |node| {
+            Some(
+                Authorities::of(self.report(node))
+                    .main()?
+                    .public_key
+                    .clone(),
+            )
+        };
+        let has_same_file = digest(node)? == digest(self.leader)?;
+        Some(has_same_file || key(node).is_some_and(|own| Some(own) == key(self.leader)))
     }
 
     /// Refuses machines whose Kubernetes belongs to another cluster.

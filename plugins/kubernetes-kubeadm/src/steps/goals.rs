@@ -3,7 +3,7 @@
 use crate::config::Config;
 use crate::steps::addons::{coredns, metrics, system_pods};
 use crate::steps::components::{change_endpoint, component_repair, failover, hardening, settings};
-use crate::steps::keys::{certificates, serving};
+use crate::steps::keys::{authorities, certificates, late_encryption, serving};
 use crate::steps::machine::{containerd, kernel, node_name, programs, repository};
 use crate::steps::nodes::{
     cordon, init, invitation, join, kubelet, labels_and_volumes, marks, rejoin, reset, taints,
@@ -28,6 +28,12 @@ pub fn all() -> Goals<Config> {
         .on("keep-key", snapshot::is_saved)
         // keys/
         .on("renew", certificates::are_valid)
+        .on("authorities", authorities::are_renewed)
+        .on("trusts", |_, case| membership::serves(case))
+        .on("encrypt-read", late_encryption::reads)
+        .on("encrypt-store", late_encryption::is_stored)
+        .on("encrypt-write", late_encryption::writes)
+        .on("encrypt-finish", late_encryption::has_finished)
         .on("approve", serving::is_approved)
         // machine/
         .on("mask-swap", kernel::is_swap_masked)

@@ -17,7 +17,7 @@ use crate::facts::state::State;
 use crate::steps::addons::{coredns, metrics, system_pods};
 use crate::steps::components::change_endpoint::{self, Change};
 use crate::steps::components::{component_repair, failover, hardening, settings};
-use crate::steps::keys::{certificates, encryption, serving};
+use crate::steps::keys::{authorities, certificates, encryption, late_encryption, serving};
 use crate::steps::machine::programs::Programs;
 use crate::steps::nodes::upgrade_scope::Upgrade;
 use crate::steps::nodes::{init, join, kubelet, labels_and_volumes, upgrade};
@@ -40,7 +40,8 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     };
     phases.prepare_machines(plan);
     let repaired = phases.repair_components(plan);
-    let changed = phases.change_settings(plan);
+    let mut changed = phases.change_settings(plan);
+    phases.change_keys(&mut changed.done, &repaired, plan);
     let created = phases.create_cluster(plan);
     let joined = phases.join_nodes(created.as_ref(), &changed, plan);
     let mut upgraded = phases.upgrade(changed.done, plan);
@@ -142,6 +143,16 @@ impl<'a> Phases<'a> {
         let changed = settings::plan(cluster, state, &mut self.prepared, &change.done, plan);
         change.done.extend(changed);
         change
+    }
+
+    /// Renews the authorities, and encrypts the Secrets of a running cluster. Adds the steps to `done`.
+    fn change_keys(&self, done: &mut Vec<Planned>, repaired: &[Planned], plan: &mut Plan) {
+        let Self { cluster, state, .. } = *self;
+        let mut before = [done, repaired].concat();
+        let renewed = authorities::plan(cluster, state, &self.prepared, &before, plan);
+        before.extend(renewed.clone());
+        done.extend(renewed);
+        done.extend(late_encryption::plan(state, &self.prepared, &before, plan));
     }
 
     /// `None`: the cluster exists without its first control plane.

@@ -15,6 +15,7 @@ mod faults;
 mod files;
 mod hardening;
 mod health;
+mod keys;
 mod local_volumes;
 mod machines;
 mod metrics;

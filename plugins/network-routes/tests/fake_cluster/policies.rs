@@ -185,3 +185,25 @@ fn without_the_image_the_apply_ends_and_verify_says_what_to_bring() {
     assert!(has_rules(&lab.world(), "w1") && warnings(&lab).is_empty());
     assert!(lab.bad_checks().iter().all(|it| it.1.id != "policies"));
 }
+
+#[test]
+fn a_boot_closes_pods_only_on_nodes_that_have_the_image() {
+    let mut lab = turned_on();
+    let closes = |lab: &mut Lab<Routes>| {
+        FEW.map(|(name, ..)| {
+            lab.world()
+                .machine(name)
+                .unit("arcus-policies.service")
+                .enabled
+        })
+    };
+    remember(&mut lab.world(), "w1", "lacks image", "");
+    lab.apply();
+    assert_eq!(closes(&mut lab), FEW.map(|(name, ..)| name != "w1"));
+    lab.world().machine("w1").memory.remove("lacks image");
+    lab.apply();
+    assert_eq!(closes(&mut lab), FEW.map(|_| true));
+    lab.fixture().config = "{}".into();
+    lab.apply();
+    assert_eq!(closes(&mut lab), FEW.map(|_| false));
+}

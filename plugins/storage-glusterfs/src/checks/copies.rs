@@ -172,7 +172,7 @@ fn wrong_port(cluster: &Cluster<Config>, volume: &str, status: &Output) -> Optio
             failed(format!("{host}:{path} runs without a port"))
                 .help("run `arcus apply`, which restarts the brick"),
         ),
-        Some(port) if cluster.fast_failover && !(first..=last).contains(&port) => Some(
+        Some(port) if crate::config::layout::has_fences(cluster) && !(first..=last).contains(&port) => Some(
             failed(format!(
                 "{host}:{path} has port {port}, and a fence closes only {first} to {last}"
             ))
@@ -187,9 +187,10 @@ fn wrong_port(cluster: &Cluster<Config>, volume: &str, status: &Output) -> Optio
 }
 
 fn first_line(output: &Output) -> String {
-    let text = output.text();
-    let reason = text
-        .split_once("<opErrstr>")
-        .and_then(|(_, rest)| rest.split_once("</opErrstr>"));
-    reason.map_or_else(|| pool::error_line(output), |(reason, _)| reason.to_owned())
+    let reason = crate::facts::xml::read(output, |root| {
+        Some(crate::facts::xml::text(root, "opErrstr")?.to_owned())
+    });
+    reason
+        .filter(|it| !it.is_empty())
+        .unwrap_or_else(|| pool::error_line(output))
 }

@@ -1,4 +1,4 @@
-//! Checks what a fast failover needs.
+//! Checks what a fence needs.
 
 use crate::config::layout::Layout;
 use crate::config::options::DELAY;
@@ -8,7 +8,8 @@ use arcus_sdk::prelude::*;
 
 /// Warns if a fence can lose an acknowledged write. An operator who has set the option knows the risk.
 pub fn verify_last_write(layout: &Layout, volumes: &[Volume], checks: &mut Checks) {
-    if layout.fast && layout.has_majority() && volumes.iter().any(|it| it.option(DELAY).is_none()) {
+    if layout.fences && layout.has_majority() && volumes.iter().any(|it| it.option(DELAY).is_none())
+    {
         checks.of_cluster("last-write").warned(format!(
             "a fenced node can lose its last synced write; add `options: {{ {DELAY}: 0 }}` to `glusterfs` in the cluster file"
         ));

@@ -32,7 +32,7 @@ probes! {
         mounts: Observed<Vec<Mounted>> = probe::mounts(),
         inodes: Vec<Observed<Output>> = space::ask_inodes(&layouts[0], node),
         has_unlisted_disks: bool = server::has_unlisted_disks(cluster),
-        watchdog: Option<Watchdog> = cluster.fast_failover.then(Watchdog::ask),
+        watchdog: Option<Watchdog> = crate::config::layout::has_fences(cluster).then(Watchdog::ask),
     }
 }
 

@@ -53,6 +53,8 @@ pub struct Layout {
     pub arbiter: bool,
     /// Whether the cluster file asks for a fast failover.
     pub fast: bool,
+    /// See [`has_fences`].
+    pub fences: bool,
     /// Whether files of the volume hold file systems.
     pub disks: bool,
 }
@@ -100,6 +102,11 @@ pub fn read(cluster: &Cluster<Config>) -> Result<Vec<Layout>, Vec<Problem>> {
     }
 }
 
+/// Whether an agent can fence nodes. `failover: fast` always selects one.
+pub fn has_fences(cluster: &Cluster<Config>) -> bool {
+    cluster.fast_failover || cluster.offers.agent.is_some()
+}
+
 impl Layout {
     /// The volume of the shared directory.
     pub fn of(cluster: &Cluster<Config>) -> Result<Self, Problem> {
@@ -111,6 +118,7 @@ impl Layout {
             replica: sets[0].len(),
             arbiter: cluster.config.arbiter.is_some(),
             fast: cluster.fast_failover,
+            fences: has_fences(cluster),
             disks: cluster.offers.agent.as_ref().is_some_and(|it| it.disks),
         })
     }
@@ -168,6 +176,7 @@ impl Layout {
             .map(|(name, value, _)| (name.to_owned(), value));
         let tables = [
             (self.fast, &options::FAST[..]),
+            (self.fences, &[options::FOR_FENCES]),
             (self.disks, &options::FOR_DISKS),
             (is_sharded, shards::OPTIONS),
         ];
@@ -255,6 +264,7 @@ impl Layout {
             more => Some(format!("backup-volfile-servers={}", more.join(":"))),
         };
         let rest = [
+            "acl",
             "use-readdirp=no",
             "log-level=WARNING",
             "log-file=/var/log/gluster.log",

@@ -73,13 +73,14 @@ fn is_word(text: &str) -> bool {
             .all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b))
 }
 
+/// This refuses nobody. If its file lacks the option, a brick keeps the value that it has started with. So one that starts
+/// during a fence would refuse the node for ever.
+pub const FOR_FENCES: (&str, &str) = ("auth.reject", "0.0.0.0");
+
 /// Timeouts are in seconds. TCP repeats a packet after about 3.3 s and 6.6 s, so 5 is the least that survives a pause of 3.
 /// An idle connection ends when the timeout passes without an answer, so its probes must begin early. Servers wait
 /// longer, because they then release the client's locks.
-pub const FAST: [(&str, &str); 7] = [
-    // This refuses nobody. If its file lacks the option, a brick keeps the value that it has started with. So one that
-    // starts during a fence would refuse the node for ever.
-    ("auth.reject", "0.0.0.0"),
+pub const FAST: [(&str, &str); 6] = [
     ("client.keepalive-interval", "1"),
     ("client.keepalive-time", "1"),
     ("client.tcp-user-timeout", "5"),

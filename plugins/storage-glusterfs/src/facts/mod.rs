@@ -14,3 +14,4 @@ pub mod state;
 pub mod status;
 pub mod versions;
 pub mod volume;
+pub mod xml;

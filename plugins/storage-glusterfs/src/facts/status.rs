@@ -2,7 +2,8 @@
 
 use crate::config::layout::{Brick, Layout};
 use crate::facts::identity::Identity;
-use crate::facts::volume::{self, Listed};
+use crate::facts::volume::Listed;
+use crate::facts::xml;
 use arcus_sdk::prelude::*;
 
 /// `1 file`, or `2 files`.
@@ -51,23 +52,22 @@ fn with_status(output: &Output, status: &str) -> Option<Vec<Listed>> {
 
 /// The bricks with this status, each with its port as gluster prints it.
 fn processes(output: &Output, status: &str) -> Option<Vec<(Listed, Option<String>)>> {
-    let text = output.text();
-    if !text.contains("<opRet>0</opRet>") {
-        return None;
-    }
-    let brick = |node: &str| {
+    let brick = |node: roxmltree::Node<'_, '_>| {
         // Other processes have a host as path.
-        let path = volume::element(node, "path").filter(|path| path.starts_with('/'))?;
+        let path = xml::text(node, "path").filter(|path| path.starts_with('/'))?;
         let brick = Listed {
-            uuid: volume::element(node, "peerid").unwrap_or_default().into(),
-            host: volume::element(node, "hostname").unwrap_or_default().into(),
+            uuid: xml::text(node, "peerid").unwrap_or_default().into(),
+            host: xml::text(node, "hostname").unwrap_or_default().into(),
             path: path.into(),
             arbiter: false,
         };
-        let port = volume::element(node, "port").map(str::to_owned);
-        (volume::element(node, "status") == Some(status)).then_some((brick, port))
+        let port = xml::text(node, "port").map(str::to_owned);
+        (xml::text(node, "status") == Some(status)).then_some((brick, port))
     };
-    Some(text.split("<node>").skip(1).filter_map(brick).collect())
+    xml::read(output, |root| {
+        (xml::text(root, "opRet")? == "0")
+            .then(|| xml::all(root, "node").filter_map(brick).collect())
+    })
 }
 
 /// Whether the brick is among those that are online.

@@ -4,6 +4,7 @@ use crate::config::Config;
 use crate::config::layout::{Brick, Layout};
 use crate::facts::identity::Identity;
 use crate::facts::pool::error_line;
+use crate::facts::xml;
 use arcus_sdk::prelude::*;
 
 /// A volume in the output of `gluster volume info`.
@@ -62,12 +63,16 @@ pub fn volume_info(output: &Output) -> VolumeInfo {
     if output.error_text().contains("does not exist") || output.text().contains("does not exist") {
         return VolumeInfo::Missing;
     }
-    let text = output.text();
-    let Some((_, volume)) = text.split_once("<volume>").filter(|_| output.is_ok()) else {
-        return VolumeInfo::Unreadable(error_line(output));
-    };
-    let value = |name: &str| element(volume, name).unwrap_or_default().to_owned();
-    let count = |name: &str| value(name).parse::<usize>().unwrap_or(0);
+    let found = xml::read(output, |root| xml::all(root, "volume").next().map(volume));
+    match found.filter(|_| output.is_ok()) {
+        Some(volume) => VolumeInfo::Found(volume),
+        None => VolumeInfo::Unreadable(error_line(output)),
+    }
+}
+
+fn volume(volume: roxmltree::Node<'_, '_>) -> Volume {
+    let value = |name| xml::text(volume, name).unwrap_or_default().to_owned();
+    let count = |name| value(name).parse::<usize>().unwrap_or(0);
     let (bricks, copies, arbiters) = (
         count("brickCount"),
         count("replicaCount"),
@@ -82,37 +87,28 @@ pub fn volume_info(output: &Output) -> VolumeInfo {
             copies.saturating_sub(arbiters)
         ),
     };
-    VolumeInfo::Found(Volume {
+    Volume {
         status: value("statusStr"),
         kind: value("typeStr"),
         number,
         replica: copies.max(1),
-        bricks: volume.split("<brick ").skip(1).filter_map(brick).collect(),
-        options: volume
-            .split("<option>")
-            .skip(1)
+        bricks: xml::all(volume, "brick").filter_map(brick).collect(),
+        options: xml::all(volume, "option")
             .filter_map(|option| {
-                let name = element(option, "name")?.to_owned();
-                Some((name, element(option, "value")?.to_owned()))
+                let name = xml::text(option, "name")?.to_owned();
+                Some((name, xml::text(option, "value")?.to_owned()))
             })
             .collect(),
-    })
+    }
 }
 
-/// The text of the first XML element with this name.
-pub fn element<'a>(text: &'a str, name: &str) -> Option<&'a str> {
-    let (_, rest) = text.split_once(&format!("<{name}>"))?;
-    let (value, _) = rest.split_once(&format!("</{name}>"))?;
-    Some(value.trim())
-}
-
-fn brick(text: &str) -> Option<Listed> {
-    let (host, path) = element(text, "name")?.split_once(':')?;
+fn brick(brick: roxmltree::Node<'_, '_>) -> Option<Listed> {
+    let (host, path) = xml::text(brick, "name")?.split_once(':')?;
     Some(Listed {
-        uuid: element(text, "hostUuid").unwrap_or_default().into(),
+        uuid: xml::text(brick, "hostUuid").unwrap_or_default().into(),
         host: host.into(),
         path: path.into(),
-        arbiter: element(text, "isArbiter") == Some("1"),
+        arbiter: xml::text(brick, "isArbiter") == Some("1"),
     })
 }
 

@@ -66,10 +66,14 @@ fn tls_stops_a_running_volume_with_consent_and_gives_all_nodes_one_key() {
 }
 
 #[test]
-fn with_fast_failover_the_volume_always_has_a_list_of_refused_clients() {
+fn with_an_agent_the_volume_always_has_a_list_of_refused_clients() {
     let mut lab = converged();
     assert_eq!(option(&lab, "auth.reject"), None);
-    lab.fixture().given.fast_failover = true;
+    lab.fixture().given.offers.agent = Some(arcus_sdk::contract::inputs::AgentOffer {
+        disks: false,
+        addresses: Vec::new(),
+    });
+    assert!(!lab.fixture().given.fast_failover);
     lab.apply();
     assert_eq!(option(&lab, "auth.reject").unwrap(), "0.0.0.0");
 }

@@ -154,7 +154,7 @@ fn clients_mount_with_backup_servers() {
     );
     assert_eq!(
         mount.options.join(","),
-        "backupvolfile-server=10.99.0.32,use-readdirp=no,log-level=WARNING,log-file=/var/log/gluster.log,_netdev"
+        "backupvolfile-server=10.99.0.32,acl,use-readdirp=no,log-level=WARNING,log-file=/var/log/gluster.log,_netdev"
     );
     let offer = guest::storage_offer::<Gluster>(lab.input()).unwrap();
     assert_eq!((offer.source, offer.options), (mount.source, mount.options));

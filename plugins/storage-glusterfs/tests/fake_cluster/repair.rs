@@ -159,6 +159,12 @@ fn both_volumes_return_also_after_an_interruption() {
         drop(lab.converge());
         lab.crash_after(None);
         lab.apply();
+        assert!(lab.steps().is_empty());
+        lab.planning();
+        let rest = lab.apply();
+        let is_for_agent = |it: &&str| it.starts_with("fence") || it.starts_with("watchdog");
+        assert!(rest.performed().iter().all(is_for_agent));
+        lab.repairing();
         assert_healthy(&mut lab);
     }
 }

@@ -1,6 +1,6 @@
 //! Whether the network works on each node. Where its pod runs but its files are lost, a restart writes them again.
 
-use super::listing::{self, Kubelet, Pod};
+use super::listing::{Kubelet, Pod};
 use super::{DaemonSet, SETTLE, cni_programs, connections, control_planes};
 use crate::{Policies, cni_file, other_networks};
 use arcus_kubernetes::{addon, api};
@@ -19,9 +19,9 @@ const NOT_STARTED: &str = "the pod has not started, so it needs no restart";
 
 survey! {
     /// What a control plane and the nodes say.
-    pub struct State(kubernetes: &KubernetesOffer, plane: &Node, members: Vec<&Node>, files: Ask<Output>) {
-        pods: Observed<Vec<Pod>> = survey::one(plane, listing::pods(kubernetes)),
-        kubelets: Vec<Kubelet> = survey::one(plane, listing::kubelets(kubernetes)).convert(|it| it.or_problem().unwrap_or_default()),
+    pub struct State(plane: &Node, members: Vec<&Node>, files: Ask<Output>) {
+        pods: Observed<Vec<Pod>> = survey::one(plane, probe::list::<Pod>()),
+        kubelets: Vec<Kubelet> = survey::one(plane, probe::list::<Kubelet>()).convert(|it| it.or_problem().unwrap_or_default()),
         files: PerNode<Observed<Output>> = survey::each(members, files),
     }
 
@@ -103,18 +103,8 @@ impl DaemonSet {
         is_unloaded.then(|| "the container runtime has not loaded the CNI file".to_owned())
     }
 
-    pub(super) fn ask_state<C>(
-        &self,
-        cluster: &Cluster<C>,
-        kubernetes: &KubernetesOffer,
-        plane: &Node,
-    ) -> Survey<State> {
-        State::ask(
-            kubernetes,
-            plane,
-            cluster.pod_nodes(),
-            self.ask_files(cluster),
-        )
+    pub(super) fn ask_state<C>(&self, cluster: &Cluster<C>, plane: &Node) -> Survey<State> {
+        State::ask(plane, cluster.pod_nodes(), self.ask_files(cluster))
     }
 
     /// Restarts its pod on damaged nodes, and waits for all nodes. That is a step of its own, because nodes join only
@@ -129,8 +119,8 @@ impl DaemonSet {
     ) {
         let requests = |nodes: Vec<&Node>| {
             let mut requests = vec![
-                listing::pods(kubernetes).on(leader),
-                listing::kubelets(kubernetes).on(leader),
+                probe::list::<Pod>().on(leader),
+                probe::list::<Kubelet>().on(leader),
             ];
             // While a node does not answer, the step is blocked, and does not wait for its pod.
             requests.extend(self.ask_files(cluster).on_each(nodes));
@@ -227,15 +217,15 @@ impl DaemonSet {
 
     /// The quick check `running`. `labels` select its pods in its namespace. Without a Kubernetes plugin, `unit` must run.
     pub fn health<C>(&self, cluster: &Cluster<C>, labels: &str, unit: &str, checks: &mut Checks) {
-        let Some(kubernetes) = &cluster.offers.kubernetes else {
+        if cluster.offers.kubernetes.is_none() {
             let units = cluster.ask_each(cluster.pod_nodes(), probe::service(unit));
             for node in cluster.pod_nodes() {
                 let check = checks.on(node, "running");
                 check.evaluate(units.of(node), |it| crate::runs(unit, it.as_ref()));
             }
             return;
-        };
-        let own = listing::pods(kubernetes).namespace(self.namespace);
+        }
+        let own = probe::list::<Pod>().namespace(self.namespace);
         let listed = cluster
             .survey(addon::ask_any(cluster, own.labels(labels)))
             .map(Ok);
@@ -258,10 +248,10 @@ impl DaemonSet {
             return;
         };
         let mut seen = cluster.survey(Facts::ask(
-            self.ask_state(cluster, kubernetes, leader),
+            self.ask_state(cluster, leader),
             &members,
             other_networks::ask(cluster, &members, self.network),
-            survey::one(leader, crate::policies(kubernetes)),
+            survey::one(leader, (self.policies)(kubernetes)),
         ));
         other_networks::check(checks, &seen.others);
         // The list of all pods is large, so only one control plane sends it.
@@ -272,8 +262,8 @@ impl DaemonSet {
                 .iter()
                 .find(|it| ready.of(it).is_known_and(OutputText::is_ok))
             {
-                seen.policies = cluster.ask_node(plane, crate::policies(kubernetes));
-                seen.state = cluster.survey(self.ask_state(cluster, kubernetes, plane));
+                seen.policies = cluster.ask_node(plane, (self.policies)(kubernetes));
+                seen.state = cluster.survey(self.ask_state(cluster, plane));
             }
         }
         let (files, nodes) = (seen.state.files, seen.state.kubelets);

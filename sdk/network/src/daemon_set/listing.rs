@@ -1,11 +1,9 @@
 //! What a network reads of all pods and nodes.
 
-use crate::compat::queries;
-use arcus_sdk::objects::List;
 use arcus_sdk::prelude::*;
 
 object! {
-    pub struct Pod in "v1/pods" formerly queries::pods {
+    pub struct Pod in "v1/pods" {
         pub namespace: String = "metadata.namespace",
         pub name: String = "metadata.name",
         pub node: String = "spec.nodeName",
@@ -17,7 +15,7 @@ object! {
         pub started: String = "status.containerStatuses[0].state.running.startedAt",
     }
 
-    pub struct Kubelet in "v1/nodes" formerly queries::kubelets {
+    pub struct Kubelet in "v1/nodes" {
         pub node: String = "metadata.name",
         pub message: String = "status.conditions[type=Ready].message",
     }
@@ -38,12 +36,4 @@ impl Pod {
     pub fn address(&self) -> Option<String> {
         (!self.uses_host && !self.ip.is_empty()).then(|| self.ip.clone())
     }
-}
-
-pub fn pods(kubernetes: &KubernetesOffer) -> List<Pod> {
-    queries::list("all-pods", kubernetes)
-}
-
-pub fn kubelets(kubernetes: &KubernetesOffer) -> List<Kubelet> {
-    queries::list("nodes", kubernetes)
 }

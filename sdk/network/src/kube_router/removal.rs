@@ -1,6 +1,6 @@
 //! Ends kube-router, and removes its rules. If only its pods ended, the rules would keep every new pod closed.
 
-use super::{DaemonSet, NAME, NAMESPACE, Settings, ask_rules, daemon_set, enforcers};
+use super::{DaemonSet, NAME, NAMESPACE, Settings, ask_rules, boot, daemon_set, enforcers};
 use arcus_kubernetes::addon::Addon;
 use arcus_kubernetes::pods::Pod;
 use arcus_sdk::prelude::*;
@@ -39,19 +39,22 @@ pub fn remove<C: Settings>(
         "--ignore-not-found",
     ];
     let requests = [daemon_set().on(addon.leader), enforcers().on(addon.leader)];
+    let open_at_boot = Vec::from_iter(nodes.iter().map(|node| boot::remove::<C>(node, plan)));
     let deleted = plan
         .command("end-policies", addon.leader, addon.kubectl(&words))
         .until(requests, "kube-router has ended", 120)
-        .title("stop enforcing network policies");
+        .title("stop enforcing network policies")
+        .after(&open_at_boot);
     let path = remover::<C>();
-    for node in nodes {
+    for (node, at_boot) in nodes.iter().zip(open_at_boot) {
         let expect = "the node has no rules of kube-router";
         let opened = plan
             .command("open", node, ["sh", &path])
             .until([ask_rules().on(node)], expect, 10)
             .title("open all pods of the node")
             .after([&deleted]);
-        plan.absent("forget-policies", node, &path).after([&opened]);
+        plan.absent("forget-policies", node, &path)
+            .after([&opened, &at_boot]);
     }
     Ok(())
 }

@@ -20,9 +20,7 @@ pub fn checks(
         .iter()
         .map(|check| &check.id)
         .chain(witnesses.iter().map(|witness| &witness.id));
-    // Plugins of release 1 return the titles with their checks.
-    let is_untitled =
-        |id: &&String| !manifest.checks.contains_key(*id) && manifest.release_1.is_none();
+    let is_untitled = |id: &&String| !manifest.checks.contains_key(*id);
     deny(manifest, "title", ids.filter(is_untitled).collect())
 }
 
@@ -55,7 +53,7 @@ mod tests {
 
     use super::*;
 
-    const MANIFEST: &str = "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.2\"\nsummary = \"x\"\n\
+    const MANIFEST: &str = "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.5\"\nsummary = \"x\"\n\
         [checks]\nmounted = { en = \"mount of the share\", zh = \"共享目录的挂载\" }\n";
 
     #[test]

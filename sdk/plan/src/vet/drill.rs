@@ -257,7 +257,7 @@ mod tests {
     use super::*;
     use crate::samples;
 
-    const MANIFEST: &str = "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.2\"\nsummary = \"x\"\n\
+    const MANIFEST: &str = "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.5\"\nsummary = \"x\"\n\
         [permissions]\nactions = [\"file\", \"absent\"]\nwrite = [\"/shared\"]\nservices = [\"x.service\"]\n[[permissions.query]]\nid = \"heal\"\nargv = [\"x\", \"heal\"]\n";
 
     fn node(name: &str) -> Node {

@@ -354,7 +354,7 @@ mod tests {
     use super::*;
 
     fn manifest() -> Manifest {
-        Manifest::from_toml("name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.2\"\nsummary = \"x\"\n[permissions]\nwrite = [\"/srv/x\"]\n").unwrap()
+        Manifest::from_toml("name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.5\"\nsummary = \"x\"\n[permissions]\nwrite = [\"/srv/x\"]\n").unwrap()
     }
 
     fn reasons(result: Result<(), Vec<Denial>>) -> Vec<String> {

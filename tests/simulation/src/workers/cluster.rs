@@ -24,6 +24,8 @@ pub fn file(workers: usize) -> String {
         |(name, address)| format!("  - {{ name: {name}, address: {address}, roles: [worker] }}\n");
     let lines = String::from_iter((1..=workers).map(worker).map(line));
     let example = include_str!("../../../../examples/kubernetes/cluster.yaml");
+    // The simulation has no kube-router.
+    let example = example.replace("  routes:\n", "  routes:\n    policies: false\n");
     let (before, after) = example.rsplit_once("storage] }\n").expect("its last node");
     format!("{before}storage] }}\n{lines}{after}")
 }

@@ -38,7 +38,7 @@ pub fn scenes(site: &Site<'_>, scenes: &mut Scenes) {
     scenes.play("a failed hook runs again, with a file of values", || {
         hook(site)
     });
-    scenes.play("`no` and a second default class get warnings", || {
+    scenes.play("`no` and a second default class are named", || {
         warnings(site)
     });
     scenes.play("a killed rollback of others needs consent", || {
@@ -145,10 +145,12 @@ fn warnings(Site { checkout, .. }: &Site<'_>) -> Result<()> {
     checkout.replace("default: true", "default: no")?;
     checkout
         .run(&["plan"], LIMIT)?
-        .code(0)?
-        .says("second default ingress class")?
+        .code(3)?
         .says("reads `no` in line")?;
-    checkout.replace("default: no", "default: false")?;
+    checkout.replace("default: no", "default: true")?;
+    let plan = checkout.run(&["plan"], LIMIT)?.code(0)?;
+    plan.says("second default ingress class")?;
+    checkout.replace("default: true", "default: false")?;
     checkout
         .run(&APPLY, LIMIT)?
         .code(0)?

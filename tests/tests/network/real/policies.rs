@@ -37,8 +37,7 @@ impl Cluster<'_> {
             .code(0)?
             .says("nothing enforces default/only-k1")?;
 
-        self.checkout
-            .replace("flannel: { version", "flannel: { policies: true, version")?;
+        self.checkout.replace("policies: false", "policies: true")?;
         let refused = self.run(&["apply", "--yes"])?;
         ensure!(!refused.status.success(), "the apply needs no consent");
         refused.says("default/only-k1")?.says("--accept outage")?;

@@ -60,8 +60,8 @@ pub fn a_removed_node_writes_nothing(world: &World, checkout: &Checkout<'_>) -> 
     let (users, k4) = (Users::on(world, "k1")?, world.node("k4")?);
     // The list of clients would refuse it, too.
     checkout.replace(
-        "defaults: 2027\n",
-        "defaults: 2027\nmachines: { storage-clients: [10.99.0.14] }\n",
+        "failover: fast\n",
+        "failover: fast\nmachines: { storage-clients: [10.99.0.14] }\n",
     )?;
     checkout.replace("nodes:\n", &format!("nodes:\n{LINE}"))?;
     checkout

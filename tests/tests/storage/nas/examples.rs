@@ -27,7 +27,10 @@ const USERS: [&str; 5] = [
 ];
 
 fn example(name: &str) -> PathBuf {
-    root().join("examples").join(name).join("cluster.yaml")
+    root()
+        .join("examples/rainbond-5")
+        .join(name)
+        .join("cluster.yaml")
 }
 
 /// Boots the machines of an example, and one for the NFS server if it is not a node.
@@ -100,7 +103,7 @@ fn shared(machines: &Machines<'_>, fstype: &str) -> Result<()> {
     Ok(())
 }
 
-/// `examples/nas`.
+/// `examples/rainbond-5/nas`.
 pub fn nas() {
     let mut scenes = Scenes::default();
     let made = on_machines("nas", |machines, checkout| {
@@ -131,7 +134,7 @@ pub fn nas() {
     scenes.end();
 }
 
-/// `examples/nfs-then-glusterfs`.
+/// `examples/rainbond-5/nfs-then-glusterfs`.
 pub fn nfs_then_glusterfs() {
     let mut scenes = Scenes::default();
     let made = on_machines("nfs-then-glusterfs", |machines, checkout| {

@@ -50,7 +50,10 @@ pub fn commands(root: &Path, repeat: u16, release: bool) -> Result<()> {
     let nodes = nodes_of(&file)?;
     let (arcus, base, bench) = prepare(root, &nodes, release)?;
     let world = World::start(&base, &nodes, &Options::default())?;
-    fs::copy(&file, world.dir().join("cluster.yaml"))?;
+    fs::write(
+        world.dir().join("cluster.yaml"),
+        arcus_lab::fit(&fs::read_to_string(&file)?),
+    )?;
     run(&arcus, &bench, &world, &["apply", "--yes"])?;
 
     // A fault is compared with the last healthy cluster, because `kubectl` fails during it.

@@ -39,7 +39,10 @@ const PING_TIMEOUT: u64 = 42;
 /// Runs the benchmark. Fails if a median with fast failover is above its limit.
 pub fn failover(root: &Path, repeat: u16, release: bool) -> Result<()> {
     let file = root.join("examples/kubernetes/cluster.yaml");
-    let (nodes, example) = (nodes_of(&file)?, fs::read_to_string(&file)?);
+    let (nodes, example) = (
+        nodes_of(&file)?,
+        arcus_lab::fit(&fs::read_to_string(&file)?),
+    );
     let (arcus, base, bench) = prepare(root, &nodes, release)?;
     let mut columns = Vec::new();
     for (is_fast, text) in [(true, example.clone()), (false, with_defaults(&example))] {
@@ -77,9 +80,7 @@ pub fn failover(root: &Path, repeat: u16, release: bool) -> Result<()> {
 /// The example without all that Arcus sets for a shorter outage.
 fn with_defaults(example: &str) -> String {
     let glusterfs = format!("  glusterfs:\n    ping-timeout: {PING_TIMEOUT}\n");
-    without_agent(example)
-        .replace("defaults: 2027\n", "")
-        .replace("  glusterfs:\n", &glusterfs)
+    without_agent(example).replace("  glusterfs:\n", &glusterfs)
 }
 
 /// `column` has the outages of all runs for each row, in seconds.
@@ -204,7 +205,7 @@ mod tests {
     #[test]
     fn the_second_column_has_none_of_our_settings() {
         let text = with_defaults(include_str!("../../../../examples/kubernetes/cluster.yaml"));
-        for key in ["\ndefaults:", "\nfailover:", "\nagent:"] {
+        for key in ["\nfailover:", "\nagent:"] {
             assert!(!text.contains(key), "{text}");
         }
         assert!(text.contains("ping-timeout: 42"), "{text}");

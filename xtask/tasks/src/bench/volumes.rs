@@ -66,12 +66,12 @@ fn in_memory(root: &Path, file: &Path, repeat: u16, only_backups: bool) -> Resul
     let (arcus, base, bench) = prepare(root, &nodes, false)?;
     let world = World::start(&base, &nodes, &Options::default())?;
     let arcus = |words: &[&str]| run(&arcus, &bench, &world, words);
-    let text = fs::read_to_string(file)? + backups::SECTION;
+    let text = arcus_lab::fit(&fs::read_to_string(file)?) + backups::SECTION;
     fs::write(world.dir().join("cluster.yaml"), text)?;
     backups::start_server(&world)?;
     arcus(&["apply", "--yes", "--no-verify", &backups::password(&world)?])?;
     let users = Users::on(&world, "k1")?;
-    second_backup::print(&users, root, repeat)?;
+    second_backup::print(&users, repeat)?;
     if only_backups {
         return world.stop();
     }

@@ -82,7 +82,7 @@ pub fn workers(root: &Path, options: &Workers) -> Result<()> {
 /// The example with further workers. Their addresses follow its virtual address.
 fn cluster_file(root: &Path, workers: u8) -> Result<String> {
     const LAST_NODE: &str = "storage] }\n\n";
-    let example = fs::read_to_string(root.join(FILE))?;
+    let example = arcus_lab::fit(&fs::read_to_string(root.join(FILE))?);
     ensure!(example.contains(LAST_NODE), "{FILE} has other nodes");
     let mut lines = LAST_NODE.trim_end().to_owned();
     for number in 1..=workers {

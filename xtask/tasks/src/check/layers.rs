@@ -1,4 +1,4 @@
-//! Checks that each layer of the engine, the agent and the large plugins imports only those below it.
+//! Checks that each layer of the engine, the SDK, the agent and the large plugins imports only those below it.
 
 use std::fs;
 use std::path::Path;
@@ -14,12 +14,12 @@ const CRATES: &[(&str, &[&str])] = &[
     (
         "plugins/backup-restic/src/",
         &[
-            "compat config",
+            "config",
             "marks",
             "status volumes",
             "program",
             "losses nodes tasks",
-            "claim list plan released verify",
+            "claim list plan verify",
             "restore",
         ],
     ),
@@ -78,7 +78,12 @@ const CRATES: &[(&str, &[&str])] = &[
     ),
     (
         "host/agent/src/node/volumes/",
-        &["failures folders usage", "recovery", "disks", "csi"],
+        &[
+            "failures folders read_only usage",
+            "recovery",
+            "disks",
+            "csi",
+        ],
     ),
     (
         "plugins/platform-rainbond/src/",
@@ -91,6 +96,16 @@ const CRATES: &[(&str, &[&str])] = &[
     (
         "plugins/platform-rainbond-5/src/steps/",
         &["nodes", "first", "failover", "goals"],
+    ),
+    (
+        "sdk/src/",
+        &[
+            "host problem worlds",
+            "ask",
+            "plan",
+            "check",
+            "export fake parts",
+        ],
     ),
     (
         "host/engine/src/",
@@ -117,7 +132,7 @@ pub fn check(root: &Path) -> Result<Vec<String>> {
     Ok(findings)
 }
 
-/// The folder's own module is above all layers. Tests may use all layers.
+/// The folder's own module is above all layers. Only the top layer may use its items. Tests may use all layers.
 fn mistakes(folder: &str, layers: &[&str], path: &str, text: &str) -> Vec<String> {
     let (root, module) = (module_of(folder), module_of(path));
     let name = match module[root.len()..] {
@@ -139,7 +154,7 @@ fn mistakes(folder: &str, layers: &[&str], path: &str, text: &str) -> Vec<String
     let mut found = Vec::new();
     for import in imports(&code, &module) {
         if let Some([first, ..]) = import.strip_prefix(root.as_slice())
-            && level(first).is_none_or(|level| level > own)
+            && level(first).map_or(own + 1 < layers.len(), |level| level > own)
         {
             let import = import.join("::");
             found.push(format!("the layer `{name}` must not use crate::{import}"));
@@ -165,7 +180,7 @@ fn imports<'a>(code: &'a str, module: &[&'a str]) -> Vec<Vec<&'a str>> {
     for word in ["crate::", "super::"] {
         for (start, _) in code.match_indices(word) {
             let before = &code[..start];
-            if !before.ends_with("::") && !before.ends_with(is_in_name) {
+            if !before.ends_with("::") && !before.ends_with('$') && !before.ends_with(is_in_name) {
                 read_paths(&code[start..], module.to_vec(), &mut found);
             }
         }

@@ -35,7 +35,7 @@ pub fn check(root: &Path) -> Result<Vec<String>> {
 
 /// Files of earlier releases never change, and the tests of this file invent pages.
 fn can_name_pages(path: &str) -> bool {
-    let excepted = ["tests/fixtures/", "wit/v", "CHANGELOG.md", file!()];
+    let excepted = ["tests/fixtures/", "CHANGELOG.md", file!()];
     !excepted.iter().any(|start| path.starts_with(start))
 }
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::Result;
 
 /// The host's code, without the parts that must know plugins.
-const PATHS: [&str; 14] = [
+const PATHS: [&str; 15] = [
     "--",
     "host/*.rs",
     "host/*.sh",
@@ -15,7 +15,8 @@ const PATHS: [&str; 14] = [
     ":!host/src/cli/commands/adopt.rs",
     // They read what earlier releases wrote.
     ":!host/*/compat.rs",
-    ":!host/*/compat/*",
+    ":!host/cluster/src/migration.rs",
+    ":!host/engine/src/local/migrations.rs",
     // `arcus init` chooses plugins.
     ":!host/cluster/src/template.rs",
     ":!host/src/cli/commands/init.rs",

@@ -82,10 +82,10 @@ const SELF: &str = ":!xtask/tasks/src/check/words.rs";
 /// Files that no rule applies to, because they must know what earlier releases wrote.
 const EARLIER_RELEASES: [&str; 5] = [
     ":!*/compat.rs",
-    ":!*/compat/*",
+    ":!host/*/migration*.rs",
     ":!*/tests/release_1.rs",
     ":!tests/fixtures",
-    ":!docs/reference/compatibility.md",
+    ":!CHANGELOG.md",
 ];
 
 /// Returns one line, `FILE:LINE:TEXT`, for each finding, below the rule that it breaks.

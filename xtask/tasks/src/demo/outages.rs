@@ -120,7 +120,7 @@ mod tests {
 
     /// A real result, with another outage and these problems.
     fn with(outage_ms: Option<u32>, problems: &[&str]) -> Outages {
-        let text = include_str!("../../../../tests/fixtures/release-3/output/drill.json");
+        let text = include_str!("../../../../tests/fixtures/release-6/output/drill.json");
         let mut outages: Outages = serde_json::from_str(text).unwrap();
         outages.drills[0].watches[0].outage_ms = outage_ms;
         outages.drills[0].detail = problems.join("; ");

@@ -148,6 +148,8 @@ pub struct Mounted {
     /// `MAJOR:MINOR`. Its bind mounts have the same. Another file system can get it after the last of them has ended.
     pub device: String,
     pub is_read_only: bool,
+    /// Not only this mount is read-only, but the file system behind it.
+    pub refuses_writes: bool,
 }
 
 /// The mounts that a process sees, by its id or `self`.
@@ -160,6 +162,7 @@ pub fn mounts(process: &str) -> Vec<Mounted> {
             target: unescape(own.split(' ').nth(4)?),
             device: own.split(' ').nth(2)?.to_owned(),
             is_read_only: own.split(' ').nth(5)?.starts_with("ro"),
+            refuses_writes: of_source.rsplit_once(' ')?.1.starts_with("ro"),
             is_fuse: of_source.starts_with("fuse"),
         })
     };

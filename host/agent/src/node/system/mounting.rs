@@ -68,17 +68,32 @@ fn without_place(noted: Option<&str>, storage: Option<&str>) -> Presence {
     }
 }
 
-/// What fstab mounts at this path.
-fn source(path: &Path) -> Option<String> {
-    let fstab = fs::read("/etc/fstab").ok()?;
-    source_in(&String::from_utf8_lossy(&fstab), path).map(str::to_owned)
+/// A line of fstab.
+pub struct Entry {
+    pub source: String,
+    pub kind: String,
+    pub options: String,
 }
 
-fn source_in<'a>(fstab: &'a str, path: &Path) -> Option<&'a str> {
+/// What fstab mounts at this path.
+pub fn entry(path: &Path) -> Option<Entry> {
+    let fstab = fs::read("/etc/fstab").ok()?;
+    entry_in(&String::from_utf8_lossy(&fstab), path)
+}
+
+fn source(path: &Path) -> Option<String> {
+    entry(path).map(|it| it.source)
+}
+
+fn entry_in(fstab: &str, path: &Path) -> Option<Entry> {
     fstab.lines().find_map(|line| {
         let mut fields = line.split_whitespace();
         let source = fields.next().filter(|it| !it.starts_with('#'))?;
-        (kernel::unescape(fields.next()?) == path).then_some(source)
+        (kernel::unescape(fields.next()?) == path).then_some(Entry {
+            source: source.into(),
+            kind: fields.next()?.into(),
+            options: fields.next().unwrap_or("defaults").into(),
+        })
     })
 }
 
@@ -153,8 +168,8 @@ mod tests {
                 Presence::Migrated,
             ),
         ] {
-            let storage = source_in(fstab, Path::new("/srv/a b"));
-            assert_eq!(without_place(noted, storage), wanted, "{fstab}");
+            let storage = entry_in(fstab, Path::new("/srv/a b")).map(|it| it.source);
+            assert_eq!(without_place(noted, storage.as_deref()), wanted, "{fstab}");
         }
     }
 }

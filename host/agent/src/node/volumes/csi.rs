@@ -283,8 +283,12 @@ fn mount_volume(mount: &Mount, request: &Publish, target: &Path) -> Result<()> {
             "this volume is a disk; write `volumeAttributes: {{ {DISK}: \"true\" }}` and ReadWriteOnce in its PersistentVolume"
         );
         fs::create_dir_all(target)?;
-        mount_bind(&folder, target)
-            .with_context(|| format!("cannot mount {}", folder.display()))?;
+        if readers.is_some_and(|it| it == ALL_PODS) && !request.read_only {
+            super::read_only::bind(mount.usable()?, &folder, target)?;
+        } else {
+            mount_bind(&folder, target)
+                .with_context(|| format!("cannot mount {}", folder.display()))?;
+        }
         // A fence or a migration may have begun meanwhile.
         if let Err(why) = mount.usable() {
             unmount(target, UnmountFlags::DETACH)?;

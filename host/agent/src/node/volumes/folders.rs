@@ -10,6 +10,7 @@ use jiff::Timestamp;
 use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
 
 use crate::compat::HOST_PATHS;
+use crate::state::EPHEMERAL;
 
 /// Only root can enter these two. Pods get their own folder as a mount.
 pub const CLAIMS: &str = "claims";
@@ -88,7 +89,7 @@ pub fn deleted_today(root: &Path, name: &str) -> Result<PathBuf> {
     Ok(day.join(name))
 }
 
-/// Moves the folder of a deleted volume to a folder with today's date.
+/// Moves the folder of a deleted volume to a folder with today's date. Those of drills and ephemeral volumes are deleted.
 pub fn archive(shared: &Path, name: &str) -> Result<()> {
     let (parent, name) = match name.strip_prefix(HOST_PATHS) {
         Some(name) => (HOST_PATHS, name),
@@ -98,7 +99,7 @@ pub fn archive(shared: &Path, name: &str) -> Result<()> {
     if !path.try_exists()? {
         return Ok(());
     }
-    if name.starts_with(OF_DRILLS) {
+    if name.starts_with(OF_DRILLS) || name.contains(&format!("{EPHEMERAL}_")) {
         let remove = if path.is_dir() {
             fs::remove_dir_all
         } else {
@@ -139,6 +140,15 @@ mod tests {
             missing.contains("is missing") && !folder.exists(),
             "{missing}"
         );
+    }
+
+    #[test]
+    fn an_ephemeral_volume_is_deleted_at_once() {
+        let shared = tempfile::tempdir().unwrap();
+        let (shared, name) = (shared.path(), format!("shop_job-scratch{EPHEMERAL}_1"));
+        create(shared, &name).unwrap();
+        archive(shared, &name).unwrap();
+        assert!(open(shared, &name).is_err() && !shared.join(DELETED).exists());
     }
 
     #[test]

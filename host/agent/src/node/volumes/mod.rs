@@ -4,5 +4,6 @@ pub mod csi;
 pub mod disks;
 pub mod failures;
 mod folders;
+mod read_only;
 pub mod recovery;
 pub mod usage;

@@ -13,7 +13,7 @@ use rustix::io::Errno;
 use rustix::mount::{MountFlags, UnmountFlags, mount, mount_bind, mount_remount, unmount};
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::folders;
+use super::{folders, read_only};
 use crate::node::mount::{Mount, TICK};
 use crate::node::system::KUBELET;
 use crate::node::system::kernel::{self, Mounted};
@@ -73,7 +73,8 @@ impl Recovery {
         };
         let mut old = kernel::mounts("self");
         old.retain(|it| it.is_fuse && it.device != current.device && it.target.starts_with(&pods));
-        old.retain(|it| it.origin != GUARD);
+        // A volume that refuses writes has a client of its own.
+        old.retain(|it| it.origin != GUARD && (!it.refuses_writes || is_dead(&it.target)));
         // The client may have died while the agent did not run.
         let volumes = old.iter().filter(|it| volume(&it.target).is_some());
         self.known.extend(volumes.map(key));
@@ -153,8 +154,9 @@ fn replace(dead: &Mounted, shared: &Path) -> Result<()> {
     // The storage can hang, so the folder is opened before the lock.
     let open = |name: String| {
         let folder = folders::open(shared, &name)?;
-        rustix::fs::open(&folder, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())
-            .with_context(|| format!("cannot open {}", folder.display()))
+        let opened = rustix::fs::open(&folder, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())
+            .with_context(|| format!("cannot open {}", folder.display()))?;
+        anyhow::Ok((folder, opened))
     };
     let folder = name.map(open).transpose()?;
     let _changing = CHANGING.lock();
@@ -163,8 +165,16 @@ fn replace(dead: &Mounted, shared: &Path) -> Result<()> {
     }
     unmount(target, UnmountFlags::DETACH | UnmountFlags::NOFOLLOW)
         .with_context(|| format!("cannot unmount {}", target.display()))?;
-    let Some(folder) = folder else { return Ok(()) };
-    if let Err(error) = mount_bind(format!("/proc/self/fd/{}", folder.as_raw_fd()), target) {
+    let Some((folder, opened)) = folder else {
+        return Ok(());
+    };
+    let bound = match dead.refuses_writes {
+        true => read_only::bind(shared, &folder, target),
+        false => {
+            mount_bind(format!("/proc/self/fd/{}", opened.as_raw_fd()), target).map_err(Into::into)
+        }
+    };
+    if let Err(error) = bound {
         // On the bare mount point, the pod would write to the node's own disk.
         mount("arcus", target, "tmpfs", MountFlags::RDONLY, c"mode=0")?;
         return Err(error)

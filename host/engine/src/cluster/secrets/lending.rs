@@ -72,7 +72,7 @@ mod tests {
 
     fn manifest(concern: &str, permissions: &str) -> Result<Manifest, String> {
         Manifest::from_toml(&format!(
-            "name = \"{concern}-x\"\nversion = \"0.1.0\"\nconcern = \"{concern}\"\ncontract = \"0.1\"\nsummary = \"x\"\n[permissions]\n{permissions}"
+            "name = \"{concern}-x\"\nversion = \"0.1.0\"\nconcern = \"{concern}\"\ncontract = \"0.5\"\nsummary = \"x\"\n[permissions]\n{permissions}"
         ))
         .map_err(|error| error.to_string())
     }

@@ -351,7 +351,7 @@ mod tests {
     #[test]
     fn unusable_values_are_refused_without_showing_them() {
         let manifest = Manifest::from_toml(
-            "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.2\"\nsummary = \"x\"\n[permissions.secrets.token]\norigin = \"operator\"\npattern = \"^[a-z]+$\"\nexpected = \"small letters\"",
+            "name = \"storage-x\"\nversion = \"0.1.0\"\nconcern = \"storage\"\ncontract = \"0.5\"\nsummary = \"x\"\n[permissions.secrets.token]\norigin = \"operator\"\npattern = \"^[a-z]+$\"\nexpected = \"small letters\"",
         )
         .unwrap();
         let check = |bindings| {
@@ -375,7 +375,7 @@ mod tests {
     fn all_plugins_get_a_fallback_until_a_node_stores_a_value() {
         const LENT: &str = "platform-x/hub";
         let mut kubernetes = Manifest::from_toml(
-            "name = \"kubernetes-x\"\nversion = \"0.1.0\"\nconcern = \"kubernetes\"\ncontract = \"0.1\"\nsummary = \"x\"",
+            "name = \"kubernetes-x\"\nversion = \"0.1.0\"\nconcern = \"kubernetes\"\ncontract = \"0.5\"\nsummary = \"x\"",
         )
         .unwrap();
         let generated = Secret::Generated {

@@ -92,6 +92,7 @@ fn perform(machine: &mut Machine, batch: &Batch) -> Report {
         .iter()
         .map(|look| match look {
             NodeRequest::Lock => Ok(NodeResponse::Lock(LockFact {
+                lacks_defaults: false,
                 epoch: machine.epoch,
                 owner: machine.owner.clone(),
                 idle_s: 0,
@@ -443,7 +444,7 @@ async fn restore_timer_is_set_before_the_fault() {
     }
 }
 
-const MANIFEST: &str = "name = \"gateway-x\"\nversion = \"0.1.0\"\nconcern = \"gateway\"\ncontract = \"0.2\"\nsummary = \"x\"\n\
+const MANIFEST: &str = "name = \"gateway-x\"\nversion = \"0.1.0\"\nconcern = \"gateway\"\ncontract = \"0.5\"\nsummary = \"x\"\n\
     [permissions]\nactions = [\"file\", \"absent\", \"command\"]\nwrite = [\"/srv/test\"]\n[[permissions.command]]\nargv = [\"test-app\", \"<enum:start|stop>\"]\n";
 
 /// A test application on m1: its page, then its process.

@@ -1,10 +1,9 @@
 //! Turns the checks of plugins into reports.
 
-use arcus_cluster::{Concern, Configured, NEWEST_EDITION};
+use arcus_cluster::Concern;
 use arcus_contract::checks::{Check, Outcome as CheckOutcome, Witness};
 use arcus_plan::vet;
 
-use crate::cluster::edition;
 use crate::cluster::plugins::PluginInstance;
 use crate::cluster::site::Site;
 use crate::model::error::{Error, ErrorDetail, Kind};
@@ -25,21 +24,16 @@ pub fn deny_untitled(
     }
 }
 
-/// Marks the warnings that `defaults: YEAR` would end.
-pub fn mark_defaults(site: &Site, checks: &mut [CheckReport]) {
-    let has_warnings = checks.iter().any(|it| it.result == "warned");
-    if !has_warnings || site.cluster.edition == Some(NEWEST_EDITION) {
-        return;
-    }
-    let plugins = site.plugins.instances.iter().map(|instance| Configured {
-        manifest: instance.plugin.manifest(),
-        pointer: &instance.pointer,
-        config: serde_json::from_str(&instance.input.config).unwrap_or_default(),
-    });
-    let machines = (site.embedded.iter())
-        .find(|it| it.name == Concern::Machines.as_str() && site.cluster.machines.is_none())
-        .and_then(|it| Some(arcus_plugin::inspect(it.bytes).ok()?.manifest));
-    edition::mark_warnings(&site.file, plugins.collect(), machines.as_ref(), checks);
+/// The warning for a Kubernetes without backups. `machines` keeps the daily copies.
+pub fn no_backup(site: &Site, instance: &PluginInstance) -> Option<Check> {
+    let is_missing = site.cluster.kubernetes.is_some() && site.cluster.backup.is_none();
+    (is_missing && instance.plugin.manifest().concern == Concern::Machines).then(|| Check {
+        id: "backup".into(),
+        node: None,
+        outcome: CheckOutcome::Warned,
+        detail: "no copy of Kubernetes leaves the cluster, and nothing saves its volumes".into(),
+        remedy: None,
+    })
 }
 
 /// A report with the titles from the manifest.
@@ -50,7 +44,7 @@ pub fn titled(
     result: &str,
     detail: String,
 ) -> CheckReport {
-    let title = instance.plugin.title(id, node.as_deref());
+    let title = instance.plugin.manifest().checks.get(id).cloned();
     let remedy = title
         .as_ref()
         .and_then(|title| title.advice(None, node.as_deref()));

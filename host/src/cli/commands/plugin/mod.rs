@@ -131,7 +131,7 @@ fn json(inspection: &Inspection, origin: &str) -> serde_json::Value {
         "size": inspection.size,
         "imports": inspection.imports,
         "exports": inspection.exports,
-        "manifest": arcus_plan::compat::manifest_json(&inspection.manifest),
+        "manifest": inspection.manifest,
         "amounts_to_root": powers,
     })
 }

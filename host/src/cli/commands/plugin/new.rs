@@ -167,7 +167,8 @@ fn given_sdk(given: &str) -> Result<Sdk, Error> {
     let path = Path::new(given)
         .canonicalize()
         .map_err(|error| not_found(format!("cannot read the SDK in {given}: {error}")))?;
-    let cargo = std::fs::read_to_string(path.join("Cargo.toml"))
+    let cargo = std::fs::read(path.join("Cargo.toml"))
+        .map(arcus_plan::text::decode)
         .map_err(|error| not_found(format!("{given} is not the SDK: Cargo.toml: {error}")))?;
     if cargo.contains("name = \"arcus-sdk\"") {
         Ok(Sdk::Path(path))

@@ -60,14 +60,16 @@ pub fn run(context: &Context, args: &PluginTest) -> Result<(), Error> {
 
 fn describe(path: &Path) -> Result<Description, Error> {
     let shown = path.display().to_string();
-    let text = std::fs::read_to_string(path).map_err(|error| {
-        Error::new(
-            Kind::Input,
-            "plugin.world",
-            format!("cannot read {shown}: {error}"),
-        )
-        .help("--world needs a TOML file; see docs/writing-plugins/plugin-test.md")
-    })?;
+    let text = std::fs::read(path)
+        .map(arcus_plan::text::decode)
+        .map_err(|error| {
+            Error::new(
+                Kind::Input,
+                "plugin.world",
+                format!("cannot read {shown}: {error}"),
+            )
+            .help("--world needs a TOML file; see docs/writing-plugins/plugin-test.md")
+        })?;
     Description::parse(&text).map_err(|error| {
         Error::new(Kind::Input, "plugin.world", format!("{shown}: {error}"))
             .help("see docs/writing-plugins/plugin-test.md")

@@ -1,6 +1,8 @@
-//! Describes the backups for the plugin. README.md lists the lines.
+//! Describes the backups for the plugin.
 
 use std::collections::{BTreeMap, BTreeSet};
+
+use arcus_backup_types::{self as told, Kind, Listing, Marked, Older};
 
 use super::catalog::{Backup, Catalog};
 use super::snapshot::{Content, Member};
@@ -46,91 +48,80 @@ pub fn summaries(catalog: &Catalog) -> Vec<Summary<'_>> {
     all
 }
 
-/// The text of the note `catalog`.
-pub fn text(catalog: &Catalog) -> String {
-    let mut lines = Vec::new();
+pub fn listing(catalog: &Catalog) -> Listing {
+    let plain = |kind, id: &str, time: i64| told::Backup {
+        kind,
+        id: id.into(),
+        time: date(time),
+        seconds: seconds(time),
+        is_future: time > catalog.limit(),
+        ..told::Backup::default()
+    };
+    let mut backups = Vec::new();
     for it in catalog.of_kubernetes() {
-        lines.push(format!(
-            "kubernetes {} {} {}",
-            it.id,
-            it.time,
-            date(it.time)
-        ));
-        if let Content::Kubernetes { kib: Some(kib), .. } = it.content {
-            lines.push(format!("size {} {kib}", it.id));
+        let mut own = plain(Kind::Kubernetes, &it.id, it.time);
+        if let Content::Kubernetes { kib, .. } = it.content {
+            own.bytes = kib.map(bytes);
         }
+        backups.push(own);
     }
-    lines.extend(summaries(catalog).iter().flat_map(describe));
-    lines.extend(catalog.last().into_iter().flat_map(|it| marks(catalog, it)));
-    lines.into_iter().map(|it| it + "\n").collect()
+    let older = |it: &Member| Older {
+        path: it.name().to_string(),
+        time: known_date(it.time),
+    };
+    for summary in summaries(catalog) {
+        let Backup { id, time, list } = summary.backup;
+        let members = || list.members.iter();
+        let saved = || members().filter(|it| it.id.is_some());
+        let waiting = members().filter(|it| list.waiting.contains(&it.path));
+        let kib = saved().filter_map(|it| it.facts.kib);
+        let last = catalog.last().filter(|it| it.id == *id);
+        backups.push(told::Backup {
+            bytes: kib.reduce(u64::saturating_add).map(bytes),
+            took_s: seconds(summary.took),
+            oldest: (summary.oldest).map(|it| (seconds(it.time), it.name().to_string())),
+            behind: summary.behind.into_iter().map(older).collect(),
+            waiting: waiting.map(older).collect(),
+            is_unfinished: !list.is_finished,
+            is_partial: members().any(|it| it.path.is_empty()),
+            marks: (saved().filter_map(|it| Some(it.facts.mark.as_ref()?.to_string()))).collect(),
+            marked: last.map(|it| marks(catalog, it)).unwrap_or_default(),
+            ..plain(Kind::Volumes, id, *time)
+        });
+    }
+    Listing {
+        now: seconds(catalog.now),
+        backups,
+    }
 }
 
-fn date_or_never(time: i64) -> String {
-    if time == 0 {
-        "never".into()
-    } else {
-        date(time)
-    }
+pub fn bytes(kib: u64) -> u64 {
+    kib.saturating_mul(1024)
 }
 
-fn describe(
-    Summary {
-        backup,
-        took,
-        oldest,
-        behind,
-    }: &Summary<'_>,
-) -> Vec<String> {
-    let Backup { id, time, list } = backup;
-    let mut lines = vec![
-        format!("volumes {id} {time} {}", date(*time)),
-        format!("full {id} {}", list.full),
-        format!("took {id} {took}"),
-    ];
-    let dated = |word, it: &Member| format!("{word} {id} {} {}", it.name(), date_or_never(it.time));
-    let members = || list.members.iter();
-    lines.extend(oldest.map(|it| format!("oldest {id} {} {}", it.time, it.name())));
-    lines.extend(behind.iter().map(|it| dated("behind", it)));
-    lines.extend(
-        members()
-            .filter(|it| list.waiting.contains(&it.path))
-            .map(|it| dated("waiting", it)),
-    );
-    lines.extend((!list.is_finished).then(|| format!("unfinished {id}")));
-    lines.extend(
-        members()
-            .any(|it| it.path.is_empty())
-            .then(|| format!("partial {id}")),
-    );
-    let saved = || members().filter(|it| it.id.is_some());
-    let kib = saved()
-        .filter_map(|it| it.facts.kib)
-        .reduce(u64::saturating_add);
-    lines.extend(kib.map(|it| format!("size {id} {it}")));
-    let marks = BTreeSet::from_iter(
-        saved().filter_map(|it| Some(format!("mark {id} {}", it.facts.mark.as_ref()?))),
-    );
-    lines.extend(marks);
-    lines
+pub fn seconds(time: i64) -> u64 {
+    time.try_into().unwrap_or(0)
+}
+
+fn known_date(time: i64) -> Option<String> {
+    (time != 0).then(|| date(time))
 }
 
 /// Each marked member of the last backup, with the last backup in which it has no mark.
-fn marks(catalog: &Catalog, last: &Backup) -> Vec<String> {
+fn marks(catalog: &Catalog, last: &Backup) -> Vec<Marked> {
     let mut unmarked = BTreeMap::new();
     for backup in catalog.backups.iter().take_while(|it| it.id != last.id) {
         let good =
             (backup.list.members.iter()).filter(|it| it.id.is_some() && it.facts.mark.is_none());
         unmarked.extend(good.map(|it| (&it.path, backup.time)));
     }
-    let line = |it: &Member| {
+    let marked = |it: &Member| {
         let (mark, _) = it.facts.mark.as_ref().zip(it.id.as_ref())?;
-        let time = unmarked.get(&it.path).copied().unwrap_or(0);
-        Some(format!(
-            "marked {} {} {mark} {}",
-            last.id,
-            it.path,
-            date_or_never(time)
-        ))
+        Some(Marked {
+            path: it.path.clone(),
+            mark: mark.to_string(),
+            unmarked: unmarked.get(&it.path).copied().and_then(known_date),
+        })
     };
-    last.list.members.iter().filter_map(line).collect()
+    last.list.members.iter().filter_map(marked).collect()
 }

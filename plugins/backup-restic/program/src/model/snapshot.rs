@@ -1,4 +1,4 @@
-//! The snapshots of restic, and their tags. The plugin's README describes them. Release 5 reads the first tags by position.
+//! The snapshots of restic, and their tags. The plugin's README describes them.
 
 use std::collections::{BTreeSet, HashMap};
 use std::fmt;
@@ -206,7 +206,6 @@ impl List {
         }
     }
 
-    /// Release 5 ignores unknown tags that have a colon.
     pub fn tags(&self) -> Vec<String> {
         let kind = if self.is_finished {
             "volume-list"

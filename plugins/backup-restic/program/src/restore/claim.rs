@@ -5,12 +5,12 @@ use std::os::unix::fs::MetadataExt as _;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use arcus_backup_types::{Doubt, Inspection, Space, VolumeCopy};
 
 use super::download::Download;
 use crate::compat::patterns_of_claim;
 use crate::model::catalog::Catalog;
-use crate::model::snapshot::word;
-use crate::model::{REST, choice, date, is_plain};
+use crate::model::{REST, choice, date, is_plain, report};
 use crate::run::locks::{self, Access};
 use crate::system::machine::Machine;
 use crate::system::storage::{DELETED, Root, WORK, Walk};
@@ -34,21 +34,18 @@ pub fn path(words: &[&str]) -> Result<String> {
     Ok(format!("{}/{}", words[0], words[1..].concat()))
 }
 
-/// Prints `copy ID SECONDS KIB PATH MARK...` for each snapshot that the volume can get.
-pub fn print_copies(catalog: &Catalog, path: &str) {
-    for choice::Source { member, id, .. } in choice::copies_of_claim(catalog, path) {
-        let facts = &member.facts;
-        let [mark, empty] = [
-            word(facts.mark.as_ref()),
-            word(facts.is_empty.then_some("empty")),
-        ];
-        println!(
-            "copy {id} {} {} {} {mark} {empty}",
-            member.time,
-            word(facts.kib),
-            member.path
-        );
-    }
+pub fn copies(catalog: &Catalog, path: &str) -> Vec<VolumeCopy> {
+    let describe = |choice::Source { member, id, .. }| VolumeCopy {
+        id: id.into(),
+        seconds: report::seconds(member.time),
+        bytes: member.facts.kib.map(report::bytes),
+        path: member.path.clone(),
+        marks: (member.facts.mark.iter().map(ToString::to_string))
+            .chain(member.facts.is_empty.then(|| "empty".into()))
+            .collect(),
+    };
+    let all = choice::copies_of_claim(catalog, path);
+    all.into_iter().map(describe).collect()
 }
 
 impl<'a> Request<'a> {
@@ -75,50 +72,50 @@ impl<'a> Request<'a> {
         format!("{WORK}/run-{}", self.run)
     }
 
-    /// Prints what the plan shows. README.md lists the lines.
-    pub fn inspect(&self, machine: &Machine) -> Result<()> {
-        let catalog = restic::noted_catalog();
-        let found = choice::of_claim(&catalog, self.backup, &self.path);
-        let source = found.inspect_err(|error| println!("refused {error}"))?;
+    /// What the plan shows.
+    pub fn inspect(&self, machine: &Machine) -> Inspection {
+        let (catalog, mut found) = (restic::noted_catalog(), Inspection::default());
+        let source = match choice::of_claim(&catalog, self.backup, &self.path) {
+            Ok(source) => source,
+            Err(error) => {
+                found.refused = Some(error.to_string());
+                return found;
+            }
+        };
         let (path, facts) = (&source.member.path, &source.member.facts);
-        println!("time {}", date(source.member.time));
+        found.time = Some(date(source.member.time));
         if path != REST {
-            facts.mark.iter().for_each(|it| println!("mark {it}"));
+            found.mark = facts.mark.as_ref().map(ToString::to_string);
             let dumps =
                 choice::dumps(&catalog, source.backup).filter(|it| it.1.volumes.contains(path));
-            dumps.for_each(|it| println!("dump {}", choice::dump_arguments(it.0)));
-            if facts.is_empty {
-                let kind = if choice::hides_earlier_volume(&catalog, source) {
-                    "recreated"
-                } else {
-                    "empty"
-                };
-                println!("{kind} {}", choice::choices(&catalog, path));
-            } else if choice::has_other_volume(&catalog, path) {
-                println!("others {path}{}", choice::choices(&catalog, path));
-            }
+            found.dumps = dumps.map(|it| choice::dump_arguments(it.0)).collect();
+            let choices = choice::choices(&catalog, path);
+            found.doubt = if choice::hides_earlier_volume(&catalog, source) {
+                Some((Doubt::Recreated, choices))
+            } else if facts.is_empty {
+                Some((Doubt::Empty, choices))
+            } else {
+                choice::has_other_volume(&catalog, path)
+                    .then(|| (Doubt::OtherVolumes, format!("{path}{choices}")))
+            };
         }
         let download = Download::new(machine, &catalog, source, self.disk_bytes, Access::Unlocked);
-        if !download.becomes_disk() && (facts.has_acls || download.was_disk) {
-            println!("acls");
-        }
-        if notes::read(self.fetched()).is_none() {
-            let (kib, root) = (download.kib(), download.target()?);
-            kib.iter().for_each(|it| println!("size {it}"));
+        found.has_acls = !download.becomes_disk() && (facts.has_acls || download.was_disk);
+        // The download itself reports a storage that does not work.
+        if let (None, Ok(root)) = (notes::read(self.fetched()), download.target()) {
+            let kib = download.kib();
             let unfinished: u64 = Walk::new(root.join(WORK), |_| true)
                 .flatten()
                 .map(|it| it.1.blocks() * 512)
                 .sum();
-            if let Some(free) = root.free_mib()? {
-                println!(
-                    "space {} {} {}",
-                    download.needed_mib(kib),
-                    free + (unfinished >> 20),
-                    root.name
-                );
-            }
+            found.bytes = kib.map(report::bytes);
+            found.space = root.free_mib().ok().flatten().map(|free| Space {
+                needed_mib: download.needed_mib(kib),
+                free_mib: free + (unfinished >> 20),
+                directory: root.name.clone(),
+            });
         }
-        Ok(())
+        found
     }
 
     pub fn fetch(&self, machine: &Machine) -> Result<()> {

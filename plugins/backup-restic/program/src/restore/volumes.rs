@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use arcus_backup_types::Outcome;
 
 use super::download::Download;
 use crate::model::catalog::{Backup, Catalog};
@@ -16,9 +17,8 @@ use crate::model::{DUMPS, REST};
 use crate::run::locks::{self, Access};
 use crate::system::machine::Machine;
 use crate::system::storage::{DELETED, Root, WORK, Walk};
-use crate::system::{notes, restic};
+use crate::system::{notes, restic, status};
 
-/// Writes the note `files-ID`. README.md lists its lines.
 pub fn restore(machine: &Machine, id: &str) -> Result<()> {
     let catalog = restic::noted_catalog();
     let backup = catalog
@@ -40,7 +40,7 @@ pub fn restore(machine: &Machine, id: &str) -> Result<()> {
         machine,
         catalog: &catalog,
         access: locks::access(machine),
-        result: kept.iter().map(|it| format!("left {it}")).collect(),
+        result: kept.iter().map(|it| (Outcome::Left, it.clone())).collect(),
         shared,
         present,
     };
@@ -60,19 +60,18 @@ pub fn restore(machine: &Machine, id: &str) -> Result<()> {
     {
         // Pods run as any user.
         notes::create_folder(&work.shared.join(path), 0o777)?;
-        work.result.push(format!("empty {path}"));
+        work.result.push((Outcome::Empty, path.clone()));
     }
     for (dump, part) in choice::dumps(&catalog, backup) {
-        let word = match choice::all_volumes(part, |it| backup.list.member(it).is_some()) {
-            true if choice::all_volumes(part, |it| kept.contains(it)) => "spare-dump",
-            true => "dump",
-            false => "only-dump",
+        let outcome = match choice::all_volumes(part, |it| backup.list.member(it).is_some()) {
+            true if choice::all_volumes(part, |it| kept.contains(it)) => Outcome::SpareDump,
+            true => Outcome::Dump,
+            false => Outcome::OnlyDump,
         };
-        work.result
-            .push(format!("{word} {}", choice::dump_arguments(dump)));
+        work.result.push((outcome, choice::dump_arguments(dump)));
     }
     machine.storage().remove_downloads(Duration::ZERO)?;
-    notes::write_lines(format!("files-{id}"), work.result)
+    status::note_outcomes(id, &work.result)
 }
 
 struct Restore<'a> {
@@ -82,7 +81,7 @@ struct Restore<'a> {
     shared: Root,
     /// The units that had files at the start.
     present: BTreeSet<String>,
-    result: Vec<String>,
+    result: Vec<(Outcome, String)>,
 }
 
 impl Restore<'_> {
@@ -104,10 +103,11 @@ impl Restore<'_> {
                     .facts
                     .mark
                     .as_ref()
-                    .map(|it| format!("marked {path} ({it})")),
+                    .map(|it| (Outcome::Marked, format!("{path} ({it})"))),
             );
         } else {
-            self.result.push(format!("lacks {}", member.name()));
+            self.result
+                .push((Outcome::Lacks, member.name().to_string()));
             if is_volume {
                 remove_empty(&self.shared, path.as_ref())?;
             }
@@ -135,7 +135,8 @@ impl Restore<'_> {
                 .try_for_each(|it| self.try_unit(source, it).map(drop))
                 .map(|()| true);
         }
-        self.result.push(format!("failed {path} ({error:#})"));
+        self.result
+            .push((Outcome::Failed, format!("{path} ({error:#})")));
         Ok(false)
     }
 

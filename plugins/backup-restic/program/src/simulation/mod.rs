@@ -4,7 +4,6 @@ mod node;
 mod repository;
 mod rules;
 mod scenario;
-mod script;
 mod world;
 
 fn seeds(count: u64) -> std::ops::Range<u64> {

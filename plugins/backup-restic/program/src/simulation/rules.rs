@@ -104,15 +104,12 @@ fn is_saved_or_named(world: &World, catalog: &Catalog, application: &Application
         it.member.time >= last.list.full && world.read(it.id).is_some_and(|it| it.of == own)
     });
     // A node whose clock is ahead can expire a member of this list. Its path was in the deleted snapshot.
-    let is_expired = |line: &str| world.has_jumped && line.contains("a-deleted-snapshot");
-    let names = |line: &str| {
-        ["behind", "waiting"]
-            .iter()
-            .any(|it| line.starts_with(&format!("{it} {}", last.id)))
-            && (line.contains(own) || is_expired(line))
-    };
+    let is_expired = |path: &str| world.has_jumped && path.contains("a-deleted-snapshot");
+    let listing = report::listing(catalog);
+    let mut named = (listing.backups.iter().filter(|it| it.id == last.id))
+        .flat_map(|it| it.behind.iter().chain(&it.waiting));
     ensure!(
-        is_saved || report::text(catalog).lines().any(names),
+        is_saved || named.any(|it| it.path.contains(own) || is_expired(&it.path)),
         "{} silently lacks {own}",
         last.id
     );

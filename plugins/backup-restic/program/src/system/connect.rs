@@ -10,6 +10,8 @@ use super::notes::{self, WANTED, WORKING};
 use crate::run::locks::Access;
 use crate::run::node::{Outage, Repository as _};
 
+pub const SETTINGS_FILES: [&str; 4] = ["password", "login", "authority", "settings"];
+
 #[derive(Deserialize)]
 struct Config {
     id: String,
@@ -22,7 +24,7 @@ pub fn connect(may_create: bool) -> Result<()> {
     let config = || restic.ask_json::<Config>(&["cat", "config"]);
     let Config { id } = match config() {
         Err(error) if error.to_string().contains("wrong password") => {
-            bail!("the repository has another password; give the secret backup-password of its first backup")
+            bail!("the repository has another password; give the secret backup-password of its first backup; if that came from a file with a byte order mark, it may begin with the mark: in bash, export ARCUS_SECRET_BACKUP_PASSWORD=$'\\xef\\xbb\\xbf'PASSWORD")
         }
         Err(error) if may_create && (!error.is::<Outage>() || error.to_string().contains("does not exist")) => {
             restic.ask(&["init"], Access::Locked).and_then(|_| config())
@@ -52,7 +54,7 @@ pub fn connect(may_create: bool) -> Result<()> {
     notes::write("opened", opened)?;
     notes::remove("error")?;
     fs::create_dir_all(WORKING)?;
-    for name in ["password", "login", "authority", "settings"] {
+    for name in SETTINGS_FILES {
         match notes::if_present(fs::read(format!("{WANTED}/{name}")))? {
             Some(content) => notes::write(format!("{WORKING}/{name}"), content)?,
             None => notes::remove(format!("{WORKING}/{name}"))?,

@@ -82,7 +82,7 @@ fn collect(settings: &Settings, folder: &Path) -> Result<Vec<String>> {
     Ok(tags)
 }
 
-/// The files that plugins have listed on this node, each with its time and size. The query `status` has the same lines.
+/// The files that plugins have listed on this node, each with its time and size.
 fn listed_files() -> (Vec<PathBuf>, Vec<String>) {
     let mut lists = notes::entries("/var/lib", "arcus-").unwrap_or_default();
     lists.sort_by_key(|it| it.join("backup-files").into_os_string());
@@ -98,11 +98,15 @@ fn listed_files() -> (Vec<PathBuf>, Vec<String>) {
     files.filter_map(describe).unzip()
 }
 
-pub fn has_unsaved_files(settings: &Settings, catalog: &Catalog) -> bool {
+/// `None`: no plugin has listed a file.
+pub fn are_files_saved() -> Option<bool> {
     let (_, lines) = listed_files();
-    let is_saved =
-        notes::lines("saved-files") == lines && catalog.files_of(&settings.node).next().is_some();
-    !settings.node.is_empty() && !lines.is_empty() && !is_saved
+    (!lines.is_empty()).then(|| notes::lines("saved-files") == lines)
+}
+
+pub fn has_unsaved_files(settings: &Settings, catalog: &Catalog) -> bool {
+    let has_snapshot = catalog.files_of(&settings.node).next().is_some();
+    !settings.node.is_empty() && are_files_saved().is_some_and(|it| !(it && has_snapshot))
 }
 
 pub fn save_files(settings: &Settings, restic: &Restic) -> Result<()> {

@@ -12,6 +12,7 @@ pub mod notes;
 pub mod process;
 pub mod restic;
 pub mod shell;
+pub mod status;
 pub mod storage;
 pub mod volume;
 

@@ -1,4 +1,4 @@
-//! The files in which a node keeps its state. The plugin's query `status` reads them.
+//! The files in which a node keeps its state.
 
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io::{self, ErrorKind, Write as _};

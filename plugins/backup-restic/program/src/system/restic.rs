@@ -15,8 +15,8 @@ use serde::de::DeserializeOwned;
 use super::notes;
 use super::process::{End, Ended, Limit, Process};
 use crate::model::catalog::Catalog;
+use crate::model::date;
 use crate::model::snapshot::{List, Tagged};
-use crate::model::{date, report};
 use crate::run::locks::Access;
 use crate::run::node::{Lock, NewPart, Outage, Repository};
 use crate::settings::Settings;
@@ -325,7 +325,6 @@ impl Repository for Restic {
         notes::write("snapshots", text)?;
         let mut catalog = Catalog::new(all, super::now());
         catalog.gap = gap;
-        notes::write("catalog", report::text(&catalog))?;
         Ok(catalog)
     }
 

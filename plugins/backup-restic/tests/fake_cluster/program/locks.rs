@@ -87,7 +87,7 @@ fn a_backup_whose_data_was_pruned_does_not_count_and_damages_no_later_one() {
         "#!/bin/sh -e\ntar -c -C /srv/disks/$2 .; [ ! -e /srv/pruned ] || exit 0; touch /srv/pruned; exec >&2
          until find /srv/nas/backups/data -size +2M | grep -v tmp; do sleep 0.1; done
          restic unlock --remove-all; restic forget --prune {}",
-        cluster.sh("sed -n 's/^kubernetes \\([^ ]*\\).*/\\1/p' /var/lib/arcus-backup/notes/catalog")
+        cluster.sh("awk '$5 == \"kubernetes\" { print $4 }' /var/lib/arcus-backup/notes/snapshots")
     );
     cluster.add_disk(
         "shared/claims/shop_disk_2",

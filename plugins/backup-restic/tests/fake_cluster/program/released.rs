@@ -1,4 +1,4 @@
-//! The program and the scripts of the releases, each with the repositories of the other.
+//! The program restores what the releases have saved.
 
 use super::cluster::{PROGRAM, TestCluster};
 
@@ -6,10 +6,9 @@ const FIXTURE: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/../../tests/fixtures/release-5/backup"
 );
-const SCRIPTS: [&str; 3] = [
+const SCRIPTS: [&str; 2] = [
     include_str!("../../../../../tests/fixtures/release-3/backup/arcus-backup.sh"),
     include_str!("../../../../../tests/fixtures/release-4/backup/arcus-backup.sh"),
-    include_str!("../../../src/compat/arcus-backup.sh"),
 ];
 const DESCRIBE_NOTE: &str = "echo $(stat -c '%u:%g %a' note) $(cat note)";
 
@@ -101,43 +100,19 @@ fn what_the_script_of_each_release_has_saved_returns_whole() {
 }
 
 #[test]
-#[ignore = "needs restic: cargo xtask test --long backup"]
-fn the_script_of_release_5_restores_what_the_program_has_saved() {
-    let old = super::hooks::with_dump("echo rows");
-    old.install("/srv/claims", "data shop_db_1\nweb shop_web_2 false");
-    assert!(old.save_now());
-    let mut new = old.reinstalled();
-    new.lab.fixture().given.artifacts.clear();
-    new.restore_all(None);
-    assert_eq!(
-        new.sh(&format!("head -n 1 {PROGRAM}; {PROGRAM} dump shop/data")),
-        "#!/bin/sh\nrows"
-    );
-    assert_eq!(new.files("."), "claims/shop_db_1/rows:one");
-}
-
-#[test]
-#[ignore = "needs restic: cargo xtask test --long backup"]
-fn the_same_backups_expire_as_with_the_script_and_restic_forget() {
-    let cluster = TestCluster::saved(&[("claims/shop_db_1/rows", "one")]);
-    cluster.install("/srv/script", SCRIPTS[2]);
-    let mut seed = 7_u64;
-    for (days, least) in [(1, 1), (14, 7), (2, 9), (5, 2)] {
-        for kind in ["kubernetes", "volumes"].repeat(12) {
-            seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            // Some are in the future, and none is near the limit of the policy.
-            let hours = (seed >> 33).cast_signed() % 120 * 6 - 27;
-            cluster.add_backup(kind, &format!("{hours} hours ago"));
-        }
-        cluster.set(&format!("keep-days={days}"));
-        cluster.set(&format!("keep-at-least={least}"));
-        let deleted = ["/srv/script", PROGRAM].map(|program| {
-            cluster.sh(&format!(
-                "cd /srv/nas; cp -a backups copy; {program} now; ls backups/snapshots >left
-                 ls copy/snapshots | comm -23 - left; rm -r backups; mv copy backups"
-            ))
-        });
-        assert!(!deleted[0].is_empty());
-        assert_eq!(deleted[0], deleted[1]);
+#[ignore = "needs restic: cargo xtask test --lab"]
+fn the_notes_of_a_release_say_where_its_node_saves() {
+    for release in [3, 4, 5] {
+        let cluster = TestCluster::saved(&[]);
+        let own = env!("CARGO_MANIFEST_DIR");
+        let stored = format!("{own}/../../tests/fixtures/release-{release}/backup/arcus-backup");
+        cluster.sh("rm -r /var/lib/arcus-backup/notes");
+        let settings = std::fs::read_to_string(stored + "/notes/working/settings").unwrap();
+        cluster.install("/var/lib/arcus-backup/notes/working/settings", &settings);
+        let status: arcus_backup_types::Status =
+            serde_json::from_str(&cluster.sh("arcus-backup status")).unwrap();
+        assert!(status.is_owner() && !status.is_connected());
+        let line = format!("repository={}", status.repository.unwrap());
+        assert!(settings.lines().any(|it| it == line), "{line}");
     }
 }

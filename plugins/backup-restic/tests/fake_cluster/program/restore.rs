@@ -349,7 +349,7 @@ fn an_outage_of_the_repository_stops_a_restore_instead_of_skipping_volumes() {
 fn a_running_backup_does_not_delay_the_restore_of_a_claim() {
     let cluster = TestCluster::saved(&FILES);
     cluster.sh("rm /srv/shared/claims/shop_db_1/rows; exec 3>/run/arcus-backup.lock; flock 3; arcus-backup open 1
-        id=$(awk '$1 == \"volumes\" { print $2 }' /var/lib/arcus-backup/notes/catalog)
+        id=$(awk '$5 == \"volume-list\" { id = $4 } END { print id }' /var/lib/arcus-backup/notes/snapshots)
         for task in fetch claim; do arcus-backup $task $id 1 folder claims shop_db_1; done");
     let said = cluster.sh("! arcus-backup fetch 0123abcd 2 folder claims shop_db_1 2>&1");
     assert!(said.contains("a newer backup has replaced"), "{said}");

@@ -1,6 +1,7 @@
 //! When backups are saved and deleted, and what `arcus verify` says about them.
 
 use super::cluster::TestCluster;
+use arcus_backup_types::Status;
 use arcus_sdk::prelude::*;
 
 const FILES: [(&str, &str); 1] = [("claims/shop_db_1/rows", "one")];
@@ -311,11 +312,10 @@ fn the_list_of_restic_0_18_is_read() {
     cluster.install("/srv/recorded", recorded);
     cluster.before_restic("case $* in *snapshots*) exec cat /srv/recorded ;; esac");
     cluster.restore(&[RestoreStage::Open], None);
-    let catalog = cluster.sh("cat /var/lib/arcus-backup/notes/catalog");
-    assert_eq!(
-        catalog,
-        "kubernetes 1f9bf82d 1577942964 2020-01-02 05:29:24"
-    );
+    let status: Status = serde_json::from_str(&cluster.sh("arcus-backup status")).unwrap();
+    let all = status.listing.unwrap().backups;
+    let all = Vec::from_iter(all.iter().map(|it| (&*it.id, it.seconds, &*it.time)));
+    assert_eq!(all, [("1f9bf82d", 1_577_942_964, "2020-01-02 05:29:24")]);
     cluster.install("/srv/recorded", "ID        Time                 Host\n");
     assert!(!cluster.save_now());
 }

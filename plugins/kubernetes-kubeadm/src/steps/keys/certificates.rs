@@ -1,6 +1,7 @@
 //! Renews the certificates of control planes before they expire. They are valid for one year.
 
 use crate::config::{Config, layout, paths};
+use crate::facts::authorities::Authorities;
 use crate::facts::expiry::{self, Expiry};
 use crate::facts::state::State;
 use crate::steps::shared::{Prepared, membership};
@@ -10,7 +11,7 @@ use arcus_sdk::prelude::*;
 use arcus_sdk::timer::Hourly;
 
 /// Time in seconds until the control plane runs again. The kubelet waits up to five minutes if a program failed often.
-const RESTART_S: u32 = 360;
+pub const RESTART_S: u32 = 360;
 
 pub fn program() -> FileSpec {
     file(paths::RENEW)
@@ -97,7 +98,9 @@ pub fn expired(state: &State<'_>) -> Option<Problem> {
     let members = state.members().iter();
     let names: Vec<&str> = members
         .filter(|node| {
+            let authorities = Authorities::of(state.report(node));
             state.plane(node).certificates.is_known_and(has_expired)
+                || authorities.can_renew() && authorities.days_left() < Some(0)
                 || state.report(node).has_expired()
         })
         .map(|node| node.name.as_str())

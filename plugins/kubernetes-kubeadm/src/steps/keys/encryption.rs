@@ -1,6 +1,7 @@
-//! New clusters encrypt their Secrets in etcd. All control planes have the same key.
+//! The key that encrypts the Secrets in etcd. All control planes have the same.
 
 use crate::config::paths::{self, KEY};
+use crate::facts::installed::Installed;
 use crate::facts::state::State;
 use crate::steps::shared::Prepared;
 use arcus_sdk::contract::files::{EncodedSecret, Encoding};
@@ -35,8 +36,18 @@ pub fn plan(state: &State<'_>, prepared: &mut Prepared, plan: &mut Plan) {
     if !state.encrypts() {
         return;
     }
-    if !state.is_initialised() {
-        let first = state.endpoint.first;
+    let joined = state.members().iter().filter(|node| state.has_joined(node));
+    let lacks_key = |node: &&&Node| state.plane(node).key.is_known_and(Option::is_none);
+    let creator = match state.is_initialised() {
+        false => Some(state.endpoint.first),
+        true => {
+            let is_first = !state.installed.is_known_and(Installed::has_key)
+                && joined.clone().all(|it| lacks_key(&it));
+            is_first.then_some(state.leader)
+        }
+    };
+    let mut created = Vec::new();
+    if let Some(first) = creator {
         let own = prepared.entry(first.name.clone()).or_default();
         let folders = folders(first, own, plan);
         let key = plan.file(
@@ -44,18 +55,22 @@ pub fn plan(state: &State<'_>, prepared: &mut Prepared, plan: &mut Plan) {
             first,
             file(KEY).content(configuration()).mode(0o600),
         );
-        own.push(
+        created.push(
             key.title("write the key that encrypts Secrets")
                 .after([&folders]),
         );
+        own.extend(created.clone());
     }
-    let joined = state.members().iter().filter(|node| state.has_joined(node));
     let keys = joined.clone().map(|node| (*node, &state.plane(node).key));
     if let Err(conflict) = copies::holder(Kept::Key(KEY), keys) {
         return plan.problem(conflict);
     }
-    for node in joined.filter(|node| state.plane(node).key.is_known_and(Option::is_none)) {
-        copy(state, node, &[], plan);
+    for node in joined
+        .filter(lacks_key)
+        .filter(|it| creator.is_none_or(|own| own.name != it.name))
+    {
+        let copied = copy(state, node, &created, plan);
+        prepared.entry(node.name.clone()).or_default().push(copied);
     }
 }
 

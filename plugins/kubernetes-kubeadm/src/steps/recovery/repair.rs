@@ -7,7 +7,7 @@ use crate::facts::etcd;
 use crate::facts::node_report::NodeReport;
 use crate::facts::parts::Parts;
 use crate::facts::state::{Standing, State};
-use crate::steps::keys::{certificates, serving};
+use crate::steps::keys::{authorities, certificates, serving};
 use crate::steps::machine::node_name;
 use crate::steps::recovery::rebuild_scope::Scope;
 use crate::steps::recovery::{kubelet_certificates, rebuild, restore, runtime};
@@ -81,7 +81,8 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
 fn renew_all(state: &State<'_>, can_start: bool, plan: &mut Plan) {
     let mut done = Vec::new();
     for node in state.members() {
-        let renewed = certificates::renew(state, node, &[], plan);
+        let mut renewed = Vec::from_iter(authorities::renew(state, node, &[], plan));
+        renewed.extend(certificates::renew(state, node, &renewed, plan));
         done.extend(kubelet_certificates::sign(state, node, plan).map(|it| it.after(&renewed)));
         done.extend(renewed);
     }

@@ -122,7 +122,7 @@ start() {
   cp -aT "$new/member" /var/lib/etcd/new
   mv /var/lib/etcd/new /var/lib/etcd/member
   # The other control planes get their arguments from the restored data, so this one must agree with it.
-  sed -i "\\|--encryption-provider-config=$key|d" "$stopped/kube-apiserver.yaml"
+  sed -i '\|--encryption-provider-config=/etc/kubernetes/pki/arcus-|d' "$stopped/kube-apiserver.yaml"
   if [ -e "$new/key" ]; then
     cp -p "$new/key" "$key"
     sed -i "s|^\\( *- \\)kube-apiserver\$|&\\n\\1--encryption-provider-config=$key|" "$stopped/kube-apiserver.yaml"

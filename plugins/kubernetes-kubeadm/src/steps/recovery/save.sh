@@ -2,6 +2,9 @@
 # Written by Arcus. `save DIRECTORY` writes what a restore needs: a snapshot of etcd, the version, the nodes and the keys of the cluster.
 set -eu
 umask 077
+# Two callers would write the same file.
+exec 9<"$0"
+flock 9
 name=$(sed -n 's/^ *- --name=//p' /etc/kubernetes/manifests/etcd.yaml)
 cd /etc/kubernetes/pki
 api() { kubectl --kubeconfig ../admin.conf --namespace kube-system "$@"; }

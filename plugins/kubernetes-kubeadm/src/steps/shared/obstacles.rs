@@ -1,6 +1,6 @@
 //! Finds what would stop an apply half-way, or lose something, before the first change.
 
-use crate::config::{Config, layout};
+use crate::config::{Config, layout, paths};
 use crate::facts::parts::{PARTS, Parts};
 use crate::facts::state::{Standing, State};
 use crate::facts::{applied, etcd};
@@ -158,6 +158,7 @@ pub fn manual_edits(
             let name = argument.split('=').next().unwrap_or_default();
             let unknown = format!("unknown flag: --{name}");
             cluster.config.api_arguments().contains_key(name)
+                || argument.ends_with(paths::READING_KEY)
                 || !had["api-server"][name].is_null()
                 || parts.programs().any(|(name, state)| {
                     programs.contains(&name)

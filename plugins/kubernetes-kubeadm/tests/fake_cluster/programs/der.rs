@@ -1,4 +1,4 @@
-//! Writes certificates, and the parts of requests for them. Their keys and signatures are empty.
+//! Writes certificates, and the parts of requests for them. Their signatures are empty.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 
@@ -48,6 +48,15 @@ pub fn certificate(node: &str, end: &str) -> String {
         (ORGANIZATION, "system:nodes"),
         (COMMON_NAME, &format!("system:node:{node}")),
     ]);
+    self_signed(name, key(), end)
+}
+
+pub fn authority(key: &str, end: &str) -> String {
+    let key = sequence(&[algorithm(), element(3, format!("\0{key}"))]);
+    self_signed(subject(&[(COMMON_NAME, "kubernetes")]), key, end)
+}
+
+fn self_signed(name: Vec<u8>, key: Vec<u8>, end: &str) -> String {
     let validity = sequence(&["251222", end].map(|it| element(23, format!("{it}000000Z"))));
     signed(&[
         element(2, [1]),
@@ -55,6 +64,6 @@ pub fn certificate(node: &str, end: &str) -> String {
         name.clone(),
         validity,
         name,
-        key(),
+        key,
     ])
 }

@@ -3,6 +3,7 @@
 pub mod der;
 mod failover;
 pub mod hardening;
+pub mod keys;
 mod objects;
 mod rebuild;
 pub mod scripts;
@@ -51,6 +52,7 @@ pub fn simulate(world: &mut World) {
     world.simulate(fake::pods);
     world.simulate(failover::simulate);
     world.simulate(hardening::simulate);
+    world.simulate(keys::simulate);
     world.simulate(rebuild::simulate);
     world.simulate(scripts::simulate);
     world.simulate(|world, run| {

@@ -97,7 +97,11 @@ pub fn simulate(world: &mut World, run: &Invocation) -> Option<Output> {
         return Some(run.fails(1, "out of memory\n"));
     }
     let text = match (&words[..], stdin.lines().next().unwrap_or_default()) {
-        (["sh"], "# node-report") => signs(world, node) + &super::rebuild::report(world, node),
+        (["sh"], "# node-report") => {
+            signs(world, node)
+                + &super::keys::report(world, node)
+                + &super::rebuild::report(world, node)
+        }
         (["sh"], "# offered") => {
             let version = stdin.split_once("version='")?.1.split('\'').next()?;
             let has = own("repository").and_then(|it| Some(it.split_once(' ')?.0.to_owned()));

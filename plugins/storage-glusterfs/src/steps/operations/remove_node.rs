@@ -74,7 +74,7 @@ fn stop_bricks(
     let help = "write the new node in its place in the cluster file, then run `arcus apply`";
     plan.warn(problem("gluster.needs-successor", message).help(help));
     if server.service.is_known_and(Option::is_some) {
-        if cluster.fast_failover {
+        if crate::config::layout::has_fences(cluster) {
             let watchdog = plan.service("stop-watchdog", node, WATCHDOG);
             before.push(watchdog.stopped().disabled().after(&before));
         }

@@ -1,7 +1,7 @@
-//! What the volume does for a fast failover: a fence, and bricks that recover without a person.
+//! What the volume does for a failover: a fence, and bricks that recover without a person.
 
 use crate::config::Config;
-use crate::config::layout::storage;
+use crate::config::layout::{has_fences, storage};
 use crate::config::offers::UNIT;
 use crate::facts::state::State;
 use arcus_sdk::{Unit, prelude::*};
@@ -11,11 +11,9 @@ pub const PROGRAM: &str = "/usr/local/sbin/arcus-bricks";
 /// The agent runs it, so that the bricks themselves refuse a fenced node.
 pub const FENCE: &str = "/usr/local/sbin/arcus-storage-fence";
 
-/// The storage nodes, if the cluster file asks for a fast failover.
+/// The storage nodes, if the cluster has an agent.
 fn nodes(cluster: &Cluster<Config>) -> impl Iterator<Item = &Node> {
-    storage(cluster)
-        .into_iter()
-        .filter(|_| cluster.fast_failover)
+    storage(cluster).into_iter().filter(|_| has_fences(cluster))
 }
 
 pub fn install_fence(

@@ -20,7 +20,11 @@ const OF_NEW_VOLUME: [(&str, &str); 4] = [
 /// difference, so a volume of an earlier release needs no change.
 pub fn marks(config: &Config, layout: &Layout) -> Vec<String> {
     let is_optional = |name: &String| {
-        config.options.contains_key(name) || options::FAST.iter().any(|(fast, _)| fast == name)
+        config.options.contains_key(name)
+            || options::FAST
+                .iter()
+                .chain([&options::FOR_FENCES])
+                .any(|(own, _)| own == name)
     };
     let names = layout.options(config).into_keys().filter(is_optional);
     names
@@ -65,7 +69,7 @@ fn locks_out(config: &Config, volume: &Volume) -> bool {
     let is_new = |(name, value): (&String, String)| {
         name.starts_with("auth.")
             && volume.option(name) != Some(&value)
-            && !options::FAST.contains(&(name, &value))
+            && (name.as_str(), value.as_str()) != options::FOR_FENCES
     };
     let mut given = config.options.iter();
     volume.is_started() && given.any(|(name, value)| is_new((name, value.word())))

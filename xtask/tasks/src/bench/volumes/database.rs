@@ -42,7 +42,10 @@ pub fn print(root: &Path, file: &Path, repeat: u16) -> Result<()> {
     let world = World::start(&base, &nodes, &options)?;
     let users = Users::on(&world, "k1")?;
     install(&users.node)?;
-    fs::copy(file, world.dir().join("cluster.yaml"))?;
+    fs::write(
+        world.dir().join("cluster.yaml"),
+        arcus_lab::fit(&fs::read_to_string(file)?),
+    )?;
     run(&arcus, &bench, &world, &["apply", "--yes", "--no-verify"])?;
     compare(&users, repeat)?;
     world.stop()

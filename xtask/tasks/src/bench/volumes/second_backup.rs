@@ -1,7 +1,5 @@
-//! The first table of `bench volumes`: a backup of unchanged data, beside the script of release 5 and plain restic.
+//! The first table of `bench volumes`: a backup of unchanged data, beside plain restic.
 
-use std::fs;
-use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
@@ -15,12 +13,8 @@ use crate::bench::report::{ratios, spread};
 const PROGRAM: &str = "arcus-backup now >&2 & peak=0
     while now=$(grep VmHWM /proc/$!/status); do peak=$now; sleep 0.2; done; wait $! && echo $peak | tr -dc 0-9";
 
-pub fn print(users: &Users<'_>, root: &Path, repeat: u16) -> Result<()> {
+pub fn print(users: &Users<'_>, repeat: u16) -> Result<()> {
     let node = users.node;
-    fs::copy(
-        root.join("plugins/backup-restic/src/compat/arcus-backup.sh"),
-        node.path("/root/script")?,
-    )?;
     for member in users
         .world
         .nodes()
@@ -30,9 +24,9 @@ pub fn print(users: &Users<'_>, root: &Path, repeat: u16) -> Result<()> {
         member.sh("systemctl stop arcus-backup.timer")?;
     }
     println!(
-        "| Second backup, {repeat} runs | Program, s | Script, s | restic, s | Program / script | Memory, MB |"
+        "| Second backup, {repeat} runs | Program, s | restic, s | Program / restic | Memory, MB |"
     );
-    println!("|---|--:|--:|--:|--:|--:|");
+    println!("|---|--:|--:|--:|--:|");
     let disk = Claim::disk(users, "large", "1200Mi")?;
     disk.sh("head -c 1000000000 /dev/urandom | split -b 10000000; sync -f .")?;
     measure(
@@ -80,13 +74,10 @@ fn measure(users: &Users<'_>, row: &str, files: &str, repeat: u16) -> Result<()>
             String::from_utf8(output.stdout)?.parse().unwrap_or(0),
         ))
     };
-    let (mut times, mut kib) = ([const { Vec::new() }; 3], run(PROGRAM)?.1);
+    let (mut times, mut kib) = ([const { Vec::new() }; 2], run(PROGRAM)?.1);
     run(&plain)?;
     for _ in 0..repeat {
-        for (line, own) in [PROGRAM, "sh /root/script now", &plain]
-            .into_iter()
-            .zip(&mut times)
-        {
+        for (line, own) in [PROGRAM, &plain].into_iter().zip(&mut times) {
             let (seconds, memory) = run(line)?;
             own.push(seconds);
             kib = u64::max(kib, memory);

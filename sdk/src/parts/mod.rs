@@ -1,0 +1,12 @@
+//! Steps and checks that several plugins need.
+
+pub mod backup;
+pub mod bundle;
+pub mod claims;
+pub mod copies;
+pub mod files;
+pub mod firewall;
+pub mod kernel;
+pub mod oom;
+pub mod shared;
+pub mod timer;
