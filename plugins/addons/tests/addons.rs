@@ -455,7 +455,7 @@ fn each_mistake_has_its_place() {
 }
 
 /// Each release, and the number of `values-files` of its add-on `shop`.
-const RELEASES: [(u8, usize); 2] = [(4, 0), (5, 1)];
+const RELEASES: [(u8, usize); 3] = [(4, 0), (5, 1), (6, 1)];
 
 /// The add-ons of a release, each with the file of its chart or manifest, and its number of `values-files`.
 fn released_addons(values_files: usize) -> [(&'static str, &'static str, usize); 2] {

@@ -4,6 +4,7 @@
 
 mod keys;
 mod record;
+mod record_kubernetes;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -27,7 +28,8 @@ fn json_output_has_all_keys_of_the_last_release() -> Result<()> {
         Err(_) => false,
         Ok("small") => true,
         Ok("migration") => return record::migration(),
-        Ok(other) => bail!("ARCUS_RECORD is {other}, not `small` or `migration`"),
+        Ok("kubernetes") => return record_kubernetes::all(),
+        Ok(other) => bail!("ARCUS_RECORD is {other}, not `small`, `migration` or `kubernetes`"),
     };
     let file = fixtures(LAST).join("small/cluster.yaml");
     let world = arcus_tests::bare(&nodes_of(&file)?, |options| options)?;

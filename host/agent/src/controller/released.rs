@@ -13,7 +13,7 @@ use super::{disks, pods};
 use crate::config::Config;
 use crate::state::{self, Lost, State};
 
-const RELEASES: [u8; 3] = [3, 4, 5];
+const RELEASES: [u8; 4] = [3, 4, 5, 6];
 
 fn stored<T: DeserializeOwned>(release: u8, name: &str) -> T {
     let folder = env!("CARGO_MANIFEST_DIR");
@@ -71,7 +71,8 @@ fn the_decisions_and_reports_name_the_same_fence() {
 
 #[test]
 fn a_volume_is_still_the_agents_and_keeps_its_kind() {
-    for (release, disk_bytes) in [(3, None), (4, Some(32 << 20)), (5, Some(32 << 20))] {
+    for release in RELEASES {
+        let disk_bytes = (release > 3).then_some(32 << 20);
         let volume: PersistentVolume = stored(release, "volume");
         assert!(pods::is_ours(&volume));
         assert_eq!(disks::bytes(&volume), disk_bytes);

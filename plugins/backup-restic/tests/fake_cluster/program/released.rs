@@ -2,26 +2,27 @@
 
 use super::cluster::{PROGRAM, TestCluster};
 
-const FIXTURE: &str = concat!(
-    env!("CARGO_MANIFEST_DIR"),
-    "/../../tests/fixtures/release-5/backup"
-);
 const SCRIPTS: [&str; 2] = [
     include_str!("../../../../../tests/fixtures/release-3/backup/arcus-backup.sh"),
     include_str!("../../../../../tests/fixtures/release-4/backup/arcus-backup.sh"),
 ];
 const DESCRIBE_NOTE: &str = "echo $(stat -c '%u:%g %a' note) $(cat note)";
 
-fn stored(name: &str) -> String {
-    std::fs::read_to_string(format!("{FIXTURE}/{name}")).unwrap()
+fn fixture(release: u8, name: &str) -> String {
+    let own = env!("CARGO_MANIFEST_DIR");
+    format!("{own}/../../tests/fixtures/release-{release}/backup/{name}")
+}
+
+fn stored(release: u8, name: &str) -> String {
+    std::fs::read_to_string(fixture(release, name)).unwrap()
 }
 
 /// An empty node with the recorded repository.
-fn reinstalled() -> TestCluster {
-    let archive = std::fs::read(format!("{FIXTURE}/repository.tar")).unwrap();
+fn reinstalled(release: u8) -> TestCluster {
+    let archive = std::fs::read(fixture(release, "repository.tar")).unwrap();
     let cluster = TestCluster::with_repository(&archive).with_place();
     // The id of a fake cluster is fixed, so restic gets the recorded one in its place.
-    let settings = stored("arcus-backup/wanted/settings");
+    let settings = stored(release, "arcus-backup/wanted/settings");
     let recorded = settings.lines().find_map(|it| it.strip_prefix("cluster="));
     let (fake, recorded) = (cluster.lab.input().cluster_id, recorded.unwrap());
     cluster.before_restic(&format!(
@@ -32,16 +33,22 @@ fn reinstalled() -> TestCluster {
 
 #[test]
 #[ignore = "needs root and system packages: cargo xtask test --lab"]
-fn a_backup_of_release_5_returns_with_kubernetes_a_disk_a_folder_and_a_dump() {
+fn a_backup_of_a_release_returns_with_kubernetes_a_disk_a_folder_and_a_dump() {
     super::sandbox::keep_root();
-    let mut cluster = reinstalled();
+    for release in [5, 6] {
+        returns_whole(release);
+    }
+}
+
+fn returns_whole(release: u8) {
+    let mut cluster = reinstalled(release);
     let warnings = cluster.restore_with_warnings();
     assert!(
         warnings.iter().all(|it| it.contains("dump")),
         "{warnings:?}"
     );
 
-    cluster.install("/srv/sums", &stored("kubernetes.sha256"));
+    cluster.install("/srv/sums", &stored(release, "kubernetes.sha256"));
     cluster.sh("cd /var/lib/arcus-restore; sha256sum --check --quiet /srv/sums >&2");
     cluster.sh("diff -r /var/lib/arcus-restore/secrets /var/lib/arcus/*/secrets >&2");
 
@@ -102,12 +109,10 @@ fn what_the_script_of_each_release_has_saved_returns_whole() {
 #[test]
 #[ignore = "needs restic: cargo xtask test --lab"]
 fn the_notes_of_a_release_say_where_its_node_saves() {
-    for release in [3, 4, 5] {
+    for release in [3, 4, 5, 6] {
         let cluster = TestCluster::saved(&[]);
-        let own = env!("CARGO_MANIFEST_DIR");
-        let stored = format!("{own}/../../tests/fixtures/release-{release}/backup/arcus-backup");
         cluster.sh("rm -r /var/lib/arcus-backup/notes");
-        let settings = std::fs::read_to_string(stored + "/notes/working/settings").unwrap();
+        let settings = stored(release, "arcus-backup/notes/working/settings");
         cluster.install("/var/lib/arcus-backup/notes/working/settings", &settings);
         let status: arcus_backup_types::Status =
             serde_json::from_str(&cluster.sh("arcus-backup status")).unwrap();

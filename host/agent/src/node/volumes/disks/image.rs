@@ -175,9 +175,11 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_of_release_5_opens_and_is_free_after_the_fence_of_its_node() {
-        let (shared, place) = (unpacked(5, "shared"), unpacked(5, "arcus-disks"));
-        assert_disk_of_k1(shared.path(), place.path(), place.path());
+    fn a_disk_in_shards_opens_and_is_free_after_the_fence_of_its_node() {
+        for release in [5, 6] {
+            let [shared, place] = ["shared", "arcus-disks"].map(|it| unpacked(release, it));
+            assert_disk_of_k1(shared.path(), place.path(), place.path());
+        }
     }
 
     /// The directories were recorded while k1 had the disk mounted. `home` is the one that has its file.
@@ -194,7 +196,7 @@ mod tests {
         assert_eq!(disk.metadata().unwrap().len(), 32 << 20);
         let header = Header::read(&disk).unwrap();
         assert!(!header.needs_check() && !header.is_smaller_than(32 << 20, 32 << 20));
-        assert_eq!(header.renewed.1, b"desk");
+        assert!(matches!(&header.renewed.1[..], b"desk" | b"vm"));
         assert_eq!(holder(shared, volume).as_deref(), Some("k1"));
         let note = holder_note(shared, volume);
         for (fenced, is_free) in [("k1", true), ("k3", false)] {
