@@ -19,15 +19,6 @@ survey! {
 pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
     let savers = Savers::of(cluster);
     let seen = cluster.survey(Facts::ask(cluster, &savers));
-    // Only today's program says where a node saves, and whether that needs consent. The next round has the other steps.
-    let mut outdated = savers.all();
-    outdated.retain(|it| status::lacks_program(seen.status.of(it)));
-    if !outdated.is_empty() {
-        for node in outdated {
-            program::install(cluster, node, seen.programs.of(node), plan)?;
-        }
-        return Ok(());
-    }
     if seen.status.known().any(|(_, it)| it.restoring.is_some()) {
         let message = "a restore is not finished, so no backups are saved";
         plan.warn(problem("backup.restoring", message).help("run `arcus restore` again"));
@@ -82,6 +73,11 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
         savers.timer().plan(node, &saved, plan).after([joined]);
     }
     savers.remove(&seen.others, plan)?;
+    // Only today's program says where a node saves, and whether that needs consent.
+    let is_outdated = |node: &&Node| status::lacks_program(seen.status.of(node));
+    if savers.all().iter().any(is_outdated) {
+        plan.later_except("program", "the nodes have today's program");
+    }
     Ok(())
 }
 

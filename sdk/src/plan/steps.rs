@@ -336,6 +336,15 @@ impl Plan {
         self.problems.push(problem);
     }
 
+    /// Defers all steps so far to a later round, except those with this verb. `what` ends the sentence "known after".
+    pub fn later_except(&mut self, verb: &str, what: &str) {
+        for draft in self.steps.borrow_mut().iter_mut() {
+            if draft.verb != verb {
+                draft.unknown = Some(problem("plan.later", what));
+            }
+        }
+    }
+
     /// Forgets the problems of nodes with a conflict. The host knows them from an earlier plan, and now asks for the
     /// steps that do not depend on these nodes.
     pub(crate) fn forget_conflicts(&mut self, silent: &BTreeMap<String, Problem>) {

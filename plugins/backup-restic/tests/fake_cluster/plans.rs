@@ -165,6 +165,18 @@ fn an_apply_connects_a_reinstalled_node_and_starts_its_timer() {
 }
 
 #[test]
+fn one_apply_replaces_an_earlier_program_and_changes_its_settings() {
+    let mut lab = applied();
+    for node in ["k1", "k2", "w1", "w2"] {
+        lab.world().write(node, PROGRAM, "#!/bin/sh");
+    }
+    let timer = "/etc/systemd/system/arcus-backup.timer";
+    lab.world().write("k1", timer, "old");
+    lab.apply();
+    assert_ne!(lab.world().text("k1", timer).unwrap(), "old");
+}
+
+#[test]
 fn an_earlier_program_is_replaced_first_so_that_a_move_still_needs_consent() {
     let mut fixture = with(r#"{"repository": "rest:http://other:8000/a"}"#);
     fixture.world = applied().world().clone();
@@ -174,9 +186,8 @@ fn an_earlier_program_is_replaced_first_so_that_a_move_still_needs_consent() {
     let mut lab = Lab::<Restic>::new(fixture);
     let mut checks = lab.health().unwrap().into_iter();
     assert!(checks.all(|it| it.outcome.word() == "unknown"));
-    assert!(lab.steps().iter().all(|it| it.id.starts_with("program:")));
-    lab.crash_after(Some(4));
-    drop(lab.converge());
+    let performed = lab.round().unwrap().performed;
+    assert!(performed.iter().all(|it| it.starts_with("program:")));
     let connects = lab
         .steps()
         .into_iter()
