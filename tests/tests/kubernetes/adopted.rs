@@ -227,14 +227,27 @@ impl Cluster<'_> {
             .filter_map(|risk| risk.as_str().map(str::to_owned))
             .collect();
         let accept = risks.join(",");
-        let mut words = [options, &["apply", "--yes"]].concat();
+        let mut words = [options, &["apply", "--yes", "--no-verify"]].concat();
         if !risks.is_empty() {
             words.extend(["--accept", &accept]);
         }
         self.app
             .measure(|| self.checkout.run(&words, APPLY)?.code(0).map(drop))?
             .report()?;
+        if options.is_empty() {
+            self.is_verified()?;
+        }
         Ok(risks)
+    }
+
+    /// The pod network of this cluster enforces no policies, so `verify` must find that pods reach Rainbond, and nothing else.
+    fn is_verified(&self) -> Result<()> {
+        let mut failing = Vec::new();
+        let waited = wait_until("the checks", SOON, || {
+            failing = self.checkout.failing(SOON)?;
+            Ok(failing == ["closed-to-pods"])
+        });
+        waited.with_context(|| format!("{failing:?}")).map(drop)
     }
 
     fn is_managed(&self) -> Result<()> {

@@ -40,7 +40,13 @@ pub fn expect(world: &World, address: Ipv4Addr, ports: &[u16], is_open: bool) ->
 pub fn is_verified(checkout: &Checkout<'_>) -> Result<()> {
     let verified = checkout.json(&["verify", "--only", "machines"], 0, LIMIT)?;
     let checks = verified["checks"].as_array().into_iter().flatten();
-    let checks = Vec::from_iter(checks.filter(|it| it["id"] == "table"));
+    let mut checks = Vec::from_iter(checks.filter(|it| it["id"] == "table"));
+    // A node that has only the storage has its ports in the storage's table.
+    checks.retain(|it| {
+        !it["node"]
+            .as_str()
+            .is_some_and(|it| it.starts_with("storage"))
+    });
     let has_tried = |it: &&serde_json::Value| {
         (it["detail"].as_str()).is_some_and(|it| it.ends_with("cannot connect"))
     };

@@ -476,6 +476,8 @@ impl Cluster<'_> {
             .into_iter()
             .flatten()
             .chain(plan["later"].as_array().into_iter().flatten())
+            // Each node must trust the new addresses.
+            .filter(|step| step["plugin"] != "machines")
             .filter_map(|step| step["node"].as_str())
             .collect();
         ensure!(
@@ -513,6 +515,7 @@ impl Cluster<'_> {
             !["compute03", "edge01", "manage01"].contains(&one.node.as_str())
                 && own.iter().any(|top| one.what.starts_with(top))
         });
+        changed.retain(|one| !one.what.starts_with("file /etc/arcus-trusted"));
         // Calico's daemon adds new peers itself.
         changed.retain(|one| !one.what.starts_with("file /etc/calico/bird.conf"));
         ensure!(

@@ -14,7 +14,7 @@ impl Cluster<'_> {
         let platform = "/usr/local/sbin/arcus-save-broken";
         sh(&format!("rm -r 2*; ln -s /bin/false {platform}; ! {save}"))?;
         sh(&format!("test ! -e error && ! {save}"))?;
-        let verified = self.checkout.run(&["verify"], SOON)?;
+        let verified = self.checkout.run(&["verify", "--no-wait"], SOON)?;
         verified
             .says("today's copy is missing")?
             .says("no copy of Kubernetes leaves the cluster")?;

@@ -40,7 +40,7 @@ impl Cluster<'_> {
                 .try_for_each(|node| node.sh(&line).map(drop))
         };
         each("openssl x509 -in $it.crt -signkey $it.key -days 5 -out $it.crt")?;
-        let verified = self.checkout.run(&["verify"], SOON)?;
+        let verified = self.checkout.run(&["verify", "--no-wait"], SOON)?;
         verified.says("expires in 4 days")?;
         self.apply(&[])?;
         each("openssl x509 -in $it.crt -noout -checkend 300000000")?;

@@ -63,7 +63,9 @@ impl Cluster<'_> {
 
     /// Verification includes that all nodes are Ready, and all members of etcd healthy.
     pub fn has_the_old_data(&self) -> Result<()> {
-        self.checkout.converged(&[], APPLY)?;
+        self.checkout.applied(&[], APPLY)?;
+        self.is_verified()?;
+        self.checkout.nothing_is_left("restored", APPLY)?;
         let found = self.kubectl("get configmaps -o name")?;
         ensure!(
             found.contains("configmap/before") && !found.contains("configmap/after"),
