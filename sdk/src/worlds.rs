@@ -70,6 +70,15 @@ exported!(
     "arcus:plugin/actions@0.5.0": actions
 );
 exported!(
+    roll_back,
+    "package arcus:sdk-roll-back; world roll-back { export arcus:plugin/roll-back@0.5.0; }",
+    "__export_roll_back",
+    "arcus_sdk::worlds::roll_back",
+    "arcus:plugin/files@0.5.0": files,
+    "arcus:plugin/facts@0.5.0": facts,
+    "arcus:plugin/actions@0.5.0": actions
+);
+exported!(
     fencing,
     "package arcus:sdk-fencing; world fencing { export arcus:plugin/fencing@0.5.0; }",
     "__export_fencing",

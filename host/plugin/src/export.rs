@@ -16,7 +16,7 @@ pub enum Export {
     OfferNetwork,
     OfferGateway,
     OfferKubernetes,
-    Rollback,
+    MigrateBack,
     Confirm,
     Inspect,
     OfferFence,
@@ -31,10 +31,11 @@ pub enum Export {
     Health,
     Undelete,
     Backups,
+    RollBack,
 }
 
 impl Export {
-    pub(crate) const ALL: [Self; 28] = [
+    pub(crate) const ALL: [Self; 29] = [
         Self::Plan,
         Self::EvaluateGoals,
         Self::Pending,
@@ -48,7 +49,7 @@ impl Export {
         Self::OfferNetwork,
         Self::OfferGateway,
         Self::OfferKubernetes,
-        Self::Rollback,
+        Self::MigrateBack,
         Self::Confirm,
         Self::Inspect,
         Self::OfferFence,
@@ -63,6 +64,7 @@ impl Export {
         Self::Health,
         Self::Undelete,
         Self::Backups,
+        Self::RollBack,
     ];
 
     /// Interface and function, as in the contract.
@@ -72,6 +74,7 @@ impl Export {
             Self::EvaluateGoals => ("goals", "evaluate-goals"),
             Self::Pending => ("pending", "pending"),
             Self::Repair => ("membership", "repair"),
+            Self::RollBack => ("roll-back", "roll-back"),
             Self::RemoveNode => ("membership", "remove-node"),
             Self::Verify => ("lifecycle", "verify"),
             Self::Drills => ("drills", "drills"),
@@ -81,7 +84,7 @@ impl Export {
             Self::OfferNetwork => ("network", "offer"),
             Self::OfferGateway => ("gateway", "offer"),
             Self::OfferKubernetes => ("kubernetes", "offer"),
-            Self::Rollback => ("migration", "rollback"),
+            Self::MigrateBack => ("migration", "rollback"),
             Self::Confirm => ("migration", "confirm"),
             Self::Inspect => ("preflight", "inspect"),
             Self::OfferFence => ("fencing", "offer"),

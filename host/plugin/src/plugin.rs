@@ -197,7 +197,19 @@ impl Plugin {
         self.call_online(Export::Pending, asker, input).await
     }
 
-    /// Steps that repair an interrupted membership change.
+    /// Steps that take back a change that has failed.
+    pub async fn roll_back(
+        &self,
+        asker: impl Asker + 'static,
+        input: &Input,
+    ) -> Result<Desired, Failure> {
+        if !self.exports(Export::RollBack) {
+            return Ok(Desired::default());
+        }
+        self.desired(Export::RollBack, asker, input).await
+    }
+
+    /// Steps of `arcus repair`.
     pub async fn repair(
         &self,
         asker: impl Asker + 'static,
@@ -339,7 +351,7 @@ impl Plugin {
         asker: impl Asker + 'static,
         input: &Input,
     ) -> Result<Desired, Failure> {
-        self.desired(Export::Rollback, asker, input).await
+        self.desired(Export::MigrateBack, asker, input).await
     }
 
     /// Migration plugins: steps that remove the old storage.

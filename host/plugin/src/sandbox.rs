@@ -461,9 +461,11 @@ fn typecheck(export: Export, ty: &ComponentFunc, pre: &InstancePre<Guest>) -> wa
     type Problems = Vec<Problem>;
     let types = &pre.instance_type();
     match export {
-        Export::Plan | Export::Repair | Export::Rollback | Export::Confirm => {
-            ty.typecheck::<(&Input,), (Result<Desired, Problems>,)>(types)
-        }
+        Export::Plan
+        | Export::Repair
+        | Export::RollBack
+        | Export::MigrateBack
+        | Export::Confirm => ty.typecheck::<(&Input,), (Result<Desired, Problems>,)>(types),
         Export::Reset => ty.typecheck::<(&Input, bool), (Result<Desired, Problems>,)>(types),
         Export::Restore => {
             ty.typecheck::<(&Input, &RestoreRequest), (Result<Desired, Problems>,)>(types)

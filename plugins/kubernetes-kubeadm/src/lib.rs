@@ -52,6 +52,10 @@ impl Plugin for Kubeadm {
         repair::plan(cluster, plan)
     }
 
+    fn roll_back(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        repair::roll_back(cluster, plan)
+    }
+
     fn remove_node(
         cluster: &Cluster<Config>,
         node: &Node,
@@ -143,4 +147,4 @@ impl Kubernetes for Kubeadm {
     }
 }
 
-arcus_sdk::export!(kubernetes + requirements + membership + firewall + maintenance + restore + downloads + pending + health + drills + preflight: Kubeadm);
+arcus_sdk::export!(kubernetes + requirements + membership + roll_back + firewall + maintenance + restore + downloads + pending + health + drills + preflight: Kubeadm);

@@ -18,7 +18,7 @@ mod state;
 mod verify;
 
 use arcus_kubernetes::layout::{self, Endpoint};
-use arcus_kubernetes::{admin, checks, local_volumes, objects, pending};
+use arcus_kubernetes::{admin, checks, drain, local_volumes, objects, pending};
 use arcus_sdk::prelude::*;
 pub use config::Config;
 use release::Release;
@@ -51,14 +51,13 @@ impl Plugin for Rke2 {
     }
 
     fn goals() -> Goals<Config> {
-        Goals::new()
+        drain::goals(Goals::new())
             .on("unpack", machine::is_installed)
             .on("reach", nodes::is_reached)
             .on("run", nodes::is_ready)
             .on("answers", nodes::has_api)
             .on("renew", certificates::are_renewed)
             .on("snapshot", snapshot::is_found)
-            .on("drain", admin::is_drained)
             .on("settle", admin::has_settled)
             .on("note-pods", local_volumes::are_noted)
             .on("local-pods", local_volumes::have_returned)

@@ -40,7 +40,7 @@ pub fn plan(
     let mut all = servers.iter().chain(&agents);
     let local = all
         .any(|it| is_risky(it) || state.is_closed(it))
-        .then(|| LocalVolumes::read(cluster, state.leader));
+        .then(|| LocalVolumes::read(cluster, state.admin()));
     let mut is_saved = servers.iter().chain(&agents).any(|node| is_risky(node));
     if is_saved {
         done.push(snapshot::plan(state, snapshot::FRESH, &done, plan));
@@ -153,7 +153,8 @@ fn run(
         } else if let Some(problem) = local.refuse_cordoned(node) {
             plan.problem(problem);
         }
-        done = vec![in_turn(state.admin().drain(node, &done, plan))];
+        let drained = local.drains.for_a_while(node, &done, plan);
+        done = drained.into_iter().map(in_turn).collect();
     }
     for step in machine::install(&cluster.config, release, node, plan) {
         done.push(in_turn(step).after(&done));

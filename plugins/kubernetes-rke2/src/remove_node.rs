@@ -4,6 +4,7 @@ use crate::config::Config;
 use crate::nodes::{is_member, votes};
 use crate::state::{State, first_file, unit};
 use crate::{paths, snapshot};
+use arcus_kubernetes::admin;
 use arcus_kubernetes::api::Listed;
 use arcus_kubernetes::layout::{self, Endpoint};
 use arcus_kubernetes::local_volumes::LocalVolumes;
@@ -27,7 +28,8 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(
             .into());
     };
     mark::check_removal(cluster, node, &state.machine(node).mark, state.entry(node))?;
-    LocalVolumes::read(cluster, state.leader).warn_of_loss(node, plan);
+    let local = LocalVolumes::read(cluster, state.admin());
+    local.warn_of_loss(node, plan);
     let mut before = Vec::new();
     if layout::is_control_plane(node) {
         let nodes = state.listed.as_ref().or_problem()?;
@@ -39,11 +41,11 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(
     let is_listed = state.entry(node).is_some();
     // The pods of a dead machine cannot end. They are deleted with its entry.
     if state.answers(node) && is_listed {
-        before.push(
-            state
-                .admin()
-                .empty(node, state.stays_closed(node), &before, plan),
-        );
+        // If the node stays in the end, the next apply lets new pods run there.
+        if !state.stays_closed(node) {
+            before.push(admin::close(node, "removal", &before, plan));
+        }
+        before.push(local.drains.for_good(node, &before, plan));
     }
     // RKE2 would register its node again.
     let stopped = plan

@@ -39,6 +39,10 @@ impl Plugin for Rainbond {
         repair::plan(cluster, plan)
     }
 
+    fn roll_back(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        repair::plan(cluster, plan)
+    }
+
     fn remove_node(
         cluster: &Cluster<Config>,
         node: &Node,
@@ -95,4 +99,4 @@ impl Preflight for Rainbond {
     }
 }
 
-arcus_sdk::export!(platform + requirements + membership + firewall + pending + drills + preflight + health: Rainbond);
+arcus_sdk::export!(platform + requirements + membership + roll_back + firewall + pending + drills + preflight + health: Rainbond);

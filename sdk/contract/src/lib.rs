@@ -11,6 +11,7 @@ pub mod types;
 
 pub mod boot;
 mod disks;
+pub mod pods;
 mod problem;
 mod roles;
 mod secret;

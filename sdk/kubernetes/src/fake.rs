@@ -243,8 +243,35 @@ pub fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Ou
             if *verb == "drain" && !world.memory.contains_key("tolerant pods") {
                 world.memory.remove(&format!("pods {name}"));
             }
+            if *verb == "drain" {
+                let selector = words
+                    .iter()
+                    .find_map(|it| it.strip_prefix("--pod-selector="));
+                evict(world, name, selector.unwrap_or_default());
+            }
             restart_replica(world, name, *verb == "drain");
             set(world, name, "cordoned", json!(*verb == "drain"));
+            run.prints("")
+        }
+        [
+            "--namespace",
+            namespace,
+            verb @ ("patch" | "label"),
+            "pod",
+            name,
+            ..,
+            value,
+        ] => {
+            let field = format!("metadata.name={name}");
+            let mut pod = world.select("v1/pods", Some(namespace), "", &field).pop()?;
+            if *verb == "label" {
+                let (key, value) = value.split_once('=')?;
+                pod["metadata"]["labels"][key] = value.into();
+            } else {
+                let added: Vec<Value> = serde_json::from_str(value).ok()?;
+                pod["spec"]["tolerations"] = added.iter().map(|it| it["value"].clone()).collect();
+            }
+            world.put_object("v1/pods", pod);
             run.prints("")
         }
         ["delete", "node", name] => {
@@ -255,10 +282,19 @@ pub fn kubectl(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Ou
     })
 }
 
-/// A pod that runs and is ready.
+/// Deletes the node's pods of [`World::put_object`] that have these labels.
+fn evict(world: &mut World, node: &str, labels: &str) {
+    for pod in world.select("v1/pods", None, labels, &format!("spec.nodeName={node}")) {
+        let [namespace, name] = ["namespace", "name"].map(|it| pod["metadata"][it].as_str());
+        let name = [namespace, name].map(Option::unwrap_or_default).join("/");
+        world.delete_object("v1/pods", &name);
+    }
+}
+
+/// A pod of a Deployment that runs and is ready.
 pub fn pod(namespace: &str, name: &str, node: &str) -> Value {
     json!({
-        "metadata": { "namespace": namespace, "name": name },
+        "metadata": { "namespace": namespace, "name": name, "ownerReferences": [{ "kind": "ReplicaSet", "controller": true }] },
         "spec": { "nodeName": node },
         "status": { "phase": "Running", "conditions": [{ "type": "Ready", "status": "True" }] },
     })
@@ -292,7 +328,7 @@ pub fn local_replica(world: &mut World, node: &'static str, seconds: u64) {
         .insert(format!("start of db {node}"), seconds.to_string());
     world.serve("v1/pods", move |world| {
         let mut pod = pod("shop", &format!("db-{node}"), node);
-        pod["metadata"]["ownerReferences"] = json!([{ "kind": "StatefulSet" }]);
+        pod["metadata"]["ownerReferences"] = json!([{ "kind": "StatefulSet", "controller": true }]);
         pod["spec"]["volumes"] = json!([{ "persistentVolumeClaim": { "claimName": claim } }]);
         match is_replica_ready(world, node) {
             true => vec![pod],
@@ -411,6 +447,7 @@ pub(crate) fn nodes(world: &World) -> Vec<Value> {
             "status": {
                 "addresses": [{ "address": address }],
                 "conditions": conditions,
+                "volumesAttached": state["attached"],
                 "capacity": state["capacity"],
                 "allocatable": state["allocatable"],
                 "nodeInfo": { "containerRuntimeVersion": "containerd://1.6.20", "kubeletVersion": kubelet.map(|version| format!("v{version}")).unwrap_or_default() },

@@ -6,6 +6,7 @@ pub mod api;
 pub mod budgets;
 pub mod capacity;
 pub mod checks;
+pub mod drain;
 #[cfg(not(target_family = "wasm"))]
 pub mod fake;
 pub mod helm;
@@ -18,6 +19,7 @@ pub mod objects;
 pub mod obstacles;
 pub mod paths;
 pub mod pending;
+mod placement;
 pub mod pods;
 pub mod preflight;
 pub mod pressure;

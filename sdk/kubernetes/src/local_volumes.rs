@@ -2,6 +2,8 @@
 //!
 //! The manifest must permit to read `v1/nodes`, `v1/persistentvolumes` and `v1/pods`, and to run [`paths::NOTE_PODS`].
 
+use crate::admin::Admin;
+use crate::drain::Drains;
 use crate::layout;
 use crate::paths::{self, PODS_BEFORE_DRAIN as NOTE};
 use arcus_sdk::prelude::*;
@@ -118,17 +120,19 @@ pub struct LocalVolumes<'a> {
     leader: &'a Node,
     nodes: Vec<&'a Node>,
     facts: Facts,
+    pub drains: Drains<'a>,
 }
 
 impl<'a> LocalVolumes<'a> {
-    /// Takes one round trip. `leader`: the control plane that reads the API.
-    pub fn read<C>(cluster: &'a Cluster<C>, leader: &'a Node) -> Self {
-        let nodes = layout::all(cluster);
+    /// Takes two round trips.
+    pub fn read<C>(cluster: &'a Cluster<C>, admin: Admin<'a>) -> Self {
+        let (leader, nodes) = (admin.node, layout::all(cluster));
         let facts = cluster.survey(Facts::ask(leader, &nodes));
         Self {
             leader,
             nodes,
             facts,
+            drains: Drains::read(cluster, admin),
         }
     }
 
@@ -240,8 +244,9 @@ impl<'a> LocalVolumes<'a> {
         plan.wait(verb, node, requests, &expect, RETURN_S)
     }
 
-    /// Names each volume that goes with this node, and how its pod starts again.
+    /// Names each volume and pod that goes with this node, and how its pod starts again.
     pub fn warn_of_loss(&self, node: &Node, plan: &mut Plan) {
+        self.drains.warn_of_loss(node, plan);
         let warning = |message: String| problem("kubernetes.data-loss", message).on(node);
         let volumes = self.on(node).unwrap_or_else(|why| {
             let message = format!(

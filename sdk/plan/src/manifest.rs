@@ -38,6 +38,10 @@ pub struct Manifest {
     /// verb before the `:`. `apply` runs them, but `plan --detailed-exitcode` and `status` count them only if they have a risk.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub routine_steps: Vec<String>,
+    /// Verbs of steps that only improve a working cluster. If one fails, the apply skips it and goes on, so give it a short time,
+    /// and let `verify` warn. They are no drift. Never list a step that protects data or access; one with a risk does not count.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub improvement_steps: Vec<String>,
     /// Verbs of steps whose effect may be known only during an apply, such as the upgrade of a chart. If a later round gives
     /// such a step another title or more risks, Arcus shows it and asks again. Describe the effect in warnings whose code ends
     /// in `.changes`: a plan shows all of those.

@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use arcus_contract::actions::Action;
+use arcus_contract::actions::{Action, Step};
 
+use crate::manifest::Manifest;
 use crate::sequence::{Item, Sequence, State};
+use crate::status::StepStatus;
 
 /// Maximum number of rounds. A plan that needs more does not converge.
 pub const MAX_ROUNDS: usize = 20;
@@ -26,6 +28,30 @@ impl Repeats {
             let times = self.0.get(&(item.plugin.clone(), item.step.id.clone()));
             item.state == State::Waiting && !item.recheck && times.is_some_and(|times| *times > 1)
         })
+    }
+}
+
+/// Whether the run goes on if this step fails.
+pub fn is_improvement(manifest: &Manifest, step: &Step) -> bool {
+    let verb = step.id.split(':').next().unwrap_or_default();
+    step.disrupts.is_empty() && manifest.improvement_steps.iter().any(|it| it == verb)
+}
+
+/// The improvements that have failed in a run, by plugin and id.
+#[derive(Debug, Clone, Default)]
+pub struct GivenUp(BTreeSet<(String, String)>);
+
+impl GivenUp {
+    pub fn add(&mut self, item: &Item) {
+        self.0.insert((item.plugin.clone(), item.step.id.clone()));
+    }
+
+    /// A later round counts them as in sync, so that the steps after them do not come due again.
+    pub fn status(&self, plugin: &str, step: &Step, found: StepStatus) -> StepStatus {
+        match self.0.contains(&(plugin.into(), step.id.clone())) {
+            true => StepStatus::InSync,
+            false => found,
+        }
     }
 }
 
@@ -70,7 +96,6 @@ mod tests {
 
     use super::*;
     use crate::samples::step;
-    use crate::status::StepStatus;
 
     /// Each plugin has a step on `a` and one on `b`. Those of `one` form a group, and that on `a` of `other` has a group
     /// with the same name.

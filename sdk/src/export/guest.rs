@@ -53,6 +53,11 @@ pub fn repair<P: Plugin>(input: Input) -> Result<Desired, Problems> {
     planned(input, P::repair, P::goals)
 }
 
+/// `roll-back.roll-back`.
+pub fn roll_back<P: Plugin>(input: Input) -> Result<Desired, Problems> {
+    planned(input, P::roll_back, P::goals)
+}
+
 /// `membership.remove-node`.
 pub fn remove_node<P: Plugin>(input: Input, node: String) -> Result<Desired, Problems> {
     planned_for::<P>(input, &node, P::remove_node)
@@ -307,6 +312,9 @@ export!(Plugin: requirements::requirements {
 export!(Plugin: membership::membership {
     repair(input: Input) -> Result<Desired, Problems>;
     remove_node(input: Input, node: String) -> Result<Desired, Problems>;
+});
+export!(Plugin: roll_back::roll_back {
+    roll_back(input: Input) -> Result<Desired, Problems>;
 });
 export!(Plugin: firewall::firewall {
     openings(input: Input) -> Result<Vec<Opening>, Problems>;

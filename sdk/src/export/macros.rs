@@ -4,7 +4,7 @@
 ///
 /// `arcus_sdk::export!(storage + drills + membership: Gluster);` begins with the concern that the type implements: `storage`,
 /// `gateway`, `kubernetes`, `network`, `ingress`, `backup`, `platform` or `migration`. Then follow the optional interfaces that it implements:
-/// `requirements`, `membership`, `fencing`, `disks`, `firewall`, `maintenance`, `restore`, `downloads`, `pending`, `health`, `drills`, `preflight`.
+/// `requirements`, `membership`, `roll_back`, `fencing`, `disks`, `firewall`, `maintenance`, `restore`, `downloads`, `pending`, `health`, `drills`, `preflight`.
 /// A plugin that only inspects machines is `export!(preflight: Inspection)`.
 ///
 /// Once per crate. Does nothing natively, so that tests can link several plugins.
@@ -71,6 +71,9 @@ macro_rules! __export_interface {
     };
     (membership, $exports:ident) => {
         $crate::worlds::membership::__export_membership!($exports with_types_in $crate::worlds::membership);
+    };
+    (roll_back, $exports:ident) => {
+        $crate::worlds::roll_back::__export_roll_back!($exports with_types_in $crate::worlds::roll_back);
     };
     (fencing, $exports:ident) => {
         $crate::worlds::fencing::__export_fencing!($exports with_types_in $crate::worlds::fencing);

@@ -43,7 +43,14 @@ pub trait Plugin: Sized + 'static {
         Vec::new()
     }
 
-    /// `+ membership`: adds the steps that repair an interrupted membership change. None: nothing to repair.
+    /// `+ roll_back`: adds the steps that take back this plugin's change, after one of its steps has failed in an apply. They run
+    /// without a prompt.
+    fn roll_back(cluster: &Cluster<Self::Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        let _ = (cluster, plan);
+        Ok(())
+    }
+
+    /// `+ membership`: adds the steps of `arcus repair`, for what an apply cannot solve. None: nothing to repair.
     fn repair(cluster: &Cluster<Self::Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
         let _ = (cluster, plan);
         Ok(())

@@ -436,6 +436,11 @@ impl<P: Plugin> Lab<P> {
         self.plan = Rc::new(guest::repair::<P>);
     }
 
+    /// From now on, plans come from [`Plugin::roll_back`].
+    pub fn after_failure(&mut self) {
+        self.plan = Rc::new(guest::roll_back::<P>);
+    }
+
     /// From now on, plans remove this node from the cluster.
     pub fn removing(&mut self, node: &str) {
         let node = node.to_owned();

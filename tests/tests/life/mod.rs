@@ -13,8 +13,8 @@ use arcus_tests::{Checkout, Scenes, bare, target};
 use cluster::Cluster;
 use operations::Operation;
 
-const LIFE: &str = "power-loss,replace-machine,upgrade,update-systems,add-worker,remove-worker,grow-storage,\
-    replace-disk,change-vip,serve-paths,install-late-hook,restore-pvc,restore-everything";
+const LIFE: &str = "power-loss,replace-machine,upgrade,update-systems,reboot-with-own-data,lose-with-own-data,\
+    add-worker,remove-worker,grow-storage,replace-disk,change-vip,serve-paths,install-late-hook,restore-pvc,restore-everything";
 const REPLACEMENTS: &str = "replace-half-repaired,restore-everything,grow-storage,replace-keeping-disks,\
     replace-elsewhere,replace-moving-disks";
 const RESTORES: &str =
@@ -24,7 +24,7 @@ const EMERGENCIES: &str = "lose-two-snapshot,lose-two,lose-two-elsewhere,add-wor
 const STORAGE: &str = "undelete-pvcs,fill-storage,reject-peer,move-to-debian-13";
 const REAL: &str = "install-real-crds,use-real-provisioner";
 const HEALTH: &str = "stay-healthy,hide-bricks,stop-brick,split-file,use-up-inodes,stop-schedulers,\
-    change-name-server,leave-objects,fill-root-disk";
+    change-name-server,crowd-name-servers,leave-objects,fill-root-disk";
 
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long life"]

@@ -9,7 +9,7 @@ use wit_parser::{
 };
 
 /// Reading order. Interfaces that are not listed follow.
-const ORDER: [&str; 25] = [
+const ORDER: [&str; 26] = [
     "lifecycle",
     "observe",
     "log",
@@ -21,6 +21,7 @@ const ORDER: [&str; 25] = [
     "requirements",
     "goals",
     "membership",
+    "roll-back",
     "fencing",
     "disks",
     "firewall",

@@ -304,25 +304,25 @@ impl<'a> Round<'a> {
             _ => self.report.paused && pod.uses_shared,
         };
         let leaving: Vec<&Placed> = self.pods.iter().filter(leaves).collect();
-        let marks = Marks {
-            unavailable: match phase {
-                Some(_) => Some("lost"),
-                None => self.report.paused.then_some("migration"),
-            },
-            // The taint would also release the volumes of other drivers.
-            out_of_service: is_fenced && !self.facts.has_foreign_volumes,
-            has_returned: (self.lost.as_ref())
-                .is_some_and(|lost| lost.phase == Phase::Rejoining && lost.declared),
-        };
         // First the requests that users wait for. One that fails must not keep the others back.
         let unready = match is_lost {
             true => pods::mark_unready(own, &self.pods).await,
             false => Ok(()),
         };
         let is_unready = self.node.as_deref().is_some_and(nodes::is_unready);
-        let held = match is_unready {
+        let held = match is_unready || phase.is_some() {
             true => pods::hold(own, self.pods.iter().filter(|pod| !leaves(pod))).await,
             false => Ok(()),
+        };
+        let marks = Marks {
+            unavailable: match phase {
+                Some(_) => Some("lost"),
+                None => self.report.paused.then_some("migration"),
+            },
+            // The taint would also release the volumes of other drivers, and delete a pod that is not held.
+            out_of_service: is_fenced && !self.facts.has_foreign_volumes && held.is_ok(),
+            has_returned: (self.lost.as_ref())
+                .is_some_and(|lost| lost.phase == Phase::Rejoining && lost.declared),
         };
         if let Some(node) = &self.node {
             nodes::mark(&own.client, node, &marks).await?;

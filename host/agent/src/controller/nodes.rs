@@ -1,6 +1,7 @@
 //! Keeps new pods away from a node, and tells Kubernetes that a node is out of service.
 
 use anyhow::Result;
+use arcus_contract::pods::OUT_OF_SERVICE;
 use k8s_openapi::api::core::v1::{Node, Pod, Taint};
 use kube::api::{DeleteParams, Patch, PatchParams, PostParams};
 use kube::{Api, Client, ResourceExt as _};
@@ -12,9 +13,8 @@ use crate::state::{DRIVER, NAMESPACE};
 
 /// Its value says why: `lost` or `migration`.
 const UNAVAILABLE: &str = "arcus/unavailable";
-/// With this taint, Kubernetes detaches volumes without asking the kubelet.
-const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
-/// Its value if the agent has set it. Any other is the operator's word that the machine is off.
+/// With the taint `out-of-service`, Kubernetes detaches volumes without asking the kubelet.
+/// This is its value if the agent has set it. Any other is the operator's word that the machine is off.
 const FENCED: &str = "fenced";
 
 /// The taints that a node should have.

@@ -2,8 +2,10 @@
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use anyhow::Result;
+use arcus_contract::pods::{EVICTING, NodePath, OUT_OF_SERVICE, Stays};
 use k8s_openapi::api::core::v1::{PersistentVolume, Pod, Toleration, Volume};
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, Preconditions};
 use kube::runtime::reflector::ObjectRef;
@@ -14,12 +16,6 @@ use super::access::Access;
 use super::{Controller, now, together};
 use crate::client::{answer, done};
 use crate::state::{DRIVER, NAMESPACE};
-
-/// The taints for which Kubernetes evicts pods after five minutes, although their containers may still run.
-const EVICTING: [&str; 2] = [
-    "node.kubernetes.io/unreachable",
-    "node.kubernetes.io/not-ready",
-];
 
 /// Kinds of inline volumes that outlive their node.
 const FILE_SERVERS: [&str; 5] = ["azureFile", "cephfs", "glusterfs", "nfs", "quobyte"];
@@ -32,7 +28,7 @@ const DISKS: [&str; 13] = [
 /// When a pod of a lost node is deleted, so that its controller replaces it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Leaves {
-    /// Nothing would replace it elsewhere.
+    /// Nothing would replace it elsewhere, or its replacement would lack its data.
     Never,
     /// A second copy does no harm.
     AtOnce,
@@ -45,7 +41,7 @@ pub enum Leaves {
 
 /// Where a volume of a pod is, and whether a second node may write to it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Storage {
+enum Storage<'a> {
     Shared {
         exclusive: bool,
     },
@@ -53,7 +49,7 @@ enum Storage {
     /// holds for a claim that asks for one node, and whose volume allows all.
     HostPath,
     /// On the node's own disk.
-    Local,
+    Local(NodePath<'a>),
     /// Of another driver or server.
     Foreign {
         exclusive: bool,
@@ -72,7 +68,7 @@ pub struct Placed {
     pub is_ready: bool,
     pub is_deleted: bool,
     pub address: Option<IpAddr>,
-    /// The tolerations that would keep Kubernetes from replacing it before its fence. `None`: it needs no others.
+    /// The tolerations that would keep Kubernetes from replacing it before its fence, or at all. `None`: it needs no others.
     hold: Option<Vec<Toleration>>,
 }
 
@@ -95,20 +91,31 @@ pub async fn on(own: &Controller, node: &str) -> Result<Vec<Placed>> {
             .spec
             .iter()
             .flat_map(|spec| spec.volumes.iter().flatten());
-        let storage: Vec<_> = volumes.filter_map(|it| storage(own, pod, it)).collect();
+        let volumes = Vec::from_iter(volumes.map(|it| (it, bound_volume(own, pod, it))));
+        let of = volumes.iter();
+        let storage = of.filter_map(|(it, bound)| storage(own, pod, it, bound.as_ref()));
+        let storage = Vec::from_iter(storage);
         place(pod, &storage)
     };
     Ok(pods.iter().map(placed).collect())
 }
 
-fn place(pod: &Pod, storage: &[Storage]) -> Placed {
+fn place(pod: &Pod, storage: &[Storage<'_>]) -> Placed {
     let uses_shared = storage
         .iter()
         .any(|it| matches!(it, Storage::Shared { .. } | Storage::HostPath));
     let has_host_path = storage.contains(&Storage::HostPath);
     let mut owners = pod.owner_references().iter();
     let owner = owners.find(|owner| owner.controller == Some(true));
-    let leaves = match owner.map(|owner| owner.kind.as_str()) {
+    let owner = owner.map(|owner| owner.kind.as_str());
+    let paths = Vec::from_iter(storage.iter().filter_map(|it| match it {
+        Storage::Local(path) => Some(*path),
+        _ => None,
+    }));
+    let is_local = !paths.is_empty();
+    let stays = Stays::of(owner, paths).is_some();
+    let leaves = match owner {
+        _ if stays => Leaves::Never,
         Some("DaemonSet") if uses_shared => Leaves::WithMount,
         None | Some("DaemonSet" | "Node") => Leaves::Never,
         _ if storage.contains(&Storage::Foreign { exclusive: true }) => Leaves::AfterOperator,
@@ -116,8 +123,8 @@ fn place(pod: &Pod, storage: &[Storage]) -> Placed {
         Some("StatefulSet") if storage.contains(&Storage::Foreign { exclusive: false }) => {
             Leaves::AfterOperator
         }
-        _ if storage.contains(&Storage::Local) && uses_shared => Leaves::WithMount,
-        _ if storage.contains(&Storage::Local) => Leaves::Never,
+        _ if is_local && uses_shared => Leaves::WithMount,
+        _ if is_local => Leaves::Never,
         _ if has_host_path || storage.contains(&Storage::Shared { exclusive: true }) => {
             Leaves::AfterFence
         }
@@ -139,10 +146,11 @@ fn place(pod: &Pod, storage: &[Storage]) -> Placed {
         is_ready: is_ready(pod),
         is_deleted: pod.metadata.deletion_timestamp.is_some(),
         address: address(pod),
-        hold: has_host_path
-            .then(|| for_ever(pod))
-            .flatten()
-            .filter(|_| leaves != Leaves::Never),
+        hold: match stays {
+            true => for_ever(pod, &[EVICTING[0], EVICTING[1], OUT_OF_SERVICE]),
+            false if has_host_path && leaves != Leaves::Never => for_ever(pod, &EVICTING),
+            false => None,
+        },
     }
 }
 
@@ -172,11 +180,11 @@ fn serves_its_node(pod: &Pod) -> bool {
     has_host_network(pod) && tolerations.any(|it| is_empty(&it.key) && is_empty(&it.effect))
 }
 
-/// The tolerations of the pod, without a time limit for a node that is not Ready. `None`: it has these already.
-fn for_ever(pod: &Pod) -> Option<Vec<Toleration>> {
+/// The tolerations of the pod, without a time limit for these taints. `None`: it has these already.
+fn for_ever(pod: &Pod, taints: &[&str]) -> Option<Vec<Toleration>> {
     let old = pod.spec.as_ref()?.tolerations.clone().unwrap_or_default();
     let mut new = old.clone();
-    for taint in EVICTING {
+    for &taint in taints {
         let applies = |it: &Toleration| {
             it.key
                 .as_deref()
@@ -211,29 +219,73 @@ pub fn claim_of(pod: &Pod, volume: &Volume) -> Option<String> {
 }
 
 /// A server or disk that the pod names itself, and may write to.
-fn inline(volume: &Volume) -> Option<Storage> {
+fn inline(volume: &Volume) -> Option<Storage<'static>> {
     let fields = serde_json::to_value(volume).ok()?;
     let writes = |kind: &&str| fields[*kind].is_object() && fields[*kind]["readOnly"] != true;
     let exclusive = DISKS.iter().any(writes);
     (exclusive || FILE_SERVERS.iter().any(writes)).then_some(Storage::Foreign { exclusive })
 }
 
+/// The volume of a claim.
+struct Bound {
+    volume: Arc<PersistentVolume>,
+    /// The claim asks for one node.
+    exclusive: bool,
+}
+
+fn bound_volume(own: &Controller, pod: &Pod, volume: &Volume) -> Option<Bound> {
+    let claim = ObjectRef::new(&claim_of(pod, volume)?).within(&pod.namespace()?);
+    let claim = own.cache.claims.get(&claim)?;
+    let spec = claim.spec.as_ref()?;
+    let mut modes = spec.access_modes.iter().flatten();
+    Some(Bound {
+        volume: (own.cache.volumes).get(&ObjectRef::new(spec.volume_name.as_deref()?))?,
+        exclusive: !modes.any(|mode| mode == "ReadWriteMany"),
+    })
+}
+
+/// Whether a container may write to this volume.
+fn is_writable(pod: &Pod, volume: &Volume) -> bool {
+    let specs = pod.spec.iter();
+    let containers = specs.flat_map(|it| {
+        it.containers
+            .iter()
+            .chain(it.init_containers.iter().flatten())
+    });
+    let mut mounts = containers.flat_map(|it| it.volume_mounts.iter().flatten());
+    mounts.any(|it| it.name == volume.name && it.read_only != Some(true))
+}
+
 /// `None`: the volume does not matter for a failover.
-fn storage(own: &Controller, pod: &Pod, volume: &Volume) -> Option<Storage> {
+fn storage<'a>(
+    own: &Controller,
+    pod: &Pod,
+    volume: &'a Volume,
+    bound: Option<&'a Bound>,
+) -> Option<Storage<'a>> {
     let is_shared = |path: &str| {
         let mut directories = own.config.directories();
         directories.any(|it| leads_into(Path::new(path), it))
     };
     if let Some(host) = &volume.host_path {
-        return is_shared(&host.path).then_some(Storage::HostPath);
+        let path = NodePath::Inline {
+            path: &host.path,
+            kind: host.type_.as_deref().unwrap_or_default(),
+            is_writable: is_writable(pod, volume),
+        };
+        return match is_shared(&host.path) {
+            true => Some(Storage::HostPath),
+            false => path.left_behind().map(|_| Storage::Local(path)),
+        };
     }
-    let Some(name) = claim_of(pod, volume) else {
+    if claim_of(pod, volume).is_none() {
         return inline(volume);
-    };
-    let claim = ObjectRef::new(&name).within(&pod.namespace().unwrap_or_default());
-    let spec = own.cache.claims.get(&claim).and_then(|it| it.spec.clone());
-    let bound = spec.as_ref().and_then(|spec| spec.volume_name.as_deref());
-    let Some(bound) = bound.and_then(|name| own.cache.volumes.get(&ObjectRef::new(name))) else {
+    }
+    let Some(&Bound {
+        volume: ref bound,
+        exclusive,
+    }) = bound
+    else {
         // A pod whose claim is missing has never started. For any other one the volume is unknown, so it waits.
         let phase = pod.status.as_ref().and_then(|it| it.phase.as_deref());
         return Some(match phase.is_none_or(|it| it == "Pending") {
@@ -241,15 +293,17 @@ fn storage(own: &Controller, pod: &Pod, volume: &Volume) -> Option<Storage> {
             false => Storage::Foreign { exclusive: true },
         });
     };
-    let mut modes = spec.iter().flat_map(|it| it.access_modes.iter().flatten());
-    let exclusive = !modes.any(|mode| mode == "ReadWriteMany");
-    match path_of(&bound) {
-        _ if is_ours(&bound) && exclusive && Access::of(Some(&bound)) == Access::AllNodes => {
+    match path_of(bound) {
+        _ if is_ours(bound) && exclusive && Access::of(Some(bound)) == Access::AllNodes => {
             Some(Storage::HostPath)
         }
-        _ if is_ours(&bound) => Some(Storage::Shared { exclusive }),
+        _ if is_ours(bound) => Some(Storage::Shared { exclusive }),
         Some(path) if is_shared(path) => Some(Storage::HostPath),
-        Some(_) => Some(Storage::Local),
+        Some(path) => {
+            let affinity = bound.spec.as_ref().and_then(|it| it.node_affinity.as_ref());
+            let has_affinity = affinity.is_some_and(|it| it.required.is_some());
+            Some(Storage::Local(NodePath::Volume { path, has_affinity }))
+        }
         None => Some(Storage::Foreign { exclusive }),
     }
 }
@@ -293,7 +347,7 @@ pub async fn mark_unready(own: &Controller, pods: &[Placed]) -> Result<()> {
     each(pods.iter().filter(|pod| pod.is_ready), mark).await
 }
 
-/// Keeps Kubernetes from evicting those of these pods whose replacement would not wait for a fence.
+/// Keeps Kubernetes from evicting those of these pods that must stay, or whose replacement would not wait for a fence.
 pub async fn hold<'a>(own: &Controller, pods: impl Iterator<Item = &'a Placed>) -> Result<()> {
     let hold = async |pod: &Placed| {
         let patch = json!({ "metadata": { "uid": pod.uid }, "spec": { "tolerations": pod.hold } });
@@ -362,6 +416,10 @@ mod tests {
     fn only_pods_without_exclusive_state_leave_before_a_fence() {
         let [once, many] = [true, false].map(|exclusive| Storage::Shared { exclusive });
         let [disk, server] = [true, false].map(|exclusive| Storage::Foreign { exclusive });
+        let [pinned, unpinned] = [true, false].map(|has_affinity| {
+            let path = "/mnt/ledger";
+            Storage::Local(NodePath::Volume { path, has_affinity })
+        });
         for (owner, storage, wanted) in [
             (Some("ReplicaSet"), vec![], Leaves::AtOnce),
             (Some("ReplicaSet"), vec![many], Leaves::AtOnce),
@@ -369,7 +427,10 @@ mod tests {
             (Some("Job"), vec![once], Leaves::AfterFence),
             (Some("StatefulSet"), vec![], Leaves::AfterFence),
             (Some("StatefulSet"), vec![once, disk], Leaves::AfterOperator),
-            (Some("StatefulSet"), vec![Storage::Local], Leaves::Never),
+            (Some("StatefulSet"), vec![pinned], Leaves::Never),
+            (Some("StatefulSet"), vec![pinned, once], Leaves::WithMount),
+            (Some("StatefulSet"), vec![unpinned, once], Leaves::Never),
+            (Some("ReplicaSet"), vec![unpinned, disk], Leaves::Never),
             (Some("StatefulSet"), vec![server], Leaves::AfterOperator),
             (Some("ReplicaSet"), vec![server], Leaves::AtOnce),
             (Some("ReplicaSet"), vec![disk], Leaves::AfterOperator),
@@ -386,9 +447,15 @@ mod tests {
             let owners = owner.map(|kind| {
                 json!([{ "apiVersion": "v1", "kind": kind, "name": "a", "uid": "b", "controller": true }])
             });
-            let pod = json!({ "metadata": { "name": "a", "ownerReferences": owners } });
+            let pod = json!({ "metadata": { "name": "a", "ownerReferences": owners }, "spec": {} });
             let placed = place(&serde_json::from_value(pod).unwrap(), &storage);
             assert_eq!(placed.leaves, wanted, "{owner:?} {storage:?}");
+            let mut hold = placed.hold.iter().flatten();
+            assert_eq!(
+                hold.any(|it| it.key.as_deref() == Some(OUT_OF_SERVICE)),
+                owner.is_none() || storage.contains(&unpinned),
+                "{owner:?} {storage:?}"
+            );
         }
     }
 
@@ -424,10 +491,10 @@ mod tests {
                 .unwrap()
         };
         assert_eq!(
-            for_ever(&pod(Some(300))),
+            for_ever(&pod(Some(300)), &EVICTING),
             pod(None).spec.unwrap().tolerations
         );
-        assert_eq!(for_ever(&pod(None)), None);
+        assert_eq!(for_ever(&pod(None), &EVICTING), None);
     }
 
     #[test]

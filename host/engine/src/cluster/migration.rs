@@ -109,6 +109,7 @@ pub fn refuse(cluster: &Cluster, mode: &PlanMode) -> Result<(), Error> {
         | (
             PlanMode::Plan
             | PlanMode::Repair
+            | PlanMode::RollBack(_)
             | PlanMode::Leave(_)
             | PlanMode::Reset(_)
             | PlanMode::Restore(_)

@@ -87,6 +87,8 @@ pub struct Site {
     pub operator: Operator,
     pub events: Events,
     pub stop: CancellationToken,
+    /// The improvements that have failed in this command.
+    pub given_up: std::sync::Mutex<arcus_plan::rounds::GivenUp>,
 }
 
 impl Site {
@@ -181,6 +183,7 @@ impl Site {
             operator: setup.operator,
             events: setup.events,
             stop: setup.stop,
+            given_up: Default::default(),
         })
     }
 

@@ -1,4 +1,4 @@
-//! `arcus apply`: checks what the operator approved, runs it, and repairs a membership change that failed.
+//! `arcus apply`: checks what the operator approved, runs it, and lets a plugin roll back a change that failed.
 
 use std::collections::BTreeSet;
 
@@ -86,7 +86,7 @@ impl Apply<'_> {
         };
         let result = match run.rounds(self.planner, approved, consent, cached).await {
             Err(error) if error.kind == Kind::Step && approved.mode == PlanMode::Plan => {
-                Err(self.repair_membership(error, options, &run).await)
+                Err(self.roll_back(error, options, &run).await)
             }
             // An apply would not continue their work.
             Err(error)
@@ -112,85 +112,61 @@ impl Apply<'_> {
         result
     }
 
-    /// Repairs a membership change that failed half-way, without a new prompt, because it endangers the existing
-    /// members. Nothing else is ever rolled back automatically.
-    async fn repair_membership(
+    /// Runs the roll-back of the plugins whose steps have failed, and adds the result to the error. There is no new prompt, because
+    /// half a change can endanger what worked before.
+    async fn roll_back(&self, mut error: Error, options: &ApplyOptions, run: &Run<'_>) -> Error {
+        let of_steps = error.troubles.iter().filter(|it| it.step.is_some());
+        let failed: BTreeSet<String> = of_steps.filter_map(|it| it.plugin.clone()).collect();
+        if failed.is_empty() || self.site.stop.is_cancelled() {
+            return error;
+        }
+        match self.try_roll_back(failed, options, run).await {
+            Ok(None) => {}
+            Ok(Some(titles)) => error.troubles.push(ErrorDetail {
+                code: "run.made-good".into(),
+                message: format!("the failed change was rolled back: {titles}"),
+                help: Some("fix the cause, then run `arcus apply` again".into()),
+                ..ErrorDetail::default()
+            }),
+            Err(found) => {
+                let help = "fix the cause, then run `arcus repair`";
+                let troubles = found.troubles.into_iter().map(|trouble| ErrorDetail {
+                    message: format!("the failed change was not rolled back: {}", trouble.message),
+                    help: trouble.help.or(Some(help.into())),
+                    ..trouble
+                });
+                error.troubles.extend(troubles);
+            }
+        }
+        error
+    }
+
+    /// Returns the titles of the steps. None: there was nothing to take back.
+    async fn try_roll_back(
         &self,
-        mut error: Error,
+        failed: BTreeSet<String>,
         options: &ApplyOptions,
         run: &Run<'_>,
-    ) -> Error {
-        let plugins: BTreeSet<&String> = error
-            .troubles
-            .iter()
-            .filter(|trouble| trouble.step.is_some())
-            .filter_map(|trouble| trouble.plugin.as_ref())
-            .collect();
-        if plugins.is_empty() || self.site.stop.is_cancelled() {
-            return error;
-        }
-        let with_repair_errors = |mut error: Error, repair: Error| {
-            let help = "fix the cause, then run `arcus repair`".to_owned();
-            let errors = repair.troubles.into_iter().map(|trouble| ErrorDetail {
-                message: format!("the repair failed: {}", trouble.message),
-                help: trouble.help.or(Some(help.clone())),
-                ..trouble
-            });
-            error.troubles.extend(errors);
-            error
-        };
-        let preview = match self.planner.running().plan(PlanMode::Repair).await {
-            Ok(preview) => preview,
-            Err(found) => return with_repair_errors(error, found),
-        };
+    ) -> Result<Option<String>, Error> {
+        let planner = self.planner.running();
+        let preview = planner.plan(PlanMode::RollBack(failed)).await?;
         if preview.is_empty() && preview.blocked.is_empty() {
-            return error;
+            return Ok(None);
         }
-        // No repair of a membership causes an outage, and the operator has not seen this plan.
-        if preview.risks().iter().any(|risk| risk == "outage") {
-            return error;
+        // The operator has not seen this plan.
+        let needs_consent = |risk: &String| {
+            risk == "outage" || (risk.starts_with("data-loss:") && !options.accept.contains(risk))
+        };
+        if let Some(risk) = preview.risks().into_iter().find(needs_consent) {
+            let message = format!("that needs your consent to {risk}");
+            return Err(Error::new(Kind::Pending, "run.repair-loses-data", message)
+                .help("`arcus repair` shows what it would do"));
         }
-        let mut risks = preview.risks().into_iter();
-        let loss =
-            risks.find(|risk| risk.starts_with("data-loss:") && !options.accept.contains(risk));
-        if let Some(loss) = loss {
-            let message = format!(
-                "the interrupted membership change was not repaired: {loss} is not accepted"
-            );
-            error.troubles.push(ErrorDetail {
-                code: "run.repair-loses-data".into(),
-                message,
-                help: Some("`arcus repair` shows what it would do".into()),
-                ..ErrorDetail::default()
-            });
-            return error;
-        }
-        let titles: Vec<String> = preview
-            .steps
-            .iter()
-            .filter(|step| step.action != "wait")
-            .map(|step| format!("{} on {}", step.title, step.node))
-            .collect();
-        match run
-            .rounds(self.planner, &preview, Consent::default(), None)
-            .await
-        {
-            Ok(_) => {
-                let message = format!(
-                    "the interrupted membership change was repaired: {}",
-                    titles.join("; ")
-                );
-                let help = "fix the cause, then run `arcus apply` again".to_owned();
-                error.troubles.push(ErrorDetail {
-                    code: "run.made-good".into(),
-                    message,
-                    help: Some(help),
-                    ..ErrorDetail::default()
-                });
-                error
-            }
-            Err(found) => with_repair_errors(error, found),
-        }
+        run.rounds(self.planner, &preview, Consent::default(), None)
+            .await?;
+        let changes = preview.steps.iter().filter(|step| step.action != "wait");
+        let titles = changes.map(|step| format!("{} on {}", step.title, step.node));
+        Ok(Some(Vec::from_iter(titles).join("; ")))
     }
 
     /// Stops if many nodes cannot be reached: the local machine may have lost its network.

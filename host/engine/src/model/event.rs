@@ -100,6 +100,8 @@ pub enum StepEnd {
     Detached,
     /// The step was not applied; contains the reason.
     Held(String),
+    /// An improvement has failed, and the run goes on; contains the reason.
+    GaveUp(String),
     Failed(Problem),
     /// The connection broke. The next run probes the node to find out whether the step was applied.
     Unknown(String),

@@ -1,5 +1,7 @@
 //! Plan modes: which kind of plan the engine asks the plugins for.
 
+use std::collections::BTreeSet;
+
 use arcus_contract::inputs::{RestoreRequest, RestoreStage};
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -7,8 +9,10 @@ pub enum PlanMode {
     /// All nodes as the cluster file describes them.
     #[default]
     Plan,
-    /// Repairs an interrupted membership change.
+    /// Repairs what an apply cannot.
     Repair,
+    /// Takes back the changes of these plugins, whose steps have failed in an apply.
+    RollBack(BTreeSet<String>),
     /// Removes this node from the cluster.
     Leave(String),
     /// Releases the work of this node, which the operator declares to be off.
@@ -71,7 +75,7 @@ impl PlanMode {
     /// The command's name in the lock, the journal and reports.
     pub fn verb(&self) -> String {
         match self {
-            Self::Plan => "apply".into(),
+            Self::Plan | Self::RollBack(_) => "apply".into(),
             Self::Repair => "repair".into(),
             Self::Reset(_) => "reset".into(),
             Self::Restore(_) | Self::Undelete(..) | Self::Prepare | Self::Rebuild => {

@@ -110,7 +110,7 @@ impl Planner<'_> {
             }
         };
         self.vet(&plans)?;
-        if self.only_selected {
+        if self.only_selected || matches!(mode, PlanMode::RollBack(_)) {
             // The steps that provide the milestones are not known.
             let steps = plans.iter_mut().flat_map(|desired| &mut desired.steps);
             steps.for_each(|step| step.needs.clear());
@@ -208,6 +208,7 @@ impl Planner<'_> {
                 sequence.take_turns(&plugins)
             }
             PlanMode::Prepare
+            | PlanMode::RollBack(_)
             | PlanMode::Undelete(..)
             | PlanMode::Fence(_)
             | PlanMode::Migrate(_) => Ok(()),
@@ -274,7 +275,8 @@ impl Planner<'_> {
                 if let (StepStatus::OutOfSync(_), Some((_, Some(problem)))) = (&standing, verdict) {
                     standing = StepStatus::Unknown(problem.clone());
                 }
-                steps.push((step.clone(), standing));
+                let given_up = self.site.given_up.lock().expect("no panic while held");
+                steps.push((step.clone(), given_up.status(&name, step, standing)));
                 seen.push(targets);
                 instance_of.push(index);
             }
@@ -316,6 +318,10 @@ impl Planner<'_> {
                     PlanMode::Plan if self.skips(plugin.name()) => Ok(Desired::default()),
                     PlanMode::Plan => plugin.plan(handle, input).await,
                     PlanMode::Repair => plugin.repair(handle, input).await,
+                    PlanMode::RollBack(failed) => match failed.contains(plugin.name()) {
+                        true => plugin.roll_back(handle, input).await,
+                        false => Ok(Desired::default()),
+                    },
                     PlanMode::Restore(_)
                         if mode.opens_restore()
                             && plugin.manifest().concern == Concern::Machines =>

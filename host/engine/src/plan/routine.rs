@@ -1,14 +1,16 @@
 //! Steps that `apply` runs, but that are no drift: they come due although the cluster has not changed.
 
 use arcus_contract::actions::Step;
+use arcus_plan::rounds::is_improvement;
 
 use crate::plan::Planner;
 
 impl Planner<'_> {
-    /// Whether `routine-steps` in the plugin's manifest has this step.
+    /// Whether `routine-steps` or `improvement-steps` in the plugin's manifest has this step.
     pub(super) fn is_routine(&self, plugin: &str, step: &Step) -> bool {
         let plugin = self.site.plugins.by_name(plugin);
-        plugin.is_some_and(|it| is_listed(&it.manifest().routine_steps, step))
+        let manifest = plugin.map(|it| it.manifest());
+        manifest.is_some_and(|it| is_listed(&it.routine_steps, step) || is_improvement(it, step))
     }
 }
 

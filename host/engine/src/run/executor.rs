@@ -7,6 +7,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Mutex;
 
 use arcus_contract::facts::Answer;
+use arcus_plan::rounds::GivenUp;
 use arcus_plan::sequence::{Item, State};
 use cap_std::fs::Dir;
 use futures::StreamExt as _;
@@ -58,6 +59,7 @@ pub struct Executor<'a> {
     pub stop: &'a CancellationToken,
     pub held: &'a HeldLock,
     pub recorder: Recorder<'a>,
+    pub given_up: &'a Mutex<GivenUp>,
     pub changes: Changes,
 }
 
@@ -133,6 +135,11 @@ impl Executor<'_> {
                         );
                         end.unknown.push(ErrorDetail::of_step(item, problem));
                     }
+                    StepEnd::GaveUp(_) => {
+                        self.given_up.lock().expect("no panic while held").add(item);
+                        // Steps after it may need a new plan.
+                        end.stale = true;
+                    }
                     StepEnd::Held(_) => {}
                 }
                 evaluated.sequence.end(index, state_after(&how));
@@ -166,7 +173,7 @@ impl Executor<'_> {
 /// What the end of a step means for the steps after it.
 fn state_after(end: &StepEnd) -> State {
     match end {
-        StepEnd::Done | StepEnd::BecameSo => State::Done,
+        StepEnd::Done | StepEnd::BecameSo | StepEnd::GaveUp(_) => State::Done,
         StepEnd::Failed(_) => State::Failed,
         StepEnd::Held(why) | StepEnd::Unknown(why) => State::Blocked(why.clone()),
         StepEnd::Stale => State::Blocked("its file changed after it was compared".into()),

@@ -3,10 +3,11 @@
 use arcus_contract::actions::{Action, Step};
 use arcus_contract::types::Problem;
 use arcus_node::Event as NodeEvent;
+use arcus_plan::rounds::is_improvement;
 use arcus_plan::sequence::Item;
 use tokio::time::Instant;
 
-use crate::cluster::plugins::PluginInstance;
+use crate::cluster::plugins::{PluginInstance, PluginSet};
 use crate::cluster::secrets::store::SecretStore;
 use crate::local::journal::{Entry, Journal, action_digest};
 use crate::model::error::Error;
@@ -28,6 +29,7 @@ pub struct Recorder<'a> {
     pub events: &'a Events,
     /// Knows the secrets that records must not contain.
     pub store: &'a SecretStore,
+    pub plugins: &'a PluginSet,
 }
 
 impl Recorder<'_> {
@@ -87,13 +89,21 @@ impl Recorder<'_> {
         {
             *text = self.store.redactor().text(std::mem::take(text));
         }
+        if let StepEnd::Failed(problem) = &end
+            && problem.code != "run.fenced"
+            && let Some(plugin) = self.plugins.by_name(&item.plugin)
+            && is_improvement(plugin.manifest(), &item.step)
+        {
+            let why = problem.message.lines().next().unwrap_or_default();
+            end = StepEnd::GaveUp(format!("{why}; the cluster works without it"));
+        }
         let (word, detail) = match &end {
             StepEnd::Done => ("done", String::new()),
             StepEnd::BecameSo => ("became-so", String::new()),
             StepEnd::Stale => ("stale", String::new()),
             StepEnd::Postponed => ("held", POSTPONED.into()),
             StepEnd::Detached => ("detached", String::new()),
-            StepEnd::Held(why) => ("held", why.clone()),
+            StepEnd::Held(why) | StepEnd::GaveUp(why) => ("held", why.clone()),
             StepEnd::Failed(problem) => {
                 ("failed", format!("{}: {}", problem.code, problem.message))
             }

@@ -162,7 +162,9 @@ impl Run<'_> {
                 journal: &self.journal,
                 events: &site.events,
                 store: &site.store,
+                plugins: &site.plugins,
             },
+            given_up: &site.given_up,
             changes: Changes::default(),
         }
     }

@@ -1,4 +1,4 @@
-//! `arcus repair`: repairs what `apply` cannot, such as an interrupted membership change.
+//! `arcus repair`: repairs what `apply` cannot, such as a lost majority.
 
 use std::collections::BTreeSet;
 

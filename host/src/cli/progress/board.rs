@@ -375,7 +375,9 @@ impl Board {
         let subject = match &end {
             StepEnd::Done | StepEnd::BecameSo => format!("done: {title}"),
             StepEnd::Failed(problem) => format!("FAILED: {title} ({})", problem.code),
-            StepEnd::Held(why) | StepEnd::Unknown(why) => format!("{title}: {why}"),
+            StepEnd::Held(why) | StepEnd::GaveUp(why) | StepEnd::Unknown(why) => {
+                format!("{title}: {why}")
+            }
             StepEnd::Stale | StepEnd::Postponed => format!("planned again: {title}"),
             StepEnd::Detached => format!("still running: {title}"),
         };
@@ -400,7 +402,9 @@ impl Board {
                     safe!("continues on the node; `arcus apply` attaches to it again"),
                 )
             }
-            StepEnd::Held(why) => (paint.yellow("skipped "), Safe::of(&Untrusted::line(&why))),
+            StepEnd::Held(why) | StepEnd::GaveUp(why) => {
+                (paint.yellow("skipped "), Safe::of(&Untrusted::line(&why)))
+            }
             StepEnd::Failed(problem) => {
                 // A step that ends because another run has taken over is not a cause of its own.
                 self.summary.failed += usize::from(problem.code != "run.fenced");

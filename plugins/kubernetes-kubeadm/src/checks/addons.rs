@@ -3,7 +3,7 @@
 use crate::config::Config;
 use crate::facts::api_objects::{self, MetricsApi, Workload};
 use crate::facts::state::State;
-use crate::steps::addons::{metrics, system_pods};
+use crate::steps::addons::{coredns, metrics, system_pods};
 use crate::steps::components::{component_repair, failover};
 use arcus_kubernetes::api::{self, Name};
 use arcus_kubernetes::pods::{self, Pod};
@@ -37,6 +37,10 @@ fn check_system_pods(
     let Known(nodes) = &state.listed else {
         return;
     };
+    let pods = facts.pods.known().cloned();
+    if let Some(finding) = pods.and_then(|pods| coredns::finding(cluster, pods)) {
+        checks.of_cluster("spread").is(finding);
+    }
     let check = checks.of_cluster("system-pods");
     if let Some(name) = component_repair::deleted_addons(&cluster.config, state).first() {
         return check.is(failed(format!("{name} was deleted")).help("run `arcus apply`"));

@@ -23,11 +23,6 @@ object! {
         pub of_arcus: Option<String> = "metadata.managedFields[manager=arcus-cordon].manager",
     }
 
-    pub struct Attached in "v1/nodes" {
-        pub cordoned: Option<bool> = "spec.unschedulable",
-        pub volume: Option<String> = "status.volumesAttached[0].name",
-    }
-
     pub struct MetricsApi in "apiregistration.k8s.io/v1/apiservices" {
         label: String = "metadata.labels.arcus",
         pub available: String = "status.conditions[type=Available].status",

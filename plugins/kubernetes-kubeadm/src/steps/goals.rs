@@ -11,11 +11,11 @@ use crate::steps::nodes::{
 };
 use crate::steps::recovery::{backup, kubelet_certificates, rebuild, repair, restore, runtime};
 use crate::steps::shared::{membership, snapshot};
-use arcus_kubernetes::{admin, local_volumes, test_app};
+use arcus_kubernetes::{admin, drain, local_volumes, test_app};
 use arcus_sdk::prelude::*;
 
 pub fn all() -> Goals<Config> {
-    Goals::new()
+    drain::goals(Goals::new())
         // shared/
         .on("expel", membership::is_expelled)
         .on("member", |_, case| membership::serves(case))
@@ -63,7 +63,6 @@ pub fn all() -> Goals<Config> {
         .on("local-pods", local_volumes::have_returned)
         .on("other-local-pods", local_volumes::have_returned)
         .on("delete", admin::is_deleted)
-        .on("drain", admin::is_drained)
         .on("address", init::has_address)
         .on("init", init::is_initialised)
         .on("token", invitation::has_token)
@@ -85,10 +84,10 @@ pub fn all() -> Goals<Config> {
         // addons/
         .on("apply-metrics", arcus_kubernetes::addon::is_applied)
         .on("cordon", cordon::is_set)
-        .on("release", cordon::has_released)
         .on("restore-marks", marks::are_restored)
         .on("prune", backup::is_pruned)
         .on("name-servers", coredns::have_settled)
+        .on("restart-name-servers", coredns::are_current)
         .on("spread-name-servers", coredns::are_spread)
         .on("metrics", metrics::is_ready)
         .on("delete-metrics", metrics::is_deleted)

@@ -204,7 +204,7 @@ fn coredns_keeps_its_old_name_server_if_the_node_has_a_loopback_address() {
     let change = |world: &mut World| set(world, "k1", "signs", &signs);
     only(&mut lab, "resolver@k1", "127.0.0.53", change)
         .by_hand("a real name server", |lab| {
-            assert!(!lab.apply().performed().contains(&"spread-name-servers:k1"));
+            assert!(!lab.apply().performed().contains(&"restart-name-servers:k1"));
             unset("k1", "signs")(lab);
         })
         .follow();

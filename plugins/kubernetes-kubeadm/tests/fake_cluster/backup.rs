@@ -46,6 +46,22 @@ fn another_version_is_refused_with_the_version_and_nodes_of_the_backup() {
 }
 
 #[test]
+fn name_servers_that_do_not_spread_fail_no_apply() {
+    let mut lab = Lab::<Kubeadm>::new(with(CONFIG, world(&fake::FEW)));
+    lab.apply();
+    fake::finds(&lab, ("spread", None), "all run on k1", |world| {
+        world.memory.insert("crowded".into(), String::new());
+    });
+    let begun = lab.world().now;
+    assert_eq!(lab.apply().performed(), ["spread-name-servers:k1"]);
+    assert!(lab.world().now - begun < 60);
+    // Here the restart cannot help.
+    let taint = json!([{ "key": "dedicated", "value": "db", "effect": "PreferNoSchedule" }]);
+    fake::set(&mut lab.world(), "w1", "taints", taint);
+    assert!(lab.apply().performed().is_empty());
+}
+
+#[test]
 fn name_servers_wait_for_nodes_on_which_they_can_spread() {
     let mut lab = Lab::<Kubeadm>::new(with(CONFIG, world(&fake::FEW)));
     lab.apply();

@@ -243,6 +243,17 @@ fn repair_frees_etcd_and_renews_the_certificate_of_a_kubelet() {
 }
 
 #[test]
+fn a_roll_back_does_not_repair() {
+    let mut lab = installed();
+    let size = "etcd_mvcc_db_total_size_in_bytes 1.8e+09\n";
+    set(&mut lab.world(), "k2", "parts", size);
+    lab.repairing();
+    assert!(!lab.steps().is_empty());
+    lab.after_failure();
+    assert!(lab.steps().is_empty());
+}
+
+#[test]
 fn a_damaged_member_is_replaced_with_consent() {
     let panic = "etcd down panic: freepages: failed to get all reachable pages\n";
     for (name, says, parts) in [

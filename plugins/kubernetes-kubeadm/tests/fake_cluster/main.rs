@@ -6,6 +6,7 @@ mod approval;
 mod backup;
 mod changes;
 mod common;
+mod drain;
 mod drills;
 mod edits;
 mod emergencies;

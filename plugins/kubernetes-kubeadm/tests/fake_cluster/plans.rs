@@ -546,7 +546,7 @@ fn a_control_plane_stays_if_the_others_had_no_majority() {
 }
 
 #[test]
-fn repair_removes_a_member_that_never_worked() {
+fn a_roll_back_removes_a_member_that_never_worked() {
     let mut lab = Lab::<Kubeadm>::new(bare());
     lab.world()
         .machine("k2")
@@ -557,6 +557,9 @@ fn repair_removes_a_member_that_never_worked() {
     assert_eq!(lab.pending().unwrap()[0].code, "kubernetes.half-joined");
     lab.world().pass(3_600);
     lab.repairing();
+    let repair = lab.steps();
+    lab.after_failure();
+    assert_eq!(lab.steps(), repair);
     assert_eq!(
         lab.apply().performed(),
         ["snapshot:k1", "keep-key:k1", "keep-snapshot:k1", "expel:k2"]

@@ -6,7 +6,6 @@ use crate::{Config, keeper};
 use arcus_sdk::Finding;
 use arcus_sdk::net::{self, IpNet};
 use arcus_sdk::prelude::*;
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// The query `from-outside` takes its address from this network, which is reserved for examples.
@@ -34,22 +33,15 @@ fn attempts(cluster: &Cluster<Config>, node: &Node) -> Vec<Ask<Output>> {
     if trusted.filter_map(|it| trust::network(it)).any(is_outside) {
         return Vec::new();
     }
-    let mut ports = BTreeSet::new();
-    for closed in traffic::closed(cluster, node) {
-        let (first, last) = closed.ports;
-        if closed.protocol != "tcp" {
-            continue;
-        }
-        if closed.access != Access::Storage || first == last {
-            ports.insert(first);
-            continue;
-        }
-        // The first port of the storage's range can belong to sshd.
-        let servers = cluster.offers.storage.iter().flat_map(|it| &it.1.servers);
-        let own = servers.filter(|it| it.0 == node.address).map(|it| it.1);
-        ports.extend(own.filter(|it| (first..=last).contains(it)));
-    }
-    let own = (trust::address(&node.address), Vec::from_iter(ports));
+    let closed = traffic::closed(cluster, node).into_iter();
+    // The first port of the storage's range can belong to sshd.
+    let closed = closed.filter(|it| {
+        it.protocol == "tcp" && (it.access != Access::Storage || it.ports.0 == it.ports.1)
+    });
+    let own = (
+        trust::address(&node.address),
+        Vec::from_iter(closed.map(|it| it.ports.0)),
+    );
     let services = cluster
         .offers
         .kubernetes

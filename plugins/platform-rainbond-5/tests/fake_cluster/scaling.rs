@@ -210,14 +210,14 @@ fn repair_removes_a_second_manager_that_failed_to_join() {
 }
 
 #[test]
-fn repair_removes_a_third_manager_that_failed_to_join() {
+fn a_roll_back_removes_a_third_manager_that_failed_to_join() {
     let mut lab = small();
     put_node(&mut lab.world(), "manage02");
     done(&mut lab);
     put_node(&mut lab.world(), "manage03");
     fails(&mut lab, "manage03");
     assert!(etcd_cluster::has_majority(&lab.world()));
-    lab.repairing();
+    lab.after_failure();
     assert_eq!(
         done(&mut lab),
         [

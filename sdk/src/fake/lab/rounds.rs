@@ -8,7 +8,7 @@ use arcus_contract::actions::{Action, Step};
 use arcus_contract::checks::Verdict;
 use arcus_contract::files::Content;
 use arcus_plan::envelope::Envelope;
-use arcus_plan::rounds::{self, MAX_ROUNDS, Repeats};
+use arcus_plan::rounds::{self, GivenUp, MAX_ROUNDS, Repeats};
 use arcus_plan::sequence::{Sequence, State};
 use arcus_plan::status::StepStatus;
 
@@ -21,16 +21,19 @@ impl<P: Subject> Lab<P> {
     /// # Errors
     /// All but `Returns`, `Outside` and `Endless`, which need several rounds.
     pub fn round(&mut self) -> Result<Round, Trouble> {
-        self.checked_round(|_| Ok(()))
+        self.checked_round(&mut GivenUp::default(), |_| Ok(()))
     }
 
     /// As [`Lab::round`]. `check` can refuse the plan before any step runs.
     fn checked_round(
         &mut self,
+        given_up: &mut GivenUp,
         check: impl FnOnce(&Sequence) -> Result<(), Trouble>,
     ) -> Result<Round, Trouble> {
         let (desired, unanswered) = self.planned()?;
-        let statuses = self.statuses(&desired.steps);
+        let statuses = desired.steps.iter().zip(self.statuses(&desired.steps));
+        let statuses = statuses.map(|(step, found)| given_up.status(self.name(), step, found));
+        let statuses = Vec::from_iter(statuses);
         let remaining = desired
             .steps
             .iter()
@@ -56,7 +59,7 @@ impl<P: Subject> Lab<P> {
             .iter()
             .filter(|item| item.state == State::Waiting);
         let intended: Vec<String> = waiting.map(|item| item.step.id.clone()).collect();
-        let performed = self.execute(&mut sequence)?;
+        let performed = self.execute(&mut sequence, given_up)?;
         let left = sequence.items().iter().filter_map(|item| {
             let why = match &item.state {
                 State::Deferred(why) => format!("deferred: {why}"),
@@ -77,7 +80,11 @@ impl<P: Subject> Lab<P> {
     }
 
     /// Executes all steps that are ready or become so. Returns their ids in order.
-    fn execute(&mut self, sequence: &mut Sequence) -> Result<Vec<String>, Trouble> {
+    fn execute(
+        &mut self,
+        sequence: &mut Sequence,
+        given_up: &mut GivenUp,
+    ) -> Result<Vec<String>, Trouble> {
         let mut performed = Vec::new();
         loop {
             let ready = sequence.ready();
@@ -117,18 +124,26 @@ impl<P: Subject> Lab<P> {
                 return Err(Trouble::Crashed);
             }
             sequence.start(place);
-            let failed = |why: String| Trouble::Failed {
-                step: step.id.clone(),
-                why,
-            };
-            self.perform(step).map_err(failed)?;
-            if !matches!(step.action, Action::Wait) {
-                self.crash = self.crash.map(|left| left - 1);
+            let mut result = self.perform(step);
+            if result.is_ok() {
+                if !matches!(step.action, Action::Wait) {
+                    self.crash = self.crash.map(|left| left - 1);
+                }
+                if self.crash == Some(0) && matches!(step.action, Action::Job(_)) {
+                    return Err(Trouble::Crashed);
+                }
+                result = self.until_met(step);
             }
-            if self.crash == Some(0) && matches!(step.action, Action::Job(_)) {
-                return Err(Trouble::Crashed);
+            match result {
+                Ok(()) => {}
+                Err(_) if rounds::is_improvement(&self.fixture.manifest, step) => {
+                    given_up.add(&item);
+                }
+                Err(why) => {
+                    let step = step.id.clone();
+                    return Err(Trouble::Failed { step, why });
+                }
             }
-            self.until_met(step).map_err(failed)?;
             performed.push(step.id.clone());
             sequence.end(place, State::Done);
         }
@@ -250,9 +265,9 @@ impl<P: Subject> Lab<P> {
     /// Any [`Trouble`].
     pub fn converge_within(&mut self, announced: &Envelope) -> Result<Report, Trouble> {
         let mut rounds: Vec<Round> = Vec::new();
-        let mut repeats = Repeats::default();
+        let (mut repeats, mut given_up) = (Repeats::default(), GivenUp::default());
         for _ in 0..MAX_ROUNDS {
-            let round = self.checked_round(|sequence| {
+            let round = self.checked_round(&mut given_up, |sequence| {
                 for item in sequence
                     .items()
                     .iter()

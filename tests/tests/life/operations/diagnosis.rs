@@ -181,6 +181,37 @@ pub fn fill_root_disk(cluster: &Cluster<'_>) -> Result<()> {
         .map(drop)
 }
 
+/// First a selector keeps both pods of CoreDNS on one node, then a taint would keep a restart from spreading them.
+pub fn crowd_name_servers(cluster: &Cluster<'_>) -> Result<()> {
+    const CROWDED: &str = "so its loss stops DNS";
+    let [first, second, third] = cluster.planes()?.map(|it| it.name);
+    let label = |words: String| cluster.kubectl(&format!("label node {words}"));
+    let select = |value: &str| {
+        let patch =
+            format!(r#"{{"spec":{{"template":{{"spec":{{"nodeSelector":{{"dns":{value}}}}}}}}}}}"#);
+        cluster.kubectl(&format!(
+            "-n kube-system patch deployment coredns --patch '{patch}'"
+        ))?;
+        cluster.kubectl("-n kube-system rollout status deployment coredns --timeout=120s")
+    };
+    label(format!("{first} dns=yes"))?;
+    select("\"yes\"")?;
+    cluster.arcus(APPLY)?.says("the cluster works without it")?;
+    label(format!("{second} {third} dns=yes"))?;
+    cluster.kubectl(&format!("taint node {third} dedicated=db:PreferNoSchedule"))?;
+    cluster.arcus(APPLY)?.never_says("name servers")?;
+    let verified = until(cluster, VERIFY, CROWDED)?.code(0)?;
+    for command in advised(&verified.stdout, CROWDED)? {
+        cluster.kubectl(command.trim_start_matches("kubectl "))?;
+    }
+    cluster.kubectl("-n kube-system rollout status deployment coredns --timeout=120s")?;
+    cluster.arcus("verify")?.never_says(CROWDED)?;
+    cluster.kubectl(&format!("taint node {third} dedicated-"))?;
+    select("null")?;
+    label("--all dns-".into())?;
+    cluster.arcus(APPLY).map(drop)
+}
+
 /// The first name server of the lab never answers, as at a site without one. The new one knows all names.
 pub fn change_name_server(cluster: &Cluster<'_>) -> Result<()> {
     const NEW: &str = "10.99.0.53";

@@ -5,7 +5,7 @@ use arcus_lab::{Node, wait_until};
 
 use super::maintenance::APPLY;
 use super::storage;
-use crate::life::cluster::{Cluster, SOON};
+use crate::life::cluster::{Cluster, Member, SOON};
 
 /// Bytes: the size of the data disk, and its free space.
 fn space(machine: &Node<'_>) -> Result<(u64, u64)> {
@@ -21,6 +21,22 @@ fn becomes_full(cluster: &Cluster<'_>, machine: &Node<'_>) -> Result<()> {
     })?;
     let health = cluster.try_arcus("status --health")?.code(6)?;
     health.says("is full")?.says("`arcus repair`").map(drop)
+}
+
+/// The storage must keep its reserve.
+fn failed_apply_repairs_nothing(cluster: &Cluster<'_>) -> Result<()> {
+    let [.., Member { machine, .. }] = cluster.planes()?;
+    let before = space(&machine)?.1;
+    machine.sh("systemctl stop keepalived && chmod -x /usr/sbin/keepalived")?;
+    let failed = cluster.try_arcus(APPLY)?.code(1)?;
+    failed.says("keepalived")?.never_says("run.made-good")?;
+    ensure!(
+        space(&machine)?.1 < before + (20 << 20),
+        "the reserve is gone"
+    );
+    machine
+        .sh("chmod +x /usr/sbin/keepalived; systemctl reset-failed; systemctl start keepalived")
+        .map(drop)
 }
 
 pub fn fill(cluster: &Cluster<'_>) -> Result<()> {
@@ -41,6 +57,7 @@ pub fn fill(cluster: &Cluster<'_>) -> Result<()> {
         .node
         .kubectl("exec cache -- dd if=/dev/zero of=/data/new bs=1M count=150 conv=fsync");
     ensure!(written.is_err(), "the full storage has taken a large file");
+    failed_apply_repairs_nothing(cluster)?;
     let repaired = cluster.arcus("repair --yes")?;
     repaired
         .says("largest claims: default/hog")?

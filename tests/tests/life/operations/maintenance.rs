@@ -29,9 +29,14 @@ pub fn power_loss(cluster: &Cluster<'_>) -> Result<()> {
 
 /// Kills a command while it drains this node. A pod that takes its time to end keeps the drain from being skipped.
 pub fn kill_in_drain(cluster: &Cluster<'_>, line: &str, node: &str) -> Result<()> {
-    let spec = format!(r#"{{"spec":{{"nodeName":"{node}","terminationGracePeriodSeconds":5}}}}"#);
-    cluster.kubectl(&format!(
-        "run slow-{node} --image=busybox --overrides='{spec}' --command -- sleep 9999"
+    let container = "{ name: slow, image: busybox, command: [sleep, \"9999\"] }";
+    let pod = format!(
+        "nodeName: {node}, terminationGracePeriodSeconds: 5, restartPolicy: Never, containers: [{container}]"
+    );
+    let job =
+        format!("backoffLimit: 0, ttlSecondsAfterFinished: 0, template: {{ spec: {{ {pod} }} }}");
+    cluster.users()?.apply(&format!(
+        "{{ apiVersion: batch/v1, kind: Job, metadata: {{ name: slow-{node} }}, spec: {{ {job} }} }}"
     ))?;
     cluster.kill_at(line, &format!("move the pods of {node} to other nodes"))
 }

@@ -15,6 +15,7 @@ mod pool;
 mod replace;
 mod repositories;
 mod restore;
+mod staying;
 mod storage;
 
 use anyhow::{Context, Result, ensure};
@@ -41,6 +42,8 @@ pub const ALL: &[Operation] = &[
     new("replace-moving-disks", &[spare], replace::moving_disks),
     new("upgrade", &[old_version], maintenance::upgrade),
     new("update-systems", &[], maintenance::update_systems),
+    new("reboot-with-own-data", &[], staying::in_reboot),
+    new("lose-with-own-data", &[], staying::in_power_loss),
     new("add-worker", &[no_worker, spare], maintenance::add_worker),
     new("remove-worker", &[worker], maintenance::remove_worker),
     new("change-vip", &[], maintenance::change_vip),
@@ -92,6 +95,11 @@ pub const ALL: &[Operation] = &[
     new("use-up-inodes", &[], diagnosis::use_up_inodes),
     new("stop-schedulers", &[], diagnosis::stop_schedulers),
     new("change-name-server", &[], diagnosis::change_name_server),
+    new(
+        "crowd-name-servers",
+        &[no_worker],
+        diagnosis::crowd_name_servers,
+    ),
     new("leave-objects", &[], diagnosis::leave_objects).with_outage(),
     new("fill-root-disk", &[], diagnosis::fill_root_disk).with_outage(),
 ];

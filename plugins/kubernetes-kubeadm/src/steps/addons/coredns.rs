@@ -1,6 +1,6 @@
 //! Spreads the name servers of Kubernetes over the control planes. kubeadm starts all of them on the first one, because
 //! there is no other node yet. If that one fails, applications would find no service for more than five minutes.
-//! The same restart gives them the nodes' new `resolv.conf`.
+//! Another restart gives them the nodes' new `resolv.conf`.
 
 use crate::config::{Config, layout};
 use crate::facts::api_objects::{self, Workload};
@@ -8,10 +8,13 @@ use crate::facts::node_report::NodeReport;
 use crate::facts::state::{Standing, State};
 use arcus_kubernetes::api::Listed;
 use arcus_kubernetes::pods::{self, Pod};
+use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 
-/// Time in seconds until the new name servers have their nodes.
-const SPREAD_S: u32 = 180;
+/// Time in seconds until the new name servers have their nodes. Then the apply goes on without that.
+const SPREAD_S: u32 = 45;
+/// Time in seconds until no old name server is left.
+const RESTART_S: u32 = 180;
 
 /// Adds the step, if there is another control plane or an old name server. `system_pods.rs` waits until they are ready: as a part of
 /// this goal, that would restart them whenever one is not. `joined`: the steps that add nodes. `after`: other steps
@@ -63,24 +66,25 @@ pub fn plan(
         .needs(milestone::KUBERNETES_JOINED, nodes.clone())
         .after(joined)
         .after(after);
-    let (title, goal) = match outdated.is_empty() {
-        true => (
-            "spread the name servers over the control planes",
-            "the name servers are on several nodes",
-        ),
-        false => (
-            "restart CoreDNS, which asks an old name server",
-            "CoreDNS asks the name servers of its nodes",
-        ),
-    };
-    let reports = probe::query("node-report", []).on_each(outdated);
-    let spread = plan
-        .command("spread-name-servers", state.leader, argv)
-        .until(requests.into_iter().chain(reports), goal, SPREAD_S)
-        .title(title)
+    let mut spread = plan
+        .command("spread-name-servers", state.leader, argv.clone())
+        .until(requests, "the name servers are on several nodes", SPREAD_S)
+        .title("spread the name servers over the control planes")
         // The wait is skipped if it is in sync.
-        .needs(milestone::KUBERNETES_JOINED, nodes)
+        .needs(milestone::KUBERNETES_JOINED, nodes.clone())
         .after([&settled]);
+    if !outdated.is_empty() {
+        let reports = probe::query("node-report", []).on_each(outdated);
+        let goal = "CoreDNS asks the name servers of its nodes";
+        let restarted = plan
+            .command("restart-name-servers", state.leader, argv)
+            .until(reports, goal, RESTART_S)
+            .title("restart CoreDNS, which asks an old name server")
+            .needs(milestone::KUBERNETES_JOINED, nodes)
+            .after([&settled]);
+        // A step of a group is compared again at its turn, and the restart may have spread them.
+        spread = spread.group("name-servers").after([&restarted]);
+    }
     Some(spread)
 }
 
@@ -120,13 +124,12 @@ pub fn have_settled(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     }
 }
 
-/// Whether the node accepts no name server, and will not in a moment.
+/// Whether the scheduler gives the node no name server, and will not in a moment. `PreferNoSchedule` outweighs their spreading.
 fn is_closed(node: &Listed) -> bool {
     let harmless = [
         "node-role.kubernetes.io/",
         "node.kubernetes.io/not-ready",
         "CriticalAddonsOnly",
-        ":PreferNoSchedule",
     ];
     node.cordoned
         || node
@@ -135,19 +138,41 @@ fn is_closed(node: &Listed) -> bool {
             .any(|taint| !harmless.iter().any(|it| taint.contains(it)))
 }
 
-/// Evaluates `spread-name-servers`.
-pub fn are_spread(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    for (node, report) in case.answers::<Output>(|it| matches!(it.probe, Probe::Query(_))) {
+/// Evaluates `restart-name-servers`.
+pub fn are_current(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    for (node, report) in case.answers::<Output>(|_| true) {
         if let Some(old) = NodeReport::of(report?).old_name_server()? {
             return unmet(format!("CoreDNS on {node} asks {old}"));
         }
     }
+    met()
+}
+
+/// For `verify`. `None`: there is one control plane, or one name server.
+pub fn finding(cluster: &Cluster<Config>, pods: Vec<Pod>) -> Option<Finding> {
+    let mut pods = pods::active(pods);
+    pods.retain(|it| it.name.starts_with("coredns-") && it.is_ready);
+    let [first, _, ..] = &pods[..] else {
+        return None;
+    };
+    let finding = match pods.iter().all(|it| it.node == first.node) {
+        true => warned(format!("all run on {}, so its loss stops DNS", first.node)).help(format!(
+            "run `kubectl -n kube-system delete pod {}`; the new pod prefers another node",
+            first.name
+        )),
+        false => passed("the loss of one node leaves a name server"),
+    };
+    (layout::control_planes(cluster).len() > 1).then_some(finding)
+}
+
+/// Evaluates `spread-name-servers`.
+pub fn are_spread(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let (wanted, pods) = (replicas(&case.objects()?), pods::active(case.objects()?));
     if wanted < 2 || layout::control_planes(cluster).len() < 2 {
         // None or one is the operator's decision.
         return met();
     }
-    // With two open nodes, a restart moves all name servers to the other one. A later apply spreads them.
+    // With two open nodes, a restart moves all name servers to the other one. `verify` warns.
     let listed = case.objects::<Listed>()?;
     let closed = listed
         .iter()

@@ -2,8 +2,7 @@
 
 use crate::config::names::KUBELET_UNIT;
 use crate::config::{Config, paths};
-use crate::facts::answers;
-use crate::facts::api_objects::{self, Attached};
+use crate::facts::api_objects;
 use crate::facts::state::State;
 use arcus_kubernetes::admin;
 use arcus_kubernetes::api::Listed;
@@ -81,39 +80,16 @@ pub fn open(
     steps
 }
 
-/// Drains a node that will be deleted. Its kubelet reports only every ten seconds which volumes it has unmounted.
-/// Without that report, they need a fence. Those of a DaemonSet never leave, so the wait is short and cannot fail.
-pub fn empty(state: &State<'_>, node: &Node, after: &[Planned], plan: &mut Plan) -> Planned {
+/// Drains a node that will be deleted.
+pub fn empty(
+    state: &State<'_>,
+    local: &LocalVolumes<'_>,
+    node: &Node,
+    after: &[Planned],
+    plan: &mut Plan,
+) -> Planned {
     let closed = close(state, node, "removal", after, plan);
-    let drained = state.admin().drain(node, &closed, plan);
-    let requests = [
-        probe::get::<Attached>(&node.name).on(state.leader),
-        answers::job("drain", node).on(state.leader),
-        answers::job("release", node).on(state.leader),
-    ];
-    plan.job("release", state.leader, ["sleep", "30"])
-        .until(requests, "it has had that time", 10)
-        .about(node)
-        .title(format!("give {} time to release its volumes", node.name))
-        .after([&drained])
-}
-
-/// Evaluates `release`.
-pub fn has_released(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let (drain, wait) = (
-        case.get::<Option<JobFact>>(1)?,
-        case.get::<Option<JobFact>>(2)?,
-    );
-    let drained = drain.as_ref().map_or(0, |it| it.started_s);
-    let has_waited = wait
-        .as_ref()
-        .is_some_and(|it| !it.running && it.started_s >= drained);
-    match case.object::<Attached>(0)? {
-        Some(node) if node.cordoned != Some(true) || node.volume.is_some() && !has_waited => {
-            unmet("it can still have volumes")
-        }
-        _ => met(),
-    }
+    local.drains.for_good(node, &closed, plan)
 }
 
 /// Evaluates `cordon`.

@@ -53,14 +53,14 @@ pub fn plan<'a>(
     if has_planes || !workers.is_empty() {
         gate = invitation::invite(cluster, version, state, has_planes, &gate, plan);
     }
-    let local = LazyCell::new(|| LocalVolumes::read(cluster, state.leader));
+    let local = LazyCell::new(|| LocalVolumes::read(cluster, state.admin()));
     let join = |node: &Node, standing: &Standing, gate: &[Planned], plan: &mut Plan| {
         let mut before = prepared[&node.name].clone();
         before.extend(gate.iter().cloned());
         if *standing == (Standing::Bare { replaced: true }) {
             local.warn_of_loss(node, plan);
         }
-        let before = rejoin::leave(state, node, standing, &before, plan);
+        let before = rejoin::leave(cluster, state, node, standing, &before, plan);
         let joined = join(cluster, version, state, node, &before, plan);
         serving::after(cluster, state, node, joined, prepared, plan)
     };

@@ -18,12 +18,12 @@ pub fn before(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result
     if !blocking.is_empty() && !state.is_closed(node) && !state.stays_closed(node) {
         return Err(blocking);
     }
-    let local = LocalVolumes::read(cluster, state.leader);
+    let local = LocalVolumes::read(cluster, state.admin());
     let others = local.wait_for_others(node, plan);
     let mut closed = cordon::close(&state, node, "reboot", &others, plan);
     closed.extend(cordon::note_pods(&state, &local, node, &closed, plan));
-    let drained = state.admin().drain(node, &closed, plan);
-    upgrade::others_are_healthy(cluster, "others-before-restart", node, &[drained], plan);
+    let drained = local.drains.for_a_while(node, &closed, plan);
+    upgrade::others_are_healthy(cluster, "others-before-restart", node, &drained, plan);
     Ok(())
 }
 
@@ -41,7 +41,7 @@ pub fn after(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<
         2 * upgrade::READY_S,
     );
     if state.is_closed(node) {
-        let local = LocalVolumes::read(cluster, state.leader);
+        let local = LocalVolumes::read(cluster, state.admin());
         cordon::open(&state, &local, node, &[back], plan);
     }
     Ok(())

@@ -5,10 +5,12 @@ use crate::facts::api_objects;
 use crate::facts::state::{Standing, State};
 use crate::steps::nodes::{cordon, kubelet, marks, reset};
 use crate::steps::shared::membership;
+use arcus_kubernetes::local_volumes::LocalVolumes;
 use arcus_sdk::prelude::*;
 
 /// Removes what is left of an earlier membership, so that the node can join again.
 pub fn leave(
+    cluster: &Cluster<Config>,
     state: &State<'_>,
     node: &Node,
     standing: &Standing,
@@ -23,7 +25,9 @@ pub fn leave(
     before.extend(marks::save(state, node, &before, plan));
     if works(state, node, standing) {
         plan.warn(joins_again(state, node));
-        before.push(cordon::empty(state, node, &before, plan));
+        let local = LocalVolumes::read(cluster, state.admin());
+        local.drains.warn_of_loss(node, plan);
+        before.push(cordon::empty(state, &local, node, &before, plan));
     }
     if let Some(mut expelled) = membership::expel(state, node, &before, plan) {
         if replaced {

@@ -33,7 +33,8 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(
     if state.is_elsewhere(node) {
         return Err(mark::moved(node).into());
     }
-    LocalVolumes::read(cluster, state.leader).warn_of_loss(node, plan);
+    let local = LocalVolumes::read(cluster, state.admin());
+    local.warn_of_loss(node, plan);
     let mut before = Vec::new();
     if layout::is_control_plane(node) {
         let members = state.etcd.as_ref().or_problem()?;
@@ -44,7 +45,7 @@ pub fn plan(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Result<(
     }
     // The pods of a dead machine cannot end. They are deleted with its record.
     if state.answers(node) && api::find(listed, &node.name).is_some() {
-        before.push(cordon::empty(&state, node, &before, plan));
+        before.push(cordon::empty(&state, &local, node, &before, plan));
     }
     before.extend(membership::expel(&state, node, &before, plan));
     // A kubelet that still runs would register its node again.

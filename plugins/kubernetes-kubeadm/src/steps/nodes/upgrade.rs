@@ -38,7 +38,7 @@ pub fn plan(
     if upgrade.first.is_some() {
         before.push(snapshot::save(state, snapshot::FRESH, &before, plan));
     }
-    let local = LocalVolumes::read(cluster, state.leader);
+    let local = LocalVolumes::read(cluster, state.admin());
     if let Some(first) = upgrade.first {
         before.extend(local.wait_for_others(first, plan));
     }
@@ -125,11 +125,12 @@ fn kubelet(
     done.push(cordon::set(state, node, &done, plan).rolling(GROUP));
     let noted = cordon::note_pods(state, local, node, &done, plan);
     done.extend(noted.into_iter().map(|it| it.rolling(GROUP)));
-    let drained = state.admin().drain(node, &done, plan).rolling(GROUP);
+    let drained = local.drains.for_a_while(node, &done, plan);
+    let drained = Vec::from_iter(drained.into_iter().map(|it| it.rolling(GROUP)));
     let kubelet = ["kubelet", "kubectl"].map(|name| {
         programs::program(config, node, name, Some(version), plan)
             .rolling(GROUP)
-            .after([&drained])
+            .after(&drained)
     });
     let requests = restart_probes(state, node);
     let ready = others_are_healthy(cluster, "others-before-restart", node, &kubelet, plan);

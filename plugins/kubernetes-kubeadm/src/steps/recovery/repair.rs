@@ -61,20 +61,31 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     free_space(cluster, &state, plan);
     kubelet_certificates::request(cluster, &state, plan)?;
     serving::repair(cluster, &state, plan);
-    let nodes = half_joined(cluster, &state);
-    if nodes.is_empty()
+    if !expel_half_joined(cluster, &state, plan)
         && let Some(node) = state.members().iter().find(|node| is_damaged(&state, node))
     {
         replace_member(&state, node, plan);
     }
-    if nodes.is_empty() {
-        return Ok(());
-    }
-    let mut before = vec![snapshot::save(&state, snapshot::FRESH, &[], plan)];
-    for node in nodes {
-        before.extend(membership::expel(&state, node, &before, plan));
-    }
     Ok(())
+}
+
+/// The only repair that follows a failed apply by itself.
+pub fn roll_back(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+    expel_half_joined(cluster, &State::look(cluster, Endpoint::of(cluster)?), plan);
+    Ok(())
+}
+
+/// Returns whether there is such a member.
+fn expel_half_joined(cluster: &Cluster<Config>, state: &State<'_>, plan: &mut Plan) -> bool {
+    let nodes = half_joined(cluster, state);
+    if nodes.is_empty() {
+        return false;
+    }
+    let mut before = vec![snapshot::save(state, snapshot::FRESH, &[], plan)];
+    for node in nodes {
+        before.extend(membership::expel(state, node, &before, plan));
+    }
+    true
 }
 
 /// All control planes at once: etcd has no majority, so none becomes healthy alone. `can_start`: it needs no rebuild.

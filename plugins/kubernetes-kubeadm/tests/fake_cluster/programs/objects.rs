@@ -69,10 +69,22 @@ fn pods(world: &World) -> Vec<Value> {
     let pod = |name: &str, node: &str| {
         let mut pod = fake::pod("", "", node);
         pod["metadata"] = metadata(&format!("{name}-{node}"));
+        let kind = if name == "kube-proxy" {
+            "DaemonSet"
+        } else {
+            "ReplicaSet"
+        };
+        pod["metadata"]["ownerReferences"] = json!([{ "kind": kind, "controller": true }]);
         pod
     };
     let (nodes, is_spread) = (names(world, "node"), world.memory.contains_key("spread"));
     let mut pods = Vec::from_iter(nodes.iter().map(|node| pod("kube-proxy", node)));
+    if world.memory.contains_key("crowded") {
+        let mut second = pod("coredns", "k1");
+        second["metadata"]["name"] = "coredns-z".into();
+        pods.push(second);
+    }
+    let is_spread = is_spread && !world.memory.contains_key("crowded");
     for node in nodes.iter().take(1 + usize::from(is_spread)) {
         let of = |key: &str| world.machines.get(node.as_str())?.memory.get(key);
         let ends = of("name server waits until").map(|time| time.parse::<u64>().unwrap());
