@@ -18,6 +18,25 @@ tests:
           - { labels: '{alertname="ArcusNodeLost"}', value: 1 }
           - { labels: '{alertname="ArcusPodsWaitForFence"}', value: 1 }
           - { labels: '{alertname="ArcusQuorumAtRisk"}', value: 1 }
+  - name: a maintenance is no loss, but a second silent node is
+    input_series:
+      - { series: 'arcus_controller_leads{instance="k1"}', values: "1x20" }
+      - { series: 'arcus_node_maintenance{instance="k1",node="k3"}', values: "1x20" }
+      - { series: 'arcus_node_lost{instance="k1",node="k3"}', values: "0 1x19" }
+      - { series: 'arcus_node_reports{instance="k1",node="k3"}', values: "1 0x19" }
+      - { series: 'arcus_node_lost{instance="k1",node="k2"}', values: "0x9 1x10" }
+      - { series: 'arcus_node_reports{instance="k1",node="k2"}', values: "1x9 0x10" }
+      - { series: 'arcus_quorum_spare{instance="k1",group="storage-1"}', values: "1 0x19" }
+    promql_expr_test:
+      - expr: 'count by (alertname, node) (ALERTS)'
+        eval_time: 8m
+        exp_samples: [{ labels: '{alertname="ArcusNodeInMaintenance",node="k3"}', value: 1 }]
+      - expr: 'count by (alertname, node) (ALERTS{alertstate="firing"})'
+        eval_time: 18m
+        exp_samples:
+          - { labels: '{alertname="ArcusNodeInMaintenance",node="k3"}', value: 1 }
+          - { labels: '{alertname="ArcusNodeLost",node="k2"}', value: 1 }
+          - { labels: '{alertname="ArcusQuorumAtRisk"}', value: 1 }
   - name: a damaged disk raises one alert until it is repaired
     input_series:
       - { series: 'arcus_controller_leads{instance="k1"}', values: "1x10" }

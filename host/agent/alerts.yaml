@@ -3,12 +3,18 @@
 groups:
   - name: arcus
     rules:
+      - record: arcus:maintenance
+        expr: max by (node) (arcus_node_maintenance and on (instance) arcus_controller_leads == 1) == 1
+      - alert: ArcusNodeInMaintenance
+        expr: arcus:maintenance
+        labels: { severity: info }
+        annotations: { summary: "{{ $labels.node }} is in maintenance; `arcus status` says whether a further node may fail" }
       - alert: ArcusNodeLost
-        expr: arcus_node_lost == 1 and on (instance) arcus_controller_leads == 1
+        expr: arcus_node_lost == 1 and on (instance) arcus_controller_leads == 1 unless on (node) arcus:maintenance
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.node }} is lost; `arcus status` says what it waits for" }
       - alert: ArcusNodeFenced
-        expr: arcus_node_fenced == 1 and on (instance) arcus_controller_leads == 1
+        expr: arcus_node_fenced == 1 and on (instance) arcus_controller_leads == 1 unless on (node) arcus:maintenance
         for: 10m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.node }} is still fenced, and cannot use the storage" }
@@ -18,8 +24,10 @@ groups:
         labels: { severity: critical }
         annotations: { summary: "pods of {{ $labels.node }} wait; if it is off, run `arcus node fence {{ $labels.node }}`" }
       - alert: ArcusQuorumAtRisk
-        # Only for groups that once had a machine to spare.
-        expr: max by (group) (arcus_quorum_spare) < 1 and max by (group) (max_over_time(arcus_quorum_spare[1d])) >= 1
+        # Only for groups that once had a machine to spare, and not if all silent nodes are in maintenance.
+        expr: >-
+          max by (group) (arcus_quorum_spare) < 1 and max by (group) (max_over_time(arcus_quorum_spare[1d])) >= 1
+          unless on () (arcus:maintenance unless on () (max by (node) (arcus_node_reports) == 0 unless on (node) arcus:maintenance))
         for: 5m
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.group }} does not survive the loss of another machine" }
@@ -50,7 +58,7 @@ groups:
         annotations: { summary: "a part of the storage on {{ $labels.instance }} serves no client" }
       - alert: ArcusHealingStuck
         # Files that are being written count for a moment, too.
-        expr: arcus_storage_files_to_heal > 0
+        expr: arcus_storage_files_to_heal > 0 unless on () arcus:maintenance
         for: 30m
         labels: { severity: warning }
         annotations: { summary: "files on {{ $labels.instance }} have lacked a copy for 30 minutes" }

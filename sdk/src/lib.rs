@@ -103,7 +103,9 @@ pub use ask::{net, objects, parse, probe, survey};
 pub use check::inodes;
 #[doc(hidden)]
 pub use export::guest;
-pub use parts::{backup, bundle, claims, copies, files, firewall, kernel, oom, shared, timer};
+pub use parts::{
+    backup, bundle, claims, copies, files, firewall, kernel, oom, recovery, shared, timer,
+};
 pub use plan::milestone;
 
 pub use arcus_contract as contract;

@@ -19,6 +19,7 @@ spec:
         nodeAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
             - { weight: 100, preference: { matchExpressions: [{ key: kubernetes.io/hostname, operator: In, values: [k1] }] } }
+      terminationGracePeriodSeconds: 1
       containers:
         - name: web
           image: busybox

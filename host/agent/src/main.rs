@@ -25,12 +25,13 @@ use crate::config::Config;
 
 const USAGE: &str = "usage: arcus-agent controller NODE | node NODE | pause | resume | export VOLUME | repair VOLUME | undelete COPY VOLUME | trim | credentials write|check KUBECONFIG | replaced NODE KUBECONFIG | restored KUBECONFIG";
 
-/// The backup and Rainbond's gate share this binary, so that operators have one file to bring. They never share a
-/// process with the agent.
+/// The backup, the guard of the bricks and Rainbond's gate share this binary, so that operators have one file to bring.
+/// They never share a process with the agent.
 fn main() -> ExitCode {
     let own = PathBuf::from(std::env::args_os().next().unwrap_or_default());
     match own.file_name().and_then(|name| name.to_str()) {
         Some(arcus_backup::NAME) => arcus_backup::main(),
+        Some(arcus_brick_guard::NAME) => arcus_brick_guard::main(),
         Some(arcus_gate::NAME) => arcus_gate::main(),
         _ => agent(),
     }

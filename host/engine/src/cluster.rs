@@ -1,5 +1,6 @@
 //! The parts of an opened cluster: nodes, plugins, secrets, probes and the lock.
 
+pub mod absences;
 pub mod admission;
 pub mod bundle;
 mod deadline;

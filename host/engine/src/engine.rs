@@ -19,8 +19,10 @@ use crate::commands::drill::{DrillOptions, Drills, PowerHook};
 use crate::commands::health::health;
 use crate::commands::kubeconfig::kubeconfig;
 use crate::commands::kubeconfig::named::NamedCredentials;
+use crate::commands::maintenance;
 use crate::commands::preflight::{preflight, preflight_before_apply};
 use crate::commands::reboot::Reboot;
+use crate::commands::repair::{Ran, repair};
 use crate::commands::report::{redacted_report, report};
 use crate::commands::status::{Status, StatusReader};
 use crate::commands::stored::check_stored;
@@ -265,10 +267,58 @@ impl Engine {
         applied::forget(&self.site.folder, &self.site.cluster);
     }
 
-    /// Whether the cluster stops while this node is off.
+    /// Whether the cluster stops while this node is off, beside those in maintenance.
     pub fn needs(&self, node: &str) -> bool {
+        let away = self.site.fleet.names().filter(|it| self.excuses(it));
+        maintenance::stops_without(&self.site, &Vec::from_iter(away.chain([node])))
+    }
+
+    /// Whether it is no error that this node was not reached.
+    pub fn excuses(&self, node: &str) -> bool {
+        self.site.fleet.absences.excuses(node)
+    }
+
+    /// Probes all nodes, and this one also during its maintenance.
+    pub async fn answers(&self, node: &str) -> bool {
+        maintenance::answers(&self.site, node).await
+    }
+
+    /// Refuses `work`, such as `a reboot`, after probes have shown a maintenance.
+    ///
+    /// # Errors
+    /// With the name of the node.
+    pub fn require_all_nodes(&self, work: &str) -> Result<(), Error> {
+        self.site.require_all_nodes(work)
+    }
+
+    /// Moves the work of this node away, and records its maintenance. `accepted`: the operator's risks, for the journal.
+    ///
+    /// # Errors
+    /// If a check fails, or the work cannot move.
+    pub async fn begin_maintenance(&self, node: &str, accepted: Vec<String>) -> Result<(), Error> {
         let (site, planner) = (&self.site, self.planner());
-        Reboot { site, planner }.is_needed(node)
+        maintenance::begin(&Reboot { site, planner }, node, accepted).await
+    }
+
+    /// Lets the node work again, and waits until all checks pass.
+    ///
+    /// # Errors
+    /// If it does not answer, or does not recover.
+    pub async fn end_maintenance(&self, node: &str) -> Result<(), Error> {
+        let (site, planner) = (&self.site, self.planner());
+        maintenance::end(&Reboot { site, planner }, node).await
+    }
+
+    /// Gives `run` the plans of a repair, beginning with `first`, until none has a new step.
+    ///
+    /// # Errors
+    /// Those of `run`, and of a later plan.
+    pub async fn repair(
+        &self,
+        first: PlanPreview,
+        run: impl AsyncFnMut(&PlanPreview) -> Result<Ran, Error>,
+    ) -> Result<Ran, Error> {
+        repair(self.planner(), first, run).await
     }
 
     /// Restarts these nodes one at a time. `accepted`: the operator's risks, for the journal.

@@ -47,6 +47,7 @@ pub use commands::drill::open::OpenDrill;
 pub use commands::drill::{DrillOptions, PowerHook};
 pub use commands::kubeconfig::limit::Violation;
 pub use commands::kubeconfig::named::{Draft, NamedCredential, NamedCredentials};
+pub use commands::repair::Ran;
 pub use commands::status::{LastRun, NodeStatus, Status};
 pub use commands::verify::VerifyOptions;
 pub use engine::Engine;

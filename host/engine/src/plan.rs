@@ -6,6 +6,7 @@
 //! ```
 
 mod abandoned;
+pub mod away;
 pub mod cached;
 pub mod change;
 mod downloads;

@@ -16,7 +16,7 @@ use crate::cluster::site::Site;
 use crate::local::folder::open_state;
 use crate::local::journal;
 use crate::local::journal::{Entry, Journal};
-use crate::model::error::Error;
+use crate::model::error::{Error, Kind};
 use crate::model::time::{now, run_id};
 
 /// A run that holds the lock.
@@ -52,6 +52,15 @@ impl<'a> Run<'a> {
                 Err(error)
             }
         }
+    }
+
+    pub async fn end_with(self, result: &Result<(), Error>) {
+        let end = match result {
+            Ok(()) => "done",
+            Err(error) if error.kind == Kind::Interrupted => "interrupted",
+            Err(_) => "failed",
+        };
+        self.end(end).await;
     }
 
     /// Records how the run ended, and releases the lock.

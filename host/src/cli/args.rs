@@ -645,6 +645,11 @@ pub enum Node {
         #[arg(long, value_name = "RISK", value_delimiter = ',')]
         accept: Vec<String>,
     },
+    /// Prepare a machine for hours or days of work, or take it back
+    #[command(
+        after_help = "Examples:\n  arcus node maintenance k3\n  arcus node maintenance k3 --end"
+    )]
+    Maintenance(Maintenance),
     /// Declare that a lost node is off, so that its pods with state start elsewhere
     #[command(
         after_help = "Switch the machine off first. If it still runs, two pods can write to the same files.\n\nExample:\n  arcus node fence k3 --accept data-loss:k3"
@@ -656,6 +661,25 @@ pub enum Node {
         #[command(flatten)]
         flags: ApplyFlags,
     },
+}
+
+#[derive(Debug, Args)]
+pub struct Maintenance {
+    /// Name in the cluster file
+    #[arg(value_name = "NODE", value_parser = node, add = ArgValueCompleter::new(complete::nodes))]
+    pub node: String,
+    /// Let the node work again, and wait until its storage is healed
+    #[arg(long, conflicts_with_all = ["dry_run", "accept"])]
+    pub end: bool,
+    /// Show the steps, and change nothing
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    pub yes: bool,
+    /// `outage`: also for a node without which the cluster stops
+    #[arg(long, value_name = "RISK", value_delimiter = ',', add = ArgValueCompleter::new(complete::outage))]
+    pub accept: Vec<String>,
 }
 
 #[derive(Debug, Args)]

@@ -209,7 +209,7 @@ impl ClusterSession {
 
     /// Whether it is no error that this node does not answer.
     pub fn is_off(&self, node: &str) -> bool {
-        self.off.as_deref() == Some(node)
+        self.off.as_deref() == Some(node) || self.engine.excuses(node)
     }
 
     /// Closes the connections and the progress display. Returns the totals and records them for the exit code.

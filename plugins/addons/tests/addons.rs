@@ -202,6 +202,30 @@ fn copies_of_a_secret_that_differ_need_the_value() {
 }
 
 #[test]
+fn a_node_that_was_away_loses_only_the_replaced_secret() {
+    let replaced = |foreign: Option<&str>| {
+        let mut lab = Lab::<Addons>::new(with(TWO, installed()).secret("word", "newer"));
+        lab.world().machine("k1").reachable = false;
+        drop(lab.converge());
+        let mut world = lab.world().clone();
+        assert_eq!(world.text("k2", SECRET).unwrap(), "\"newer\"");
+        world.machine("k1").reachable = true;
+        foreign
+            .into_iter()
+            .for_each(|it| world.write("k1", SECRET, it));
+        Lab::<Addons>::new(with(TWO, world).without_secret("word"))
+    };
+    let mut lab = replaced(None);
+    let report = lab.apply();
+    assert_eq!(report.performed(), ["secret-word:k1", "replaced-word:k2"]);
+    assert_eq!(lab.world().text("k1", SECRET).unwrap(), "\"newer\"");
+    assert_eq!(
+        replaced(Some("\"other\"")).refusal()[0].code,
+        "secret.conflict"
+    );
+}
+
+#[test]
 fn releases_of_others_need_consent_and_removed_ones_stay() {
     let mut world = installed();
     record(&mut world, "app", 1, "deployed", "");

@@ -5,7 +5,7 @@ use crate::state::{Lost, State};
 use crate::units::{AGENT, PROGRAM};
 use crate::{lost, settings};
 use arcus_kubernetes::addon::Addon;
-use arcus_sdk::prelude::*;
+use arcus_sdk::{prelude::*, recovery};
 
 /// The agent writes this file when it has removed the fences of a backup.
 const RESTORED: &str = "/etc/arcus-agent/restored";
@@ -28,11 +28,11 @@ type Agents = PerNode<Observed<Option<ServiceFact>>>;
 
 /// The nodes on which no agent would end a fence. An interrupted apply leaves only the file of its unit.
 pub fn without_agent<'a>(cluster: &'a Cluster<Config>, agents: &Agents) -> Vec<&'a Node> {
-    let is_unused =
-        |unit: &Option<ServiceFact>| unit.as_ref().is_none_or(|it| !it.enabled && !it.active);
-    let mut nodes = settings::nodes(cluster);
-    nodes.retain(|node| agents.of(node).is_known_and(is_unused));
-    nodes
+    let is_used =
+        |unit: &Option<ServiceFact>| unit.as_ref().is_some_and(|it| it.enabled || it.active);
+    recovery::new_machines(settings::nodes(cluster), |it| {
+        agents.of(it).known().map(is_used)
+    })
 }
 
 fn ask_without_agent(cluster: &Cluster<Config>) -> Vec<&Node> {

@@ -17,7 +17,9 @@ pub fn pending(cluster: &Cluster<Config>) -> Result<Vec<Problem>, Vec<Problem>> 
     };
     let lost = state.lost.iter().filter(|(_, lost)| !lost.is_over());
     Ok(lost
-        .map(|(node, lost)| problem("agent.node-lost", crate::state::describe(node, lost)))
+        .map(|(node, lost)| {
+            problem("agent.node-lost", crate::state::describe(node, lost)).on(node.as_str())
+        })
         .collect())
 }
 

@@ -7,7 +7,7 @@ use crate::units::{self, AGENT, CONTROLLER, PROGRAM};
 use crate::{deleted, lost, plan as apply, settings, space, volumes};
 use arcus_kubernetes::addon::Addon;
 use arcus_kubernetes::layout;
-use arcus_sdk::prelude::*;
+use arcus_sdk::{prelude::*, recovery};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -64,91 +64,124 @@ impl Facts {
         let old = self
             .stored_address(node, node)
             .filter(|it| *it != node.address);
-        old.is_some_and(|old| {
-            self.interfaces
-                .of(node)
-                .is_known_and(|it| it.with_address(&old).is_none())
-        })
+        recovery::moved_from(old.as_deref(), self.interfaces.of(node)).is_some()
     }
 }
 
+/// The repairs, each with its condition.
 pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Problem> {
-    let mut running = settings::nodes(cluster);
-    let facts = cluster.survey(Facts::ask(running.clone()));
-    let bare = lift::without_agent(cluster, &facts.agents);
-    running.retain(|it| facts.agents.of(it).known().is_some() && !bare.contains(it));
-    let Some(&leader) = running.iter().find(|it| layout::is_control_plane(it)) else {
+    let Some(own) = Machines::look(cluster)? else {
         return Ok(());
     };
-    let (addon, planes) = (Addon::find(cluster, None)?, layout::control_planes(cluster));
-    let mut gone = planes.clone();
-    gone.retain(|it| bare.contains(it));
-    // A node leaves the cluster only while a majority of the old ones answers.
-    let renamed = facts
-        .stored(leader)
-        .into_iter()
-        .find(|it| it.control_plane && cluster.node(&it.name).is_none());
-    if let Some(Stored { name, .. }) = renamed.filter(|_| gone.len() * 2 >= planes.len()) {
-        let message = format!("most control planes are new machines, and none has the name {name}");
-        return Err(problem("agent.renamed", message)
-            .help("in the cluster file, give the new machines the old names"));
+    if own.moves() {
+        require_no_writer(cluster, own.addon.leader, &own.moved)?;
     }
-    gone.retain(|it| facts.stored_address(leader, it).is_some());
-    let mut moved = running.clone();
-    moved.retain(|it| facts.has_moved(it));
-    let (lacks_majority, moves) = (gone.len() * 2 >= planes.len(), !moved.is_empty());
-    let addon = if lacks_majority || bare.contains(&addon.leader) {
-        Addon { leader, ..addon }
-    } else {
-        addon
+    let released = match own.lacks_majority {
+        true => give_up(cluster, own.addon, &own.facts, &own.gone, plan),
+        // The storage repairs a reinstalled node through a mount on that node, so its fence must go.
+        false => lift::replaced(cluster, own.addon, &own.bare, None, plan)?,
     };
-    if moves {
-        require_no_writer(cluster, addon.leader, &moved)?;
-    }
-    // The storage repairs a reinstalled node through a mount on that node, so its fence must go.
-    let steps = match lacks_majority {
-        true => give_up(cluster, addon, &facts, &gone, plan),
-        false => lift::replaced(cluster, addon, &bare, None, plan)?,
-    };
-    // An emergency cannot wait for an apply, and an earlier agent lacks parts of the repair.
-    let updated: &[&str] = if moves || lacks_majority {
-        &[AGENT, CONTROLLER]
-    } else {
-        &[CONTROLLER]
-    };
-    let written = moves.then(|| settings::Settings::new(cluster, &addon.offer.api));
-    // A snapshot of etcd can be older than the accounts of the agent. Without them, no controller fences the old machines.
-    let issued = (lacks_majority && !steps.is_empty()).then(|| {
-        let folder = plan.directory("folder", leader, units::FOLDER, 0o755);
-        let answers = lost::look(cluster, addon).known().is_some();
-        let folder = folder.later_unless(answers, "the API answers");
-        apply::create_accounts(cluster, addon, &folder, plan)
-    });
-    for node in running.iter().filter(|_| moves || !steps.is_empty()) {
-        let mut own = units::of(cluster, node);
-        own.retain(|it| updated.contains(it));
-        let restarted = update(
-            node,
-            &facts,
-            &own,
-            written.as_ref(),
-            issued.as_ref().map(|it| (leader, it)),
-            plan,
-        );
-        for step in &steps {
-            step.clone().after(&restarted);
-        }
+    let changes_machines = own.moves() || !released.is_empty();
+    if changes_machines {
+        own.update_agents(cluster, &released, plan);
     }
     volumes::repair(cluster, plan);
     // The other repairs come first: they can restart the API, and end the mounts.
-    if !moves
-        && steps.is_empty()
-        && let Some(stored) = space::Stored::look(cluster, addon.leader)
-    {
+    if !changes_machines && let Some(stored) = space::Stored::look(cluster, own.addon.leader) {
         stored.name_largest(plan);
-        deleted::repair(cluster, addon.leader, &stored, plan);
+        deleted::repair(cluster, own.addon.leader, &stored, plan);
     }
     Ok(())
+}
+
+/// What has happened to the machines.
+struct Machines<'a> {
+    facts: Facts,
+    addon: Addon<'a>,
+    /// The first control plane that has kept its agent.
+    keeper: &'a Node,
+    running: Vec<&'a Node>,
+    moved: Vec<&'a Node>,
+    /// New machines.
+    bare: Vec<&'a Node>,
+    /// Those of them that replace a control plane.
+    gone: Vec<&'a Node>,
+    lacks_majority: bool,
+}
+
+impl<'a> Machines<'a> {
+    /// `None`: no control plane has an agent.
+    fn look(cluster: &'a Cluster<Config>) -> Result<Option<Self>, Problem> {
+        let mut running = settings::nodes(cluster);
+        let facts = cluster.survey(Facts::ask(running.clone()));
+        let bare = lift::without_agent(cluster, &facts.agents);
+        running.retain(|it| facts.agents.of(it).known().is_some() && !bare.contains(it));
+        let Some(&keeper) = running.iter().find(|it| layout::is_control_plane(it)) else {
+            return Ok(None);
+        };
+        let mut gone = layout::control_planes(cluster);
+        let planes = gone.len();
+        gone.retain(|it| bare.contains(it));
+        // A node leaves the cluster only while a majority of the old ones answers.
+        let mut stored = facts.stored(keeper).into_iter();
+        if let Some(old) = stored.find(|it| it.control_plane && cluster.node(&it.name).is_none())
+            && recovery::lacks_majority(gone.len(), planes)
+        {
+            let message = format!(
+                "most control planes are new machines, and none has the name {}",
+                old.name
+            );
+            return Err(problem("agent.renamed", message)
+                .help("in the cluster file, give the new machines the old names"));
+        }
+        gone.retain(|it| facts.stored_address(keeper, it).is_some());
+        let lacks_majority = recovery::lacks_majority(gone.len(), planes);
+        let mut addon = Addon::find(cluster, None)?;
+        if lacks_majority || bare.contains(&addon.leader) {
+            addon.leader = keeper;
+        }
+        let moved = Vec::from_iter(running.iter().copied().filter(|it| facts.has_moved(it)));
+        Ok(Some(Self {
+            facts,
+            addon,
+            keeper,
+            running,
+            moved,
+            bare,
+            gone,
+            lacks_majority,
+        }))
+    }
+
+    fn moves(&self) -> bool {
+        !self.moved.is_empty()
+    }
+
+    /// An emergency cannot wait for an apply, and an earlier agent lacks parts of the repair. `steps` follow.
+    fn update_agents(&self, cluster: &Cluster<Config>, steps: &[Planned], plan: &mut Plan) {
+        let Self { addon, keeper, .. } = *self;
+        let updated: &[&str] = match self.moves() || self.lacks_majority {
+            true => &[AGENT, CONTROLLER],
+            false => &[CONTROLLER],
+        };
+        let written = (self.moves()).then(|| settings::Settings::new(cluster, &addon.offer.api));
+        // A snapshot of etcd can be older than the accounts of the agent. Without them, no controller fences the old machines.
+        let issued = (self.lacks_majority && !steps.is_empty()).then(|| {
+            let folder = plan.directory("folder", keeper, units::FOLDER, 0o755);
+            let answers = lost::look(cluster, addon).known().is_some();
+            let folder = folder.later_unless(answers, "the API answers");
+            apply::create_accounts(cluster, addon, &folder, plan)
+        });
+        for node in &self.running {
+            let mut own = units::of(cluster, node);
+            own.retain(|it| updated.contains(it));
+            let issued = issued.as_ref().map(|it| (keeper, it));
+            let restarted = update(node, &self.facts, &own, written.as_ref(), issued, plan);
+            for step in steps {
+                step.clone().after(&restarted);
+            }
+        }
+    }
 }
 
 /// The repair opens the storage for the new address. A fence follows only when the machine reports to the API again, and

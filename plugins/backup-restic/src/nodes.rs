@@ -4,7 +4,7 @@ use crate::config::{Config, FOLDER, PROGRAM, WANTED};
 use crate::status::{Installed, Kind};
 use crate::{program, volumes};
 use arcus_sdk::FileSpec;
-use arcus_sdk::copies::{self, Kept};
+use arcus_sdk::copies::{self, Copies};
 use arcus_sdk::prelude::*;
 use arcus_sdk::timer::Hourly;
 
@@ -13,10 +13,14 @@ const MAX_WORKERS: usize = 2;
 /// The names of [`Savers::wanted`], as steps and as secrets.
 const NAMES: [&str; 3] = ["settings", "backup-password", "repository-password"];
 
+fn record(path: &str) -> String {
+    format!("{path}.replaced")
+}
+
 probes! {
     /// One of the files of [`Savers::wanted`].
     pub struct Written(wanted: File) {
-        exists: Observed<Option<FileFact>> = probe::file(&wanted.path),
+        copy: copies::Stored = copies::Stored::ask(&wanted.path, &record(&wanted.path)),
         matches: Observed<FileMatch> = probe::file_is(wanted),
     }
 
@@ -199,12 +203,16 @@ impl<'a> Savers<'a> {
         });
         for (place, (name, mut wanted)) in NAMES.into_iter().zip(self.wanted(node)).enumerate() {
             let found = &seen.of(node)[place];
-            if let (Unknown(why), Known(own)) = (&found.matches, &found.exists)
-                && why.code == "file.content-unknown"
-            {
-                let all = self.all().into_iter();
-                let copies = all.filter_map(|it| Some((it, &seen.get(&it.name)?[place].exists)));
-                let holder = copies::holder(Kept::Secret(name), copies)?.ok_or_else(|| {
+            let (path, all) = (File::from(wanted.clone()).path, self.all().into_iter());
+            let copies = all.filter_map(|it| Some((it, &seen.get(&it.name)?[place].copy)));
+            let copies = Copies(copies.collect());
+            let (verb, paths) = (format!("replaced-{name}"), (&*path, &*record(&path)));
+            let recorded = match name {
+                "settings" => None,
+                _ => copies.plan_record(&verb, node, paths, &found.matches, plan),
+            };
+            if matches!(&found.matches, Unknown(why) if why.code == "file.content-unknown") {
+                let holder = copies.holder(name)?.ok_or_else(|| {
                     let help =
                         format!("add `--secret {name}=prompt`, or `--secret {name}=file:PATH`");
                     let message = format!("{} needs the secret `{name}`", node.name);
@@ -214,13 +222,16 @@ impl<'a> Savers<'a> {
                         _ => found,
                     }
                 })?;
-                if own.is_some() {
+                if copies.is_current(node) {
                     continue;
                 }
-                let path = File::from(wanted).path;
                 wanted = file(&path).from_node(holder, &path).mode(0o600);
             }
-            steps.push(plan.file(name, node, wanted).after([&folder]));
+            steps.push(
+                plan.file(name, node, wanted)
+                    .after([&folder])
+                    .after(&recorded),
+            );
         }
         if self.cluster.config.user.is_none() {
             steps.push(plan.absent("no-login", node, format!("{WANTED}/login")));

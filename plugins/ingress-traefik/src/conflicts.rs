@@ -97,9 +97,10 @@ pub fn check_protection(
     ];
     let expect = "no Ingress needs the protection of nginx";
     let checked = plan.wait("protected", leader, listed, expect, 60);
-    Ok(Some(
-        checked.needs(milestone::KUBERNETES_JOINED, layout::all(cluster)),
-    ))
+    Ok(Some(checked.needs(
+        milestone::KUBERNETES_JOINED,
+        layout::answering(cluster),
+    )))
 }
 
 /// Evaluates `protected`.

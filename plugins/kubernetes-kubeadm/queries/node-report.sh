@@ -59,10 +59,9 @@ flushed() {
     END { for (chain in empty) { print chain; exit } }'
 }
 named_after() { grep -q -e --hostname-override= "$1" || { [ $? = 1 ] && uname -n; }; }
-old_address() {
+own_address() {
   [ ! -e /etc/kubernetes/manifests/kube-apiserver.yaml ] || set -- "$1" /etc/kubernetes/manifests/kube-apiserver.yaml
-  own=$(filter 'sub(/.*=/, "") { print; exit }' search grep -ohE -e '--(node-ip|advertise-address)=[0-9.]+' "$@") &&
-    all=$(ip -o address) && case $all in *" $own"[/\ ]*) ;; *) echo "$own" ;; esac
+  filter 'sub(/.*=/, "") { print; exit }' search grep -ohE -e '--(node-ip|advertise-address)=[0-9.]+' "$@"
 }
 # Its database is a file of bbolt. Only the log shows that this is why containerd does not work.
 damaged_runtime() {
@@ -115,7 +114,7 @@ if [ -e /etc/kubernetes/kubelet.conf ]; then
   fact kube-proxy search pgrep --ns 1 --nslist net '^kube-proxy'
   ! command -v iptables >/dev/null || fact flushed flushed
   of named-after $flags named_after
-  of old-address $flags old_address
+  of own-address $flags own_address
   [ ! -e $flags ] || timeout 5 ctr --connect-timeout 1s namespaces list >/dev/null || fact damaged-runtime damaged_runtime
 fi
 cd /var/lib/arcus-kubernetes || exit 0

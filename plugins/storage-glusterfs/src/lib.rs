@@ -6,6 +6,7 @@ mod config;
 mod facts;
 mod steps;
 
+use arcus_brick_guard::PORT as GUARD_PORT;
 use arcus_sdk::prelude::*;
 use checks::{drills, verify};
 pub use config::Config;
@@ -14,6 +15,7 @@ use config::{disks, offers, requirements};
 use steps::{
     operations::{reboot, remove_node, repair, reset},
     plan,
+    servers::guard,
 };
 
 pub struct Gluster;
@@ -66,11 +68,11 @@ impl Plugin for Gluster {
 
     fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
         let (first, last) = offers::PORTS;
-        Ok(vec![firewall::internal(
-            &layout::storage(cluster),
-            Protocol::Tcp,
-            first..=last,
-        )])
+        let open = |nodes: &[&Node], ports| firewall::internal(nodes, Protocol::Tcp, ports);
+        let mut all = vec![open(&layout::storage(cluster), first..=last)];
+        let guarded = Layout::of(cluster).map_or(Vec::new(), |it| guard::nodes(cluster, &it));
+        all.extend((!guarded.is_empty()).then(|| open(&guarded, GUARD_PORT..=GUARD_PORT)));
+        Ok(all)
     }
 
     fn reset(
@@ -86,8 +88,12 @@ impl Plugin for Gluster {
         node: &Node,
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
-        reboot::before_reboot(cluster, &layout::read(cluster)?, node, plan);
-        Ok(())
+        Ok(reboot::before_reboot(
+            cluster,
+            &layout::read(cluster)?,
+            node,
+            plan,
+        )?)
     }
 
     fn after_reboot(

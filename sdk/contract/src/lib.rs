@@ -11,6 +11,7 @@ pub mod types;
 
 pub mod boot;
 mod disks;
+pub mod planned;
 pub mod pods;
 mod problem;
 mod roles;

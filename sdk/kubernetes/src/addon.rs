@@ -145,7 +145,7 @@ impl<'a> Addon<'a> {
             .timeout_s(300)
             // The step that writes the file holds nothing back if it is in sync.
             .after([&written.after([after]), after])
-            .needs(milestone::KUBERNETES_JOINED, layout::all(cluster))
+            .needs(milestone::KUBERNETES_JOINED, layout::answering(cluster))
     }
 }
 

@@ -25,6 +25,16 @@ pub fn all<C>(cluster: &Cluster<C>) -> Vec<&Node> {
     nodes
 }
 
+/// [`all`], without those that do not answer, unless none does. For steps that need only the API, but wait for nodes that are being installed.
+pub fn answering<C>(cluster: &Cluster<C>) -> Vec<&Node> {
+    let mut nodes = all(cluster);
+    let systems = cluster.ask_each(nodes.clone(), probe::os());
+    if systems.known().next().is_some() {
+        nodes.retain(|it| systems.of(it).known().is_some());
+    }
+    nodes
+}
+
 pub fn by_name(mut nodes: Vec<&Node>) -> Vec<&Node> {
     nodes.sort_by(|one, other| one.name.cmp(&other.name));
     nodes

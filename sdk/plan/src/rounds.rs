@@ -33,8 +33,13 @@ impl Repeats {
 
 /// Whether the run goes on if this step fails.
 pub fn is_improvement(manifest: &Manifest, step: &Step) -> bool {
+    is_listed(&manifest.improvement_steps, step)
+}
+
+/// Whether a list of the manifest has the verb or the id of this step. One with a risk never counts.
+pub fn is_listed(listed: &[String], step: &Step) -> bool {
     let verb = step.id.split(':').next().unwrap_or_default();
-    step.disrupts.is_empty() && manifest.improvement_steps.iter().any(|it| it == verb)
+    step.disrupts.is_empty() && listed.iter().any(|it| it == verb || *it == step.id)
 }
 
 /// The improvements that have failed in a run, by plugin and id.

@@ -1,4 +1,6 @@
-//! Makes sure that no pod uses a claim while a restore replaces its files. A claim is written `NAMESPACE/NAME`.
+//! Makes sure that nothing writes to a claim while a restore replaces its files. A claim is written `NAMESPACE/NAME`.
+//!
+//! The manifest must permit to read `v1/pods`, `v1/persistentvolumeclaims` and `storage.k8s.io/v1/volumeattachments`.
 
 use crate::objects::List;
 use crate::prelude::*;
@@ -10,13 +12,31 @@ crate::object! {
     /// A pod that has not ended.
     pub struct User in "v1/pods" {
         name: String = "metadata.name",
+        node: String = "spec.nodeName",
+        deleted: Option<String> = "metadata.deletionTimestamp",
         claims: Vec<String> = "spec.volumes[*].persistentVolumeClaim.claimName",
+    }
+
+    struct Claim in "v1/persistentvolumeclaims" {
+        volume: String = "spec.volumeName",
+    }
+
+    /// It outlives a pod that was deleted by force, until the node has unmounted the volume or is fenced.
+    struct Attachment in "storage.k8s.io/v1/volumeattachments" {
+        node: String = "spec.nodeName",
+        volume: String = "spec.source.persistentVolumeName",
     }
 }
 
 /// The probe for the pods that can use a claim of this namespace.
 pub fn ask_users(namespace: &str) -> List<User> {
     (probe::list().namespace(namespace)).matching("status.phase!=Succeeded,status.phase!=Failed")
+}
+
+fn fence(node: &str) -> String {
+    format!(
+        "if {node} works, try again in a minute; otherwise switch it off, and run `arcus node fence {node}`"
+    )
 }
 
 /// Fails with this code if one of the pods uses the claim.
@@ -28,19 +48,37 @@ pub fn require_unused(code: &str, pods: &[User], claim: &str) -> Result<(), Prob
     else {
         return Ok(());
     };
-    Err(problem(code, format!("the pod {} uses {claim}", pod.name)).help(format!(
-        "stop its application first, for example: kubectl --namespace {namespace} scale deployment NAME --replicas=0"
-    )))
+    let help = match pod.deleted {
+        Some(_) => fence(&pod.node),
+        None => format!(
+            "stop its application first, for example: kubectl --namespace {namespace} scale deployment NAME --replicas=0"
+        ),
+    };
+    Err(problem(code, format!("the pod {} uses {claim}", pod.name)).help(help))
 }
 
-/// A step on `node` that fails if `leader` sees a pod with the claim. [`is_unused`] evaluates its goal.
+/// A step on `node` that fails if `leader` sees a pod or a node with the claim. [`is_unused`] evaluates its goal.
 pub fn wait(verb: &str, (node, leader): (&Node, &Node), claim: &str, plan: &mut Plan) -> Planned {
-    let pods = [ask_users(claim.split('/').next().unwrap_or_default()).on(leader)];
-    plan.wait(verb, node, pods, &format!("{UNUSED}{claim}"), 30)
+    let (namespace, name) = claim.split_once('/').unwrap_or_default();
+    let requests = [
+        ask_users(namespace).on(leader),
+        probe::get::<Claim>(name).namespace(namespace).on(leader),
+        probe::list::<Attachment>().on(leader),
+    ];
+    plan.wait(verb, node, requests, &format!("{UNUSED}{claim}"), 45)
 }
 
 /// Evaluates the goal of [`wait`].
 pub fn is_unused(code: &str, case: &Case<'_>) -> GoalResult {
     let claim = case.expect.trim_start_matches(UNUSED);
-    require_unused(code, &case.objects()?, claim).or_else(will_fail)
+    require_unused(code, &case.list(0)?, claim).or_else(will_fail)?;
+    let volume = case.object::<Claim>(1)?.map(|it| it.volume);
+    let mut attached = case.list::<Attachment>(2)?.into_iter();
+    match attached.find(|it| Some(&it.volume) == volume.as_ref()) {
+        Some(Attachment { node, .. }) => unmet(format!(
+            "{node} may still write to {claim}; {}",
+            fence(&node)
+        )),
+        None => met(),
+    }
 }

@@ -1,7 +1,7 @@
 //! Compares the copies of a secret or key that a plugin keeps on several nodes.
 //!
 //! Neither the majority nor a file's time shows which copy is right: a run can end after its first node, and a machine
-//! can return from an old snapshot. So the operator decides.
+//! can return from an old snapshot. So the operator decides, unless Arcus has [recorded](Copies) that it replaced a value.
 
 use crate::prelude::*;
 
@@ -50,4 +50,76 @@ pub fn holder<'n, 'f>(
         groups.join("; another on ")
     );
     Err(problem("secret.conflict", message).help(help))
+}
+
+crate::probes! {
+    /// One node's copy of a secret. `record`: a secret path, for the value that a node which was away still has.
+    pub struct Stored(path: &str, record: &str) {
+        file: Observed<Option<FileFact>> = probe::file(path),
+        replaced: Observed<Option<FileFact>> = probe::file(record),
+    }
+}
+
+fn digest(file: &Observed<Option<FileFact>>) -> Option<&str> {
+    Some(&file.known()?.as_ref()?.sha256)
+}
+
+/// The copies of a secret that the operator can replace while a node is away. The others then keep the old value as a record,
+/// until that node has caught up. Only a copy that equals such a record is overwritten without the operator.
+pub struct Copies<'a>(pub Vec<(&'a Node, &'a Stored)>);
+
+impl<'a> Copies<'a> {
+    fn of(&self, node: &Node) -> Option<&Stored> {
+        Some(self.0.iter().find(|it| it.0.name == node.name)?.1)
+    }
+
+    /// Not a value that the operator has given again: then the node has it as its own record, too.
+    fn is_replaced(&self, own: &Stored) -> bool {
+        let value = digest(&own.file);
+        let replaces = |it: &Stored| digest(&it.replaced) == value && digest(&it.file) != value;
+        value.is_some() && digest(&own.replaced) != value && self.0.iter().any(|it| replaces(it.1))
+    }
+
+    /// As [`holder`], without the copies that were replaced.
+    pub fn holder(&self, name: &str) -> Result<Option<&'a Node>, Problem> {
+        let current = self.0.iter().filter(|it| !self.is_replaced(it.1));
+        holder(
+            Kept::Secret(name),
+            current.map(|(node, it)| (*node, &it.file)),
+        )
+    }
+
+    /// Whether the node has a copy that can stay.
+    pub fn is_current(&self, node: &Node) -> bool {
+        (self.of(node)).is_some_and(|it| digest(&it.file).is_some() && !self.is_replaced(it))
+    }
+
+    /// Keeps or removes the record on this node. Returns the step that must precede a new value. `compared`: the node's copy
+    /// with what the operator gives.
+    pub fn plan_record(
+        &self,
+        verb: &str,
+        node: &Node,
+        (path, record): (&str, &str),
+        compared: &Observed<FileMatch>,
+        plan: &mut Plan,
+    ) -> Option<Planned> {
+        let own = self.of(node)?;
+        let all_answer = self.0.iter().all(|it| it.1.file.known().is_some());
+        if digest(&own.replaced).is_some() {
+            if all_answer {
+                let is_needed = self.0.iter().any(|it| self.is_replaced(it.1));
+                plan.absent(verb, node, record)
+                    .title("delete the replaced value of a secret")
+                    .later_unless(!is_needed, "all nodes have the new value");
+            }
+            return None;
+        }
+        let changes =
+            digest(&own.file).is_some() && compared.is_known_and(|it| *it != FileMatch::Same);
+        (changes && !all_answer).then(|| {
+            plan.file(verb, node, file(record).from_node(node, path).mode(0o600))
+                .title("record the value that a node which is away still has")
+        })
+    }
 }

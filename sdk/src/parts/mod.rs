@@ -8,5 +8,6 @@ pub mod files;
 pub mod firewall;
 pub mod kernel;
 pub mod oom;
+pub mod recovery;
 pub mod shared;
 pub mod timer;

@@ -11,6 +11,8 @@
 //!     ]);
 //! ```
 
+pub mod script;
+
 mod coverage;
 mod evidence;
 mod row;

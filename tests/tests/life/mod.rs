@@ -22,6 +22,8 @@ const RESTORES: &str =
 const EMERGENCIES: &str = "lose-two-snapshot,lose-two,lose-two-elsewhere,add-worker,rename-host,damage-runtime,\
     damage-runtime-offline,expire-certificates,move-one,move-all";
 const STORAGE: &str = "undelete-pvcs,fill-storage,reject-peer,move-to-debian-13";
+const AWAY: &str = "maintain-node,work-after-loss,restore-beside-writer,break-api-server,\
+    revert-one,revert-running,lose-all-power,revert-all";
 const REAL: &str = "install-real-crds,use-real-provisioner";
 const HEALTH: &str = "stay-healthy,hide-bricks,stop-brick,split-file,use-up-inodes,stop-schedulers,\
     change-name-server,crowd-name-servers,leave-objects,fill-root-disk";
@@ -63,6 +65,12 @@ fn each_fault_is_named_with_advice_that_works() -> Result<()> {
 }
 
 #[test]
+#[ignore = "needs root and time: cargo xtask test --long life-away"]
+fn a_node_can_be_away_or_go_back_in_time() -> Result<()> {
+    live(AWAY)
+}
+
+#[test]
 #[ignore = "needs root and time: cargo xtask test --long real-charts"]
 fn real_crds_and_the_real_provisioner_work_as_addons() -> Result<()> {
     live(REAL)
@@ -78,6 +86,7 @@ fn each_operation_is_in_a_part_and_in_the_guide() -> Result<()> {
             EMERGENCIES,
             STORAGE,
             HEALTH,
+            AWAY,
             REAL,
         ]
         .join(","),

@@ -1,5 +1,6 @@
 //! The controller's metrics. `alerts.yaml` has rules for them.
 
+use arcus_contract::planned;
 use kube::ResourceExt as _;
 
 use super::{Controller, failures};
@@ -21,6 +22,14 @@ pub fn page(own: &Controller) -> Page {
         "arcus_node_reports",
         "1 while the agent of the node reports.",
         nodes.map(|node| (label(&node.name), u8::from(reports(&node.name)))),
+    );
+    let record = std::fs::read(planned::PATH).unwrap_or_default();
+    let record: planned::Record = serde_json::from_slice(&record).unwrap_or_default();
+    let is_planned = |node: &str| u8::from(record.nodes.contains_key(node));
+    page.gauge(
+        "arcus_node_maintenance",
+        "1 from `arcus node maintenance` until its end.",
+        (own.config.nodes.iter()).map(|node| (label(&node.name), is_planned(&node.name))),
     );
     if let Ok(state) = own.cache.state() {
         let mut of_lost = |name, help, is: fn(&Lost) -> bool| {

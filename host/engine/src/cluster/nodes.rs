@@ -14,6 +14,7 @@ use arcus_node::{
 use futures::future::join_all;
 use tokio::sync::Mutex as AsyncMutex;
 
+use crate::cluster::absences::Absences;
 use crate::cluster::deadline::Deadline;
 use crate::model::event::{Event, Events};
 
@@ -26,6 +27,7 @@ pub struct Fleet {
     is_hurried: AtomicBool,
     /// See [`Fleet::end_within`].
     deadline: OnceLock<Deadline>,
+    pub absences: Absences,
 }
 
 /// The longest time for the second attempt of a query.
@@ -61,6 +63,7 @@ impl Fleet {
             events,
             is_hurried: AtomicBool::new(false),
             deadline: OnceLock::new(),
+            absences: Absences::default(),
         }
     }
 
@@ -87,8 +90,8 @@ impl Fleet {
             return Err(Problem::new("node.unknown", message).on(node).retryable());
         };
         let mut slot = connection.link.lock().await;
-        if let Some(why) = connection.gone.get() {
-            *slot = Some(Err(why.clone()));
+        if let Some(why) = (connection.gone.get().cloned()).or(self.absences.keeps_out(node)) {
+            *slot = Some(Err(why));
         }
         match slot.as_ref() {
             Some(Ok(link)) if !link.is_lost() => return Ok(link.clone()),
@@ -97,8 +100,11 @@ impl Fleet {
         }
         let begun = Instant::now();
         let login = async {
-            let result = self.transport.connect(&connection.endpoint).await;
-            result.map_err(|error| error.to_problem())
+            tokio::select! {
+                biased;
+                result = self.transport.connect(&connection.endpoint) => result.map_err(|it| it.to_problem()),
+                why = self.absences.gives_up(node) => Err(why),
+            }
         };
         let result = match self.deadline.get() {
             Some(deadline) => deadline.connect(node, login).await,
@@ -227,7 +233,21 @@ impl Fleet {
         answers
     }
 
-    async fn look_at(&self, node: &str, looks: Vec<NodeRequest>) -> Vec<Answer> {
+    async fn look_at(&self, node: &str, mut looks: Vec<NodeRequest>) -> Vec<Answer> {
+        let count = looks.len();
+        looks.extend(self.absences.request(node));
+        let mut answers = self.send(node, looks).await;
+        if answers.len() > count {
+            self.absences.note(node, answers.remove(count));
+            if let Some(why) = self.absences.keeps_out(node) {
+                self.give_up(node, why.clone()).await;
+                answers.fill(Err(why));
+            }
+        }
+        answers
+    }
+
+    async fn send(&self, node: &str, looks: Vec<NodeRequest>) -> Vec<Answer> {
         let count = looks.len();
         let failed = |problem: Problem| vec![Err(problem); count];
         // Probes are safe to repeat, so a lost connection is opened again once.

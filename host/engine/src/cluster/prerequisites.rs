@@ -239,7 +239,7 @@ mod tests {
         let noted = ran.clone();
         let transport = answering(move |node, look| {
             let NodeRequest::Command { argv, .. } = look else {
-                panic!("{look:?}")
+                return Ok(NodeResponse::Content(None));
             };
             let (mut ran, line) = (noted.lock().unwrap(), format!("{node} {}", argv.join(" ")));
             let before = ran.iter().filter(|it| **it == line).count();
@@ -361,6 +361,8 @@ mod tests {
             })
         });
         let engine = TestEngine::new(transport).await;
+        let absences = &engine.site().fleet.absences;
+        absences.stores("m1", Default::default());
         let asks = [("list", Some("up")), ("other", None), ("up", None)];
         let asks = asks.map(|(name, needed)| GatedProbe {
             node: "m1".into(),

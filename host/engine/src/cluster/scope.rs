@@ -12,6 +12,8 @@ pub struct Scope {
     nodes: Vec<String>,
     /// Empty: all plugins.
     plugins: Vec<String>,
+    /// `--only addons`: Helm needs only the API.
+    pub needs_only_quorum: bool,
 }
 
 impl Scope {
@@ -34,6 +36,7 @@ impl Scope {
         }
         let selected = cluster.uses().filter(|used| only.contains(&used.concern));
         Ok(Self {
+            needs_only_quorum: only == [Concern::Addons],
             nodes: limit.to_vec(),
             plugins: selected.map(|used| used.plugin.clone()).collect(),
         })

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use arcus_cluster::{Cluster, Concern, File, Use};
 use arcus_contract::inputs::GatewayOffer;
-use arcus_contract::types::Node;
+use arcus_contract::types::{Node, Problem};
 use arcus_node::{SshSettings, Transport};
 use arcus_plan::file_match::digest;
 use arcus_plan::vet;
@@ -24,7 +24,7 @@ use crate::cluster::scope::Scope;
 use crate::cluster::secrets::store::{Bindings, SecretStore};
 use crate::local::applied;
 use crate::local::migrations::{accepts_any_secret, migrate};
-use crate::model::error::{Error, ErrorDetail, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind, NEEDS_NODE};
 use crate::model::event::{Event, Events};
 use crate::model::operator::Operator;
 
@@ -253,10 +253,29 @@ impl Site {
         digest(self.file.source().text().as_bytes())
     }
 
-    /// Nodes that could not be reached, with the reason.
+    /// The nodes in maintenance, as far as the nodes have been probed.
+    pub fn in_maintenance(&self) -> Vec<Problem> {
+        let names = self.fleet.names();
+        Vec::from_iter(names.filter_map(|it| self.fleet.absences.maintenance(it)))
+    }
+
+    /// Refuses `work`, such as `a reboot`, during a maintenance.
+    pub fn require_all_nodes(&self, work: &str) -> Result<(), Error> {
+        let refuse = |it: Problem| ErrorDetail {
+            code: NEEDS_NODE.into(),
+            message: format!("{work} needs all nodes, but {}", it.message),
+            ..ErrorDetail::of(None, it)
+        };
+        let troubles = self.in_maintenance().into_iter().map(refuse);
+        Error::many(Kind::Unreachable, troubles.collect()).into_result()
+    }
+
+    /// Nodes that could not be reached, with the reason. Not those whose absence is no error.
     pub async fn missing(&self) -> BTreeMap<String, ErrorDetail> {
-        let missing = self.fleet.missing().await.into_iter();
+        let mut missing = self.fleet.missing().await;
+        missing.retain(|node, _| !self.fleet.absences.excuses(node));
         missing
+            .into_iter()
             .map(|(node, problem)| (node, ErrorDetail::of(None, problem)))
             .collect()
     }

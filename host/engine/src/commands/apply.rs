@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use crate::cluster::lock::NEW_MACHINES;
 use crate::cluster::site::Site;
 use crate::commands::drill::Drills;
+use crate::commands::maintenance;
 use crate::local::applied;
 use crate::model::applied::Applied;
-use crate::model::error::{Error, ErrorDetail, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind, NEEDS_NODE};
 use crate::model::event::Event;
 use crate::model::mode::PlanMode;
 use crate::model::preview::PlanPreview;
@@ -84,7 +85,7 @@ impl Apply<'_> {
             confirm,
             confirmed: Vec::new(),
         };
-        let result = match run.rounds(self.planner, approved, consent, cached).await {
+        let mut result = match run.rounds(self.planner, approved, consent, cached).await {
             Err(error) if error.kind == Kind::Step && approved.mode == PlanMode::Plan => {
                 Err(self.roll_back(error, options, &run).await)
             }
@@ -99,6 +100,9 @@ impl Apply<'_> {
             }
             result => result,
         };
+        if let (Ok(_), PlanMode::Leave(node)) = (&result, &approved.mode) {
+            result = maintenance::forget(self.site, &run, node).await.and(result);
+        }
         run.end(match &result {
             Ok(_) => "done",
             Err(error) => match error.kind {
@@ -169,12 +173,13 @@ impl Apply<'_> {
         Ok(Some(Vec::from_iter(titles).join("; ")))
     }
 
-    /// Stops if many nodes cannot be reached: the local machine may have lost its network.
+    /// Stops if many nodes cannot be reached: the local machine may have lost its network. Also if the work needs all.
     async fn check_reach(&self, mode: &PlanMode, options: &ApplyOptions) -> Result<(), Error> {
         let mut missing = self.site.fleet.missing().await;
         if let PlanMode::Leave(node) | PlanMode::Fence(node) = mode {
             missing.remove(node);
         }
+        missing.retain(|node, _| self.site.fleet.absences.maintenance(node).is_none());
         if missing.is_empty() || options.despite_unreachable {
             return Ok(());
         }
@@ -190,26 +195,29 @@ impl Apply<'_> {
             .filter(|node| missing.contains_key(**node))
             .count();
         let nodes = self.site.cluster.nodes.len();
-        if unreachable * 2 > managers.len() || missing.len() * 5 > nodes {
-            let names: Vec<&str> = missing.keys().map(String::as_str).collect();
+        let names = Vec::from_iter(missing.keys().cloned()).join(", ");
+        let is_many = missing.len() > 1 && missing.len() * 5 > nodes;
+        let (code, message) = if unreachable * 2 > managers.len() || is_many {
+            let count = missing.len();
             let message = format!(
-                "{} of {nodes} nodes cannot be reached ({}); this machine may have lost its network, so nothing was changed",
-                missing.len(),
-                names.join(", ")
+                "{count} of {nodes} nodes cannot be reached ({names}); this machine may have lost its network, so nothing was changed"
             );
-            let mut help = "to apply anyway, add --despite-unreachable".to_owned();
-            if unreachable * 2 >= managers.len() {
-                help = format!("start the nodes that are down; {NEW_MACHINES}");
-            }
-            let mut error = Error::new(Kind::Unreachable, "apply.cut-off", message).help(help);
-            error.troubles.extend(
-                missing
-                    .into_values()
-                    .map(|problem| ErrorDetail::of(None, problem)),
-            );
-            return Err(error);
-        }
-        Ok(())
+            ("apply.cut-off", message)
+        } else if mode.needs_all_nodes() {
+            let verb = mode.verb();
+            let message = format!("`arcus {verb}` needs all nodes, but {names} cannot be reached");
+            (NEEDS_NODE, message)
+        } else {
+            return Ok(());
+        };
+        let help = match unreachable * 2 >= managers.len() {
+            true => format!("start the nodes that are down; {NEW_MACHINES}"),
+            false => format!("start {names}; to go on anyway, add --despite-unreachable"),
+        };
+        let mut error = Error::new(Kind::Unreachable, code, message).help(help);
+        let reasons = missing.into_values().map(|it| ErrorDetail::of(None, it));
+        error.troubles.extend(reasons);
+        Err(error)
     }
 }
 

@@ -121,6 +121,7 @@ impl Drills<'_> {
             )
             .await?;
         let verified = verify(self.site, VerifyOptions::default()).await?;
+        self.site.require_all_nodes("a drill")?;
         if !verified.passed() {
             return Err(not_verified(&verified));
         }

@@ -13,12 +13,13 @@ use crate::cluster::observer::Observer;
 use crate::cluster::on_nodes::refuse_unreadable;
 use crate::cluster::plugins::PluginInstance;
 use crate::cluster::site::Site;
+use crate::commands::verify::away;
 use crate::commands::verify::batches::Batches;
 use crate::commands::verify::causes::{blame, trace};
 use crate::commands::verify::checks::report;
 use crate::commands::verify::logs::add_logs;
 use crate::model::error::{Error, ErrorDetail};
-use crate::model::health::Health;
+use crate::model::health::{Health, NODES};
 use crate::model::verified::CheckReport;
 
 /// A plugin that fails is a check without a result, so that the other lines still appear.
@@ -28,7 +29,7 @@ pub async fn health(site: &Site) -> Result<Health, Error> {
     let own = batches.shared.1.handle();
     let instances = &site.plugins.instances;
     let calls = (instances.iter()).map(|it| it.plugin.health(batches.handle(it), &it.input));
-    let (results, silent) = tokio::join!(join_all(calls), silent_nodes(site, own));
+    let (results, mut silent) = tokio::join!(join_all(calls), silent_nodes(site, own));
     refuse_unreadable(silent.values())?;
 
     let (mut names, mut checks, mut not_checked) = (Vec::new(), Vec::new(), Vec::new());
@@ -47,14 +48,18 @@ pub async fn health(site: &Site) -> Result<Health, Error> {
     let members = silent.keys().filter_map(|node| site.cluster.node(node));
     blame(&mut checks, members.map(|member| &member.node));
     trace(site, &mut checks);
+    away::drop_explained(site, &mut checks, &mut names);
     add_logs(site, &mut checks).await;
+    checks.extend(away::warnings(site));
+    names.resize(checks.len(), NODES);
+    let nodes = site.cluster.nodes.len() - site.in_maintenance().len();
+    silent.retain(|node, _| site.fleet.absences.maintenance(node).is_none());
 
     let mut lines = BTreeMap::<String, Vec<CheckReport>>::new();
     for (name, check) in names.into_iter().zip(checks) {
         lines.entry(name.into()).or_default().push(check);
     }
     let missing = (silent.into_iter()).map(|(node, why)| (node, ErrorDetail::of(None, why)));
-    let nodes = site.cluster.nodes.len();
     Ok(Health::new(lines, nodes, missing.collect(), not_checked))
 }
 

@@ -20,7 +20,7 @@ use crate::run::consent::Consent;
 /// Time until a machine answers again. Servers can test their hardware for many minutes.
 const BOOT: Duration = Duration::from_secs(1200);
 /// Time after a boot until all checks pass again.
-const RECOVERY: Duration = Duration::from_secs(300);
+pub(super) const RECOVERY: Duration = Duration::from_secs(300);
 const PAUSE: Duration = Duration::from_secs(2);
 
 /// Restarts nodes.
@@ -30,20 +30,6 @@ pub struct Reboot<'a> {
 }
 
 impl Reboot<'_> {
-    /// Whether the cluster stops while this node is off: too few others keep the lock, or the storage.
-    pub fn is_needed(&self, node: &str) -> bool {
-        let cluster = &self.site.cluster;
-        let address = cluster.node(node).map(|member| &member.node.address);
-        let offers = self.site.plugins.instances.first();
-        let offers = offers.iter().map(|it| &it.input.offers);
-        let mut storage = offers.flat_map(|it| it.storage.iter().chain(&it.disks));
-        cluster.lock_nodes.len() < 3 && cluster.lock_nodes.iter().any(|own| own == node)
-            || storage.any(|(_, offer)| {
-                let mut servers = offer.servers.iter().map(|(server, _)| server);
-                servers.clone().all(|it| Some(it) == address) && servers.next().is_some()
-            })
-    }
-
     /// Holds the lock from the first node to the last. `update`: each node first installs the updates of its system.
     pub async fn run(
         &self,
@@ -53,16 +39,12 @@ impl Reboot<'_> {
     ) -> Result<(), Error> {
         let run = Run::begin(self.site, "node reboot", accepted).await?;
         let result = self.in_turn(&run, nodes, update).await;
-        run.end(match &result {
-            Ok(()) => "done",
-            Err(error) if error.kind == Kind::Interrupted => "interrupted",
-            Err(_) => "failed",
-        })
-        .await;
+        run.end_with(&result).await;
         result
     }
 
     async fn in_turn(&self, run: &Run<'_>, nodes: &[String], update: bool) -> Result<(), Error> {
+        self.site.require_all_nodes("a reboot")?;
         self.check_health(Duration::ZERO, nodes, update).await?;
         for (place, node) in nodes.iter().enumerate() {
             // The job of an interrupted command can still run.
@@ -84,7 +66,7 @@ impl Reboot<'_> {
         Ok(())
     }
 
-    async fn perform(&self, run: &Run<'_>, mode: PlanMode) -> Result<(), Error> {
+    pub(super) async fn perform(&self, run: &Run<'_>, mode: PlanMode) -> Result<(), Error> {
         let preview = self.planner.running().plan(mode).await?;
         if let Some(error) = preview.refusal().or_else(|| preview.standstill()) {
             return Err(error);
@@ -98,7 +80,8 @@ impl Reboot<'_> {
         let applied = run
             .rounds(self.planner, &preview, Consent::default(), None)
             .await?;
-        match applied.nodes.iter().find(|(_, end)| **end != NodeEnd::Done) {
+        let is_left = |end: &NodeEnd| !matches!(end, NodeEnd::Done | NodeEnd::Away);
+        match applied.nodes.iter().find(|(_, end)| is_left(end)) {
             Some((node, _)) => Err(unfinished(
                 Kind::Unreachable,
                 "reboot.unfinished",
@@ -115,32 +98,38 @@ impl Reboot<'_> {
         left: &[String],
         update: bool,
     ) -> Result<(), Error> {
+        let Some(found) = self.failed_check(within).await? else {
+            return Ok(());
+        };
+        let help = match left {
+            [] => "`arcus verify` shows what to do".to_owned(),
+            left => format!(
+                "when `arcus verify` passes, run `arcus node reboot {}{}`",
+                if update { "--update " } else { "" },
+                left.join(" ")
+            ),
+        };
+        let message = format!("a check does not pass, so no further node reboots: {found}");
+        Err(Error::new(Kind::Verification, "reboot.unhealthy", message).help(help))
+    }
+
+    /// Describes a check that still does not pass after this time.
+    pub(super) async fn failed_check(&self, within: Duration) -> Result<Option<String>, Error> {
         let end = Instant::now() + within;
         loop {
             self.site.fleet.retry().await;
             let verified = verify(self.site, VerifyOptions::default()).await?;
             self.check_stop()?;
             let Some(check) = verified.not_passed().next() else {
-                return Ok(());
+                return Ok(None);
             };
-            let place = check.node.as_ref().map(|node| format!(" on {node}"));
-            let found = format!(
-                "{}{}: {}",
-                check.title,
-                place.unwrap_or_default(),
-                check.detail
-            );
+            let place = String::from_iter(check.node.iter().map(|node| format!(" on {node}")));
+            let found = match verified.missing.values().next() {
+                Some(why) => why.message.clone(),
+                None => format!("{}{place}: {}", check.title, check.detail),
+            };
             if Instant::now() >= end {
-                let help = match left {
-                    [] => "`arcus verify` shows what to do".to_owned(),
-                    left => format!(
-                        "when `arcus verify` passes, run `arcus node reboot {}{}`",
-                        if update { "--update " } else { "" },
-                        left.join(" ")
-                    ),
-                };
-                let message = format!("a check does not pass, so no further node reboots: {found}");
-                return Err(Error::new(Kind::Verification, "reboot.unhealthy", message).help(help));
+                return Ok(Some(found));
             }
             self.site.emit(Event::Waiting(found));
             tokio::time::sleep(PAUSE).await;

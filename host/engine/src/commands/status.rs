@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use arcus_contract::facts::{Fact, Probe};
+use arcus_contract::types::Problem;
 use arcus_node::{DrillNote, NodeRequest, NodeResponse, TimerFact};
 use arcus_plugin::{Failure, ProbeBatch};
 use futures::future::join_all;
@@ -222,7 +223,7 @@ impl StatusReader<'_> {
         let silent: Vec<&str> = status
             .nodes
             .iter()
-            .filter(|(_, status)| !status.reached)
+            .filter(|(node, status)| !status.reached && !self.site.fleet.absences.excuses(node))
             .map(|(node, _)| node.as_str())
             .collect();
         if !silent.is_empty() {
@@ -282,6 +283,8 @@ impl StatusReader<'_> {
         let calls =
             instances.map(|instance| instance.plugin.pending(probes.handle(), &instance.input));
         let mut open = Vec::new();
+        let absences = &self.site.fleet.absences;
+        let counts = |it: &Problem| it.node.as_ref().is_none_or(|it| !absences.excuses(it));
         for (instance, result) in self
             .site
             .plugins
@@ -290,10 +293,14 @@ impl StatusReader<'_> {
             .zip(join_all(calls).await)
         {
             match result {
-                Ok(found) => open.extend(found.into_iter().map(|problem| match problem.help {
-                    Some(help) => format!("{}: {help}", problem.message),
-                    None => problem.message,
-                })),
+                Ok(found) => {
+                    open.extend(found.into_iter().filter(counts).map(
+                        |problem| match problem.help {
+                            Some(help) => format!("{}: {help}", problem.message),
+                            None => problem.message,
+                        },
+                    ))
+                }
                 // The plugin rejects the current cluster. `arcus plan` shows the reason and what to do.
                 Err(Failure::Problems(problems))
                     if problems

@@ -1,5 +1,6 @@
 //! Verifies the cluster: runs the checks of all plugins and tests shared directories. Unknown is not passed.
 
+pub mod away;
 pub mod batches;
 pub mod causes;
 pub mod checks;
@@ -130,25 +131,19 @@ async fn verify_once(
     migration::refuse_unknown(&site.cluster, &observer.node_files())?;
     error.into_result()?;
     checks.extend(witnessed);
-    let missing = site.missing().await;
-    blame(
-        &mut checks,
-        missing
-            .keys()
-            .filter_map(|node| site.cluster.node(node))
-            .map(|member| &member.node),
-    );
+    let silent = site.fleet.missing().await;
+    let members = silent.keys().filter_map(|node| site.cluster.node(node));
+    blame(&mut checks, members.map(|member| &member.node));
     trace(site, &mut checks);
+    away::drop_explained::<()>(site, &mut checks, &mut Vec::new());
+    checks.extend(away::warnings(site));
     // Waiting does not bring a node back.
     waits.retain(|((plugin, id, node), _)| {
         let is_same =
             |check: &&CheckReport| (&check.plugin, &check.id, &check.node) == (plugin, id, node);
-        missing.is_empty()
-            || checks
-                .iter()
-                .filter(is_same)
-                .any(|check| check.cause.is_none())
+        (checks.iter().filter(is_same)).any(|check| check.cause.is_none())
     });
+    let missing = site.missing().await;
     Ok((
         Verified {
             checks,

@@ -36,6 +36,8 @@ pub enum NodeEnd {
     OutsideLimit,
     /// The node did not answer.
     NotReached,
+    /// The node is in maintenance, or the command did not need it.
+    Away,
 }
 
 impl std::fmt::Display for NodeEnd {
@@ -46,6 +48,7 @@ impl std::fmt::Display for NodeEnd {
             Self::Blocked(why) => write!(f, "blocked: {why}"),
             Self::OutsideLimit => write!(f, "blocked: {OUTSIDE_LIMIT}"),
             Self::NotReached => f.write_str("not reached"),
+            Self::Away => f.write_str("away"),
         }
     }
 }

@@ -5,6 +5,9 @@ use arcus_contract::types::Problem;
 use arcus_plan::sequence::Item;
 use arcus_plan::vet::Denial;
 
+/// The code for work that cannot be done while a node is away.
+pub const NEEDS_NODE: &str = "apply.needs-node";
+
 /// Why an operation of the engine failed.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{}", self.summary())]

@@ -8,7 +8,7 @@ use crate::model::error::ErrorDetail;
 use crate::model::verified::CheckReport;
 
 /// The line that also says how many nodes were reached.
-const NODES: &str = "nodes";
+pub const NODES: &str = "nodes";
 /// The first lines. Others follow by name.
 const ORDER: [&str; 7] = [
     NODES,

@@ -59,6 +59,30 @@ impl PlanMode {
         )
     }
 
+    /// Whether it restores one claim. A node that is away has nothing to catch up on.
+    pub fn restores_claim(&self) -> bool {
+        matches!(
+            self,
+            Self::Undelete(..) | Self::Restore(RestoreRequest { claim: Some(_), .. })
+        )
+    }
+
+    /// Whether no later apply could do its work on a node that is away.
+    pub fn needs_all_nodes(&self) -> bool {
+        match self {
+            Self::Reset(_) | Self::Migrate(_) | Self::Prepare | Self::Rebuild => true,
+            Self::Restore(request) => request.claim.is_none(),
+            Self::Plan
+            | Self::Repair
+            | Self::RollBack(_)
+            | Self::Leave(_)
+            | Self::Fence(_)
+            | Self::BeforeReboot(_)
+            | Self::AfterReboot(_)
+            | Self::Undelete(..) => false,
+        }
+    }
+
     /// Whether a conflict on one node must stop the steps on all others.
     pub fn is_all_or_nothing(&self) -> bool {
         matches!(

@@ -6,7 +6,7 @@ use arcus_contract::actions::{Disruption, Group};
 use arcus_plan::envelope::Envelope;
 use serde::Serialize;
 
-use crate::model::error::{Error, ErrorDetail, Kind};
+use crate::model::error::{Error, ErrorDetail, Kind, NEEDS_NODE};
 use crate::model::mode::PlanMode;
 
 /// A plan as shown to the operator.
@@ -153,15 +153,14 @@ impl PlanPreview {
     }
 
     /// Why nothing of this plan can be applied until the operator resolves something. A missing artifact stops
-    /// everything, because it is quickly supplied. Other conflicts do so only if no step can run, or the
+    /// everything, because it is quickly supplied, and so does a change that needs a node in maintenance. Other conflicts do so only if no step can run, or the
     /// command must not be done in part.
     pub fn refusal(&self) -> Option<Error> {
-        let lacks_artifact = self
-            .refused
-            .iter()
-            .any(|one| one.code.starts_with("artifact."));
+        let stops_all =
+            |it: &ErrorDetail| it.code.starts_with("artifact.") || it.code == NEEDS_NODE;
+        let is_stopped = self.refused.iter().any(stops_all);
         self.conflicts()
-            .filter(|_| lacks_artifact || self.runnable == 0 || self.mode.is_all_or_nothing())
+            .filter(|_| is_stopped || self.runnable == 0 || self.mode.is_all_or_nothing())
     }
 
     /// Why no step can run although some are left. Usually, nodes were not reached.

@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use arcus_contract::actions::Step;
 use arcus_contract::facts::Answer;
 use arcus_contract::types::Problem;
-use arcus_plan::sequence::Sequence;
+use arcus_plan::sequence::{Item, Sequence};
 
+use crate::cluster::scope::Scope;
 use crate::cluster::secrets::store::NodeFiles;
 use crate::model::error::{Error, ErrorDetail, Kind};
+use crate::plan::away::Away;
 
 /// All steps of all plugins with their state on the nodes.
 pub struct EvaluatedPlan {
@@ -29,6 +31,23 @@ pub struct EvaluatedPlan {
     /// Nodes on which probes failed. While there are any, the run cannot end as done.
     pub unanswered: BTreeMap<String, Problem>,
     pub conflicts: Conflicts,
+    pub away: Away,
+}
+
+impl EvaluatedPlan {
+    /// The steps with their places, without those that wait for a node that is away.
+    pub fn present(&self) -> impl Iterator<Item = (usize, &Item)> + Clone {
+        let all = self.sequence.items().iter().enumerate();
+        all.filter(|(place, _)| !self.away.steps.contains(place))
+    }
+
+    /// The error if a change in this scope needs a node that is away.
+    pub fn refusal(&self, scope: &Scope) -> Option<ErrorDetail> {
+        let all = self.away.changes.iter();
+        let mut items = all.map(|place| &self.sequence.items()[*place]);
+        let first = items.find(|it| scope.within_limit(it))?;
+        Some(self.away.refusal(first))
+    }
 }
 
 /// Conflicts that plugins found on nodes instead of planning, by node. They block only what depends on these nodes.

@@ -31,6 +31,7 @@ impl Planner<'_> {
         if let PlanMode::Fence(off) = &mode {
             missing.remove(off);
         }
+        missing.retain(|node, _| !evaluated.away.nodes.contains_key(node));
         let (mut steps, mut later, mut blocked, mut satisfied) = (vec![], vec![], vec![], 0);
         let plugins = self.site.plugins.instances.iter();
         let plugins = plugins.map(|instance| instance.plugin.name());
@@ -55,7 +56,8 @@ impl Planner<'_> {
             is_silent.then(|| why.to_owned())
         };
         let (mut runnable, mut routine) = (0, 0);
-        for (index, item) in evaluated.sequence.items().iter().enumerate() {
+        refused.extend(evaluated.refusal(&self.site.scope));
+        for (index, item) in evaluated.present() {
             if !self.site.scope.is_selected(&item.plugin) {
                 *left_out.entry(item.plugin.clone()).or_default() +=
                     usize::from(!item.state.is_over());
@@ -115,6 +117,7 @@ impl Planner<'_> {
             .map(|(plugin, warning)| ErrorDetail::of(Some(plugin), warning.clone()))
             .collect();
         warnings.extend(outside);
+        warnings.extend(evaluated.away.warnings());
         let new_defaults = match steps.is_empty() && later.is_empty() {
             true => Vec::new(),
             false => self.new_defaults(&mode).await,
@@ -508,6 +511,7 @@ mod tests {
             secrets: BTreeMap::new(),
             unanswered: BTreeMap::new(),
             conflicts: Conflicts::default(),
+            away: Default::default(),
         }
     }
 

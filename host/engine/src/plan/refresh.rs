@@ -23,6 +23,7 @@ use crate::model::error::{Error, ErrorDetail, Kind};
 use crate::model::event::Event;
 use crate::model::mode::PlanMode;
 use crate::plan::Planner;
+use crate::plan::away::Away;
 use crate::plan::evaluated::{Conflicts, EvaluatedPlan};
 use crate::plan::prefetch::is_costly;
 use crate::plan::settle::settle;
@@ -43,6 +44,11 @@ impl Planner<'_> {
         mode: &PlanMode,
     ) -> Result<EvaluatedPlan, Error> {
         let mut conflicts = Conflicts::default();
+        if let PlanMode::Leave(node) | PlanMode::BeforeReboot(node) | PlanMode::AfterReboot(node) =
+            mode
+        {
+            self.site.fleet.absences.admit(node);
+        }
         loop {
             let evaluated = self.evaluate(batch, mode, &mut conflicts).await;
             refuse_unreadable(self.site.fleet.missing().await.values())?;
@@ -94,6 +100,10 @@ impl Planner<'_> {
         // If no plugin needed a probe, the files and secrets requested above are not read yet.
         let _ = arcus_plugin::Fetch::fetch(&*observer, Vec::new()).await;
         migration::refuse_unknown(&self.site.cluster, &observer.node_files())?;
+        if mode.needs_all_nodes() {
+            let work = format!("`arcus {}`", mode.verb());
+            self.site.require_all_nodes(&work)?;
+        }
         let mut plans = match plans {
             Ok(plans) => plans,
             Err(error) if *mode == PlanMode::Plan && conflicts.add(&error) => return Ok(None),
@@ -191,6 +201,8 @@ impl Planner<'_> {
         drop((probes, observer));
 
         let mut evaluated = self.compare(mode, plans, answers, node_files).await?;
+        evaluated.away = Away::of(&mut evaluated.sequence, self.excused(mode).await);
+        unanswered.retain(|node, _| !evaluated.away.nodes.contains_key(node));
         let (sequence, mut plugins) = (&mut evaluated.sequence, self.site.plugins.leaving());
         let ordered = match mode {
             PlanMode::Plan | PlanMode::Rebuild | PlanMode::Repair => {
@@ -304,6 +316,7 @@ impl Planner<'_> {
             secrets: BTreeMap::new(),
             unanswered: BTreeMap::new(),
             conflicts: Conflicts::default(),
+            away: Away::default(),
         })
     }
 

@@ -1,7 +1,7 @@
 //! Steps that `apply` runs, but that are no drift: they come due although the cluster has not changed.
 
 use arcus_contract::actions::Step;
-use arcus_plan::rounds::is_improvement;
+use arcus_plan::rounds::{is_improvement, is_listed};
 
 use crate::plan::Planner;
 
@@ -12,11 +12,6 @@ impl Planner<'_> {
         let manifest = plugin.map(|it| it.manifest());
         manifest.is_some_and(|it| is_listed(&it.routine_steps, step) || is_improvement(it, step))
     }
-}
-
-fn is_listed(routine: &[String], step: &Step) -> bool {
-    let verb = step.id.split(':').next().unwrap_or_default();
-    step.disrupts.is_empty() && routine.iter().any(|it| it == verb || *it == step.id)
 }
 
 #[cfg(test)]

@@ -15,7 +15,6 @@ impl Run<'_> {
     /// No step can start. Decides whether that is an error, and which. What is outside `--limit` or `--only` is none.
     pub(super) async fn stuck(
         &self,
-
         performed: usize,
         rounds: usize,
         evaluated: &EvaluatedPlan,
@@ -23,7 +22,7 @@ impl Run<'_> {
     ) -> Result<Applied, Error> {
         let within_limit = |node: &str| self.site.scope.node_within_limit(node);
         let items = || {
-            let items = evaluated.sequence.items().iter();
+            let items = evaluated.present().map(|(_, item)| item);
             items.filter(|item| self.site.scope.within_limit(item))
         };
         let conflicts = evaluated.conflicts.all().cloned();
@@ -35,6 +34,7 @@ impl Run<'_> {
                 troubles.push(ErrorDetail::of_step(item, problem.clone()));
             }
         }
+        troubles.extend(evaluated.refusal(&self.site.scope));
         // The steps that depend on a conflict are not errors of their own.
         if !troubles.is_empty() {
             return Err(Error::many(Kind::Input, troubles));
@@ -85,7 +85,6 @@ impl Run<'_> {
 
     pub(super) async fn applied(
         &self,
-
         performed: usize,
         rounds: usize,
         evaluated: &EvaluatedPlan,
@@ -98,7 +97,7 @@ impl Run<'_> {
             .names()
             .map(|node| (node.to_owned(), NodeEnd::Done))
             .collect();
-        let items = evaluated.sequence.items().iter();
+        let items = evaluated.present().map(|(_, item)| item);
         for item in items.filter(|item| self.site.scope.is_selected(&item.plugin)) {
             let new_end = match &item.state {
                 State::Failed => NodeEnd::Failed,
@@ -113,7 +112,11 @@ impl Run<'_> {
             }
         }
         for node in missing.keys() {
-            nodes.insert(node.clone(), NodeEnd::NotReached);
+            let end = match evaluated.away.nodes.contains_key(node) {
+                true => NodeEnd::Away,
+                false => NodeEnd::NotReached,
+            };
+            nodes.insert(node.clone(), end);
         }
         Applied {
             run: self.journal.run().to_owned(),

@@ -85,16 +85,11 @@ impl Run<'_> {
             for (plugin, step) in &end.performed {
                 repeats.count(plugin, step);
             }
-            let later = evaluated
-                .sequence
-                .items()
-                .iter()
-                .any(|item| matches!(item.state, State::Deferred(_)));
             if end.failed.is_empty()
                 && end.unknown.is_empty()
                 && !end.fenced
-                && evaluated.sequence.is_finished()
-                && !later
+                && evaluated.present().all(|(_, it)| it.state.is_over())
+                && evaluated.refusal(&site.scope).is_none()
                 && evaluated.unanswered.is_empty()
                 && evaluated.conflicts.0.is_empty()
             {

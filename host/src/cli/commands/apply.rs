@@ -202,7 +202,7 @@ fn record_results(
     for (node, end) in &applied.nodes {
         match end {
             NodeEnd::NotReached if session.is_off(node) => {}
-            NodeEnd::Done | NodeEnd::OutsideLimit => {}
+            NodeEnd::Done | NodeEnd::OutsideLimit | NodeEnd::Away => {}
             NodeEnd::Failed => console.cause(Kind::Step),
             NodeEnd::NotReached => console.cause(Kind::Unreachable),
             NodeEnd::Blocked(_) => console.cause(Kind::Pending),

@@ -1,9 +1,9 @@
 //! `arcus migrate`: moves the shared directory to another storage, and back.
 
-use arcus_engine::{Direction, Error, PlanMode};
+use arcus_engine::{Direction, Error, PlanMode, Ran};
 
 use crate::cli::args::{ApplyFlags, Migrate};
-use crate::cli::commands::repair::{Ran, run_plan};
+use crate::cli::commands::repair::run_plan;
 use crate::cli::session::ClusterSession;
 use crate::cli::{Context, commands, prompts};
 

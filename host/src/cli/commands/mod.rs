@@ -9,6 +9,7 @@ mod help;
 mod init;
 mod kubeconfig;
 mod log;
+mod maintenance;
 mod man;
 mod migrate;
 mod node;
@@ -54,6 +55,7 @@ pub fn run(context: &Context, command: Command) -> Result<(), Error> {
             block_on(node::remove(context, &node, &flags))
         }
         Command::Node(Node::Fence { node, flags }) => block_on(node::fence(context, &node, &flags)),
+        Command::Node(Node::Maintenance(args)) => block_on(maintenance::run(context, &args)),
         Command::Node(Node::Reboot {
             nodes,
             update,

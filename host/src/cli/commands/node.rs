@@ -1,10 +1,10 @@
 //! `arcus node`: removes a node from the cluster, or declares that it is off.
 
-use arcus_engine::{Error, Kind, PlanMode};
+use arcus_engine::{Error, Kind, PlanMode, Ran};
 
 use crate::cli::args::ApplyFlags;
 use crate::cli::commands::plan::unknown_node;
-use crate::cli::commands::repair::{Ran, run_plan};
+use crate::cli::commands::repair::run_plan;
 use crate::cli::session::ClusterSession;
 use crate::cli::untrusted::Untrusted;
 use crate::cli::{Context, commands, prompts};

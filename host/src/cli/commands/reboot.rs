@@ -20,21 +20,38 @@ pub struct Options {
 }
 
 pub async fn run(context: &Context, options: &Options) -> Result<(), Error> {
-    prompts::check_accepted(
-        &options.accept,
-        |it| it == OUTAGE,
-        "the only risk is `outage`",
-    )?;
-    let pace = &context.global.pace;
-    if !pace.limit.is_empty() || !pace.only.is_empty() {
-        let message = "a reboot checks the whole cluster, so it takes neither --limit nor --only";
-        return Err(Error::new(Kind::Input, "reboot.partial", message)
-            .help("name the nodes: arcus node reboot NODE..."));
-    }
+    check_flags(context, &options.accept)?;
     let session = ClusterSession::open(context).await?;
     let result = reboot(context, options, &session).await;
     commands::apply::end(context, &session).await;
     result
+}
+
+/// Also for `node maintenance`.
+pub fn check_flags(context: &Context, accept: &[String]) -> Result<(), Error> {
+    prompts::check_accepted(accept, |it| it == OUTAGE, "the only risk is `outage`")?;
+    let pace = &context.global.pace;
+    if pace.limit.is_empty() && pace.only.is_empty() {
+        return Ok(());
+    }
+    let message = "this command checks the whole cluster, so it takes neither --limit nor --only";
+    Err(Error::new(Kind::Input, "reboot.partial", message)
+        .help("name the node as an argument, as in `arcus node reboot NODE`"))
+}
+
+pub fn require_consent(
+    session: &ClusterSession,
+    node: &str,
+    accept: &[String],
+) -> Result<(), Error> {
+    if !accept.is_empty() || !session.engine.needs(node) {
+        return Ok(());
+    }
+    let message = format!(
+        "the cluster stops while {node} is off, because too few other nodes can do its work"
+    );
+    Err(Error::new(Kind::Pending, "apply.unaccepted", message)
+        .help("to accept this: --accept outage"))
 }
 
 async fn reboot(
@@ -62,6 +79,7 @@ async fn reboot(
         let preview = session
             .read_only(engine.plan_for(PlanMode::BeforeReboot(node.clone())))
             .await?;
+        engine.require_all_nodes("a reboot")?;
         session.pause();
         console.say(safe!("before {} reboots:", Untrusted::word(node)));
         console.say(output::plan::plan(&preview, false, context.err()));
@@ -74,14 +92,8 @@ async fn reboot(
     if options.dry_run {
         return Ok(());
     }
-    if let Some(node) = nodes.iter().find(|node| engine.needs(node))
-        && options.accept.is_empty()
-    {
-        let message = format!(
-            "the cluster stops while {node} is off, because too few other nodes can do its work"
-        );
-        return Err(Error::new(Kind::Pending, "apply.unaccepted", message)
-            .help("to accept this: --accept outage"));
+    for node in &nodes {
+        require_consent(session, node, &options.accept)?;
     }
     let names = nodes.join(", ");
     if !options.yes {

@@ -1,8 +1,6 @@
 //! `arcus repair`: repairs what `apply` cannot, such as a lost majority.
 
-use std::collections::BTreeSet;
-
-use arcus_engine::{Error, Health, HealthResult, PlanMode, PlanPreview};
+use arcus_engine::{Error, Health, HealthResult, PlanMode, PlanPreview, Ran};
 
 use crate::cli::args::ApplyFlags;
 use crate::cli::safe::Safe;
@@ -37,62 +35,25 @@ fn unsolved(health: Option<Health>, context: &Context) -> Safe {
     text
 }
 
-/// One repair can uncover the next: only a running API shows which kubelets need a certificate. Each gets its own plan.
 async fn repair(
     context: &Context,
     flags: &ApplyFlags,
     session: &ClusterSession,
 ) -> Result<Ran, Error> {
-    let plan = async || {
-        session
-            .read_only(session.engine.plan_for(PlanMode::Repair))
-            .await
-    };
-    let (mut preview, mut flags, mut shown) = (plan().await?, flags.clone(), BTreeSet::new());
-    let accepted = flags.accept.clone();
-    loop {
-        let result = show_and_apply(context, &flags, session, &preview).await;
-        let may_go_on = match &result {
-            Ok(ran) => *ran == Ran::Applied,
-            Err(error) => error.troubles.iter().all(|it| it.code == "plan.outside"),
-        };
-        if !may_go_on || session.is_stopped() {
-            return result;
-        }
-        shown.extend(step_ids(&preview));
+    let (engine, mut is_first) = (&session.engine, true);
+    let first = session.read_only(engine.plan_for(PlanMode::Repair)).await?;
+    let run = async |preview: &PlanPreview| {
+        let (mut flags, risks) = (flags.clone(), preview.risks());
+        // A consent that a later plan does not need is no mistake.
+        flags.accept.retain(|it| is_first || risks.contains(it));
+        is_first = false;
+        let result = show_and_apply(context, &flags, session, preview).await;
         session.resume();
-        match plan().await {
-            Ok(next) if next.runnable > 0 && !step_ids(&next).is_subset(&shown) => preview = next,
-            // Services can still be starting. The next command reports a fault that stays.
-            _ => return result,
-        }
-        flags.accept = preview.risks();
-        flags.accept.retain(|it| accepted.contains(it));
-    }
-}
-
-fn step_ids(preview: &PlanPreview) -> BTreeSet<String> {
-    let later = preview
-        .later
-        .iter()
-        .chain(&preview.blocked)
-        .map(|it| (&it.plugin, &it.id));
-    let all = preview
-        .steps
-        .iter()
-        .map(|it| (&it.plugin, &it.id))
-        .chain(later);
-    all.map(|(plugin, id)| format!("{plugin}/{id}")).collect()
-}
-
-/// How a plan ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ran {
-    Applied,
-    /// The plan had no steps.
-    NoChanges,
-    /// The plan was only shown.
-    DryRun,
+        result
+    };
+    let result = engine.repair(first, run).await;
+    session.pause();
+    result
 }
 
 /// Shows the plan of a mode, asks, and applies it. Also used by `migrate` and `node remove`.

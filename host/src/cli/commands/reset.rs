@@ -1,9 +1,9 @@
 //! `arcus reset`: removes what Arcus has installed.
 
-use arcus_engine::{Error, Kind, PlanMode};
+use arcus_engine::{Error, Kind, PlanMode, Ran};
 
 use crate::cli::args::ApplyFlags;
-use crate::cli::commands::repair::{Ran, run_plan};
+use crate::cli::commands::repair::run_plan;
 use crate::cli::session::ClusterSession;
 use crate::cli::{Context, commands, prompts};
 

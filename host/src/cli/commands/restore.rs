@@ -1,12 +1,12 @@
 //! `arcus restore`: brings one claim or the whole cluster back from the backup, or a claim from its deleted volume.
 
 use arcus_contract::inputs::{RestoreRequest, RestoreStage, SavedBackup};
-use arcus_engine::{Error, Kind, MayDownload, PlanMode};
+use arcus_engine::{Error, Kind, MayDownload, PlanMode, Ran};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, civil};
 
 use crate::cli::args::{Apply, ApplyFlags, Restore};
-use crate::cli::commands::repair::{Ran, run_plan};
+use crate::cli::commands::repair::run_plan;
 use crate::cli::session::ClusterSession;
 use crate::cli::{Context, commands, output, prompts};
 

@@ -46,7 +46,7 @@ async fn everything(context: &Context, session: &ClusterSession) -> Result<(), E
     context
         .console
         .data(output::status::status(&status, context.out()));
-    if status.nodes.values().any(|node| !node.reached) {
+    if (status.nodes.iter()).any(|(name, node)| !node.reached && !session.is_off(name)) {
         context.console.cause(Kind::Unreachable);
     }
     Ok(())

@@ -20,7 +20,10 @@ pub fn applied(applied: &Applied, paint: Paint) -> Safe {
     }
     for (end, nodes) in groups {
         let words = end.to_string();
-        let painted = if matches!(end, NodeEnd::Blocked(_) | NodeEnd::OutsideLimit) {
+        let painted = if matches!(
+            end,
+            NodeEnd::Blocked(_) | NodeEnd::OutsideLimit | NodeEnd::Away
+        ) {
             paint.yellow(Untrusted::line(&words))
         } else {
             paint.red(Untrusted::line(&words))

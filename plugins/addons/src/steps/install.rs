@@ -42,7 +42,10 @@ pub fn plan(
     mut before: Vec<Planned>,
     plan: &mut Plan,
 ) {
-    let all = cluster.config.iter().zip(copied);
+    let (all, nodes) = (
+        cluster.config.iter().zip(copied),
+        layout::answering(cluster),
+    );
     let asks = all
         .clone()
         .map(|(entry, copied)| Facts::ask(addon, entry, copied));
@@ -62,13 +65,13 @@ pub fn plan(
         }
         let compared = compare(addon, entry, &next, plan)
             .after(before.iter().chain(&copied.steps))
-            .needs(milestone::KUBERNETES_JOINED, layout::all(cluster));
+            .needs(milestone::KUBERNETES_JOINED, nodes.clone());
         let mut step = install(addon, entry, &next, &change, copied, plan)
             .after(before.iter().chain(&copied.steps).chain([&compared]))
-            .needs(milestone::KUBERNETES_JOINED, layout::all(cluster));
+            .needs(milestone::KUBERNETES_JOINED, nodes.clone());
         // Helm waits for claims and addresses, which the agent gives.
         if cluster.offers.agent.is_some() {
-            step = step.needs(milestone::AGENT_RUNNING, layout::all(cluster));
+            step = step.needs(milestone::AGENT_RUNNING, nodes.clone());
         }
         before.push(step);
     }

@@ -3,7 +3,7 @@
 use super::files::Copied;
 use crate::config::{Config, Entry, FOLDER};
 use arcus_kubernetes::{addon::Addon, layout};
-use arcus_sdk::copies::{self, Kept};
+use arcus_sdk::copies::{self, Copies};
 use arcus_sdk::prelude::*;
 use arcus_sdk::{FileSpec, quoted_secret};
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,12 +11,16 @@ use std::collections::{BTreeMap, BTreeSet};
 probes! {
     struct Stored(name: &str) {
         compared: Observed<FileMatch> = probe::file_is(given(name)),
-        file: Observed<Option<FileFact>> = probe::file(path(name)),
+        copy: copies::Stored = copies::Stored::ask(&path(name), &record(name)),
     }
 }
 
 fn path(name: &str) -> String {
     format!("{FOLDER}/secrets/{name}")
+}
+
+fn record(name: &str) -> String {
+    format!("{}.replaced", path(name))
 }
 
 fn given(name: &str) -> FileSpec {
@@ -63,11 +67,10 @@ fn store(
     plan: &mut Plan,
 ) -> Result<Copied, Problem> {
     let nodes = folders.iter().map(|(node, _)| *node);
-    let has_it = |node: &Node| stored.of(node).file.is_known_and(Option::is_some);
     let is_missing = |node| matches!(&stored.of(node).compared, Unknown(why) if why.code == "file.content-unknown");
     let is_given = !nodes.clone().any(is_missing);
-    let files = nodes.map(|node| (node, &stored.of(node).file));
-    let wanted = match copies::holder(Kept::Secret(name), files) {
+    let copies = Copies(nodes.map(|node| (node, &stored.of(node).copy)).collect());
+    let wanted = match copies.holder(name) {
         _ if is_given => given(name),
         Err(conflict) => return Err(conflict),
         Ok(Some(holder)) => file(path(name)).from_node(holder, path(name)).mode(0o600),
@@ -78,10 +81,16 @@ fn store(
         }
     };
     let mut copied = Copied::default();
-    for (node, folder) in folders.iter().filter(|(node, _)| is_given || !has_it(node)) {
+    let (verb, paths) = (format!("replaced-{name}"), (&*path(name), &*record(name)));
+    for (node, folder) in folders {
+        let recorded = copies.plan_record(&verb, node, paths, &stored.of(node).compared, plan);
+        if !is_given && copies.is_current(node) {
+            continue;
+        }
         let step = plan
             .file(&format!("secret-{name}"), node, wanted.clone())
-            .after([folder]);
+            .after([folder])
+            .after(&recorded);
         if node.name == leader.name {
             copied.steps.push(step);
             copied.files.extend(is_given.then(|| wanted.clone()));

@@ -37,6 +37,7 @@ probes! {
         pub authority: Observed<Option<FileFact>> = probe::file(paths::CA),
         /// Lines with a server in its kubeconfig files, after the path.
         pub servers: Observed<Output> = probe::query("servers", []),
+        pub interfaces: Observed<Vec<NetworkInterface>> = probe::interfaces(),
         pub report: Observed<Output> = probe::query("node-report", []),
         /// The note of its settings.
         pub settings: Observed<Option<FileFact>> = probe::content(paths::SETTINGS, 65_536),

@@ -53,8 +53,8 @@ report! {
         pub flushed = "flushed",
         /// The host name, if the kubelet takes its name from there.
         pub named_after = "named-after",
-        /// The address that Kubernetes has for this machine, if no interface has it any more.
-        pub old_address = "old-address",
+        /// The address that Kubernetes has for this machine.
+        pub own_address = "own-address",
         /// What containerd says about its database.
         pub damaged_runtime = "damaged-runtime",
         rebuild_moves = "rebuild-moves",

@@ -307,6 +307,12 @@ impl<'a> State<'a> {
         self.machine(node).old_kubelet.is_known_and(Option::is_some)
     }
 
+    /// The address in its settings, if the machine no longer has it.
+    pub fn old_address(&self, node: &Node) -> Option<&str> {
+        let stored = self.report(node).own_address.evidence();
+        arcus_sdk::recovery::moved_from(stored, &self.machine(node).interfaces)
+    }
+
     /// The same state, with the first of these control planes that knows the cluster as leader.
     pub fn led_by(self, mut nodes: impl Iterator<Item = &'a Node>) -> Option<Self> {
         let leader = nodes.find(|node| self.knows_nodes(node))?;

@@ -136,7 +136,9 @@ impl<'a> Phases<'a> {
     /// Gives a running cluster the address and the settings of the cluster file.
     fn change_settings(&mut self, plan: &mut Plan) -> Change {
         let Self { cluster, state, .. } = *self;
-        let mut change = change_endpoint::plan(cluster, state, &self.prepared, plan);
+        let is_upgrading = !self.upgrade.is_done();
+        let shares = change_endpoint::shares_api(cluster, self.version, state, is_upgrading, plan);
+        let mut change = change_endpoint::plan(cluster, state, shares, &self.prepared, plan);
         // A snapshot of etcd needs `kubectl exec`.
         let approved = serving::plan(cluster, state, &self.prepared, plan);
         change.done.extend(approved);
@@ -181,7 +183,11 @@ impl<'a> Phases<'a> {
         // A new control plane and an upgrade save their own snapshot, before they begin.
         if !join::adds_control_plane(cluster, state) && !self.upgrade.changes_settings() {
             let after = [&listed[..], &change.done].concat();
-            snapshot::save(state, snapshot::RECENT, &after, plan);
+            let saved = snapshot::save(state, snapshot::RECENT, &after, plan);
+            // It needs a kubelet that does not restart.
+            for step in &change.leaving {
+                step.clone().after([&saved]);
+            }
         }
         labels_and_volumes::plan(cluster, state, prepared, &listed, plan);
         certificates::plan_timers(cluster, prepared, plan);

@@ -49,7 +49,7 @@ fn without_two() -> World {
 fn moved(mut world: World, names: &[&str]) -> World {
     for name in names {
         world.machine(name).memory.remove("etcd");
-        set(&mut world, name, "signs", "old-address 192.0.2.1\n");
+        set(&mut world, name, "signs", "own-address 192.0.2.1\n");
     }
     world
 }
@@ -115,7 +115,7 @@ fn a_move_is_refused_for_a_silent_member_and_for_swapped_lines() {
         &mut lab.world(),
         "k1",
         "signs",
-        &format!("old-address 192.0.2.1\ncertificate {certificate}\n"),
+        &format!("own-address 192.0.2.1\ncertificate {certificate}\n"),
     );
     assert!(
         lab.refusal()[0]

@@ -61,14 +61,13 @@ fn a_cluster_with_one_control_plane_becomes_highly_available() {
     for (node, path) in [
         ("k1", ADMIN),
         ("k2", ADMIN),
+        ("k1", KUBELET),
+        ("k2", KUBELET),
         ("w1", KUBELET),
         ("w2", KUBELET),
     ] {
         assert_eq!(world.text(node, path).as_deref(), Some(VIRTUAL), "{node}");
     }
-    // The kubelet of a control plane can use its own API.
-    let own = "    server: https://10.99.0.11:6443\n";
-    assert_eq!(world.text("k1", KUBELET).as_deref(), Some(own));
     let settings = &world.memory["settings"];
     assert!(
         settings.contains("  certSANs:\n  - \"10.99.0.11\"\n"),

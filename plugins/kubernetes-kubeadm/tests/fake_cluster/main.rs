@@ -11,6 +11,7 @@ mod drills;
 mod edits;
 mod emergencies;
 mod endpoint;
+mod etcd_scripts;
 mod failover;
 mod faults;
 mod files;

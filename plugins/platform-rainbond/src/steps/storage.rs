@@ -6,7 +6,7 @@
 //!
 //! If the cluster has the agent, that serves the class in place of this program: `host/agent/src/controller/classes.rs`.
 
-use crate::config::layout::{self, Kubernetes};
+use crate::config::layout::Kubernetes;
 use crate::config::provisioner::{self, CLASS, PROVISIONER};
 use crate::config::{Config, paths};
 use crate::facts::setup::Class;
@@ -16,7 +16,10 @@ use arcus_sdk::prelude::*;
 /// Rainbond's pods would keep this round from ending.
 pub fn after_agent(cluster: &Cluster<Config>, step: Planned) -> Planned {
     match cluster.config.has_volumes() && provisioner::has_agent(cluster) {
-        true => step.needs(milestone::AGENT_RUNNING, layout::all(cluster)),
+        true => step.needs(
+            milestone::AGENT_RUNNING,
+            arcus_kubernetes::layout::answering(cluster),
+        ),
         false => step,
     }
 }

@@ -1,10 +1,11 @@
 //! The quick checks of `arcus status`. They run a command of gluster only while all bricks serve: it would wait for a node that is off.
 
 use crate::checks::clients::{self, Attached};
-use crate::checks::{copies, links, space};
+use crate::checks::{copies, guards, links, space};
 use crate::config::Config;
 use crate::config::layout::{Brick, Layout, storage};
 use crate::facts::mounts::{self, covering};
+use crate::facts::reverts::Reports;
 use crate::facts::{room, status};
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
@@ -25,16 +26,22 @@ survey! {
     struct Facts(cluster: &Cluster<Config>, layouts: &[Layout]) {
         servers: PerNode<Vitals> = survey::each_of(storage(cluster), |it| Vitals::ask(layouts, it)),
         mounted: Vec<PerNode<Attached>> = clients::ask(cluster, layouts),
+        reports: Reports = Reports::ask(cluster, &layouts[0]),
     }
 }
 
 pub fn check(cluster: &Cluster<Config>, layouts: &[Layout], checks: &mut Checks) {
-    let Facts { servers, mounted } = cluster.survey(Facts::ask(cluster, layouts));
+    let Facts {
+        servers,
+        mounted,
+        reports,
+    } = cluster.survey(Facts::ask(cluster, layouts));
     let vitals = |brick: &Brick| {
         servers
             .get(&brick.node)
             .expect("all storage nodes were asked")
     };
+    guards::check(cluster, &layouts[0], &reports, None, checks);
     let bricks = || layouts.iter().flat_map(|it| &it.bricks);
 
     let faults = Vec::from_iter(bricks().filter_map(|it| fault(it, vitals(it))));
@@ -55,6 +62,7 @@ pub fn check(cluster: &Cluster<Config>, layouts: &[Layout], checks: &mut Checks)
         .reduce(u64::saturating_add)
     {
         None => {}
+        Some(0) if reports.any(&layouts[0]) => {}
         Some(0) => checks.of_cluster("heal").passed("nothing to heal"),
         Some(count) => (checks.of_cluster("heal")).is(warned(status::need_healing(count)).help(
             "wait, because GlusterFS heals them by itself; `arcus verify` says if it cannot",

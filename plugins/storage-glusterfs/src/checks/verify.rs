@@ -2,13 +2,14 @@
 
 use crate::checks::clients::{self, Attached};
 use crate::checks::fences::{self, Watchdog};
-use crate::checks::{copies, links, space};
+use crate::checks::{copies, guards, links, space};
 use crate::config::layout::{Brick, Layout, Purpose, storage};
 use crate::config::offers::UNIT;
 use crate::config::{Config, disks, options, protection};
 use crate::facts::change::Change;
 use crate::facts::description::Description;
 use crate::facts::identity::{self, Identity};
+use crate::facts::reverts::Reports;
 use crate::facts::room::{self, Room};
 use crate::facts::versions::{self, PACKAGE};
 use crate::facts::volume::{self, Volume, VolumeInfo};
@@ -40,6 +41,8 @@ survey! {
     struct Facts(cluster: &Cluster<Config>, layouts: &[Layout]) {
         seen: PerNode<OnServer> = survey::each_of(storage(cluster), |it| OnServer::ask(cluster, layouts, it)),
         mounted: Vec<PerNode<Attached>> = clients::ask(cluster, layouts),
+        services: guards::Services = guards::ask_services(cluster, &layouts[0]),
+        reports: Reports = Reports::ask(cluster, &layouts[0]),
         scores: PerNode<Observed<Output>> =
             survey::pairs(protection::all(cluster, layouts).iter().map(|(node, it)| (*node, it.ask()))),
     }
@@ -50,8 +53,11 @@ pub fn verify(cluster: &Cluster<Config>, layouts: &[Layout], checks: &mut Checks
     let Facts {
         seen,
         mounted,
+        reports,
+        services,
         scores,
     } = cluster.survey(Facts::ask(cluster, layouts));
+    guards::check(cluster, &layouts[0], &reports, Some(&services), checks);
     let mut identity = identify(cluster, &servers, &seen);
     let full = room::full(cluster, layouts, |node| &seen.of(node).mounts);
     verify_servers(&identity, &servers, &layouts[0], &seen, &full, checks);

@@ -4,8 +4,7 @@ use crate::config::layout::{Brick, Layout};
 use crate::config::requirements;
 use arcus_sdk::prelude::*;
 
-/// The ports that glusterd gives to bricks, unless `glusterd.vol` has others.
-pub const PORTS: (u16, u16) = (49152, 60999);
+pub const PORTS: (u16, u16) = arcus_brick_guard::BRICK_PORTS;
 
 /// A client needs two bricks of a set, so two that refuse it leave it none. Without a quorum, one brick is enough.
 pub fn fence(layout: &Layout) -> Option<FenceOffer> {

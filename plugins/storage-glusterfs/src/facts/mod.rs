@@ -8,6 +8,7 @@ pub mod mounts;
 pub mod moves;
 pub mod pool;
 pub mod repairs;
+pub mod reverts;
 pub mod room;
 pub mod server;
 pub mod state;

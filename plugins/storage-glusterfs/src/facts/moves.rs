@@ -3,7 +3,7 @@
 use crate::config::Config;
 use crate::config::layout::{Layout, storage};
 use crate::facts::{identity, server};
-use arcus_sdk::prelude::*;
+use arcus_sdk::{prelude::*, recovery};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
@@ -46,13 +46,12 @@ impl Facts {
 
     /// The address of its own bricks, if it no longer has it.
     fn old_address(&self) -> Option<String> {
-        let (uuid, interfaces) = (self.uuid.known()?.as_ref()?, self.interfaces.known()?);
+        let uuid = self.uuid.known()?.as_ref()?;
         let [_, host, _] = self
             .lines("brick")
             .into_iter()
             .find(|it: &[String; 3]| it[0] == *uuid)?;
-        (host.parse::<Ipv4Addr>().is_ok() && interfaces.with_address(&host).is_none())
-            .then_some(host)
+        recovery::moved_from(Some(&host), &self.interfaces).map(String::from)
     }
 }
 
@@ -78,13 +77,17 @@ pub fn find(cluster: &Cluster<Config>, layout: &Layout) -> BTreeMap<String, Stri
                 .iter()
                 .all(|it| it.address != *host && seen.of(it).uuid != Known(Some(uuid.clone())))
     };
+    let fresh =
+        recovery::new_machines(nodes.clone(), |it| seen.of(it).knows_peers.known().copied());
     // `replace-brick` needs the two other bricks of the set. So each new machine takes the place of an old one.
     for set in layout.sets() {
-        let bare = Vec::from_iter(set.iter().filter(|it| {
-            seen.get(&it.node)
-                .is_some_and(|it| it.knows_peers == Known(false))
-        }));
-        for new in bare.iter().filter(|_| (2..set.len()).contains(&bare.len())) {
+        let bare = Vec::from_iter(
+            set.iter()
+                .filter(|it| fresh.iter().any(|node| node.name == it.node)),
+        );
+        let is_needed =
+            set.len() > bare.len().max(2) && recovery::lacks_majority(bare.len(), set.len());
+        for new in bare.iter().filter(|_| is_needed) {
             let has_place = bricks
                 .iter()
                 .map(|it| &it[1])

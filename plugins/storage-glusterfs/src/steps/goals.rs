@@ -2,7 +2,7 @@
 
 use crate::config::Config;
 use crate::steps::operations::{new_addresses, one_copy, refill, remove_node, repair, reset};
-use crate::steps::servers::{agreement, clones, daemon, disk, old_copy, peers, unit};
+use crate::steps::servers::{agreement, clones, daemon, disk, guard, old_copy, peers, unit};
 use crate::steps::volumes::{
     acceptance, access, bricks, create, growth, healing, mounting, placement, reserve, tls, tuning,
 };
@@ -52,6 +52,7 @@ pub fn all() -> Goals<Config> {
     };
     goals
         .on("glusterd", daemon::answers)
+        .on("run-guard", guard::reports)
         .on("unit-loaded", unit::is_loaded)
         .on("oom", arcus_sdk::oom::is_protected)
         .on("move", new_addresses::has_run)

@@ -9,7 +9,7 @@ use crate::steps::operations::one_copy;
 use crate::steps::refusals::conflicts;
 use crate::steps::servers::agreement::{self, Agreement};
 use crate::steps::servers::daemon::{self, Repositories};
-use crate::steps::servers::{disk, failover, old_copy, peers};
+use crate::steps::servers::{disk, failover, guard, old_copy, peers};
 use crate::steps::volumes::{bricks, create, growth, mounting, reserve, tls};
 use arcus_sdk::prelude::*;
 
@@ -61,6 +61,7 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
     pool.extend(mounted.into_iter().chain(keys.into_values()));
     started.extend(growth::plan(cluster, &states, &pool, plan));
     failover::run_watchdog(cluster, &states, &started, plan);
+    guard::plan(cluster, &layouts[0], &started, plan);
     pool.extend(started);
     if !exist {
         agreement::after_creation(&states[0], &pool, plan);

@@ -16,6 +16,8 @@ mod repair;
 mod replacement;
 mod reserve;
 mod reset;
+mod reverted;
+mod scripts;
 mod shards;
 mod verify;
 mod watchdog;

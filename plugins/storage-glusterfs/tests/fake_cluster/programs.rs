@@ -25,6 +25,7 @@ pub fn simulate(world: &mut World) {
     world.offers(Package::new("glusterfs-fuse", "10.3"));
     world.offers(Package::new("centos-release-gluster", "1.0"));
     world.simulate(gluster);
+    simulate_guard(world);
     // `unlisted` is the age of a brick that runs although glusterd lists it as stopped. Each look takes a second. At the
     // age `signs-in`, glusterd learns of it.
     world.simulate(|world, run| {
@@ -1179,4 +1180,36 @@ fn heal(world: &World, run: &Invocation, name: &str, words: &str, memory: &str) 
         ));
     }
     run.prints(text)
+}
+
+/// In the memory, `newer` has the numbers of the nodes that remember a later state.
+fn simulate_guard(world: &mut World) {
+    world.offers(Package::new("nftables", "1.0"));
+    world.simulate(|world, run| {
+        if let Some([_, path]) = run.matches(["/usr/local/sbin/arcus-brick-guard"]) {
+            world.remove(&run.node, path);
+            if !path.ends_with("shards") {
+                world.machine(&run.node).memory.remove("newer");
+            }
+            return Some(run.prints(""));
+        }
+        run.matches(["cat", "/run/arcus-brick-guard/report.json"])?;
+        let machine = world.machine(&run.node);
+        if !machine.runs("arcus-brick-guard.service") {
+            return Some(run.fails(1, "No such file or directory"));
+        }
+        let numbers = machine
+            .memory
+            .get("newer")
+            .map_or("", String::as_str)
+            .chars();
+        let newer = Vec::from_iter(numbers.map(|it| format!("10.99.0.3{it}")));
+        let counter =
+            serde_json::json!({ "id": run.node, "behind": !newer.is_empty(), "copies": {} });
+        let seen =
+            serde_json::json!({ "counter": counter, "newer": newer, "older": [], "silent": [] });
+        let report =
+            serde_json::json!({ "closed": !newer.is_empty(), "bricks": { "/data/brick": seen } });
+        Some(run.prints(report.to_string()))
+    });
 }

@@ -2,6 +2,7 @@
 
 mod addons;
 mod addresses;
+mod away;
 mod broken_part;
 mod deleted;
 mod diagnosis;
@@ -15,6 +16,7 @@ mod pool;
 mod replace;
 mod repositories;
 mod restore;
+mod reverted;
 mod staying;
 mod storage;
 
@@ -44,6 +46,14 @@ pub const ALL: &[Operation] = &[
     new("update-systems", &[], maintenance::update_systems),
     new("reboot-with-own-data", &[], staying::in_reboot),
     new("lose-with-own-data", &[], staying::in_power_loss),
+    new("work-after-loss", &[], away::after_a_loss).with_outage(),
+    new("restore-beside-writer", &[], away::beside_a_writer).with_outage(),
+    new("maintain-node", &[], away::in_maintenance),
+    new("break-api-server", &[], away::without_api_server),
+    new("revert-one", &[], reverted::one),
+    new("revert-running", &[], reverted::running),
+    new("revert-all", &[], reverted::all).with_outage(),
+    new("lose-all-power", &[], reverted::none).with_outage(),
     new("add-worker", &[no_worker, spare], maintenance::add_worker),
     new("remove-worker", &[worker], maintenance::remove_worker),
     new("change-vip", &[], maintenance::change_vip),

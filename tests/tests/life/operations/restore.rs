@@ -13,7 +13,7 @@ use crate::life::workload::{self, Store};
 use crate::storage::promises::{self, CUT_API, OVERLAP, RESTORE_API};
 
 /// Returns the time at which the backup began.
-fn save(cluster: &Cluster<'_>) -> Result<u64> {
+pub fn save(cluster: &Cluster<'_>) -> Result<u64> {
     let begun = traffic::now();
     cluster.users()?.node.sh("arcus-backup now")?;
     Ok(begun)

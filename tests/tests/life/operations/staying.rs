@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use arcus_lab::wait_until;
 
-use super::maintenance;
+use super::{away, maintenance};
 use crate::life::cluster::{Cluster, Member, SOON};
 use crate::life::workload;
 
@@ -38,13 +38,11 @@ fn around(cluster: &Cluster<'_>, work: impl FnOnce(&Member<'_>) -> Result<()>) -
 pub fn in_reboot(cluster: &Cluster<'_>) -> Result<()> {
     around(cluster, |node| {
         workload::move_to(cluster, node)?;
-        cluster.kubectl("delete events -A --field-selector reason=NodeFenced")?;
-        let rebooted = cluster.arcus(&format!("node reboot --yes {}", node.name))?;
-        let rebooted = rebooted.says("default/disk-0")?.says("/mnt/ledger")?;
-        rebooted.says("default/importer")?;
-        let fences = cluster.kubectl("get events -A --field-selector reason=NodeFenced -o name")?;
-        ensure!(fences.trim().is_empty(), "the reboot has caused a fence");
-        Ok(())
+        away::without_fence(cluster, || {
+            let rebooted = cluster.arcus(&format!("node reboot --yes {}", node.name))?;
+            let rebooted = rebooted.says("default/disk-0")?.says("/mnt/ledger")?;
+            rebooted.says("default/importer").map(drop)
+        })
     })
 }
 

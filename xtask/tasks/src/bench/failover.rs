@@ -2,6 +2,7 @@
 //!
 //! Each run has a new cluster of `examples/kubernetes`, as it is, or with the defaults of kubeadm and GlusterFS. First
 //! k3 is isolated while k2 writes. Then k1 loses power: it has the address, both leaders, and a pod of each application.
+//! At last, `arcus node reboot` restarts the node that has the StatefulSet.
 
 use std::fs;
 use std::path::Path;
@@ -20,12 +21,13 @@ use super::report::median;
 mod limits;
 
 /// Each with the limit of `arcus drill app`, in milliseconds.
-const ROWS: [(&str, u32); 5] = [
+const ROWS: [(&str, u32); 6] = [
     ("three replicas behind an Ingress", limits::INGRESS),
     ("three replicas behind a Service", limits::SERVICE),
     ("one replica", limits::ONE_REPLICA),
     ("StatefulSet", limits::STATEFUL_SET),
     ("writes to GlusterFS", limits::WRITES),
+    ("StatefulSet, in a planned reboot", limits::STATEFUL_SET),
 ];
 /// The host of the Ingress. The other ports ignore it.
 const HOST: &str = "many.example";
@@ -57,6 +59,14 @@ pub fn failover(root: &Path, repeat: u16, release: bool) -> Result<()> {
             wait_until("k3 is back", LIMIT, is_whole)?;
             let mut own = requests(&world, is_fast)?;
             own.push(Some(writes));
+            own.push(None);
+            if is_fast {
+                world.node("k1")?.power_on()?;
+                wait_until("k1 is back", LIMIT, is_whole)?;
+                let node = Users::on(&world, "k2")?.runs("app=claim", "")?;
+                let reboot = || run(&arcus, &bench, &world, &["node", "reboot", "--yes", &node]);
+                own[ROWS.len() - 1] = Some(longest_gap(&world, || reboot().map(drop))?);
+            }
             eprintln!("bench: fast: {is_fast}: {own:.1?} s");
             runs.push(own);
             world.stop()?;
@@ -168,6 +178,22 @@ fn requests(world: &World, is_fast: bool) -> Result<Vec<Option<f64>>> {
             Ok(outages.into_iter().map(|it| it.map(end)).collect())
         })
     })?
+}
+
+/// The longest time in seconds between two answers of the StatefulSet with a PVC, during this work.
+fn longest_gap(world: &World, work: impl FnOnce() -> Result<()> + Send) -> Result<f64> {
+    thread::scope(|scope| {
+        let (work, mut last, mut longest) = (scope.spawn(work), Instant::now(), Duration::ZERO);
+        while !work.is_finished() {
+            longest = longest.max(last.elapsed());
+            if world.in_network(|| get(30004, HOST))?.is_some() {
+                last = Instant::now();
+            }
+            sleep(EVERY);
+        }
+        work.join().expect("no panic")?;
+        Ok(longest.as_secs_f64())
+    })
 }
 
 /// Seconds from the fault until the first answer after which no request fails. At least the longest gap between two

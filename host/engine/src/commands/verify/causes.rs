@@ -18,7 +18,7 @@ pub fn blame<'a>(checks: &mut [CheckReport], missing: impl Iterator<Item = &'a N
     }
 }
 
-fn words(text: &str) -> impl Iterator<Item = &str> {
+pub fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_alphanumeric() && !"-.".contains(c))
 }
 

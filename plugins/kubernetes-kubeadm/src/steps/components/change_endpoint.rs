@@ -1,11 +1,15 @@
 //! Moves the clients of the API to another address, while it answers at both: a cluster with one control plane gets a
 //! virtual address later.
+//!
+//! Since 1.33, kubeadm also lets the kubelet of a control plane use only its own API server. The node would count as lost
+//! whenever that server is down, so these kubelets get the common address, too.
 
 use crate::config::layout::{self, Endpoint};
+use crate::config::version::Version;
 use crate::config::{Config, paths};
 use crate::facts::installed::Installed;
 use crate::facts::state::{Standing, State};
-use crate::steps::shared::{Prepared, kubeadm_config};
+use crate::steps::shared::{Prepared, kubeadm_config, obstacles};
 use arcus_kubernetes::api;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
@@ -23,6 +27,8 @@ pub struct Change {
     pub done: Vec<Planned>,
     /// By node: its kubelet needs a restart, because its kubeconfig changes.
     pub kubelets: BTreeMap<String, Planned>,
+    /// Those of them that only leave their own API server. Nothing is urgent about that.
+    pub leaving: Vec<Planned>,
 }
 
 /// Whether clients that use this server, a host with or without a port, can stay there.
@@ -32,10 +38,43 @@ fn is_current(cluster: &Cluster<Config>, endpoint: Endpoint<'_>, server: &str) -
     host == endpoint.address || cluster.config.names.iter().any(|name| name == host)
 }
 
-/// Adds the steps. None: the cluster has this address, or does not need one.
+/// Whether the kubelets of the control planes get the common address now. Not during an upgrade: no kubelet may be newer
+/// than its API server. Announces the steps of a later round.
+pub fn shares_api(
+    cluster: &Cluster<Config>,
+    version: Version,
+    state: &State<'_>,
+    is_upgrading: bool,
+    plan: &mut Plan,
+) -> bool {
+    let mut planes = layout::control_planes(cluster);
+    if planes.len() == 1 || state.is_restoring() {
+        return false;
+    }
+    planes.retain(|it| state.answers(it));
+    let is_settled = !is_upgrading && planes.iter().all(|it| state.has_joined(it));
+    for node in planes.iter().filter(|_| !is_settled && version.minor >= 33) {
+        let is_planned = wrong_files(cluster, state, node, false)
+            .iter()
+            .any(|it| it.0 == paths::KUBELET);
+        if !(is_planned && state.has_joined(node)) {
+            plan.deferred(
+                "point-kubelet",
+                node,
+                "kubeadm has written kubelet.conf",
+                &["file"],
+            )
+            .title("point kubelet.conf to the common address of the API");
+        }
+    }
+    is_settled
+}
+
+/// Adds the steps. None: the cluster has this address, or does not need one. `shares`: see [`shares_api`].
 pub fn plan(
     cluster: &Cluster<Config>,
     state: &State<'_>,
+    shares: bool,
     prepared: &Prepared,
     plan: &mut Plan,
 ) -> Change {
@@ -50,6 +89,12 @@ pub fn plan(
     };
     let old = Some(&installed).filter(|old| !is_current(cluster, endpoint, &old.endpoint));
     if let Some(old) = old {
+        if let Some(node) = layout::all(cluster)
+            .into_iter()
+            .find(|it| !state.answers(it))
+        {
+            plan.problem(obstacles::needs_node(node, "a new address of the API"));
+        }
         plan.warn(explanation(old, endpoint));
         let planes = layout::control_planes(cluster).into_iter().filter(joined);
         certified = planes
@@ -58,7 +103,9 @@ pub fn plan(
     }
     let mut change = Change::default();
     for node in layout::all(cluster).into_iter().filter(joined) {
-        let files = wrong_files(cluster, state, node);
+        let files = wrong_files(cluster, state, node, shares);
+        let only_leaves = wrong_files(cluster, state, node, false).is_empty();
+        let host = common_host(cluster, state, node);
         let leads = old.is_some() && node.name == state.leader.name;
         if files.is_empty() && !leads {
             continue;
@@ -67,8 +114,8 @@ pub fn plan(
             .wait(
                 "reach",
                 node,
-                [probe::query("endpoint", [url(endpoint.address).as_str()]).on(node)],
-                &format!("{} reaches the API at {}", node.name, endpoint.address),
+                [probe::query("endpoint", [url(&host).as_str()]).on(node)],
+                &format!("{} reaches the API at {host}", node.name),
                 REACH_S,
             )
             .needs_anywhere(milestone)
@@ -83,12 +130,16 @@ pub fn plan(
                 // The copy shows later that this kubelet may need a restart.
                 changed = changed.keep_original();
             }
-            let changed = plan
-                .file(&verb, node, changed)
-                .title(format!("point {name} to the new address of the API"))
-                .after([&reached])
+            let changed = plan.file(&verb, node, changed).after([&reached]);
+            let changed = if only_leaves {
+                change.leaving.push(changed.clone());
+                changed.title(format!("point {name} to the common address of the API"))
+            } else {
                 // A step of another plugin that waits for the old address would keep this one from running.
-                .provides(milestone::KUBERNETES_JOINED);
+                changed
+                    .title(format!("point {name} to the new address of the API"))
+                    .provides(milestone::KUBERNETES_JOINED)
+            };
             if is_kubelet {
                 change.kubelets.insert(node.name.clone(), changed);
             }
@@ -103,7 +154,7 @@ pub fn plan(
 /// The settings of the cluster. If the gateways have already given up the old address, only the leader's own API has them.
 fn installed(cluster: &Cluster<Config>, state: &State<'_>) -> Option<Installed> {
     let leader = state.leader;
-    if state.installed.known().is_some() || wrong_files(cluster, state, leader).is_empty() {
+    if state.installed.known().is_some() || wrong_files(cluster, state, leader, false).is_empty() {
         return state.installed.known().cloned();
     }
     let own = cluster.ask_node(leader, Installed::ask().local(layout::PORT));
@@ -171,28 +222,46 @@ fn settings(endpoint: Endpoint<'_>, leader: &Node, reached: &Planned, plan: &mut
         .after([reached])
 }
 
+/// The address, or the operator's name for it that the administrator's kubeconfig on this node has.
+fn common_host(cluster: &Cluster<Config>, state: &State<'_>, node: &Node) -> String {
+    let text = state
+        .machine(node)
+        .servers
+        .known()
+        .map(OutputText::text)
+        .unwrap_or_default();
+    let mut lines = text.lines().filter(|it| it.starts_with(paths::ADMINS[0]));
+    let server = lines.find_map(|it| Some(it.split_once("https://")?.1));
+    let server = server.filter(|it| is_current(cluster, state.endpoint, it));
+    server
+        .map_or(state.endpoint.address, layout::host_of)
+        .into()
+}
+
 /// Kubeconfig files on this node with an old address: path, and the line that they need.
 fn wrong_files(
     cluster: &Cluster<Config>,
     state: &State<'_>,
     node: &Node,
+    shares: bool,
 ) -> Vec<(&'static str, String)> {
     let Known(servers) = &state.machine(node).servers else {
         return Vec::new();
     };
     let is_plane = layout::is_control_plane(node);
-    let text = servers.text();
+    let (text, common) = (servers.text(), common_host(cluster, state, node));
     let wrong = text.lines().filter_map(|found| {
         let (path, line) = found.split_once(':')?;
         let (indent, server) = line.split_once("server: https://")?;
         let path = paths::KUBECONFIGS.into_iter().find(|own| *own == path)?;
         // Control planes can use their own API, but administrators copy their files to other machines.
-        let may_be_own = is_plane && !paths::ADMINS.contains(&path);
+        let may_be_own =
+            is_plane && !paths::ADMINS.contains(&path) && !(shares && path == paths::KUBELET);
         let is_right = is_current(cluster, state.endpoint, server)
             || may_be_own && layout::host_of(server) == node.address;
         let host = match may_be_own {
             true => &node.address,
-            false => state.endpoint.address,
+            false => &common,
         };
         let line = format!("{indent}server: {}\n", layout::server(host));
         (!is_right).then_some((path, line))

@@ -152,6 +152,9 @@ fn changed(cluster: &Cluster<Config>, installed: &Installed, driver: &str) -> Ve
 /// Refuses an upgrade before all nodes have joined: new nodes would need the old programs.
 fn not_ready(cluster: &Cluster<Config>, state: &State<'_>, old: Version) -> Option<Problem> {
     let mut nodes = layout::all(cluster).into_iter();
+    if let Some(node) = nodes.clone().find(|it| !state.answers(it)) {
+        return Some(obstacles::needs_node(node, "an upgrade").at("/version"));
+    }
     let node = nodes.find(|node| state.standing(node) != Standing::Joined)?;
     let message = format!(
         "{} has not joined the cluster, so it cannot be upgraded",

@@ -2,7 +2,7 @@
 
 use crate::config::{Config, layout};
 use crate::facts::state::{Standing, State};
-use arcus_sdk::prelude::*;
+use arcus_sdk::{prelude::*, recovery};
 
 /// Of etcd and of the kubelet.
 const PORTS: [u16; 2] = [2380, 10250];
@@ -21,7 +21,7 @@ impl<'a> Scope<'a> {
     pub fn of(cluster: &'a Cluster<Config>, state: &State<'a>) -> Option<Self> {
         let mut nodes = layout::all(cluster);
         let progress = |node: &&Node| state.report(node).rebuild();
-        let has_moved = |node: &&Node| state.report(node).old_address.evidence().is_some();
+        let has_moved = |node: &&Node| state.old_address(node).is_some();
         // Before any node stops, all have their note.
         if nodes
             .iter()
@@ -59,7 +59,7 @@ impl<'a> Scope<'a> {
             Some(format!(
                 "{} from {} to {}",
                 it.name,
-                state.report(it).old_address.evidence()?,
+                state.old_address(it)?,
                 it.address
             ))
         });
@@ -106,36 +106,28 @@ impl<'a> Scope<'a> {
     }
 }
 
-fn is_bare(state: &State<'_>, node: &Node) -> bool {
-    matches!(state.standing(node), Standing::Bare { .. })
-}
-
 /// The members without their machine, if the others have no majority. A cluster that only grows has none.
 fn gone(cluster: &Cluster<Config>, state: &State<'_>) -> Vec<String> {
-    let (new, left): (Vec<_>, Vec<_>) = layout::control_planes(cluster)
-        .into_iter()
-        .partition(|it| is_bare(state, it));
+    let mut left = layout::control_planes(cluster);
+    let planes = left.len();
+    let new = recovery::new_machines(left.clone(), |it| {
+        Some(!matches!(state.standing(it), Standing::Bare { .. }))
+    });
+    left.retain(|it| !new.contains(it));
     let is_down = state.is_initialised() && !state.members().iter().any(|it| state.knows_nodes(it));
-    if !is_down || new.len() < left.len() {
+    if !is_down || !recovery::lacks_majority(new.len(), planes) {
         return Vec::new();
     }
     let stored = cluster.ask_one(state.leader, probe::query("stored-members", []));
     let text = stored.known().map(OutputText::text).unwrap_or_default();
     let exists = |address: &str| {
-        left.iter().any(|it| {
-            state
-                .report(it)
-                .old_address
-                .evidence()
-                .unwrap_or(&it.address)
-                == address
-        })
+        left.iter()
+            .any(|it| state.old_address(it).unwrap_or(&it.address) == address)
     };
     let gone = Vec::from_iter(text.lines().filter(|it| !exists(it)).map(String::from));
-    if gone.len() < left.len() {
-        Vec::new()
-    } else {
-        gone
+    match recovery::lacks_majority(gone.len(), gone.len() + left.len()) {
+        true => gone,
+        false => Vec::new(),
     }
 }
 

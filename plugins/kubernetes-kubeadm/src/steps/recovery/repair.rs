@@ -12,59 +12,72 @@ use crate::steps::machine::node_name;
 use crate::steps::recovery::rebuild_scope::Scope;
 use crate::steps::recovery::{kubelet_certificates, rebuild, restore, runtime};
 use crate::steps::shared::{membership, obstacles, programs, snapshot};
-use arcus_sdk::prelude::*;
+use arcus_sdk::{prelude::*, recovery};
 
 /// Time in seconds until the API answers with new certificates.
 const START_S: u32 = 360;
 /// From this percentage of its limit on, etcd should be compacted.
 pub const NEARLY_FULL: f64 = 80.0;
 
-/// Adds the steps. None: there is nothing to repair.
+/// The repairs, each with its condition. One needs those above it, and `arcus repair` plans again after each.
 pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
-    let state = State::look(cluster, Endpoint::of(cluster)?);
+    let state = &State::look(cluster, Endpoint::of(cluster)?);
     if cluster
         .artifacts
         .iter()
-        .any(|name| name == names::SNAPSHOT_ARTIFACT)
+        .any(|it| it == names::SNAPSHOT_ARTIFACT)
     {
-        restore::plan(cluster, &state, restore::Source::Operator, plan)?;
+        restore::plan(cluster, state, restore::Source::Operator, plan)?;
         return Ok(());
     }
-    for node in layout::all(cluster) {
-        if let Some(problem) = obstacles::other_name(&state, node) {
-            return Err(problem.into());
-        }
-        if node_name::is_lost(&state, node) {
-            node_name::plan(&state, node, &[], plan);
-        }
-    }
-    // Each of these needs those before it. `arcus repair` plans again after each.
-    let scope = Scope::of(cluster, &state);
-    if runtime::plan(cluster, &state, scope.is_none(), plan) {
-        return Ok(());
-    }
-    if certificates::expired(&state).is_some() {
-        renew_all(&state, scope.is_none(), plan);
-        return Ok(());
-    }
-    if let Some(scope) = scope {
-        return rebuild::plan(cluster, &state, &scope, plan);
-    }
-    if let Some(problem) = without_majority(cluster, &state) {
-        if !kubelet_certificates::were_just_signed(cluster, &state, START_S) {
+    keep_names(cluster, state, plan)?;
+    let (scope, damaged) = (Scope::of(cluster, state), runtime::damaged(cluster, state));
+    if !damaged.is_empty() {
+        runtime::plan(cluster, state, &damaged, scope.is_none(), plan);
+    } else if certificates::expired(state).is_some() {
+        renew_all(state, scope.is_none(), plan);
+    } else if let Some(scope) = scope {
+        rebuild::plan(cluster, state, &scope, plan)?;
+    } else if let Some(problem) = without_majority(cluster, state) {
+        if !kubelet_certificates::were_just_signed(cluster, state, START_S) {
             return Err(problem.into());
         }
         // Arcus was interrupted, and the control planes are still starting. Only the waits are left.
-        renew_all(&state, true, plan);
-        return Ok(());
+        renew_all(state, true, plan);
+    } else {
+        with_majority(cluster, state, plan)?;
     }
-    free_space(cluster, &state, plan);
-    kubelet_certificates::request(cluster, &state, plan)?;
-    serving::repair(cluster, &state, plan);
-    if !expel_half_joined(cluster, &state, plan)
-        && let Some(node) = state.members().iter().find(|node| is_damaged(&state, node))
+    Ok(())
+}
+
+/// Gives the kubelets their names back, after a change of the host name.
+fn keep_names(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    plan: &mut Plan,
+) -> Result<(), Problem> {
+    for node in layout::all(cluster) {
+        obstacles::other_name(state, node).map_or(Ok(()), Err)?;
+        if node_name::is_lost(state, node) {
+            node_name::plan(state, node, &[], plan);
+        }
+    }
+    Ok(())
+}
+
+/// The repairs that need the API. Each adds steps only for its own fault.
+fn with_majority(
+    cluster: &Cluster<Config>,
+    state: &State<'_>,
+    plan: &mut Plan,
+) -> Result<(), Vec<Problem>> {
+    free_space(cluster, state, plan);
+    kubelet_certificates::request(cluster, state, plan)?;
+    serving::repair(cluster, state, plan);
+    if !expel_half_joined(cluster, state, plan)
+        && let Some(node) = state.members().iter().find(|node| is_damaged(state, node))
     {
-        replace_member(&state, node, plan);
+        replace_member(state, node, plan);
     }
     Ok(())
 }
@@ -126,7 +139,7 @@ pub fn without_majority(cluster: &Cluster<Config>, state: &State<'_>) -> Option<
     };
     let silent = members.iter().filter(|node| !state.runs_etcd(node));
     let silent: Vec<&str> = silent.map(|node| node.name.as_str()).collect();
-    let message = match !silent.is_empty() && silent.len() * 2 >= members.len() {
+    let message = match recovery::lacks_majority(silent.len(), members.len()) {
         true => format!(
             "etcd does not answer on {}, so it has no majority",
             silent.join(", ")

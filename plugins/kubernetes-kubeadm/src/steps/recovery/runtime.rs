@@ -12,15 +12,20 @@ use std::collections::BTreeSet;
 /// Time in seconds until the node has its images again.
 const START_S: u32 = 900;
 
-/// Returns whether there are steps. `can_start`: the cluster needs no rebuild after them.
+pub fn damaged<'a>(cluster: &'a Cluster<Config>, state: &State<'_>) -> Vec<&'a Node> {
+    let mut nodes = layout::all(cluster);
+    nodes.retain(|it| state.report(it).damaged_runtime.evidence().is_some());
+    nodes
+}
+
+/// `can_start`: the cluster needs no rebuild after these steps.
 pub fn plan(
     cluster: &Cluster<Config>,
     state: &State<'_>,
+    nodes: &[&Node],
     can_start: bool,
     plan: &mut Plan,
-) -> bool {
-    let mut nodes = layout::all(cluster);
-    nodes.retain(|it| state.report(it).damaged_runtime.evidence().is_some());
+) {
     let rebuilt = Vec::from_iter(nodes.iter().map(|node| {
         plan.warn(loss(cluster, node));
         let program = programs::repair("runtime-program", node, &[], plan);
@@ -38,7 +43,7 @@ pub fn plan(
             .after(mirrors.iter().chain([&program]))
     }));
     // All nodes get the bundle, also if the cluster was built without one.
-    if !nodes.is_empty() && cluster.preparation.bundle.is_some() {
+    if cluster.preparation.bundle.is_some() {
         let others = layout::all(cluster).into_iter();
         for node in others.filter(|it| state.has_joined(it) && !nodes.contains(it)) {
             let folder = plan.directory("containerd-folder", node, paths::CONTAINERD_FOLDER, 0o755);
@@ -62,7 +67,6 @@ pub fn plan(
             membership::wait(node, node, START_S, plan).after(&rebuilt);
         }
     }
-    !nodes.is_empty()
 }
 
 /// Only the damaged database knows all that others have there.

@@ -7,6 +7,18 @@ use crate::facts::{applied, etcd};
 use arcus_kubernetes::{api, budgets};
 use arcus_sdk::prelude::*;
 
+/// Refuses `work`, such as `an upgrade`, because this node does not answer. The problem is not that node's: it stops the whole plan.
+pub fn needs_node(node: &Node, work: &str) -> Problem {
+    let name = &node.name;
+    problem(
+        "kubernetes.needs-node",
+        format!("{work} needs all nodes, but {name} does not answer"),
+    )
+    .help(format!(
+        "take the change out of the cluster file until {name} is back"
+    ))
+}
+
 /// Refuses the change of a setting that is fixed when the cluster is created.
 pub fn fixed(what: &str, old: &str, new: &str) -> Problem {
     let message = format!("{what} is {old}, and cannot become {new}");
@@ -16,10 +28,7 @@ pub fn fixed(what: &str, old: &str, new: &str) -> Problem {
 /// A machine that needs its name or address written, but is another node. This needs no API.
 pub fn other_name(state: &State<'_>, node: &Node) -> Option<Problem> {
     let (report, Node { name, address, .. }) = (state.report(node), node);
-    report
-        .old_address
-        .evidence()
-        .or(report.named_after.evidence())?;
+    state.old_address(node).or(report.named_after.evidence())?;
     let real = report.node_name().filter(|it| it != name)?;
     let message =
         format!("the machine at {address} is {real} in Kubernetes, and cannot become {name}");

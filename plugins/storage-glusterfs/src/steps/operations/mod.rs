@@ -7,3 +7,4 @@ pub mod refill;
 pub mod remove_node;
 pub mod repair;
 pub mod reset;
+pub mod reverted;

@@ -6,6 +6,7 @@ use crate::config::{Config, requirements};
 use crate::facts::moves::{self, Facts};
 use crate::facts::pool;
 use crate::facts::server::FOLDER;
+use crate::steps::servers::guard;
 use crate::steps::volumes::mounting;
 use arcus_sdk::prelude::*;
 use std::collections::BTreeMap;
@@ -58,6 +59,7 @@ pub fn plan(
             "all nodes have the new addresses",
         )),
     };
+    let guards = guard::reconnect(cluster, layout, plan);
     // A glusterd with the old files would reject one with the new files.
     let mut done = Vec::from_iter(servers.iter().copied().filter(is_member).map(|node| {
         let runs = plan.service("glusterd", node, UNIT).until(
@@ -65,7 +67,7 @@ pub fn plan(
             "glusterd answers",
             pool::CONNECT_S,
         );
-        runs.known(&known).after(&written)
+        runs.known(&known).after(&written).after(&guards)
     }));
     for layout in layouts.iter().filter(|_| servers.iter().all(is_member)) {
         let status = [probe::query("bricks", [layout.volume.as_str()]).on(servers[0])];

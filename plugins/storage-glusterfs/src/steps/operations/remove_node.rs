@@ -7,6 +7,7 @@ use crate::facts::state::State;
 use crate::facts::status;
 use crate::steps::operations::reset;
 use crate::steps::servers::failover::WATCHDOG;
+use crate::steps::servers::guard;
 use crate::steps::volumes::{healing, tls};
 use arcus_sdk::prelude::*;
 
@@ -78,6 +79,7 @@ fn stop_bricks(
             let watchdog = plan.service("stop-watchdog", node, WATCHDOG);
             before.push(watchdog.stopped().disabled().after(&before));
         }
+        before.extend(guard::stop(cluster, node, plan).map(|it| it.after(&before)));
         let bricks = states.iter().flat_map(|it| it.layout.on(node));
         for step in reset::stop(
             node,

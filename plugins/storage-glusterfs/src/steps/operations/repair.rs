@@ -1,21 +1,22 @@
-//! Gives a reinstalled storage node its place back: its UUID, its peers, its bricks and its mounts.
+//! Chooses the repair, and gives a reinstalled storage node its place back: its UUID, its peers, its bricks and its mounts.
 
 use crate::config::layout::{Layout, storage};
 use crate::config::offers::UNIT;
 use crate::config::{Config, protection};
 use crate::facts::pool::{self, Peer};
 use crate::facts::repairs::{self, KEPT, RECORD};
+use crate::facts::reverts::Reports;
 use crate::facts::server::{self, FOLDER, Server};
 use crate::facts::state::State;
 use crate::facts::volume::{self, Volume, VolumeInfo};
 use crate::facts::{identity, moves};
-use crate::steps::operations::{new_addresses, one_copy, refill};
+use crate::steps::operations::{new_addresses, one_copy, refill, reverted};
 use crate::steps::refusals::conflicts;
 use crate::steps::servers::agreement::{self, Agreement};
 use crate::steps::servers::daemon::{self, Repositories};
-use crate::steps::servers::{disk, peers};
+use crate::steps::servers::{disk, guard, peers};
 use crate::steps::volumes::{mounting, reserve, tls};
-use arcus_sdk::prelude::*;
+use arcus_sdk::{prelude::*, recovery};
 
 const PEERS: &str = "/var/lib/glusterd/peers";
 
@@ -41,17 +42,31 @@ struct Repair<'a> {
     agreement: Agreement,
 }
 
-/// Adds no step unless a brick is lost or full, a peer is rejected, or the pool lists a node that has lost its state, or whose repair was interrupted.
+/// The repairs, each with its condition. One needs those above it, and `arcus repair` plans again after each.
 pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> Result<(), Problem> {
     let moves = moves::find(cluster, &layouts[0]);
     if !moves.is_empty() {
         return new_addresses::plan(cluster, layouts, &moves, plan);
     }
+    let reports = cluster.survey(Reports::ask(cluster, &layouts[0]));
+    if reports.any(&layouts[0]) {
+        return reverted::plan(cluster, layouts, &reports, plan);
+    }
+    restore_members(cluster, layouts, plan)
+}
+
+/// Adds no step unless a brick is lost or full, a peer is rejected, or the pool lists a node that has lost its state, or whose repair was interrupted.
+fn restore_members(
+    cluster: &Cluster<Config>,
+    layouts: &[Layout],
+    plan: &mut Plan,
+) -> Result<(), Problem> {
     let seen = cluster.ask_each(storage(cluster), Signs::ask());
-    let is_suspect = |node: &Node| {
+    let suspects = recovery::new_machines(storage(cluster), |node| {
         let own = seen.of(node);
-        own.knows_peers == Known(false) || own.record.is_known_and(Option::is_some)
-    };
+        Some(*own.knows_peers.known()? && !own.record.is_known_and(Option::is_some))
+    });
+    let is_suspect = |node: &Node| suspects.contains(&node);
     let mut states = match State::observe(cluster, layouts) {
         // That must not prevent the repairs of other plugins.
         Err(_) if !storage(cluster).into_iter().any(is_suspect) => return Ok(()),
@@ -92,6 +107,9 @@ pub fn plan(cluster: &Cluster<Config>, layouts: &[Layout], plan: &mut Plan) -> R
         agreement: agreement::plan(&states, &nodes, plan)?,
     };
     let mut before = Vec::from_iter(disks.into_values());
+    if nodes.iter().any(|it| is_suspect(it)) {
+        before.extend(guard::reconnect(cluster, &layouts[0], plan));
+    }
     // The driver changes when a brick is reset, but a step must stay on its node.
     let mut members = states[0].servers.iter().filter(|it| !it.lacks_state());
     let driver = members

@@ -6,7 +6,7 @@ use crate::config::offers::UNIT;
 use crate::facts::server::{self, FOLDER};
 use crate::facts::{marks, state};
 use crate::steps::refusals::places::wrong_place;
-use crate::steps::servers::failover;
+use crate::steps::servers::{failover, guard};
 use arcus_sdk::prelude::*;
 
 const PROGRAM: &str = "/usr/local/sbin/arcus-delete-volume";
@@ -66,7 +66,8 @@ pub fn plan(
         }
         if !present.is_empty() {
             let has_unit = own.unit.is_known_and(Option::is_some);
-            delete(config, &present, node, has_unit, plan);
+            let unguarded = guard::stop(cluster, node, plan);
+            delete(config, &present, node, has_unit, plan).after(&unguarded);
         }
     }
     Ok(())
@@ -111,7 +112,13 @@ fn refusal(
 }
 
 /// One job deletes all volumes, because they share the state of glusterd. Its consent has the name in the cluster file.
-fn delete(config: &Config, layouts: &[&Layout], node: &Node, has_unit: bool, plan: &mut Plan) {
+fn delete(
+    config: &Config,
+    layouts: &[&Layout],
+    node: &Node,
+    has_unit: bool,
+    plan: &mut Plan,
+) -> Planned {
     let volumes = Vec::from_iter(layouts.iter().map(|it| it.volume.as_str()));
     let bricks = layouts.iter().flat_map(|it| it.on(node));
     let paths = Vec::from_iter(bricks.map(|brick| brick.path.as_str()));
@@ -139,7 +146,7 @@ fn delete(config: &Config, layouts: &[&Layout], node: &Node, has_unit: bool, pla
     .title(format!("delete {what}: {} and {FOLDER}", paths.join(", ")))
     .timeout_s(DELETE_S)
     .disrupts(Disruption::Data)
-    .after(stopped.iter().chain([&program]));
+    .after(stopped.iter().chain([&program]))
 }
 
 /// Stops glusterd, and then the bricks.

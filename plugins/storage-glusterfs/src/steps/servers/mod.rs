@@ -5,6 +5,7 @@ pub mod clones;
 pub mod daemon;
 pub mod disk;
 pub mod failover;
+pub mod guard;
 pub mod old_copy;
 pub mod peers;
 pub mod unit;

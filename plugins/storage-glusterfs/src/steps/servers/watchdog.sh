@@ -35,9 +35,10 @@ look() {
   fi
 }
 
-# Not if the operator has stopped it, its disk is missing, or this node is alone.
+# Not if the operator has stopped it, its disk is missing, this node is alone, or the guard has closed its ports.
 should_serve() {
-  grep -qx status=1 "/var/lib/glusterd/vols/$volume/info" &&
+  ! grep -qs '"closed":true' /run/arcus-brick-guard/report.json &&
+    grep -qx status=1 "/var/lib/glusterd/vols/$volume/info" &&
     getfattr -n trusted.glusterfs.volume-id "$1" >/dev/null 2>&1 &&
     ask peer status --xml | grep -qF '<connected>1<'
 }
