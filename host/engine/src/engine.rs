@@ -300,7 +300,7 @@ impl Engine {
         maintenance::begin(&Reboot { site, planner }, node, accepted).await
     }
 
-    /// Lets the node work again, and waits until all checks pass.
+    /// Lets the node work again, and waits until the cluster is healthy.
     ///
     /// # Errors
     /// If it does not answer, or does not recover.

@@ -16,7 +16,7 @@ probes! {
 }
 
 pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Problem> {
-    let addon = Addon::with_file(cluster, PROGRAM)?;
+    let (addon, _) = Addon::with_file_and_api(cluster, PROGRAM)?;
     let facts = cluster.ask_node(addon.leader, Facts::ask(addon, &cluster.config));
     checks
         .of_cluster("addon")

@@ -87,13 +87,22 @@ impl<'a> Addon<'a> {
     /// For a plan: chooses the node that has the file of the objects, if it answers. So all rounds choose the same one,
     /// also if the API is down for a moment.
     pub fn with_file<C>(cluster: &'a Cluster<C>, path: &str) -> Result<Self, Problem> {
-        Self::with_file_and_api(cluster, path).map(|(with_file, _)| with_file)
+        Self::choose(cluster, path, false).map(|(with_file, _)| with_file)
     }
 
-    /// For checks: the results of [`Addon::with_file`] and of [`Addon::find`], in one round trip.
+    /// For checks: the results of [`Addon::with_file`] and of [`Addon::find`], in one round trip. If only a node that does
+    /// not answer can have the file, the first is that node. So a check names it, and not a missing file.
     pub fn with_file_and_api<C>(
         cluster: &'a Cluster<C>,
         path: &str,
+    ) -> Result<(Self, Self), Problem> {
+        Self::choose(cluster, path, true)
+    }
+
+    fn choose<C>(
+        cluster: &'a Cluster<C>,
+        path: &str,
+        is_check: bool,
     ) -> Result<(Self, Self), Problem> {
         let offer = offer(cluster, "this plugin")?;
         let nodes = layout::by_name(cluster.named(&offer.nodes));
@@ -101,9 +110,10 @@ impl<'a> Addon<'a> {
         let found = Self::first_that_works(offer, &nodes, &seen.api)?;
         let rank = |node: &&Node| match seen.files.of(node) {
             Known(Some(_)) => 0,
-            Known(None) if node.name == found.leader.name => 1,
-            Known(None) => 2,
-            Unknown(_) => 3,
+            Unknown(_) if is_check => 1,
+            Known(None) if node.name == found.leader.name => 2,
+            Known(None) => 3,
+            Unknown(_) => 4,
         };
         let leader = nodes.into_iter().min_by_key(rank).unwrap_or(found.leader);
         Ok((Self { leader, offer }, found))

@@ -1,14 +1,17 @@
 //! `arcus node maintenance`: the steps around a reboot, with any time between them.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use arcus_contract::planned::{self, PATH, Record};
 use arcus_node::{Change, Expect, Hidden, Source};
 use futures::future::join_all;
 
 use crate::cluster::site::Site;
-use crate::commands::reboot::{RECOVERY, Reboot};
+use crate::commands::health::health;
+use crate::commands::reboot::{PAUSE, RECOVERY, Reboot};
 use crate::model::error::{Error, ErrorDetail, Kind};
+use crate::model::event::Event;
+use crate::model::health::HealthResult;
 use crate::model::mode::PlanMode;
 use crate::model::time::now;
 use crate::run::Run;
@@ -77,7 +80,7 @@ pub async fn begin(own: &Reboot<'_>, node: &str, accepted: Vec<String>) -> Resul
     result
 }
 
-/// The record goes first: a machine with a new disk needs `arcus repair` before its checks can pass.
+/// The record goes first: a machine with a new disk needs `arcus repair` before it is healthy.
 pub async fn end(own: &Reboot<'_>, node: &str) -> Result<(), Error> {
     let site = own.site;
     if !answers(site, node).await {
@@ -93,15 +96,35 @@ pub async fn end(own: &Reboot<'_>, node: &str) -> Result<(), Error> {
         forget(site, &run, node).await?;
         own.perform(&run, PlanMode::AfterReboot(node.into()))
             .await?;
-        own.failed_check(RECOVERY).await?.map_or(Ok(()), |found| {
-            let message = format!("{node} works again, but a check does not pass: {found}");
-            let help = "`arcus apply` lets it catch up, and `arcus verify` shows what else to do";
-            Err(Error::new(Kind::Verification, "maintenance.unhealthy", message).help(help))
-        })
+        wait_for_health(site, node).await
     };
     let result = work.await;
     run.end_with(&result).await;
     result
+}
+
+/// Not `verify`: that also fails for each change that the node has missed.
+async fn wait_for_health(site: &Site, node: &str) -> Result<(), Error> {
+    let end = Instant::now() + RECOVERY;
+    loop {
+        let mut lines = health(site).await?.lines.into_iter();
+        let Some(line) = lines.find(|it| it.result > HealthResult::Warned) else {
+            return Ok(());
+        };
+        if Instant::now() >= end || site.stop.is_cancelled() {
+            let message = format!(
+                "{node} works again, but the cluster is not healthy: {}",
+                line.summary
+            );
+            let help = "`arcus status` shows what to do";
+            return Err(
+                Error::new(Kind::Verification, "maintenance.unhealthy", message).help(help),
+            );
+        }
+        site.emit(Event::Waiting(line.summary));
+        tokio::time::sleep(PAUSE).await;
+        site.fleet.retry().await;
+    }
 }
 
 /// Takes the node out of the record, also out of an older one of its own.
@@ -168,7 +191,6 @@ mod tests {
     use arcus_node::{NodeRequest, NodeResponse};
 
     use super::*;
-    use crate::model::health::HealthResult;
     use crate::testing::{TestEngine, answering, content, refuse};
 
     const BEGUN: &str = r#"{"revision": 1, "nodes": {"m3": {"since": "today", "by": "eva@desk"}}}"#;

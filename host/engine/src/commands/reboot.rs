@@ -21,7 +21,7 @@ use crate::run::consent::Consent;
 const BOOT: Duration = Duration::from_secs(1200);
 /// Time after a boot until all checks pass again.
 pub(super) const RECOVERY: Duration = Duration::from_secs(300);
-const PAUSE: Duration = Duration::from_secs(2);
+pub(super) const PAUSE: Duration = Duration::from_secs(2);
 
 /// Restarts nodes.
 pub struct Reboot<'a> {

@@ -1,6 +1,7 @@
 //! The operator works while a node is away: lost, without SSH, in maintenance, or without its API server.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
@@ -40,7 +41,9 @@ fn with_login(cluster: &Cluster<'_>, work: impl FnOnce() -> Result<()>) -> Resul
 }
 
 fn give(cluster: &Cluster<'_>, command: &str, word: &str) -> Result<()> {
-    fs::write(cluster.checkout.folder().join("word"), word)?;
+    let path = cluster.checkout.folder().join("word");
+    fs::write(&path, word)?;
+    fs::set_permissions(path, fs::Permissions::from_mode(0o600))?;
     cluster.arcus(&format!("{command} --secret word=file:word"))?;
     has_word(cluster, word)
 }
@@ -116,12 +119,13 @@ pub fn in_maintenance(cluster: &Cluster<'_>) -> Result<()> {
             .says("no further node may fail"))
         .map(drop)
     };
-    with_login(cluster, || {
-        without_fence(cluster, || {
-            cluster
-                .arcus(&format!("{command} --yes"))?
-                .says("default/disk-0")?;
-            only_warns()?;
+    without_fence(cluster, || {
+        cluster
+            .arcus(&format!("{command} --yes"))?
+            .says("default/disk-0")?;
+        only_warns()?;
+        cluster.arcus("verify")?;
+        with_login(cluster, || {
             // The machine still runs. An apply must leave it alone.
             give(cluster, "apply --yes", "first-word")?;
             cluster.kubectl(&format!(

@@ -1,4 +1,4 @@
-//! Machines go back in time. A copy of the data disk and of glusterd's state, taken while the machine is paused, imitates the
+//! Machines go back in time. A copy of the data disk, taken while the machine is paused, imitates the
 //! snapshot of a hypervisor.
 
 use std::thread::sleep;
@@ -16,34 +16,24 @@ const NOTE: &str = "/srv/shared/reverted";
 /// More than the guards need to tell two moments apart.
 const APART: Duration = Duration::from_secs(4);
 
-/// `script` gets each folder as `$1`.
-fn for_folders(cluster: &Cluster<'_>, machine: &Node<'_>, script: &str) -> Result<()> {
-    for folder in [machine.data(), machine.upper().join("var/lib/glusterd")] {
-        let mut command = cluster.world.command("sh");
-        let name = format!("{}.{}", machine.upper().display(), folder.iter().count());
-        let done = command
-            .args(["-ec", script, "sh"])
-            .arg(&folder)
-            .arg(name)
-            .status()?;
-        ensure!(
-            done.success(),
-            "`{script}` has failed for {}",
-            folder.display()
-        );
-    }
+/// `script` gets the data disk as `$1`, and the place of its copy as `$2`.
+fn on_disk(cluster: &Cluster<'_>, machine: &Node<'_>, script: &str) -> Result<()> {
+    let folders = [machine.data(), machine.upper().with_extension("snapshot")];
+    let mut command = cluster.world.command("sh");
+    let done = command.args(["-ec", script, "sh"]).args(folders).status()?;
+    ensure!(done.success(), "`{script}` has failed");
     Ok(())
 }
 
 fn snapshot(cluster: &Cluster<'_>, machine: &Node<'_>) -> Result<()> {
     machine.pause()?;
-    let copied = for_folders(cluster, machine, r#"rm -rf "$2"; cp -a "$1" "$2""#);
+    let copied = on_disk(cluster, machine, r#"rm -rf "$2"; cp -a "$1" "$2""#);
     machine.resume().and(copied)
 }
 
 fn revert(cluster: &Cluster<'_>, machine: &Node<'_>) -> Result<()> {
     let script = r#"find "$1" -mindepth 1 -delete; cp -aT "$2" "$1"; rm -r "$2""#;
-    for_folders(cluster, machine, script)
+    on_disk(cluster, machine, script)
 }
 
 fn write(member: &Member<'_>, text: &str) -> Result<()> {
