@@ -263,9 +263,9 @@ fn tree(top: &Path, name: &str, seen: &mut BTreeMap<String, String>) -> Result<(
 }
 
 fn digest(path: &Path) -> Result<String> {
-    let mut hash = Sha256::new();
+    let mut hash = digest_io::IoWrapper(Sha256::new());
     std::io::copy(&mut fs::File::open(path)?, &mut hash)?;
-    Ok(hex::encode(&hash.finalize()[..12]))
+    Ok(hex::encode(&hash.0.finalize()[..12]))
 }
 
 fn attributes(path: &Path) -> BTreeMap<String, Vec<u8>> {

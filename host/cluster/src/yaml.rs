@@ -866,7 +866,7 @@ mod tests {
         );
         assert_eq!(
             codes("a: &x 1\nb: *x\nc: !!str 5\n<<: *x\n"),
-            ["yaml.tag 3:10", "yaml.merge-key 4:1"]
+            ["yaml.tag 3:4", "yaml.merge-key 4:1"]
         );
         assert_eq!(
             codes("? [a, b]\n: 1\nb: 2\nb: 3\n"),

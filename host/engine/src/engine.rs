@@ -278,6 +278,12 @@ impl Engine {
         self.site.fleet.absences.excuses(node)
     }
 
+    /// The command has what it needs, so the nodes that it has not reached are no error.
+    pub async fn do_without_missing(&self) {
+        let missing = self.site.fleet.missing().await;
+        self.site.fleet.absences.do_without(missing.into_keys());
+    }
+
     /// Probes all nodes, and this one also during its maintenance.
     pub async fn answers(&self, node: &str) -> bool {
         maintenance::answers(&self.site, node).await

@@ -239,7 +239,7 @@ impl Cache {
 
 /// The content of an entry.
 pub(crate) fn entry(key: &str, code: &[u8], anatomy: &Anatomy) -> std::io::Result<Vec<u8>> {
-    let anatomy = postcard::to_allocvec(anatomy).map_err(std::io::Error::other)?;
+    let anatomy = postcard::to_vec(anatomy).map_err(std::io::Error::other)?;
     let length = (anatomy.len() as u64).to_le_bytes();
     let of_code = xxh3_128(code).to_le_bytes();
     let mut entry = [code, &anatomy, &length, MAGIC, &of_code].concat();

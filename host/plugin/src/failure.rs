@@ -153,6 +153,7 @@ impl CallError {
                     Kind::Stack,
                     "it accessed memory out of bounds: it recursed too deep, or used an invalid address".to_owned(),
                 ),
+                Trap::HostcallFuelExhausted => (Kind::Output, "its result is too large".to_owned()),
                 _ => match &panic {
                     Some(text) => (Kind::Trap, text.clone()),
                     None => (Kind::Trap, format!("it trapped: {trap}")),
@@ -167,8 +168,6 @@ impl CallError {
                     )
                 }),
             )
-        } else if error.root_cause().to_string().contains(TRANSFER_TOO_LARGE) {
-            (Kind::Output, "its result is too large".to_owned())
         } else {
             (
                 Kind::Output,
@@ -189,9 +188,6 @@ impl CallError {
         }
     }
 }
-
-/// Message of wasmtime when a transfer exceeds its limit. The type of the error is private, so a test checks this text.
-const TRANSFER_TOO_LARGE: &str = "fuel allocated for hostcalls has been exhausted";
 
 /// The WASI function that was called, from wasmtime's message for a missing import. A test checks this text.
 fn missing_wasi_function(error: &wasmtime::Error) -> Option<String> {

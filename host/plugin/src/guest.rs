@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arcus_plan::manifest::Manifest;
-use wasmtime::{ResourceLimiter, StoreContextMut, UpdateDeadline};
+use wasmtime::{ResourceLimiter, StoreHookState, UpdateDeadline};
 
 use crate::{
     ask::{Asker, Permit},
@@ -171,7 +171,7 @@ impl ResourceLimiter for Guest {
 }
 
 /// Runs at each tick: lets other tasks run, and ends a plugin that exceeds its processor time.
-pub(crate) fn tick(mut store: StoreContextMut<'_, Guest>) -> wasmtime::Result<UpdateDeadline> {
+pub(crate) fn tick(mut store: StoreHookState<'_, Guest>) -> wasmtime::Result<UpdateDeadline> {
     let guest = store.data_mut();
     if guest.meter.stop() > guest.limits.cpu {
         return Err(Stop::Cpu(guest.limits.cpu).into());

@@ -100,6 +100,7 @@ impl Client {
             .https_only(tls)
             .proxy(proxy);
         let config = if tls {
+            #[expect(deprecated, reason = "the other provider takes minutes to build")]
             let tls = TlsConfig::builder()
                 .unversioned_rustls_crypto_provider(Arc::new(ring::default_provider()))
                 .root_certs(authorities(network)?)

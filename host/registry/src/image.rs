@@ -188,9 +188,9 @@ impl Store {
 }
 
 fn digest_of(path: &std::path::Path) -> io::Result<String> {
-    let mut digest = Sha256::new();
+    let mut digest = digest_io::IoWrapper(Sha256::new());
     io::copy(&mut File::open(path)?, &mut digest)?;
-    Ok(format!("sha256:{:x}", digest.finalize()))
+    Ok(format!("sha256:{}", hex::encode(digest.0.finalize())))
 }
 
 fn wrong(place: &Place, why: &str) -> RegistryError {

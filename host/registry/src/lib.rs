@@ -43,7 +43,7 @@ pub use registry::{Pulled, Pushed, Registry};
 /// SHA-256 in the format of registries: `sha256:` and lower-case hex.
 fn digest(bytes: &[u8]) -> String {
     use sha2::Digest as _;
-    format!("sha256:{:x}", sha2::Sha256::digest(bytes))
+    format!("sha256:{}", hex::encode(sha2::Sha256::digest(bytes)))
 }
 
 /// Whether this is a digest in the format of registries.

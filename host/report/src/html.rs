@@ -94,7 +94,10 @@ fn rounded(value: &Value) -> Value {
 
 fn in_zone(text: &str, zone: &TimeZone, format: &str) -> String {
     match text.parse::<Timestamp>() {
-        Ok(time) => time.to_zoned(zone.clone()).strftime(format).to_string(),
+        Ok(time) => time
+            .to_zoned_datetime(zone.clone())
+            .strftime(format)
+            .to_string(),
         Err(_) => text.to_owned(),
     }
 }

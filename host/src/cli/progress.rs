@@ -258,7 +258,7 @@ impl Shared {
 }
 
 fn clock() -> String {
-    jiff::Zoned::now().strftime("%H:%M:%S").to_string()
+    jiff::ZonedDateTime::now().strftime("%H:%M:%S").to_string()
 }
 
 /// A duration with a unit: `212 ms`, `1.5 s`, `1:15 min`.

@@ -72,9 +72,8 @@ pub fn read(text: &str) -> Option<Value> {
             Event::SequenceEnd => Value::Array(open.pop()?.1),
             Event::MappingEnd => {
                 let items = open.pop()?.1;
-                let pairs = items
-                    .chunks_exact(2)
-                    .map(|pair| Some((pair[0].as_str()?, pair[1].clone())));
+                let pairs = (items.as_chunks().0.iter())
+                    .map(|[key, value]| Some((key.as_str()?, value.clone())));
                 pairs.collect::<Option<Value>>()?
             }
             Event::Scalar(text, style, ..) => {

@@ -106,15 +106,13 @@ async fn node(
     known_hosts: Arc<PathBuf>,
     script: Vec<u8>,
 ) -> Result<usize> {
-    let config = Arc::new(Config {
-        nodelay: true,
-        ..Config::default()
-    });
+    let mut config = Config::default();
+    config.nodelay = true;
     let handler = Pinned {
         address: address.to_owned(),
         known_hosts,
     };
-    let mut session = connect(config, (address, 22), handler)
+    let mut session = connect(Arc::new(config), (address, 22), handler)
         .await
         .context("connecting")?;
     let login = session

@@ -111,7 +111,7 @@ fn python(root: &Path) -> Result<()> {
     paths.retain(|path| !path.starts_with("tests/standins/lib/"));
     let tools = venv::ensure(
         &root.join("target/python"),
-        &["ruff==0.14.0", "mypy==1.18.2"],
+        &["ruff==0.17.8", "mypy==2.5.0"],
     )?;
     for (tool, words) in [
         ("ruff", ["check", "--no-cache"]),

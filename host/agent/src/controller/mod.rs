@@ -57,8 +57,8 @@ pub struct Controller {
 
 /// The time for objects in the API. The simulation has its own.
 #[cfg(not(test))]
-fn now() -> jiff::Timestamp {
-    jiff::Timestamp::now()
+fn now() -> k8s_openapi::jiff::Timestamp {
+    k8s_openapi::jiff::Timestamp::now()
 }
 
 /// Tries all, several at a time. Returns the results in no order, or the first error.

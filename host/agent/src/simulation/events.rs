@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 
-use jiff::Timestamp;
+use k8s_openapi::jiff::Timestamp;
 use tokio::time::Instant;
 
 thread_local! {

@@ -130,7 +130,7 @@ impl Processes {
                 .await;
         };
         let guard = async move {
-            for round in 0.. {
+            for round in 0..u64::MAX {
                 sleep(GUARD).await;
                 let _ = fences.repair(round);
             }

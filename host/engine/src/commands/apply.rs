@@ -62,7 +62,7 @@ impl Apply<'_> {
             return Err(Error::new(Kind::Pending, "apply.unaccepted", message)
                 .help(format!("to accept them, add {help}")));
         }
-        self.check_reach(&approved.mode, options).await?;
+        self.check_reach(approved, options).await?;
         let run = Run::begin(self.site, &approved.mode.verb(), approved.risks()).await?;
         // Restore drills that an earlier run left open. If that fails, apply continues.
         let drills = Drills { site: self.site };
@@ -174,7 +174,8 @@ impl Apply<'_> {
     }
 
     /// Stops if many nodes cannot be reached: the local machine may have lost its network. Also if the work needs all.
-    async fn check_reach(&self, mode: &PlanMode, options: &ApplyOptions) -> Result<(), Error> {
+    async fn check_reach(&self, plan: &PlanPreview, options: &ApplyOptions) -> Result<(), Error> {
+        let mode = &plan.mode;
         let mut missing = self.site.fleet.missing().await;
         if let PlanMode::Leave(node) | PlanMode::Fence(node) = mode {
             missing.remove(node);
@@ -196,7 +197,8 @@ impl Apply<'_> {
             .count();
         let nodes = self.site.cluster.nodes.len();
         let names = Vec::from_iter(missing.keys().cloned()).join(", ");
-        let is_many = missing.len() > 1 && missing.len() * 5 > nodes;
+        let is_large_part = missing.len() * 5 > nodes;
+        let is_many = is_large_part && missing.len() > 1;
         let (code, message) = if unreachable * 2 > managers.len() || is_many {
             let count = missing.len();
             let message = format!(
@@ -206,6 +208,9 @@ impl Apply<'_> {
         } else if mode.needs_all_nodes() {
             let verb = mode.verb();
             let message = format!("`arcus {verb}` needs all nodes, but {names} cannot be reached");
+            (NEEDS_NODE, message)
+        } else if is_large_part && *mode == PlanMode::Plan && plan.needs_missing {
+            let message = format!("this plan needs {names}, which cannot be reached");
             (NEEDS_NODE, message)
         } else {
             return Ok(());

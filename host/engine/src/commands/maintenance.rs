@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use arcus_contract::planned::{self, PATH, Record};
 use arcus_node::{Change, Expect, Hidden, Source};
 use futures::future::join_all;
+use jiff::Timestamp;
 
 use crate::cluster::site::Site;
 use crate::commands::health::health;
@@ -13,7 +14,6 @@ use crate::model::error::{Error, ErrorDetail, Kind};
 use crate::model::event::Event;
 use crate::model::health::HealthResult;
 use crate::model::mode::PlanMode;
-use crate::model::time::now;
 use crate::run::Run;
 
 /// Whether the cluster stops while these nodes are off: too few others keep the lock, or the storage.
@@ -70,7 +70,7 @@ pub async fn begin(own: &Reboot<'_>, node: &str, accepted: Vec<String>) -> Resul
                 .await?;
         }
         let mut record = site.fleet.absences.newest();
-        let (since, by) = (now(), site.operator.name());
+        let (since, by) = (format!("{:.0}", Timestamp::now()), site.operator.name());
         let entry = record.nodes.entry(node.into());
         entry.or_insert(planned::Maintenance { since, by });
         store(site, &run, record, node).await

@@ -26,6 +26,9 @@ pub struct PlanPreview {
     /// Number of steps that can run in the first round. Without any, there is nothing to confirm.
     #[serde(skip)]
     pub runnable: usize,
+    /// A change of a node that answers waits for one of `missing`.
+    #[serde(skip)]
+    pub needs_missing: bool,
     /// Number of steps in sync.
     pub satisfied: usize,
     /// Nodes that are still in the cluster, but no longer in the cluster file. Apply removes them first.

@@ -23,6 +23,16 @@ pub struct Away {
 }
 
 impl Planner<'_> {
+    /// Whether a selected change of one node waits for another that was not reached, as in a first apply.
+    pub(super) async fn needs_missing(&self, sequence: &Sequence) -> bool {
+        let (scope, missing) = (&self.site.scope, self.site.fleet.missing().await);
+        let mut changes = Away::find(sequence, missing).changes.into_iter();
+        changes.any(|place| {
+            let item = &sequence.items()[place];
+            scope.is_selected(&item.plugin) && scope.within_limit(item)
+        })
+    }
+
     /// The nodes that this plan can do without. None without a majority: then nothing is known of the cluster.
     pub(super) async fn excused(&self, mode: &PlanMode) -> BTreeMap<String, Problem> {
         let (fleet, managers) = (&self.site.fleet, &self.site.cluster.lock_nodes);
@@ -42,6 +52,14 @@ impl Planner<'_> {
 impl Away {
     /// Holds these steps back.
     pub fn of(sequence: &mut Sequence, nodes: BTreeMap<String, Problem>) -> Self {
+        let away = Self::find(sequence, nodes);
+        for place in &away.steps {
+            sequence.hold_back(*place, format!("it waits for {}", away.names()));
+        }
+        away
+    }
+
+    pub fn find(sequence: &Sequence, nodes: BTreeMap<String, Problem>) -> Self {
         let mut away = Self {
             nodes,
             ..Self::default()
@@ -57,9 +75,6 @@ impl Away {
                 away.changes.push(place);
             }
             away.steps.insert(place);
-        }
-        for place in &away.steps {
-            sequence.hold_back(*place, format!("it waits for {}", away.names()));
         }
         away
     }

@@ -150,6 +150,7 @@ impl Planner<'_> {
             blocked,
             refused,
             runnable,
+            needs_missing: self.needs_missing(&evaluated.sequence).await,
             satisfied,
             leaving,
             abandoned: abandoned.into_iter().filter_map(|it| it.risk).collect(),

@@ -264,9 +264,8 @@ impl Links {
         let text = parts.get(id).map(Part::text).unwrap_or_default();
         let lines: Vec<&str> = text.lines().filter(|line| !line.is_empty()).collect();
         Self {
-            real: lines
-                .chunks_exact(2)
-                .map(|pair| (pair[0].to_owned(), pair[1].to_owned()))
+            real: (lines.as_chunks().0.iter())
+                .map(|&[path, real]| (path.to_owned(), real.to_owned()))
                 .collect(),
             private,
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use russh::client::{DisconnectReason, Msg};
 use russh::keys::{Algorithm, EcdsaCurve, HashAlg, PublicKeyBase64, PublicKeyOrCertificate};
-use russh::{ChannelOpenFailure, ChannelStream, Preferred, cipher, client};
+use russh::{ChannelOpenFailure, ChannelStream, cipher, client};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
 
@@ -225,26 +225,22 @@ fn algorithms(name: &str) -> Algorithms {
 }
 
 fn config(algorithms: Algorithms) -> Arc<client::Config> {
-    Arc::new(client::Config {
-        // Without it, each command waits for a delayed acknowledgement: 47 ms instead of 2 ms.
-        nodelay: true,
-        keepalive_interval: Some(Duration::from_secs(15)),
-        keepalive_max: 3,
-        preferred: Preferred {
-            key: Cow::Owned(algorithms),
-            // Servers have instructions for AES, which makes it the fastest for downloads.
-            cipher: Cow::Borrowed(&[
-                cipher::AES_256_GCM,
-                cipher::AES_128_GCM,
-                cipher::CHACHA20_POLY1305,
-                cipher::AES_256_CTR,
-                cipher::AES_192_CTR,
-                cipher::AES_128_CTR,
-            ]),
-            ..Preferred::DEFAULT
-        },
-        ..client::Config::default()
-    })
+    let mut config = client::Config::default();
+    // Without it, each command waits for a delayed acknowledgement: 47 ms instead of 2 ms.
+    config.nodelay = true;
+    config.keepalive_interval = Some(Duration::from_secs(15));
+    config.keepalive_max = 3;
+    config.preferred.key = Cow::Owned(algorithms);
+    // Servers have instructions for AES, which makes it the fastest for downloads.
+    config.preferred.cipher = Cow::Borrowed(&[
+        cipher::AES_256_GCM,
+        cipher::AES_128_GCM,
+        cipher::CHACHA20_POLY1305,
+        cipher::AES_256_CTR,
+        cipher::AES_192_CTR,
+        cipher::AES_128_CTR,
+    ]);
+    Arc::new(config)
 }
 
 /// One attempt. `within` is the time limit for each address.

@@ -48,8 +48,8 @@ pub fn componentize(
 }
 
 fn encode(module: &[u8]) -> Result<Vec<u8>, String> {
-    let encoder = ComponentEncoder::default();
-    let mut encoder = encoder
+    let mut encoder = ComponentEncoder::default();
+    encoder
         .validate(true)
         .module(module)
         .map_err(|error| format!("{error:#}"))?;
@@ -98,7 +98,13 @@ fn with_types(module: &[u8]) -> Result<Vec<u8>, String> {
     let world = resolve
         .select_world(&[package], Some("built"))
         .map_err(|error| error.to_string())?;
-    wit_component::embed_component_metadata(&mut module, &resolve, world, StringEncoding::UTF8)
-        .map_err(|error| format!("{error:#}"))?;
+    wit_component::embed_component_metadata(
+        &mut module,
+        &resolve,
+        world,
+        StringEncoding::UTF8,
+        false,
+    )
+    .map_err(|error| format!("{error:#}"))?;
     Ok(module)
 }

@@ -126,10 +126,12 @@ fn prebuilt_agents(root: &Path) -> Vec<(String, PathBuf)> {
 fn agent_list(agents: &[(String, PathBuf)]) -> String {
     let mut source = String::from("&[\n");
     for (name, path) in agents {
-        let digest = Sha256::digest(fs::read(path).expect("the agent can be read"));
+        let digest = hex::encode(Sha256::digest(
+            fs::read(path).expect("the agent can be read"),
+        ));
         let _ = writeln!(
             source,
-            "    ({name:?}, \"{digest:x}\", include_bytes!({path:?})),"
+            "    ({name:?}, \"{digest}\", include_bytes!({path:?})),"
         );
     }
     source + "]\n"
@@ -145,12 +147,14 @@ fn plugin_list(folder: &Path) -> String {
             .expect("it has an extension")
             .to_string_lossy();
         // Computed at build time instead of at every start.
-        let digest = Sha256::digest(fs::read(&path).expect("the plugin can be read"));
+        let digest = hex::encode(Sha256::digest(
+            fs::read(&path).expect("the plugin can be read"),
+        ));
         let (bytes, compiled) = (content(&path), content(&path.with_extension(&target)));
         let roles = fs::read_to_string(path.with_extension("roles")).unwrap_or_default();
         let _ = writeln!(
             source,
-            "    Embedded {{ name: {name:?}, roles: {roles:?}, bytes: {bytes}, digest: \"{digest:x}\", compiled: {compiled} }},"
+            "    Embedded {{ name: {name:?}, roles: {roles:?}, bytes: {bytes}, digest: \"{digest}\", compiled: {compiled} }},"
         );
     }
     source + "]\n"

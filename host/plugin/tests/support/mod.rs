@@ -194,8 +194,14 @@ impl Guest {
             stride = Step::SIZE32,
         );
         let mut module = wat::parse_str(&text).unwrap_or_else(|error| panic!("{error}"));
-        wit_component::embed_component_metadata(&mut module, &resolve, world, StringEncoding::UTF8)
-            .unwrap();
+        wit_component::embed_component_metadata(
+            &mut module,
+            &resolve,
+            world,
+            StringEncoding::UTF8,
+            false,
+        )
+        .unwrap();
         module
     }
 
@@ -208,8 +214,7 @@ impl Guest {
 
     /// The component with any number of manifests, without checking it.
     pub fn raw(&self, sections: &[&[u8]]) -> Vec<u8> {
-        let encoder = wit_component::ComponentEncoder::default();
-        let bytes = encoder
+        let bytes = wit_component::ComponentEncoder::default()
             .validate(true)
             .module(&self.module())
             .unwrap()

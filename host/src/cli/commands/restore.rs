@@ -78,6 +78,9 @@ async fn from_backup(
         let Some(all) = backups(context, &args.flags, &request, session).await? else {
             return Ok(());
         };
+        if args.list || request.claim.is_some() {
+            session.engine.do_without_missing().await;
+        }
         let Some(id) = &args.from else {
             session.pause();
             context
@@ -252,8 +255,13 @@ fn claim(text: &str) -> Result<(String, String), Error> {
 }
 
 fn in_utc(text: &str, zone: TimeZone) -> Result<String, Error> {
-    let local =
-        |_| Ok::<_, jiff::Error>(text.parse::<civil::DateTime>()?.to_zoned(zone)?.timestamp());
+    let local = |_| {
+        Ok::<_, jiff::Error>(
+            text.parse::<civil::DateTime>()?
+                .to_zoned_datetime(zone)?
+                .timestamp(),
+        )
+    };
     let time = text.parse::<Timestamp>().or_else(local).map_err(|_| {
         Error::new(
             Kind::Input,

@@ -121,7 +121,7 @@ fn pin(
     host: &Host,
     keys: &[HostKey],
 ) -> Result<(), Error> {
-    let today = jiff::Zoned::now().strftime("%Y-%m-%d").to_string();
+    let today = jiff::ZonedDateTime::now().strftime("%Y-%m-%d").to_string();
     let by = format!("{} {today}", context.environment.operator());
     let who = format!("{} pinned by {by}", host.name);
     let (name, port) = (&host.known_as.0, host.known_as.1);

@@ -27,7 +27,7 @@ pub fn text(all: &[SavedBackup], zone: &TimeZone) -> Safe {
     let row = |cells: [&str; 4]| Vec::from(cells.map(|it| Safe::of(&Untrusted::line(it))));
     let mut rows = vec![row(["ID", "TIME", "SIZE", "MARKS"])];
     for backup in all {
-        let time = time(backup).to_zoned(zone.clone());
+        let time = time(backup).to_zoned_datetime(zone.clone());
         let marks = backup.marks.join("; ");
         rows.push(row([
             &backup.id,

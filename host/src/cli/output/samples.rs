@@ -145,6 +145,7 @@ pub fn preview() -> PlanPreview {
         }],
         refused: vec![],
         runnable: 6,
+        needs_missing: false,
         satisfied: 12,
         leaving: vec![],
         abandoned: vec![],
@@ -220,6 +221,7 @@ pub fn ha(compute: usize) -> PlanPreview {
     PlanPreview {
         cluster: "ha".into(),
         runnable: steps.len(),
+        needs_missing: false,
         steps,
         later,
         blocked: vec![],

@@ -10,11 +10,17 @@ use arcus_sdk::prelude::*;
 /// Seconds in which a guard that has started hears from the others.
 const START_S: u32 = 15;
 
-pub type Services = PerNode<Observed<Option<ServiceFact>>>;
+probes! {
+    pub struct Installed() {
+        service: Observed<Option<ServiceFact>> = probe::service_with(guard::UNIT, [guard::PROGRAM]),
+        program: Observed<Option<FileFact>> = probe::file(guard::PROGRAM),
+    }
+}
+
+pub type Services = PerNode<Installed>;
 
 pub fn ask_services(cluster: &Cluster<Config>, layout: &Layout) -> Survey<Services> {
-    let service = probe::service_with(guard::UNIT, [guard::PROGRAM]);
-    survey::each(guard::nodes(cluster, layout), service)
+    survey::each(guard::nodes(cluster, layout), Installed::ask())
 }
 
 /// `services`: only `verify` asks for them.
@@ -43,11 +49,14 @@ pub fn check(
             reports.of(copy).is_some() && own.any(|it| has(&it.silent, copy))
         };
         let is_behind = behind.iter().any(|it| it.node == node.name);
-        let service = services.and_then(|it| it.of(node).known()?.as_ref());
+        let installed = services.map(|it| it.of(node));
+        let service = installed.and_then(|it| it.service.known()?.as_ref());
+        let is_lost = installed.is_some_and(|it| matches!(it.program, Known(None)));
         let silent = layout.bricks.iter().find(is_silent);
         checks
             .on(node, "guard")
             .evaluate(reports.0.of(node), |report| match (report, silent) {
+                _ if is_lost => failed(format!("{} is missing", guard::PROGRAM)),
                 (None, _) => failed(format!("{} does not run", guard::UNIT)),
                 _ if service.is_some_and(|it| it.stale) => failed("runs an old program"),
                 _ if service.is_some_and(|it| !it.enabled) => failed("does not start at a boot"),

@@ -132,7 +132,7 @@ impl Identity {
             .into_iter()
             .filter_map(|(node, mounts)| {
                 let host = mounts::server(layout, mounts.known()?.at(path)?)?;
-                Some((node, host)).filter(|_| !self.is_known(host) && !self.is_former(host))
+                (!self.is_known(host) && !self.is_former(host)).then_some((node, host))
             })
             .collect();
         if unknown.is_empty() {

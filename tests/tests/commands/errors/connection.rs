@@ -71,7 +71,7 @@ fn not_reached(
     }
     // If some steps could run, what is missing is a manager for the lock.
     let reason = match nodes.len() {
-        1 => "apply.cut-off",
+        1 => "apply.needs-node",
         _ => "apply.no-answer",
     };
     has_error(&apply, reason, Some(nodes[0]), &[])?;

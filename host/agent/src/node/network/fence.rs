@@ -150,7 +150,7 @@ impl Fences {
     /// Puts the fences back whenever others have removed them.
     pub fn guard(&self) {
         let mut last = None;
-        for round in 0.. {
+        for round in 0..u64::MAX {
             std::thread::sleep(GUARD);
             let error = self.repair(round).err().map(|error| format!("{error:#}"));
             if let Some(error) = error.filter(|error| last.as_ref() != Some(error)) {

@@ -28,7 +28,7 @@ def objects() -> Iterator[object]:
             "status": {"phase": phase},
         }
     for name, volume, *backup in map(str.split, read("claims").splitlines()):
-        claim = {"namespace": "shop", "name": name, "annotations": {"arcus/backup": it for it in backup}}
+        claim = {"namespace": "shop", "name": name, "annotations": dict(zip(["arcus/backup"], backup))}
         csi = {"driver": "other" if volume == "local" else "volumes.arcus", "volumeHandle": volume}
         yield {"kind": "PersistentVolumeClaim", "metadata": claim}
         yield {"kind": "PersistentVolume", "spec": {"claimRef": claim, "csi": csi}, "status": {"phase": "Bound"}}

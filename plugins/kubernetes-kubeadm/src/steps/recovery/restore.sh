@@ -116,7 +116,7 @@ leave() {
 }
 
 start() {
-  [ -d "$new" ] || read_snapshot
+  [ -e "$new/snapshot" ] || read_snapshot
   stop
   # With -T, a copy that was interrupted is completed.
   cp -aT "$new/member" /var/lib/etcd/new

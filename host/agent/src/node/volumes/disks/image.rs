@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use jiff::Timestamp;
+use k8s_openapi::jiff::Timestamp;
 use rustix::mount::MountFlags;
 use rustix::thread::{CapabilitySet, capabilities};
 

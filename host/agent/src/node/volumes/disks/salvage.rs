@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
-use jiff::Timestamp;
+use k8s_openapi::jiff::Timestamp;
 use rustix::fs::{FlockOperation, flock};
 
 use super::device::Device;

@@ -11,7 +11,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use jiff::Timestamp;
+use k8s_openapi::jiff::Timestamp;
 
 use super::device::Device;
 use super::header::{self, GROUP};

@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::{fs, io};
 
 use anyhow::{Context, Result, bail};
-use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
 /// The kernel takes the times of files from a clock that lags by less than this.
 const TICK: SignedDuration = SignedDuration::from_millis(20);
