@@ -15,7 +15,6 @@ use config::{disks, offers, requirements};
 use steps::{
     operations::{reboot, remove_node, repair, reset},
     plan,
-    servers::guard,
 };
 
 pub struct Gluster;
@@ -70,7 +69,8 @@ impl Plugin for Gluster {
         let (first, last) = offers::PORTS;
         let open = |nodes: &[&Node], ports| firewall::internal(nodes, Protocol::Tcp, ports);
         let mut all = vec![open(&layout::storage(cluster), first..=last)];
-        let guarded = Layout::of(cluster).map_or(Vec::new(), |it| guard::nodes(cluster, &it));
+        let guarded =
+            Layout::of(cluster).map_or(Vec::new(), |it| facts::reverts::guarded(cluster, &it));
         all.extend((!guarded.is_empty()).then(|| open(&guarded, GUARD_PORT..=GUARD_PORT)));
         Ok(all)
     }

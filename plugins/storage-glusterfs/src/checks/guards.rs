@@ -2,7 +2,7 @@
 
 use crate::config::Config;
 use crate::config::layout::{Brick, Layout};
-use crate::facts::reverts::{Reports, has};
+use crate::facts::reverts::{Reports, guarded, has};
 use crate::steps::servers::guard;
 use arcus_brick_guard::PORT;
 use arcus_sdk::prelude::*;
@@ -20,7 +20,7 @@ probes! {
 pub type Services = PerNode<Installed>;
 
 pub fn ask_services(cluster: &Cluster<Config>, layout: &Layout) -> Survey<Services> {
-    survey::each(guard::nodes(cluster, layout), Installed::ask())
+    survey::each(guarded(cluster, layout), Installed::ask())
 }
 
 /// `services`: only `verify` asks for them.
@@ -43,7 +43,7 @@ pub fn check(
             all.join(" and ")
         ));
     }
-    for node in guard::nodes(cluster, layout) {
+    for node in guarded(cluster, layout) {
         let is_silent = |copy: &&Brick| {
             let mut own = layout.on(node).filter_map(|it| reports.of(it));
             reports.of(copy).is_some() && own.any(|it| has(&it.silent, copy))

@@ -1,9 +1,10 @@
 //! Runs the guard, which closes a brick that has gone back in time.
 
 use crate::config::Config;
-use crate::config::layout::{Brick, Layout, has_fences, storage};
+use crate::config::layout::{Brick, Layout};
 use crate::config::offers;
-use arcus_brick_guard::{NAME, Report};
+use crate::facts::reverts::{ask, guarded, report};
+use arcus_brick_guard::NAME;
 use arcus_sdk::{Unit, prelude::*};
 
 pub const UNIT: &str = "arcus-brick-guard.service";
@@ -16,25 +17,9 @@ probes! {
     }
 }
 
-/// The nodes that run it. It is the binary of the agent, and only a majority can do without a brick.
-pub fn nodes<'a>(cluster: &'a Cluster<Config>, layout: &Layout) -> Vec<&'a Node> {
-    let mut nodes = storage(cluster);
-    nodes.retain(|_| has_fences(cluster) && layout.has_majority());
-    nodes
-}
-
-pub fn ask() -> Ask<Output> {
-    probe::query("guard", [])
-}
-
-/// `None`: it does not run.
-pub fn report(answer: &Output) -> Option<Report> {
-    serde_json::from_slice(&answer.stdout).ok()
-}
-
 /// `layout`: the first volume. The second one has the same disks. `started`: the steps after which all bricks exist.
 pub fn plan(cluster: &Cluster<Config>, layout: &Layout, started: &[Planned], plan: &mut Plan) {
-    let nodes = nodes(cluster, layout);
+    let nodes = guarded(cluster, layout);
     let seen = cluster.ask_each(nodes.clone(), Facts::ask());
     for node in nodes {
         let installed = plan.package("nftables", node, "nftables");
@@ -46,7 +31,7 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout, started: &[Planned], pla
 
 /// For a repair. A brick that has booted stays closed until its guard reaches the others, also new and moved machines.
 pub fn reconnect(cluster: &Cluster<Config>, layout: &Layout, plan: &mut Plan) -> Vec<Planned> {
-    let mut nodes = nodes(cluster, layout);
+    let mut nodes = guarded(cluster, layout);
     let seen = cluster.ask_each(nodes.clone(), Facts::ask());
     let is_used = seen
         .iter()
