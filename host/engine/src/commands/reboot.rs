@@ -115,6 +115,12 @@ impl Reboot<'_> {
 
     /// Describes a check that still does not pass after this time.
     pub(super) async fn failed_check(&self, within: Duration) -> Result<Option<String>, Error> {
+        // With a lost node, the checks would take most of a minute to say the same.
+        if within.is_zero()
+            && let Some((_, why)) = self.site.missing().await.pop_first()
+        {
+            return Ok(Some(why.message));
+        }
         let end = Instant::now() + within;
         loop {
             self.site.fleet.retry().await;
