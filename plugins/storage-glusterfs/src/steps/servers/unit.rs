@@ -8,11 +8,15 @@ use arcus_sdk::prelude::*;
 const PROGRAM: &str = "/usr/local/sbin/arcus-end-bricks";
 /// Arcus restarts no service for a drop-in with this name.
 const DROP_IN: &str = "glusterd.service.d/arcus-no-restart.conf";
+/// Without it, one command soon after the power loss of a peer locks its volume until TCP gives up, after 15 minutes.
+const OPTIONS: &str =
+    "\"GLUSTERD_OPTIONS=--xlator-option management.transport.tcp-user-timeout=15\"";
 
 /// Returns the last step.
 pub fn plan(node: &Node, installed: &Planned, plan: &mut Plan) -> Planned {
     let unit = arcus_sdk::Unit::drop_in()
         .section("Service")
+        .set("Environment", OPTIONS)
         .set("KillMode", "process")
         .set("ExecStopPost", format!("-{PROGRAM}"))
         .set("Restart", "on-failure")
