@@ -90,6 +90,14 @@ impl Plugin for Restic {
             )
             .at(format!("/{key}"))
             .help("remove it, or correct `repository`")
+        } else if cluster.config.start_hour_utc.is_some()
+            && let hours = cluster.config.every_hours
+            && !(hours.is_multiple_of(24) || 24 % hours == 0)
+        {
+            let message = format!("backups every {hours} hours have no fixed time of day");
+            problem("backup.start-hour", message)
+                .at("/start-hour-utc")
+                .help("remove it, or set `every-hours` to 6, 12, 24 or 48, for example")
         } else {
             return Vec::new();
         };

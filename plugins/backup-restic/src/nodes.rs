@@ -125,7 +125,13 @@ impl<'a> Savers<'a> {
         let has_place =
             storage.is_some_and(|(name, _)| cluster.offers.disks.iter().any(|it| it.0 == *name));
         let port = config.sftp_port.map(|it| it.to_string());
+        let hour = config.start_hour_utc.map(|it| it.to_string());
+        let weeks = config.keep_weekly.map(|it| it.to_string());
+        let months = config.keep_monthly.map(|it| it.to_string());
         let optional = [
+            ("start-hour-utc", hour.as_deref()),
+            ("keep-weekly", weeks.as_deref()),
+            ("keep-monthly", months.as_deref()),
             ("sftp-port", port.as_deref()),
             ("s3-path-style", config.s3_path_style.then_some("yes")),
             ("s3-region", config.s3_region.as_deref()),

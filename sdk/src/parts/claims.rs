@@ -14,6 +14,9 @@ crate::object! {
         name: String = "metadata.name",
         node: String = "spec.nodeName",
         deleted: Option<String> = "metadata.deletionTimestamp",
+        owner_kind: String = "metadata.ownerReferences[0].kind",
+        owner: String = "metadata.ownerReferences[0].name",
+        template: String = "metadata.labels.pod-template-hash",
         claims: Vec<String> = "spec.volumes[*].persistentVolumeClaim.claimName",
     }
 
@@ -39,6 +42,20 @@ fn fence(node: &str) -> String {
     )
 }
 
+/// How to end the pod so that no other replaces it.
+fn stop(namespace: &str, pod: &User) -> String {
+    let (kind, owner) = (pod.owner_kind.as_str(), pod.owner.as_str());
+    let scale = |kind: &str, name| format!("scale {} {name} --replicas=0", kind.to_lowercase());
+    let words = match (kind, owner.strip_suffix(&format!("-{}", pod.template))) {
+        ("", _) => format!("delete pod {}", pod.name),
+        ("ReplicaSet", Some(name)) => scale("Deployment", name),
+        ("ReplicaSet" | "StatefulSet", _) => scale(kind, owner),
+        // Deleting such an owner can delete its claims.
+        _ => return format!("stop the {kind} {owner} first"),
+    };
+    format!("stop its application first: kubectl --namespace {namespace} {words}")
+}
+
 /// Fails with this code if one of the pods uses the claim.
 pub fn require_unused(code: &str, pods: &[User], claim: &str) -> Result<(), Problem> {
     let (namespace, name) = claim.split_once('/').unwrap_or_default();
@@ -50,9 +67,7 @@ pub fn require_unused(code: &str, pods: &[User], claim: &str) -> Result<(), Prob
     };
     let help = match pod.deleted {
         Some(_) => fence(&pod.node),
-        None => format!(
-            "stop its application first, for example: kubectl --namespace {namespace} scale deployment NAME --replicas=0"
-        ),
+        None => stop(namespace, pod),
     };
     Err(problem(code, format!("the pod {} uses {claim}", pod.name)).help(help))
 }
@@ -80,5 +95,36 @@ pub fn is_unused(code: &str, case: &Case<'_>) -> GoalResult {
             fence(&node)
         )),
         None => met(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_advice_names_what_owns_the_pod() {
+        for (kind, owner, end) in [
+            ("ReplicaSet", "web-5d8", "scale deployment web --replicas=0"),
+            ("ReplicaSet", "a-b", "scale replicaset a-b --replicas=0"),
+            ("StatefulSet", "db", "scale statefulset db --replicas=0"),
+            ("Cluster", "db", "stop the Cluster db first"),
+            ("", "", "--namespace shop delete pod one"),
+        ] {
+            let pod = User {
+                name: "one".into(),
+                node: "k1".into(),
+                deleted: None,
+                owner_kind: kind.into(),
+                owner: owner.into(),
+                template: "5d8".into(),
+                claims: vec!["data".into()],
+            };
+            let help = require_unused("x", &[pod], "shop/data").unwrap_err().help;
+            assert!(
+                help.as_ref().is_some_and(|it| it.ends_with(end)),
+                "{help:?}"
+            );
+        }
     }
 }

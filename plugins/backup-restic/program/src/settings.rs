@@ -7,6 +7,7 @@ use anyhow::{Context, Result};
 use crate::compat;
 use crate::model::applications::Layout;
 use crate::model::retention::Policy;
+use crate::model::schedule::Schedule;
 
 /// An empty text stands for none. Times are in seconds.
 #[derive(Clone)]
@@ -31,7 +32,7 @@ pub struct Settings {
     /// `PROGRAM export NAME` prints the files of a disk.
     pub disk_reader: String,
     pub policy: Policy,
-    pub interval: i64,
+    pub schedule: Schedule,
     /// For all hooks of one namespace.
     pub hook_time: i64,
     /// After this time, a run writes a list of what it has saved so far.
@@ -83,8 +84,13 @@ impl Settings {
             policy: Policy {
                 days: number("keep-days")?,
                 at_least: number("keep-at-least")?.try_into()?,
+                weeks: text("keep-weekly").parse().unwrap_or(0),
+                months: text("keep-monthly").parse().unwrap_or(0),
             },
-            interval: number("every-hours")? * 3600,
+            schedule: Schedule {
+                interval: number("every-hours")? * 3600,
+                start: text("start-hour-utc").parse().ok().map(|it: i64| it * 3600),
+            },
             // Only tests write the settings in seconds.
             hook_time: number("hook-seconds").unwrap_or(number("hook-minutes")? * 60),
             progress_interval: text("progress-seconds").parse().unwrap_or(600),

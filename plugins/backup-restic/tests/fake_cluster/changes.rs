@@ -37,6 +37,8 @@ fn each_change_is_applied_asks_or_is_refused() {
             "/hook-minutes",
             "/keep-at-least",
             "/keep-days",
+            "/keep-monthly",
+            "/keep-weekly",
         ])
         .view(working)
         .check([
@@ -59,6 +61,10 @@ fn each_change_is_applied_asks_or_is_refused() {
             change(LOGIN, "first login", "second login", Applied).with("/user", "saver"),
             delete(LOGIN, "first login", Unchanged("the nodes keep it")).with("/user", "saver"),
             each("/s3-region", "north-1", "south-1", Applied).with("/repository", S3),
+            each("/start-hour-utc", 17, 18, Applied)
+                .seen_as("17", "utc=17")
+                .seen_as("18", "utc=18"),
+            add("/start-hour-utc", 18, Refused("backup.start-hour")).with("/every-hours", 7),
             add("/sftp-port", 2201, Refused("backup.unused-setting")),
             each("/s3-path-style", true, false, Applied)
                 .with("/repository", S3)

@@ -6,6 +6,7 @@ pub mod choice;
 pub mod next_list;
 pub mod report;
 pub mod retention;
+pub mod schedule;
 pub mod snapshot;
 
 pub const DAY: i64 = 86_400;

@@ -2,6 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::Timestamp;
+use jiff::tz::Offset;
+
 use super::DAY;
 use super::catalog::Catalog;
 use super::snapshot::{Content, Snapshot};
@@ -15,9 +18,11 @@ pub type Ids<'a> = BTreeSet<&'a str>;
 pub struct Policy {
     pub days: i64,
     pub at_least: usize,
+    pub weeks: usize,
+    pub months: usize,
 }
 
-/// The same rule as `restic forget --keep-within --keep-last --keep-daily`, for each kind of backup.
+/// The same rule as `restic forget --keep-within --keep-last --keep-daily --keep-weekly --keep-monthly`, for each kind of backup.
 pub fn expired(catalog: &Catalog, policy: Policy) -> Ids<'_> {
     let finished = catalog.backups.iter().filter(|it| it.list.is_finished);
     let kinds = [
@@ -30,15 +35,29 @@ pub fn expired(catalog: &Catalog, policy: Policy) -> Ids<'_> {
             continue;
         };
         let least = policy.at_least + all.iter().filter(|it| it.1 > catalog.limit()).count();
-        let mut days = BTreeSet::new();
+        let [mut days, mut weeks, mut months] = [const { BTreeSet::new() }; 3];
         for (place, (id, time)) in all.iter().rev().enumerate() {
             let is_daily = days.len() < least && days.insert(time / DAY);
-            if !is_daily && place >= least && *time <= newest - policy.days * DAY {
+            let is_past = *time <= catalog.limit();
+            let is_weekly = is_past && weeks.len() < policy.weeks && weeks.insert(week(*time));
+            let is_monthly = is_past && months.len() < policy.months && months.insert(month(*time));
+            let stays = is_daily || is_weekly || is_monthly || place < least;
+            if !stays && *time <= newest - policy.days * DAY {
                 expired.insert(id);
             }
         }
     }
     expired
+}
+
+/// Weeks begin on Monday, and 1970 began on a Thursday.
+fn week(time: i64) -> i64 {
+    (time / DAY + 3) / 7
+}
+
+fn month(time: i64) -> i64 {
+    let date = Offset::UTC.to_datetime(Timestamp::from_second(time).unwrap_or_default());
+    i64::from(date.year()) * 12 + i64::from(date.month())
 }
 
 /// For each volume and dump, the last finished backup that has a copy of it.

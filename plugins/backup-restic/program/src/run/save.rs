@@ -9,9 +9,6 @@ use crate::model::catalog::Catalog;
 use crate::model::retention;
 use crate::model::snapshot::{Content, Snapshot};
 
-/// Timers do not fire at the same second each time.
-const TIMER_SLACK: i64 = 300;
-
 /// Returns all errors. `is_forced`: it also saves what is not due.
 pub fn save(node: &dyn Node, is_forced: bool) -> Vec<Error> {
     let (errors, has_made_room) = attempt(node, is_forced);
@@ -28,7 +25,7 @@ fn attempt(node: &dyn Node, is_forced: bool) -> (Vec<Error>, bool) {
         Err(error) => return (vec![error], false),
     };
     let settings = node.settings();
-    let is_due = |last: i64| is_forced || node.now() - last >= settings.interval - TIMER_SLACK;
+    let is_due = |last: i64| is_forced || settings.schedule.is_due(last, node.now());
     let saved = save_files(&mut session);
     session.note(saved);
     if settings.saves_kubernetes

@@ -147,9 +147,9 @@ fn recovers(cell: &RefCell<World>) -> Result<()> {
         ensure!(errors.is_empty(), "{errors:?}");
     }
     let world = cell.borrow();
-    let count = world.catalog(0).backups.len();
+    let (count, policy) = (world.catalog(0).backups.len(), world.settings.policy);
     ensure!(
-        count == world.settings.policy.at_least && world.locks.is_empty(),
+        count == policy.at_least.max(policy.weeks).max(policy.months) && world.locks.is_empty(),
         "{count} backups stay"
     );
     Ok(())

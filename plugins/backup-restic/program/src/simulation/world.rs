@@ -84,8 +84,11 @@ pub struct World {
 impl World {
     pub fn new(seed: u64) -> RefCell<Self> {
         let (days, least) = (1 + seed % 3, 1 + seed / 3 % 2);
+        let (weeks, months) = (seed / 6 % 3, seed / 18 % 3);
+        let hour = ["", "18"][usize::from(seed % 5 < 2)];
         let text = format!(
-            "kinds=kubernetes volumes\nevery-hours=24\nkeep-days={days}\nkeep-at-least={least}"
+            "kinds=kubernetes volumes\nevery-hours=24\nkeep-days={days}\nkeep-at-least={least}\n\
+             keep-weekly={weeks}\nkeep-monthly={months}\nstart-hour-utc={hour}"
         );
         let application = |name, has_dump, has_claim, is_shared: bool| Application {
             name,

@@ -30,7 +30,7 @@ pub fn write(settings: &Settings) -> Result<()> {
         ]
     };
     let flag = |value: Option<bool>| [value.map(|it| ("", i64::from(it))), None];
-    let (late, mut text) = (settings.interval + GRACE, String::new());
+    let (late, mut text) = (settings.schedule.interval + GRACE, String::new());
     for (name, help, values) in [
         (
             "arcus_backup_time_seconds",

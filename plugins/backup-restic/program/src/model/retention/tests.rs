@@ -1,17 +1,17 @@
 //! Which snapshots go with the backups that have expired.
 
-use super::unused;
+use super::{Policy, expired, unused};
+use crate::model::DAY;
 use crate::model::catalog::Catalog;
 use crate::model::snapshot::Tagged;
 
+fn seconds(date: &str) -> i64 {
+    let time = format!("{date}T00:00Z").parse::<jiff::Timestamp>();
+    time.unwrap().as_second()
+}
+
 /// Each line of the table is `[expired,]stays|goes DATE ID TAG...`. Today is 2026-06-01.
 fn check(table: &str) {
-    let seconds = |date: &str| {
-        format!("{date}T00:00Z")
-            .parse::<jiff::Timestamp>()
-            .unwrap()
-            .as_second()
-    };
     let rows = Vec::from_iter(
         table
             .lines()
@@ -118,5 +118,29 @@ fn the_files_of_a_node_stay_while_a_backup_of_kubernetes_needs_them() {
          stays        2026-05-20 etcd---2 kubernetes
          goes         2026-05-21 files--4 files node=k1
          stays        2026-05-22 files--5 files node=k1",
+    );
+}
+
+#[test]
+fn weeks_and_months_keep_their_last_backup_and_a_wrong_date_takes_no_place() {
+    let today = seconds("2026-01-14");
+    let times = (-100..=0).chain([400]).map(|days| today + days * DAY);
+    let tagged = times.map(|time| Tagged {
+        id: crate::model::date(time)[..10].into(),
+        time,
+        tags: vec!["kubernetes".into()],
+    });
+    let catalog = Catalog::new(tagged.collect(), today);
+    let policy = Policy {
+        days: 2,
+        at_least: 1,
+        weeks: 3,
+        months: 3,
+    };
+    let expired = expired(&catalog, policy);
+    let ids = catalog.snapshots.iter().map(|it| it.id.as_str());
+    assert_eq!(
+        Vec::from_iter(ids.filter(|it| !expired.contains(it))).join(" "),
+        "2025-11-30 2025-12-31 2026-01-04 2026-01-11 2026-01-13 2026-01-14 2027-02-18"
     );
 }
