@@ -299,9 +299,8 @@ fn run(sandbox: &Sandbox, world: &mut World, invocation: &Invocation) -> Output 
 }
 
 fn link_binary(sandbox: &Sandbox) {
-    let binary = std::env::current_exe()
-        .unwrap()
-        .with_file_name("../arcus-agent");
+    let binary =
+        std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("debug/arcus-agent");
     assert!(binary.exists(), "run `cargo xtask build` first");
     sandbox.run(&["ln", "-sf", binary.to_str().unwrap(), PROGRAM], b"");
 }
