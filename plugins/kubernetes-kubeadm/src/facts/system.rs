@@ -29,6 +29,8 @@ probes! {
         pub kubelet_package: Observed<Option<String>> = probe::package("kubelet"),
         /// It exists once the node has joined.
         kubelet_config: Observed<Option<FileFact>> = probe::content(paths::KUBELET_CONFIG, CONFIG_LIMIT),
+        /// It exists while the node joins again.
+        node_marks: Observed<Option<FileFact>> = probe::file(paths::NODE_MARKS),
         /// The unit of a kubelet that is no package.
         kubelet_unit: Observed<Option<FileFact>> = probe::content(KUBELET_FILE, CONFIG_LIMIT),
     }
@@ -109,7 +111,8 @@ impl SystemFacts {
     /// The configuration of containerd, if others have written it and pods run with it. Arcus does not change it.
     pub fn own_configuration(&self) -> Option<String> {
         let text = self.containerd_text()?;
-        (self.has_joined() && !text.starts_with(containerd_config::HEADER)).then_some(text)
+        let is_member = self.has_joined() || self.node_marks.is_known_and(Option::is_some);
+        (is_member && !text.starts_with(containerd_config::HEADER)).then_some(text)
     }
 
     /// Whether the node has joined a cluster, as far as it answered.

@@ -134,3 +134,24 @@ fn swap_that_the_kubelet_allows_stays_on() {
     let mut lab = Lab::<Kubeadm>::new(with(CONFIG, world));
     assert!(!lab.apply().performed().contains(&"swapoff:w1"));
 }
+
+#[test]
+fn a_node_that_joins_again_keeps_its_settings_of_containerd_also_after_interruptions() {
+    let mut lab = Lab::<Kubeadm>::new(with(CONFIG, foreign()));
+    lab.apply();
+    {
+        let mut world = lab.world();
+        world.memory.remove("member k2");
+        world.remove("k2", "/etc/kubernetes/manifests/etcd.yaml");
+        (world.machine("k2").directories).remove("/var/lib/etcd/member");
+    }
+    assert!(lab.steps().iter().any(|it| it.id == "clean:k2"));
+    assert!((0..40).any(|_| {
+        lab.crash_after(Some(2));
+        match lab.converge() {
+            Err(Trouble::Crashed) => false,
+            ended => ended.unwrap().is_done(),
+        }
+    }));
+    assert_eq!(lab.world().text("k2", CONTAINERD).as_deref(), Some(OWN));
+}

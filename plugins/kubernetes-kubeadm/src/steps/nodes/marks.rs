@@ -50,7 +50,9 @@ impl Marks {
         marks
             .taints
             .retain(|it| is_own(it) && taints::recorded(listed).split(' ').all(|own| own != it));
-        (marks != Self::default()).then_some(marks)
+        // An empty note, too, tells this machine from a new one, whose settings of containerd Arcus would replace.
+        let has_own_runtime = state.machine(node).system.own_configuration().is_some();
+        (marks != Self::default() || has_own_runtime).then_some(marks)
     }
 }
 
