@@ -32,7 +32,6 @@ probes! {
         pub join: Observed<Option<JobFact>> = job("join", node),
         /// Why Arcus keeps new pods away.
         pub closed: Observed<Option<FileFact>> = probe::content(paths::CLOSED, 100),
-        pub node_marks: Observed<Option<FileFact>> = probe::content(paths::NODE_MARKS, 65_536),
         /// Certificate of the authority that it trusts.
         pub authority: Observed<Option<FileFact>> = probe::file(paths::CA),
         /// Lines with a server in its kubeconfig files, after the path.

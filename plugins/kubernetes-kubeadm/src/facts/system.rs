@@ -30,7 +30,7 @@ probes! {
         /// It exists once the node has joined.
         kubelet_config: Observed<Option<FileFact>> = probe::content(paths::KUBELET_CONFIG, CONFIG_LIMIT),
         /// It exists while the node joins again.
-        node_marks: Observed<Option<FileFact>> = probe::file(paths::NODE_MARKS),
+        pub node_marks: Observed<Option<FileFact>> = probe::content(paths::NODE_MARKS, CONFIG_LIMIT),
         /// The unit of a kubelet that is no package.
         kubelet_unit: Observed<Option<FileFact>> = probe::content(KUBELET_FILE, CONFIG_LIMIT),
     }

@@ -3,6 +3,7 @@
 use crate::common::{
     AUTHORITY, CONFIG, KUBELET_CONFIG, NODES, SNAPSHOT, assert_resumable, installed, with,
 };
+use crate::programs::{DATA, ETCD};
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::actions::Disruption;
 use arcus_sdk::fake::{Lab, Trouble, World};
@@ -142,8 +143,8 @@ fn a_node_that_joins_again_keeps_its_settings_of_containerd_also_after_interrupt
     {
         let mut world = lab.world();
         world.memory.remove("member k2");
-        world.remove("k2", "/etc/kubernetes/manifests/etcd.yaml");
-        (world.machine("k2").directories).remove("/var/lib/etcd/member");
+        world.remove("k2", ETCD);
+        world.machine("k2").directories.remove(DATA);
     }
     assert!(lab.steps().iter().any(|it| it.id == "clean:k2"));
     assert!((0..40).any(|_| {

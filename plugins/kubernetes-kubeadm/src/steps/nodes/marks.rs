@@ -31,7 +31,7 @@ pub struct Marks {
 impl Marks {
     /// `None`: the node does not join again, or has none.
     pub fn of(state: &State<'_>, node: &Node) -> Option<Self> {
-        if let Known(Some(note)) = &state.machine(node).node_marks {
+        if let Known(Some(note)) = &state.machine(node).system.node_marks {
             return serde_json::from_str(&note.text()).ok();
         }
         let listed = state
