@@ -117,9 +117,12 @@ impl Reboot<'_> {
     pub(super) async fn failed_check(&self, within: Duration) -> Result<Option<String>, Error> {
         // With a lost node, the checks would take most of a minute to say the same.
         if within.is_zero()
-            && let Some((_, why)) = self.site.missing().await.pop_first()
+            && let Some((node, why)) = self.site.missing().await.pop_first()
         {
-            return Ok(Some(why.message));
+            self.site.fleet.retry().await;
+            if self.site.fleet.boot_id(&node).await.is_none() {
+                return Ok(Some(why.message));
+            }
         }
         let end = Instant::now() + within;
         loop {
