@@ -77,7 +77,10 @@ fn install(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, plan: &mut Pla
         values: release::settings(cluster, observed, plan),
         chart: chart::plan(cluster, kubernetes, &facts.charts, &folders, plan),
         before,
-        database: database::plan(cluster, kubernetes, observed, &folders, plan),
+        database: storage::after_agent(
+            cluster,
+            database::plan(cluster, kubernetes, observed, &folders, plan),
+        ),
     };
     changes::keep_volumes(cluster, &facts, plan);
     changes::refuse_downgrade(observed, inputs.chart.version, plan);
@@ -85,7 +88,8 @@ fn install(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, plan: &mut Pla
     let helm = release::plan(cluster, kubernetes, observed, inputs, folder, plan);
 
     // 3. Spread the components over the nodes, and wait until they run.
-    let mut last = vec![components::plan(cluster, kubernetes, &folders, &helm, plan)];
+    let passwords = components::plan(cluster, kubernetes, &folders, &helm, plan);
+    let mut last = vec![storage::after_agent(cluster, passwords)];
     last.extend(placement::move_gateway(cluster, kubernetes, &facts, plan));
     last.extend(placement::plan(cluster, kubernetes, observed, &helm, plan));
     let ready = storage::after_agent(cluster, ready::wait(kubernetes, &last, plan));

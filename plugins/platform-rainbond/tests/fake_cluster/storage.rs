@@ -24,7 +24,13 @@ fn no_step_waits_for_pods_before_the_agent_serves_their_claims() {
         .plan()
         .unwrap()
         .steps;
-    for id in ["apply-storage:k1", "started:k1", "ready:k1"] {
+    for id in [
+        "use-database:old-database@k1",
+        "apply-storage:k1",
+        "components:k1",
+        "started:k1",
+        "ready:k1",
+    ] {
         let mut needs = crate::plans::step(&steps, id).needs.iter();
         assert!(
             needs.any(|it| it.milestone == "agent.running" && it.nodes.len() == 3),
