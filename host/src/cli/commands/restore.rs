@@ -11,6 +11,8 @@ use crate::cli::session::ClusterSession;
 use crate::cli::{Context, commands, output, prompts};
 
 const CLAIM_IS_RESTORED: &str = "the files of the claim are restored; start its pods again";
+/// How often a restore applies the cluster file in one stage.
+const REBUILDS: u32 = 3;
 
 pub async fn run(context: &Context, args: &Restore) -> Result<(), Error> {
     prompts::check_risks(&args.flags.accept)?;
@@ -137,6 +139,37 @@ fn choose(all: Vec<SavedBackup>, id: &str, claim: Option<&str>) -> Result<SavedB
     })
 }
 
+/// Returns false if the plan was only shown, or was stopped.
+async fn finish_stage(
+    context: &Context,
+    flags: &ApplyFlags,
+    session: &ClusterSession,
+    mode: &PlanMode,
+) -> Result<bool, Error> {
+    let mut runs = 0;
+    loop {
+        let ran = run_plan(context, flags, session, mode.clone()).await;
+        if ran.map_err(as_restore)? == Ran::DryRun || session.is_stopped() {
+            return Ok(false);
+        }
+        runs += 1;
+        // A node that does not answer leaves steps out, and the next stage needs them.
+        session.resume();
+        let left = (session.read_only(session.engine.plan_for(mode.clone()))).await?;
+        let later = left.later.iter().chain(&left.blocked).map(|it| &it.title);
+        let Some(title) = left.steps.iter().map(|it| &it.title).chain(later).next() else {
+            return Ok(true);
+        };
+        // A restored etcd first shows the pods as they were in the backup. So a wait can end before they have started.
+        let can_go_on = *mode == PlanMode::Rebuild && left.runnable > 0;
+        if !can_go_on || runs == REBUILDS {
+            let message = format!("the restore is not finished; this step is left: {title}");
+            let error = Error::new(Kind::Pending, "restore.unfinished", message);
+            return Err(error.help("when all nodes answer, run the same command again"));
+        }
+    }
+}
+
 async fn restore(
     context: &Context,
     flags: &ApplyFlags,
@@ -181,21 +214,8 @@ async fn restore(
             let refused = obstacles.and_then(|all| Error::many(Kind::Input, all).into_result());
             refused.map_err(as_restore)?;
         }
-        let ran = run_plan(context, flags, session, mode.clone()).await;
-        if ran.map_err(as_restore)? == Ran::DryRun || session.is_stopped() {
+        if !finish_stage(context, flags, session, &mode).await? {
             return Ok(());
-        }
-        // A node that does not answer leaves steps out, and the next stage needs them.
-        session.resume();
-        let left = session.read_only(session.engine.plan_for(mode)).await?;
-        let later = left.later.iter().chain(&left.blocked).map(|it| &it.title);
-        if let Some(title) = left.steps.iter().map(|it| &it.title).chain(later).next() {
-            let error = Error::new(
-                Kind::Pending,
-                "restore.unfinished",
-                format!("the restore is not finished; this step is left: {title}"),
-            );
-            return Err(error.help("when all nodes answer, run the same command again"));
         }
     }
     if request.claim.is_some() {
