@@ -285,8 +285,11 @@ impl Engine {
     }
 
     /// Probes all nodes, and this one also during its maintenance.
-    pub async fn answers(&self, node: &str) -> bool {
-        maintenance::answers(&self.site, node).await
+    ///
+    /// # Errors
+    /// The machine runs, but Arcus cannot log in.
+    pub async fn is_on(&self, node: &str) -> Result<bool, Error> {
+        maintenance::is_on(&self.site, node).await
     }
 
     /// Refuses `work`, such as `a reboot`, after probes have shown a maintenance.

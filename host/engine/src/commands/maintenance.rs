@@ -16,6 +16,14 @@ use crate::model::health::HealthResult;
 use crate::model::mode::PlanMode;
 use crate::run::Run;
 
+/// The reasons for a failed login that a machine without power can have.
+const SILENT: [&str; 4] = [
+    "node.unreachable",
+    "node.timeout",
+    "node.bastion",
+    "node.maintenance",
+];
+
 /// Whether the cluster stops while these nodes are off: too few others keep the lock, or the storage.
 pub fn stops_without(site: &Site, nodes: &[&str]) -> bool {
     let off = |group: &[String]| {
@@ -44,19 +52,37 @@ pub fn stops_without(site: &Site, nodes: &[&str]) -> bool {
 }
 
 /// Whether the node answers. This also reads the records of all nodes.
-pub async fn answers(site: &Site, node: &str) -> bool {
+async fn answers(site: &Site, node: &str) -> bool {
     site.fleet.absences.admit(node);
     join_all(site.fleet.names().map(|it| site.fleet.boot_id(it))).await;
     !site.fleet.missing().await.contains_key(node)
 }
 
-/// A node that does not answer has nothing to move away, so its loss only becomes a maintenance.
+/// Whether the node has pods to move away. Fails if the machine runs, but Arcus cannot log in.
+pub async fn is_on(site: &Site, node: &str) -> Result<bool, Error> {
+    if answers(site, node).await {
+        return Ok(true);
+    }
+    match site.fleet.missing().await.remove(node) {
+        Some(why) if !SILENT.contains(&why.code.as_str()) => {
+            let message = format!(
+                "{node} runs, but Arcus cannot move its pods: {}",
+                why.message
+            );
+            let help = "repair its SSH, or switch it off; then run this command again";
+            Err(Error::new(Kind::Unreachable, "maintenance.no-login", message).help(help))
+        }
+        _ => Ok(false),
+    }
+}
+
+/// A node that is off has nothing to move away, so its loss only becomes a maintenance.
 pub async fn begin(own: &Reboot<'_>, node: &str, accepted: Vec<String>) -> Result<(), Error> {
     let site = own.site;
-    let answers = answers(site, node).await;
+    let is_on = is_on(site, node).await?;
     let run = Run::begin(site, &format!("node maintenance {node}"), accepted).await?;
     let work = async {
-        if answers {
+        if is_on {
             if let Some(found) = own.failed_check(Duration::ZERO).await? {
                 let message = format!("a check does not pass, so {node} keeps working: {found}");
                 let help = format!(
@@ -137,16 +163,13 @@ pub async fn forget(site: &Site, run: &Run<'_>, node: &str) -> Result<(), Error>
     }
 }
 
-/// Writes the record to all nodes that answer. It must arrive on the lock nodes, and on `node`.
+/// Writes the record to all nodes that answer. It must arrive on the lock nodes, and on `node`. An empty one stays too,
+/// because a snapshot can bring an older one back.
 async fn store(site: &Site, run: &Run<'_>, mut record: Record, node: &str) -> Result<(), Error> {
     record.revision += 1;
     let (fleet, fence) = (&site.fleet, &run.held.fence());
-    let on_all = async |change: Change| {
-        let each = (fleet.names()).map(|it| fleet.fenced(it, "maintenance", change.clone(), fence));
-        Vec::from_iter(fleet.names().zip(join_all(each).await))
-    };
     let text = serde_json::to_string(&record).expect("the keys are strings");
-    let written = on_all(Change::WriteFile {
+    let change = Change::WriteFile {
         path: PATH.into(),
         content: Source::Bytes(Hidden::from(text)),
         mode: 0o644,
@@ -156,31 +179,23 @@ async fn store(site: &Site, run: &Run<'_>, mut record: Record, node: &str) -> Re
         whole: false,
         expect: Expect::Any,
         shared_parent: false,
-    });
-    let (written, missing) = (written.await, fleet.missing().await);
+    };
+    let each = (fleet.names()).map(|it| fleet.fenced(it, "maintenance", change.clone(), fence));
+    let (written, missing) = (join_all(each).await, fleet.missing().await);
     let mut troubles = Vec::new();
-    for (name, result) in &written {
-        let is_needed = *name == node || site.cluster.lock_nodes.iter().any(|it| it == name);
+    for (name, result) in fleet.names().zip(written) {
+        let is_needed = name == node || site.cluster.lock_nodes.iter().any(|it| it == name);
         match result {
             Ok(()) => fleet.absences.stores(name, record.clone()),
-            Err(why) if is_needed && !missing.contains_key(*name) => troubles.push(ErrorDetail {
+            Err(why) if is_needed && !missing.contains_key(name) => troubles.push(ErrorDetail {
                 code: "maintenance.not-recorded".into(),
                 message: format!("cannot write {PATH}: {why}"),
                 help: Some("correct the cause, and run the same command again".into()),
-                node: Some((*name).into()),
+                node: Some(name.into()),
                 ..ErrorDetail::default()
             }),
             Err(_) => {}
         }
-    }
-    // An empty record only has to outvote older ones.
-    if record.nodes.is_empty() && written.iter().all(|(_, it)| it.is_ok()) {
-        on_all(Change::Remove {
-            path: PATH.into(),
-            expect: Expect::Any,
-            shared_parent: false,
-        })
-        .await;
     }
     Error::many(Kind::Step, troubles).into_result()
 }
@@ -226,6 +241,21 @@ mod tests {
             let health = engine(records, down).await.health(None).await.unwrap();
             assert_eq!(health.result, result, "{records:?} {down:?}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_machine_that_only_refuses_ssh_is_not_taken_for_off() {
+        let engine = engine([ENDED; 3], &["m3"]).await;
+        assert!(is_on(engine.site(), "m2").await.unwrap());
+        let refused = is_on(engine.site(), "m3").await.unwrap_err();
+        assert_eq!(refused.troubles[0].code, "maintenance.no-login");
+    }
+
+    #[tokio::test]
+    async fn a_snapshot_does_not_bring_a_maintenance_back() {
+        let engine = engine([ENDED, ENDED, BEGUN], &[]).await;
+        let health = engine.health(None).await.unwrap();
+        assert_eq!(health.result, HealthResult::Failed);
     }
 
     #[tokio::test]

@@ -30,12 +30,11 @@ async fn begin(
 ) -> Result<(), Error> {
     let (console, engine, node) = (&context.console, &session.engine, &args.node);
     let name = Untrusted::word(node);
-    let answers = session.read_only(async { Ok(engine.answers(node).await) });
-    let answers = answers.await?;
+    let is_on = session.read_only(engine.is_on(node)).await?;
     if !args.dry_run {
         require_consent(session, node, &args.accept)?;
     }
-    if answers {
+    if is_on {
         let mode = PlanMode::BeforeReboot(node.clone());
         let preview = session.read_only(engine.plan_for(mode)).await?;
         session.pause();

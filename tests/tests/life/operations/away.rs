@@ -72,8 +72,11 @@ pub fn after_a_loss(cluster: &Cluster<'_>) -> Result<()> {
             refused.says(&lost.name)?.code(0).is_err(),
             "a second node has rebooted"
         );
+        let command = format!("node maintenance {}", lost.name);
+        (cluster.arcus(&format!("{command} --yes"))?).says("only records")?;
         lost.machine.power_on()?;
         cluster.users()?.all_have_rejoined()?;
+        cluster.arcus(&format!("{command} --end"))?;
         cluster.arcus(APPLY)?;
         (lost.machine).sh("grep -q second-word /var/lib/arcus-addons/secrets/word")?;
         for member in cluster.planes()? {
@@ -89,6 +92,8 @@ pub fn beside_a_writer(cluster: &Cluster<'_>) -> Result<()> {
     workload::move_to(cluster, &first)?;
     let saved = restore::save(cluster)?;
     first.machine.sh("systemctl stop ssh kubelet")?;
+    let maintenance = format!("node maintenance {} --yes", first.name);
+    (cluster.try_arcus(&maintenance)?).says("maintenance.no-login")?;
     cluster.kubectl("scale statefulset disk --replicas=0")?;
     cluster.kubectl("delete pod disk-0 --force --ignore-not-found")?;
     let line = "restore --yes --claim default/disk";
@@ -157,9 +162,9 @@ pub fn in_maintenance(cluster: &Cluster<'_>) -> Result<()> {
             first.machine.power_on()?;
             cluster.arcus(&format!("{command} --end"))?;
             cluster.arcus(APPLY)?;
-            second
-                .machine
-                .sh("[ ! -e /var/lib/arcus-maintenance.json ]")
+            cluster
+                .arcus("status --health")?
+                .never_says("maintenance")
                 .map(drop)
         })
     })
