@@ -211,10 +211,23 @@ pub fn undelete(
     // A pod that starts meanwhile would write to the files that are replaced.
     let before = [
         program(cluster, leader, plan),
-        claims::wait("unused", (leader, leader), &claim, plan),
+        claims::wait(
+            "unused",
+            (leader, leader),
+            &claim,
+            claims::Source::Driver,
+            plan,
+        ),
     ];
     let moved = step(leader, (copy, volume), &request.id, plan).after(&before);
-    claims::wait("still-unused", (leader, leader), &claim, plan).after([&moved]);
+    claims::wait(
+        "still-unused",
+        (leader, leader),
+        &claim,
+        claims::Source::Driver,
+        plan,
+    )
+    .after([&moved]);
     Ok(())
 }
 

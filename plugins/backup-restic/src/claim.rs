@@ -70,7 +70,7 @@ pub fn plan(
     );
     // A pod that starts meanwhile would write to the folder that is replaced.
     let unused = |verb, after: &Planned, plan: &mut Plan| {
-        claims::wait(verb, (node, leader), &claim, plan).after([after])
+        claims::wait(verb, (node, leader), &claim, volume.source(), plan).after([after])
     };
     let checked = unused("unused", &fetched, plan);
     words[0] = "claim";

@@ -2,7 +2,7 @@
 
 use crate::config::Config;
 use arcus_sdk::Finding;
-use arcus_sdk::prelude::*;
+use arcus_sdk::{claims, prelude::*};
 use std::collections::BTreeSet;
 
 /// The driver of the agent, whose volumes are in `claims` of the shared directory.
@@ -106,6 +106,13 @@ impl Coverage {
 }
 
 impl Volume {
+    pub fn source(&self) -> claims::Source {
+        match self.driver.is_empty() {
+            true => claims::Source::HostPath,
+            false => claims::Source::Driver,
+        }
+    }
+
     /// `None`: it is a folder.
     pub fn disk_bytes(&self) -> Option<u64> {
         self.disk_bytes

@@ -1,7 +1,9 @@
 //! Makes sure that nothing writes to a claim while a restore replaces its files. A claim is written `NAMESPACE/NAME`.
 //!
-//! The manifest must permit to read `v1/pods`, `v1/persistentvolumeclaims` and `storage.k8s.io/v1/volumeattachments`.
+//! The manifest must permit to read `v1/pods`, `v1/persistentvolumeclaims` and `storage.k8s.io/v1/volumeattachments`. For
+//! host paths, it also needs `v1/nodes`.
 
+use crate::contract::pods::OUT_OF_SERVICE;
 use crate::objects::List;
 use crate::prelude::*;
 
@@ -29,6 +31,30 @@ crate::object! {
         node: String = "spec.nodeName",
         volume: String = "spec.source.persistentVolumeName",
     }
+
+    struct Member in "v1/nodes" {
+        name: String = "metadata.name",
+        ready: String = "status.conditions[type=Ready].status",
+        is_cordoned: bool = "spec.unschedulable",
+        taints: Vec<String> = "spec.taints[*].key",
+    }
+}
+
+impl Member {
+    /// Whether it can still run a pod that was deleted by force.
+    fn may_hide_pods(&self) -> bool {
+        let is_fenced = self.taints.iter().any(|it| it == OUT_OF_SERVICE);
+        self.ready != "True" && !is_fenced && !self.is_cordoned
+    }
+}
+
+/// How Kubernetes gives a volume to a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Source {
+    /// An attachment shows each node that has it.
+    Driver,
+    /// Only a pod shows that.
+    HostPath,
 }
 
 /// The probe for the pods that can use a claim of this namespace.
@@ -73,13 +99,20 @@ pub fn require_unused(code: &str, pods: &[User], claim: &str) -> Result<(), Prob
 }
 
 /// A step on `node` that fails if `leader` sees a pod or a node with the claim. [`is_unused`] evaluates its goal.
-pub fn wait(verb: &str, (node, leader): (&Node, &Node), claim: &str, plan: &mut Plan) -> Planned {
+pub fn wait(
+    verb: &str,
+    (node, leader): (&Node, &Node),
+    claim: &str,
+    source: Source,
+    plan: &mut Plan,
+) -> Planned {
     let (namespace, name) = claim.split_once('/').unwrap_or_default();
-    let requests = [
+    let mut requests = vec![
         ask_users(namespace).on(leader),
         probe::get::<Claim>(name).namespace(namespace).on(leader),
         probe::list::<Attachment>().on(leader),
     ];
+    requests.extend((source == Source::HostPath).then(|| probe::list::<Member>().on(leader)));
     plan.wait(verb, node, requests, &format!("{UNUSED}{claim}"), 45)
 }
 
@@ -87,6 +120,13 @@ pub fn wait(verb: &str, (node, leader): (&Node, &Node), claim: &str, plan: &mut 
 pub fn is_unused(code: &str, case: &Case<'_>) -> GoalResult {
     let claim = case.expect.trim_start_matches(UNUSED);
     require_unused(code, &case.list(0)?, claim).or_else(will_fail)?;
+    if case.len() > 3
+        && let Some(Member { name, .. }) = case.list(3)?.into_iter().find(Member::may_hide_pods)
+    {
+        return unmet(format!(
+            "{name} is not Ready, and may still write to {claim}; switch it off, and run `kubectl cordon {name}`"
+        ));
+    }
     let volume = case.object::<Claim>(1)?.map(|it| it.volume);
     let mut attached = case.list::<Attachment>(2)?.into_iter();
     match attached.find(|it| Some(&it.volume) == volume.as_ref()) {
@@ -101,6 +141,24 @@ pub fn is_unused(code: &str, case: &Case<'_>) -> GoalResult {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_silent_node_may_write_until_it_is_fenced_or_cordoned() {
+        for (ready, taint, is_cordoned, wanted) in [
+            ("True", "", false, false),
+            ("Unknown", "node.kubernetes.io/unreachable", false, true),
+            ("Unknown", OUT_OF_SERVICE, false, false),
+            ("Unknown", "", true, false),
+        ] {
+            let node = Member {
+                name: "k3".into(),
+                ready: ready.into(),
+                is_cordoned,
+                taints: vec![taint.into()],
+            };
+            assert_eq!(node.may_hide_pods(), wanted, "{ready} {taint}");
+        }
+    }
 
     #[test]
     fn the_advice_names_what_owns_the_pod() {
