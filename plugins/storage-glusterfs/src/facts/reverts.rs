@@ -44,6 +44,11 @@ impl Reports {
             .get(&brick.path)
     }
 
+    /// `false`: its directory is empty, as on a new disk.
+    pub fn exists(&self, brick: &Brick) -> bool {
+        self.of(brick).is_some_and(|it| it.counter.is_some())
+    }
+
     /// By its own report, or by that of a copy.
     pub fn behind<'a>(&self, set: &'a [Brick]) -> Vec<&'a Brick> {
         let is_behind = |brick: &&Brick| {

@@ -37,6 +37,7 @@ pub fn all() -> Goals<Config> {
         "mount" => mounting::is_mounted,
         "fstab" => mounting::is_in_fstab,
         "move-aside" => old_copy::is_moved,
+        "discard" => old_copy::is_moved,
         "retire" => growth::is_retired,
         "replace" => growth::has_brick,
         "add" => growth::has_brick,

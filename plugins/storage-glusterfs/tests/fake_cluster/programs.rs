@@ -1206,6 +1206,7 @@ fn simulate_guard(world: &mut World) {
         let newer = Vec::from_iter(numbers.map(|it| format!("10.99.0.3{it}")));
         let counter =
             serde_json::json!({ "id": run.node, "behind": !newer.is_empty(), "copies": {} });
+        let counter = (!machine.memory.contains_key("no counter")).then_some(counter);
         let seen =
             serde_json::json!({ "counter": counter, "newer": newer, "older": [], "silent": [] });
         let report =

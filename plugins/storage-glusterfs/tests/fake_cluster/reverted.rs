@@ -57,12 +57,27 @@ fn an_old_brick_is_deleted_only_beside_two_current_ones() {
     };
     let one = reverted(["23", "", ""]);
     fill(&one);
-    assert!(one.step("move-aside:storage01").title.starts_with("delete"));
+    assert!(one.step("discard:storage01").title.starts_with("delete"));
+    note(&mut one.world(), "storage03", "no counter", "");
+    assert_eq!(one.refusal()[0].code, "gluster.no-room");
     let two = reverted(["23", "", "2"]);
     fill(&two);
     assert_eq!(two.refusal()[0].code, "gluster.no-room");
     two.world().machine("storage02").reachable = false;
     assert_eq!(two.refusal()[0].code, "gluster.no-copy");
+}
+
+#[test]
+fn an_old_brick_does_not_replace_one_whose_disk_is_not_mounted() {
+    let lab = reverted(["3", "", ""]);
+    note(&mut lab.world(), "storage02", "no counter", "");
+    let warnings = lab.plan().unwrap().warnings;
+    assert!(warnings.iter().any(|it| it.code == "gluster.data-loss"));
+    for mounted in &mut lab.world().machine("storage02").mounts {
+        mounted.live &= mounted.target != "/data";
+    }
+    let refusal = lab.refusal().remove(0);
+    assert!(refusal.help.unwrap().contains("`mount /data` on storage02"));
 }
 
 #[test]

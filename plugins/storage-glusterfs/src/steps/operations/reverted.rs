@@ -3,11 +3,12 @@
 
 use crate::config::Config;
 use crate::config::layout::{Brick, Layout, storage};
-use crate::facts::mounts::covering;
+use crate::facts::mounts::{covering, found};
 use crate::facts::repairs;
 use crate::facts::reverts::{Reports, has};
 use crate::steps::servers::guard::PROGRAM;
 use arcus_sdk::prelude::*;
+use std::path::Path;
 
 /// Seconds to delete a brick.
 const DELETE_S: u32 = 3600;
@@ -19,18 +20,58 @@ pub fn plan(
     plan: &mut Plan,
 ) -> Result<(), Problem> {
     let mounts = cluster.ask_each(storage(cluster), probe::mounts());
+    let mounts = |it: &Brick| {
+        let own = mounts.get(&it.node).cloned();
+        own.map_or(Ok(Vec::new()), Observed::or_problem)
+    };
     for set in layouts[0].sets() {
         let old = choose(set, reports)?;
-        for brick in &old {
-            let disk = (mounts.get(&brick.node)).and_then(|it| covering(&brick.path, it.known()?));
+        if old.is_empty() {
+            continue;
+        }
+        let mut kept = Vec::new();
+        for brick in set.iter().filter(|it| !old.contains(it)) {
+            match reports.exists(brick) {
+                true => kept.push(brick),
+                false => require_disk(brick, &mounts(brick)?)?,
+            }
+        }
+        let behind = reports.behind(set);
+        kept.retain(|it| !behind.contains(it));
+        if kept.iter().all(|it| it.arbiter) {
+            let message = format!(
+                "no brick of the set of {} has the latest files; the newest one stays, and later writes are lost",
+                old[0].node
+            );
+            plan.warn(problem("gluster.data-loss", message));
+        }
+        for brick in old {
+            let mounts = mounts(brick)?;
+            let disk = covering(&brick.path, &mounts);
             let has_room = disk.is_some_and(|it| it.free_bytes >= it.size_bytes / 20 * 11);
-            if !has_room && old.len() > 1 {
+            if !has_room && kept.len() < 2 {
                 return Err(no_room(layouts, brick));
             }
             take_out(cluster, layouts, brick, has_room, plan);
         }
     }
     Ok(())
+}
+
+/// An empty directory is no sign of a new disk while the real one is not mounted. That can have the only current files.
+fn require_disk(Brick { node, path, .. }: &Brick, mounts: &[Mounted]) -> Result<(), Problem> {
+    let is_missing = |it: &&Mounted| {
+        Path::new(path).starts_with(&it.target) && found(&it.target, mounts).0.is_none()
+    };
+    let Some(Mounted { target, .. }) = mounts.iter().find(is_missing) else {
+        return Ok(());
+    };
+    let message = format!(
+        "a brick went back in time, and {node} has not mounted the disk of its copy {path}"
+    );
+    Err(problem("gluster.no-copy", message).help(format!(
+        "run `mount {target}` on {node}; if that disk is dead, delete its line in /etc/fstab; then run this command again"
+    )))
 }
 
 /// The bricks of this set that must go. The newest one with data stays, also if the arbiter is newer.
@@ -56,7 +97,7 @@ fn choose<'a>(set: &'a [Brick], reports: &Reports) -> Result<Vec<&'a Brick>, Pro
             )),
         );
     }
-    let exists = |it: &&Brick| reports.of(it).is_some_and(|it| it.counter.is_some());
+    let exists = |it: &&Brick| reports.exists(it);
     let full = Vec::from_iter(set.iter().filter(exists).filter(|it| !it.arbiter));
     if full.iter().any(|it| !behind.contains(it)) {
         return Ok(behind);
@@ -109,18 +150,21 @@ fn take_out(
     };
     let mut last = None;
     for (layout, own @ Brick { path, .. }) in on_same_disk(layouts, brick) {
-        let (task, title) = match has_room {
+        // Another verb, so that consent to a move never covers a deletion.
+        let (verb, task, title) = match has_room {
             true => (
+                "move-aside",
                 "set-aside",
                 format!("move the old brick {path} to {path}.old-TIME"),
             ),
             false => (
                 "discard",
+                "discard",
                 format!("delete the old brick {path}, because its disk has no room for two"),
             ),
         };
         let step = plan
-            .job(&layout.id("move-aside"), node, [PROGRAM, task, path])
+            .job(&layout.id(verb), node, [PROGRAM, task, path])
             .until(
                 [probe::directory(path).on(node)],
                 format!("{path} is free"),

@@ -67,7 +67,7 @@ pub fn plan(state: &mut State<'_>, last: &mut BTreeMap<String, Planned>, plan: &
     }
 }
 
-/// Evaluates `move-aside`.
+/// Evaluates `move-aside` and `discard`.
 pub fn is_moved(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     match case.get::<Option<DirectoryFact>>(0)? {
         Some(_) => unmet("it has the files of an old brick"),
