@@ -30,7 +30,7 @@ spec:
           command: [sh, -c, "date >>/data/starts; exec sleep infinity"]
           volumeMounts: [{ name: data, mountPath: /data }]
 ---
-# Nothing creates this pod again.
+# Nothing creates this pod again. Its disk stays attached, and needs no fence.
 apiVersion: v1
 kind: Pod
 metadata: { name: importer, labels: { app: importer, case: host-path } }
@@ -39,4 +39,6 @@ spec:
   tolerations:
     - { key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 20 }
     - { key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 20 }
-  containers: [{ name: importer, image: busybox, command: [sleep, infinity] }]
+  volumes:
+    - { name: work, ephemeral: { volumeClaimTemplate: { spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 32Mi } } } } } }
+  containers: [{ name: importer, image: busybox, command: [sleep, infinity], volumeMounts: [{ name: work, mountPath: /work }] }]

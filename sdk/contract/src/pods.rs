@@ -34,6 +34,9 @@ const SYSTEM: [&str; 19] = [
     "/var/run",
 ];
 
+/// Below those paths, Docker and k3s keep the volumes of applications.
+const VOLUMES: [&str; 2] = ["/var/lib/docker/volumes", "/var/lib/rancher/k3s/storage"];
+
 /// A path of the node that a pod uses, outside the shared directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NodePath<'a> {
@@ -62,8 +65,8 @@ impl<'a> NodePath<'a> {
                 kind,
                 is_writable,
             } => {
-                let is_system =
-                    path == "/" || SYSTEM.iter().any(|it| Path::new(path).starts_with(it));
+                let is_in = |all: &[&str]| all.iter().any(|it| Path::new(path).starts_with(it));
+                let is_system = path == "/" || is_in(&SYSTEM) && !is_in(&VOLUMES);
                 let has_data = match kind {
                     "BlockDevice" => true,
                     "Socket" | "CharDevice" => false,
@@ -125,6 +128,8 @@ mod tests {
             (inline("/usr/local/mysql", "Directory", true), true),
             (inline("/etcd", "", true), true),
             (inline("/dev/sdb", "BlockDevice", true), true),
+            (inline("/var/lib/docker/volumes/db", "", true), true),
+            (inline("/var/lib/docker/containers", "", true), false),
             (inline("/data", "", false), false),
             (inline("/etc/localtime", "", true), false),
             (inline("/run/containerd", "Directory", true), false),

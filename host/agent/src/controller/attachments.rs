@@ -16,6 +16,7 @@ use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 
 use super::access::{self, Access};
+use super::pods::Placed;
 use super::{Controller, disks, pods, together, volumes};
 use crate::client::{answer, done};
 use crate::state::{ALL_PODS, DISK, DRIVER, Phase, READERS, STATE, State};
@@ -33,13 +34,21 @@ fn all(own: &Controller) -> Vec<Arc<VolumeAttachment>> {
     all
 }
 
-/// The nodes with a volume that only one node may write to, each with its addresses.
+/// Those of volumes that only one node may write to.
+fn exclusive(own: &Controller) -> impl Iterator<Item = Arc<VolumeAttachment>> {
+    (all(own).into_iter()).filter(|it| is_exclusive(own, it) && !only_reads(it))
+}
+
+/// Whether the node has such a volume that none of these pods keeps there.
+pub fn may_move_from(own: &Controller, node: &str, pods: &[Placed]) -> bool {
+    let is_kept = |name: &str| pods.iter().flat_map(|it| &it.keeps).any(|it| it == name);
+    exclusive(own).any(|it| it.spec.node_name == node && !is_kept(volume_of(&it)))
+}
+
+/// The nodes with such a volume, each with its addresses.
 pub fn holders(own: &Controller) -> BTreeMap<String, BTreeSet<IpAddr>> {
     let mut holders = BTreeMap::<_, BTreeSet<_>>::new();
-    for one in all(own)
-        .iter()
-        .filter(|it| is_exclusive(own, it) && !only_reads(it))
-    {
+    for one in exclusive(own) {
         let noted = one
             .annotations()
             .get(ADDRESSES)

@@ -182,7 +182,8 @@ impl<'a> Round<'a> {
             declared_off,
             is_replaced: lost.as_ref().is_some_and(|it| it.replaced),
             is_recovered: lost.as_ref().is_some_and(|it| it.recovered),
-            needs_fence: has_volumes || has(Leaves::AfterFence),
+            needs_fence: has(Leaves::AfterFence)
+                || has_volumes && attachments::may_move_from(own, name, &pods),
             has_foreign_volumes: has(Leaves::AfterOperator),
             refused_by: enforced_by.iter().filter(runs).cloned().collect(),
             enforced_by,

@@ -63,6 +63,8 @@ pub struct Placed {
     pub uid: String,
     pub leaves: Leaves,
     pub uses_shared: bool,
+    /// Its volumes, if it stays on its node. No other node gets them, so they need no fence until it is deleted.
+    pub keeps: Vec<String>,
     /// No taint keeps its replacement away.
     pub tolerates_all: bool,
     pub is_ready: bool,
@@ -95,7 +97,12 @@ pub async fn on(own: &Controller, node: &str) -> Result<Vec<Placed>> {
         let of = volumes.iter();
         let storage = of.filter_map(|(it, bound)| storage(own, pod, it, bound.as_ref()));
         let storage = Vec::from_iter(storage);
-        place(pod, &storage)
+        let mut placed = place(pod, &storage);
+        if placed.leaves == Leaves::Never && !placed.is_deleted {
+            let bound = volumes.iter().filter_map(|(_, it)| it.as_ref());
+            placed.keeps.extend(bound.map(|it| it.volume.name_any()));
+        }
+        placed
     };
     Ok(pods.iter().map(placed).collect())
 }
@@ -142,6 +149,7 @@ fn place(pod: &Pod, storage: &[Storage<'_>]) -> Placed {
         uid: pod.uid().unwrap_or_default(),
         leaves,
         uses_shared,
+        keeps: Vec::new(),
         tolerates_all: tolerations.any(|it| it.key.as_deref().is_none_or(str::is_empty)),
         is_ready: is_ready(pod),
         is_deleted: pod.metadata.deletion_timestamp.is_some(),

@@ -24,7 +24,10 @@ fn around(cluster: &Cluster<'_>, work: impl FnOnce(&Member<'_>) -> Result<()>) -
     cluster.kubectl(&format!("uncordon {others}"))?;
     let before = cluster.kubectl(PODS)?;
     work(&node)?;
-    users.until("exec importer -- echo runs", |it| it.contains("runs"))?;
+    users.until(
+        "exec importer -- sh -c 'date >/work/now && echo runs'",
+        |it| it.contains("runs"),
+    )?;
     let starts = "exec deployment/ledger -- cat /data/starts";
     users.until(starts, |it| it.lines().count() >= 2)?;
     let after = cluster.kubectl(PODS)?;
