@@ -4,7 +4,7 @@ use std::io;
 
 use futures::TryStreamExt as _;
 use http_body_util::{BodyExt as _, LengthLimitError, Limited, StreamBody};
-use hyper::body::{Body as _, Frame};
+use hyper::body::{Body as _, Bytes, Frame};
 use hyper::header::{CONTENT_LENGTH, CONTENT_TYPE, TRANSFER_ENCODING};
 use hyper::http::request::Parts;
 use multer::{Constraints, Multipart, SizeLimit};
@@ -58,13 +58,18 @@ async fn read_form(head: &mut Parts, body: Body) -> Result<(Vec<String>, u64, Bo
         let chunks = ReaderStream::with_capacity(file, CHUNK_BYTES).map_ok(Frame::data);
         return Ok((values, length, StreamBody::new(chunks).boxed_unsync()));
     }
+    let form = read_small(body).await?;
+    Ok((in_pairs(&form), form.len() as u64, upstream::body(form)))
+}
+
+/// Reads a body without files.
+pub async fn read_small(body: Body) -> Result<Bytes, Refusal> {
     let form = Limited::new(body, MAX_FORM_BYTES).collect().await;
     let form = form.map_err(|error| match error.is::<LengthLimitError>() {
         true => Refusal::TooLarge,
         false => DAMAGED,
     })?;
-    let form = form.to_bytes();
-    Ok((in_pairs(&form), form.len() as u64, upstream::body(form)))
+    Ok(form.to_bytes())
 }
 
 fn in_pairs(encoded: &[u8]) -> Vec<String> {

@@ -19,7 +19,7 @@ use crate::login::{self, Credentials, Logins, User};
 use crate::refusal::Refusal;
 use crate::routes::{self, Access};
 use crate::upstream::{self, Body, Upstream};
-use crate::{files, sockets};
+use crate::{files, sockets, teams};
 
 /// Time limit of a request's headers, and of an idle connection.
 const HEADERS: Duration = Duration::from_secs(75);
@@ -96,6 +96,9 @@ impl<U: Upstream> Gate<U> {
                 return Err(Refusal::OtherTeam);
             }
         }
+        if route.access == Access::NewTeam && user.as_ref().is_some_and(|it| !it.is_administrator) {
+            body = teams::require_new_namespace(&mut head, body).await?;
+        }
         prepare(&mut head, client)?;
         match upgrade {
             Some(upgrade) => {
@@ -124,6 +127,7 @@ impl<U: Upstream> Gate<U> {
         match access {
             Access::Administrator if !user.is_administrator => Err(Refusal::NoAdministrator),
             Access::Team(name) if !user.has_team(name) => Err(Refusal::OtherTeam),
+            Access::NewTeam => Ok(Some(user)),
             _ if !user.has_any_team() => Err(Refusal::OtherTeam),
             _ => Ok(Some(user)),
         }

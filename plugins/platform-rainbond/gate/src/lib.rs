@@ -6,6 +6,7 @@ mod login;
 mod refusal;
 mod routes;
 mod sockets;
+mod teams;
 #[cfg(test)]
 mod tests;
 mod upstream;

@@ -45,14 +45,19 @@ impl User {
     }
 
     pub fn has_team(&self, name: &str) -> bool {
-        self.is_administrator || self.teams.iter().any(|it| it.team_name == name)
+        self.is_administrator || self.teams().any(|it| it.team_name == name)
     }
 
-    /// Users choose the namespaces of their teams, so those of the system never count.
     pub fn has_namespace(&self, name: &str) -> bool {
-        let is_system = name.starts_with("kube-") || ["rbd-system", "arcus-system"].contains(&name);
-        let is_own = |team: &Team| team.namespace.as_deref() == Some(name);
-        self.is_administrator || !is_system && self.teams.iter().any(is_own)
+        self.is_administrator || self.teams().any(|it| it.namespace.as_deref() == Some(name))
+    }
+
+    /// Before the gate, users could give a team any namespace. So those of the system never count.
+    fn teams(&self) -> impl Iterator<Item = &Team> {
+        let is_system = |name: &str| {
+            name.starts_with("kube-") || ["rbd-system", "arcus-system"].contains(&name)
+        };
+        (self.teams.iter()).filter(move |it| !it.namespace.as_deref().is_some_and(is_system))
     }
 }
 

@@ -18,6 +18,8 @@ pub enum Access {
     Login,
     /// An access key of the console's OpenAPI.
     Key,
+    /// Any user, if the team gets a new namespace.
+    NewTeam,
     /// A member of any team. The route needs an id that the console tells only the right team.
     Member,
     /// A member of the team with this name.
@@ -91,6 +93,7 @@ fn own_route(method: &Method, path: &[&str], target: &Uri) -> Result<Access, Ref
         ("POST", ["users", "register" | "register-by-phone"]) => Access::Registration,
         ("GET", ["oauth", "user"]) if has_code(target) => Access::Public,
         ("GET", ["custom_configs"]) => Access::Login,
+        ("POST", ["teams", "add-teams"]) => Access::NewTeam,
         ("GET", ["regions", _, "static", "plugins", _]) => plain(path).map(|_| Access::Login)?,
         (_, ["teams", team, "groupapp", _, "backup", "export"]) => Access::Team((*team).into()),
         (_, ["teams", team, "apps", _, page, ..]) if page.starts_with("docker_console") => {

@@ -128,19 +128,26 @@ fn try_ports(from: &str, name: &str, targets: &[Target]) -> Ask<Output> {
 
 /// Fails if a target has answered without a login.
 fn are_closed(targets: &[Target], output: &Output, visitor: &str) -> Finding {
-    let mut open = Vec::new();
+    let (mut open, mut silent) = (Vec::new(), None);
     for target in targets {
         let Some((connects, status)) = target.answer(output) else {
             return unknown(format!("cannot try them: {}", api::reason(output)));
         };
-        let is_gate = target.has_gate && ["401", "000"].contains(&status.as_str());
-        if connects && !is_gate {
-            open.push(format!("port {} of {}", target.port, target.owner));
+        let name = format!("port {} of {}", target.port, target.owner);
+        match (connects, target.has_gate, status.as_str()) {
+            (false, ..) | (_, true, "401") => {}
+            // The gate refuses at once, so this can be a slow console without one.
+            (_, true, "000") => silent = Some(name),
+            _ => open.push(name),
         }
     }
-    match open.is_empty() {
-        true => passed(format!("{visitor} gets nothing without a login")),
-        false => failed(format!("{visitor} reaches {}", open.join(", "))),
+    match silent {
+        _ if !open.is_empty() => failed(format!("{visitor} reaches {}", open.join(", "))),
+        Some(name) => pending(
+            SETTLE_S,
+            format!("{visitor} connects to {name}, and gets no refusal"),
+        ),
+        None => passed(format!("{visitor} gets nothing without a login")),
     }
 }
 
@@ -189,6 +196,12 @@ impl Facts {
         let gateways = layout::gateways(cluster);
         let mut targets = Vec::from_iter(gateways.iter().flat_map(|it| of_gateway(it)));
         targets.extend(inner.iter().filter(is_usable).flat_map(of_pod));
+        // On a node for builds, its gate answers. Elsewhere, the policy must refuse it.
+        let services = self.services.known().and_then(|it| access::addresses(it));
+        targets.extend(services.map(|(_, api)| Target {
+            has_gate: true,
+            ..Target::new("the Service rbd-api-websocket", &api.to_string(), 6060)
+        }));
         // A pod that reaches nothing at all would prove nothing.
         let public = gateways
             .iter()

@@ -107,6 +107,10 @@ fn verify_fails_on_each_open_way_and_its_advice_closes_it() {
     for (name, says) in [
         ("policy", "arcus-platform"),
         ("closed-to-pods", "port 8888 of rbd-api-x"),
+        (
+            "closed-to-pods",
+            "port 6060 of the Service rbd-api-websocket",
+        ),
     ] {
         let delete = |world: &mut World| drop(world.memory.remove("policy"));
         lab.advice(name, says, delete).follow();
@@ -127,6 +131,14 @@ fn a_gate_that_does_not_reach_the_console_is_reported() {
     arcus_kubernetes::fake::remember(&mut lab.world(), "k1", "no console", "");
     let (outcome, detail) = check(&lab, "gate");
     assert!(matches!(outcome, Outcome::Pending(_)) && detail.contains("503"));
+}
+
+#[test]
+fn a_console_that_is_only_slow_does_not_count_as_closed() {
+    let lab = installed("{}");
+    arcus_kubernetes::fake::remember(&mut lab.world(), "k1", "slow console", "");
+    let (outcome, detail) = check(&lab, "private-ports");
+    assert!(outcome != Outcome::Passed && detail.contains("port 7070 of k1"));
 }
 
 #[test]

@@ -114,6 +114,7 @@ fn answer(world: &World, target: &str) -> &'static str {
     };
     match port {
         _ if port == "80" || !node.runs(PORTS) => "1 200",
+        "7070" if node.memory.contains_key("slow console") => "1 000",
         "7070" if node.runs(GATE) => "1 401",
         _ => "0 000",
     }

@@ -117,7 +117,11 @@ impl Rainbond<'_> {
             .code(6)?
             .says("another node reaches port 6060 of k1, port 9180 of k1, port 12379 of k1, port 7070 of k1")?
             .says("port 3306 of rbd-db")?;
+        // As release 6 has left it. It would shut out trusted addresses.
+        let old = "INPUT ! -i lo -p tcp --dport 7070 -j DROP";
+        gateway.sh(&format!("iptables -t mangle -A {old}"))?;
         let applied = self.checkout.run(&["apply", "--yes"], SOON)?.code(0)?;
+        gateway.sh(&format!("! iptables -t mangle -C {old}"))?;
         applied.never_says(password)?;
         ensure!(self.open_ways()? == 0, "apply has not closed the ports");
         Ok(())

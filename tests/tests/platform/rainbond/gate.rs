@@ -93,6 +93,9 @@ impl Rainbond<'_> {
         let owner = administrator.create_user("ann", Some(shop))?;
         let other = administrator.create_user("bob", None)?;
         other.create_team("blog")?;
+        let taken = r#"{"team_alias": "x", "namespace": "kube-public", "useable_regions": "rainbond", "bind_existing_namespace": true}"#;
+        let taken = self.fetch(&other.token, "/console/teams/add-teams", &["--json", taken])?;
+        ensure!(taken.0 == "403", "a user takes a namespace: {taken:?}");
         let pod = self.pods("-n shop")?.pop().context("no application")?;
         let place = format!("pod_name={}&container_name=shop&path=/data", pod.name);
         let file = self.world.dir().join("marker");

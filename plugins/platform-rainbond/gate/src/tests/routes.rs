@@ -76,6 +76,40 @@ async fn a_route_that_names_a_team_is_for_its_members() {
 }
 
 #[tokio::test]
+async fn a_team_with_a_namespace_of_the_system_gives_no_rights() {
+    let lines = ["GET /console/sse/v2/tenants/t3/services/a/pods/minio-0/logs"];
+    expect(&Site::of_console(), &lines, [401, 401, 403, 403, 403, 200]).await;
+}
+
+#[tokio::test]
+async fn only_an_administrator_gives_a_team_a_namespace_that_exists() {
+    let site = Site::of_console();
+    let bound = r#"{"namespace": "a", "bind_existing_n\u0061mespace": true}"#;
+    for (user, body, wanted) in [
+        ("", r#"{"namespace": "a"}"#, 401),
+        ("new", r#"{"namespace": "a", "team_alias": "A"}"#, 200),
+        (
+            "ann",
+            r#"{"namespace": "a", "bind_existing_namespace": false}"#,
+            200,
+        ),
+        ("ann", bound, 403),
+        ("admin", bound, 200),
+        ("ann", r#"{"namespace": "default"}"#, 403),
+        ("ann", r#"{"namespace": "a", "namespace": "default"}"#, 400),
+        (
+            "ann",
+            r#"{"namespace": "a", "bind_existing_namespace": 1}"#,
+            400,
+        ),
+        ("ann", "namespace=a&bind_existing_namespace=1", 400),
+    ] {
+        let request = request(user, "POST /console/teams/add-teams");
+        assert_eq!(site.status(request, body).await, wanted, "{user} {body}");
+    }
+}
+
+#[tokio::test]
 async fn packages_are_uploaded_by_members_of_any_team() {
     let lines = [
         "POST PORT/package_build/component/events/0a1b/upload/chunk",
