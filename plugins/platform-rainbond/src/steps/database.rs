@@ -75,7 +75,10 @@ pub fn plan(
         let message = format!(
             "Rainbond's console and builds stop while its data moves from {present} to {server}; applications keep running"
         );
-        plan.warn(problem("rainbond.database-moves", message));
+        let help = format!(
+            "if {present} is dead, nothing moves: Rainbond takes {server} as it is, if that knows all running applications"
+        );
+        plan.warn(problem("rainbond.database-moves", message).help(help));
     }
     let requests = [
         last_run(leader).on(leader),

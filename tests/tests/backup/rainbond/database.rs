@@ -26,6 +26,9 @@ impl Site<'_> {
         scenes.play("the data moves back, with consent", || {
             self.keeps_application(|| self.moves_back())
         });
+        scenes.play("an older copy on the server needs consent", || {
+            self.keeps_application(|| self.refuses_older_copy())
+        });
     }
 
     /// Rainbond's own server would start empty.
@@ -114,6 +117,11 @@ impl Site<'_> {
         self.on_server("ALTER USER rainbond IDENTIFIED BY 'another one'")?;
         let file = self.rainbond.checkout.folder().join("database");
         std::fs::write(file, "another one")?;
+        // The old volume knows the application, but the server that refuses the login has newer data.
+        self.rainbond.checkout.replace(EXTERNAL, OWN)?;
+        let moved = self.apply(&ACCEPT);
+        self.rainbond.checkout.replace(OWN, EXTERNAL)?;
+        moved?.says("it can have newer data")?;
         self.apply(&[])?
             .code(0)?
             .never_says("another one")
@@ -137,5 +145,15 @@ impl Site<'_> {
         )?;
         ensure!(row.trim() == "7", "Rainbond has the older copy");
         self.rainbond.checkout.nothing_is_left("moved back", SOON)
+    }
+
+    fn refuses_older_copy(&self) -> Result<()> {
+        self.on_server("DROP TABLE region.later")?;
+        self.rainbond.checkout.replace(OWN, EXTERNAL)?;
+        let moved = self.apply(&[]);
+        self.rainbond.checkout.replace(EXTERNAL, OWN)?;
+        moved?.says("rainbond.older-database")?;
+        ensure!(self.used_host()? == "rbd-db-rw", "Rainbond has switched");
+        self.apply(&[])?.code(0).map(drop)
     }
 }

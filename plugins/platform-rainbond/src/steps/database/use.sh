@@ -101,15 +101,17 @@ prepare_installation() {
   cp database-login database-approved
 }
 
-# Sets `why_not` if the data of the present server cannot be had.
+# survey_present SECONDS: sets `why_not` if the data of the present server cannot be had, and `is_alive` if it still runs.
 survey_present() {
-  why_not='' present_identity=''
+  why_not='' present_identity='' is_alive=''
   on "$present"
   present_server=$server
   if is_own "$present"; then password=$(stored_password); fi
   present=$(printf '%s\n' "${present%%"$newline"*}" "$port" "$user" "$password")
-  if ! answers 60; then
+  if ! answers "$1"; then
     why_not="Rainbond cannot read $server ($said)"
+    ready=$(field pod rbd-db-0 '{.status.conditions[?(@.type=="Ready")].status}')
+    if is_denied || { is_own "$present" && [ "$ready" = True ]; }; then is_alive=yes; fi
     return
   fi
   survey
@@ -162,7 +164,7 @@ move() {
 
 change_server() {
   open_external
-  survey_present
+  survey_present 60
   if is_own "$target"; then
     found=$(field statefulset rbd-db '{.metadata.name}')$(field rbdcomponent rbd-db '{.metadata.name}')
     volume=$(own_volume)
@@ -173,8 +175,15 @@ change_server() {
   fi
   on "$target"
   answers 30 || fail "$server does not accept the login: $said"
+  # The fault may have been that of the API, which works now.
+  if [ -n "$why_not" ]; then survey_present 0; fi
+  on "$target"
   # `arcus restore` has given this server its data, or has found it there.
-  if grep -qsxF "$server" database-restored; then why_not="Rainbond is restored"; fi
+  if grep -qsxF "$server" database-restored; then
+    why_not="Rainbond is restored"
+  elif [ -n "$is_alive" ] && [ "$server" != "$present_server" ]; then
+    fail "$why_not; it runs, so it can have newer data than $server: first apply its login, or stop it"
+  fi
   running=$(applications)
   survey
   if [ -z "$why_not" ]; then
