@@ -62,7 +62,7 @@ impl Statements {
         else {
             return Ok(None);
         };
-        let signature = String::from_utf8_lossy(&signature);
+        let signature = arcus_plan::text::decode(signature);
         let wrong = |reason: String| ApprovalError::Statement {
             place: place.clone(),
             reason,

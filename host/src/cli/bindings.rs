@@ -1,6 +1,7 @@
 //! Artifacts and secrets for plugins, from `--artifact` and `--secret` or environment variables.
 //! The cluster file cannot set them, because it is shared and not trusted.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use arcus_engine::{Bindings, Error, Kind};
@@ -44,11 +45,10 @@ pub fn bindings(
             .insert(name.to_owned(), artifact(name, Path::new(path))?);
     }
     for (name, value) in environment.with_prefix("ARCUS_SECRET_") {
-        if let Some(value) = value.to_str() {
-            bindings
-                .secrets
-                .insert(binding_name(name), Hidden::from(value));
-        }
+        let value = valid(&format!("ARCUS_SECRET_{name}"), value)?;
+        bindings
+            .secrets
+            .insert(binding_name(name), Hidden::from(value));
     }
     for given in &bind.secrets {
         let (name, source) = pair(given, "--secret NAME=env:VARIABLE|file:PATH|prompt")?;
@@ -110,6 +110,14 @@ fn artifact(name: &str, path: &Path) -> Result<PathBuf, Error> {
     Ok(path.to_owned())
 }
 
+fn valid<'a>(variable: &str, value: &'a OsStr) -> Result<&'a str, Error> {
+    value.to_str().ok_or_else(|| {
+        let message = format!("the secret in the variable {variable} is not UTF-8");
+        Error::new(Kind::Input, "cli.binding", message)
+            .help("set it again, in a terminal with UTF-8")
+    })
+}
+
 fn secret(
     name: &str,
     source: &str,
@@ -117,16 +125,14 @@ fn secret(
     console: &Console,
 ) -> Result<SecretString, Error> {
     match source.split_once(':') {
-        Some(("env", variable)) => environment.secret(variable).ok_or_else(|| {
-            Error::new(
-                Kind::Input,
-                "cli.secret-missing",
-                format!(
-                    "the variable {variable} for the secret `{name}` is not set"
-                ),
-            )
-            .help("set it, or use another source: file:PATH, prompt")
-        }),
+        Some(("env", variable)) => {
+            let value = environment.get(variable).ok_or_else(|| {
+                let message = format!("the variable {variable} for the secret `{name}` is not set");
+                Error::new(Kind::Input, "cli.secret-missing", message)
+                    .help("set it, or use another source: file:PATH, prompt")
+            })?;
+            valid(variable, value).map(SecretString::from)
+        }
         Some(("file", path)) => first_line(Path::new(path)),
         None if source == "prompt" => console
             .ask_hidden(safe!("Secret {}", Untrusted::word(name)))
@@ -193,6 +199,22 @@ mod tests {
             let error = bindings_of(&[], &[given], &[]).unwrap_err();
             assert_eq!(error.troubles[0].code, "cli.binding");
             assert!(!format!("{error:?}").contains("hunter2"), "{error:?}");
+        }
+    }
+
+    #[test]
+    fn a_secret_with_invalid_bytes_is_refused() {
+        use std::os::unix::ffi::OsStrExt as _;
+        let console = Console::new(Format::Text, true, Terminal::none());
+        let value = OsStr::from_bytes(b"pass\xff");
+        for (variable, flag) in [("ARCUS_SECRET_WORD", None), ("WORD", Some("word=env:WORD"))] {
+            let bind = Bind {
+                bundle: None,
+                artifacts: Vec::new(),
+                secrets: Vec::from_iter(flag.map(String::from)),
+            };
+            let error = bindings(&bind, &Environment::of(&[]).with(variable, value), &console);
+            assert!(error.unwrap_err().to_string().contains("is not UTF-8"));
         }
     }
 

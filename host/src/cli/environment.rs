@@ -30,6 +30,12 @@ impl Environment {
         }
     }
 
+    #[cfg(test)]
+    pub fn with(mut self, name: &str, value: &std::ffi::OsStr) -> Self {
+        self.variables.push((name.into(), value.into()));
+        self
+    }
+
     /// The value of a variable. An empty variable counts as not set.
     pub fn get(&self, name: &str) -> Option<&OsString> {
         self.variables

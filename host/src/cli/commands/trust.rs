@@ -261,13 +261,10 @@ fn known_to_ssh(endpoints: &[Vec<Arc<Endpoint>>]) -> KnownHosts {
         .flatten()
         .flat_map(|endpoint| &endpoint.options.known_hosts)
         .collect();
-    let mut bytes = Vec::new();
-    for file in files {
-        // `ssh` ignores missing files too.
-        bytes.extend(std::fs::read(file).unwrap_or_default());
-        bytes.push(b'\n');
-    }
-    KnownHosts::read_foreign(&bytes).0
+    // Each file has its own encoding. `ssh` ignores missing files too.
+    let read = |file| arcus_plan::text::decode(std::fs::read(file).unwrap_or_default());
+    let texts = Vec::from_iter(files.into_iter().map(read));
+    KnownHosts::read_foreign(texts.join("\n").as_bytes()).0
 }
 
 async fn read_keys(

@@ -30,11 +30,11 @@ pub fn read(file: std::io::Result<impl std::io::Read>) -> Result<Option<String>,
     };
     match file {
         Ok(file) => {
-            let mut text = String::new();
+            let mut bytes = Vec::new();
             file.take(MAX_SIZE)
-                .read_to_string(&mut text)
+                .read_to_end(&mut bytes)
                 .map_err(failed)?;
-            Ok(Some(text))
+            Ok(Some(arcus_plan::text::decode(bytes)))
         }
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(failed(error)),

@@ -24,7 +24,7 @@ pub fn connect(may_create: bool) -> Result<()> {
     let config = || restic.ask_json::<Config>(&["cat", "config"]);
     let Config { id } = match config() {
         Err(error) if error.to_string().contains("wrong password") => {
-            bail!("the repository has another password; give the secret backup-password of its first backup; if that came from a file with a byte order mark, it may begin with the mark: in bash, export ARCUS_SECRET_BACKUP_PASSWORD=$'\\xef\\xbb\\xbf'PASSWORD")
+            bail!("the repository has another password; give the secret backup-password of its first backup; if that came from a file with a byte order mark, it may begin with the mark: leave out `--secret backup-password`, and in bash, export ARCUS_SECRET_BACKUP_PASSWORD=$'\\xef\\xbb\\xbf'PASSWORD")
         }
         Err(error) if may_create && (!error.is::<Outage>() || error.to_string().contains("does not exist")) => {
             restic.ask(&["init"], Access::Locked).and_then(|_| config())
