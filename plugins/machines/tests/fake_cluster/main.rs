@@ -1,6 +1,7 @@
 //! The plugin on the fake cluster. The lab suite `machines` runs its scripts with real firewalls.
 
 mod changes;
+mod daily;
 mod table;
 
 use arcus_machines::Machines;
