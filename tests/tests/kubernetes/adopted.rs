@@ -216,8 +216,8 @@ impl Cluster<'_> {
             .map(drop)
     }
 
-    /// Applies with consent to the risks in the plan, and returns them. The application must answer meanwhile.
-    fn apply(&self, options: &[&str]) -> Result<Vec<String>> {
+    /// Applies with consent to the risks in the plan, and returns them.
+    fn apply_with_consent(&self, options: &[&str]) -> Result<Vec<String>> {
         let plan = self
             .checkout
             .json(&[options, &["plan"]].concat(), 0, SOON)?;
@@ -231,9 +231,15 @@ impl Cluster<'_> {
         if !risks.is_empty() {
             words.extend(["--accept", &accept]);
         }
-        self.app
-            .measure(|| self.checkout.run(&words, APPLY)?.code(0).map(drop))?
-            .report()?;
+        self.checkout.run(&words, APPLY)?.code(0)?;
+        Ok(risks)
+    }
+
+    /// The same, while the application must answer.
+    fn apply(&self, options: &[&str]) -> Result<Vec<String>> {
+        let mut risks = Vec::new();
+        let apply = || self.apply_with_consent(options).map(|it| risks = it);
+        self.app.measure(apply)?.report()?;
         if options.is_empty() {
             self.is_verified()?;
         }

@@ -63,7 +63,8 @@ impl Cluster<'_> {
 
     /// Verification includes that all nodes are Ready, and all members of etcd healthy.
     pub fn has_the_old_data(&self) -> Result<()> {
-        self.checkout.applied(&[], APPLY)?;
+        // A node that joins again loses its pods, and Rainbond's have their data on a node.
+        self.apply_with_consent(&[])?;
         self.is_verified()?;
         self.checkout.nothing_is_left("restored", APPLY)?;
         let found = self.kubectl("get configmaps -o name")?;
