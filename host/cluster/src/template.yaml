@@ -8,8 +8,7 @@ cluster:
 nodes:
 {nodes}
 
-# Applications of a lost machine run elsewhere within seconds.
-failover: fast
+failover: fast # applications of a lost machine run elsewhere within seconds
 
 machines:
   firewall: true # open the cluster's ports in firewalld or ufw

@@ -244,6 +244,7 @@ fn some_rules_cannot_be_relaxed() {
 fn the_template_is_valid_with_real_addresses() {
     let id = Uuid::from_u128(0x4f1c_2f0e_7d3a_4c56_9b1e_2a8f_0c6d_5e41);
     let text = template("demo", id);
+    assert!(text.lines().count() <= 60, "{}", text.lines().count());
     let filled = cluster(&text.replace("192.0.2.", "10.1.2."));
     assert!(filled.notes.is_empty(), "{:?}", filled.notes);
     assert_eq!((filled.name.as_str(), filled.id), ("demo", id));
