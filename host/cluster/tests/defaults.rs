@@ -96,7 +96,11 @@ fn a_default_applies_only_where_it_can_work() {
         ("failover: fast\nnetwork: routes", &[][..]),
         (
             "storage: glusterfs\nagent: { volumes: no }",
-            &["machines.close-storage", LAST_WRITE],
+            &[
+                "machines.close-storage",
+                LAST_WRITE,
+                "agent.fence-without-storage",
+            ],
         ),
         (
             "storage: { use: nfs, nfs: { server: nas, export: /a }, migrating-from: glusterfs }",

@@ -43,7 +43,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     let has_place = settings::disk_directory(cluster).is_some();
     let facts = cluster.survey(Facts::ask(cluster, addon, has_place));
     let mut refusals = Vec::from_iter(hidden_place(&facts.mounts));
-    refusals.extend(lacks_tools(&facts.tools));
+    refusals.extend(lacks_devices(&facts.tools));
     refusals.extend(other_default_class(cluster, &facts));
     refusals.extend(volumes_switched_off(cluster, &facts));
     refusals.extend(changes::moved_directory(cluster, leader, &facts.had));
@@ -64,6 +64,7 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     let installed: Vec<Planned> = (nodes.iter())
         .map(|node| {
             let step = install(cluster, node, systems.of(node), &written.text, plan);
+            let step = step.after(&install_tools(node, &facts.tools, plan));
             let step = match begins_to_hold && layout::is_control_plane(node) {
                 true => step
                     .title("let stateful pods of a lost node wait for `arcus node fence`")
@@ -175,11 +176,25 @@ fn is_place_new(written: &PerNode<Observed<Option<FileFact>>>, node: &Node) -> b
     file.is_some_and(|it| !it.text().contains("\"disk-directory\""))
 }
 
-/// No package step installs them, because the bundles of earlier releases must stay valid.
-fn lacks_tools(answers: &PerNode<Observed<Output>>) -> Vec<Problem> {
+/// Minimal systems lack some of the programs for disks.
+fn install_tools(
+    node: &Node,
+    answers: &PerNode<Observed<Output>>,
+    plan: &mut Plan,
+) -> Vec<Planned> {
+    let answer = answers.get(&node.name).and_then(Observed::known);
+    let missing = answer.map(|it| it.text().to_string()).unwrap_or_default();
+    let names = ["e2fsprogs", "tar"].into_iter();
+    let names = names.filter(|name| missing.lines().any(|it| it == *name));
+    names.map(|it| plan.package(it, node, it)).collect()
+}
+
+/// What disks need of the kernel. `answers` also names the packages that a node lacks.
+fn lacks_devices(answers: &PerNode<Observed<Output>>) -> Vec<Problem> {
     let of = |(node, answer): (&str, &Observed<Output>)| {
-        let missing = Vec::from_iter(answer.known()?.text().lines()).join(", ");
-        let help = "install the packages e2fsprogs, util-linux and tar, and run `modprobe -a loop fuse`; or remove this line";
+        let text = answer.known()?.text();
+        let missing = Vec::from_iter(text.lines().filter(|it| it.starts_with('/'))).join(", ");
+        let help = "run `modprobe -a loop fuse` there, or write `disks: false`";
         let message = format!("disks need {missing} on {node}");
         (!missing.is_empty()).then(|| {
             problem("agent.disk-tools", message)

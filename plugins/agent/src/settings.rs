@@ -13,7 +13,7 @@ const SSH_PORT: u16 = 22;
 /// No requirement names these: time, BGP, the tunnels of pod networks, and the health of kube-proxy.
 const FURTHER_PORTS: [u16; 5] = [123, 179, 4789, 8472, 10256];
 
-/// The fence that the agent uses. Without fast failover only the operator declares a node lost, and it still helps.
+/// The fence that the agent uses.
 pub fn fence(cluster: &Cluster<Config>) -> Option<&FenceOffer> {
     cluster.requirements.shared.as_ref()?;
     cluster.offers.fence.as_ref()

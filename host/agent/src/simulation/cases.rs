@@ -34,6 +34,22 @@ fn the_kernel_or_the_storage_alone_keeps_a_fence() {
 }
 
 #[test]
+fn a_node_is_fenced_also_without_fast_failover() {
+    for writer in [Deployment, StatefulSet, HostPath] {
+        for fault in [ApiCut, PowerLoss] {
+            let events = survives(Scenario {
+                is_fast: false,
+                ..Scenario::new(writer, K1)
+                    .with(fault, K1, 4..44)
+                    .with_defaults()
+            });
+            assert!(events.contains("its kubelet does not report"), "{events}");
+            assert!(events.contains("fenced, so its pods"), "{events}");
+        }
+    }
+}
+
+#[test]
 fn a_fence_holds_when_a_server_loses_its_rules() {
     survives(cut_off().with(TableFlush, K2, 26..27));
     survives(cut_off().with(FirewallReload, K2, 26..27));

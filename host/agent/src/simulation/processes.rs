@@ -195,6 +195,7 @@ pub fn config(node: usize) -> &'static Config {
     world(|world| {
         config.disk_directory = world.scenario.has_place.then(|| DISK_DIRECTORY.into());
         config.fence_without_storage = world.scenario.fence_without_storage;
+        config.fast_failover = world.scenario.is_fast;
     });
     let count = world(|world| world.members().end).max(node + 1);
     let workers = (SERVERS..count).map(|it| Member {

@@ -232,7 +232,8 @@ fn fails_to_reject(world: &World, node: usize) -> bool {
         let mut all = lost.pod_addresses.iter().copied().chain([address(other)]);
         all.any(|it| world.rejected(node).binary_search(&it).is_err())
     };
-    world.members().any(is_missing)
+    world.scenario.is_fast
+        && world.members().any(is_missing)
         && world.has_no_fault(node)
         && world.reaches_api(node)
         && can_move(world)

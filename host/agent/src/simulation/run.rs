@@ -197,7 +197,7 @@ impl World {
     }
 
     /// An apply succeeds only if all other nodes work, and no pods wait for a fence. Claims must be safe without that
-    /// second check, because a cluster without fast failover lacks it.
+    /// second check, because it cannot see a pod that was deleted by force.
     fn remove(&mut self, node: usize) -> bool {
         let lost = self.state.lost.get(NAMES[node]);
         let is_allowed = self.scenario.writer.has_claim() || lost.is_some_and(|it| !it.blocks_pods);

@@ -132,6 +132,8 @@ pub struct Scenario {
     /// The storage has a place for disks, and the writer's claim is there.
     pub has_place: bool,
     pub fence_without_storage: bool,
+    /// Otherwise only Kubernetes notices a lost node.
+    pub is_fast: bool,
     /// Each node has many further pods and claims.
     pub has_crowd: bool,
 }
@@ -148,6 +150,7 @@ impl Scenario {
             storage_refuses: true,
             has_place: false,
             fence_without_storage: false,
+            is_fast: true,
             has_crowd: false,
         }
     }

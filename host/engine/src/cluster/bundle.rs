@@ -32,6 +32,8 @@ async fn collect(plugins: &PluginSet, file: &File, with_optional: bool) -> Resul
             "nftables" if is_machines => {
                 with_optional || input.preparation.storage_clients.is_some()
             }
+            // Nearly all systems have them, so their lack must not keep an offline site from closing its ports.
+            "e2fsprogs" | "tar" if plugin.manifest().concern == Concern::Agent => with_optional,
             // For the connections to public servers, which a bundle replaces.
             "ca-certificates" => instance.outside.is_some(),
             _ => true,

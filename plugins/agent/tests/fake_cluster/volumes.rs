@@ -16,14 +16,16 @@ fn has(world: &mut World, mode: &str, disk_mib: Option<u64>, space: &str) {
 }
 
 #[test]
-fn a_node_without_the_programs_for_disks_is_refused() {
-    let mut world = world(4);
-    world
-        .machine("w1")
-        .memory
-        .insert("lacks".into(), "e2fsck\n".into());
-    let refusal = Lab::<Agent>::new(with(r#"{"volumes": true, "disks": true}"#, world)).refusal();
-    assert_eq!(refusal[0].message, "disks need e2fsck on w1");
+fn a_node_gets_the_programs_for_disks_and_needs_their_devices() {
+    let lacking = |what| {
+        let mut world = world(4);
+        arcus_kubernetes::fake::remember(&mut world, "w1", "lacks", what);
+        world.offers(arcus_sdk::fake::Package::new("tar", "1.34"));
+        Lab::<Agent>::new(with(r#"{"volumes": true, "disks": true}"#, world))
+    };
+    assert!(lacking("tar\n").apply().performed().contains(&"tar:w1"));
+    let refusal = lacking("tar\n/dev/fuse\n").refusal();
+    assert_eq!(refusal[0].message, "disks need /dev/fuse on w1");
 }
 
 #[test]

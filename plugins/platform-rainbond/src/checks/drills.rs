@@ -35,7 +35,7 @@ survey! {
 
 pub fn drills(cluster: &Cluster<Config>) -> Result<Vec<Drill>, Vec<Problem>> {
     let gateway = cluster.offers.gateway.as_ref();
-    // Without fast failover, Kubernetes leaves the database on a lost node.
+    // The limits of these drills need the short timeouts.
     if !cluster.fast_failover || gateway.is_none() || layout::gateways(cluster).len() < 2 {
         return Ok(Vec::new());
     }

@@ -4,7 +4,7 @@
 //! except of the database. So only the database and the operator itself can get a priority.
 
 use crate::config::layout::{self, Kubernetes, NAMESPACE};
-use crate::config::{Config, paths, values};
+use crate::config::{Config, paths, provisioner, values};
 use crate::facts::components::{CONSOLE, Component, Components, DATABASE, GATEWAY, OPERATOR};
 use crate::facts::console::State;
 use crate::facts::leader::Observations;
@@ -65,7 +65,7 @@ pub fn plan(
             .until(listed(), "the database has its priority", ANSWERS_S)
             .title("give Rainbond's database priority over applications");
         last.push(patched.after([&placed]));
-        if cluster.fast_failover {
+        if provisioner::has_agent(cluster) {
             last.push(standby::plan(
                 kubernetes,
                 &observed.components,

@@ -49,6 +49,6 @@ fn a_drill_logs_in_only_if_arcus_has_the_password() {
 }
 
 #[test]
-fn there_is_no_drill_if_the_database_cannot_move() {
+fn there_is_no_drill_without_the_short_timeouts() {
     assert_eq!(lab(false).drills().unwrap(), []);
 }

@@ -34,8 +34,7 @@ fn the_second_console_returns_after_each_run_of_helm() {
 #[test]
 fn workers_get_the_image_of_a_database_that_can_move() {
     assert!(!installed("{}").world().memory.contains_key("standby"));
-    let mut lab =
-        Lab::<Rainbond>::new(with("{}", world()).given(|given| given.fast_failover = true));
+    let mut lab = Lab::<Rainbond>::new(crate::storage::with_agent(with("{}", world())));
     assert!(lab.apply().performed().contains(&"standby:k1"));
 }
 

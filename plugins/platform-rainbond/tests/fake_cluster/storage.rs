@@ -8,7 +8,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-fn with_agent(fixture: Fixture) -> Fixture {
+pub fn with_agent(fixture: Fixture) -> Fixture {
     fixture.given(|given| {
         given.requirements.machines.push(Machine {
             role: "worker".into(),
