@@ -18,18 +18,22 @@ kind: PersistentVolumeClaim
 metadata: { name: grown }
 spec: { accessModes: [ReadWriteOnce, ReadOnlyMany], resources: { requests: { storage: 1Gi } } }
 ---
-apiVersion: v1
-kind: Pod
+apiVersion: apps/v1
+kind: Deployment
 metadata: { name: grown }
 spec:
-  nodeName: k3
-  terminationGracePeriodSeconds: 0
-  volumes: [{ name: files, persistentVolumeClaim: { claimName: grown } }]
-  containers:
-    - name: sleep
-      image: busybox
-      command: [sleep, infinity]
-      volumeMounts: [{ name: files, mountPath: /files }]
+  selector: { matchLabels: { app: grown } }
+  template:
+    metadata: { labels: { app: grown } }
+    spec:
+      nodeSelector: { kubernetes.io/hostname: k3 }
+      terminationGracePeriodSeconds: 0
+      volumes: [{ name: files, persistentVolumeClaim: { claimName: grown } }]
+      containers:
+        - name: sleep
+          image: busybox
+          command: [sleep, infinity]
+          volumeMounts: [{ name: files, mountPath: /files }]
 ";
 /// The new replica set, after the replacement.
 const SET: [&str; 3] = ["s1", "s2", "s4"];
@@ -96,9 +100,8 @@ fn fence_is_whole(world: &World) -> Result<()> {
         world.node("s4")?,
     );
     users.apply(CLAIM)?;
-    users.until("exec grown -- sh -c 'cd /files && touch $(seq 40)'", |_| {
-        true
-    })?;
+    let create = "exec deployment/grown -- sh -c 'cd /files && touch $(seq 40)'";
+    users.until(create, |_| true)?;
     let files = s4.sh(&format!("cd /data/brick && ls -d {FOLDER}/*"))?;
     let file = files.lines().next().context("the new set has no file")?;
     k3.sh(&format!(
