@@ -54,6 +54,10 @@ pub fn plan(
         api_objects::dns::<Pod>().on(state.leader),
         probe::list::<Listed>().on(state.leader),
     ];
+    // Such a node is drained before it joins again, which moves its name server.
+    let none_has_left =
+        (layout::all(cluster).iter()).all(|it| state.standing(it) != Standing::Left);
+    let all_back = "the nodes have joined again";
     // The scheduler also avoids nodes with pods that are ending. So new ones could all get the one node without any.
     let settled = plan
         .wait(
@@ -65,14 +69,16 @@ pub fn plan(
         )
         .needs(milestone::KUBERNETES_JOINED, nodes.clone())
         .after(joined)
-        .after(after);
+        .after(after)
+        .later_unless(none_has_left, all_back);
     let mut spread = plan
         .command("spread-name-servers", state.leader, argv.clone())
         .until(requests, "the name servers are on several nodes", SPREAD_S)
         .title("spread the name servers over the control planes")
         // The wait is skipped if it is in sync.
         .needs(milestone::KUBERNETES_JOINED, nodes.clone())
-        .after([&settled]);
+        .after([&settled])
+        .later_unless(none_has_left, all_back);
     if !outdated.is_empty() {
         let reports = probe::query("node-report", []).on_each(outdated);
         let goal = "CoreDNS asks the name servers of its nodes";
