@@ -1,7 +1,6 @@
 //! Artifacts and secrets for plugins, from `--artifact` and `--secret` or environment variables.
 //! The cluster file cannot set them, because it is shared and not trusted.
 
-use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use arcus_engine::{Bindings, Error, Kind};
@@ -44,11 +43,10 @@ pub fn bindings(
             .artifacts
             .insert(name.to_owned(), artifact(name, Path::new(path))?);
     }
-    for (name, value) in environment.with_prefix("ARCUS_SECRET_") {
-        let value = valid(&format!("ARCUS_SECRET_{name}"), value)?;
-        bindings
-            .secrets
-            .insert(binding_name(name), Hidden::from(value));
+    for (name, _) in environment.with_prefix("ARCUS_SECRET_") {
+        let value = environment.secret(&format!("ARCUS_SECRET_{name}"))?;
+        let value = Hidden::from(value.unwrap_or_default().expose_secret());
+        bindings.secrets.insert(binding_name(name), value);
     }
     for given in &bind.secrets {
         let (name, source) = pair(given, "--secret NAME=env:VARIABLE|file:PATH|prompt")?;
@@ -110,14 +108,6 @@ fn artifact(name: &str, path: &Path) -> Result<PathBuf, Error> {
     Ok(path.to_owned())
 }
 
-fn valid<'a>(variable: &str, value: &'a OsStr) -> Result<&'a str, Error> {
-    value.to_str().ok_or_else(|| {
-        let message = format!("the secret in the variable {variable} is not UTF-8");
-        Error::new(Kind::Input, "cli.binding", message)
-            .help("set it again, in a terminal with UTF-8")
-    })
-}
-
 fn secret(
     name: &str,
     source: &str,
@@ -125,14 +115,11 @@ fn secret(
     console: &Console,
 ) -> Result<SecretString, Error> {
     match source.split_once(':') {
-        Some(("env", variable)) => {
-            let value = environment.get(variable).ok_or_else(|| {
-                let message = format!("the variable {variable} for the secret `{name}` is not set");
-                Error::new(Kind::Input, "cli.secret-missing", message)
-                    .help("set it, or use another source: file:PATH, prompt")
-            })?;
-            valid(variable, value).map(SecretString::from)
-        }
+        Some(("env", variable)) => environment.secret(variable)?.ok_or_else(|| {
+            let message = format!("the variable {variable} for the secret `{name}` is not set");
+            Error::new(Kind::Input, "cli.secret-missing", message)
+                .help("set it, or use another source: file:PATH, prompt")
+        }),
         Some(("file", path)) => first_line(Path::new(path)),
         None if source == "prompt" => console
             .ask_hidden(safe!("Secret {}", Untrusted::word(name)))
@@ -204,9 +191,10 @@ mod tests {
 
     #[test]
     fn a_secret_with_invalid_bytes_is_refused() {
+        use crate::cli::args::Reach;
         use std::os::unix::ffi::OsStrExt as _;
         let console = Console::new(Format::Text, true, Terminal::none());
-        let value = OsStr::from_bytes(b"pass\xff");
+        let value = std::ffi::OsStr::from_bytes(b"pass\xff");
         for (variable, flag) in [("ARCUS_SECRET_WORD", None), ("WORD", Some("word=env:WORD"))] {
             let bind = Bind {
                 bundle: None,
@@ -215,6 +203,11 @@ mod tests {
             };
             let error = bindings(&bind, &Environment::of(&[]).with(variable, value), &console);
             assert!(error.unwrap_err().to_string().contains("is not UTF-8"));
+        }
+        for variable in ["ARCUS_PASSWORD", "ARCUS_SUDO_PASSWORD"] {
+            let environment = Environment::of(&[]).with(variable, value);
+            let login = crate::cli::login::login(&Reach::default(), &environment, &console);
+            assert!(login.is_err_and(|it| it.to_string().contains(variable)));
         }
     }
 

@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use arcus_engine::{Error, Kind};
 use secrecy::SecretString;
 
 #[derive(Clone)]
@@ -60,8 +61,16 @@ impl Environment {
             .filter_map(|(name, value)| Some((name.clone(), value.to_str()?.to_owned())))
     }
 
-    pub fn secret(&self, name: &str) -> Option<SecretString> {
-        self.text(name).map(SecretString::from)
+    /// Refuses invalid bytes: without the secret, or with other bytes, a login would fail for no visible reason.
+    pub fn secret(&self, name: &str) -> Result<Option<SecretString>, Error> {
+        match (self.get(name), self.text(name)) {
+            (Some(_), None) => {
+                let message = format!("the secret in the variable {name} is not UTF-8");
+                Err(Error::new(Kind::Input, "cli.binding", message)
+                    .help("set it again, in a terminal with UTF-8"))
+            }
+            (_, text) => Ok(text.map(SecretString::from)),
+        }
     }
 
     /// Variables with a prefix, by the rest of their names.

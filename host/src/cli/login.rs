@@ -57,7 +57,7 @@ pub fn login(reach: &Reach, environment: &Environment, console: &Console) -> Res
     };
     let password = match &reach.password_file {
         Some(path) => Some(first_line(path)?),
-        None => environment.secret("ARCUS_PASSWORD"),
+        None => environment.secret("ARCUS_PASSWORD")?,
     };
     for (flag, wanted) in [
         ("--ask-pass", reach.ask_pass),
@@ -85,7 +85,7 @@ pub fn login(reach: &Reach, environment: &Environment, console: &Console) -> Res
             ask_password: reach.ask_pass,
             ask_sudo: reach.ask_sudo_pass,
             password,
-            sudo: environment.secret("ARCUS_SUDO_PASSWORD"),
+            sudo: environment.secret("ARCUS_SUDO_PASSWORD")?,
             answers: Mutex::default(),
         }),
     })
