@@ -161,6 +161,8 @@ pub fn in_maintenance(cluster: &Cluster<'_>) -> Result<()> {
             (cluster.try_arcus(&format!("{command} --end"))?).says("maintenance.no-answer")?;
             first.machine.power_on()?;
             cluster.arcus(&format!("{command} --end"))?;
+            // The empty record outweighs an older one that a snapshot brings back.
+            (second.machine).sh("test -s /var/lib/arcus-maintenance.json")?;
             cluster.arcus(APPLY)?;
             cluster
                 .arcus("status --health")?
