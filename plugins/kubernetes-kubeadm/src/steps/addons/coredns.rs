@@ -15,6 +15,7 @@ use arcus_sdk::prelude::*;
 const SPREAD_S: u32 = 45;
 /// Time in seconds until no old name server is left.
 const RESTART_S: u32 = 180;
+const NOT_READY: &str = "node.kubernetes.io/not-ready";
 
 /// Adds the step, if there is another control plane or an old name server. `system_pods.rs` waits until they are ready: as a part of
 /// this goal, that would restart them whenever one is not. `joined`: the steps that add nodes. `after`: other steps
@@ -124,7 +125,12 @@ pub fn replicas(deployments: &[Workload]) -> usize {
 /// Evaluates `name-servers`.
 pub fn have_settled(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let (wanted, pods) = (replicas(&case.objects()?), case.objects::<Pod>()?);
-    match pods.iter().all(|it| !it.is_deleted) && pods::active(pods).len() <= wanted {
+    // A node that has just become Ready keeps its taint for some seconds, and would get no name server.
+    let mut open = case.objects::<Listed>()?;
+    open.retain(|it| cluster.node(&it.name).is_some() && !is_closed(it));
+    let is_ready = |node: &&Listed| !node.taints.iter().any(|it| it.contains(NOT_READY));
+    let has_nodes = open.iter().filter(is_ready).count() >= open.len().min(3);
+    match has_nodes && pods.iter().all(|it| !it.is_deleted) && pods::active(pods).len() <= wanted {
         true => met(),
         false => are_spread(cluster, case),
     }
@@ -132,11 +138,7 @@ pub fn have_settled(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 
 /// Whether the scheduler gives the node no name server, and will not in a moment. `PreferNoSchedule` outweighs their spreading.
 fn is_closed(node: &Listed) -> bool {
-    let harmless = [
-        "node-role.kubernetes.io/",
-        "node.kubernetes.io/not-ready",
-        "CriticalAddonsOnly",
-    ];
+    let harmless = ["node-role.kubernetes.io/", NOT_READY, "CriticalAddonsOnly"];
     node.cordoned
         || node
             .taints
