@@ -118,6 +118,16 @@ exported!(
     "arcus:plugin/actions@0.5.0": actions
 );
 exported!(
+    volumes,
+    "package arcus:sdk-volumes; world volumes { export arcus:plugin/volumes@0.5.0; }",
+    "__export_volumes",
+    "arcus_sdk::worlds::volumes",
+    "arcus:plugin/files@0.5.0": files,
+    "arcus:plugin/facts@0.5.0": facts,
+    "arcus:plugin/actions@0.5.0": actions,
+    "arcus:plugin/tasks@0.5.0": tasks
+);
+exported!(
     downloads,
     "package arcus:sdk-downloads; world downloads { export arcus:plugin/downloads@0.5.0; }",
     "__export_downloads",

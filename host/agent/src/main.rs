@@ -23,7 +23,7 @@ use anyhow::{Result, bail};
 
 use crate::config::Config;
 
-const USAGE: &str = "usage: arcus-agent controller NODE | node NODE | pause | resume | export VOLUME | repair VOLUME | undelete COPY VOLUME | trim | credentials write|check KUBECONFIG | replaced NODE KUBECONFIG | restored KUBECONFIG";
+const USAGE: &str = "usage: arcus-agent controller NODE | node NODE | pause | resume | export VOLUME | read | thaw | repair VOLUME | undelete COPY VOLUME | reserve COPY | discard COPY | trim | credentials write|check KUBECONFIG | replaced NODE KUBECONFIG | restored KUBECONFIG";
 
 /// The backup, the guard of the bricks and Rainbond's gate share this binary, so that operators have one file to bring.
 /// They never share a process with the agent.
@@ -61,7 +61,11 @@ async fn run(arguments: &[&str]) -> Result<()> {
         ["node", name] => node::run(Config::read(name)?).await,
         ["pause"] => node::system::pause::begin(),
         ["resume"] => node::system::pause::end(),
-        ["export", volume] => node::volumes::disks::export::print(&Config::load()?, volume),
+        ["export", volume] => node::volumes::moments::export::print(&Config::load()?, volume),
+        ["read"] => node::volumes::moments::reader::run(&Config::load()?),
+        ["thaw"] => node::volumes::moments::hold::end_all(),
+        ["reserve", copy] => node::volumes::disks::undelete::reserve(&Config::load()?, copy),
+        ["discard", copy] => node::volumes::disks::undelete::discard(&Config::load()?, copy),
         ["repair", volume] => node::volumes::disks::salvage::repair(&Config::load()?, volume),
         ["undelete", copy, volume] => {
             node::volumes::disks::undelete::run(&Config::load()?, copy, volume)

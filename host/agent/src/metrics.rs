@@ -14,7 +14,7 @@ use hyper::{Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
 
-/// The first byte of a request for the files of a disk. No request of HTTP begins with it.
+/// The first byte of a request of a backup. No request of HTTP begins with it.
 pub const EXPORT_BYTE: u8 = 0;
 /// Time limit of a connection.
 const CONNECTION: Duration = Duration::from_secs(5);
@@ -39,7 +39,7 @@ impl Page {
 }
 
 /// Answers `/metrics` and `/healthz`, at the node's own address and at 127.0.0.1. The error of `health` is its reason.
-/// `export` gets the requests for the files of a disk.
+/// `export` gets the requests of backups.
 pub async fn serve(
     own: IpAddr,
     port: u16,

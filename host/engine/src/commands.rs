@@ -15,3 +15,4 @@ pub mod status;
 pub mod stored;
 pub mod support_bundle;
 pub mod verify;
+pub mod volumes;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use arcus_cluster::{Cluster, Diagnostic, File};
 use arcus_contract::inputs::{RestoreRequest, SavedBackup};
+use arcus_contract::tasks::{TaskOutcome, TaskRequest, VolumeLine};
 use arcus_node::Hidden;
 use arcus_report::Report;
 
@@ -28,6 +29,7 @@ use crate::commands::status::{Status, StatusReader};
 use crate::commands::stored::check_stored;
 use crate::commands::support_bundle;
 use crate::commands::verify::{VerifyOptions, verify};
+use crate::commands::volumes;
 use crate::local::applied;
 use crate::model::applied::Applied;
 use crate::model::drill::DrillReport;
@@ -174,6 +176,30 @@ impl Engine {
         request: &RestoreRequest,
     ) -> Result<Option<Vec<SavedBackup>>, Error> {
         backups(&self.site, request).await
+    }
+
+    /// The result of a task whose steps have run. `None`: no plugin has finished it.
+    ///
+    /// # Errors
+    /// A plugin cannot read it.
+    pub async fn outcome(&self, request: &TaskRequest) -> Result<Option<TaskOutcome>, Error> {
+        volumes::outcome(&self.site, request).await
+    }
+
+    /// One piece of the archive of a task: a node, and a file there.
+    ///
+    /// # Errors
+    /// The node does not answer, or lacks the file.
+    pub async fn archive_piece(&self, piece: &(String, String)) -> Result<Hidden, Error> {
+        volumes::archive_piece(&self.site, piece).await
+    }
+
+    /// All PVCs, and then all deleted copies.
+    ///
+    /// # Errors
+    /// Kubernetes or the storage does not answer.
+    pub async fn volumes(&self) -> Result<Vec<VolumeLine>, Error> {
+        volumes::list(&self.site).await
     }
 
     /// Like [`Engine::plan`], for a plan that [`Engine::apply`] will run. If nobody else changes the cluster and

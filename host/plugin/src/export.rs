@@ -32,10 +32,13 @@ pub enum Export {
     Undelete,
     Backups,
     RollBack,
+    Task,
+    Outcome,
+    Volumes,
 }
 
 impl Export {
-    pub(crate) const ALL: [Self; 29] = [
+    pub(crate) const ALL: [Self; 32] = [
         Self::Plan,
         Self::EvaluateGoals,
         Self::Pending,
@@ -65,6 +68,9 @@ impl Export {
         Self::Undelete,
         Self::Backups,
         Self::RollBack,
+        Self::Task,
+        Self::Outcome,
+        Self::Volumes,
     ];
 
     /// Interface and function, as in the contract.
@@ -96,6 +102,9 @@ impl Export {
             Self::Restore => ("restore", "restore"),
             Self::Undelete => ("restore", "undelete"),
             Self::Backups => ("restore", "backups"),
+            Self::Task => ("volumes", "task"),
+            Self::Outcome => ("volumes", "outcome"),
+            Self::Volumes => ("volumes", "volumes"),
             Self::Downloads => ("downloads", "downloads"),
             Self::OfferDisks => ("disks", "offer"),
             Self::Health => ("health", "health"),

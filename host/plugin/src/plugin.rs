@@ -7,6 +7,7 @@ use std::{
 };
 
 use arcus_component::{ComponentError, Inspection};
+use arcus_contract::tasks::{TaskOutcome, TaskRequest, VolumeLine};
 use arcus_contract::{
     actions::Desired,
     checks::{Check, Drill, GoalInput, Observation, Verdict, Verified},
@@ -325,6 +326,50 @@ impl Plugin {
             .call(Export::Backups, Some(asker), (input, request))
             .await?;
         self.settle(Export::Backups, given)
+    }
+
+    /// The steps of a task with volumes or backups.
+    pub async fn task(
+        &self,
+        asker: impl Asker + 'static,
+        input: &Input,
+        request: &TaskRequest,
+    ) -> Result<Desired, Failure> {
+        if !self.exports(Export::Task) {
+            return Ok(Desired::default());
+        }
+        let (given,): Given<Desired> = self
+            .call(Export::Task, Some(Arc::new(asker)), (input, request))
+            .await?;
+        self.at_most(Export::Task, self.settle(Export::Task, given)?)
+    }
+
+    /// The result of a task, if this plugin has finished it.
+    pub async fn outcome(
+        &self,
+        asker: impl Asker + 'static,
+        input: &Input,
+        request: &TaskRequest,
+    ) -> Result<Option<TaskOutcome>, Failure> {
+        if !self.exports(Export::Outcome) {
+            return Ok(None);
+        }
+        let (given,): Given<Option<TaskOutcome>> = self
+            .call(Export::Outcome, Some(Arc::new(asker)), (input, request))
+            .await?;
+        self.settle(Export::Outcome, given)
+    }
+
+    /// What it knows about the PVCs.
+    pub async fn volumes(
+        &self,
+        asker: impl Asker + 'static,
+        input: &Input,
+    ) -> Result<Vec<VolumeLine>, Failure> {
+        if !self.exports(Export::Volumes) {
+            return Ok(Vec::new());
+        }
+        self.call_online(Export::Volumes, asker, input).await
     }
 
     /// The steps of a function that concerns one node. None if the plugin does not export it.

@@ -16,6 +16,7 @@ use arcus_component::{
     Anatomy, CONTRACT_VERSION, ComponentError, Inspection, MAX_SIZE, check_complexity,
     check_header, digest,
 };
+use arcus_contract::tasks::{TaskOutcome, TaskRequest, VolumeLine};
 use arcus_contract::{
     actions::Desired,
     checks::{Check, Drill, GoalInput, Observation, Verdict, Verified},
@@ -478,6 +479,11 @@ fn typecheck(export: Export, ty: &ComponentFunc, pre: &InstancePre<Guest>) -> wa
             .typecheck::<(&Input, &RestoreRequest), (Result<Option<Vec<SavedBackup>>, Problems>,)>(
                 types,
             ),
+        Export::Task => ty.typecheck::<(&Input, &TaskRequest), (Result<Desired, Problems>,)>(types),
+        Export::Outcome => {
+            ty.typecheck::<(&Input, &TaskRequest), (Result<Option<TaskOutcome>, Problems>,)>(types)
+        }
+        Export::Volumes => ty.typecheck::<(&Input,), (Result<Vec<VolumeLine>, Problems>,)>(types),
         Export::Downloads => ty.typecheck::<(&Input,), (Result<DownloadSet, Problems>,)>(types),
         Export::Openings => ty.typecheck::<(&Input,), (Result<Vec<Opening>, Problems>,)>(types),
         Export::RemoveNode | Export::FenceNode | Export::BeforeReboot | Export::AfterReboot => {

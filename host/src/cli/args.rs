@@ -282,7 +282,7 @@ pub enum Command {
     /// Remove and reboot nodes
     #[command(subcommand, after_help = "Example:\n  arcus node remove compute02")]
     Node(Node),
-    /// Remove what Arcus has installed, and restore the files that it replaced
+    /// Remove what Arcus has installed, and restore replaced files
     #[command(
         after_help = "The files of applications stay in the storage. All objects of Kubernetes are lost.\n\nExamples:\n  arcus reset --dry-run\n  arcus reset --yes --accept data-loss:CLUSTER"
     )]
@@ -299,9 +299,19 @@ pub enum Command {
         after_help = "Example:\n  arcus bundle create cluster.bundle --images-of shop.yaml"
     )]
     Bundle(Bundle),
-    /// Restore one PVC, or the whole cluster, from the backup
+    /// Save a backup now, and print its id
     #[command(
-        after_help = "Examples:\n  arcus restore --secret backup-password=prompt\n  arcus restore --claim default/shop --list\n  arcus restore --claim default/shop --before '2026-05-01 10:00'"
+        after_help = "Examples:\n  arcus backup --keep 30d\n  arcus backup --claim default/shop"
+    )]
+    Backup(Backup),
+    /// List the PVCs, their use and backups, and deleted copies
+    #[command(
+        after_help = "Examples:\n  arcus volumes\n  arcus volumes --delete-copies --accept data-loss:deleted-claims"
+    )]
+    Volumes(Volumes),
+    /// Restore a file, a PVC, a namespace or the whole cluster
+    #[command(
+        after_help = "Examples:\n  arcus restore --secret backup-password=prompt\n  arcus restore --claim default/shop --list\n  arcus restore --claim default/shop --before '2026-05-01 10:00'\n  arcus restore --claim default/shop --into staging/shop\n  arcus restore --claim default/shop --path uploads/logo.png --out .\n  arcus restore --namespace blog"
     )]
     Restore(Restore),
     /// Release the lock of a run that has died
@@ -456,10 +466,44 @@ pub struct CreateBundle {
 }
 
 #[derive(Debug, Args)]
-pub struct Restore {
-    /// Restore only the files of this PVC, into the running cluster
+pub struct Backup {
+    /// Save only this PVC, with the other disks and the dump of its pod
     #[arg(long, value_name = "NAMESPACE/NAME")]
     pub claim: Option<String>,
+    /// Save only the volumes of this namespace, and Kubernetes
+    #[arg(long, value_name = "NAME", conflicts_with = "claim")]
+    pub namespace: Option<String>,
+    /// Protect the backup from expiry for so many days or weeks, such as 30d or 8w
+    #[arg(long, value_name = "TIME")]
+    pub keep: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub struct Volumes {
+    /// Delete these copies in deleted-claims for good, or all of them
+    #[arg(long, value_name = "COPY", num_args = 0..)]
+    pub delete_copies: Option<Vec<String>>,
+    #[command(flatten)]
+    pub flags: ApplyFlags,
+}
+
+#[derive(Debug, Args)]
+pub struct Restore {
+    /// Restore only the files of this PVC, into the running cluster
+    #[arg(long, value_name = "NAMESPACE/NAME", group = "part")]
+    pub claim: Option<String>,
+    /// Restore the objects of this namespace that no longer exist, and their data
+    #[arg(long, value_name = "NAME", group = "part", conflicts_with_all = ["deleted", "list", "path"])]
+    pub namespace: Option<String>,
+    /// Restore into this other PVC or namespace, and create it if necessary
+    #[arg(long, value_name = "NAME", requires = "part", conflicts_with_all = ["list", "deleted", "path"])]
+    pub into: Option<String>,
+    /// Bring only this file or folder of the PVC to this machine
+    #[arg(long, value_name = "PATH", requires_all = ["claim", "out"], conflicts_with_all = ["list", "deleted"])]
+    pub path: Option<String>,
+    /// The folder for --path
+    #[arg(long, value_name = "DIR", requires = "path")]
+    pub out: Option<PathBuf>,
     /// Use the last backup before this time, in the time zone of this machine
     #[arg(long, value_name = "TIME")]
     pub before: Option<String>,

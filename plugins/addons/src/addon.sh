@@ -4,7 +4,8 @@
 #   addon state   ADDON MODE REVISION              the same for that revision, and what the files would make of it
 #   addon install ADDON MODE REVISION WAIT MINUTES [OBJECT]...
 #                                                  REVISION must be the last one. Deletes each /KIND/NAMESPACE/NAME first.
-# ADDON is NAME NAMESPACE FILE KUBECONFIG COUNT. The folder NAME has FILE, and COUNT files of values. MODE: install or upgrade.
+# ADDON is NAME NAMESPACE FILE KUBECONFIG COUNT. The folder NAME has FILE, and COUNT files of values. MODE: install or upgrade;
+# for `state` also first, if there is no release.
 # Every query must use `state`: a node can still have the script of release 4, which installs for any other word.
 set -eu
 umask 077
@@ -68,6 +69,7 @@ describe() {
     {{- with .metadata.annotations}},"policy":{{printf "%q" (print (index . "helm.sh/resource-policy"))}}
       {{- ""}},"owner":{{printf "%q" (print (index . "meta.helm.sh/release-namespace") "/" (index . "meta.helm.sh/release-name"))}}{{end}}
     {{- if eq .apiVersion "apps/v1"}},"images":"{{range .spec.template.spec.containers}}{{.image}} {{end}}"
+      {{- with .spec.volumeClaimTemplates}},"templates":"{{range .}}{{urlquery .metadata.name}} {{end}}"{{end}}
       {{- if eq (printf "%T" .spec.replicas) "float64" "int64"}},"pods":{{.spec.replicas}}{{end}}
       {{- with .metadata.managedFields}},"scalers":"{{range .}}{{if eq (print .subresource) "scale"}}{{urlquery .manager}} {{end}}{{end}}"{{end}}
       {{- with .status}}{{with .desiredNumberScheduled}},"pods":{{.}}{{end}},"ready":{{or .readyReplicas .numberReady 0}}{{end}}{{end}}
@@ -163,6 +165,16 @@ state() {
   [ -n "$mode" ] || exit "$status"
 }
 
+# The objects of a first installation.
+first_state() {
+  find_chart
+  find_definitions
+  wanted=$(render)
+  wanted=$(describe wanted "$wanted" label --local arcus-)
+  describe_chart new show chart "$chart"
+  hide_content "$wanted"
+}
+
 # Helm refuses to run after a run that was killed. This records that run as failed, and keeps its list of objects.
 end_unfinished_run() {
   record=$(kubectl --namespace "$namespace" get secrets --output 'jsonpath={.items[*].data.release}' \
@@ -234,7 +246,7 @@ case $task in
   state)
     echo "$digest"
     write_context
-    state
+    if [ "$mode" = first ]; then mode=install && first_state; else state; fi
     ;;
   install)
     wait=$9 minutes=${10}

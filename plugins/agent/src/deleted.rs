@@ -1,105 +1,26 @@
 //! Brings volumes back from `deleted-claims`: for `arcus restore --deleted`, and for claims that a restore of etcd has revived.
 
 use crate::config::Config;
+use crate::inventory::Claim;
 use crate::units::PROGRAM;
 use crate::volumes::{self, Volume};
-use crate::{plan as apply, settings, space};
+use crate::{plan as apply, space};
 use arcus_kubernetes::addon::Addon;
 use arcus_sdk::claims;
+use arcus_sdk::deleted::{Kept, ask, look};
 use arcus_sdk::prelude::*;
 
-/// Characters of a claim's name in that of its volume.
-const NAME_LIMIT: usize = 120;
 const IN_USE: &str = "agent.claim-in-use";
 
-/// A file or folder in `deleted-claims`.
-struct Kept {
-    path: String,
-    is_disk: bool,
-    is_empty: bool,
-    /// When it was moved there, in UTC.
-    time: String,
+/// The goal of a reservation, before the name of the copy.
+const RESERVED: &str = "the next volume gets ";
+
+pub fn root_of(copy: &Kept) -> &str {
+    copy.path.rsplitn(4, '/').last().unwrap_or_default()
 }
 
-impl Kept {
-    fn read(line: &str) -> Option<Self> {
-        let [kind, day, time, path] = Vec::from_iter(line.splitn(4, ' '))[..] else {
-            return None;
-        };
-        Some(Self {
-            path: path.into(),
-            is_disk: kind == "f",
-            is_empty: kind == "e",
-            time: format!("{day} {time}"),
-        })
-    }
-
-    /// The name of its volume, and the ending of a copy that was set aside, such as `.damaged-101500`.
-    fn name(&self) -> (&str, &str) {
-        let name = self.path.rsplit('/').next().unwrap_or_default();
-        let id = name.rfind('_').filter(|_| !name.starts_with("pvc-"));
-        name.split_at(
-            id.and_then(|at| Some(at + name[at..].find('.')?))
-                .unwrap_or(name.len()),
-        )
-    }
-
-    /// Whether it has the files as they were when their claim was deleted.
-    fn is_last_state(&self) -> bool {
-        self.name().1.is_empty()
-    }
-
-    fn belongs_to(&self, namespace: &str, claim: &str) -> bool {
-        let (name, short) = (self.name().0, &claim[..claim.len().min(NAME_LIMIT)]);
-        match Vec::from_iter(name.split('_'))[..] {
-            // The second form is that of Rainbond's provisioner.
-            [first, second, third] => {
-                (first, second) == (namespace, short)
-                    || first.starts_with("pvc-") && (second, third) == (namespace, claim)
-            }
-            _ => false,
-        }
-    }
-
-    fn describe(&self) -> String {
-        format!("{} ({})", self.path, self.origin())
-    }
-
-    fn origin(&self) -> String {
-        let kind = match self.name().1 {
-            "" => "deleted",
-            ending if ending.starts_with(".damaged") => "damaged, set aside",
-            _ => "replaced",
-        };
-        let empty = if self.is_empty { "empty, " } else { "" };
-        format!("{empty}{kind} on {} UTC", self.time)
-    }
-}
-
-/// All copies, the newest first.
-fn look(cluster: &Cluster<Config>, leader: &Node) -> Result<Vec<Kept>, Problem> {
-    let shared = cluster
-        .requirements
-        .shared
-        .iter()
-        .map(|it| it.path.as_str());
-    let roots = shared.chain(settings::disk_directory(cluster));
-    let mut all = Vec::new();
-    for answer in cluster.ask_node(leader, Vec::from_iter(roots.map(ask))) {
-        let output = answer.or_problem()?;
-        if !output.is_ok() || output.truncated {
-            let message = format!("{} cannot list all files in `deleted-claims`", leader.name);
-            return Err(problem("agent.no-list", message)
-                .help("`arcus verify` shows whether the storage works"));
-        }
-        all.extend(output.text().lines().filter_map(Kept::read));
-    }
-    all.sort_by(|one, other| other.time.cmp(&one.time));
-    Ok(all)
-}
-
-fn ask(root: &str) -> Ask<Output> {
-    probe::query("deleted", [root])
+fn file_name(copy: &Kept) -> &str {
+    copy.path.rsplit('/').next().unwrap_or_default()
 }
 
 fn list(copies: &[&Kept]) -> String {
@@ -130,7 +51,7 @@ fn step(
     subject: &str,
     plan: &mut Plan,
 ) -> Planned {
-    let root = copy.path.rsplitn(4, '/').last().unwrap_or_default();
+    let root = root_of(copy);
     // As a path, because the name can be too long for `<ident>`.
     let target = format!("{root}/claims/{}", volume.folder);
     plan.job(
@@ -149,7 +70,7 @@ fn step(
 }
 
 /// The agent of an earlier release lacks the command.
-fn program(cluster: &Cluster<Config>, leader: &Node, plan: &mut Plan) -> Planned {
+pub fn program(cluster: &Cluster<Config>, leader: &Node, plan: &mut Plan) -> Planned {
     apply::copy_program(leader, &cluster.ask_one(leader, probe::os()), plan)
 }
 
@@ -191,6 +112,27 @@ pub fn undelete(
     let volume = volumes
         .iter()
         .find(|it| it.is_in_use() && it.claim() == claim);
+    let present = probe::get::<Claim>(name).namespace(namespace);
+    // Rainbond's provisioner does not look for a reserved copy.
+    if volume.is_none()
+        && !copy.name().0.starts_with("pvc-")
+        && cluster.ask_node(leader, present).or_problem()?.is_none()
+    {
+        let installed = program(cluster, leader, plan);
+        plan.job("undelete", leader, [PROGRAM, "reserve", &copy.path])
+            .until(
+                [ask(root_of(copy)).on(leader)],
+                format!("{RESERVED}{}", file_name(copy)),
+                30,
+            )
+            .of(&request.id)
+            .title(format!(
+                "give {claim} its files ({}) as soon as it is created",
+                copy.origin()
+            ))
+            .after([&installed]);
+        return Ok(());
+    }
     let Some(volume) = volume.filter(|it| it.bytes().is_some() || !copy.is_disk) else {
         let (kind, how) = match copy.is_disk {
             true => ("disk", ", with only the access mode ReadWriteOnce"),
@@ -276,16 +218,20 @@ pub fn repair(cluster: &Cluster<Config>, leader: &Node, stored: &space::Stored, 
     }
 }
 
-fn moved(path: &str) -> String {
+pub fn moved(path: &str) -> String {
     format!("{path} has moved")
 }
 
-/// Evaluates `undelete`.
+/// Evaluates `undelete` and `discard`.
 pub fn has_moved(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     let output = case.query("deleted")?;
     let text = output.text();
     let mut all = text.lines().filter_map(Kept::read);
-    match output.is_ok() && !all.any(|it| moved(&it.path) == case.expect) {
+    let is_done = match case.expect.strip_prefix(RESERVED) {
+        Some(name) => all.any(|it| it.is_reserved() && file_name(&it) == name),
+        None => !all.any(|it| moved(&it.path) == case.expect),
+    };
+    match output.is_ok() && is_done {
         true => met(),
         false => unmet("it is in `deleted-claims`"),
     }

@@ -6,6 +6,7 @@ mod config;
 mod deleted;
 mod drill_app;
 mod drills;
+mod inventory;
 mod lift;
 mod lost;
 mod objects;
@@ -22,6 +23,7 @@ mod verify;
 mod volumes;
 
 use arcus_kubernetes::{addon, layout};
+use arcus_sdk::contract::tasks::{Task, TaskRequest, VolumeLine};
 use arcus_sdk::prelude::*;
 pub use config::Config;
 
@@ -49,6 +51,7 @@ impl Plugin for Agent {
             .on("restored", lift::is_restored)
             .on("repair-disk", volumes::is_repaired)
             .on("undelete", deleted::has_moved)
+            .on("discard", deleted::has_moved)
             .on("unused", deleted::is_unused)
             .on("still-unused", deleted::is_unused)
             .on("placed", drills::are_placed)
@@ -95,6 +98,21 @@ impl Plugin for Agent {
         plan: &mut Plan,
     ) -> Result<(), Vec<Problem>> {
         Ok(deleted::undelete(cluster, request, copy, plan)?)
+    }
+
+    fn task(
+        cluster: &Cluster<Config>,
+        request: &TaskRequest,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        match &request.task {
+            Task::DeleteCopies(paths) => Ok(inventory::delete_copies(cluster, paths, plan)?),
+            _ => Ok(()),
+        }
+    }
+
+    fn volumes(cluster: &Cluster<Config>) -> Result<Vec<VolumeLine>, Vec<Problem>> {
+        Ok(inventory::lines(cluster)?)
     }
 
     fn health(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {
@@ -148,4 +166,4 @@ impl Plugin for Agent {
     }
 }
 
-arcus_sdk::export!(agent + requirements + membership + fencing + firewall + pending + drills + downloads + maintenance + restore + health: Agent);
+arcus_sdk::export!(agent + requirements + membership + fencing + firewall + pending + drills + downloads + maintenance + restore + volumes + health: Agent);

@@ -234,7 +234,7 @@ impl Stored {
                 space.summary(volumes)
             );
             plan.warn(problem("agent.almost-full", message).help(
-                "stop the pods that fill it. After deleting files in a disk, run `arcus-agent trim` on the node of its pod; after deleting a claim, remove its files from `deleted-claims`",
+                "stop the pods that fill it. After deleting files in a disk, run `arcus-agent trim` on the node of its pod; after deleting a claim, run `arcus volumes --delete-copies`",
             ));
         }
     }

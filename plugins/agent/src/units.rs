@@ -70,6 +70,8 @@ pub fn agent(node: &Node, storage: &[String]) -> Unit {
         .section("Service")
         .set("Type", "notify")
         .set("ExecStart", format!("{PROGRAM} node {}", node.name))
+        // However it ends, no pod stays frozen for a backup.
+        .set("ExecStopPost", format!("-{PROGRAM} thaw"))
         .set("StandardInput", format!("file:{NODE_TOKEN}"))
         .set("StateDirectory", "arcus-agent")
         .set("UMask", "0077");

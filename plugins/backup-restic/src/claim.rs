@@ -4,7 +4,7 @@ use crate::config::Config;
 use crate::status::{self, Kind, Status};
 use crate::volumes::{self, Volume, parts, without_id};
 use crate::{marks, tasks};
-use arcus_backup_types::{Doubt, Inspection};
+use arcus_backup_types::{Doubt, Inspection, ORIGIN};
 use arcus_sdk::contract::text;
 use arcus_sdk::{claims, prelude::*};
 
@@ -17,6 +17,7 @@ probes! {
     }
 }
 
+/// The claim gets the backup of that of the request, which can be another one.
 pub fn plan(
     cluster: &Cluster<Config>,
     request: &RestoreRequest,
@@ -45,7 +46,12 @@ pub fn plan(
         )
         .help("create the claim again, and wait until `kubectl get pvc` shows it as Bound")
     })?;
-    let own = format!("{parent}/{folder}");
+    let source = request.claim.as_ref().unwrap_or(names);
+    let origin = volumes::place_of(cluster, &volumes, source);
+    let (own, saved) = (
+        format!("{}/{}", origin.0, origin.1),
+        format!("{}/{}", source.0, source.1),
+    );
     let behind = backup.into_iter().flat_map(|it| &it.behind);
     tasks::warn_of_older(
         behind.filter(|it| without_id(&it.path) == without_id(&own)),
@@ -56,17 +62,17 @@ pub fn plan(
         .map_or("folder".into(), |it| it.to_string());
     let mut words = vec!["fetch", id, &request.id, &size, parent];
     words.extend(parts(folder));
-    // Without an answer, the download checks the space itself.
-    let inspected = cluster.ask_one(node, probe::query("inspect", words[1..].iter().copied()));
-    let inspected = inspected.known().and_then(|it| status::parse(it).ok());
-    let inspected: Inspection = inspected.unwrap_or_default();
-    check_download(&inspected, &claim, request.before.is_some(), plan)?;
+    if source != names {
+        words.extend([ORIGIN, &origin.0].into_iter().chain(parts(&origin.1)));
+    }
+    let inspected = inspect(cluster, node, &words[1..]);
+    check_download(&inspected, &saved, request.before.is_some(), plan)?;
     let time = (inspected.time.as_ref())
         .or(backup.map(|it| &it.time))
         .map_or(format!("from {id}"), |it| format!("as on {it} UTC"));
     let bytes = inspected.bytes.map(|it| format!(" ({})", text::size(it)));
     let fetched = tasks::run(&words, node, &format!("fetched-{}", request.id), plan).title(
-        format!("download {claim} {time}{}", bytes.unwrap_or_default()),
+        format!("download {saved} {time}{}", bytes.unwrap_or_default()),
     );
     // A pod that starts meanwhile would write to the folder that is replaced.
     let unused = |verb, after: &Planned, plan: &mut Plan| {
@@ -83,8 +89,14 @@ pub fn plan(
     Ok(())
 }
 
+/// Without an answer, the download checks the space itself.
+pub fn inspect(cluster: &Cluster<Config>, node: &Node, words: &[&str]) -> Inspection {
+    let answer = cluster.ask_one(node, probe::query("inspect", words.iter().copied()));
+    (answer.known().and_then(|it| status::parse(it).ok())).unwrap_or_default()
+}
+
 /// Warns of a mark or a dump, and refuses a download that would fill the storage, or bring back nothing.
-fn check_download(
+pub fn check_download(
     inspected: &Inspection,
     claim: &str,
     has_chosen: bool,
@@ -93,7 +105,10 @@ fn check_download(
     let choose =
         format!("`arcus restore --list --claim {claim}` shows its backups; choose one with --from");
     if let Some(why) = &inspected.refused {
-        return Err(problem("backup.no-choice", why).help(choose));
+        let help = format!(
+            "{choose}; for the backup of another PVC, write `--claim OTHER --into {claim}`"
+        );
+        return Err(problem("backup.no-choice", why).help(help));
     }
     if let Some(mark) = &inspected.mark {
         plan.warn(marks::warning(&marks::describe(claim, mark)));
@@ -135,6 +150,11 @@ fn check_download(
 /// Evaluates `unused` and `still-unused`.
 pub fn is_unused(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
     claims::is_unused(IN_USE, case)
+}
+
+/// All volumes of Kubernetes.
+pub fn volumes(cluster: &Cluster<Config>) -> Result<Vec<Volume>, Problem> {
+    look(cluster, "default")?.1.volumes.or_problem()
 }
 
 /// The first control plane whose API works, and its answers.

@@ -8,12 +8,14 @@ mod marks;
 mod nodes;
 mod plan;
 mod program;
+mod requests;
 mod restore;
 mod status;
 mod tasks;
 mod verify;
 mod volumes;
 
+use arcus_sdk::contract::tasks::{TaskOutcome, TaskRequest, VolumeLine};
 use arcus_sdk::prelude::*;
 use config::Config;
 use nodes::{Leftovers, Savers};
@@ -48,6 +50,9 @@ impl Plugin for Restic {
             .on("download", restore::exists)
             .on("files", restore::exists)
             .on("claim", restore::exists)
+            .on("save", restore::exists)
+            .on("perform", restore::exists)
+            .on("clean-up", requests::is_cleaned)
             .on("close", restore::is_gone)
             .on("forget", restore::is_gone)
     }
@@ -140,6 +145,25 @@ impl Plugin for Restic {
     ) -> Result<Option<Vec<SavedBackup>>, Vec<Problem>> {
         Ok(list::backups(cluster, request)?)
     }
+
+    fn task(
+        cluster: &Cluster<Config>,
+        request: &TaskRequest,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        Ok(requests::plan(cluster, request, plan)?)
+    }
+
+    fn outcome(
+        cluster: &Cluster<Config>,
+        request: &TaskRequest,
+    ) -> Result<Option<TaskOutcome>, Vec<Problem>> {
+        Ok(requests::outcome(cluster, request))
+    }
+
+    fn volumes(cluster: &Cluster<Config>) -> Result<Vec<VolumeLine>, Vec<Problem>> {
+        Ok(list::times(cluster)?)
+    }
 }
 
 /// A setting that is not for this repository, with those that it is for.
@@ -159,4 +183,4 @@ fn unused_setting(config: &Config) -> Option<(&'static str, &'static [&'static s
         .find(|(_, kinds)| !kinds.iter().any(|it| config.repository.starts_with(it)))
 }
 
-arcus_sdk::export!(backup + requirements + membership + maintenance + health: Restic);
+arcus_sdk::export!(backup + volumes + requirements + membership + maintenance + health: Restic);

@@ -1,13 +1,15 @@
-//! The lines of `arcus restore --list`.
+//! The lines of `arcus restore --list`, and the times of `arcus volumes`.
 
+use crate::claim;
 use crate::config::Config;
 use crate::nodes::Savers;
 use crate::status::{self, Backup, Kind};
-use crate::tasks::CHOICE;
 use crate::volumes::{self, Volume};
-use arcus_backup_types::{Listing, VolumeCopy};
+use arcus_backup_types::{CHOICE, Listing, VolumeCopy};
+use arcus_sdk::contract::tasks::VolumeLine;
 use arcus_sdk::prelude::*;
 use serde::de::DeserializeOwned;
+use std::collections::BTreeMap;
 
 pub fn backups(
     cluster: &Cluster<Config>,
@@ -86,6 +88,13 @@ fn line(backup: &Backup, other: Option<&Backup>) -> SavedBackup {
             marks.extend(applies.then(|| mark.into()));
         }
     }
+    marks.extend(backup.scope.iter().map(|it| format!("only {it} is new")));
+    marks.extend(
+        backup
+            .kept_until
+            .iter()
+            .map(|it| format!("kept until {it} UTC")),
+    );
     marks.extend(backup.is_future.then(|| "future".into()));
     if let Some(hours @ 1..) = other.map(|it| it.seconds.abs_diff(backup.seconds) / 3600) {
         marks.push(format!("Kubernetes and volumes are {hours} h apart"));
@@ -109,11 +118,8 @@ fn of_claim(
     names: &(String, String),
 ) -> Result<Vec<SavedBackup>, Problem> {
     let all = cluster.ask_node(node, probe::list::<Volume>());
-    let (found, usual) = (
-        all.known().and_then(|it| volumes::find(cluster, it, names)),
-        format!("{}_{}_0", names.0, names.1),
-    );
-    let (parent, folder) = found.map_or(("claims", &*usual), |it| it.1);
+    let (parent, folder) = &volumes::place_of(cluster, all.known().map_or(&[], |it| it), names);
+    let (parent, folder) = (parent.as_str(), folder.as_str());
     let copies: Vec<VolumeCopy> = ask(
         cluster,
         node,
@@ -132,4 +138,28 @@ fn of_claim(
         }
     };
     Ok(copies.into_iter().map(line).collect())
+}
+
+/// The last backup of each claim in the shared storage, as far as any node knows.
+pub fn times(cluster: &Cluster<Config>) -> Result<Vec<VolumeLine>, Problem> {
+    let answers = cluster.ask_each(Savers::of(cluster).all(), probe::query("times", []));
+    let known = answers
+        .known()
+        .flat_map(|it| status::parse::<BTreeMap<String, u64>>(it.1));
+    let known = Vec::from_iter(known);
+    let shared = cluster
+        .requirements
+        .shared
+        .as_ref()
+        .map(|it| it.path.as_str());
+    let line = |volume: &Volume| {
+        let (parent, folder) = volume.place(shared?)?;
+        let path = format!("{parent}/{folder}");
+        Some(VolumeLine {
+            claim: (volume.namespace.clone(), volume.claim.clone()),
+            saved: known.iter().filter_map(|it| it.get(&path).copied()).max(),
+            ..VolumeLine::default()
+        })
+    };
+    Ok(claim::volumes(cluster)?.iter().filter_map(line).collect())
 }

@@ -9,8 +9,13 @@ const SHOWN: usize = 20;
 
 fn with_last_good(it: &Marked) -> String {
     let unmarked = (it.unmarked.as_ref()).map_or("none".into(), |it| format!("{it} UTC"));
+    let why = match it.obstacle.as_deref() {
+        Some("too-large") => ", and is too large for a copy on the node",
+        Some("too-busy") => ", and changes too fast for a short pause",
+        _ => "",
+    };
     format!(
-        "{} (last backup without a mark: {unmarked})",
+        "{}{why} (last backup without a mark: {unmarked})",
         describe(&it.path, &it.mark)
     )
 }
@@ -41,7 +46,13 @@ pub fn finding(all: &[Marked]) -> Finding {
             all.len() - SHOWN
         ));
     }
-    warned(texts.join("; "))
+    match all.iter().any(|it| it.obstacle.is_some()) {
+        false => warned(texts.join("; ")),
+        true => warned(texts.join("; ")).help(
+            "give its pod the annotation `arcus/backup-dump`, or use a disk (ReadWriteOnce) on bricks with XFS, which any size can have; \
+             for a copy, free space in /var/lib/arcus-agent; then run `arcus backup`",
+        ),
+    }
 }
 
 /// The warning of a restore. `volumes`: each with its mark.

@@ -2,11 +2,8 @@
 
 use crate::config::{NOTES, PROGRAM, TRANSFER_S};
 use crate::status::{Backup, Kind, Status};
-use arcus_backup_types::Older;
+use arcus_backup_types::{CHOICE, Older};
 use arcus_sdk::prelude::*;
-
-/// In a line of `arcus restore --list`, `before` is this word and the ids of its snapshots.
-pub const CHOICE: &str = "ids ";
 
 pub fn chosen(request: &RestoreRequest) -> Option<&str> {
     request.before.as_deref()?.strip_prefix(CHOICE)
@@ -29,7 +26,7 @@ pub fn warn_of_older<'a>(behind: impl IntoIterator<Item = &'a Older>, plan: &mut
 pub fn warn_of_dump(arguments: &str, has_files: bool, plan: &mut Plan) {
     let pod = arguments.split(' ').next().unwrap_or_default();
     let why = if has_files {
-        "its files were saved while it ran"
+        "its files were saved while it ran, and may not be from one moment"
     } else {
         "the backup does not have its files"
     };

@@ -56,6 +56,18 @@ pub fn find<'a>(
     own.find_map(|it| Some((it, it.place(shared)?)))
 }
 
+/// As [`Volume::place`]. A claim that was deleted gets a name that its backups fit.
+pub fn place_of(
+    cluster: &Cluster<Config>,
+    all: &[Volume],
+    names: &(String, String),
+) -> (String, String) {
+    match find(cluster, all, names) {
+        Some((_, (parent, folder))) => (parent.into(), folder.into()),
+        None => ("claims".into(), format!("{}_{}_0", names.0, names.1)),
+    }
+}
+
 probes! {
     pub struct Coverage() {
         volumes: Observed<Vec<Volume>> = probe::list::<Volume>(),

@@ -7,6 +7,7 @@ pub mod checks;
 pub mod facts;
 pub mod files;
 pub mod inputs;
+pub mod tasks;
 pub mod types;
 
 pub mod boot;
@@ -28,5 +29,6 @@ pub mod prelude {
     pub use crate::facts::*;
     pub use crate::files::*;
     pub use crate::inputs::*;
+    pub use crate::tasks::*;
     pub use crate::types::*;
 }

@@ -12,6 +12,7 @@ use arcus_contract::inputs::{
     DownloadSet, FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, Opening,
     RequirementSet, RestoreRequest, SavedBackup, StorageOffer,
 };
+use arcus_contract::tasks::{TaskOutcome, TaskRequest, VolumeLine};
 use arcus_contract::types::{Node, Problem};
 use std::marker::PhantomData;
 
@@ -120,6 +121,28 @@ pub fn backups<P: Plugin>(
     request: RestoreRequest,
 ) -> Result<Option<Vec<SavedBackup>>, Problems> {
     P::backups(&open(input)?, &request)
+}
+
+/// `volumes.task`.
+pub fn task<P: Plugin>(input: Input, request: TaskRequest) -> Result<Desired, Problems> {
+    planned(
+        input,
+        move |cluster, plan| P::task(cluster, &request, plan),
+        P::goals,
+    )
+}
+
+/// `volumes.outcome`.
+pub fn outcome<P: Plugin>(
+    input: Input,
+    request: TaskRequest,
+) -> Result<Option<TaskOutcome>, Problems> {
+    P::outcome(&open(input)?, &request)
+}
+
+/// `volumes.volumes`.
+pub fn volumes<P: Plugin>(input: Input) -> Result<Vec<VolumeLine>, Problems> {
+    P::volumes(&open(input)?)
 }
 
 /// `maintenance.before-reboot`.
@@ -328,6 +351,11 @@ export!(Plugin: restore::restore {
     restore(input: Input, request: RestoreRequest) -> Result<Desired, Problems>;
     undelete(input: Input, request: RestoreRequest, copy: Option<String>) -> Result<Desired, Problems>;
     backups(input: Input, request: RestoreRequest) -> Result<Option<Vec<SavedBackup>>, Problems>;
+});
+export!(Plugin: volumes::volumes {
+    task(input: Input, request: TaskRequest) -> Result<Desired, Problems>;
+    outcome(input: Input, request: TaskRequest) -> Result<Option<TaskOutcome>, Problems>;
+    volumes(input: Input) -> Result<Vec<VolumeLine>, Problems>;
 });
 export!(Plugin: downloads::downloads {
     downloads(input: Input) -> Result<DownloadSet, Problems>;

@@ -4,7 +4,7 @@
 ///
 /// `arcus_sdk::export!(storage + drills + membership: Gluster);` begins with the concern that the type implements: `storage`,
 /// `gateway`, `kubernetes`, `network`, `ingress`, `backup`, `platform` or `migration`. Then follow the optional interfaces that it implements:
-/// `requirements`, `membership`, `roll_back`, `fencing`, `disks`, `firewall`, `maintenance`, `restore`, `downloads`, `pending`, `health`, `drills`, `preflight`.
+/// `requirements`, `membership`, `roll_back`, `fencing`, `disks`, `firewall`, `maintenance`, `restore`, `volumes`, `downloads`, `pending`, `health`, `drills`, `preflight`.
 /// A plugin that only inspects machines is `export!(preflight: Inspection)`.
 ///
 /// Once per crate. Does nothing natively, so that tests can link several plugins.
@@ -89,6 +89,9 @@ macro_rules! __export_interface {
     };
     (restore, $exports:ident) => {
         $crate::worlds::restore::__export_restore!($exports with_types_in $crate::worlds::restore);
+    };
+    (volumes, $exports:ident) => {
+        $crate::worlds::volumes::__export_volumes!($exports with_types_in $crate::worlds::volumes);
     };
     (downloads, $exports:ident) => {
         $crate::worlds::downloads::__export_downloads!($exports with_types_in $crate::worlds::downloads);

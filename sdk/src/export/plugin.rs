@@ -6,6 +6,7 @@ use arcus_contract::inputs::{
     DownloadSet, FenceOffer, GatewayOffer, KubernetesOffer, NetworkOffer, Opening, RequirementSet,
     RestoreRequest, SavedBackup, StorageOffer,
 };
+use arcus_contract::tasks::{TaskOutcome, TaskRequest, VolumeLine};
 use arcus_contract::types::{Node, Problem};
 use serde::de::DeserializeOwned;
 
@@ -147,6 +148,31 @@ pub trait Plugin: Sized + 'static {
     ) -> Result<Option<Vec<SavedBackup>>, Vec<Problem>> {
         let _ = (cluster, request);
         Ok(Some(Vec::new()))
+    }
+
+    /// `+ volumes`: adds the steps of a task that this plugin knows, unless they have run.
+    fn task(
+        cluster: &Cluster<Self::Config>,
+        request: &TaskRequest,
+        plan: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        let _ = (cluster, request, plan);
+        Ok(())
+    }
+
+    /// `+ volumes`: the result of a task that this plugin has finished.
+    fn outcome(
+        cluster: &Cluster<Self::Config>,
+        request: &TaskRequest,
+    ) -> Result<Option<TaskOutcome>, Vec<Problem>> {
+        let _ = (cluster, request);
+        Ok(None)
+    }
+
+    /// `+ volumes`: what this plugin knows about the PVCs, for `arcus volumes`.
+    fn volumes(cluster: &Cluster<Self::Config>) -> Result<Vec<VolumeLine>, Vec<Problem>> {
+        let _ = cluster;
+        Ok(Vec::new())
     }
 
     /// `+ downloads`: what a bundle needs besides the packages of the manifest. As [`Storage::offer`].

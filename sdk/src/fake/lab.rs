@@ -469,6 +469,31 @@ impl<P: Plugin> Lab<P> {
         found.map_err(Trouble::Refused)
     }
 
+    /// From now on, plans come from [`Plugin::task`].
+    pub fn performing(&mut self, request: arcus_contract::tasks::TaskRequest) {
+        self.plan = Rc::new(move |input| guest::task::<P>(input, request.clone()));
+    }
+
+    /// The result of [`Plugin::outcome`].
+    ///
+    /// # Errors
+    /// `Refused`.
+    pub fn outcome(
+        &self,
+        request: &arcus_contract::tasks::TaskRequest,
+    ) -> Result<Option<arcus_contract::tasks::TaskOutcome>, Trouble> {
+        let (found, _) = self.call(|input| guest::outcome::<P>(input, request.clone()));
+        found.map_err(Trouble::Refused)
+    }
+
+    /// The result of [`Plugin::volumes`].
+    ///
+    /// # Errors
+    /// `Refused`.
+    pub fn volumes(&self) -> Result<Vec<arcus_contract::tasks::VolumeLine>, Trouble> {
+        self.call(guest::volumes::<P>).0.map_err(Trouble::Refused)
+    }
+
     /// From now on, plans come from [`Plugin::undelete`].
     pub fn undeleting(
         &mut self,

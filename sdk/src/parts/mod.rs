@@ -4,6 +4,7 @@ pub mod backup;
 pub mod bundle;
 pub mod claims;
 pub mod copies;
+pub mod deleted;
 pub mod files;
 pub mod firewall;
 pub mod kernel;

@@ -17,7 +17,9 @@ use anyhow::{Context, Result, bail};
 use wit_parser::{Docs, Resolve, TypeDefKind};
 
 /// Interfaces without functions, in the order of the generated modules.
-const INTERFACES: [&str; 6] = ["types", "files", "facts", "actions", "checks", "inputs"];
+const INTERFACES: [&str; 7] = [
+    "types", "files", "facts", "actions", "checks", "inputs", "tasks",
+];
 
 fn main() -> Result<()> {
     let check = match std::env::args().nth(1).as_deref() {

@@ -9,7 +9,7 @@ use wit_parser::{
 };
 
 /// Reading order. Interfaces that are not listed follow.
-const ORDER: [&str; 26] = [
+const ORDER: [&str; 28] = [
     "lifecycle",
     "observe",
     "log",
@@ -26,6 +26,8 @@ const ORDER: [&str; 26] = [
     "disks",
     "firewall",
     "maintenance",
+    "volumes",
+    "tasks",
     "pending",
     "health",
     "drills",

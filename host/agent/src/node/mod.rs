@@ -37,7 +37,7 @@ use network::fence::Fences;
 use network::unreachable::Unreachable;
 use system::PORT;
 use system::machine::{Chore, Machine};
-use volumes::{csi, disks, failures, recovery, usage};
+use volumes::{csi, disks, failures, moments, recovery, usage};
 
 /// Files `*.prom` of other programs, such as those of the storage. The agent serves them with its own metrics.
 const METRICS: &str = "/run/arcus-metrics";
@@ -65,6 +65,7 @@ pub async fn run(config: &'static Config) -> Result<()> {
     let fences: &Fences = Box::leak(Box::new(Fences::restore(config, &Linux)?));
     let mount: &Mount = Box::leak(Box::new(Mount::new(config, &Linux, fences)));
     let unreachable: &Unreachable = Box::leak(Box::new(Unreachable::new(config, &Linux)));
+    moments::clean_up();
     let client = client::connect(&config.api).await?;
     let agent = Agent::new(config, &Linux, client, fences, mount, unreachable);
     notify_systemd()?;
@@ -82,8 +83,8 @@ pub async fn run(config: &'static Config) -> Result<()> {
     let export = |stream| {
         let served = mount
             .usable()
-            .and_then(|it| disks::export::serve(it, stream));
-        let _ = served.inspect_err(|error| eprintln!("export: {error:#}"));
+            .and_then(|it| moments::serve(config, it, stream));
+        let _ = served.inspect_err(|error| eprintln!("backup: {error:#}"));
     };
     tokio::select! {
         ended = metrics::serve(config.me().address, PORT, || page(mount), || mount.health(), export) => ended.map(drop),

@@ -22,9 +22,12 @@ pub fn refuse(site: &Site, mode: &PlanMode) -> Result<(), Error> {
             let help = "to remove one node, run `arcus node remove NODE`";
             return Err(Error::new(Kind::Input, "reset.partial", message).help(help));
         }
-        PlanMode::Restore(_) | PlanMode::Undelete(..) if !site.scope.is_whole() => {
-            let message = "`arcus restore` takes neither --limit nor --only";
-            let help = "to restore one volume, run `arcus restore --claim NAMESPACE/NAME`";
+        PlanMode::Restore(_) | PlanMode::Undelete(..) | PlanMode::Task(_)
+            if !site.scope.is_whole() =>
+        {
+            let message = format!("`arcus {}` takes neither --limit nor --only", mode.verb());
+            let help =
+                "leave them out; `arcus restore` and `arcus backup` have --claim and --namespace";
             return Err(Error::new(Kind::Input, "restore.partial", message).help(help));
         }
         PlanMode::Reset(true) if runner.is_none() => (

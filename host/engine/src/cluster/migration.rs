@@ -114,6 +114,7 @@ pub fn refuse(cluster: &Cluster, mode: &PlanMode) -> Result<(), Error> {
             | PlanMode::Reset(_)
             | PlanMode::Restore(_)
             | PlanMode::Undelete(..)
+            | PlanMode::Task(_)
             | PlanMode::Prepare
             | PlanMode::Rebuild
             | PlanMode::BeforeReboot(_)

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use arcus_contract::inputs::{RestoreRequest, RestoreStage};
+use arcus_contract::tasks::{Task, TaskRequest};
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub enum PlanMode {
@@ -29,6 +30,8 @@ pub enum PlanMode {
     Restore(RestoreRequest),
     /// Gives a claim the files of a deleted volume: of this copy, or else of the only one.
     Undelete(RestoreRequest, Option<String>),
+    /// Work with the volumes or backups of a running cluster.
+    Task(TaskRequest),
     /// Gives the empty machines of a restore what the other plugins need there before pods start.
     Prepare,
     /// Builds the empty cluster that a restore fills.
@@ -59,11 +62,13 @@ impl PlanMode {
         )
     }
 
-    /// Whether it restores one claim. A node that is away has nothing to catch up on.
-    pub fn restores_claim(&self) -> bool {
+    /// Whether it works only on volumes. A node that is away has nothing to catch up on.
+    pub fn concerns_only_volumes(&self) -> bool {
         matches!(
             self,
-            Self::Undelete(..) | Self::Restore(RestoreRequest { claim: Some(_), .. })
+            Self::Task(_)
+                | Self::Undelete(..)
+                | Self::Restore(RestoreRequest { claim: Some(_), .. })
         )
     }
 
@@ -79,6 +84,7 @@ impl PlanMode {
             | Self::Fence(_)
             | Self::BeforeReboot(_)
             | Self::AfterReboot(_)
+            | Self::Task(_)
             | Self::Undelete(..) => false,
         }
     }
@@ -91,6 +97,7 @@ impl PlanMode {
                 | Self::BeforeReboot(_)
                 | Self::Restore(_)
                 | Self::Undelete(..)
+                | Self::Task(_)
                 | Self::Prepare
                 | Self::Rebuild
         )
@@ -105,6 +112,14 @@ impl PlanMode {
             Self::Restore(_) | Self::Undelete(..) | Self::Prepare | Self::Rebuild => {
                 "restore".into()
             }
+            Self::Task(request) => match request.task {
+                Task::Save(_) => "backup".into(),
+                Task::DeleteCopies(_) => "volumes --delete-copies".into(),
+                Task::CopyClaim(_)
+                | Task::FetchFiles(_)
+                | Task::RestoreNamespace(_)
+                | Task::CleanUp => "restore".into(),
+            },
             Self::BeforeReboot(_) | Self::AfterReboot(_) => "node reboot".into(),
             Self::Leave(node) => format!("node remove {node}"),
             Self::Fence(node) => format!("node fence {node}"),

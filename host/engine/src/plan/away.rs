@@ -41,7 +41,9 @@ impl Planner<'_> {
         if silent.count() * 2 >= managers.len() || matches!(mode, PlanMode::Leave(_)) {
             return BTreeMap::new();
         }
-        if mode.restores_claim() || *mode == PlanMode::Plan && self.site.scope.needs_only_quorum {
+        if mode.concerns_only_volumes()
+            || *mode == PlanMode::Plan && self.site.scope.needs_only_quorum
+        {
             fleet.absences.do_without(missing.keys().cloned());
         }
         missing.retain(|node, _| fleet.absences.excuses(node));

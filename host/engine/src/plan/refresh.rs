@@ -165,7 +165,10 @@ impl Planner<'_> {
         let node_files = observer.node_files();
         self.refuse_conflicts(&secrets)?;
         // These plans lack the steps of the platform, so the fallbacks of its preparation stay.
-        if !matches!(mode, PlanMode::Rebuild | PlanMode::Restore(_)) {
+        if !matches!(
+            mode,
+            PlanMode::Rebuild | PlanMode::Restore(_) | PlanMode::Task(_)
+        ) {
             let of_plugins = self.site.plugins.instances.iter().zip(&plans);
             self.site
                 .store
@@ -222,6 +225,7 @@ impl Planner<'_> {
             PlanMode::Prepare
             | PlanMode::RollBack(_)
             | PlanMode::Undelete(..)
+            | PlanMode::Task(_)
             | PlanMode::Fence(_)
             | PlanMode::Migrate(_) => Ok(()),
         };
@@ -345,6 +349,7 @@ impl Planner<'_> {
                     PlanMode::Undelete(request, copy) => {
                         plugin.undelete(handle, input, request, copy).await
                     }
+                    PlanMode::Task(request) => plugin.task(handle, input, request).await,
                     PlanMode::Prepare => match restore::is_prepared(plugin.manifest().concern) {
                         true => plugin.plan(handle, input).await.map(restore::preparation),
                         false => Ok(Desired::default()),

@@ -2,6 +2,7 @@
 
 mod adopt;
 mod apply;
+mod backup;
 mod bundle;
 pub mod completion;
 mod drill;
@@ -24,10 +25,12 @@ mod restore;
 mod schema;
 mod status;
 mod support_bundle;
+mod task;
 mod trust;
 mod unlock;
 mod validate;
 pub mod verify;
+mod volumes;
 
 use arcus_engine::Error;
 
@@ -76,6 +79,8 @@ pub fn run(context: &Context, command: Command) -> Result<(), Error> {
         Command::Bundle(super::args::Bundle::Create(args)) => {
             block_on(bundle::create(context, &args))
         }
+        Command::Backup(args) => block_on(backup::run(context, &args)),
+        Command::Volumes(args) => block_on(volumes::run(context, &args)),
         Command::Restore(args) => block_on(restore::run(context, &args)),
         Command::Unlock(args) => block_on(unlock::run(context, &args)),
         Command::Log(args) => log::run(context, &args),

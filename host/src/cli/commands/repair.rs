@@ -84,7 +84,7 @@ async fn show_and_apply(
         return Ok(Ran::NoChanges);
     }
     console.say(match preview.mode {
-        PlanMode::Restore(_) | PlanMode::Undelete(..) | PlanMode::Repair => {
+        PlanMode::Restore(_) | PlanMode::Undelete(..) | PlanMode::Task(_) | PlanMode::Repair => {
             output::plan::restore(preview, context.err())
         }
         _ => output::plan::plan(preview, false, context.err()),

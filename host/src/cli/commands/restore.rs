@@ -1,4 +1,7 @@
-//! `arcus restore`: brings one claim or the whole cluster back from the backup, or a claim from its deleted volume.
+//! `arcus restore`: brings a part of the cluster or all of it back from the backup, or a claim from its deleted volume.
+
+mod files;
+mod parts;
 
 use arcus_contract::inputs::{RestoreRequest, RestoreStage, SavedBackup};
 use arcus_engine::{Error, Kind, MayDownload, PlanMode, Ran};
@@ -7,10 +10,13 @@ use jiff::{Timestamp, civil};
 
 use crate::cli::args::{Apply, ApplyFlags, Restore};
 use crate::cli::commands::repair::run_plan;
+use crate::cli::commands::task::{self, claim};
 use crate::cli::session::ClusterSession;
 use crate::cli::{Context, commands, output, prompts};
 
 const CLAIM_IS_RESTORED: &str = "the files of the claim are restored; start its pods again";
+const CLAIM_HAS_COPY: &str =
+    "the copy belongs to the claim again; start its pods, or create it if it is missing";
 /// How often a restore applies the cluster file in one stage.
 const REBUILDS: u32 = 3;
 
@@ -19,12 +25,13 @@ pub async fn run(context: &Context, args: &Restore) -> Result<(), Error> {
     let before = args.before.as_deref();
     let request = RestoreRequest {
         stage: RestoreStage::Open,
-        id: Timestamp::now().as_millisecond().to_string(),
+        id: task::new_id(),
         before: before
             .map(|it| in_utc(it, TimeZone::system()))
             .transpose()?,
         claim: args.claim.as_deref().map(claim).transpose()?,
     };
+    let part = parts::Part::of(args, request.claim.as_ref())?;
     let session = ClusterSession::open(context).await?;
     let result = match &args.deleted {
         Some(copy) => {
@@ -32,7 +39,7 @@ pub async fn run(context: &Context, args: &Restore) -> Result<(), Error> {
             let mode = PlanMode::Undelete(RestoreRequest { stage, ..request }, copy.clone());
             undelete(context, &args.flags, mode, &session).await
         }
-        None => from_backup(context, args, request, &session).await,
+        None => from_backup(context, args, (request, part), &session).await,
     };
     commands::apply::end(context, &session).await;
     result
@@ -53,7 +60,7 @@ async fn undelete(
             let help = "only the agent does, with `volumes: true`; without --deleted, the files come from the backup";
             return Err(Error::new(Kind::Input, "restore.no-deleted", message).help(help));
         }
-        Ran::Applied if !session.is_stopped() => context.console.data(CLAIM_IS_RESTORED),
+        Ran::Applied if !session.is_stopped() => context.console.data(CLAIM_HAS_COPY),
         Ran::Applied | Ran::DryRun => {}
     }
     Ok(())
@@ -62,7 +69,7 @@ async fn undelete(
 async fn from_backup(
     context: &Context,
     args: &Restore,
-    mut request: RestoreRequest,
+    (mut request, part): (RestoreRequest, Option<parts::Part>),
     session: &ClusterSession,
 ) -> Result<(), Error> {
     if session.cluster.backup.is_none() {
@@ -77,10 +84,10 @@ async fn from_backup(
         }));
     }
     if args.list || args.from.is_some() {
-        let Some(all) = backups(context, &args.flags, &request, session).await? else {
+        let Some(mut all) = backups(context, &args.flags, &request, session).await? else {
             return Ok(());
         };
-        if args.list || request.claim.is_some() {
+        if args.list || request.claim.is_some() || part.is_some() {
             session.engine.do_without_missing().await;
         }
         let Some(id) = &args.from else {
@@ -93,9 +100,20 @@ async fn from_backup(
                 .data(output::backups::text(&all, &TimeZone::system()));
             return Ok(());
         };
+        // `arcus backup` prints the id of a whole backup.
+        if request.claim.is_some() && !all.iter().any(|it| has_id(it, id)) {
+            let whole = RestoreRequest {
+                claim: None,
+                ..request.clone()
+            };
+            all = (session.read_only(session.engine.backups(&whole)).await?).unwrap_or_default();
+        }
         request.before = Some(choose(all, id, args.claim.as_deref())?.before);
     }
-    restore(context, &args.flags, &request, session).await
+    match part {
+        Some(part) => part.restore(context, &args.flags, request, session).await,
+        None => restore(context, &args.flags, &request, session).await,
+    }
 }
 
 /// On new machines, this first opens the repository. `None`: that plan was only shown, or was stopped.
@@ -124,18 +142,21 @@ async fn backups(
     })
 }
 
+fn has_id(backup: &SavedBackup, id: &str) -> bool {
+    backup.id.eq_ignore_ascii_case(id.trim())
+}
+
 fn choose(all: Vec<SavedBackup>, id: &str, claim: Option<&str>) -> Result<SavedBackup, Error> {
-    let found = all
-        .into_iter()
-        .find(|it| it.id.eq_ignore_ascii_case(id.trim()));
+    let found = all.into_iter().find(|it| has_id(it, id));
     found.ok_or_else(|| {
         let option = claim.map(|it| format!(" --claim {it}")).unwrap_or_default();
-        Error::new(
-            Kind::Input,
-            "restore.unknown-backup",
-            format!("there is no backup `{id}`"),
-        )
-        .help(format!("`arcus restore --list{option}` shows the ids"))
+        let of = claim.map(|it| format!(" of {it}")).unwrap_or_default();
+        let mut help = format!("`arcus restore --list{option}` shows the ids");
+        help.extend(claim.map(|it| {
+            format!("; for the backup of another PVC, write `--claim OTHER --into {it}`")
+        }));
+        let message = format!("there is no backup `{id}`{of}");
+        Error::new(Kind::Input, "restore.unknown-backup", message).help(help)
     })
 }
 
@@ -254,26 +275,6 @@ fn as_restore(error: Error) -> Error {
     error.continued_by("restore")
 }
 
-/// Without a namespace, `default` as for kubectl.
-fn claim(text: &str) -> Result<(String, String), Error> {
-    let (namespace, name) = text.split_once('/').unwrap_or(("default", text));
-    let is_name = |it: &str| {
-        it.starts_with(|c: char| c.is_ascii_alphanumeric())
-            && it
-                .bytes()
-                .all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.'))
-    };
-    if is_name(namespace) && is_name(name) {
-        return Ok((namespace.into(), name.into()));
-    }
-    let error = Error::new(
-        Kind::Input,
-        "restore.bad-claim",
-        format!("`{text}` is not the name of a claim"),
-    );
-    Err(error.help("write NAMESPACE/NAME; `kubectl get pvc --all-namespaces` lists them"))
-}
-
 fn in_utc(text: &str, zone: TimeZone) -> Result<String, Error> {
     let local = |_| {
         Ok::<_, jiff::Error>(
@@ -304,13 +305,5 @@ mod tests {
         assert_eq!(utc("2026-05-01 10:00").unwrap(), "2026-05-01 02:00:00");
         assert_eq!(utc("2026-05-01 10:00Z").unwrap(), "2026-05-01 10:00:00");
         assert_eq!(utc("yesterday"), None);
-    }
-
-    #[test]
-    fn a_claim_has_names_of_kubernetes() {
-        assert_eq!(claim("db-0").unwrap(), ("default".into(), "db-0".into()));
-        for text in ["", "a/", "a/../b", "a/*", "-a/b", "a/b c"] {
-            assert!(claim(text).is_err(), "{text}");
-        }
     }
 }

@@ -19,6 +19,7 @@ pub mod status;
 pub mod step_lines;
 pub mod steps;
 pub mod table;
+pub mod volumes;
 pub mod wrap;
 
 use crate::cli::paint::Paint;

@@ -49,6 +49,13 @@ pub fn all_warnings(preview: &PlanPreview, mut view: View) -> Safe {
     warnings(&preview.warnings, view)
 }
 
+/// Shows what the operator should know after a task.
+pub fn notes(all: &[arcus_contract::types::Problem], mut view: View) -> Safe {
+    view.details = true;
+    let detail = |it: &_| ErrorDetail::of(None, Clone::clone(it));
+    warnings(&Vec::from_iter(all.iter().map(detail)), view)
+}
+
 /// Shows the steps about which a run asks again.
 pub fn known_now(part: &PlanPreview, view: View) -> Safe {
     let mut text = Safe::new();

@@ -31,3 +31,12 @@ pub fn ask_preview(addon: Addon<'_>, entry: &Entry, history: &History<'_>) -> As
     words.extend([history.mode().as_str().into(), history.base().to_string()]);
     probe::query("preview", words.iter().map(String::as_str))
 }
+
+/// Asks for the objects of a first installation.
+pub fn ask_first(addon: Addon<'_>, entry: &Entry) -> Ask<Output> {
+    let words = arguments(addon, entry);
+    probe::query(
+        "preview",
+        words.iter().map(String::as_str).chain(["first", "0"]),
+    )
+}

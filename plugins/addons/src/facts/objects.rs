@@ -24,6 +24,8 @@ pub struct Object {
     pub ready: u32,
     /// The programs that have scaled it.
     pub scalers: String,
+    /// The names of its templates for claims, with blanks.
+    pub templates: String,
 }
 
 impl Object {
@@ -41,6 +43,16 @@ impl Object {
             }
             (group, _) => group.contains('.') && !group.ends_with(".k8s.io"),
         }
+    }
+
+    /// Whether it is this claim, or a StatefulSet that creates it.
+    pub fn creates_claim(&self, name: &str) -> bool {
+        let is_of = |template| {
+            let number = name.strip_prefix(&format!("{template}-{}-", self.name));
+            number.is_some_and(|it| it.parse::<u32>().is_ok())
+        };
+        self.kind == "PersistentVolumeClaim" && self.name == name
+            || self.templates.split_whitespace().any(is_of)
     }
 
     pub fn is_autoscaled(&self) -> bool {
@@ -94,5 +106,25 @@ impl Chart {
 impl fmt::Display for Chart {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "{} {}", self.name, self.version)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stateful_set_creates_a_claim_for_each_template_and_number() {
+        let set = Object {
+            kind: "StatefulSet".into(),
+            name: "db".into(),
+            templates: "data logs ".into(),
+            ..Object::default()
+        };
+        let names = ["data-db-0", "logs-db-12", "data-db-old-0", "data-db-", "db"];
+        assert_eq!(
+            names.map(|it| set.creates_claim(it)),
+            [true, true, false, false, false]
+        );
     }
 }

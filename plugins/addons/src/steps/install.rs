@@ -1,15 +1,18 @@
 //! Runs Helm for each add-on. An existing release changes only after the plan has shown a dry run.
 
 use super::change::Change;
+use super::copies;
 use super::files::{self, Copied};
 use super::unlisted;
 use crate::config::{Config, Entry, EntryWait, PROGRAM};
 use crate::facts::history::{History, Mode};
-use crate::facts::{self, state::State};
+use crate::facts::{self, objects::Object, state::State};
 use arcus_kubernetes::helm::{self, Revision};
 use arcus_kubernetes::{addon::Addon, layout};
 use arcus_sdk::contract::facts::Probe;
+use arcus_sdk::deleted::Kept;
 use arcus_sdk::prelude::*;
+use std::cell::OnceCell;
 
 /// Helm can use its time limit once for the objects, and once for each hook.
 const WAITS: u32 = 4;
@@ -50,15 +53,25 @@ pub fn plan(
         .clone()
         .map(|(entry, copied)| Facts::ask(addon, entry, copied));
     let facts = cluster.ask_node(addon.leader, Vec::from_iter(asks));
+    let known = OnceCell::new();
+    let orphans = || {
+        known
+            .get_or_init(|| copies::orphans(cluster, addon.leader))
+            .as_deref()
+    };
     for ((entry, copied), facts) in all.zip(facts) {
         let (next, change) = match revisions.map(|it| History::of(entry, it)) {
             None => (Next::Later, Change::none(entry)),
             Some(None) => {
-                let (mode, all) = (Mode::Install, revisions.unwrap_or_default());
+                let all = revisions.unwrap_or_default();
                 let old = unlisted::predecessor(cluster, addon.leader, entry, all);
-                (Next::Run { mode, last: 0 }, Change::first(entry, old))
+                let mut change = Change::first(entry, old);
+                (
+                    first(cluster, addon, entry, &facts, orphans(), &mut change),
+                    change,
+                )
             }
-            Some(Some(history)) => decide(cluster, addon, entry, &history, &facts),
+            Some(Some(history)) => decide(cluster, addon, entry, &history, &facts, &orphans),
         };
         for line in &change.lines {
             plan.warn(problem("addons.changes", format!("{}: {line}", entry.name)));
@@ -77,12 +90,62 @@ pub fn plan(
     }
 }
 
-fn decide(
+/// The deleted copies of missing claims.
+type Orphans<'a> = Result<&'a [Kept], &'a Problem>;
+
+/// There is no release. It needs a dry run only if a claim of its chart could have a deleted copy.
+fn first(
+    cluster: &Cluster<Config>,
+    addon: Addon<'_>,
+    entry: &Entry,
+    facts: &Facts,
+    orphans: Orphans<'_>,
+    change: &mut Change,
+) -> Next {
+    let run = Next::Run {
+        mode: Mode::Install,
+        last: 0,
+    };
+    let orphans = match orphans {
+        Ok([]) => return run,
+        Ok(all) if facts.script == SAME && facts.files.iter().all(|it| *it == SAME) => all,
+        Ok(_) => return Next::Later,
+        Err(why) => {
+            change.lines.push(why.message.clone());
+            return Next::Later;
+        }
+    };
+    let ask = facts::ask_first(addon, entry);
+    match dry_run(cluster, addon, entry, &ask) {
+        Ok(preview) => copies::guard(change, orphans, &preview),
+        Err(why) => {
+            change.lines.push(why);
+            return Next::Retry(ask);
+        }
+    }
+    run
+}
+
+/// One at a time: that of a large chart needs much memory on the control plane.
+fn dry_run(
+    cluster: &Cluster<Config>,
+    addon: Addon<'_>,
+    entry: &Entry,
+    ask: &Ask<Output>,
+) -> Result<State, String> {
+    match cluster.ask_one(addon.leader, ask.clone()) {
+        Known(output) => State::read_preview(entry, &output),
+        Unknown(why) => Err(why.message),
+    }
+}
+
+fn decide<'a>(
     cluster: &Cluster<Config>,
     addon: Addon<'_>,
     entry: &Entry,
     history: &History<'_>,
     facts: &Facts,
+    orphans: &dyn Fn() -> Orphans<'a>,
 ) -> (Next, Change) {
     let run = Next::Run {
         mode: history.mode(),
@@ -105,14 +168,24 @@ fn decide(
         announced.lines.push("after the upload, `arcus apply` lists the objects that change, and asks before Helm runs".into());
         return (Next::Later, announced);
     }
-    // One at a time: a dry run of a large chart needs much memory on the control plane.
     let ask = facts::ask_preview(addon, entry, history);
-    let preview = match cluster.ask_one(addon.leader, ask.clone()) {
-        Known(output) => State::read_preview(entry, &output),
-        Unknown(why) => Err(why.message),
-    };
-    match preview {
-        Ok(preview) => (run, Change::of(entry, history, &preview)),
+    match dry_run(cluster, addon, entry, &ask) {
+        Ok(preview) => {
+            let mut change = Change::of(entry, history, &preview);
+            let is_new = |it: &Object| it.find_in(&preview.live, &entry.namespace).is_none();
+            let has_claims =
+                |it: &&Object| it.kind == "PersistentVolumeClaim" || !it.templates.is_empty();
+            if preview.wanted.iter().filter(has_claims).any(is_new) {
+                match orphans() {
+                    Ok(all) => copies::guard(&mut change, all, &preview),
+                    Err(why) => {
+                        change.lines.push(why.message.clone());
+                        return (Next::Later, change);
+                    }
+                }
+            }
+            (run, change)
+        }
         Err(why) => {
             announced.lines.push(why);
             (Next::Retry(ask), announced)

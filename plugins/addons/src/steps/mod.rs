@@ -1,6 +1,7 @@
 //! The plan: copy the files to one control plane, compare them with the releases, and run Helm.
 
 mod change;
+mod copies;
 mod files;
 pub mod install;
 mod secrets;

@@ -2,6 +2,7 @@
 
 use crate::common::{VOLUMES, installed, volume};
 use arcus_agent_plugin::Agent;
+use arcus_sdk::contract::tasks::{Task, TaskRequest};
 use arcus_sdk::fake::Lab;
 use arcus_sdk::prelude::*;
 use serde_json::json;
@@ -141,4 +142,49 @@ fn a_repair_names_the_largest_volumes_of_a_full_storage() {
         said.ends_with("largest claims: a/db 3.0 GiB; `deleted-claims` has 2.0 MiB"),
         "{said}"
     );
+}
+
+fn copies(lab: &Lab<Agent>) -> Vec<String> {
+    let lines = lab.volumes().unwrap().into_iter();
+    lines
+        .filter_map(|it| Some(it.deleted?.0.replace(KEPT, "")))
+        .collect()
+}
+
+fn deleting(lab: &mut Lab<Agent>, paths: &[&str]) {
+    lab.performing(TaskRequest {
+        id: "2".into(),
+        before: None,
+        task: Task::DeleteCopies(paths.iter().map(|it| format!("{KEPT}{it}")).collect()),
+    });
+}
+
+#[test]
+fn a_copy_waits_for_a_claim_that_does_not_exist_and_others_are_deleted_with_consent() {
+    let mut lab = with(
+        &[
+            ("d", 20, "a_web_1"),
+            ("f", 21, "a_old_1"),
+            ("f", 22, "b_old_1"),
+        ],
+        None,
+    );
+    let claim = Some(("a".into(), "web".into()));
+    lab.undeleting(RestoreRequest { claim, ..request() }, None);
+    lab.apply();
+    assert_eq!(
+        copies(&lab),
+        ["/22/b_old_1", "/21/a_old_1", "/reserved/a_web_1"]
+    );
+
+    deleting(&mut lab, &["/21/other"]);
+    assert_eq!(lab.refusal()[0].code, "agent.no-copy");
+    deleting(&mut lab, &["/21/a_old_1/"]);
+    let step = lab.plan().unwrap().steps.pop().unwrap();
+    assert!(step.id.starts_with("discard:deleted-claims@") && step.disrupts == [Disruption::Data]);
+    lab.apply();
+    assert_eq!(copies(&lab), ["/22/b_old_1", "/reserved/a_web_1"]);
+    deleting(&mut lab, &[]);
+    lab.apply();
+    assert_eq!(copies(&lab), ["/reserved/a_web_1"]);
 }

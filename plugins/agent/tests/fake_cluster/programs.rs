@@ -42,6 +42,20 @@ fn kubectl(world: &mut World, run: &Invocation) -> Option<String> {
         () if run.stdin.starts_with(b"# booted") => "60\n".into(),
         () if run.stdin.starts_with(b"# ago") => kept("booted"),
         () if run.stdin.starts_with(b"# deleted") => kept("deleted"),
+        () if run.stdin.starts_with(b"# sizes") => kept("sizes"),
+        () if has("reserve") || has("discard") => {
+            let (copy, all) = (&run.argv[2], kept("deleted"));
+            let (day, name) = copy.rsplit_once('/')?;
+            let reserved = format!("{}/reserved/{name}", day.rsplit_once('/')?.0);
+            let others = all
+                .split_inclusive('\n')
+                .filter(|it| has("reserve") || !it.contains(copy));
+            world.memory.insert(
+                "deleted".into(),
+                others.map(|it| it.replace(copy, &reserved)).collect(),
+            );
+            String::new()
+        }
         () if has("undelete") => {
             let (copy, target) = (&run.argv[2], run.argv[3].rsplit('/').next()?);
             let (all, folders) = (kept("deleted"), kept("folders"));

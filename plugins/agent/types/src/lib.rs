@@ -1,5 +1,7 @@
 //! What the agent stores in Kubernetes, as JSON. Its plugin reads the same types. Fields can be added.
 
+pub mod clones;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 

@@ -2,6 +2,7 @@
 
 mod compat;
 mod model;
+mod requests;
 mod restore;
 mod run;
 mod settings;
@@ -17,6 +18,17 @@ use std::process::ExitCode;
 
 pub use restore::image::{FEATURES, mkfs_options};
 pub use shorten::shortened;
+
+/// What the agent needs to serve a backup.
+pub mod reading {
+    pub use crate::model::SETTLED_S;
+    pub use crate::model::snapshot::Obstacle;
+    pub use crate::run::node::Refusal;
+    pub use crate::system::archive::create_command;
+    pub use crate::system::reader::{Answer, Request, Wanted};
+    pub use crate::system::stamp::{Sign, stamp};
+    pub use crate::system::storage::Walk;
+}
 
 /// The binary of the agent is this program if its file has this name.
 pub const NAME: &str = "arcus-backup";

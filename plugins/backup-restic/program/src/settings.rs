@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::{Context, Result};
 
 use crate::compat;
+use crate::model::SETTLED_S;
 use crate::model::applications::Layout;
 use crate::model::retention::Policy;
 use crate::model::schedule::Schedule;
@@ -29,7 +30,7 @@ pub struct Settings {
     pub is_mounted: bool,
     /// The place for disks, which has the same layout as the shared directory.
     pub disks: String,
-    /// `PROGRAM export NAME` prints the files of a disk.
+    /// `PROGRAM export NAME` prints the files of a disk, and `PROGRAM read` keeps volumes at one moment.
     pub disk_reader: String,
     pub policy: Policy,
     pub schedule: Schedule,
@@ -39,6 +40,8 @@ pub struct Settings {
     pub progress_interval: i64,
     /// restic may make no progress for this long.
     pub patience: i64,
+    /// A folder has a stamp when it has not changed for this long.
+    pub settled: i64,
 }
 
 impl Settings {
@@ -94,6 +97,7 @@ impl Settings {
             // Only tests write the settings in seconds.
             hook_time: number("hook-seconds").unwrap_or(number("hook-minutes")? * 60),
             progress_interval: text("progress-seconds").parse().unwrap_or(600),
+            settled: text("settled-seconds").parse().unwrap_or(SETTLED_S),
             patience: number("patience-seconds").unwrap_or(600),
         })
     }

@@ -7,16 +7,18 @@ use std::path::Path;
 
 use anyhow::{Context, Error, Result, bail, ensure};
 
-use crate::model::catalog::Catalog;
+use crate::model::applications::Scope;
 use crate::model::{DUMPS, report};
+use crate::requests;
 use crate::restore::claim::{self, Request};
 use crate::restore::{dump, kubernetes, volumes};
+use crate::run::save::Order;
 use crate::run::session::Session;
 use crate::run::{locks, save};
 use crate::system::connect::connect;
 use crate::system::machine::{self, Machine};
 use crate::system::notes::{self, BACKUP_LOCK, NOTES, RESTORE_LOCK, RESTORING, WANTED, WORKING};
-use crate::system::{self, check, metrics, restic, status};
+use crate::system::{check, metrics, restic, status};
 
 const USAGE: &str = "usage:
   arcus-backup now            save a backup
@@ -35,9 +37,20 @@ pub fn run(arguments: &[OsString]) -> Result<()> {
     let machine = || Machine::open(WORKING);
     match (task, rest) {
         ("--help" | "-h" | "help", _) => println!("{USAGE}"),
-        ("restic", _) => Err(machine()?.restic.command(&[]).args(&arguments[1..]).exec())
-            .context("cannot run restic")?,
-        ("now", []) => noted(now).map(|()| eprintln!("the backup is saved"))?,
+        ("restic", _) => {
+            let mut command = machine()?.restic.command(&[]);
+            if rest
+                .iter()
+                .any(|it| ["repair", "rebuild-index"].contains(it))
+            {
+                notes::write(notes::REPAIRED, "")?;
+            }
+            Err(command.args(&arguments[1..]).exec()).context("cannot run restic")?
+        }
+        ("now", []) => now(None, None).map(|()| eprintln!("the backup is saved"))?,
+        ("preview", _) => print(&requests::preview(&machine()?, &requests::parse(rest)?))?,
+        ("save" | "perform", _) => requests::perform(&machine()?, &requests::parse(rest)?, now)?,
+        ("times", []) => print(&report::times(&restic::noted_catalog()))?,
         ("due", []) => noted(due)?,
         ("check", []) => noted(|it| check::check(&it.restic).map(|()| Vec::new()))?,
         ("dump", _) => dump::print(&machine()?, rest)?,
@@ -85,11 +98,13 @@ pub fn run(arguments: &[OsString]) -> Result<()> {
 
 fn lock(task: &str) -> Result<Option<File>> {
     let file = match task {
-        "dump" | "open" | "fetch" | "claim" => {
+        "dump" | "open" | "fetch" | "claim" | "perform" => {
             notes::lock(RESTORE_LOCK, task == "dump", 3600, "a restore or an expiry")?
         }
-        "now" | "due" | "check" | "create" | "connect" | "adopt" | "save-files" | "download"
-        | "files" | "close" | "forget" => notes::lock(BACKUP_LOCK, false, 86_400, "a backup")?,
+        "now" | "save" | "due" | "check" | "create" | "connect" | "adopt" | "save-files"
+        | "download" | "files" | "close" | "forget" => {
+            notes::lock(BACKUP_LOCK, false, 86_400, "a backup")?
+        }
         _ => return Ok(None),
     };
     fs::create_dir_all(NOTES)?;
@@ -110,9 +125,13 @@ fn may_save() -> Result<()> {
     Ok(())
 }
 
-fn now(machine: &Machine) -> Result<Vec<Error>> {
-    may_save()?;
-    let errors = save::save(machine, true);
+fn now(scope: Option<Scope>, keep_until: Option<i64>) -> Result<()> {
+    let order = Order {
+        is_forced: true,
+        scope,
+        keep_until,
+    };
+    let saved = noted(|machine| may_save().map(|()| save::save(machine, &order)));
     for path in restic::noted_catalog()
         .last()
         .iter()
@@ -123,13 +142,13 @@ fn now(machine: &Machine) -> Result<Vec<Error>> {
             path.trim_start_matches(DUMPS)
         );
     }
-    Ok(errors)
+    saved
 }
 
 /// The task of the timer.
 fn due(machine: &Machine) -> Result<Vec<Error>> {
     may_save()?;
-    let mut errors = save::save(machine, false);
+    let mut errors = save::save(machine, &Order::default());
     if check::is_due()
         && restic::noted_catalog().has_backups()
         && locks::is_idle(machine).unwrap_or(false)
@@ -155,7 +174,7 @@ fn noted(work: impl FnOnce(&Machine) -> Result<Vec<Error>>) -> Result<()> {
 
 /// For `arcus restore --list`: the backups of `all`, or those of a volume. It changes no note.
 fn list(machine: &Machine, volume: &[&str]) -> Result<()> {
-    let catalog = Catalog::new(machine.restic.snapshots()?.0, system::now());
+    let catalog = machine.restic.current_catalog()?;
     match volume {
         ["all"] => print(&report::listing(&catalog)),
         _ => print(&claim::copies(&catalog, &claim::path(volume)?)),

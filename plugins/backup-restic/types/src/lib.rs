@@ -2,7 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use arcus_contract::types::Problem;
 use serde::{Deserialize, Serialize};
+
+/// In a line of `arcus restore --list`, `before` is this word and the ids of its snapshots.
+pub const CHOICE: &str = "ids ";
+/// Among the arguments for the restore of a claim, another volume follows this word, whose backup it gets.
+pub const ORIGIN: &str = "FROM";
 
 /// The task `status`: what a node knows about the backups.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -114,6 +120,10 @@ pub struct Backup {
     /// It stays only for some volumes.
     pub is_partial: bool,
     pub marks: BTreeSet<String>,
+    /// Its run has saved only this namespace or PVC.
+    pub scope: Option<String>,
+    /// It does not expire before this time.
+    pub kept_until: Option<String>,
     /// Only in the last backup.
     pub marked: Vec<Marked>,
 }
@@ -131,6 +141,8 @@ pub struct Older {
 pub struct Marked {
     pub path: String,
     pub mark: String,
+    /// Why no copy from one moment was possible: `too-large` or `too-busy`.
+    pub obstacle: Option<String>,
     /// The time of its last backup without a mark.
     pub unmarked: Option<String>,
 }
@@ -195,4 +207,13 @@ pub struct Space {
     pub needed_mib: u64,
     pub free_mib: u64,
     pub directory: String,
+}
+
+/// The task `preview`: what a request of the operator would do. The program prints a problem instead if it cannot work.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Preview {
+    pub title: String,
+    pub warnings: Vec<Problem>,
+    /// The backups that it has chosen, for the request that runs.
+    pub before: Option<String>,
 }

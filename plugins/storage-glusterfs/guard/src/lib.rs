@@ -1,6 +1,9 @@
 //! Keeps clients away from a brick that has gone back in time, as after the snapshot of a virtual machine. GlusterFS cannot
 //! notice that, because no brick has recorded a missed write. `../README.md` describes the rules.
+//! It also clones disks for backups, because only it knows which bricks can be trusted.
 
+#[cfg(unix)]
+mod clone;
 mod counter;
 mod ports;
 mod watch;
@@ -48,10 +51,12 @@ pub fn main() -> ExitCode {
     let result = match Vec::from_iter(arguments.iter().map(String::as_str))[..] {
         ["close"] => close(),
         ["watch", ref sets @ ..] => watch::run(sets),
+        #[cfg(unix)]
+        ["clone", volume, ref words @ ..] => clone::run(volume, words),
         ["set-aside", path] => set_aside(path).map(drop),
         ["discard", path] => set_aside(path).and_then(|old| Ok(std::fs::remove_dir_all(old)?)),
         _ => Err(anyhow::anyhow!(
-            "usage: {NAME} close | watch (BRICK ADDRESS:BRICK ADDRESS:BRICK)... | set-aside BRICK | discard BRICK"
+            "usage: {NAME} close | watch (BRICK ADDRESS:BRICK ADDRESS:BRICK)... | clone VOLUME WORDS | set-aside BRICK | discard BRICK"
         )),
     };
     result.map_or_else(

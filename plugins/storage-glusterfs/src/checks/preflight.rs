@@ -1,7 +1,9 @@
 //! Settings of storage nodes that block GlusterFS: firewalld, SELinux, and name servers that do not answer.
+//! Also a file system that cannot clone disks.
 
+use crate::config::layout::Layout;
 use crate::config::requirements::PORT;
-use crate::config::{Config, offers};
+use crate::config::{Config, offers, shards};
 use arcus_sdk::prelude::*;
 
 /// glusterd, and both ends of the range from which bricks get their ports.
@@ -17,6 +19,7 @@ probes! {
 }
 
 pub fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) {
+    check_reflinks(cluster, checks);
     let nodes = cluster.role("storage");
     let answers = cluster.ask_each(nodes.iter().copied(), Facts::ask(&nodes));
     for node in nodes {
@@ -60,6 +63,40 @@ pub fn inspect(cluster: &Cluster<Config>, checks: &mut Checks) {
             }
             // Also if a node has no name.
             _ => check.evaluate(lookups, |_| passed("without delay")),
+        }
+    }
+}
+
+/// Without reflinks, a backup must copy a busy disk to its node. Arcus formats its own disks with XFS.
+fn check_reflinks(cluster: &Cluster<Config>, checks: &mut Checks) {
+    let Some(layout) = Layout::of(cluster)
+        .ok()
+        .filter(|_| shards::are_wanted(cluster))
+    else {
+        return;
+    };
+    let nodes = cluster.role("storage");
+    let answers = cluster.survey(survey::each_of(nodes.clone(), |node| {
+        Vec::from_iter(
+            layout
+                .on(node)
+                .filter(|it| it.device.is_none() && !it.arbiter)
+                .map(|it| probe::query("file-system", [it.path.as_str()])),
+        )
+    }));
+    for node in nodes {
+        let kinds = answers
+            .of(node)
+            .iter()
+            .filter_map(|it| Some(it.known().filter(|it| it.is_ok())?.text()));
+        let kinds = Vec::from_iter(kinds);
+        match kinds.iter().find(|it| !["xfs", "btrfs"].contains(&it.trim())) {
+            Some(kind) => checks.on(node, "reflinks").warned(format!(
+                "a brick is on {}, which cannot clone files, so only small or quiet disks get a backup from one moment",
+                kind.trim()
+            )),
+            None if kinds.is_empty() => {}
+            None => checks.on(node, "reflinks").passed("the file system can clone files"),
         }
     }
 }

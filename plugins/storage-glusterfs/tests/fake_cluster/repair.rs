@@ -162,7 +162,11 @@ fn both_volumes_return_also_after_an_interruption() {
         assert!(lab.steps().is_empty());
         lab.planning();
         let rest = lab.apply();
-        let is_for_agent = |it: &&str| it.starts_with("fence") || it.starts_with("watchdog");
+        let is_for_agent = |it: &&str| {
+            ["fence", "watchdog", "clone"]
+                .iter()
+                .any(|start| it.starts_with(start))
+        };
         assert!(rest.performed().iter().all(is_for_agent));
         lab.repairing();
         assert_healthy(&mut lab);

@@ -93,9 +93,15 @@ fn a_running_cluster_gets_a_sharded_closed_and_fenced_volume_and_keeps_the_first
     let report = lab.apply();
     let done = report.performed();
     let is_harmless = |id: &&str| {
-        ["disks-", "fence-program", "watchdog", "oom"]
-            .iter()
-            .any(|it| id.starts_with(it))
+        [
+            "disks-",
+            "fence-program",
+            "clone-program",
+            "watchdog",
+            "oom",
+        ]
+        .iter()
+        .any(|it| id.starts_with(it))
     };
     assert!(
         done.iter().all(is_harmless) && done.contains(&"watchdog:storage02"),

@@ -20,7 +20,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "program",
             "losses nodes tasks",
             "claim list plan verify",
-            "restore",
+            "requests restore",
         ],
     ),
     (
@@ -32,6 +32,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "run",
             "system",
             "restore",
+            "requests",
             "simulation tasks",
         ],
     ),
@@ -82,7 +83,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "failures folders read_only usage",
             "recovery",
             "disks",
-            "csi",
+            "csi moments",
         ],
     ),
     (

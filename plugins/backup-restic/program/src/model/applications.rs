@@ -1,7 +1,14 @@
 //! Which pods use which volumes, and which dumps belong to them.
 
+use std::collections::BTreeSet;
+
 use super::snapshot::Part;
 use super::{DUMPS, REST, is_plain};
+
+/// No freeze or pause takes longer.
+const LONGEST_PAUSE_MS: u64 = 2000;
+/// Half the time of the strictest probe.
+const SHORTEST_PAUSE_MS: u64 = 500;
 
 /// Where the volumes are.
 #[derive(Clone)]
@@ -65,6 +72,31 @@ pub struct Pod {
     pub before_hook: Option<String>,
     pub dump_hook: Option<String>,
     pub container: Option<String>,
+    pub node: String,
+    /// Seconds without an answer after which one of its probes has failed for good.
+    pub tolerance_s: Option<u64>,
+}
+
+/// The pods that can write to some volumes.
+#[derive(Debug, Clone)]
+pub struct Writers {
+    pub nodes: BTreeSet<String>,
+    /// How long they may be stopped.
+    pub limit_ms: u64,
+}
+
+/// The part of the volumes that the operator wants to save.
+#[derive(Debug, Clone)]
+pub struct Scope {
+    pub namespace: String,
+    pub claim: Option<String>,
+}
+
+impl std::fmt::Display for Scope {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.namespace)?;
+        self.claim.iter().try_for_each(|it| write!(f, "/{it}"))
+    }
 }
 
 #[derive(Debug, Clone, Default)]
@@ -74,6 +106,10 @@ pub struct Claim {
     /// If that is in the shared directory.
     pub volume: Option<String>,
     pub is_excluded: bool,
+    /// The size of a volume that is a disk.
+    pub disk_bytes: Option<u64>,
+    /// The agent has created the folder of its volume.
+    pub has_folder: bool,
 }
 
 impl Pod {
@@ -116,6 +152,52 @@ impl Applications {
 
     pub fn claims_of<'a>(&'a self, path: &'a str) -> impl Iterator<Item = &'a Claim> {
         (self.claims.iter()).filter(move |it| path != REST && it.volume.as_deref() == Some(path))
+    }
+
+    pub fn claim(&self, namespace: &str, name: &str) -> Option<&Claim> {
+        (self.claims.iter()).find(|it| it.namespace == namespace && it.name == name)
+    }
+
+    /// Whether a volume or dump belongs to this part.
+    pub fn is_in(&self, scope: &Scope, path: &str) -> bool {
+        let fits = |namespace: &String, claims: &[String]| {
+            *namespace == scope.namespace && scope.claim.iter().all(|it| claims.contains(it))
+        };
+        match path.starts_with(DUMPS) {
+            true => self.pods_of(path).any(|it| fits(&it.namespace, &it.claims)),
+            false => {
+                (self.claims_of(path)).any(|it| fits(&it.namespace, std::slice::from_ref(&it.name)))
+            }
+        }
+    }
+
+    /// This volume, and the disks that must be from the same moment: a running pod has them with it, or with one of those.
+    pub fn together<'a>(&'a self, path: &'a str, is_disk: impl Fn(&str) -> bool) -> Vec<&'a str> {
+        let (mut all, mut next) = (vec![path], 0);
+        while let Some(&known) = all.get(next) {
+            let running = self.pods_of(known).filter(|it| it.is_running);
+            for other in running.flat_map(|it| &it.volumes) {
+                if !all.contains(&&**other) && is_disk(known) && is_disk(other) {
+                    all.push(other);
+                }
+            }
+            next += 1;
+        }
+        all
+    }
+
+    /// A probe can begin with the pause, and needs time itself. Without a known pod, any probe is possible.
+    pub fn writers<'a>(&'a self, paths: impl IntoIterator<Item = &'a str>) -> Writers {
+        let pods = Vec::from_iter(paths.into_iter().flat_map(|it| self.pods_of(it)));
+        let limit = |pod: &&Pod| {
+            let half = pod.tolerance_s.unwrap_or(u64::MAX).saturating_mul(500);
+            half.min(LONGEST_PAUSE_MS)
+        };
+        let nodes = pods.iter().map(|it| it.node.clone());
+        Writers {
+            nodes: nodes.filter(|it| !it.is_empty()).collect(),
+            limit_ms: pods.iter().map(limit).min().unwrap_or(SHORTEST_PAUSE_MS),
+        }
     }
 
     pub fn is_excluded(&self, path: &str) -> bool {

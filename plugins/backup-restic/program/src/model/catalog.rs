@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use super::CLONED;
 use super::REST;
 use super::snapshot::{Content, List, Member, Part, Snapshot, Tagged};
 
@@ -63,7 +64,8 @@ impl Catalog {
             let found = member.id.as_ref().and_then(|id| self.get(id));
             match found.map(|it| (it.time, &it.content)) {
                 Some((time, Content::Part(part))) => {
-                    (member.time, member.path) = (time, part.path.clone())
+                    member.time = member.facts.seen.unwrap_or(time);
+                    member.path.clone_from(&part.path);
                 }
                 Some((time, _)) => (member.time, member.is_in_whole) = (time, true),
                 None => member.id = None,
@@ -85,6 +87,11 @@ impl Catalog {
             Content::Part(part) => Some(part),
             _ => None,
         }
+    }
+
+    /// Then its files are from one moment, also if its pod has a hook.
+    pub fn is_from_clone(&self, member: &Member) -> bool {
+        self.part(member).is_some_and(|it| it.run.ends_with(CLONED))
     }
 
     pub fn backup(&self, id: &str) -> Option<&Backup> {

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, bail};
+use arcus_backup_types::CHOICE;
 
 use super::catalog::{Backup, Catalog};
-use super::snapshot::{Member, Part, Snapshot};
+use super::snapshot::{Content, Member, Part, Snapshot};
 use super::{DUMPS, REST, date};
 use crate::compat::claim_of;
 
@@ -25,6 +26,68 @@ pub fn sources(backup: &Backup) -> impl Iterator<Item = Source<'_>> {
             id: member.id.as_ref()?,
         })
     })
+}
+
+/// What the operator has said about the backup to restore.
+#[derive(Clone, Copy)]
+pub enum Choice<'a> {
+    Last,
+    /// In UTC, as [`date`] writes it.
+    Before(&'a str),
+    /// With blanks between them.
+    Ids(&'a str),
+}
+
+impl<'a> Choice<'a> {
+    pub fn of(before: Option<&'a str>) -> Self {
+        before.map_or(Self::Last, |it| {
+            it.strip_prefix(CHOICE).map_or(Self::Before(it), Self::Ids)
+        })
+    }
+
+    fn allows(self, catalog: &Catalog, id: &str, time: i64) -> bool {
+        match self {
+            Self::Last => time <= catalog.limit(),
+            Self::Before(end) => date(time).as_str() < end,
+            Self::Ids(all) => all.split(' ').any(|it| it == id),
+        }
+    }
+
+    /// The id for [`of_claim`].
+    pub fn of_volumes<'c: 'a>(self, catalog: &'c Catalog) -> Option<&'a str> {
+        let found = (catalog.backups.iter()).rfind(|it| self.allows(catalog, &it.id, it.time));
+        match (found, self) {
+            (None, Self::Ids(one)) => Some(one),
+            _ => found.map(|it| &*it.id),
+        }
+    }
+
+    /// The last backup of Kubernetes that has the objects of this namespace.
+    pub fn of_namespace<'c>(self, catalog: &'c Catalog, name: &str) -> Option<&'c Snapshot> {
+        catalog.of_kubernetes().rfind(|it| {
+            matches!(&it.content, Content::Kubernetes { namespaces, .. } if namespaces.iter().any(|it| it == name))
+                && self.allows(catalog, &it.id, it.time)
+        })
+    }
+
+    /// The snapshot of a volume that goes with these objects: the last one before the next backup of Kubernetes.
+    pub fn with_objects<'c>(
+        self,
+        catalog: &'c Catalog,
+        objects: &Snapshot,
+        path: &str,
+    ) -> Option<Source<'c>> {
+        let next = catalog.of_kubernetes().find(|it| it.time > objects.time);
+        let fits = |it: &&Backup| match self {
+            Self::Ids(_) => self.allows(catalog, &it.id, it.time),
+            _ => {
+                self.allows(catalog, &it.id, it.time) && next.is_none_or(|next| it.time < next.time)
+            }
+        };
+        let chosen = catalog.backups.iter().filter(fits);
+        let own = chosen.flat_map(sources).filter(|it| it.member.path == path);
+        own.last()
+    }
 }
 
 /// Each snapshot of each volume that the claim of this one has had, the oldest first.

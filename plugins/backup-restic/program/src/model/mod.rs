@@ -4,16 +4,22 @@ pub mod applications;
 pub mod catalog;
 pub mod choice;
 pub mod next_list;
+pub mod objects;
 pub mod report;
 pub mod retention;
 pub mod schedule;
 pub mod snapshot;
 
 pub const DAY: i64 = 86_400;
+/// The kernel changes no time while a program writes to a mapped page that is dirty, and clients hold writes back.
+/// Both end within so many seconds.
+pub const SETTLED_S: i64 = 60;
 /// The path of all files of the shared directory that are in no volume.
 pub const REST: &str = ".";
 /// A list names a dump like a volume, as `dump/NAMESPACE/POD`.
 pub const DUMPS: &str = "dump/";
+/// The end of the tag `run` of a snapshot that was read from a clone.
+pub const CLONED: &str = "-clone";
 
 /// In UTC: `2026-05-01 10:00:00`.
 pub fn date(seconds: i64) -> String {

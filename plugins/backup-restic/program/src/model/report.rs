@@ -60,8 +60,11 @@ pub fn listing(catalog: &Catalog) -> Listing {
     let mut backups = Vec::new();
     for it in catalog.of_kubernetes() {
         let mut own = plain(Kind::Kubernetes, &it.id, it.time);
-        if let Content::Kubernetes { kib, .. } = it.content {
-            own.bytes = kib.map(bytes);
+        if let Content::Kubernetes {
+            kib, keep_until, ..
+        } = it.content
+        {
+            (own.bytes, own.kept_until) = (kib.map(bytes), keep_until.map(date));
         }
         backups.push(own);
     }
@@ -82,6 +85,8 @@ pub fn listing(catalog: &Catalog) -> Listing {
             oldest: (summary.oldest).map(|it| (seconds(it.time), it.name().to_string())),
             behind: summary.behind.into_iter().map(older).collect(),
             waiting: waiting.map(older).collect(),
+            scope: list.scope.clone(),
+            kept_until: list.keep_until.map(date),
             is_unfinished: !list.is_finished,
             is_partial: members().any(|it| it.path.is_empty()),
             marks: (saved().filter_map(|it| Some(it.facts.mark.as_ref()?.to_string()))).collect(),
@@ -93,6 +98,12 @@ pub fn listing(catalog: &Catalog) -> Listing {
         now: seconds(catalog.now),
         backups,
     }
+}
+
+/// When each volume last had the files that the backup has of it.
+pub fn times(catalog: &Catalog) -> BTreeMap<&str, u64> {
+    let all = catalog.last_copies().into_iter();
+    all.map(|(path, it)| (path, seconds(it.time))).collect()
 }
 
 pub fn bytes(kib: u64) -> u64 {
@@ -120,6 +131,7 @@ fn marks(catalog: &Catalog, last: &Backup) -> Vec<Marked> {
         Some(Marked {
             path: it.path.clone(),
             mark: mark.to_string(),
+            obstacle: it.facts.obstacle.map(|it| it.0.word().into()),
             unmarked: unmarked.get(&it.path).copied().and_then(known_date),
         })
     };

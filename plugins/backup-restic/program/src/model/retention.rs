@@ -41,13 +41,22 @@ pub fn expired(catalog: &Catalog, policy: Policy) -> Ids<'_> {
             let is_past = *time <= catalog.limit();
             let is_weekly = is_past && weeks.len() < policy.weeks && weeks.insert(week(*time));
             let is_monthly = is_past && months.len() < policy.months && months.insert(month(*time));
-            let stays = is_daily || is_weekly || is_monthly || place < least;
+            let is_protected = keep_until(catalog, id) > Some(*newest);
+            let stays = is_daily || is_weekly || is_monthly || is_protected || place < least;
             if !stays && *time <= newest - policy.days * DAY {
                 expired.insert(id);
             }
         }
     }
     expired
+}
+
+fn keep_until(catalog: &Catalog, id: &str) -> Option<i64> {
+    match &catalog.get(id)?.content {
+        Content::Kubernetes { keep_until, .. } => *keep_until,
+        Content::List(list) => list.keep_until,
+        Content::Files(_) | Content::Part(_) | Content::Whole | Content::Foreign => None,
+    }
 }
 
 /// Weeks begin on Monday, and 1970 began on a Thursday.

@@ -3,6 +3,8 @@
 use std::collections::{BTreeSet, HashMap};
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 /// As restic lists it.
 #[derive(Debug, Clone)]
 pub struct Tagged {
@@ -21,11 +23,16 @@ pub struct Snapshot {
 
 #[derive(Debug)]
 pub enum Content {
-    /// `covers`: the volumes whose data a plugin has dumped.
     Kubernetes {
         node: String,
+        /// The volumes whose data a plugin has dumped.
         covers: Vec<String>,
         kib: Option<u64>,
+        /// Those whose objects it has as files.
+        namespaces: Vec<String>,
+        /// The API has not listed all kinds of objects.
+        lacks_objects: bool,
+        keep_until: Option<i64>,
     },
     /// The files of plugins on this node.
     Files(String),
@@ -44,6 +51,8 @@ pub struct Part {
     pub run: String,
     /// The size of a disk. 0: release 4 has not recorded it.
     pub disk_bytes: Option<u64>,
+    /// restic has read the files of the disk itself, so they are no archive.
+    pub is_tree: bool,
     /// For a dump: the volumes, claims and workload of its pod.
     pub volumes: Vec<String>,
     pub claims: Vec<String>,
@@ -65,6 +74,10 @@ pub struct List {
     pub slow: BTreeSet<String>,
     /// The API has not answered, so dumps can be missing.
     pub lacks_api: bool,
+    /// Its run has saved only this namespace, or `NAMESPACE/CLAIM`.
+    pub scope: Option<String>,
+    /// It does not expire before this time.
+    pub keep_until: Option<i64>,
 }
 
 /// A volume or dump in a list.
@@ -74,7 +87,7 @@ pub struct Member {
     pub path: String,
     /// `None`: the list lacks it.
     pub id: Option<String>,
-    /// Of its snapshot, or 0.
+    /// When the volume last had the files of its snapshot, or 0.
     pub time: i64,
     /// Its snapshot has all volumes.
     pub is_in_whole: bool,
@@ -92,6 +105,30 @@ pub struct Facts {
     pub is_bound: bool,
     /// It had at most directories.
     pub is_empty: bool,
+    /// The volume had this stamp before it was read.
+    pub stamp: Option<u64>,
+    /// The time of a later run that has found it unchanged.
+    pub seen: Option<i64>,
+    /// Why it has no copy from one moment, and when that was tried.
+    pub obstacle: Option<(Obstacle, i64)>,
+}
+
+/// What keeps a volume from being copied, also in the next days.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub enum Obstacle {
+    /// For the disk of the node.
+    TooLarge,
+    /// Its changes take longer than a pause may.
+    TooBusy,
+}
+
+impl Obstacle {
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::TooLarge => "too-large",
+            Self::TooBusy => "too-busy",
+        }
+    }
 }
 
 /// Why the saved files may not fit together.
@@ -138,6 +175,9 @@ impl Snapshot {
                 covers: values(&tags, "covers=").collect(),
                 kib: value(&tags, "kib="),
                 node: value(&tags, "node=").unwrap_or_default(),
+                namespaces: values(&tags, "namespace=").collect(),
+                lacks_objects: tags.iter().any(|it| it == "objects=partly"),
+                keep_until: value(&tags, "keep="),
             },
             "files" => Content::Files(value(&tags, "node=").unwrap_or_default()),
             "volume" => Content::Part(Part::of(&tags)),
@@ -156,6 +196,7 @@ impl Part {
             path: value(tags, "path=").unwrap_or_default(),
             run: value(tags, "run=").unwrap_or_default(),
             disk_bytes: is_disk.then(|| value(tags, "bytes=").unwrap_or(0)),
+            is_tree: tags.iter().any(|it| it == "tree"),
             volumes: values(tags, "of=").collect(),
             claims: values(tags, "claim=").collect(),
             workload: value(tags, "workload="),
@@ -171,6 +212,7 @@ impl Part {
         if let Some(bytes) = self.disk_bytes {
             tags.extend([format!("bytes={bytes}"), "disk".into()]);
         }
+        tags.extend(self.is_tree.then(|| "tree".into()));
         tags.extend(tagged("of=", &self.volumes));
         tags.extend(tagged("claim=", &self.claims));
         tags.extend(tagged("workload=", &self.workload));
@@ -203,6 +245,8 @@ impl List {
             waiting: values(tags, "waiting:").collect(),
             slow: values(tags, "slow:").collect(),
             lacks_api: tags.iter().any(|it| it == "api:down"),
+            scope: value(tags, "scope:"),
+            keep_until: value(tags, "keep:"),
         }
     }
 
@@ -224,7 +268,19 @@ impl List {
         tags.extend(tagged("waiting:", &self.waiting));
         tags.extend(tagged("slow:", &self.slow));
         tags.extend(self.lacks_api.then(|| "api:down".into()));
+        tags.extend(tagged("scope:", &self.scope));
+        tags.extend(self.keep_until.map(|it| format!("keep:{it}")));
         tags
+    }
+
+    /// Whether only the orders of their runs differ.
+    pub fn has_same_members(&self, other: &Self) -> bool {
+        *other
+            == Self {
+                scope: other.scope.clone(),
+                keep_until: other.keep_until,
+                ..self.clone()
+            }
     }
 
     pub fn member(&self, path: &str) -> Option<&Member> {
@@ -256,7 +312,13 @@ impl Facts {
                 .find(|it| it.to_string() == words[0])
                 .unwrap_or_else(|| Mark::Other(words[0].into()))
         };
+        let named =
+            |name: &str| (words.iter()).find_map(|it| it.strip_prefix(name)?.strip_prefix('='));
+        let tried = |it: Obstacle| Some((it, named(it.word())?.parse().ok()?));
         Self {
+            stamp: named("stamp").and_then(|it| it.parse().ok()),
+            seen: named("seen").and_then(|it| it.parse().ok()),
+            obstacle: tried(Obstacle::TooLarge).or_else(|| tried(Obstacle::TooBusy)),
             mark: (words[0] != "-").then(mark),
             has_hook: words.contains(&"hook"),
             kib: words.get(2).and_then(|it| it.parse().ok()),
@@ -274,7 +336,7 @@ pub fn word(value: Option<impl fmt::Display>) -> String {
 
 impl fmt::Display for Facts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let words = [
+        let mut words = vec![
             word(self.mark.as_ref()),
             word(self.has_hook.then_some("hook")),
             word(self.kib),
@@ -282,6 +344,12 @@ impl fmt::Display for Facts {
             word(self.is_bound.then_some("bound")),
             word(self.is_empty.then_some("empty")),
         ];
+        words.extend(self.stamp.map(|it| format!("stamp={it}")));
+        words.extend(self.seen.map(|it| format!("seen={it}")));
+        words.extend(
+            self.obstacle
+                .map(|(it, time)| format!("{}={time}", it.word())),
+        );
         f.write_str(&words.join(":"))
     }
 }

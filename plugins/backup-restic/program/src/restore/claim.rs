@@ -5,10 +5,11 @@ use std::os::unix::fs::MetadataExt as _;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use arcus_backup_types::{Doubt, Inspection, Space, VolumeCopy};
+use arcus_backup_types::{Doubt, Inspection, ORIGIN, Space, VolumeCopy};
 
 use super::download::Download;
 use crate::compat::patterns_of_claim;
+use crate::model::applications::Claim;
 use crate::model::catalog::Catalog;
 use crate::model::{REST, choice, date, is_plain, report};
 use crate::run::locks::{self, Access};
@@ -23,6 +24,8 @@ pub struct Request<'a> {
     /// `None`: the claim is a folder.
     disk_bytes: Option<u64>,
     path: String,
+    /// The volume whose backup it gets.
+    origin: String,
 }
 
 /// `words`: the folder of a volume, then the parts of its name.
@@ -32,6 +35,23 @@ pub fn path(words: &[&str]) -> Result<String> {
         "this is not the name of a volume"
     );
     Ok(format!("{}/{}", words[0], words[1..].concat()))
+}
+
+/// As [`choice::of_claim`]. Since release 4, the rest of the shared directory has no volumes.
+pub fn source<'a>(
+    machine: &Machine,
+    catalog: &'a Catalog,
+    id: &str,
+    path: &str,
+) -> Result<choice::Source<'a>> {
+    let source = choice::of_claim(catalog, id, path)?;
+    let is_rest = source.member.path == REST && !source.member.is_in_whole;
+    ensure!(
+        !(is_rest && machine.settings.layout.is_volume(path)),
+        "this backup has no volume of this PVC{}",
+        choice::choices(catalog, path)
+    );
+    Ok(source)
 }
 
 pub fn copies(catalog: &Catalog, path: &str) -> Vec<VolumeCopy> {
@@ -55,12 +75,26 @@ impl<'a> Request<'a> {
                 "this task needs BACKUP RUN SIZE FOLDER NAME; run `arcus restore --claim` instead"
             );
         };
+        let at = (2..volume.len()).find(|it| volume[*it] == ORIGIN);
+        let (own, origin) = at.map_or((volume, volume), |it| (&volume[..it], &volume[it + 1..]));
         Ok(Self {
             backup,
             run,
             disk_bytes: size.parse().ok(),
-            path: path(volume)?,
+            path: path(own)?,
+            origin: path(origin)?,
         })
+    }
+
+    /// For a claim that has a volume.
+    pub fn of(source: choice::Source<'a>, run: &'a str, claim: &Claim) -> Self {
+        Self {
+            backup: &source.backup.id,
+            run,
+            disk_bytes: claim.disk_bytes,
+            path: claim.volume.clone().unwrap_or_default(),
+            origin: source.member.path.clone(),
+        }
     }
 
     /// The note with the directory that has the download.
@@ -75,7 +109,7 @@ impl<'a> Request<'a> {
     /// What the plan shows.
     pub fn inspect(&self, machine: &Machine) -> Inspection {
         let (catalog, mut found) = (restic::noted_catalog(), Inspection::default());
-        let source = match choice::of_claim(&catalog, self.backup, &self.path) {
+        let source = match source(machine, &catalog, self.backup, &self.origin) {
             Ok(source) => source,
             Err(error) => {
                 found.refused = Some(error.to_string());
@@ -88,6 +122,7 @@ impl<'a> Request<'a> {
             found.mark = facts.mark.as_ref().map(ToString::to_string);
             let dumps =
                 choice::dumps(&catalog, source.backup).filter(|it| it.1.volumes.contains(path));
+            let dumps = dumps.filter(|_| !catalog.is_from_clone(source.member));
             found.dumps = dumps.map(|it| choice::dump_arguments(it.0)).collect();
             let choices = choice::choices(&catalog, path);
             found.doubt = if choice::hides_earlier_volume(&catalog, source) {
@@ -100,7 +135,7 @@ impl<'a> Request<'a> {
             };
         }
         let download = Download::new(machine, &catalog, source, self.disk_bytes, Access::Unlocked);
-        found.has_acls = !download.becomes_disk() && (facts.has_acls || download.was_disk);
+        found.has_acls = !download.becomes_disk() && (facts.has_acls || download.is_archive);
         // The download itself reports a storage that does not work.
         if let (None, Ok(root)) = (notes::read(self.fetched()), download.target()) {
             let kib = download.kib();
@@ -120,10 +155,10 @@ impl<'a> Request<'a> {
 
     pub fn fetch(&self, machine: &Machine) -> Result<()> {
         let catalog = restic::noted_catalog();
-        let source = choice::of_claim(&catalog, self.backup, &self.path)?;
+        let source = source(machine, &catalog, self.backup, &self.origin)?;
         machine.storage().remove_downloads(Duration::ZERO)?;
         let options = Vec::from_iter(
-            patterns_of_claim(&self.path)
+            patterns_of_claim(&self.origin)
                 .iter()
                 .map(|it| format!("--include={it}")),
         );
@@ -140,7 +175,7 @@ impl<'a> Request<'a> {
             for folder in notes::entries(&work, "")? {
                 found.extend(notes::entries(folder, "")?);
             }
-            let exact = found.iter().find(|it| **it == work.join(&self.path));
+            let exact = found.iter().find(|it| **it == work.join(&self.origin));
             let Some(own) = exact.or(found.first().filter(|_| found.len() == 1)) else {
                 ensure!(
                     found.is_empty(),
@@ -149,7 +184,7 @@ impl<'a> Request<'a> {
                 );
                 bail!(
                     "this backup has no single folder of this PVC{}",
-                    choice::choices(&catalog, &self.path)
+                    choice::choices(&catalog, &self.origin)
                 );
             };
             fs::rename(own, root.join(self.download()))?;
@@ -179,7 +214,8 @@ impl<'a> Request<'a> {
     }
 
     fn set_aside(&self, root: &Root) -> Result<()> {
-        if root.metadata(&self.path)?.is_some() {
+        // The empty folder of a new claim is not worth keeping.
+        if root.metadata(&self.path)?.is_some() && fs::remove_dir(root.join(&self.path)).is_err() {
             let day = format!("{DELETED}/{}", &date(system::now())[..10]);
             let name = self.path.rsplit('/').next().unwrap_or_default();
             let moved = fs::create_dir_all(root.join(&day)).and_then(|()| {

@@ -22,13 +22,22 @@ use crate::system::process::{self, End, Ended, Limit, Process};
 use crate::system::storage::{self, Root, WORK, Walk};
 use crate::system::{archive, notes};
 
-const ARCHIVE: &str = "/files.tar";
+pub const ARCHIVE: &str = "/files.tar";
+
+#[derive(Deserialize)]
+struct Stats {
+    total_size: u64,
+    #[serde(default)]
+    total_file_count: u64,
+}
 
 #[derive(Clone, Copy)]
 pub struct Download<'a> {
     machine: &'a Machine,
     source: Source<'a>,
     pub was_disk: bool,
+    /// Its snapshot has one file, with all others in it.
+    pub is_archive: bool,
     /// The size of the disk that its claim has. 0: it is not known.
     disk_bytes: Option<u64>,
     access: Access,
@@ -42,13 +51,12 @@ impl<'a> Download<'a> {
         disk_bytes: Option<u64>,
         access: Access,
     ) -> Self {
-        let was_disk = catalog
-            .part(source.member)
-            .is_some_and(|it| it.disk_bytes.is_some());
+        let disk = (catalog.part(source.member)).filter(|it| it.disk_bytes.is_some());
         Self {
             machine,
             source,
-            was_disk,
+            was_disk: disk.is_some(),
+            is_archive: disk.is_some_and(|it| !it.is_tree),
             disk_bytes,
             access,
         }
@@ -79,29 +87,17 @@ impl<'a> Download<'a> {
 
     /// The size of the files. It is not known for a part of a snapshot.
     pub fn kib(&self) -> Option<u64> {
-        #[derive(Deserialize)]
-        struct Stats {
-            total_size: u64,
-        }
-        let Source { member, id, .. } = self.source;
+        let member = self.source.member;
         if member.path == REST || member.is_in_whole {
             return None;
         }
-        let counted = || {
-            Some(
-                self.machine
-                    .restic
-                    .ask_json::<Stats>(&["stats", "--json", id])
-                    .ok()?
-                    .total_size
-                    .div_ceil(1024),
-            )
-        };
-        member
-            .facts
-            .kib
-            .filter(|_| self.was_disk || self.restores_holes())
-            .or_else(counted)
+        (member.facts.kib)
+            .filter(|_| self.is_archive || self.restores_holes())
+            .or_else(|| Some(self.stats().ok()?.total_size.div_ceil(1024)))
+    }
+
+    fn stats(&self) -> Result<Stats> {
+        (self.machine.restic).ask_json(&["stats", "--json", self.source.id])
     }
 
     /// With room for inodes and a journal.
@@ -137,14 +133,15 @@ impl<'a> Download<'a> {
         fs::create_dir(&work)?;
         let target = work.join(&self.source.member.path);
         match self.disk_bytes {
-            _ if !self.was_disk => self.get_folder(&work, options)?,
-            Some(bytes) => self.get_disk(&target, bytes)?,
-            None => self.get_disk_as_folder(&target)?,
+            Some(bytes) if self.was_disk => self.get_disk(&target, bytes)?,
+            _ if self.is_archive => self.get_disk_as_folder(&target)?,
+            _ => self.get_folder(&work, options)?,
         }
         Ok(root)
     }
 
-    fn get_folder(&self, work: &Path, options: &[String]) -> Result<()> {
+    /// Lets restic write the files below `work`, with their whole paths.
+    pub fn restore(&self, work: &Path, options: &[String]) -> Result<()> {
         let (restic, has_holes) = (&self.machine.restic, self.restores_holes());
         let mut command = restic.reading(&["restore", self.source.id], self.access);
         command
@@ -159,6 +156,11 @@ impl<'a> Download<'a> {
         if !has_holes {
             dig_holes(work)?;
         }
+        Ok(())
+    }
+
+    fn get_folder(&self, work: &Path, options: &[String]) -> Result<()> {
+        self.restore(work, options)?;
         // restic reports no error if the storage refuses ACLs.
         let all = Walk::new(work.into(), |_| true).flatten();
         if self.source.member.facts.has_acls
@@ -174,32 +176,60 @@ impl<'a> Download<'a> {
     /// The disk gets larger if its files need that: one that has grown has a smaller journal than a new one, and so holds more.
     fn get_disk(&self, file: &Path, bytes: u64) -> Result<()> {
         file.parent().map(fs::create_dir_all).transpose()?;
-        // For tar, an attribute that it cannot set is no error.
-        let fill = |root: &Path| match self
-            .unpack(root, None)?
-            .messages()
-            .find(|it| it.contains("Cannot set"))
-        {
-            Some(line) => bail!(line),
-            None => Ok(()),
+        let fill = |root: &Path| match self.is_archive {
+            true => self.fill_from_archive(root),
+            false => self.fill_from_tree(root),
         };
         if bytes > 0 {
             match image::write(file, &Shape::exactly(bytes), fill) {
                 Err(error)
-                    if ["No space left", "Wrote only"]
+                    if ["no space left", "wrote only"]
                         .iter()
-                        .any(|it| error.to_string().contains(it)) => {}
+                        .any(|it| error.to_string().to_lowercase().contains(it)) => {}
                 other => return other,
             }
         }
-        let size = self.read(ARCHIVE, |it| Ok(archive::measure(it)?))?;
+        let size = match self.is_archive {
+            true => self.measure_archive("".as_ref())?,
+            false => self.stats().map(|it| archive::Size {
+                kib: it.total_size / 1024 + it.total_file_count * 6,
+                entries: it.total_file_count,
+                has_files: true,
+            })?,
+        };
         image::write(file, &Shape::around(&size, bytes), fill)
+    }
+
+    pub fn measure_archive(&self, below: &Path) -> Result<archive::Size> {
+        self.read(ARCHIVE, |it| Ok(archive::measure(it, below)?))
+    }
+
+    /// For tar, an attribute that it cannot set is no error.
+    fn fill_from_archive(&self, root: &Path) -> Result<()> {
+        let mut messages = self.unpack(root, &[])?.messages();
+        (messages.find(|it| it.contains("Cannot set"))).map_or(Ok(()), |line| bail!(line))
+    }
+
+    /// restic cannot leave out the folders above the volume, so the files then move to the top.
+    fn fill_from_tree(&self, root: &Path) -> Result<()> {
+        let work = root.join(format!("{WORK}-{}", self.source.id));
+        self.restore(&work, &[])?;
+        let top = work.join(&self.source.member.path);
+        let modified = top.metadata()?.modified()?;
+        for entry in notes::entries(&top, "")? {
+            fs::rename(&entry, root.join(entry.strip_prefix(&top)?))?;
+        }
+        let mut attributes = Command::new("cp");
+        attributes.arg("-a").arg(top.join(".")).arg(root.join("."));
+        process::output(&mut attributes, Limit::Seconds(600))?;
+        notes::remove(work)?;
+        Ok(File::open(root)?.set_modified(modified)?)
     }
 
     /// GlusterFS keeps its own state in `trusted.*`.
     fn get_disk_as_folder(&self, folder: &Path) -> Result<()> {
         fs::create_dir_all(folder)?;
-        let ended = self.unpack(folder, Some("--xattrs-exclude=trusted.*"))?;
+        let ended = self.unpack(folder, &["--xattrs-exclude=trusted.*"])?;
         if ended.messages().any(|it| it.contains("posix_acl")) {
             self.note_lost_acls(folder, ARCHIVE)?;
         }
@@ -215,7 +245,7 @@ impl<'a> Download<'a> {
     }
 
     /// ACLs return as attributes, which have the numbers of users. `--acls` would use their names on the nodes.
-    fn unpack(&self, folder: &Path, option: Option<&str>) -> Result<Ended> {
+    pub fn unpack(&self, folder: &Path, options: &[&str]) -> Result<Ended> {
         let mut command = Command::new("tar");
         command.args([
             "--extract",
@@ -226,7 +256,7 @@ impl<'a> Download<'a> {
         ]);
         command
             .args(["--xattrs", "--xattrs-include=*", "--warning=no-timestamp"])
-            .args(option);
+            .args(options);
         self.read(ARCHIVE, |archive| {
             let mut tar = Process::start(command.current_dir(folder), Limit::None)?;
             let (copied, ended) = (io::copy(archive, &mut tar), tar.wait()?);

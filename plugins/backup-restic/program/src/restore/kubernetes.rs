@@ -17,7 +17,9 @@ pub fn download(machine: &Machine, ids: &[&str]) -> Result<()> {
     if Path::new(RESTORING).is_dir() {
         return Ok(());
     }
-    let Machine { settings, restic } = machine;
+    let Machine {
+        settings, restic, ..
+    } = machine;
     let (new, access) = (
         Path::new(RESTORING).with_extension("new"),
         locks::access(machine),

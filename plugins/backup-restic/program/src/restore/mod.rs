@@ -3,6 +3,10 @@
 pub mod claim;
 pub mod download;
 pub mod dump;
+pub mod files;
 pub mod image;
 pub mod kubernetes;
+pub mod namespace;
+pub mod new_claim;
+pub mod refusal;
 pub mod volumes;

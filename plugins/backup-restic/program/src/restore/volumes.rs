@@ -16,6 +16,7 @@ use crate::model::snapshot::Member;
 use crate::model::{DUMPS, REST};
 use crate::run::locks::{self, Access};
 use crate::system::machine::Machine;
+use crate::system::restic::pattern;
 use crate::system::storage::{DELETED, Root, WORK, Walk};
 use crate::system::{notes, restic, status};
 
@@ -63,6 +64,13 @@ pub fn restore(machine: &Machine, id: &str) -> Result<()> {
         work.result.push((Outcome::Empty, path.clone()));
     }
     for (dump, part) in choice::dumps(&catalog, backup) {
+        let is_cloned = |path: &String| {
+            let member = backup.list.member(path).filter(|_| !kept.contains(path));
+            member.is_some_and(|it| catalog.is_from_clone(it))
+        };
+        if choice::all_volumes(part, is_cloned) {
+            continue;
+        }
         let outcome = match choice::all_volumes(part, |it| backup.list.member(it).is_some()) {
             true if choice::all_volumes(part, |it| kept.contains(it)) => Outcome::SpareDump,
             true => Outcome::Dump,
@@ -219,16 +227,4 @@ fn remove_empty(root: &Root, path: &Path) -> Result<()> {
             .try_for_each(|it| fs::remove_dir(&it.0))?;
     }
     Ok(())
-}
-
-/// The pattern of restic for exactly this path.
-fn pattern(path: &str) -> String {
-    let escaped = path.chars().flat_map(|it| {
-        "[]*?\\"
-            .contains(it)
-            .then_some('\\')
-            .into_iter()
-            .chain([it])
-    });
-    ['/'].into_iter().chain(escaped).collect()
 }

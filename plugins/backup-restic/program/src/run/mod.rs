@@ -2,6 +2,7 @@
 
 pub mod hooks;
 pub mod locks;
+pub mod moment;
 pub mod node;
 pub mod save;
 pub mod session;

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use anyhow::Result;
+use serde::{Deserialize, Serialize};
 
-use crate::model::applications::{Applications, Pod};
+use crate::model::applications::{Applications, Pod, Writers};
 use crate::model::catalog::Catalog;
-use crate::model::snapshot::{Facts, List, Part};
+use crate::model::snapshot::{Facts, List, Obstacle, Part};
 use crate::settings::Settings;
 
 pub trait Repository {
@@ -66,7 +67,17 @@ pub trait Node {
     /// Whether the files that plugins have listed on this node have changed.
     fn has_unsaved_files(&self, catalog: &Catalog) -> bool;
     fn save_files(&self) -> Result<()>;
-    fn save_kubernetes(&self) -> Result<()>;
+    fn save_kubernetes(&self, keep_until: Option<i64>) -> Result<()>;
+    /// Whether the repository has failed its last check on this node.
+    fn has_failed_check(&self) -> bool;
+    /// Whether the repository was repaired on this node, and no run has read all volumes since.
+    fn is_repaired(&self) -> bool;
+    fn note_all_read(&self) -> Result<()>;
+    fn is_disk(&self, path: &str) -> bool;
+    /// Equal stamps mean equal files. `None`: the volume has changed in the last minute, or nobody knows.
+    fn stamp(&self, path: &str) -> Option<u64>;
+    /// Saves these volumes as they are at one moment. Its error can be a [`Refusal`].
+    fn save_at_once(&self, way: Way, all: &[NewPart<'_>], writers: &Writers) -> Result<Vec<Facts>>;
     /// Succeeds only if the snapshot has every file that still exists.
     fn save_volume(&self, new: &NewPart<'_>) -> Result<Facts>;
     /// Runs the hooks of a pod, and stores its dump.
@@ -80,11 +91,20 @@ pub struct Unconfirmed {
     pub run: String,
 }
 
+/// How the files of one moment are kept while restic reads them.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum Way {
+    /// The storage clones frozen disks.
+    Clone,
+    /// A node copies the files, which take this space. Their writers pause while it copies the last changes.
+    Copy { kib: u64 },
+}
+
 pub struct NewPart<'a> {
     pub part: Part,
     /// All snapshots of a run have the time of its start.
     pub time: i64,
-    /// The last snapshot of this volume.
+    /// The last snapshot of this volume. Without it, restic reads every file.
     pub parent: Option<&'a str>,
 }
 
@@ -109,3 +129,50 @@ impl fmt::Display for TimedOut {
 
 impl std::error::Error for Outage {}
 impl std::error::Error for TimedOut {}
+
+/// Why volumes cannot be kept at one moment.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Refusal {
+    pub obstacle: Option<Obstacle>,
+    /// No other way may save this disk.
+    pub is_damage: bool,
+    pub message: String,
+}
+
+impl Refusal {
+    pub fn damage() -> Self {
+        Self {
+            obstacle: None,
+            is_damage: true,
+            message: "the disk has errors; restart its pod, and run `arcus verify`".into(),
+        }
+    }
+
+    /// Keeps the obstacle that an error has.
+    pub fn of(error: &anyhow::Error) -> Self {
+        let known = error.downcast_ref::<Self>();
+        Self {
+            obstacle: known.and_then(|it| it.obstacle),
+            is_damage: known.is_some_and(|it| it.is_damage),
+            message: format!("{error:#}"),
+        }
+    }
+}
+
+impl Obstacle {
+    pub fn because(self, message: impl Into<String>) -> Refusal {
+        Refusal {
+            obstacle: Some(self),
+            is_damage: false,
+            message: message.into(),
+        }
+    }
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)
+    }
+}
+
+impl std::error::Error for Refusal {}

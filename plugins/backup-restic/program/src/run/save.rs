@@ -5,41 +5,52 @@ use anyhow::{Context, Error, Result, bail};
 use super::node::Node;
 use super::session::Session;
 use super::{locks, volumes};
+use crate::model::applications::Scope;
 use crate::model::catalog::Catalog;
 use crate::model::retention;
 use crate::model::snapshot::{Content, Snapshot};
 
-/// Returns all errors. `is_forced`: it also saves what is not due.
-pub fn save(node: &dyn Node, is_forced: bool) -> Vec<Error> {
-    let (errors, has_made_room) = attempt(node, is_forced);
+/// What a run is asked for. The default is that of the timer.
+#[derive(Debug, Clone, Default)]
+pub struct Order {
+    /// It also saves what is not due.
+    pub is_forced: bool,
+    pub scope: Option<Scope>,
+    pub keep_until: Option<i64>,
+}
+
+/// Returns all errors.
+pub fn save(node: &dyn Node, order: &Order) -> Vec<Error> {
+    let (errors, has_made_room) = attempt(node, order);
     if has_made_room {
-        attempt(node, is_forced).0
+        attempt(node, order).0
     } else {
         errors
     }
 }
 
-fn attempt(node: &dyn Node, is_forced: bool) -> (Vec<Error>, bool) {
+fn attempt(node: &dyn Node, order: &Order) -> (Vec<Error>, bool) {
     let mut session = match Session::open(node) {
         Ok(session) => session,
         Err(error) => return (vec![error], false),
     };
     let settings = node.settings();
-    let is_due = |last: i64| is_forced || settings.schedule.is_due(last, node.now());
+    let is_due = |last: i64| order.is_forced || settings.schedule.is_due(last, node.now());
     let saved = save_files(&mut session);
     session.note(saved);
     if settings.saves_kubernetes
+        && order.scope.as_ref().is_none_or(|it| it.claim.is_none())
         && !session.has_outage()
         && is_due(session.catalog.last_of_kubernetes().map_or(0, |it| it.time))
     {
         node.say("saving Kubernetes");
         let saved = session
-            .store(|| node.save_kubernetes())
+            .store(|| node.save_kubernetes(order.keep_until))
             .and_then(|()| session.confirm());
         session.note(saved);
     }
     if settings.saves_volumes && !session.has_outage() {
-        let saved = volumes::save(&mut session, is_forced, &is_due);
+        let saved = volumes::save(&mut session, order, &is_due);
         session.note(saved);
     }
     if !session.has_begun {

@@ -5,20 +5,22 @@ use std::collections::BTreeMap;
 use anyhow::{Context, Result, ensure};
 
 use super::hooks::Hooks;
+use super::moment::{Group, Origin, Saved, Volume};
 use super::node::{NewPart, Node};
+use super::save::Order;
 use super::session::Session;
+use crate::model::applications::Scope;
 use crate::model::catalog::Catalog;
 use crate::model::next_list::Inventory;
 use crate::model::snapshot::{Content, Facts, List, Mark, Member, Part};
 use crate::model::{DUMPS, REST};
 
 /// Saves all volumes if that is due, and otherwise those that the last runs have not saved.
-pub fn save(
-    session: &mut Session<'_>,
-    is_forced: bool,
-    is_due: &dyn Fn(i64) -> bool,
-) -> Result<()> {
+pub fn save(session: &mut Session<'_>, order: &Order, is_due: &dyn Fn(i64) -> bool) -> Result<()> {
     let node = session.node;
+    // A snapshot can lack data until its volume is read again.
+    let is_repaired = node.is_repaired();
+    let is_due = |last: i64| is_repaired || is_due(last);
     let last_list =
         |catalog: &Catalog| catalog.last().map(|it| it.list.clone()).unwrap_or_default();
     let has_work = |last: &List| {
@@ -28,7 +30,7 @@ pub fn save(
             || last.members.iter().any(|it| last.is_behind(it))
     };
     let Some(_guard) = node.lock_storage()? else {
-        ensure!(!is_forced, "another node still saves the volumes");
+        ensure!(!order.is_forced, "another node still saves the volumes");
         return Ok(());
     };
     if has_work(&last_list(&session.catalog)) {
@@ -39,7 +41,9 @@ pub fn save(
     if !has_work(&last) {
         return Ok(());
     }
-    let is_full = is_due(last.full);
+    // The first backup has all volumes.
+    let scope = order.scope.as_ref().filter(|_| last.full > 0);
+    let is_full = scope.is_none() && is_due(last.full);
     let done = (last.members.iter())
         .filter(|it| !is_full && !last.is_behind(it) && !last.waiting.contains(&it.path));
     let mut run = Run {
@@ -54,10 +58,22 @@ pub fn save(
         },
         done: done.cloned().collect(),
         saved: BTreeMap::new(),
+        ahead: BTreeMap::new(),
         hooks: Hooks::new(last.slow.clone()),
+        order,
+        scope,
+        trusts_snapshots: !is_repaired && !node.has_failed_check(),
         last,
     };
-    run.save_all(session)
+    ensure!(
+        scope.is_none() || !run.inventory.lacks_api,
+        "without the API, nobody knows which volumes to save"
+    );
+    run.save_all(session)?;
+    if is_repaired && is_full && session.has_listed {
+        node.note_all_read()?;
+    }
+    Ok(())
 }
 
 fn inventory(session: &mut Session<'_>, last: &List) -> Result<Inventory> {
@@ -86,16 +102,25 @@ struct Run<'a> {
     last: List,
     /// What earlier runs have saved since the last full one.
     done: Vec<Member>,
-    /// By path: the tag `run` of its snapshot, and its facts.
-    saved: BTreeMap<String, (String, Facts)>,
+    /// By path.
+    saved: BTreeMap<String, Saved>,
+    /// The results of the disks that were saved with an earlier one.
+    ahead: BTreeMap<String, Result<()>>,
     hooks: Hooks,
+    order: &'a Order,
+    scope: Option<&'a Scope>,
+    trusts_snapshots: bool,
 }
 
 impl Run<'_> {
     fn save_all(&mut self, session: &mut Session<'_>) -> Result<()> {
-        let paths = self
-            .inventory
-            .to_save(&session.catalog, &self.done, &self.last.slow);
+        let done = if self.scope.is_some() {
+            &[]
+        } else {
+            &self.done[..]
+        };
+        let mut paths = (self.inventory).to_save(&session.catalog, done, &self.last.slow);
+        paths.retain(|it| self.is_wanted(it));
         let (node, mut noted) = (self.node, self.begun);
         for (number, path) in (1..).zip(&paths) {
             if !self.saved.is_empty() && node.now() - noted >= node.settings().progress_interval {
@@ -130,44 +155,52 @@ impl Run<'_> {
             && (self.node.applications()).is_ok_and(|it| it.claims_of(path).next().is_none())
     }
 
+    fn is_wanted(&self, path: &str) -> bool {
+        (self.scope).is_none_or(|it| self.inventory.applications.is_in(it, path))
+    }
+
     fn save_one(&mut self, path: &str) -> Result<()> {
-        let earlier = self.last.member(path).cloned().unwrap_or_default();
-        let (has_hook, mark) = self.prepare(path, &earlier.facts)?;
+        if let Some(result) = self.ahead.remove(path) {
+            return result;
+        }
+        let first = self.with_hooks(path)?;
         if path.starts_with(DUMPS) {
             return Ok(());
         }
-        let is_bound = match self.inventory.lacks_api {
-            true => earlier.facts.is_bound,
-            false => self.inventory.applications.claims_of(path).next().is_some(),
+        let together = (self.inventory.applications).together(path, |it| self.node.is_disk(it));
+        let others = together.into_iter().skip(1).map(String::from);
+        let others = Vec::from_iter(others.filter(|it| self.inventory.volumes.contains(it)));
+        let mut volumes = vec![first];
+        // One whose hook fails does so again at its own turn.
+        volumes.extend(others.iter().flat_map(|it| self.with_hooks(it)));
+        let group = Group {
+            node: self.node,
+            run: &self.id,
+            begun: self.begun,
+            writers: (self.inventory.applications).writers(volumes.iter().map(|it| &*it.path)),
+            trusts_snapshots: self.trusts_snapshots,
+            is_forced: self.order.is_forced,
         };
-        let read = |run: String| {
-            let facts = self.node.save_volume(&NewPart {
-                part: Part {
-                    path: path.into(),
-                    run: run.clone(),
-                    ..Part::default()
-                },
-                time: self.begun,
-                parent: earlier.id.as_deref().filter(|_| !earlier.is_in_whole),
-            })?;
-            let mark = if has_hook { mark.clone() } else { facts.mark };
-            anyhow::Ok((
-                run,
-                Facts {
-                    mark,
-                    has_hook,
-                    is_bound,
-                    ..facts
-                },
-            ))
-        };
-        let mut saved = read(self.id.clone())?;
-        // A volume that always changes is not read twice every time.
-        if saved.1.mark == Some(Mark::Changed) && earlier.facts.mark != Some(Mark::Changed) {
-            saved = read(self.id.clone() + "-again").unwrap_or(saved);
+        let results = group.save(&volumes)?;
+        for (volume, result) in volumes.into_iter().zip(results) {
+            let stored = result.map(|it| _ = self.saved.insert(volume.path.clone(), it));
+            self.ahead.insert(volume.path, stored);
         }
-        self.saved.insert(path.into(), saved);
-        Ok(())
+        self.ahead.remove(path).unwrap_or(Ok(()))
+    }
+
+    fn with_hooks(&mut self, path: &str) -> Result<Volume> {
+        let earlier = self.last.member(path).cloned().unwrap_or_default();
+        let (has_hook, mark) = self.prepare(path, &earlier.facts)?;
+        Ok(Volume {
+            path: path.into(),
+            is_bound: match self.inventory.lacks_api {
+                true => earlier.facts.is_bound,
+                false => self.inventory.applications.claims_of(path).next().is_some(),
+            },
+            hook: has_hook.then_some(mark),
+            earlier,
+        })
     }
 
     /// Runs the hooks of its pods. Returns whether a hook belongs to it, and then its mark.
@@ -185,7 +218,7 @@ impl Run<'_> {
                 volumes: pod.volumes.clone(),
                 claims: pod.claims.clone(),
                 workload: pod.workload.clone(),
-                disk_bytes: None,
+                ..Part::default()
             };
             let facts = self.hooks.run(
                 self.node,
@@ -198,7 +231,8 @@ impl Run<'_> {
             )?;
             (has_hook, mark) = (true, mark.or(facts.mark.clone()));
             if pod.dump_hook.is_some() {
-                self.saved.insert(pod.dump_path(), (self.id.clone(), facts));
+                let origin = Origin::Run(self.id.clone());
+                self.saved.insert(pod.dump_path(), Saved { origin, facts });
             }
         }
         let had_hook = path != REST && earlier.has_hook && !pods().any(|it| it.is_running);
@@ -213,11 +247,15 @@ impl Run<'_> {
             let Content::Part(part) = &it.content else {
                 return None;
             };
-            let (_, facts) = self.saved.get(&part.path).filter(|it| it.0 == part.run)?;
+            let Saved { facts, .. } =
+                self.saved.get(&part.path).filter(|own| match &own.origin {
+                    Origin::Run(run) => *run == part.run,
+                    Origin::Kept(id) => *id == it.id,
+                })?;
             Some(Member {
                 path: part.path.clone(),
                 id: Some(it.id.clone()),
-                time: it.time,
+                time: facts.seen.unwrap_or(it.time),
                 is_in_whole: false,
                 facts: facts.clone(),
             })
@@ -239,8 +277,10 @@ impl Run<'_> {
             .pods
             .iter()
             .map(|it| it.full_name());
-        let list = List {
+        let mut list = List {
             is_finished,
+            scope: self.scope.map(ToString::to_string),
+            keep_until: self.order.keep_until,
             full: self.full,
             slow: pods
                 .chain(
@@ -256,10 +296,23 @@ impl Run<'_> {
                 .inventory
                 .next_list(&session.catalog, &self.done, saved)
         };
+        if !self.trusts_snapshots {
+            // No later run may keep a snapshot that this one could not replace.
+            let others = list.members.iter_mut();
+            (others.filter(|it| !self.saved.contains_key(&it.path)))
+                .for_each(|it| it.facts.stamp = None);
+        }
+        if self.scope.is_some() {
+            // The next full run saves the other new volumes.
+            list.members.retain(|it| {
+                it.id.is_some() || self.is_wanted(&it.path) || self.last.member(&it.path).is_some()
+            });
+            list.lacks_api = self.last.lacks_api;
+        }
         // A list without news would only make older backups expire.
         if self.saved.is_empty()
             && list.slow == self.last.slow
-            && (self.done.is_empty() || list == self.last)
+            && (self.done.is_empty() || self.scope.is_some() || list.has_same_members(&self.last))
         {
             return Ok(());
         }

@@ -1,5 +1,6 @@
 //! The model test: the real code of `run` and `model`, on two simulated nodes. The crate's README describes it.
 
+mod cases;
 mod node;
 mod repository;
 mod rules;

@@ -6,10 +6,11 @@ use std::collections::BTreeSet;
 use anyhow::{Result, bail, ensure};
 
 use super::world::{Data, State, World};
-use crate::model::applications::{Applications, Pod};
+use crate::model::applications::{Applications, Pod, Writers};
 use crate::model::catalog::Catalog;
-use crate::model::snapshot::{Facts, Mark};
-use crate::run::node::{Guard, NewPart, Node, Repository, TimedOut, Unconfirmed};
+use crate::model::snapshot::{Facts, Mark, Obstacle};
+use crate::model::{REST, SETTLED_S};
+use crate::run::node::{Guard, NewPart, Node, Repository, TimedOut, Unconfirmed, Way};
 use crate::settings::Settings;
 
 pub struct Process<'a> {
@@ -100,6 +101,7 @@ impl Node for Process<'_> {
             it.applications
                 .iter()
                 .filter_map(|it| it.volume.clone())
+                .chain(it.second.clone())
                 .collect()
         });
         [bound, self.call().map(|it| it.retained.clone())]
@@ -120,16 +122,68 @@ impl Node for Process<'_> {
         self.store_new(vec!["files".into(), format!("node=k{}", self.node)])
     }
 
-    fn save_kubernetes(&self) -> Result<()> {
+    fn save_kubernetes(&self, keep_until: Option<i64>) -> Result<()> {
         ensure!(self.call()?.has_api, "no API");
-        self.store_new(vec!["kubernetes".into(), format!("node=k{}", self.node)])
+        let mut tags = vec!["kubernetes".into(), format!("node=k{}", self.node)];
+        tags.extend(keep_until.map(|it| format!("keep={it}")));
+        self.store_new(tags)
+    }
+
+    fn has_failed_check(&self) -> bool {
+        false
+    }
+
+    fn is_repaired(&self) -> bool {
+        let world = self.world.borrow();
+        world.has_agent && world.is_repaired[self.node]
+    }
+
+    fn note_all_read(&self) -> Result<()> {
+        self.call().map(|mut it| it.is_repaired[self.node] = false)
+    }
+
+    fn is_disk(&self, path: &str) -> bool {
+        path != REST
+    }
+
+    fn stamp(&self, path: &str) -> Option<u64> {
+        let world = self.world.borrow();
+        let Some(own) = world.owner(path) else {
+            return world.has_agent.then_some(0);
+        };
+        let is_quiet = ![State::Busy, State::Broken].contains(&own.state);
+        (world.has_agent && is_quiet && world.time - own.changed >= SETTLED_S)
+            .then_some(own.version.into())
+    }
+
+    fn save_at_once(&self, way: Way, all: &[NewPart<'_>], _: &Writers) -> Result<Vec<Facts>> {
+        let mut world = self.world.borrow_mut();
+        ensure!(
+            world.has_agent && (world.has_clones || way != Way::Clone),
+            "not offered"
+        );
+        let paths = Vec::from_iter(all.iter().map(|it| it.part.path.clone()));
+        world.holds.push((way, paths.clone()));
+        let is_fast = world
+            .owner(&paths[0])
+            .is_some_and(|it| it.version.is_multiple_of(3));
+        ensure!(
+            way == Way::Clone || !is_fast,
+            Obstacle::TooBusy.because("too busy")
+        );
+        drop(world);
+        let still = |facts| Facts {
+            mark: None,
+            ..facts
+        };
+        all.iter()
+            .map(|it| self.save_volume(it).map(still))
+            .collect()
     }
 
     fn save_volume(&self, new: &NewPart<'_>) -> Result<Facts> {
         let of = new.part.path.clone();
-        let found = (self.call()?.applications.iter())
-            .find(|it| it.volume.as_ref() == Some(&of))
-            .map(|it| (it.version, it.state));
+        let found = self.call()?.owner(&of).map(|it| (it.version, it.state));
         let (version, state) = found.unwrap_or((0, State::Stopped));
         self.store(
             new.part.tags(),

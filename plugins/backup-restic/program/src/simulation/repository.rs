@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use anyhow::{Result, bail, ensure};
 
 use super::node::Process;
+use super::scenario::forced;
 use super::world::{Data, Held, World};
 use crate::model::catalog::Catalog;
 use crate::model::snapshot::{List, Tagged};
@@ -73,7 +74,7 @@ impl Process<'_> {
                     .values_mut()
                     .for_each(|it| it.is_renewed &= stall == 0);
                 drop(world);
-                let errors = save(&Process::new(self.world, 1 - self.node), true);
+                let errors = save(&Process::new(self.world, 1 - self.node), &forced());
                 self.world.borrow_mut().say(format!(
                     "meanwhile, the other node saves, with {} errors",
                     errors.len()
@@ -175,7 +176,8 @@ impl Repository for Process<'_> {
 
     fn rebuild_index(&self) -> Result<()> {
         self.locked(true, || {
-            self.call().map(|mut it| it.index = it.packs.clone())
+            self.call()
+                .map(|mut it| (it.index, it.is_repaired[self.node]) = (it.packs.clone(), true))
         })
     }
 

@@ -3,12 +3,17 @@
 use anyhow::{Context, Result, ensure};
 
 use super::world::{Application, State, World};
+use crate::model::applications::Scope;
 use crate::model::catalog::Catalog;
-use crate::model::{choice, report};
+use crate::model::snapshot::Content;
+use crate::model::{REST, choice, report};
+use crate::run::node::Way;
 
 pub fn check(world: &mut World, node: usize) -> Result<()> {
     let catalog = world.catalog(node);
     each_backup_can_be_restored(world, &catalog).context("restorable")?;
+    protected_backups_stay(world, &catalog).context("protected")?;
+    pauses_only_what_needs_it(world).context("paused")?;
     for application in world.applications.clone() {
         // Nothing is left of such an application.
         if !application.has_claim && application.state == State::Stopped {
@@ -29,6 +34,69 @@ fn each_backup_can_be_restored(world: &World, catalog: &Catalog) -> Result<()> {
         .map(|it| it.id);
     for id in parts.chain(catalog.of_kubernetes().map(|it| &*it.id)) {
         ensure!(world.read(id).is_some(), "{id} lacks data");
+    }
+    Ok(())
+}
+
+/// After a forced run without errors, also a kept snapshot has the present files.
+pub fn has_present_files(world: &World, scope: Option<&Scope>) -> Result<()> {
+    let catalog = world.catalog(0);
+    let is_wanted = |it: &&Application| {
+        scope.is_none_or(|scope| scope.claim.iter().all(|name| name == it.name))
+    };
+    for application in world.applications.iter().filter(is_wanted) {
+        let member = (application.volume.as_ref())
+            .map(|path| catalog.last()?.list.member(path)?.id.as_ref());
+        let version = member.map(|id| Some(world.read(id?)?.version));
+        ensure!(
+            version.is_none_or(|it| it == Some(application.version)),
+            "{} has {version:?}",
+            application.name
+        );
+    }
+    Ok(())
+}
+
+fn protected_backups_stay(world: &mut World, catalog: &Catalog) -> Result<()> {
+    for snapshot in &catalog.snapshots {
+        let until = match &snapshot.content {
+            Content::List(list) if list.is_finished => list.keep_until,
+            Content::Kubernetes { keep_until, .. }
+                if world.unconfirmed.iter().all(Option::is_none) =>
+            {
+                *keep_until
+            }
+            _ => None,
+        };
+        world
+            .protected
+            .extend(until.map(|it| (snapshot.id.clone(), it)));
+    }
+    let mut due = world
+        .protected
+        .iter()
+        .filter(|it| *it.1 > world.time && !world.has_jumped);
+    let lost = due.find(|it| catalog.get(it.0).is_none());
+    ensure!(lost.is_none(), "{lost:?} has expired");
+    Ok(())
+}
+
+/// Only a busy volume without a dump is paused, and the disks of a running pod stop together.
+fn pauses_only_what_needs_it(world: &mut World) -> Result<()> {
+    for (way, paths) in std::mem::take(&mut world.holds) {
+        let own = world.owner(&paths[0]);
+        let is_copy = matches!(way, Way::Copy { .. });
+        ensure!(
+            paths[0] != REST && !(is_copy && own.is_none_or(|it| it.has_dump)),
+            "{way:?} of {paths:?}"
+        );
+        let runs = own.is_some_and(|it| {
+            it.name == "web" && ![State::Pending, State::Stopped].contains(&it.state)
+        });
+        ensure!(
+            paths.len() == 2 || !(runs && world.has_api && world.second.is_some()),
+            "{paths:?} alone"
+        );
     }
     Ok(())
 }

@@ -7,13 +7,22 @@ use anyhow::{Context, Result, ensure};
 use super::node::Process;
 use super::rules;
 use super::world::{State, World};
+use crate::model::applications::Scope;
 use crate::model::{DAY, choice};
 use crate::run::locks::{self, Access, DEAD_READER};
+use crate::run::node::Node as _;
 use crate::run::node::Repository as _;
-use crate::run::save::save;
+use crate::run::save::{Order, save};
 
 const STEPS: usize = 120;
 const HOUR: i64 = 3600;
+
+pub fn forced() -> Order {
+    Order {
+        is_forced: true,
+        ..Order::default()
+    }
+}
 
 pub fn play(world: &RefCell<World>) -> Result<()> {
     history(world)?;
@@ -31,7 +40,7 @@ pub fn history(world: &RefCell<World>) -> Result<()> {
         let process = Process::new(world, node);
         match action {
             0 => restore(&process).context("restore")?,
-            _ => run(&process, action),
+            _ => run(&process, action)?,
         }
         rules::check(&mut world.borrow_mut(), node)?;
     }
@@ -72,7 +81,7 @@ fn change(world: &mut World, has_bad_clocks: bool) {
     if world.has_jumped && (world.is_full || !world.has_api) {
         world.listed.clear();
     }
-    own.version = number;
+    (own.version, own.changed) = (number, world.time);
     world.say(format!(
         "{own:?}, API {}, full {}, clocks {:?}",
         world.has_api, world.is_full, world.offsets
@@ -80,7 +89,8 @@ fn change(world: &mut World, has_bad_clocks: bool) {
     world.applications[place] = own;
 }
 
-fn run(process: &Process<'_>, action: usize) {
+fn run(process: &Process<'_>, action: usize) -> Result<()> {
+    let now = process.now();
     let mut world = process.world.borrow_mut();
     match action {
         1 | 2 => process.life.set(world.below(80)),
@@ -90,19 +100,31 @@ fn run(process: &Process<'_>, action: usize) {
         ))),
         _ => {}
     }
-    let is_forced = world.below(5) == 0;
+    let mut order = Order {
+        is_forced: world.below(5) == 0,
+        ..Order::default()
+    };
+    if order.is_forced && world.has_agent {
+        let claim = world.choose(&[None, Some("web"), Some("orders"), Some("local")]);
+        order.scope = (world.below(2) == 0).then(|| Scope {
+            namespace: "shop".into(),
+            claim: claim.map(String::from),
+        });
+        order.keep_until = world.choose(&[None, Some(now + 20 * DAY)]);
+    }
     world.say(format!(
-        "k{} saves; forced {is_forced}, overlap {:?}",
+        "k{} saves; {order:?}, overlap {:?}",
         process.node,
         process.overlap.get()
     ));
     drop(world);
-    for error in save(process, is_forced) {
-        process
-            .world
-            .borrow_mut()
-            .say(format!("  error: {error:#}"));
+    let errors = save(process, &order);
+    let mut world = process.world.borrow_mut();
+    (errors.iter()).for_each(|error| world.say(format!("  error: {error:#}")));
+    if order.is_forced && errors.is_empty() && process.life.get() > 0 && !world.has_jumped {
+        rules::has_present_files(&world, order.scope.as_ref()).context("present")?;
     }
+    Ok(())
 }
 
 /// Restores the oldest snapshot of a volume while the other node saves, and deletes what has expired.
@@ -141,9 +163,16 @@ fn recovers(cell: &RefCell<World>) -> Result<()> {
     world.retained.clear();
     (world.has_api, world.is_full, world.offsets) = (true, false, [0; 2]);
     drop(world);
+    // No backup is protected for longer, whatever the clocks have shown.
+    let protected = if cell.borrow().has_agent {
+        2 * 31 * DAY
+    } else {
+        0
+    };
+    cell.borrow_mut().time += protected;
     for node in [0, 1, 0] {
         cell.borrow_mut().time += 31 * DAY;
-        let errors = save(&Process::new(cell, node), false);
+        let errors = save(&Process::new(cell, node), &Order::default());
         ensure!(errors.is_empty(), "{errors:?}");
     }
     let world = cell.borrow();

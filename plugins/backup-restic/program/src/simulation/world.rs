@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::model::applications::{Applications, Claim, Pod};
 use crate::model::catalog::Catalog;
 use crate::model::snapshot::Tagged;
-use crate::run::node::{Lock, Unconfirmed};
+use crate::run::node::{Lock, Unconfirmed, Way};
 use crate::settings::Settings;
 
 /// The content of a snapshot.
@@ -44,6 +44,8 @@ pub struct Application {
     pub state: State,
     /// Since when it has had a pod, and this volume.
     pub since: i64,
+    /// When it got this version.
+    pub changed: i64,
 }
 
 pub struct Held {
@@ -78,6 +80,16 @@ pub struct World {
     pub listed: BTreeMap<String, u32>,
     /// By `full` of a list: the true time.
     pub runs: BTreeMap<i64, i64>,
+    /// Without it, no volume has a stamp, a clone or a copy.
+    pub has_agent: bool,
+    pub has_clones: bool,
+    /// A second disk of the first application.
+    pub second: Option<String>,
+    pub is_repaired: [bool; 2],
+    /// Each freeze or pause, with its volumes.
+    pub holds: Vec<(Way, Vec<String>)>,
+    /// By id: until when a backup must stay.
+    pub protected: BTreeMap<String, i64>,
     count: u32,
 }
 
@@ -99,6 +111,7 @@ impl World {
             version: 0,
             state: State::Runs,
             since: 0,
+            changed: 0,
         };
         RefCell::new(Self {
             random: seed,
@@ -125,6 +138,12 @@ impl World {
             has_reserve: false,
             listed: BTreeMap::new(),
             runs: BTreeMap::new(),
+            has_agent: seed.is_multiple_of(2),
+            has_clones: seed.is_multiple_of(4),
+            second: (seed % 8 < 4 && seed.is_multiple_of(2)).then(|| "claims/shop_logs_0".into()),
+            is_repaired: [false; 2],
+            holds: Vec::new(),
+            protected: BTreeMap::new(),
             count: 0,
         })
     }
@@ -150,6 +169,16 @@ impl World {
         self.log.push(format!("{} {line}", self.time));
     }
 
+    /// The application that writes to this volume.
+    pub fn owner(&self, path: &str) -> Option<&Application> {
+        let first = (self.applications.first()).filter(|_| self.second.as_deref() == Some(path));
+        first.or_else(|| {
+            self.applications
+                .iter()
+                .find(|it| it.volume.as_deref() == Some(path))
+        })
+    }
+
     pub fn tagged(&self) -> Vec<Tagged> {
         let mut all = Vec::from_iter(self.snapshots.values().map(|it| it.0.clone()));
         all.sort_by_key(|it| it.time);
@@ -173,7 +202,13 @@ impl World {
             // Some are followed only by their claim.
             workload: (!it.has_claim || it.generation.is_multiple_of(3)).then(|| it.name.into()),
             claims: Vec::from_iter(it.has_claim.then(|| it.name.into())),
-            volumes: Vec::from_iter(it.volume.clone()),
+            node: "k0".into(),
+            volumes: (it
+                .volume
+                .iter()
+                .chain(self.second.iter().filter(|_| it.name == "web"))
+                .cloned())
+            .collect(),
             dump_hook: it.has_dump.then(|| it.name.into()),
             ..Pod::default()
         };
@@ -181,7 +216,7 @@ impl World {
             namespace: "shop".into(),
             name: it.name.into(),
             volume: it.volume.clone(),
-            is_excluded: false,
+            ..Claim::default()
         };
         Applications {
             pods: self

@@ -1,10 +1,11 @@
-//! Reads the headers of a tar archive. The crate `tar` cannot read extended headers with a line break, as ACLs can have.
+//! Creates a tar archive of a disk, and reads its headers. The crate `tar` cannot read extended headers with a line break, as ACLs can have.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::io::{self, Read};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
+use std::process::Command;
 
 use tar::{EntryType, Header};
 
@@ -26,9 +27,25 @@ struct Entry {
     has_acl: bool,
 }
 
-pub fn measure(archive: &mut dyn Read) -> io::Result<Size> {
+/// Prints the archive of a folder.
+pub fn create_command(folder: &Path) -> Command {
+    let mut tar = Command::new("tar");
+    tar.args(["--create", "--file=-", "--sparse", "--numeric-owner"]);
+    // ACLs are attributes, with the numbers of users. `--acls` would store their names on this node.
+    tar.args(["--xattrs", "--xattrs-include=*"]);
+    // The same files give the same bytes, which the repository stores once.
+    tar.arg("--pax-option=exthdr.name=%d/PaxHeaders/%f,delete=atime,delete=ctime");
+    tar.args(["--warning=none", "."]).current_dir(folder);
+    tar
+}
+
+/// Counts the entries at and below this relative path. An empty one has all.
+pub fn measure(archive: &mut dyn Read, below: &Path) -> io::Result<Size> {
     let mut size = Size::default();
     each_entry(archive, |header, entry| {
+        if !entry.path(header).starts_with(below) {
+            return;
+        }
         // A name and an inode take space, too.
         size.kib += (entry.bytes.unwrap_or(0) + 1536).div_ceil(4096) * 4;
         size.entries += 1;
@@ -41,15 +58,7 @@ pub fn measure(archive: &mut dyn Read) -> io::Result<Size> {
 pub fn names_with_acls(archive: &mut dyn Read) -> io::Result<BTreeSet<PathBuf>> {
     let mut names = BTreeSet::new();
     each_entry(archive, |header, entry| {
-        if entry.has_acl {
-            let name = entry.name.unwrap_or_else(|| header.path_bytes().into());
-            let parts = Path::new(OsStr::from_bytes(&name)).components();
-            names.insert(
-                parts
-                    .filter(|it| matches!(it, Component::Normal(_)))
-                    .collect(),
-            );
-        }
+        names.extend(entry.has_acl.then(|| entry.path(header)));
     })?;
     Ok(names)
 }
@@ -87,6 +96,15 @@ fn each_entry(archive: &mut dyn Read, mut visit: impl FnMut(&Header, Entry)) -> 
 }
 
 impl Entry {
+    fn path(&self, header: &Header) -> PathBuf {
+        let short = header.path_bytes();
+        let parts =
+            Path::new(OsStr::from_bytes(self.name.as_deref().unwrap_or(&short))).components();
+        parts
+            .filter(|it| matches!(it, Component::Normal(_)))
+            .collect()
+    }
+
     /// Each record is `LENGTH KEY=VALUE` and a line break.
     fn extend(&mut self, mut records: &[u8]) -> Option<()> {
         let number = |it: &[u8]| str::from_utf8(it).ok()?.parse::<usize>().ok();

@@ -20,6 +20,10 @@ pub fn is_due() -> bool {
     age.is_none_or(|it| it.as_secs() >= DAY.unsigned_abs()) || notes::lines("checked") != ["passed"]
 }
 
+pub fn has_failed() -> bool {
+    notes::read("checked").is_some_and(|it| it.starts_with("failed"))
+}
+
 /// A part that fails is read again next time.
 pub fn check(restic: &Restic) -> Result<()> {
     let noted = notes::read("next-part").unwrap_or_default();
@@ -44,6 +48,10 @@ pub fn check(restic: &Restic) -> Result<()> {
     let Err(error) = run(Access::Unlocked).or_else(|_| run(Access::Locked)) else {
         notes::write("next-part", format!("{}\n", turn + 1))?;
         notes::remove("old-damage")?;
+        // Somebody has repaired it.
+        if has_failed() {
+            notes::write(notes::REPAIRED, "")?;
+        }
         return notes::write("checked", "passed\n");
     };
     notes::write("next-part", format!("{turn} {parts}\n"))?;

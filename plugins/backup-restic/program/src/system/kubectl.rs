@@ -35,10 +35,22 @@ fields! {
         #[serde(rename = "arcus/before-backup")] before: Option<String>,
         #[serde(rename = "arcus/backup-dump")] dump: Option<String>,
         #[serde(rename = "arcus/before-backup-container")] container: Option<String>,
-        #[serde(rename = "arcus/backup")] backup: String
+        #[serde(rename = "arcus/backup")] backup: String,
+        #[serde(rename = "arcus/disk-bytes")] disk_bytes: String,
+        #[serde(rename = "arcus/folder-created")] folder_created: String
     }
     Reference { kind: String, namespace: String, name: String }
-    Spec { node_name: String, volumes: Vec<Mount>, claim_ref: Reference, host_path: Option<Source>, csi: Source }
+    Spec {
+        node_name: String,
+        volumes: Vec<Mount>,
+        containers: Vec<Container>,
+        init_containers: Vec<Container>,
+        claim_ref: Reference,
+        host_path: Option<Source>,
+        csi: Source
+    }
+    Container { liveness_probe: Option<Probe>, readiness_probe: Option<Probe>, startup_probe: Option<Probe> }
+    Probe { timeout_seconds: u32, period_seconds: u32, failure_threshold: u32 }
     Mount { persistent_volume_claim: Option<Source>, host_path: Option<Source> }
     Source { claim_name: String, path: String, driver: String, volume_handle: String }
     Status { phase: String }
@@ -79,20 +91,24 @@ pub fn applications(settings: &Settings) -> Result<Applications> {
 fn read(objects: &[Object], layout: &Layout) -> Applications {
     let of_kind = |kind: &'static str| objects.iter().filter(move |it| it.kind == kind);
     let mut bound = BTreeMap::new();
-    for Object { spec, .. } in of_kind("PersistentVolume").filter(|it| it.status.phase == "Bound") {
+    for Object { spec, metadata, .. } in
+        of_kind("PersistentVolume").filter(|it| it.status.phase == "Bound")
+    {
         let of_driver = format!("{}:{}", spec.csi.driver, spec.csi.volume_handle);
         let volume = layout.volume_of(spec.host_path.as_ref().map_or(&of_driver, |it| &it.path));
-        bound.extend(volume.map(|it| ((&spec.claim_ref.namespace, &spec.claim_ref.name), it)));
+        let claim = (&spec.claim_ref.namespace, &spec.claim_ref.name);
+        bound.extend(volume.map(|it| (claim, (it, &metadata.annotations))));
     }
-    let claim = |Object { metadata, .. }: &Object| Claim {
-        namespace: metadata.namespace.clone(),
-        name: metadata.name.clone(),
-        volume: bound.get(&(&metadata.namespace, &metadata.name)).cloned(),
-        is_excluded: metadata
-            .annotations
-            .backup
-            .trim()
-            .eq_ignore_ascii_case("false"),
+    let claim = |Object { metadata, .. }: &Object| {
+        let own = bound.get(&(&metadata.namespace, &metadata.name));
+        Claim {
+            namespace: metadata.namespace.clone(),
+            name: metadata.name.clone(),
+            volume: own.map(|it| it.0.clone()),
+            is_excluded: (metadata.annotations.backup.trim()).eq_ignore_ascii_case("false"),
+            disk_bytes: own.and_then(|it| it.1.disk_bytes.parse().ok()),
+            has_folder: own.is_some_and(|it| it.1.folder_created == "true"),
+        }
     };
     let pod = |object @ Object {
                    metadata,
@@ -108,7 +124,7 @@ fn read(objects: &[Object], layout: &Layout) -> Applications {
         let claims = Vec::from_iter(claims.filter(|it| is_plain(it)));
         let of_claims = claims
             .iter()
-            .filter_map(|it| bound.get(&(&metadata.namespace, it)).cloned());
+            .filter_map(|it| Some(bound.get(&(&metadata.namespace, it))?.0.clone()));
         let of_paths = spec
             .volumes
             .iter()
@@ -124,6 +140,8 @@ fn read(objects: &[Object], layout: &Layout) -> Applications {
             before_hook: given(&metadata.annotations.before),
             dump_hook: given(&metadata.annotations.dump),
             container: given(&metadata.annotations.container),
+            node: spec.node_name.clone(),
+            tolerance_s: tolerance(spec),
         }
     };
     let pods = of_kind("Pod").filter(|it| !["Succeeded", "Failed"].contains(&&*it.status.phase));
@@ -134,6 +152,18 @@ fn read(objects: &[Object], layout: &Layout) -> Applications {
             .collect(),
         claims: of_kind("PersistentVolumeClaim").map(claim).collect(),
     }
+}
+
+/// From the start of the first failed probe to the end of the one that counts.
+fn tolerance(pod: &Spec) -> Option<u64> {
+    let containers = pod.containers.iter().chain(&pod.init_containers);
+    let probes =
+        containers.flat_map(|it| [&it.liveness_probe, &it.readiness_probe, &it.startup_probe]);
+    let seconds = |it: &Probe| {
+        let repeats = u64::from(it.failure_threshold.saturating_sub(1));
+        u64::from(it.timeout_seconds) + u64::from(it.period_seconds) * repeats
+    };
+    probes.flatten().map(seconds).min()
 }
 
 /// The pods of a Deployment have the same data. Those of other owners each have their own.
@@ -147,5 +177,30 @@ fn workload(pod: &Object) -> Option<String> {
         "DaemonSet" => Some(format!("daemonset_{name}_{}", pod.spec.node_name)),
         "StatefulSet" => Some(format!("statefulset_{}", pod.metadata.name)),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_strictest_probe_limits_a_pause() {
+        let probe = |failures: u32| serde_json::json!({ "timeoutSeconds": 1, "periodSeconds": 2, "failureThreshold": failures });
+        for (failures, limit_ms) in [(1, 500), (2, 1500), (3, 2000)] {
+            let containers = serde_json::json!([{ "livenessProbe": probe(9) }, { "readinessProbe": probe(failures) }]);
+            let spec = serde_json::from_value(serde_json::json!({ "containers": containers }));
+            let pod = Pod {
+                volumes: vec!["claims/db".into()],
+                tolerance_s: tolerance(&spec.unwrap()),
+                ..Pod::default()
+            };
+            let all = Applications {
+                pods: vec![pod],
+                claims: Vec::new(),
+            };
+            assert_eq!(all.writers(["claims/db"]).limit_ms, limit_ms);
+            assert_eq!(all.writers(["claims/other"]).limit_ms, 500);
+        }
     }
 }

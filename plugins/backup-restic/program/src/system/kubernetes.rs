@@ -7,10 +7,10 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use super::notes;
 use super::process::{Limit, Process};
 use super::restic::Restic;
 use super::storage::Walk;
+use super::{notes, objects};
 use crate::model::catalog::Catalog;
 use crate::model::is_plain;
 use crate::settings::Settings;
@@ -31,11 +31,13 @@ pub fn copy_files(from: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
-pub fn save(settings: &Settings, restic: &Restic) -> Result<()> {
+pub fn save(settings: &Settings, restic: &Restic, keep_until: Option<i64>) -> Result<()> {
     let folder = notes::path("kubernetes");
     notes::remove(&folder)?;
-    let saved = collect(settings, &folder)
-        .and_then(|tags| restic.save_files(restic.backup(&tags).arg(".").current_dir(&folder)));
+    let saved = collect(settings, &folder).and_then(|mut tags| {
+        tags.extend(keep_until.map(|it| format!("keep={it}")));
+        restic.save_files(restic.backup(&tags).arg(".").current_dir(&folder))
+    });
     saved.and(notes::remove(folder))
 }
 
@@ -73,6 +75,7 @@ fn collect(settings: &Settings, folder: &Path) -> Result<Vec<String>> {
                 .map(|it| format!("covers={it}")),
         );
     }
+    tags.extend(objects::save(settings, &folder.join(objects::FOLDER))?);
     copy_files(&secrets(settings), &folder.join("secrets"))?;
     let bytes: u64 = Walk::new(folder.into(), |_| true)
         .flatten()

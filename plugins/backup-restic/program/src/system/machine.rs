@@ -7,18 +7,20 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 
+use super::reader::Reader;
 use super::restic::Restic;
 use super::storage::{self, Storage};
-use super::{hook, kubectl, kubernetes, notes, volume};
-use crate::model::applications::{Applications, Pod};
+use super::{check, hook, kubectl, kubernetes, notes, volume};
+use crate::model::applications::{Applications, Pod, Writers};
 use crate::model::catalog::Catalog;
 use crate::model::snapshot::Facts;
-use crate::run::node::{Guard, NewPart, Node, Repository, Unconfirmed};
+use crate::run::node::{Guard, NewPart, Node, Repository, Unconfirmed, Way};
 use crate::settings::Settings;
 
 pub struct Machine {
     pub settings: Settings,
     pub restic: Restic,
+    pub reader: Reader,
 }
 
 pub fn settings(folder: &str) -> Result<Settings> {
@@ -32,6 +34,7 @@ impl Machine {
         let settings = settings(folder)?;
         Ok(Self {
             restic: Restic::new(&settings, folder)?,
+            reader: Reader::new(&settings.disk_reader),
             settings,
         })
     }
@@ -130,12 +133,43 @@ impl Node for Machine {
         kubernetes::save_files(&self.settings, &self.restic)
     }
 
-    fn save_kubernetes(&self) -> Result<()> {
-        kubernetes::save(&self.settings, &self.restic)
+    fn save_kubernetes(&self, keep_until: Option<i64>) -> Result<()> {
+        kubernetes::save(&self.settings, &self.restic, keep_until)
+    }
+
+    fn has_failed_check(&self) -> bool {
+        check::has_failed()
+    }
+
+    fn is_repaired(&self) -> bool {
+        notes::read(notes::REPAIRED).is_some()
+    }
+
+    fn note_all_read(&self) -> Result<()> {
+        notes::remove(notes::REPAIRED)
+    }
+
+    fn is_disk(&self, path: &str) -> bool {
+        volume::find(self, path).is_ok_and(|it| it.disk.is_some())
+    }
+
+    fn stamp(&self, path: &str) -> Option<u64> {
+        volume::stamp(self, path)
+    }
+
+    fn save_at_once(&self, way: Way, all: &[NewPart<'_>], writers: &Writers) -> Result<Vec<Facts>> {
+        // Pods can have moved since the run began.
+        let paths = all.iter().map(|it| &*it.part.path);
+        match way {
+            Way::Clone => volume::save_at_once(self, way, all, writers),
+            Way::Copy { .. } => {
+                volume::save_at_once(self, way, all, &self.applications()?.writers(paths))
+            }
+        }
     }
 
     fn save_volume(&self, new: &NewPart<'_>) -> Result<Facts> {
-        volume::save(&self.settings, &self.restic, new)
+        volume::save(self, new)
     }
 
     fn run_hooks(&self, pod: &Pod, seconds: i64, dump: &NewPart<'_>) -> Result<Facts> {

@@ -15,6 +15,8 @@ pub const NOTES: &str = "/var/lib/arcus-backup/notes";
 pub const WORKING: &str = "/var/lib/arcus-backup/notes/working";
 /// The download of Kubernetes, during a restore.
 pub const RESTORING: &str = "/var/lib/arcus-restore";
+/// Exists from a repair of the repository until a run has read all volumes again.
+pub const REPAIRED: &str = "repaired";
 pub const BACKUP_LOCK: &str = "/run/arcus-backup.lock";
 /// A backup can take hours, so the restore of a claim has a lock of its own.
 pub const RESTORE_LOCK: &str = "/run/arcus-backup-restore.lock";

@@ -109,6 +109,11 @@ impl Restic {
         command
     }
 
+    /// The snapshots as they are now. It changes no note.
+    pub fn current_catalog(&self) -> Result<Catalog> {
+        Ok(Catalog::new(self.snapshots()?.0, super::now()))
+    }
+
     /// A command that only reads.
     pub fn reading(&self, words: &[&str], access: Access) -> Command {
         let mut command = self.command(words);
@@ -390,6 +395,7 @@ impl Repository for Restic {
     }
 
     fn rebuild_index(&self) -> Result<()> {
+        notes::write(notes::REPAIRED, "")?;
         self.run(&mut self.command(&["rebuild-index", "--quiet"]))?;
         // If that has not helped, the damage is older, and must not cost the next backup too.
         if self.has_new_damage()? {
@@ -436,4 +442,16 @@ impl Repository for Restic {
     fn can_lock(&self) -> bool {
         self.ask(&["cat", "config"], Access::Locked).is_ok()
     }
+}
+
+/// The pattern of restic for exactly this path.
+pub fn pattern(path: &str) -> String {
+    let escaped = path.chars().flat_map(|it| {
+        "[]*?\\"
+            .contains(it)
+            .then_some('\\')
+            .into_iter()
+            .chain([it])
+    });
+    ['/'].into_iter().chain(escaped).collect()
 }

@@ -9,6 +9,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use rustix::fs::{AtFlags, CWD, StatxFlags};
 
 use super::notes::{self, if_present};
 use crate::model::applications::Layout;
@@ -173,7 +174,7 @@ impl Root {
     }
 }
 
-/// A path and all below it, each folder before its entries. It follows no link.
+/// A path and all below it, each folder before its entries. It follows no link, and takes no time from a cache.
 pub struct Walk<F> {
     first: Option<PathBuf>,
     open: Vec<fs::ReadDir>,
@@ -189,7 +190,11 @@ impl<F: Fn(&Path) -> bool> Walk<F> {
         }
     }
 
-    fn visit(&mut self, path: PathBuf, metadata: Metadata) -> io::Result<(PathBuf, Metadata)> {
+    fn visit(&mut self, path: PathBuf) -> io::Result<(PathBuf, Metadata)> {
+        // A client of NFS remembers the times for a minute. The next call meets the same error.
+        let flags = AtFlags::STATX_FORCE_SYNC | AtFlags::SYMLINK_NOFOLLOW;
+        let _ = rustix::fs::statx(CWD, &path, flags, StatxFlags::BASIC_STATS);
+        let metadata = path.symlink_metadata()?;
         if metadata.is_dir() {
             self.open.push(fs::read_dir(&path)?);
         }
@@ -202,13 +207,13 @@ impl<F: Fn(&Path) -> bool> Iterator for Walk<F> {
 
     fn next(&mut self) -> Option<Self::Item> {
         if let Some(path) = self.first.take() {
-            return Some(path.symlink_metadata().and_then(|it| self.visit(path, it)));
+            return Some(self.visit(path));
         }
         loop {
             match self.open.last_mut()?.next() {
                 Some(Ok(entry)) if !(self.is_wanted)(&entry.path()) => {}
                 Some(entry) => {
-                    return Some(entry.and_then(|it| self.visit(it.path(), it.metadata()?)));
+                    return Some(entry.and_then(|it| self.visit(it.path())));
                 }
                 None => _ = self.open.pop(),
             }

@@ -288,11 +288,15 @@ fn run(sandbox: &Sandbox, world: &mut World, invocation: &Invocation) -> Output 
         }
     }
     let output = sandbox.run(&invocation.argv, &invocation.stdin);
-    if invocation.argv[0] == PROGRAM && !["inspect", "list"].contains(&&*invocation.argv[1]) {
+    if invocation.argv[0] == PROGRAM
+        && !["inspect", "list", "preview", "times"].contains(&&*invocation.argv[1])
+    {
         (machine.files).retain(|path, _| !RESULTS.iter().any(|it| path.starts_with(it)));
         let find = [&["find"][..], &RESULTS, &["-maxdepth", "1", "-type", "f"]].concat();
         for path in sandbox.run(&find, b"").text().lines() {
-            world.write(NODE, path, "");
+            let is_read = path.contains("/done-");
+            let content = is_read.then(|| sandbox.run(&["cat", path], b"").text());
+            world.write(NODE, path, content.unwrap_or_default());
         }
     }
     output

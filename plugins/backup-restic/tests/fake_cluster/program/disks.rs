@@ -120,3 +120,66 @@ fn a_disk_that_release_4_has_saved_returns_with_its_acls() {
     ));
     assert_eq!(cluster.in_disk(SHARED, "cat rows"), "one");
 }
+
+/// A disk with a clone, whose files these commands create.
+fn cloned(commands: &str) -> TestCluster {
+    let mut cluster = TestCluster::new().with_place();
+    cluster.add_disk(PLACED, 32, ":");
+    cluster.sh(&format!(
+        "mkdir -p /srv/clones/claims/shop_db_1; cd /srv/clones/claims/shop_db_1; {commands}"
+    ));
+    cluster.lab.apply();
+    cluster
+}
+
+#[test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
+fn restic_reads_a_clone_itself_and_its_files_return_as_a_disk() {
+    super::sandbox::keep_root();
+    const LIST: &str = "find . -printf '%p %U %m %n %T@ %l\\n' | sort; getfacl -cn . rows; getfattr -d rows; cat rows";
+    let old = cloned(
+        "mkdir claims; echo one >rows; ln rows claims/twin; ln -s rows link; setfattr -n user.a -v b rows
+         setfacl -m u:1:rw rows; setfacl -dm u:2:r .; chown 7 .; chmod 2750 .",
+    );
+    assert_eq!(old.count("tree"), 1);
+    let files = old.sh(&format!("cd /srv/clones/claims/shop_db_1; {LIST}"));
+    let mut new = old.reinstalled().with_place();
+    new.restore_all(None);
+    assert_eq!(new.in_disk(PLACED, LIST), files);
+
+    old.sh("echo 1 >/srv/clones/stamp");
+    assert!(old.save_now() && old.save_now());
+    assert_eq!(old.count("tree"), 2, "an unchanged disk keeps its snapshot");
+    old.sh("/usr/local/sbin/arcus-backup restic rebuild-index");
+    assert!(old.run_timer() && old.save_now());
+    assert_eq!(old.count("tree"), 3, "after a repair, it is read once");
+}
+
+#[test]
+#[ignore = "needs root and system packages: cargo xtask test --long backup"]
+fn a_clone_with_files_that_restic_would_damage_becomes_an_archive() {
+    super::sandbox::keep_root();
+    for (commands, check, wanted) in [
+        ("truncate -s 1T holes", "stat -c %s holes", "1099511627776"),
+        (
+            "ln -s \"$(printf '\\377')\" link",
+            "readlink link | od -An -tx1 | xargs",
+            "ff 0a",
+        ),
+    ] {
+        let old = cloned(commands);
+        assert_eq!([old.count("tree"), old.count("disk")], [0, 1]);
+        let mut new = old.reinstalled().with_place();
+        new.restore_all(None);
+        assert_eq!(new.in_disk(PLACED, check), wanted);
+    }
+}
+
+#[test]
+#[ignore = "needs root and system packages: cargo xtask test --long backup"]
+fn a_clone_that_does_not_fit_into_a_new_disk_gets_a_larger_one() {
+    super::sandbox::keep_root();
+    let mut new = cloned("yes | head -c 31M >rows").reinstalled().with_place();
+    assert_eq!(new.restore_with_warnings(), [""; 0]);
+    new.in_disk(PLACED, "yes | head -c 31M | cmp - rows");
+}

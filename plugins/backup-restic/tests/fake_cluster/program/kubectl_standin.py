@@ -53,6 +53,8 @@ def run(words: list[str]) -> int:
 
 if os.path.exists("/srv/api-down"):
     sys.exit("error: connection refused")
+elif "api-resources" in sys.argv:
+    sys.exit("error: this stand-in has only pods, claims and volumes")
 elif "--" in sys.argv:
     sys.exit(run(sys.argv[sys.argv.index("--") + 1 :]))
 print(json.dumps({"items": list(objects())}))

@@ -10,6 +10,7 @@ mod locks;
 mod marks;
 mod plugins;
 mod released;
+mod requests;
 mod restore;
 mod round_trip;
 mod sandbox;

@@ -2,13 +2,15 @@
 
 use crate::config::Config;
 use crate::config::layout::{Brick, Layout};
-use crate::config::offers;
+use crate::config::{offers, shards};
 use crate::facts::reverts::{ask, guarded, report};
 use arcus_brick_guard::NAME;
 use arcus_sdk::{Unit, prelude::*};
 
 pub const UNIT: &str = "arcus-brick-guard.service";
 pub const PROGRAM: &str = "/usr/local/sbin/arcus-brick-guard";
+/// The agent runs it for backups.
+pub const CLONE: &str = "/usr/local/sbin/arcus-storage-clone";
 
 probes! {
     struct Facts() {
@@ -26,6 +28,16 @@ pub fn plan(cluster: &Cluster<Config>, layout: &Layout, started: &[Planned], pla
         run(layout, node, &seen.of(node).os, plan)
             .after([&installed])
             .after(started);
+        if shards::are_wanted(cluster) {
+            let volume = shards::volume(&cluster.config);
+            let script =
+                format!("#!/bin/sh\n# Written by Arcus.\nexec {PROGRAM} clone {volume} \"$@\"\n");
+            plan.file(
+                "clone-program",
+                node,
+                file(CLONE).content(script).mode(0o700),
+            );
+        }
     }
 }
 

@@ -128,6 +128,11 @@ impl Header {
         self.has_errors || self.sequence == CHECKING
     }
 
+    /// Whether its last user has unmounted it, and has left no error.
+    pub fn is_at_rest(&self) -> bool {
+        self.sequence == CLEAN && !self.has_errors
+    }
+
     /// Whether the file system can grow to `bytes`. ext4 leaves out a last group with too little room beside its tables.
     pub fn is_smaller_than(&self, bytes: u64, file_bytes: u64) -> bool {
         let lacks_a_stub = file_bytes >= bytes && self.bytes.is_multiple_of(GROUP);

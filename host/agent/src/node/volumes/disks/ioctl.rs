@@ -9,7 +9,9 @@ use std::fs::File;
 use std::os::fd::AsRawFd as _;
 
 use rustix::io::Result;
-use rustix::ioctl::{IntegerSetter, Ioctl, IoctlOutput, Opcode, Setter, Updater, ioctl, opcode};
+use rustix::ioctl::{
+    IntegerSetter, Ioctl, IoctlOutput, NoArg, Opcode, Setter, Updater, ioctl, opcode,
+};
 
 use super::header::BLOCK;
 
@@ -18,6 +20,8 @@ const LOOP_SET_STATUS64: Opcode = 0x4c04;
 const LOOP_SET_DIRECT_IO: Opcode = 0x4c08;
 const LOOP_SET_BLOCK_SIZE: Opcode = 0x4c09;
 const LOOP_CTL_GET_FREE: Opcode = 0x4c82;
+const FIFREEZE: Opcode = opcode::read_write::<i32>(b'X', 119);
+const FITHAW: Opcode = opcode::read_write::<i32>(b'X', 120);
 const FITRIM: Opcode = opcode::read_write::<[u64; 3]>(b'X', 121);
 
 struct GetFree;
@@ -75,4 +79,15 @@ pub fn trim(root: &File, start: u64, length: u64) -> Result<()> {
     let mut range = [start, length, 0];
     // SAFETY: the request reads and writes `struct fstrim_range`, which is these three numbers.
     unsafe { ioctl(root, Updater::<FITRIM, _>::new(&mut range)) }
+}
+
+/// Writes all changes of a mounted file system to its device, and lets further writers wait.
+pub fn freeze(root: &File) -> Result<()> {
+    // SAFETY: the request ignores its argument.
+    unsafe { ioctl(root, NoArg::<FIFREEZE>::new()) }
+}
+
+pub fn thaw(root: &File) -> Result<()> {
+    // SAFETY: the request ignores its argument.
+    unsafe { ioctl(root, NoArg::<FITHAW>::new()) }
 }

@@ -2,13 +2,13 @@
 //!
 //! Below each mount of a pod lies a dead one. While a disk is repaired, containers meet that, and do not start.
 
-mod check;
-mod device;
-pub mod export;
-mod header;
-mod image;
-mod ioctl;
-mod places;
+pub mod check;
+pub mod device;
+pub mod header;
+pub mod image;
+pub mod ioctl;
+pub mod mounted;
+pub mod places;
 pub mod repair;
 pub mod salvage;
 #[cfg(test)]
@@ -39,10 +39,11 @@ use device::Device;
 /// The volumes that a thread works on.
 static BUSY: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
-struct Busy(String);
+/// While it exists, the volume is neither mounted nor unmounted.
+pub struct Busy(String);
 
 impl Busy {
-    fn take(volume: &str) -> Result<Self> {
+    pub fn take(volume: &str) -> Result<Self> {
         folders::check_name(volume)?;
         let is_free = BUSY
             .lock()
@@ -62,7 +63,7 @@ impl Drop for Busy {
 }
 
 /// Runs a program whose last argument is a path. Returns its output.
-fn run(program: &str, words: &[&str], path: &Path) -> Result<String> {
+pub fn run(program: &str, words: &[&str], path: &Path) -> Result<String> {
     let output = Command::new(program).args(words).arg(path).output();
     let output = output.with_context(|| format!("cannot run {program}"))?;
     let said = String::from_utf8_lossy(&output.stderr);

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 
 use super::image::{WORK, work};
+use super::undelete;
 use crate::config::Config;
 use crate::node::system::machine::Places;
 use crate::node::volumes::folders;
@@ -152,8 +153,9 @@ impl<'a> Places<'a> {
         self.find(volume)
     }
 
-    /// Creates the folder of a new volume, unless it has a disk.
+    /// Creates the folder of a new volume, unless it has a disk, or a deleted copy is reserved for its claim.
     pub fn create(self, volume: &str) -> Result<()> {
+        undelete::take_reserved(self, volume)?;
         match self.disk(volume)? {
             Some(_) => Ok(()),
             None => folders::create(self.shared, volume),

@@ -5,17 +5,16 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use k8s_openapi::jiff::Timestamp;
 
-use super::device::Device;
 use super::header::{self, GROUP};
-use super::{guard_at, image, ioctl, places, repair};
+use super::mounted::MountedDisk;
+use super::{image, ioctl, places, repair};
 use crate::config::Config;
 use crate::node::mount::Mount;
 
@@ -101,21 +100,9 @@ fn read(note: &Path) -> Option<(i64, u64)> {
 /// Trims the groups from `first` on. From time to time, `progress` gets the next one.
 fn trim(volume: &str, first: u64, progress: impl Fn(u64) -> Result<()>) -> Result<()> {
     const ENDED: &str = "the disk was unmounted before it was trimmed";
-    let device = Device::of(volume).context(ENDED)?;
-    let mut mounts = device.mounts("self").into_iter();
-    let target = mounts
-        .find(|it| guard_at(&it.target).is_some())
-        .context(ENDED)?
-        .target;
+    let disk = MountedDisk::of(volume).context(ENDED)?;
     // Only for one group at a time, because an open folder keeps the disk from its next node.
-    let root = || {
-        let root = File::open(&target).context(ENDED)?;
-        ensure!(
-            root.metadata()?.dev() == device.path().metadata()?.rdev(),
-            ENDED
-        );
-        Ok(root)
-    };
+    let (root, device) = (|| disk.open().context(ENDED), &disk.device);
     // The blocks of a deleted file are free only after the next commit of the journal.
     rustix::fs::syncfs(root()?)?;
     let groups = header::used_groups(&File::open(device.path())?)?;

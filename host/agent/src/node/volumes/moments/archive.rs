@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::{fs, io};
 
 use anyhow::{Context, Result, bail};
@@ -20,13 +20,7 @@ pub enum Files {
 }
 
 pub fn start(folder: &Path, output: Stdio) -> Result<Child> {
-    let mut tar = Command::new("tar");
-    tar.args(["--create", "--file=-", "--sparse", "--numeric-owner"]);
-    // ACLs are attributes, with the numbers of users. `--acls` would store their names on this node.
-    tar.args(["--xattrs", "--xattrs-include=*"]);
-    // The same files give the same bytes, which the repository stores once.
-    tar.arg("--pax-option=exthdr.name=%d/PaxHeaders/%f,delete=atime,delete=ctime");
-    tar.args(["--warning=none", "."]).current_dir(folder);
+    let mut tar = arcus_backup::reading::create_command(folder);
     tar.stdout(output).spawn().context("cannot run tar")
 }
 
