@@ -29,6 +29,7 @@ mod kubeadm;
 mod machine;
 mod node;
 mod options;
+pub mod postgres;
 mod saved;
 mod standins;
 mod system;

@@ -38,6 +38,7 @@ const FOR_TESTS: &[&str] = &[
     "user-mode-linux", // runs nodes with their own kernel, for NFS
     "minisign",        // signs plugins
     "restic",          // tests of the backup
+    "xfsprogs",        // data disks that can clone files
     "strace",          // makes reads of e2fsck fail
     "acl",             // tests that a restore keeps ACLs
     "sudo",            // tests of logins

@@ -21,6 +21,9 @@ pub struct Options {
     /// The data disks are folders in the world's folder instead of memory, so a sync takes time. They have no size.
     #[serde(default)]
     pub data_on_drive: bool,
+    /// The data disks have XFS, which can clone files. They cannot change their size.
+    #[serde(default)]
+    pub has_xfs: bool,
     /// Settings of stand-ins: files in `/etc/arcus-lab/` on every node, by name. They exist before the node boots.
     pub knobs: BTreeMap<String, String>,
     /// The registry serves the images of this folder instead of its own of the same name.
@@ -35,6 +38,7 @@ impl Default for Options {
             root_disk: "4g".into(),
             data_disk: "2g".into(),
             data_on_drive: false,
+            has_xfs: false,
             knobs: BTreeMap::new(),
             folder: None,
         }
@@ -42,6 +46,16 @@ impl Default for Options {
 }
 
 impl Options {
+    /// Gives the data disks XFS, and this size.
+    #[must_use]
+    pub fn xfs(self, size: &str) -> Self {
+        Self {
+            has_xfs: true,
+            data_disk: size.into(),
+            ..self
+        }
+    }
+
     /// Adds the images of a folder, and makes the disks large enough for them.
     pub fn folder(mut self, folder: &Folder) -> Self {
         self.folder = Some(folder.clone());

@@ -199,6 +199,8 @@ impl World {
         for node in nodes {
             let data = match (node.is("storage"), options.data_on_drive) {
                 (false, _) => "0",
+                (true, true) if options.has_xfs => &format!("xfs:drive:{}", options.data_disk),
+                (true, false) if options.has_xfs => &format!("xfs:memory:{}", options.data_disk),
                 (true, true) => "drive",
                 (true, false) => &options.data_disk,
             };

@@ -19,6 +19,8 @@ const REPLACEMENTS: &str = "replace-half-repaired,restore-everything,grow-storag
     replace-elsewhere,replace-moving-disks";
 const RESTORES: &str =
     "dump-local-volume,back-up-to-s3,back-up-to-sftp,add-worker,restore-etcd,restore-unfinished";
+const BACKUPS: &str = "restore-namespace,restore-addon,clone-databases,clone-beside-healing,\
+    keep-unchanged,grow-storage,clone-two-sets";
 const EMERGENCIES: &str = "lose-two-snapshot,lose-two,lose-two-elsewhere,add-worker,rename-host,damage-runtime,\
     damage-runtime-offline,expire-certificates,move-one,move-all";
 const STORAGE: &str = "undelete-pvcs,fill-storage,reject-peer,move-to-debian-13";
@@ -44,6 +46,12 @@ fn each_kind_of_new_machine_replaces_a_dead_one() -> Result<()> {
 #[ignore = "needs root and time: cargo xtask test --long life-restores"]
 fn restores_work_whatever_the_cluster_was_doing() -> Result<()> {
     live(RESTORES)
+}
+
+#[test]
+#[ignore = "needs root and time: cargo xtask test --long life-backups"]
+fn a_backup_is_one_moment_and_each_part_of_it_returns() -> Result<()> {
+    live(BACKUPS)
 }
 
 #[test]
@@ -83,6 +91,7 @@ fn each_operation_is_in_a_part_and_in_the_guide() -> Result<()> {
             LIFE,
             REPLACEMENTS,
             RESTORES,
+            BACKUPS,
             EMERGENCIES,
             STORAGE,
             HEALTH,
@@ -123,10 +132,8 @@ pub fn replace_a_dead_machine(world: &World, checkout: &Checkout<'_>) -> Result<
 /// `names`: the operations, with commas.
 fn live(names: &str) -> Result<()> {
     let operations = operations::named(names)?;
-    let world = lab(names
-        .contains("-real-")
-        .then(Folder::from_env)
-        .transpose()?)?;
+    let folder = names.contains("-real-").then(Folder::from_env);
+    let world = lab(folder.transpose()?, names.contains("clone-"))?;
     let checkout = Checkout::of_lab(&world)?.with_artifact("helm", &world.helm()?);
     let cluster = Cluster::open(&world, &checkout)?;
     let mut scenes = Scenes::default();
@@ -142,8 +149,11 @@ fn live(names: &str) -> Result<()> {
 }
 
 /// With `ARCUS_LAB_KEEP`, the lab of `cargo xtask lab`, which is started if necessary and stays up.
-fn lab(folder: Option<Folder>) -> Result<World> {
-    let with_images = |options| folder.iter().fold(options, Options::folder);
+fn lab(folder: Option<Folder>, has_xfs: bool) -> Result<World> {
+    let with_images = |options: Options| {
+        let options = if has_xfs { options.xfs("6g") } else { options };
+        folder.iter().fold(options, Options::folder)
+    };
     if std::env::var_os("ARCUS_LAB_KEEP").is_none() {
         return bare(&cluster::machines(), with_images);
     }

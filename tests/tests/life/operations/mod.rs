@@ -12,6 +12,8 @@ mod ingress;
 mod local;
 mod maintenance;
 mod majority;
+mod moments;
+mod parts;
 mod pool;
 mod replace;
 mod repositories;
@@ -64,6 +66,12 @@ pub const ALL: &[Operation] = &[
     new("grow-storage", &[one_set], storage::grow),
     new("replace-disk", &[], storage::replace_disk),
     new("restore-pvc", &[], restore::pvc),
+    new("clone-databases", &[], moments::databases),
+    new("clone-beside-healing", &[], moments::beside_healing),
+    new("clone-two-sets", &[two_sets], moments::in_two_sets),
+    new("keep-unchanged", &[], moments::unchanged),
+    new("restore-namespace", &[], parts::namespace),
+    new("restore-addon", &[], parts::addon),
     new("dump-local-volume", &[], dumps::of_local_volume),
     new("back-up-to-s3", &[], repositories::s3),
     new("back-up-to-sftp", &[], repositories::sftp),
@@ -184,6 +192,14 @@ fn one_set(cluster: &Cluster<'_>) -> Result<()> {
     ensure!(
         !cluster.checkout.text()?.contains("/bricks/2"),
         "unused disks; start a new lab"
+    );
+    Ok(())
+}
+
+fn two_sets(cluster: &Cluster<'_>) -> Result<()> {
+    ensure!(
+        one_set(cluster).is_err(),
+        "the operation `grow-storage` before it"
     );
     Ok(())
 }

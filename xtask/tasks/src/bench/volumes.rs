@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use arcus_lab::users::{self, Users};
-use arcus_lab::{Options, World, backups, claim, nodes_of, wait_until};
+use arcus_lab::{Options, World, claim, nodes_of, wait_until};
 
 use super::kubernetes::{prepare, run};
 use super::report::{ratios, spread};
@@ -51,7 +51,10 @@ pub struct Volumes {
 pub fn volumes(root: &Path, only: &Volumes) -> Result<()> {
     let file = root.join("examples/kubernetes/cluster.yaml");
     if !only.database {
-        in_memory(root, &file, only.repeat, only.backups)?;
+        second_backup::print(root, &file, only.repeat)?;
+    }
+    if !only.database && !only.backups {
+        in_memory(root, &file, only.repeat)?;
     }
     if !only.backups {
         database::print(root, &file, only.repeat)?;
@@ -59,22 +62,16 @@ pub fn volumes(root: &Path, only: &Volumes) -> Result<()> {
     Ok(())
 }
 
-fn in_memory(root: &Path, file: &Path, repeat: u16, only_backups: bool) -> Result<()> {
-    let mut nodes = nodes_of(file)?;
-    nodes.push(backups::machine());
+fn in_memory(root: &Path, file: &Path, repeat: u16) -> Result<()> {
+    let nodes = nodes_of(file)?;
     // The nodes do the work, so the build of `arcus` does not matter.
     let (arcus, base, bench) = prepare(root, &nodes, false)?;
     let world = World::start(&base, &nodes, &Options::default())?;
     let arcus = |words: &[&str]| run(&arcus, &bench, &world, words);
-    let text = arcus_lab::fit(&fs::read_to_string(file)?) + backups::SECTION;
+    let text = arcus_lab::fit(&fs::read_to_string(file)?);
     fs::write(world.dir().join("cluster.yaml"), text)?;
-    backups::start_server(&world)?;
-    arcus(&["apply", "--yes", "--no-verify", &backups::password(&world)?])?;
+    arcus(&["apply", "--yes", "--no-verify"])?;
     let users = Users::on(&world, "k1")?;
-    second_backup::print(&users, repeat)?;
-    if only_backups {
-        return world.stop();
-    }
     sizes::print(&users, arcus)?;
     compare(&users, &root.join("tests/cases"), repeat)?;
     world.stop()

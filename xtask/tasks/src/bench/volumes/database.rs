@@ -4,17 +4,15 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Context, Result};
 use arcus_lab::claim::Claim;
 use arcus_lab::users::Users;
-use arcus_lab::{Node, Options, World, nodes_of};
+use arcus_lab::{Node, Options, World, nodes_of, postgres};
 
 use crate::bench::kubernetes::{prepare, run};
 use crate::bench::report::{ratios, spread};
 
-const PACKAGES: [&str; 2] = ["postgresql-15", "libpq5"];
 /// Precedes the name of a program. PostgreSQL refuses to run as root.
 const BIN: &str =
     "cd / && runuser -u ops -- env PGHOST=/tmp PGDATABASE=postgres /usr/lib/postgresql/15/bin";
@@ -41,7 +39,11 @@ pub fn print(root: &Path, file: &Path, repeat: u16) -> Result<()> {
     };
     let world = World::start(&base, &nodes, &options)?;
     let users = Users::on(&world, "k1")?;
-    install(&users.node)?;
+    postgres::install(std::slice::from_ref(&users.node))?;
+    println!(
+        "{}",
+        users.node.sh(&format!("{BIN}/postgres --version"))?.trim()
+    );
     fs::write(
         world.dir().join("cluster.yaml"),
         arcus_lab::fit(&fs::read_to_string(file)?),
@@ -49,23 +51,6 @@ pub fn print(root: &Path, file: &Path, repeat: u16) -> Result<()> {
     run(&arcus, &bench, &world, &["apply", "--yes", "--no-verify"])?;
     compare(&users, repeat)?;
     world.stop()
-}
-
-/// The lab's repository lacks the packages, so this machine downloads them.
-fn install(node: &Node<'_>) -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    crate::build::run(
-        Command::new("apt-get")
-            .args(["-qq", "download"])
-            .args(PACKAGES)
-            .current_dir(&folder),
-    )?;
-    for package in fs::read_dir(&folder)? {
-        fs::copy(package?.path(), node.path("/root/next.deb")?)?;
-        node.sh("dpkg-deb --extract /root/next.deb /")?;
-    }
-    println!("{}", node.sh(&format!("{BIN}/postgres --version"))?.trim());
-    Ok(())
 }
 
 fn start(data: &str, port: u16) -> String {
