@@ -13,6 +13,7 @@ use crate::config::{Config, paths};
 use crate::facts::charts::Chart;
 use crate::facts::leader::Observations;
 use crate::facts::setup::{Operator, Settings};
+use arcus_kubernetes::pods::Pod;
 use arcus_sdk::prelude::*;
 
 survey! {
@@ -34,6 +35,7 @@ survey! {
         pub access: access::Facts = access::Facts::ask(cluster, leader),
         pub settings: Observed<Option<Settings>> = survey::one(leader, setup::settings()),
         pub operator: Observed<Option<Operator>> = survey::one(leader, setup::operator()),
+        pub pods: Observed<Vec<Pod>> = survey::one(leader, running::list(layout::NAMESPACE)),
         pub helm_run: Observed<Option<JobFact>> = survey::one(leader, setup::helm_run(leader)),
     }
 }

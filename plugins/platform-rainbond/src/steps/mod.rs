@@ -90,9 +90,14 @@ fn install(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, plan: &mut Pla
     // 3. Spread the components over the nodes, and wait until they run.
     let passwords = components::plan(cluster, kubernetes, &folders, &helm, plan);
     let mut last = vec![storage::after_agent(cluster, passwords)];
-    last.extend(placement::move_gateway(cluster, kubernetes, &facts, plan));
+    last.extend(placement::move_gateway(
+        cluster,
+        kubernetes,
+        &observed.pods,
+        plan,
+    ));
     last.extend(placement::plan(cluster, kubernetes, observed, &helm, plan));
-    let ready = storage::after_agent(cluster, ready::wait(kubernetes, &last, plan));
+    let ready = storage::after_agent(cluster, ready::wait(cluster, kubernetes, &last, plan));
     let runs = |it: &Components| !it.all.is_empty() && it.waiting(&cluster.config).is_none();
     let starts = (!observed.components.is_known_and(runs)).then_some(&ready);
     ports::builds(&closed, &facts.access, starts, plan);
@@ -121,7 +126,14 @@ fn adopt(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, plan: &mut Plan)
     let folder = plan.directory("folder", kubernetes.leader, paths::FOLDER, 0o700);
     policy::plan(cluster, kubernetes, &facts.access, &folder, plan);
     if let Some(pointed) = existing::plan(cluster, kubernetes, &facts, &folder, plan) {
-        ready::wait(kubernetes, &[pointed], plan);
+        let mut last = vec![pointed];
+        last.extend(placement::move_gateway(
+            cluster,
+            kubernetes,
+            &facts.pods,
+            plan,
+        ));
+        ready::wait(cluster, kubernetes, &last, plan);
     }
 }
 

@@ -8,11 +8,12 @@ use crate::config::{Config, paths, provisioner, values};
 use crate::facts::components::{CONSOLE, Component, Components, DATABASE, GATEWAY, OPERATOR};
 use crate::facts::console::State;
 use crate::facts::leader::Observations;
-use crate::facts::{Facts, running};
+use crate::facts::running;
 use crate::steps::ready::{self, ANSWERS_S};
 use crate::steps::release::{self, HelmRun};
 use crate::steps::{admin, standby, storage};
-use arcus_kubernetes::{pods, yaml};
+use arcus_kubernetes::pods::{self, Pod};
+use arcus_kubernetes::yaml;
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
 
@@ -119,30 +120,36 @@ fn spread_gateways(
     })
 }
 
-/// Deletes a gateway that cannot start beside another one, if a node without a gateway answers.
+/// Deletes a gateway that cannot start beside another one. The plan always has this step, since a drain in the same run can cause that.
 pub fn move_gateway(
     cluster: &Cluster<Config>,
     kubernetes: Kubernetes<'_>,
-    facts: &Facts,
+    pods: &Observed<Vec<Pod>>,
     plan: &mut Plan,
 ) -> Option<Planned> {
-    let all = pods::active(facts.leader.pods.known()?.clone());
-    let doubled = running::doubled(&all)?;
-    let is_free = |node: &&Node| running::of(&all, GATEWAY).all(|pod| pod.node != node.name);
-    let answers = |node: &&Node| facts.hosts.of(node).known().is_some();
-    let gateways = layout::gateways(cluster).into_iter();
-    let free = gateways.filter(answers).find(is_free)?;
+    let all = pods::active(pods.known()?.clone());
+    running::of(&all, GATEWAY).next()?;
+    let (name, title) = match misplaced(cluster, &all) {
+        Some((pod, free)) => (
+            &*pod.name,
+            format!("move the second gateway of {} to {}", pod.node, free.name),
+        ),
+        None => ("none", "keep one gateway on each node".into()),
+    };
     let leader = kubernetes.leader;
     let listed = running::list(NAMESPACE).on(leader);
-    let delete = ["delete", "pod", &doubled.name, "--ignore-not-found"];
+    let delete = ["delete", "pod", name, "--ignore-not-found"];
     let moved = plan
         .command("move-gateway", leader, kubernetes.command(&delete))
         .until([listed], "no node has two gateways", ANSWERS_S)
-        .title(format!(
-            "move the second gateway of {} to {}",
-            doubled.node, free.name
-        ));
-    Some(moved)
+        .needs(milestone::KUBERNETES_JOINED, layout::gateways(cluster));
+    Some(moved.title(title))
+}
+
+/// The second gateway of a node, and a node that has none.
+fn misplaced<'a>(cluster: &'a Cluster<Config>, all: &'a [Pod]) -> Option<(&'a Pod, &'a Node)> {
+    let is_free = |node: &&Node| running::of(all, GATEWAY).all(|pod| pod.node != node.name);
+    running::doubled(all).zip(layout::gateways(cluster).into_iter().find(is_free))
 }
 
 /// Parts of objects, as a file with its id. Each object gets the id as an annotation.
@@ -260,9 +267,9 @@ pub fn has_priority(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
 }
 
 /// Evaluates `move-gateway`.
-pub fn has_moved(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match running::doubled(&pods::active(case.objects()?)) {
-        Some(pod) => unmet(format!("{} has two gateways", pod.node)),
+pub fn has_moved(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match misplaced(cluster, &pods::active(case.objects()?)) {
+        Some((pod, _)) => unmet(format!("{} has two gateways", pod.node)),
         None => met(),
     }
 }

@@ -23,8 +23,13 @@ pub fn requests(kubernetes: Kubernetes<'_>) -> Vec<Request> {
     requests
 }
 
-/// Waits until Rainbond runs.
-pub fn wait(kubernetes: Kubernetes<'_>, before: &[Planned], plan: &mut Plan) -> Planned {
+/// Waits until Rainbond runs. A node that must still join could not do so during this wait.
+pub fn wait(
+    cluster: &Cluster<Config>,
+    kubernetes: Kubernetes<'_>,
+    before: &[Planned],
+    plan: &mut Plan,
+) -> Planned {
     let expect = "all components of Rainbond run";
     plan.wait(
         "ready",
@@ -34,6 +39,7 @@ pub fn wait(kubernetes: Kubernetes<'_>, before: &[Planned], plan: &mut Plan) -> 
         READY_S,
     )
     .after(before)
+    .needs(milestone::KUBERNETES_JOINED, layout::gateways(cluster))
 }
 
 /// Evaluates `started`.

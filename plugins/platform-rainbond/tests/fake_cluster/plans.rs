@@ -3,6 +3,7 @@
 use crate::api::{PODS, on_port_80, with_field};
 use crate::common::{VALUES, bare, foreign, installed, with, world};
 use crate::database::LOGIN;
+use arcus_kubernetes::fake::{pod, waiting};
 use arcus_platform_rainbond::Rainbond;
 use arcus_sdk::contract::actions::{Disruption, Step};
 use arcus_sdk::contract::inputs::AddressPurpose;
@@ -200,6 +201,27 @@ fn apply_waits_until_a_new_gateway_node_has_its_gateway() {
         trouble.contains("waiting for rbd-gateway on k2"),
         "{trouble}"
     );
+}
+
+#[test]
+fn a_gateway_that_a_drain_has_doubled_moves_within_the_approved_plan() {
+    let mut lab = Lab::<Rainbond>::new(with(EXISTING, foreign()));
+    lab.apply();
+    let approved = lab.plan().unwrap().steps;
+    lab.world()
+        .memory
+        .insert("old gateways".into(), "k1".into());
+    let second = waiting(pod("rbd-system", "rbd-gateway-b", "k1"), "CrashLoopBackOff");
+    lab.world().put_object(crate::api::PODS, second);
+    for id in ["move-gateway:k1", "ready:k1"] {
+        let needs = format!("{:?}", step(&approved, id).needs);
+        assert!(
+            needs.contains("kubernetes.joined") && needs.contains("k2"),
+            "{needs}"
+        );
+    }
+    assert!(lab.apply().performed().contains(&"move-gateway:k1"));
+    assert!(lab.apply().performed().is_empty());
 }
 
 #[test]
