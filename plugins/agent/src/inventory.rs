@@ -146,5 +146,5 @@ pub fn delete_copies(
 
 /// One consent covers all copies.
 fn subject(cluster: &Cluster<Config>, path: &str) -> String {
-    format!("deleted-claims@{}", cluster.stable_uuid(path))
+    format!("deleted-claims@@{}", cluster.stable_uuid(path))
 }

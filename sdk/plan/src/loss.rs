@@ -5,7 +5,7 @@ use arcus_contract::actions::{Action, Disruption, Step};
 /// The name of the data: a volume, `NODE:PATH`, or a node. `None` if the step loses and adopts nothing.
 ///
 /// It is the subject of the step's id, unless that is the step's own node: `wipe:data` and `wipe:data@storage01` lose
-/// `data`. Otherwise it is the path of the action, or else the whole node.
+/// `data`, and so does `wipe:data@@part`, one of several steps with one consent. Otherwise it is the path of the action, or else the whole node.
 pub fn lost(step: &Step) -> Option<String> {
     let has_name = |risk: &Disruption| matches!(risk, Disruption::Data | Disruption::Adopt);
     if !step.disrupts.iter().any(has_name) {
@@ -13,6 +13,7 @@ pub fn lost(step: &Step) -> Option<String> {
     }
     let node = &step.node;
     let subject = step.id.split_once(':').map_or("", |(_, subject)| subject);
+    let subject = subject.split_once("@@").map_or(subject, |(name, _)| name);
     let subject = subject
         .strip_suffix(node.as_str())
         .and_then(|named| named.strip_suffix('@'))
@@ -50,6 +51,7 @@ mod tests {
             ("wipe:data", "data"),
             ("wipe:data@storage01", "data"),
             ("wipe:data@storage02", "data@storage02"),
+            ("wipe:data@@part", "data"),
             ("wipe:compute07", "compute07"),
         ] {
             assert_eq!(wipe(id, Action::Wait), name);

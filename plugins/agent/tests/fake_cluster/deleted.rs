@@ -181,7 +181,7 @@ fn a_copy_waits_for_a_claim_that_does_not_exist_and_others_are_deleted_with_cons
     assert_eq!(lab.refusal()[0].code, "agent.no-copy");
     deleting(&mut lab, &["/21/a_old_1/"]);
     let step = lab.plan().unwrap().steps.pop().unwrap();
-    assert!(step.id.starts_with("discard:deleted-claims@") && step.disrupts == [Disruption::Data]);
+    assert!(step.id.starts_with("discard:deleted-claims@@") && step.disrupts == [Disruption::Data]);
     lab.apply();
     assert_eq!(copies(&lab), ["/22/b_old_1", "/reserved/a_web_1"]);
     deleting(&mut lab, &[]);
