@@ -401,6 +401,8 @@ impl Session<'_> {
 fn stamp_of(volume: &str) -> Option<u64> {
     let disk = MountedDisk::of(volume)?;
     let (root, mut is_mounted) = (disk.open().ok()?, disk.watcher());
+    // A mapped page that is already dirty could change later without a new ctime.
+    rustix::fs::syncfs(&root).ok()?;
     let top = image::path_of(&root).join("");
     let entries = Walk::new(top.clone(), |_| true).take_while(|_| is_mounted());
     let found = stamp(&top, entries, SETTLED_S);
