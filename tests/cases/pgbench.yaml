@@ -18,12 +18,13 @@ spec:
       image: busybox
       securityContext: { runAsUser: 65534 }
       env:
-        - { name: PATH, value: "/bin:/usr/lib/postgresql/15/bin" }
+        - { name: PATH, value: "/usr/bin:/usr/lib/postgresql/15/bin" }
         - { name: PGHOST, value: /dev/shm }
         - { name: PGDATABASE, value: postgres }
       volumeMounts:
         - { name: data, mountPath: /data }
         - { name: usr, mountPath: /usr, readOnly: true }
+        - { name: usr, mountPath: /bin, subPath: bin, readOnly: true }
         - { name: usr, mountPath: /lib, subPath: lib, readOnly: true }
         - { name: usr, mountPath: /lib64, subPath: lib64, readOnly: true }
         - { name: users, mountPath: /etc/passwd, readOnly: true }

@@ -161,7 +161,7 @@ fn fetch(cluster: &Cluster<'_>, claim: &str, path: &str) -> Result<PathBuf> {
         "restore --claim {claim} --path {path} --out {}",
         out.display()
     ))?;
-    Ok(out.join(if path == "." { claim } else { path }))
+    Ok(out.join(path))
 }
 
 /// Saves both disks, and compares them with a power loss. `way`: the end of the tag `run`.
@@ -169,32 +169,25 @@ fn is_in_step(cluster: &Cluster<'_>, way: &str) -> Result<()> {
     let before: u64 = cluster.kubectl("exec steps -- cat /first/8/n")?.parse()?;
     backup(cluster, " --claim steps-first")?;
     is_unmarked(cluster, "steps-second")?;
-    let last = (cluster.users()?.node).sh(
-        "arcus-backup restic snapshots --tag disk --json | grep -o 'steps-second[^}]*' | tail -n 1",
-    )?;
-    ensure!(last.contains(&format!("-{way}\"")), "{last}");
-    let (disks, mut numbers) = (
-        [
-            fetch(cluster, "steps-first", ".")?,
-            fetch(cluster, "steps-second", ".")?,
-        ],
-        Vec::new(),
-    );
-    for part in 1..=8 {
-        let folder = disks[usize::from(part > 4)].join(part.to_string());
-        numbers.push(fs::read_to_string(folder.join("n"))?.parse::<u64>()?);
-        let sum = std::process::Command::new("md5sum")
-            .arg(folder.join("bulk"))
-            .output()?
-            .stdout;
-        ensure!(
-            cluster
-                .kubectl(&format!("exec steps -- md5sum /first/{part}/bulk"))?
-                .as_bytes()[..32]
-                == sum[..32]
-        );
+    // A disk is a tree of files, or one archive.
+    let saved = (cluster.users()?.node).sh(&format!(
+        r#"set -e; rm -rf /root/saved; mkdir /root/saved; cd /root/saved
+        for disk in first second; do
+          id=$(arcus-backup restic snapshots --tag disk --json | grep -o "steps-$disk[^}}]*" | tail -n 1 | grep -e '-{way}"' | sed 's/.*"short_id":"//; s/".*//')
+          arcus-backup restic restore --quiet "$id" --target $PWD/$disk >/dev/null
+          if [ -e $disk/files.tar ]; then tar -xf $disk/files.tar -C $disk; else mv $disk/claims/*/* $disk; fi
+        done
+        for it in first/[1-4] second/[5-8]; do echo $(cat $it/n) $(md5sum <$it/bulk); done; rm -r /root/saved"#
+    ))?;
+    let live = cluster
+        .kubectl("exec steps -- sh -c 'for it in /first/[1-8]; do md5sum <$it/bulk; done'")?;
+    let mut numbers = Vec::new();
+    for (saved, live) in saved.lines().zip(live.lines()) {
+        let (number, sum) = saved.split_once(' ').context("no sum")?;
+        ensure!(sum.get(..32) == live.get(..32), "{saved}, and not {live}");
+        numbers.push(number.parse::<u64>()?);
     }
-    disks.iter().try_for_each(fs::remove_dir_all)?;
+    ensure!(numbers.len() == 8, "{saved}");
     let is_one_moment =
         numbers.is_sorted_by(|one, next| one >= next) && numbers[0] - numbers[7] <= 1;
     ensure!(
@@ -288,12 +281,13 @@ pub fn in_two_sets(cluster: &Cluster<'_>) -> Result<()> {
     end_steps(cluster)
 }
 
-/// Writes to a mapped page whenever the file /run/next appears.
+/// Writes to a mapped page whenever the file /run/next appears. That of the folder reaches the storage only with a sync.
 const MAPPER: &str = "import mmap, os, time
 pages = [mmap.mmap(os.open(it + '/mapped', os.O_RDWR), 0) for it in os.sys.argv[1:]]
 while True:
     if os.path.exists('/run/next'):
         for page in pages: page[0] += 1
+        pages[1].flush()
         os.remove('/run/next')
     time.sleep(0.1)";
 

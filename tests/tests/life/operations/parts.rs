@@ -98,7 +98,7 @@ pub fn namespace(cluster: &Cluster<'_>) -> Result<()> {
     backup(cluster, "")?;
     cluster.kill_at(
         &format!("restore --yes --namespace blog --from {id}"),
-        "create 8 objects",
+        "create 11 objects",
     )?;
     cluster.arcus(&format!("restore --yes --namespace blog --from {id}"))?;
     has_files(cluster, "blog")?;
