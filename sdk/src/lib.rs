@@ -110,8 +110,8 @@ pub use plan::milestone;
 
 pub use arcus_contract as contract;
 pub use arcus_contract::DISK_DIRECTORY;
-pub use arcus_contract::secret_name;
 pub use arcus_contract::text::{quoted, secret_password};
+pub use arcus_contract::{FIRST_LINE, secret_name};
 pub use arcus_settings::settings;
 pub use ask::answers::{Ask, Observed, PerNode, Probes};
 pub use ask::cluster::Cluster;

@@ -11,7 +11,7 @@ use crate::cli::archive;
 use crate::cli::args::Bind;
 use crate::cli::console::Console;
 use crate::cli::environment::{Environment, binding_name};
-use crate::cli::login::first_line;
+use crate::cli::login::secret_file;
 use crate::cli::registries::Publishers;
 use crate::cli::untrusted::Untrusted;
 use crate::safe;
@@ -50,7 +50,15 @@ pub fn bindings(
     }
     for given in &bind.secrets {
         let (name, source) = pair(given, "--secret NAME=env:VARIABLE|file:PATH|prompt")?;
-        let value = secret(name, source, environment, console)?;
+        bindings.secret_files.remove(name);
+        let value = match source.strip_prefix("file:") {
+            Some(path) => {
+                let file = secret_file(Path::new(path))?;
+                (bindings.secret_files).extend(file.whole.map(|it| (name.to_owned(), it)));
+                file.first_line
+            }
+            None => secret(name, source, environment, console)?,
+        };
         bindings
             .secrets
             .insert(name.to_owned(), Hidden::from(value.expose_secret()));
@@ -120,7 +128,6 @@ fn secret(
             Error::new(Kind::Input, "cli.secret-missing", message)
                 .help("set it, or use another source: file:PATH, prompt")
         }),
-        Some(("file", path)) => first_line(Path::new(path)),
         None if source == "prompt" => console
             .ask_hidden(safe!("Secret {}", Untrusted::word(name)))
             .ok_or_else(|| {
@@ -178,6 +185,23 @@ mod tests {
             bindings_of(&[], &[], &environment).unwrap().secrets["auth-pass"].reveal(),
             b"from-env"
         );
+    }
+
+    #[test]
+    fn a_file_is_kept_whole_only_if_it_has_several_lines() {
+        for (content, whole) in [
+            ("word", None),
+            ("\u{feff}word\r\n \r\n", None),
+            ("\u{feff}word\r\nmore\n", Some("word\r\nmore\n")),
+        ] {
+            let file = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(&file, content).unwrap();
+            let given = format!("key=file:{}", file.path().display());
+            let bindings = bindings_of(&[], &[&given], &[]).unwrap();
+            assert_eq!(bindings.secrets["key"].reveal(), b"word");
+            let found = bindings.secret_files.get("key").map(Hidden::reveal);
+            assert_eq!(found, whole.map(str::as_bytes));
+        }
     }
 
     #[test]

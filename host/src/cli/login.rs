@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use arcus_engine::{Error, Kind};
-use arcus_node::{Identity, Login, Prompt, Wanted};
+use arcus_node::{Hidden, Identity, Login, Prompt, Wanted};
 use async_trait::async_trait;
 use secrecy::SecretString;
 use tokio::sync::Mutex;
@@ -56,7 +56,7 @@ pub fn login(reach: &Reach, environment: &Environment, console: &Console) -> Res
             .collect()
     };
     let password = match &reach.password_file {
-        Some(path) => Some(first_line(path)?),
+        Some(path) => Some(secret_file(path)?.first_line),
         None => environment.secret("ARCUS_PASSWORD")?,
     };
     for (flag, wanted) in [
@@ -91,8 +91,15 @@ pub fn login(reach: &Reach, environment: &Environment, console: &Console) -> Res
     })
 }
 
-/// Reads a secret from the first line of a file. Fails if other users can read the file.
-pub fn first_line(path: &Path) -> Result<SecretString, Error> {
+/// A file with a secret.
+pub struct SecretFile {
+    pub first_line: SecretString,
+    /// If further lines have text.
+    pub whole: Option<Hidden>,
+}
+
+/// Fails if other users can read the file.
+pub fn secret_file(path: &Path) -> Result<SecretFile, Error> {
     use std::os::unix::fs::MetadataExt as _;
     let shown = path.display();
     let unusable = |error: std::io::Error| {
@@ -101,7 +108,7 @@ pub fn first_line(path: &Path) -> Result<SecretString, Error> {
             "cli.secret-file",
             format!("cannot read {shown}: {error}"),
         )
-        .help("the secret must be the first line of the file")
+        .help("give the path of a file with the secret")
     };
     let metadata = std::fs::metadata(path).map_err(unusable)?;
     if metadata.is_file() && metadata.mode() & 0o077 != 0 {
@@ -115,13 +122,23 @@ pub fn first_line(path: &Path) -> Result<SecretString, Error> {
         )
         .help(format!("chmod 600 {shown}")));
     }
-    let text = arcus_plan::text::decode(std::fs::read(path).map_err(unusable)?);
+    let bytes = std::fs::read(path).map_err(unusable)?;
+    let text = arcus_plan::text::decode(bytes.clone());
     let line = text.lines().next().unwrap_or_default();
     if line.contains(char::REPLACEMENT_CHARACTER) {
         let invalid = unusable(std::io::Error::other("its first line is not UTF-8"));
         return Err(invalid.help("save the file as UTF-8"));
     }
-    Ok(line.to_owned().into())
+    // Invalid bytes stay, so that they are refused where the whole file is used.
+    let whole = match text.contains(char::REPLACEMENT_CHARACTER) {
+        true => &bytes,
+        false => text.as_bytes(),
+    };
+    let has_more = text.lines().skip(1).any(|it| !it.trim().is_empty());
+    Ok(SecretFile {
+        first_line: line.to_owned().into(),
+        whole: has_more.then(|| Hidden::new(whole)),
+    })
 }
 
 /// Provides passwords during the login. Prompts once for each, one prompt at a time.
@@ -191,6 +208,10 @@ mod tests {
     use secrecy::ExposeSecret as _;
 
     use super::*;
+
+    fn first_line(path: &Path) -> Result<SecretString, Error> {
+        secret_file(path).map(|it| it.first_line)
+    }
     use crate::cli::args::Format;
     use crate::cli::console::Terminal;
 

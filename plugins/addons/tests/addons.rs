@@ -174,6 +174,36 @@ fn a_new_secret_upgrades_only_its_addon() {
 }
 
 #[test]
+fn only_a_type_of_kubernetes_is_no_data_of_a_secret() {
+    let written = |kind: &str| {
+        let secrets = format!(r#""secrets": {{"a": {{"type": "{kind}", "b": "c"}}}}, "manifest""#);
+        let mut lab = Lab::<Addons>::new(with(&TWO.replace(r#""manifest""#, &secrets), world()));
+        lab.apply();
+        let text = lab
+            .world()
+            .text("k1", "/var/lib/arcus-addons/releases/app/secrets.yaml");
+        text.unwrap().replace('"', "")
+    };
+    assert!(written("kubernetes.io/tls").contains("\ntype: kubernetes.io/tls"));
+    assert!(!written("kubernetes.io/tls").contains(" type:"));
+    assert!(written("git").contains("\n  type: git"));
+}
+
+#[test]
+fn the_whole_file_replaces_its_first_line_only_with_consent() {
+    let risks = |first: &str| {
+        let mut world = installed();
+        world.write("k1", SECRET, "\"one\"");
+        let fixture = with(TWO, world).secret("word", &format!("{first}\nmore\n"));
+        let lab = Lab::<Addons>::new(fixture.secret("word.first-line", first));
+        let mut steps = lab.plan().unwrap().steps.into_iter();
+        steps.find(|it| it.id == "secret-word:k1").unwrap().disrupts
+    };
+    assert_eq!(risks("one"), [Disruption::Outage]);
+    assert_eq!(risks("two"), []);
+}
+
+#[test]
 fn a_secret_is_given_once_and_a_replaced_control_plane_copies_it() {
     match Lab::<Addons>::new(bare().without_secret("word")).plan() {
         Err(Trouble::Refused(found)) => assert_eq!(found[0].code, "addons.no-secret"),

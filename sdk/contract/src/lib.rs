@@ -20,7 +20,7 @@ mod secret;
 pub mod text;
 
 pub use disks::DISK_DIRECTORY;
-pub use secret::secret_name;
+pub use secret::{FIRST_LINE, secret_name};
 
 /// Everything in one place.
 pub mod prelude {

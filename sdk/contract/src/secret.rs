@@ -7,3 +7,6 @@ pub fn secret_name(text: &str) -> Option<&str> {
     (name.starts_with(char::is_alphabetic) && name.len() <= 63 && name.bytes().all(is_plain))
         .then_some(name)
 }
+
+/// Added to the name of a secret of `x-secret-files`, it names the first line of that secret's file.
+pub const FIRST_LINE: &str = ".first-line";

@@ -85,6 +85,9 @@ pub struct Manifest {
     /// The files that the settings name. Set by [`marks::grant`].
     #[serde(skip)]
     pub files: Vec<MarkedFile>,
+    /// The secrets that take a whole file. Set by [`marks::grant`].
+    #[serde(skip)]
+    pub secret_files: Vec<String>,
 }
 
 /// What a check checks, in at most five words: `free space for packages`. Values such as addresses belong in the check's
@@ -313,7 +316,7 @@ pub struct Permissions {
     /// Files of the operator that it may copy to nodes, by name.
     pub artifacts: Vec<String>,
     /// What the operator can give it in its own section of the cluster file. Marks in the schema say where: `x-file`,
-    /// `x-download` and `x-secrets`.
+    /// `x-download`, `x-secrets` and `x-secret-files`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub from_settings: Vec<FromSettings>,
     /// Commands that change a node.

@@ -19,6 +19,8 @@ pub enum Mark {
     Download(DownloadMark),
     #[serde(rename = "x-secrets")]
     Secrets,
+    #[serde(rename = "x-secret-files")]
+    SecretFiles,
     #[serde(rename = "x-address")]
     Address,
     #[serde(rename = "x-offer")]
@@ -47,7 +49,10 @@ pub enum FileContent {
     Text,
     Certificates,
     Chart,
+    /// Also a folder of such files.
     Objects,
+    /// Of a chart.
+    Values,
 }
 
 /// The setting is a repository of charts. Each field is the key of a setting beside it.
@@ -98,7 +103,7 @@ impl Mark {
         match self {
             Self::File(_) => Some(FromSettings::Files),
             Self::Download(_) => Some(FromSettings::Downloads),
-            Self::Secrets => Some(FromSettings::Secrets),
+            Self::Secrets | Self::SecretFiles => Some(FromSettings::Secrets),
             Self::Address | Self::Offer(_) | Self::HelmValues => None,
         }
     }
@@ -256,12 +261,17 @@ pub fn grant(manifest: &mut Manifest, config: &str) {
                     manifest.publishers.insert(name, publisher);
                 }
             }
-            Mark::Secrets => {
+            Mark::Secrets | Mark::SecretFiles => {
                 for name in setting.secrets() {
                     let given = Secret::Operator {
                         pattern: None,
                         expected: None,
                     };
+                    if mark == Mark::SecretFiles {
+                        manifest.secret_files.push(name.into());
+                        let first_line = format!("{name}{}", arcus_contract::FIRST_LINE);
+                        permissions.secrets.insert(first_line, given.clone());
+                    }
                     permissions.secrets.entry(name.into()).or_insert(given);
                 }
             }

@@ -14,7 +14,7 @@ use crate::marks::Mark;
 use crate::pattern::is_url;
 
 /// The supported keywords, for `docs/writing-plugins/manifest.md`.
-pub const KEYWORDS: [(&str, &str); 39] = [
+pub const KEYWORDS: [(&str, &str); 40] = [
     (
         "type",
         "`string`, `integer`, `number`, `boolean`, `array`, `object` or `null`, or a list of them. An `integer` is written without a fraction.",
@@ -80,7 +80,7 @@ pub const KEYWORDS: [(&str, &str); 39] = [
     ),
     (
         "x-file",
-        "The text is the path of a file in the folder of the cluster file, and the plugin gets it as an artifact: `{ artifact = 'authority-<*>' }`. In that name, `<*>` is the nearest key of a map or index of a list, and `<KEY>` is a setting beside it. Optional: `content` is `text`, `certificates`, `chart` or `objects`; `unless` names a setting beside it that turns the mark off. Needs `files` in `permissions.from-settings`.",
+        "The text is the path of a file in the folder of the cluster file, and the plugin gets it as an artifact: `{ artifact = 'authority-<*>' }`. In that name, `<*>` is the nearest key of a map or index of a list, and `<KEY>` is a setting beside it. Optional: `content` is `text`, `certificates`, `chart`, `values` or `objects`, which can also be a folder; `unless` names a setting beside it that turns the mark off. Needs `files` in `permissions.from-settings`.",
     ),
     (
         "x-download",
@@ -89,6 +89,10 @@ pub const KEYWORDS: [(&str, &str); 39] = [
     (
         "x-secrets",
         "`true`: the plugin may use each secret that the operator names with `<secret:NAME>` in this setting or below it. Needs `secrets` in `permissions.from-settings`.",
+    ),
+    (
+        "x-secret-files",
+        "As `x-secrets`, but `file:PATH` gives the whole file if it has several lines. The secret `NAME.first-line` has the first of them.",
     ),
     (
         "x-address",
@@ -399,7 +403,8 @@ fn field(schema: &mut Schema, keyword: &str, value: &Value, place: &str) -> Resu
             Value::Bool(is_name) => schema.is_name = *is_name,
             _ => return wrong(place, "expected `true` or `false`"),
         },
-        "x-file" | "x-download" | "x-secrets" | "x-address" | "x-offer" | "x-helm-values" => {
+        "x-file" | "x-download" | "x-secrets" | "x-secret-files" | "x-address" | "x-offer"
+        | "x-helm-values" => {
             let mark = Mark::parse(keyword, value).or_else(|why| wrong(place, &why))?;
             schema.marks.push(mark);
         }
@@ -571,7 +576,7 @@ mod tests {
             "x-code": "bad-name",
             "x-name": true,
             "x-file": { "artifact": "a" }, "x-download": { "chart": "a", "version": "b" }, "x-secrets": true,
-            "x-address": true, "x-offer": "disks", "x-helm-values": true,
+            "x-secret-files": true, "x-address": true, "x-offer": "disks", "x-helm-values": true,
             "type": ["string", "null"],
             "enum": ["a"],
             "const": "a",

@@ -52,9 +52,22 @@ pub fn plan(
     all
 }
 
+/// Any other `type` is data, as in the Secrets of Argo CD.
+fn secret((name, keys): (&String, &BTreeMap<String, String>)) -> Value {
+    let mut keys = keys.clone();
+    let mut object = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": name } });
+    if keys
+        .get("type")
+        .is_some_and(|it| it.starts_with("kubernetes.io/"))
+    {
+        object["type"] = json!(keys.remove("type"));
+    }
+    object["stringData"] = json!(keys);
+    object
+}
+
 /// The files of an add-on, each with the verb of its step. `has_chart`: the node needs no download.
 fn files(entry: &Entry, has_chart: bool) -> Vec<(String, FileSpec)> {
-    let secret = |(name, keys)| json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": name }, "stringData": keys });
     let secrets = yaml::documents(&Vec::from_iter(entry.secrets.iter().map(secret)));
     let values = yaml::document(&Value::from(entry.values.clone()));
     let own = |name: &str| file(entry.path(name));

@@ -5,13 +5,24 @@ use crate::config::{Config, Entry, FOLDER};
 use arcus_kubernetes::{addon::Addon, layout};
 use arcus_sdk::copies::{self, Copies};
 use arcus_sdk::prelude::*;
-use arcus_sdk::{FileSpec, quoted_secret};
+use arcus_sdk::{FIRST_LINE, FileSpec, quoted_secret};
 use std::collections::{BTreeMap, BTreeSet};
 
 probes! {
     struct Stored(name: &str) {
         compared: Observed<FileMatch> = probe::file_is(given(name)),
+        first_line: Observed<FileMatch> = probe::file_is(given(name).content(vec![quoted_secret(format!("{name}{FIRST_LINE}"))])),
         copy: copies::Stored = copies::Stored::ask(&path(name), &record(name)),
+    }
+}
+
+impl Stored {
+    /// Then the file may be a password with a comment, and the application would get another password.
+    fn has_only_first_line(&self) -> bool {
+        matches!(
+            (&self.first_line, &self.compared),
+            (Known(FileMatch::Same), Known(FileMatch::Differs))
+        )
     }
 }
 
@@ -87,10 +98,16 @@ fn store(
         if !is_given && copies.is_current(node) {
             continue;
         }
-        let step = plan
+        let mut step = plan
             .file(&format!("secret-{name}"), node, wanted.clone())
             .after([folder])
             .after(&recorded);
+        if stored.of(node).has_only_first_line() {
+            let title = format!(
+                "replace the secret {name}, which is the first line of its file, by the whole file"
+            );
+            step = step.title(title).disrupts(Disruption::Outage);
+        }
         if node.name == leader.name {
             copied.steps.push(step);
             copied.files.extend(is_given.then(|| wanted.clone()));

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
+use arcus_contract::FIRST_LINE;
 use arcus_contract::actions::{Action, Step};
 use arcus_contract::files::{Content, Piece};
 use arcus_node::{Hidden, Source};
@@ -30,6 +31,8 @@ pub struct Bindings {
     pub internet: Option<Arc<dyn Internet>>,
     /// Values of secrets, by `plugin/name` or by `name`.
     pub secrets: BTreeMap<String, Hidden>,
+    /// The files with several lines, of which `secrets` has only the first.
+    pub secret_files: BTreeMap<String, Hidden>,
 }
 
 impl Bindings {
@@ -46,6 +49,7 @@ impl Bindings {
 pub struct SecretStore {
     /// Values from the operator, by `plugin/name` or by `name`.
     secrets: BTreeMap<String, Hidden>,
+    secret_files: BTreeMap<String, Hidden>,
     pub artifacts: Artifacts,
     generated: Mutex<HashMap<String, Generated>>,
     /// Values that the cluster already uses for generated secrets, by key. They are never stored.
@@ -80,12 +84,12 @@ pub enum Known {
 impl SecretStore {
     /// `folder` is that of the cluster file.
     pub fn new(bindings: Bindings, folder: Dir) -> Self {
-        let redaction = Mutex::new((
-            Vec::new(),
-            Arc::new(Redactor::new(bindings.secrets.values())),
-        ));
+        let files = Vec::from_iter(bindings.secret_files.values().cloned());
+        let redactor = Redactor::new(bindings.secrets.values().chain(&files));
+        let redaction = Mutex::new((files, Arc::new(redactor)));
         Self {
             secrets: bindings.secrets,
+            secret_files: bindings.secret_files,
             artifacts: Artifacts::new(bindings.artifacts, folder)
                 .with(bindings.built_in)
                 .with_bundle(bindings.bundle),
@@ -244,11 +248,22 @@ impl SecretStore {
 
     /// The operator's value of a secret. A value for this plugin takes precedence.
     pub fn bound(&self, plugin: &str, name: &str) -> Option<Hidden> {
+        self.secrets.get(&self.binding(plugin, name)?).cloned()
+    }
+
+    fn binding(&self, plugin: &str, name: &str) -> Option<String> {
         let (plugin, name) = owner(plugin, name);
-        self.secrets
-            .get(&format!("{plugin}/{name}"))
-            .or_else(|| self.secrets.get(name))
-            .cloned()
+        let mut keys = [format!("{plugin}/{name}"), name.to_owned()].into_iter();
+        keys.find(|it| self.secrets.contains_key(it))
+    }
+
+    /// As [`Self::bound`], but the whole file if the plugin takes that.
+    fn given(&self, manifest: &Manifest, name: &str) -> Option<&Hidden> {
+        let takes_file = |name: &str| manifest.secret_files.iter().any(|it| it == name);
+        let own = name.strip_suffix(FIRST_LINE).filter(|it| takes_file(it));
+        let key = self.binding(&manifest.name, own.unwrap_or(name))?;
+        let file = self.secret_files.get(&key).filter(|_| takes_file(name));
+        file.or(self.secrets.get(&key))
     }
 
     /// Refuses values from the operator that a plugin cannot use.
@@ -310,7 +325,7 @@ impl Contents for PluginContents<'_> {
         match self.manifest.permissions.secrets.get(name)? {
             Secret::Operator { .. } => self
                 .store
-                .bound(&self.manifest.name, name)
+                .given(self.manifest, name)
                 .map(|value| value.reveal().to_vec()),
             Secret::Generated { .. } => {
                 let key = SecretStore::key(&self.manifest.name, name);
@@ -369,6 +384,43 @@ mod tests {
         let error = check_value("BAD").unwrap_err();
         assert!(!format!("{error:?}").contains("BAD"), "{error:?}");
         assert!(check(Bindings::default()).is_ok());
+    }
+
+    #[test]
+    fn only_a_marked_secret_takes_the_whole_file() {
+        let mut manifest = Manifest::from_toml(
+            r#"name = "storage-x"
+            version = "0.1.0"
+            concern = "storage"
+            contract = "0.5"
+            summary = "x"
+            permissions.from-settings = ["secrets"]
+            schema.type = "object"
+            schema.properties.key = { type = "string", x-secret-files = true }
+            schema.properties.word = { type = "string", x-secrets = true }"#,
+        )
+        .unwrap();
+        let settings = r#"{"key": "<secret:key>", "word": "<secret:word>"}"#;
+        arcus_plan::marks::grant(&mut manifest, settings);
+        let both = |value: &str| ["key", "word"].map(|it| (it.to_owned(), Hidden::new(value)));
+        let bindings = Bindings {
+            secrets: both("first").into(),
+            secret_files: both("first\nthe second line\n").into(),
+            ..Bindings::default()
+        };
+        let folder = Dir::open_ambient_dir(".", cap_std::ambient_authority()).unwrap();
+        let (store, files) = (SecretStore::new(bindings, folder), NodeFiles::new());
+        let value = |name| store.contents(&manifest, &files).secret(name);
+        assert_eq!(value("key").unwrap(), b"first\nthe second line\n");
+        assert_eq!(value("key.first-line").unwrap(), b"first");
+        assert_eq!(value("word").unwrap(), b"first");
+        assert_eq!(value("word.first-line"), None);
+        assert!(
+            !store
+                .redactor()
+                .text("the second line".to_owned())
+                .contains("second")
+        );
     }
 
     #[test]
