@@ -424,3 +424,41 @@ fn an_error_shows_no_login_or_token_but_says_where_it_belongs() {
         assert!(words.contains(says), "{words}");
     }
 }
+
+#[test]
+fn the_log_names_the_changes_of_a_run_that_still_runs() {
+    use std::os::unix::fs::DirBuilderExt as _;
+    let folder = Folder::with(GOOD);
+    let runs = folder.path().join(".arcus/runs");
+    std::fs::DirBuilder::new()
+        .mode(0o700)
+        .recursive(true)
+        .create(&runs)
+        .unwrap();
+    let mut text = r#"{"event":"run","format":1,"run":"r1","verb":"restore","operator":"eva","at":"now","plugins":{}}"#.to_owned();
+    for (step, action, title, end) in [
+        ("a", "file", "write /etc/a", "done"),
+        ("b", "wait", "wait for the API", "done"),
+        ("c", "job", "download shop/db", "done"),
+        ("d", "job", "download shop/db", "done"),
+        ("e", "command", "restart b", "became-so"),
+        ("f", "command", "replace the files of shop/db", "done"),
+    ] {
+        let entry = |event| {
+            serde_json::json!({
+                "event": event, "plugin": "p", "step": step, "node": "k1", "at": "now",
+                "action": action, "title": title, "wanted": "", "end": end, "detail": "",
+            })
+        };
+        text = format!("{text}\n{}\n{}", entry("intent"), entry("outcome"));
+    }
+    folder.write(".arcus/runs/r1.jsonl", &(text + "\n"));
+    let writer = std::fs::File::open(runs.join("r1.jsonl")).unwrap();
+    writer.lock().unwrap();
+    assert_eq!(
+        folder.run(&["log"]).out,
+        "now  r1  restore  eva  running  5 done  download shop/db; replace the files of shop/db; and 1 more\n"
+    );
+    writer.unlock().unwrap();
+    assert!(folder.run(&["log"]).out.contains("interrupted"));
+}

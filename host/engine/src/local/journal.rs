@@ -1,12 +1,14 @@
 //! Records what a run intended and what happened, as JSON lines in `.arcus/runs/`. The journal is only a history: the
 //! next run reads the current state from the nodes.
 
+use std::collections::HashMap;
+use std::fs::{File, TryLockError};
 use std::io::Write;
 use std::sync::Mutex;
 
 use arcus_contract::actions::Step;
 use arcus_plan::file_match;
-use cap_std::fs::{Dir, File, OpenOptions};
+use cap_std::fs::{Dir, OpenOptions};
 use serde::{Deserialize, Serialize};
 
 use crate::local::stored;
@@ -130,7 +132,10 @@ impl Journal {
         let file = state
             .create_dir_all("runs")
             .and_then(|()| state.open_with(&name, OpenOptions::new().append(true).create_new(true)))
-            .map_err(|error| unwritable(&error))?;
+            .map_err(|error| unwritable(&error))?
+            .into_std();
+        // It only shows that the run is alive, so a file system without locks is no error.
+        let _ = file.lock();
         let journal = Self {
             run: run.to_owned(),
             file: Mutex::new(file),
@@ -199,6 +204,46 @@ impl Journal {
             stored::parse_lines(&bytes, FORMAT, serde_json::from_value)
         };
         read().map_err(|why| why.error(&name, "the history lacks this run"))
+    }
+
+    /// Whether a process still writes this journal.
+    pub fn is_running(state: &Dir, run: &str) -> bool {
+        let file = state.open(format!("runs/{run}.jsonl"));
+        file.is_ok_and(|it| {
+            matches!(
+                it.into_std().try_lock_shared(),
+                Err(TryLockError::WouldBlock)
+            )
+        })
+    }
+
+    /// The titles of the steps that have changed something, each once. Commands and jobs say most, so they are first.
+    pub fn changes(entries: &[Entry]) -> Vec<&str> {
+        let (mut begun, mut all) = (HashMap::new(), Vec::new());
+        for entry in entries {
+            match entry {
+                Entry::Intent {
+                    plugin,
+                    step,
+                    title,
+                    action,
+                    ..
+                } if action != "wait" && !title.is_empty() => {
+                    let is_minor = !["command", "job"].contains(&action.as_str());
+                    begun.insert((plugin, step), (is_minor, title.as_str()));
+                }
+                Entry::Outcome {
+                    plugin, step, end, ..
+                } if end == "done" => {
+                    all.extend(begun.remove(&(plugin, step)));
+                }
+                _ => {}
+            }
+        }
+        all.sort_by_key(|it| it.0);
+        let mut seen = std::collections::HashSet::new();
+        let titles = all.into_iter().map(|it| it.1);
+        titles.filter(|it| seen.insert(*it)).collect()
     }
 
     /// Ids of all runs, oldest first.

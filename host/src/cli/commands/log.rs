@@ -46,10 +46,17 @@ pub fn run(context: &Context, args: &Log) -> Result<(), Error> {
     let (mut rows, mut report, mut troubles) = (vec![], vec![], vec![]);
     for run in &known {
         let Some(state) = &state else { break };
+        // First, so that a run which ends meanwhile has its last entry.
+        let is_running = Journal::is_running(state, run);
         match Journal::read(state, run) {
             Ok(entries) => {
-                rows.push(runs::line(run, &entries, console.terminal().out));
-                report.push(summary(run, &entries));
+                rows.push(runs::line(
+                    run,
+                    &entries,
+                    is_running,
+                    console.terminal().out,
+                ));
+                report.push(summary(run, &entries, is_running));
             }
             Err(error) => troubles.extend(of_log(error).troubles),
         }
@@ -73,7 +80,7 @@ fn of_log(mut error: Error) -> Error {
     error
 }
 
-fn summary(run: &str, entries: &[Entry]) -> serde_json::Value {
+fn summary(run: &str, entries: &[Entry], is_running: bool) -> serde_json::Value {
     let begun = entries.iter().find_map(|entry| match entry {
         Entry::Run {
             verb, operator, at, ..
@@ -94,6 +101,8 @@ fn summary(run: &str, entries: &[Entry]) -> serde_json::Value {
         "operator": begun.map(|(_, operator, _)| operator),
         "at": begun.map(|(_, _, at)| at),
         "end": end,
+        "running": is_running && end.is_none(),
+        "changes": Journal::changes(entries),
         "open": open,
     })
 }

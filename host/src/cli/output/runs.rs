@@ -9,8 +9,11 @@ use crate::cli::safe::Safe;
 use crate::cli::untrusted::Untrusted;
 use crate::safe;
 
-/// Summarises a run in a row: time, id, command, operator, result, numbers of steps.
-pub fn line(run: &str, entries: &[Entry], paint: Paint) -> Vec<Safe> {
+/// The row of a run names so many changes.
+const NAMED: usize = 2;
+
+/// Summarises a run in a row: time, id, command, operator, result, numbers of steps, changes.
+pub fn line(run: &str, entries: &[Entry], is_running: bool, paint: Paint) -> Vec<Safe> {
     let (mut at, mut verb, mut operator, mut end) = ("", "", "", None);
     let (mut done, mut failed) = (0_usize, 0_usize);
     for entry in entries {
@@ -38,8 +41,15 @@ pub fn line(run: &str, entries: &[Entry], paint: Paint) -> Vec<Safe> {
     let end = match end {
         Some("done") => paint.green("done"),
         Some(end) => paint.red(Untrusted::word(end)),
+        None if is_running => paint.cyan("running"),
         None => paint.yellow("interrupted"),
     };
+    let changes = Journal::changes(entries);
+    let named = changes.iter().take(NAMED);
+    let mut named = Vec::from_iter(named.map(|it| Safe::of(&Untrusted::line(it))));
+    if changes.len() > NAMED {
+        named.push(safe!("and {} more", changes.len() - NAMED));
+    }
     vec![
         Safe::of(&Untrusted::word(at)),
         Safe::of(&Untrusted::word(run)),
@@ -47,6 +57,7 @@ pub fn line(run: &str, entries: &[Entry], paint: Paint) -> Vec<Safe> {
         Safe::of(&Untrusted::word(operator)),
         end,
         Safe::join(&counts, ", "),
+        Safe::join(&named, "; "),
     ]
 }
 
@@ -90,6 +101,7 @@ fn row(entry: &Entry, paint: Paint) -> Vec<Safe> {
             plugin,
             step: id,
             node,
+            title,
             action,
             at,
             ..
@@ -98,7 +110,7 @@ fn row(entry: &Entry, paint: Paint) -> Vec<Safe> {
             paint.dim("begins"),
             word(node),
             step(plugin, id),
-            word(action),
+            safe!("{}: {}", Untrusted::word(action), Untrusted::line(title)),
         ],
         Entry::Outcome {
             plugin,
@@ -250,7 +262,7 @@ mod tests {
 
     #[test]
     fn the_summary_of_a_run_counts_open_steps() {
-        let line = line("r7", &journal(), Paint::new(false));
+        let line = line("r7", &journal(), false, Paint::new(false));
         let cells: Vec<&str> = line.iter().map(Safe::as_str).collect();
         assert_eq!(
             cells,
@@ -260,7 +272,8 @@ mod tests {
                 "apply",
                 "eva@desk",
                 "failed",
-                "0 done, 1 failed, 1 open"
+                "0 done, 1 failed, 1 open",
+                ""
             ]
         );
     }
