@@ -47,6 +47,19 @@ tests:
         eval_time: 4m
         exp_samples: [{ labels: '{alertname="ArcusVolumeFailed",claim="shop/db"}', value: 1 }]
       - { expr: 'count(ALERTS)', eval_time: 8m, exp_samples: [] }
+  - name: a disk that is almost full raises an alert with the command
+    input_series:
+      - { series: 'arcus_controller_leads{instance="k1"}', values: "1x10" }
+      - { series: 'arcus_volume_almost_full{instance="k1",claim="shop/db",unit="inodes"}', values: "1x10" }
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: ArcusVolumeAlmostFull
+        exp_alerts:
+          - exp_labels: { claim: shop/db, unit: inodes, severity: warning }
+            exp_annotations:
+              summary: >-
+                the disk of shop/db has used 85 % of its inodes; enlarge it with
+                `kubectl -n shop patch pvc db -p '{"spec":{"resources":{"requests":{"storage":"SIZE"}}}}'`
   - name: a storage that is almost full raises one alert
     input_series:
       - { series: 'arcus_controller_leads{instance="k1"}', values: "1x20" }

@@ -46,6 +46,14 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations: { summary: "the volume of {{ $labels.claim }} is {{ $labels.cause }} on {{ $labels.node }}; `arcus verify` says why, and what to do" }
+      - alert: ArcusVolumeAlmostFull
+        expr: max by (claim, unit) (arcus_volume_almost_full and on (instance) arcus_controller_leads == 1) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            the disk of {{ $labels.claim }} has used 85 % of its {{ $labels.unit }}; enlarge it with
+            `kubectl -n {{ reReplaceAll "/" " patch pvc " $labels.claim }} -p '{"spec":{"resources":{"requests":{"storage":"SIZE"}}}}'`
       - alert: ArcusStorageAlmostFull
         expr: min(arcus_storage_free_bytes / arcus_storage_size_bytes) < 0.15
         for: 5m

@@ -4,13 +4,12 @@ use crate::config::Config;
 use crate::settings;
 use crate::state::State;
 use crate::volumes::{self, Volume};
+use arcus_agent_types::FULL;
 use arcus_sdk::contract::text::size;
 use arcus_sdk::prelude::*;
 use arcus_sdk::{DISK_DIRECTORY, Finding};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The share of the storage, in percent, from which `verify` warns. The alert has the same limit.
-const FULL: u64 = 85;
 const NAMED: usize = 3;
 
 /// What the query `space` has counted, in bytes.

@@ -1,7 +1,7 @@
 //! Reads what the agent has stored in Kubernetes.
 
 use crate::objects;
-use arcus_agent_types::Phase;
+use arcus_agent_types::{Fill, Phase};
 pub use arcus_agent_types::{Lost, Report};
 use arcus_sdk::contract::facts::Fact;
 use arcus_sdk::objects::{List, Object};
@@ -152,6 +152,14 @@ impl State {
         }
         all.sort_by(|a, b| a.folder.cmp(&b.folder));
         all
+    }
+
+    /// The disks that are almost full, by folder.
+    pub fn full_disks(&self) -> BTreeMap<String, Fill> {
+        self.current
+            .values()
+            .flat_map(|it| it.report().full)
+            .collect()
     }
 
     pub fn reports(&self, node: &Node) -> bool {

@@ -94,9 +94,11 @@ pub fn health(cluster: &Cluster<Config>, checks: &mut Checks) {
     let state = &cluster.survey(addon::ask_any(cluster, State::ask()));
     (checks.of_cluster("lost")).evaluate(state, |it| lost(cluster, it, "no lost node"));
     if shared(cluster).is_some() {
-        (checks.of_cluster("volumes")).evaluate(state, |it| match it.failures().is_empty() {
-            true => passed("no failed volume"),
-            false => volumes::finding(it, &volumes::look(cluster), &[]),
+        (checks.of_cluster("volumes")).evaluate(state, |it| {
+            match it.failures().is_empty() && it.full_disks().is_empty() {
+                true => passed("no failed volume"),
+                false => volumes::finding(it, &volumes::look(cluster), &[]),
+            }
         });
     }
     // Without a controller or a report, the checks above would pass in spite of a failure.

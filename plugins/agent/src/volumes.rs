@@ -4,6 +4,7 @@ use crate::config::Config;
 use crate::state::State;
 use crate::units::PROGRAM;
 use crate::{lost, objects, settings};
+use arcus_agent_types::Fill;
 use arcus_kubernetes::addon::{self, Addon};
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
@@ -87,8 +88,33 @@ pub fn finding(state: &State, volumes: &[Volume], small: &[String]) -> Finding {
             "{}; if a disk does not grow within minutes, start or restart its pod",
             small.join(", ")
         )),
-        _ => passed("no node reports a failed mount"),
+        _ => {
+            almost_full(state, volumes).unwrap_or_else(|| passed("no node reports a failed mount"))
+        }
     }
+}
+
+/// The advice doubles the first disk.
+fn almost_full(state: &State, volumes: &[Volume]) -> Option<Finding> {
+    let (full, used) = (
+        state.full_disks(),
+        volumes.iter().filter(|it| it.is_in_use()),
+    );
+    let full = Vec::from_iter(used.filter_map(|it| Some((it, *full.get(&it.folder)?))));
+    let (first, _) = full.first()?;
+    let each = |(it, fill): &(&Volume, Fill)| {
+        format!(
+            "the disk of {} has used {} % of its {}",
+            it.claim(),
+            fill.percent,
+            fill.unit()
+        )
+    };
+    let size = (first.bytes()? * 2) >> 20;
+    Some(warned(Vec::from_iter(full.iter().map(each)).join("; ")).help(format!(
+        r#"delete files, or run `kubectl -n {} patch pvc {} -p '{{"spec":{{"resources":{{"requests":{{"storage":"{size}Mi"}}}}}}}}'`; the warning ends within two minutes"#,
+        first.namespace, first.name
+    )))
 }
 
 /// Adds a step for each damaged disk. Without the API it adds none, so that other plugins can repair that.

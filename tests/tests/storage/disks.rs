@@ -61,6 +61,9 @@ fn a_claim_behaves_like_a_disk() -> Result<()> {
     scenes.play("a disk of 200Gi heals quickly, and frees space", || {
         sizes::a_large_disk_heals_quickly_and_frees_space(users)
     });
+    scenes.play("a disk that is almost full is named, and grows", || {
+        sizes::a_full_disk_is_named(users, checkout)
+    });
     scenes.play("a damaged disk is named, and repaired with consent", || {
         damage::waits_for_consent(users, checkout)
     });

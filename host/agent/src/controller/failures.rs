@@ -1,23 +1,31 @@
-//! Names the claims whose volumes a node cannot mount.
+//! Names the claims whose volumes a node cannot mount, or that are almost full.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use kube::runtime::reflector::ObjectRef;
 
 use super::{Controller, pods};
-use crate::state::Failure;
+use crate::state::{Failure, Report};
+
+pub fn all(own: &Controller) -> Vec<(Arc<PersistentVolumeClaim>, &'static str, Failure)> {
+    reported(own, |it| it.failed)
+}
 
 /// Each claim with its node. The last report of a silent node does not count: its pods may run elsewhere.
-pub fn all(own: &Controller) -> Vec<(Arc<PersistentVolumeClaim>, &'static str, Failure)> {
+pub fn reported<T>(
+    own: &Controller,
+    part: fn(Report) -> BTreeMap<String, T>,
+) -> Vec<(Arc<PersistentVolumeClaim>, &'static str, T)> {
     let mut found = Vec::new();
     for node in own
         .config
         .pod_nodes()
         .filter(|it| own.detector.reports(&it.name))
     {
-        for (volume, failure) in own.cache.report(&node.name).unwrap_or_default().failed {
-            found.extend(claim(own, &volume).map(|it| (it, node.name.as_str(), failure)));
+        for (volume, value) in part(own.cache.report(&node.name).unwrap_or_default()) {
+            found.extend(claim(own, &volume).map(|it| (it, node.name.as_str(), value)));
         }
     }
     found

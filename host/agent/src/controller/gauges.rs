@@ -82,6 +82,18 @@ pub fn page(own: &Controller) -> Page {
         "1 while the node cannot mount the volume of the claim.",
         failed_volumes(own),
     );
+    let full = failures::reported(own, |it| it.full).into_iter();
+    page.gauge(
+        "arcus_volume_almost_full",
+        "1 while the disk of the claim has used 85 % of its bytes or inodes.",
+        full.map(|(claim, _, fill)| {
+            let (namespace, name) = (claim.namespace().unwrap_or_default(), claim.name_any());
+            (
+                format!("claim=\"{namespace}/{name}\",unit=\"{}\"", fill.unit()),
+                1,
+            )
+        }),
+    );
     page
 }
 

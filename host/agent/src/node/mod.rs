@@ -205,6 +205,7 @@ impl Agent {
                 true => BTreeMap::new(),
                 false => failures::of_this_node().report(std::time::Instant::now()),
             },
+            full: usage::full_disks().clone(),
             ..self.machine.report(config)
         }
     }

@@ -134,6 +134,7 @@ fn leases(world: &World) -> Vec<Value> {
         let failed = (machine.memory.get("failed")).map_or(json!({}), |it| it.parse().unwrap());
         let report = json!({
             "failed": failed,
+            "full": (machine.memory.get("full")).map_or(json!({}), |it| it.parse().unwrap()),
             "registered": !machine.memory.contains_key("no-driver"),
             "disconnected": machine.memory.contains_key("no-storage"),
         });

@@ -74,6 +74,33 @@ fn status_names_failed_volumes_and_silent_agents_while_the_first_node_is_off() {
 }
 
 #[test]
+fn a_disk_that_is_almost_full_is_named_with_the_command_that_enlarges_it() {
+    let lab = installed(3);
+    has(&mut lab.world(), "", Some(256), "");
+    let full = json!({ "db": { "percent": 91, "inodes": true } }).to_string();
+    lab.world().machine("k2").memory.insert("full".into(), full);
+    let (_, check) = lab
+        .checks()
+        .into_iter()
+        .find(|it| it.0 == "volumes")
+        .unwrap();
+    let said = format!("{check:?}").replace('\\', "");
+    assert_eq!(check.outcome.word(), "warned");
+    assert!(
+        said.contains("the disk of a/db has used 91 % of its inodes"),
+        "{said}"
+    );
+    let command =
+        r#"kubectl -n a patch pvc db -p '{"spec":{"resources":{"requests":{"storage":"512Mi"}}}}'"#;
+    assert!(said.contains(command), "{said}");
+    assert!(
+        lab.health().unwrap()[1]
+            .detail
+            .contains("a/db has used 91 %")
+    );
+}
+
+#[test]
 fn a_failed_mount_is_named_and_only_damage_is_repaired_with_consent() {
     let says = "a/db on k2: why; what to do";
     only(&mut installed(3), "volumes", says, |world| {

@@ -120,10 +120,29 @@ pub struct Report {
     pub created: BTreeSet<String>,
     /// Volumes that its pods wait for, by the name of their folder.
     pub failed: BTreeMap<String, Failure>,
+    /// The disks of its pods that are [almost full](FULL), by the name of their folder.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub full: BTreeMap<String, Fill>,
     /// Ports at the virtual address on which programs listen, such as `22/TCP`.
     pub ports: BTreeSet<String>,
     /// kube-proxy runs in the mode IPVS.
     pub ipvs: bool,
+}
+
+/// The share of a disk or of the storage, in percent, from which `verify` warns. The alerts have the same limit.
+pub const FULL: u64 = 85;
+
+/// The use of what a disk has less of: bytes or inodes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fill {
+    pub percent: u64,
+    pub inodes: bool,
+}
+
+impl Fill {
+    pub fn unit(self) -> &'static str {
+        if self.inodes { "inodes" } else { "bytes" }
+    }
 }
 
 /// Why a node cannot mount a volume.

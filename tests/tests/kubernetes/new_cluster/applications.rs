@@ -153,8 +153,8 @@ pub fn are_watched(world: &World, users: &Users<'_>) -> Result<()> {
         .sh("systemctl start arcus-backup && curl -sf http://127.0.0.1:9471/metrics http://127.0.0.1:9472/metrics")?;
     let rules = std::fs::read_to_string(folder.join("alerts.yaml"))?;
     let words = rules.split(|c: char| !(c.is_ascii_alphanumeric() || c == '_'));
-    // This one has a value only for a broken volume, as in `storage::disks::damage`.
-    let words = words.filter(|word| *word != "arcus_volume_failed");
+    // These have a value only for a broken or full volume, as in `storage::disks`.
+    let words = words.filter(|word| !word.starts_with("arcus_volume_"));
     for name in words.filter(|word| word.starts_with("arcus_")) {
         ensure!(
             metrics.contains(&format!("\n{name}{{")) || metrics.contains(&format!("\n{name} ")),

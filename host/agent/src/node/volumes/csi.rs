@@ -323,6 +323,7 @@ fn unpublish(request: &Mounted) -> Result<()> {
         disks::unpublish(&request.volume, &target)?;
     }
     failures::of_this_node().forget(&target);
+    usage::full_disks().remove(&request.volume);
     let _changing = recovery::CHANGING.lock();
     if kernel::mount_at(&target).is_some() {
         // The pod's containers have ended. Without `DETACH`, a storage that hangs would keep the pod for ever.

@@ -7,6 +7,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+use arcus_agent_types::{FULL, Fill};
 
 /// Counting the files of a folder keeps the storage busy. So the next count waits this many times as long.
 const REST: u32 = 100;
@@ -22,6 +23,23 @@ type Folder = (PathBuf, Instant, Option<Count>);
 /// By volume.
 static FOLDERS: Mutex<BTreeMap<String, Folder>> = Mutex::new(BTreeMap::new());
 
+/// The disks that were almost full when the kubelet last asked, by volume.
+static FULL_DISKS: Mutex<BTreeMap<String, Fill>> = Mutex::new(BTreeMap::new());
+
+pub fn full_disks() -> std::sync::MutexGuard<'static, BTreeMap<String, Fill>> {
+    FULL_DISKS.lock().expect("a panic ends the program")
+}
+
+/// `None`: it has enough room.
+fn fill(both: [(u64, u64); 2]) -> Option<Fill> {
+    let [bytes, inodes] = both.map(|(used, free)| used * 100 / (used + free).max(1));
+    let fill = Fill {
+        percent: bytes.max(inodes),
+        inodes: inodes > bytes,
+    };
+    (fill.percent >= FULL).then_some(fill)
+}
+
 /// Used and free, for bytes and for files. A folder can use all that the storage has free.
 pub fn of(volume: &str, target: &Path, is_disk: bool) -> Result<[(u64, u64); 2]> {
     let all = rustix::fs::statvfs(target)?;
@@ -35,10 +53,15 @@ pub fn of(volume: &str, target: &Path, is_disk: bool) -> Result<[(u64, u64); 2]>
         folders.insert(volume.into(), (target.into(), Instant::now(), last));
         used = last.context("the files are not counted yet")?;
     }
-    Ok([
+    let both = [
         (used[0], all.f_bavail * all.f_frsize),
         (used[1], all.f_ffree),
-    ])
+    ];
+    match fill(both).filter(|_| is_disk) {
+        Some(fill) => full_disks().insert(volume.into(), fill),
+        None => full_disks().remove(volume),
+    };
+    Ok(both)
 }
 
 /// Counts the folders that the kubelet asks for, one after the other, for ever.
@@ -74,6 +97,14 @@ pub fn count(top: &Path) -> Count {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_disk_is_almost_full_of_bytes_or_of_inodes() {
+        let of = |bytes, inodes| fill([bytes, inodes]).map(|it| (it.percent, it.unit()));
+        assert_eq!(of((849, 151), (0, 0)), None);
+        assert_eq!(of((850, 150), (1, 9)), Some((85, "bytes")));
+        assert_eq!(of((1, 9), (7, 0)), Some((100, "inodes")));
+    }
 
     #[test]
     fn links_and_holes_count_nothing() {
