@@ -285,6 +285,9 @@ fn options_finding(cluster: &Cluster<Config>, layout: &Layout, volume: &Volume) 
     let mut other = volume.other_options(&cluster.config, layout);
     other.extend(access::difference(cluster, volume));
     other.extend(tls::difference(&cluster.config, volume).map(String::from));
+    if tuning::lacks_healing(&cluster.config, volume) {
+        other.push("healing is switched off, so a brick that returns stays out of date".into());
+    }
     let removed = tuning::removed(cluster, layout, volume).into_iter();
     other.extend(removed.map(|name| format!("{name} is no longer in the cluster file")));
     if layout.purpose == Purpose::Disks

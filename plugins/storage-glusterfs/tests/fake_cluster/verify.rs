@@ -143,6 +143,22 @@ fn changed_or_missing_volume_fails() {
 }
 
 #[test]
+fn healing_that_was_switched_off_fails_until_the_next_apply() {
+    for value in ["off", "disable"] {
+        let set = |world: &mut World| {
+            volume(world, |it| {
+                (it.options).push(("cluster.self-heal-daemon".into(), value.into()))
+            });
+        };
+        let bad = Vec::from_iter(damaged(set).bad_checks().into_iter().map(|it| it.1.outcome));
+        assert_eq!(bad, [Outcome::Failed]);
+        converged()
+            .advice("options", "healing is switched off", set)
+            .follow();
+    }
+}
+
+#[test]
 fn the_quorum_of_earlier_releases_is_only_a_warning() {
     let set = |world: &mut World| {
         volume(world, |volume| {

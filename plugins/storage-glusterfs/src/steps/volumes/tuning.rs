@@ -8,6 +8,8 @@ use crate::facts::volume::{self, Volume};
 use crate::steps::volumes;
 use arcus_sdk::prelude::*;
 
+const HEALER: &str = "cluster.self-heal-daemon";
+
 /// Options that GlusterFS gives a new replicated volume. A reset would not restore, or not remove them.
 const OF_NEW_VOLUME: [(&str, &str); 4] = [
     ("nfs.disable", "on"),
@@ -75,7 +77,7 @@ fn locks_out(config: &Config, volume: &Volume) -> bool {
     volume.is_started() && given.any(|(name, value)| is_new((name, value.word())))
 }
 
-/// Resets the removed options, one after another because each command locks the volume. Returns the last step.
+/// Switches healing on and resets the removed options, one after another because each command locks the volume. Returns the last step.
 pub fn plan(
     cluster: &Cluster<Config>,
     state: &State,
@@ -87,6 +89,12 @@ pub fn plan(
         return last;
     };
     let volume = layout.volume.as_str();
+    if lacks_healing(&cluster.config, found) {
+        let words = ["set", volume, HEALER, "on"];
+        last = volumes::change(state, "healer", &words, "the volume heals itself", plan)
+            .title(format!("switch on the healing of the volume {volume}"))
+            .after([&last]);
+    }
     for name in removed(cluster, layout, found) {
         let words = match of_new_volume(name) {
             Some(value) => vec!["set", volume, name, value],
@@ -105,6 +113,20 @@ pub fn plan(
             .after([&reset]);
     }
     last
+}
+
+/// Then a brick that returns stays out of date. `gluster volume heal NAME disable` also sets this option.
+pub fn lacks_healing(config: &Config, volume: &Volume) -> bool {
+    let is_on = |it: &str| ["on", "enable", "true", "yes", "1"].contains(&&*it.to_lowercase());
+    !config.options.contains_key(HEALER) && !volume.option(HEALER).is_none_or(is_on)
+}
+
+/// Evaluates `healer`.
+pub fn has_healer(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match lacks_healing(&cluster.config, &volume::existing(cluster, case)?) {
+        true => unmet("healing is switched off"),
+        false => met(),
+    }
 }
 
 /// Evaluates `reset`: the option is as in a new volume.
