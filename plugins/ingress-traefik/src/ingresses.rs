@@ -186,9 +186,17 @@ fn annotation<'a>(ingress: &'a Ingress, key: &str) -> &'a str {
     ingress.annotations.get(key).map_or("", String::as_str)
 }
 
-/// The annotations for nginx.
+/// Such a range, which cert-manager writes for Let's Encrypt, has no effect.
+fn allows_everyone(key: &str, value: &str) -> bool {
+    let keys = ["/allowlist-source-range", "/whitelist-source-range"];
+    keys.iter().any(|it| key.ends_with(it)) && value.split(',').any(|it| it.trim() == "0.0.0.0/0")
+}
+
+/// The annotations for nginx that would have an effect.
 fn of_nginx(ingress: &Ingress) -> impl Iterator<Item = &str> {
-    (ingress.annotations.keys().map(String::as_str))
+    (ingress.annotations.iter())
+        .filter(|(key, value)| !allows_everyone(key, value))
+        .map(|it| it.0.as_str())
         .filter(|key| key.split_once('/').is_some_and(|it| it.0.contains(NGINX)))
 }
 

@@ -39,6 +39,10 @@ const STRICT_ARGUMENTS: [&str; 3] = [
     "--providers.kubernetesIngress.strictPrefixMatching=true",
 ];
 
+/// In CEL, the keys that `ingresses::of_nginx` returns.
+const OF_NGINX: &str = "object.metadata.?annotations.orValue({}).filter(key, key.matches('^[^/]*nginx[^/]*/') \
+    && !(key.matches('/(allow|white)list-source-range$') && object.metadata.annotations[key].split(',').exists(it, it.trim() == '0.0.0.0/0')))";
+
 /// The file for `kubectl apply`.
 pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
     let mut arguments = ARGUMENTS.map(str::to_owned).to_vec();
@@ -55,6 +59,7 @@ pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
         arguments.extend(STRICT_ARGUMENTS.map(str::to_owned));
         objects += &include_str!("strict.yaml")
             .replace("<served>", include_str!("served.yaml").trim())
+            .replace("<of-nginx>", OF_NGINX)
             .replace("<protections>", &PROTECTIONS.join("|"));
     }
     // Kubernetes would replace `$(NAME)`.

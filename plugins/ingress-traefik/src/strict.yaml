@@ -7,7 +7,7 @@ spec:
   <served>
   variables:
     - name: ignored
-      expression: object.metadata.?annotations.orValue({}).filter(key, key.matches('^[^/]*nginx[^/]*/.*(<protections>)'))
+      expression: <of-nginx>.filter(key, key.matches('^[^/]*/.*(<protections>)'))
   validations:
     - expression: size(variables.ignored) == 0
       messageExpression: >-
@@ -27,7 +27,7 @@ spec:
     - name: annotations
       expression: object.metadata.?annotations.orValue({})
     - name: ignored
-      expression: variables.annotations.filter(key, key.matches('^[^/]*nginx[^/]*/'))
+      expression: <of-nginx>
   validations:
     - expression: size(variables.ignored) == 0
       messageExpression: "'Traefik ignores ' + variables.ignored.join(', ')"

@@ -268,6 +268,13 @@ fn verify_says_why_an_ingress_cannot_work() {
     );
     for (key, value, why) in [
         (ALLOWED, "10.0.0.0/8", "so the page is public"),
+        (ALLOWED, "10.0.0.0/0x", "so the page is public"),
+        (ALLOWED, "::/0, 0.0.0.0/0", "Traefik serves 1"),
+        (
+            "nginx.ingress.kubernetes.io/denylist-source-range",
+            "0.0.0.0/0",
+            "so the page is public",
+        ),
         (
             "nginx.ingress.kubernetes.io/rewrite-target",
             "/",

@@ -95,6 +95,24 @@ pub fn does_what_it_says(users: &Users<'_>, checkout: &Checkout<'_>) -> Result<(
             "{said}"
         );
     }
+    // As cert-manager writes it for Let's Encrypt, and as a protection.
+    let solver = "solver --dry-run=server --rule a.example/.well-known/acme-challenge/a=shop:8080 --annotation nginx.ingress.kubernetes.io";
+    for (annotation, is_accepted) in [
+        ("whitelist-source-range=0.0.0.0/0,::/0", true),
+        ("whitelist-source-range=10.0.0.0/8,::/0", false),
+        ("denylist-source-range=0.0.0.0/0", false),
+    ] {
+        let said = create(users, &format!("{solver}/{annotation}"))?;
+        let expected = if is_accepted {
+            "solver created"
+        } else {
+            "would be public"
+        };
+        ensure!(
+            said.contains(expected) && said.contains("ignores") != is_accepted,
+            "{said}"
+        );
+    }
     ensure!(
         create(users, &format!("other --class alb {protected}"))?
             .trim()
