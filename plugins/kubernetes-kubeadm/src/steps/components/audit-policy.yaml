@@ -13,7 +13,7 @@ rules:
   resources: [{ group: coordination.k8s.io, resources: [leases] }]
 - level: None
   verbs: [get, list, watch]
-  userGroups: ["system:nodes", "system:serviceaccounts:kube-system"]
+  userGroups: ["system:nodes", "system:serviceaccounts:kube-system", "system:serviceaccounts:arcus-system"]
 - level: None
   verbs: [get, list, watch]
   users: ["system:apiserver", "system:kube-controller-manager", "system:kube-scheduler"]
