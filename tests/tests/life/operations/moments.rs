@@ -237,10 +237,9 @@ pub fn in_two_sets(cluster: &Cluster<'_>) -> Result<()> {
         .sh("ls /bricks/2/brick-shards/.shard/*.* && ls /data/brick-shards/.shard/*.*")?;
     is_in_step(cluster, "clone")?;
     let slow = format!(
-        "cp {CLONE} /root/clone && sed -i '2a [ ! -e /srv/shared/.arcus-slow ] || sleep 4' {CLONE}"
+        "cp {CLONE} /root/clone && sed -i '2a case \"$*\" in make*steps*) sleep 4; esac' {CLONE}"
     );
     on_planes(cluster, &slow)?;
-    saver.machine.sh("touch /srv/shared/.arcus-slow")?;
     for (victim, kill) in [
         (&saver, ":"),
         (
@@ -270,10 +269,7 @@ pub fn in_two_sets(cluster: &Cluster<'_>) -> Result<()> {
             .sh(&format!("cd {mount} && timeout -s KILL 2.5 touch probe"))?;
         saver.machine.sh("systemctl stop frozen; :")?;
     }
-    on_planes(
-        cluster,
-        &format!("mv /root/clone {CLONE}; rm -f /srv/shared/.arcus-slow"),
-    )?;
+    on_planes(cluster, &format!("mv /root/clone {CLONE}"))?;
     backup(cluster, "")?;
     let state =
         cluster.kubectl("-n arcus-system get configmap state -o jsonpath='{.data.last-fences}'")?;
