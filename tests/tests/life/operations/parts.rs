@@ -211,7 +211,7 @@ pub fn addon(cluster: &Cluster<'_>) -> Result<()> {
     );
     fs::write(cluster.checkout.folder().join("blog.yaml"), BLOG)?;
     cluster.checkout.replace(old, new)?;
-    let apply = format!("{APPLY} --only addons --no-verify");
+    let apply = format!("{APPLY} --only addons");
     cluster.arcus(&apply)?;
     in_pod(cluster, "blog", WRITE)?;
     delete(cluster, "blog")?;
