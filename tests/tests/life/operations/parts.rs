@@ -218,7 +218,7 @@ pub fn addon(cluster: &Cluster<'_>) -> Result<()> {
     for claim in ["blog/data-db-0", "blog/uploads"] {
         let refused = cluster.try_arcus(&apply)?.says("--accept data-loss:blog")?;
         refused.says(&format!("arcus restore --claim {claim} --deleted"))?;
-        ensure!(cluster.kubectl("get namespace blog").is_err());
+        ensure!(!cluster.kubectl("get namespaces")?.contains("blog"));
         cluster.arcus(&format!("restore --yes --claim {claim} --deleted"))?;
     }
     cluster.arcus(&apply)?;
