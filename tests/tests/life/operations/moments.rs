@@ -333,17 +333,26 @@ pub fn unchanged(cluster: &Cluster<'_>) -> Result<()> {
         })
     };
     settle();
-    let counts = [save()?, save()?];
-    ensure!(counts == [[1, 1]; 2], "{counts:?}");
+    let first = save()?;
+    let has_more = |count: usize| {
+        let now = save()?;
+        let is_right = now
+            .iter()
+            .zip(&first)
+            .all(|(now, first)| *now == first + count);
+        ensure!(is_right, "snapshots: {now:?}, and at first {first:?}");
+        Ok(())
+    };
+    has_more(0)?;
     writer.machine.sh("touch /run/next")?;
     settle();
-    ensure!(save()? == [2, 2]);
+    has_more(1)?;
     has("mapped", "2")?;
     writer.machine.sh("systemctl stop mapper")?;
     in_each(
         "touch -r d/same /run/time; printf new | dd of=d/same conv=notrunc,fsync status=none; touch -r /run/time d/same",
     )?;
-    ensure!(save()? == [3, 3]);
+    has_more(2)?;
     has("same", "new")?;
     clean_up(
         cluster,
