@@ -435,7 +435,7 @@ fn the_log_names_the_changes_of_a_run_that_still_runs() {
         .recursive(true)
         .create(&runs)
         .unwrap();
-    let mut text = r#"{"event":"run","format":1,"run":"r1","verb":"restore","operator":"eva","at":"now","plugins":{}}"#.to_owned();
+    let mut text = r#"{"event":"run","format":1,"run":"r1","verb":"restore","operator":"eva","at":"now","plugins":{},"accepted":[]}"#.to_owned();
     for (step, action, title, end) in [
         ("a", "file", "write /etc/a", "done"),
         ("b", "wait", "wait for the API", "done"),
@@ -453,6 +453,7 @@ fn the_log_names_the_changes_of_a_run_that_still_runs() {
         text = format!("{text}\n{}\n{}", entry("intent"), entry("outcome"));
     }
     folder.write(".arcus/runs/r1.jsonl", &(text + "\n"));
+    assert!(folder.run(&["log"]).out.contains("interrupted"));
     let writer = std::fs::File::open(runs.join("r1.jsonl")).unwrap();
     writer.lock().unwrap();
     assert_eq!(

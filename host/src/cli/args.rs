@@ -32,8 +32,7 @@ pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub const LONG_VERSION: &str = env!("ARCUS_LONG_VERSION");
 
 const AFTER_HELP: &str = "\
-First steps:
-  arcus init, then arcus trust, arcus plan and arcus apply
+First steps: arcus init, then arcus trust, arcus plan and arcus apply
 
 Exit codes:
   0 success                1 a step failed          2 changes or risks pending

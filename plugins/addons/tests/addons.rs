@@ -192,9 +192,9 @@ fn only_a_type_of_kubernetes_is_no_data_of_a_secret() {
 #[test]
 fn the_whole_file_replaces_its_first_line_only_with_consent() {
     let risks = |first: &str| {
-        let mut world = installed();
-        world.write("k1", SECRET, "\"one\"");
-        let fixture = with(TWO, world).secret("word", &format!("{first}\nmore\n"));
+        let mut before = Lab::<Addons>::new(bare().secret("word", "one"));
+        before.apply();
+        let fixture = with(TWO, before.world().clone()).secret("word", &format!("{first}\nmore\n"));
         let lab = Lab::<Addons>::new(fixture.secret("word.first-line", first));
         let mut steps = lab.plan().unwrap().steps.into_iter();
         steps.find(|it| it.id == "secret-word:k1").unwrap().disrupts

@@ -136,7 +136,7 @@ fn verify_finds_each_part_that_does_not_work() {
         "(folders: 1, size: 0.0 KiB);",
         |world| world.directory("k1", day),
     )
-    .by_hand("remove the folders", |lab| {
+    .by_hand("arcus volumes --delete-copies", |lab| {
         lab.world().machine("k1").directories.remove(day);
     })
     .follow();

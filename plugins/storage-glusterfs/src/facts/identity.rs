@@ -39,6 +39,14 @@ pub fn level(info: &FileFact) -> Option<u32> {
     level.parse().ok()
 }
 
+/// Whether the pool is known to have a lower `op-version`.
+pub fn ask_below(least: u32) -> Asks<bool> {
+    ask().convert(move |info| {
+        let own = info.known().and_then(|it| level(it.as_ref()?));
+        own.is_some_and(|it| it < least)
+    })
+}
+
 /// Names of storage nodes, by UUID and by host name or address.
 #[derive(Debug, Default)]
 pub struct Identity {

@@ -98,10 +98,7 @@ fn read(text: &str) -> Option<[u64; 3]> {
 
 /// Whether the pool works like a GlusterFS before 3.13, and would refuse the option.
 pub fn ask_too_old() -> Asks<bool> {
-    identity::ask().convert(|info| {
-        let level = info.known().and_then(|it| identity::level(it.as_ref()?));
-        level.is_some_and(|it| it < 31_300)
-    })
+    identity::ask_below(31_300)
 }
 
 /// Whether the cluster file has its own reserve. GlusterFS also accepts the short name.

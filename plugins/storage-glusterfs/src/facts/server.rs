@@ -24,6 +24,7 @@ probes! {
         pub version: Observed<Option<String>> = probe::package(versions::PACKAGE),
         pub description: Observed<Description> = Description::ask(),
         pub is_too_old_for_reserve: bool = room::ask_too_old(),
+        pub is_before_version_5: bool = super::identity::ask_below(50_000),
         /// In the order of [`Layout::on`].
         pub bricks: Vec<Place> = Vec::from_iter(layout.on(node).map(|it| Place::ask(layout, it))),
         /// Marks of gluster on bricks, and on directories above them.

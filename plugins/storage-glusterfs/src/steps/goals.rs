@@ -24,6 +24,7 @@ pub fn all() -> Goals<Config> {
         "tls-stop" => tls::is_stopped,
         "tls-unmount" => tls::is_unmounted,
         "tls" => tls::is_set,
+        "ctime" => tuning::compares_ctime,
         "healer" => tuning::has_healer,
         "reset" => tuning::is_reset,
         "unmark" => tuning::is_unmarked,

@@ -163,7 +163,7 @@ fn both_volumes_return_also_after_an_interruption() {
         lab.planning();
         let rest = lab.apply();
         let is_for_agent = |it: &&str| {
-            ["fence", "watchdog", "clone"]
+            ["fence", "watchdog", "clone", "ctime"]
                 .iter()
                 .any(|start| it.starts_with(start))
         };

@@ -97,6 +97,7 @@ fn a_running_cluster_gets_a_sharded_closed_and_fenced_volume_and_keeps_the_first
             "disks-",
             "fence-program",
             "clone-program",
+            "ctime",
             "watchdog",
             "oom",
         ]

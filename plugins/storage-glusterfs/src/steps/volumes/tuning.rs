@@ -1,6 +1,6 @@
 //! Sets volume options, and resets those that were removed from the cluster file. A mark on the volume tells which ones Arcus set.
 
-use crate::config::layout::Layout;
+use crate::config::layout::{Layout, Purpose};
 use crate::config::options::{self, HEAL_OPTION, MARK};
 use crate::config::{Config, shards};
 use crate::facts::state::State;
@@ -8,6 +8,8 @@ use crate::facts::volume::{self, Volume};
 use crate::steps::volumes;
 use arcus_sdk::prelude::*;
 
+/// Without it, other nodes and the backup read the old content of a small file for as long as its mtime stays.
+const BY_CTIME: &str = "performance.ctime-invalidation";
 const HEALER: &str = "cluster.self-heal-daemon";
 
 /// Options that GlusterFS gives a new replicated volume. A reset would not restore, or not remove them.
@@ -77,7 +79,7 @@ fn locks_out(config: &Config, volume: &Volume) -> bool {
     volume.is_started() && given.any(|(name, value)| is_new((name, value.word())))
 }
 
-/// Switches healing on and resets the removed options, one after another because each command locks the volume. Returns the last step.
+/// Sets the options that not every volume gets, and resets the removed ones, one after another because each command locks the volume. Returns the last step.
 pub fn plan(
     cluster: &Cluster<Config>,
     state: &State,
@@ -85,10 +87,18 @@ pub fn plan(
     plan: &mut Plan,
 ) -> Planned {
     let (layout, driver) = (state.layout, state.driver());
+    let volume = layout.volume.as_str();
+    let has_folders = layout.purpose == Purpose::Shared && cluster.offers.agent.is_some();
+    let is_too_old = state.servers.iter().any(|it| it.is_before_version_5);
+    if has_folders && !is_too_old && !cluster.config.options.contains_key(BY_CTIME) {
+        let (words, expect) = (["set", volume, BY_CTIME, "on"], "caches compare the ctime");
+        last = volumes::change(state, "ctime", &words, expect, plan)
+            .title("let all nodes see changes of files that keep their mtime")
+            .after([&last]);
+    }
     let Some(found) = driver.volume() else {
         return last;
     };
-    let volume = layout.volume.as_str();
     if lacks_healing(&cluster.config, found) {
         let words = ["set", volume, HEALER, "on"];
         last = volumes::change(state, "healer", &words, "the volume heals itself", plan)
@@ -119,6 +129,14 @@ pub fn plan(
 pub fn lacks_healing(config: &Config, volume: &Volume) -> bool {
     let is_on = |it: &str| ["on", "enable", "true", "yes", "1"].contains(&&*it.to_lowercase());
     !config.options.contains_key(HEALER) && !volume.option(HEALER).is_none_or(is_on)
+}
+
+/// Evaluates `ctime`.
+pub fn compares_ctime(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
+    match volume::existing(cluster, case)?.option(BY_CTIME) {
+        Some("on") => met(),
+        _ => unmet(format!("{BY_CTIME} is off")),
+    }
 }
 
 /// Evaluates `healer`.
