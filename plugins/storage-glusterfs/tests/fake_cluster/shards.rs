@@ -86,6 +86,8 @@ fn each_brick_has_one_beside_it() {
     }
 }
 
+const CTIME: &str = "performance.ctime-invalidation";
+
 #[test]
 fn a_running_cluster_gets_a_sharded_closed_and_fenced_volume_and_keeps_the_first() {
     let mut lab = upgrading();
@@ -118,8 +120,11 @@ fn a_running_cluster_gets_a_sharded_closed_and_fenced_volume_and_keeps_the_first
     }
     let first = volume_of(&lab.world(), "storage01", "data").unwrap();
     for (name, value) in first.options {
-        assert_eq!(option(&lab, "data-disks", &name), Some(value));
+        // Disks are read without that cache.
+        let value = (name != CTIME).then_some(value);
+        assert_eq!(option(&lab, "data-disks", &name), value);
     }
+    assert_eq!(option(&lab, "data", CTIME).unwrap(), "on");
     assert_eq!(option(&lab, "data-disks", "features.shard").unwrap(), "on");
     assert_eq!(option(&lab, "data", "features.shard"), None);
     let fence = lab

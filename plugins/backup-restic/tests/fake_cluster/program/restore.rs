@@ -143,8 +143,7 @@ fn a_claim_that_the_backup_lacks_keeps_its_files() {
     let mut cluster = TestCluster::saved(&FILES[1..]);
     cluster.write(&FILES);
     open_for_claim(&mut cluster, "shop_db_1");
-    let (_, error) = cluster.lab.failure();
-    assert!(error.contains("has no single folder"), "{error}");
+    assert_eq!(cluster.lab.refusal()[0].code, "backup.no-choice");
     assert_eq!(cluster.files("."), ALL);
 }
 

@@ -36,7 +36,7 @@ pub fn plan(
         .after(members)
         .known(&known)
         .timeout_s(120);
-    let set = tuning::set(&cluster.config, state, plan).after([&created]);
+    let set = tuning::set(cluster, state, plan).after([&created]);
     let set = tuning::plan(cluster, state, set, plan);
     let set = access::plan(cluster, state, set, plan);
     let set = tls::plan(cluster, state, keys, set, plan);

@@ -53,15 +53,29 @@ fn of_new_volume(name: &str) -> Option<&'static str> {
     found.map(|(_, value)| *value)
 }
 
-pub fn set(config: &Config, state: &State, plan: &mut Plan) -> Planned {
+/// Such a volume has the agent's folders. An older pool would refuse the option.
+fn wants_ctime(cluster: &Cluster<Config>, state: &State) -> bool {
+    let has_folders = state.layout.purpose == Purpose::Shared && cluster.offers.agent.is_some();
+    let is_too_old = state.servers.iter().any(|it| it.is_before_version_5);
+    has_folders && !is_too_old && !cluster.config.options.contains_key(BY_CTIME)
+}
+
+/// One line of the plan has both steps that set options.
+fn title(cluster: &Cluster<Config>, state: &State) -> String {
+    let mut all = state.layout.options(&cluster.config);
+    all.extend(wants_ctime(cluster, state).then(|| (BY_CTIME.into(), "on".into())));
+    let shown = Vec::from_iter(all.iter().map(|(name, value)| format!("{name} {value}")));
+    format!("set volume options: {}", shown.join(", "))
+}
+
+pub fn set(cluster: &Cluster<Config>, state: &State, plan: &mut Plan) -> Planned {
+    let config = &cluster.config;
     let (wanted, marks) = (state.layout.options(config), marks(config, state.layout));
     let mut words = vec!["set", &state.layout.volume];
     let pairs = wanted.iter().flat_map(|(name, value)| [name, value]);
     words.extend(pairs.chain(&marks).map(String::as_str));
-    let shown = Vec::from_iter(wanted.iter().map(|(name, value)| format!("{name} {value}")));
     let expect = "the volume has the options of the cluster file";
-    let step = volumes::change(state, "options", &words, expect, plan)
-        .title(format!("set volume options: {}", shown.join(", ")));
+    let step = volumes::change(state, "options", &words, expect, plan).title(title(cluster, state));
     match (state.driver().volume()).is_some_and(|it| locks_out(config, it)) {
         true => step.disrupts(Disruption::Outage),
         false => step,
@@ -88,12 +102,13 @@ pub fn plan(
 ) -> Planned {
     let (layout, driver) = (state.layout, state.driver());
     let volume = layout.volume.as_str();
-    let has_folders = layout.purpose == Purpose::Shared && cluster.offers.agent.is_some();
-    let is_too_old = state.servers.iter().any(|it| it.is_before_version_5);
-    if has_folders && !is_too_old && !cluster.config.options.contains_key(BY_CTIME) {
+    if wants_ctime(cluster, state) {
         let (words, expect) = (["set", volume, BY_CTIME, "on"], "caches compare the ctime");
         last = volumes::change(state, "ctime", &words, expect, plan)
-            .title("let all nodes see changes of files that keep their mtime")
+            .title(match driver.volume() {
+                Some(_) => "let all nodes see changes of files that keep their mtime".into(),
+                None => title(cluster, state),
+            })
             .after([&last]);
     }
     let Some(found) = driver.volume() else {
