@@ -35,7 +35,7 @@ pub async fn run(
             "backup.unsupported",
             "the backup plugin of this cluster cannot do this",
         )
-        .help("its README says how to save and restore; `backup: { use: restic }` can do this"),
+        .help("its README says how to save and restore; docs/tasks/backup.md has a plugin that can do this"),
         Ran::Applied | Ran::DryRun => {
             let message = format!("the {verb} is not finished");
             Error::new(Kind::Pending, "restore.unfinished", message)

@@ -16,6 +16,9 @@ const ALLOWED: &[&str] = &[
     "Zlib",
 ];
 
+/// Packages with only a licence file, each with the version whose file was read, and its licence.
+const READ: [(&str, &str, &str); 1] = [("libyaml-safer", "0.3.0", "MIT")];
+
 /// Returns one line for each package whose licence is not allowed.
 ///
 /// `metadata` is what `cargo metadata --format-version 1 --locked` prints.
@@ -27,7 +30,8 @@ pub fn check(metadata: &Value) -> Vec<String> {
         .filter_map(|package| {
             let name = package["name"].as_str().unwrap_or("?");
             let version = package["version"].as_str().unwrap_or("?");
-            let problem = match package["license"].as_str() {
+            let read = READ.iter().find(|it| (it.0, it.1) == (name, version));
+            let problem = match package["license"].as_str().or(read.map(|it| it.2)) {
                 None => "has no `license` field; read its licence file".to_owned(),
                 Some(expression) => match is_allowed(expression) {
                     Some(true) => return None,
