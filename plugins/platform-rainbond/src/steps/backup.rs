@@ -13,11 +13,24 @@ const LOAD: &str = "/var/lib/arcus-rainbond/load-database";
 /// Time limit in seconds for the start of a server, and for the dump.
 const LOAD_S: u32 = 4 * 3600;
 
-/// Writes the program that dumps the database to all control planes.
-pub fn plan(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, plan: &mut Plan) {
+/// Rainbond deletes what its database does not know, so the namespaces with one of these labels are not restored alone.
+const NAMESPACES: &str =
+    "kubernetes.io/metadata.name=rbd-system\napp.kubernetes.io/managed-by=rainbond\n";
+
+/// Writes the program that dumps the database, and the labels of the namespaces. `folders`: of all control planes.
+pub fn plan(
+    cluster: &Cluster<Config>,
+    kubernetes: Kubernetes<'_>,
+    folders: &[(&Node, Planned)],
+    plan: &mut Plan,
+) {
     let text = include_str!("database/save.sh");
     let program = program(cluster, kubernetes, SAVE, text);
-    for node in cluster.named(kubernetes.names) {
+    for (node, folder) in folders {
+        let labels = file(format!("{}/namespaces", paths::FOLDER)).content(NAMESPACES);
+        plan.file("namespaces", node, labels)
+            .title("name Rainbond's namespaces for restores")
+            .after([folder]);
         plan.file("save-program", node, program.clone())
             .title("write the program that dumps Rainbond's database for backups");
     }

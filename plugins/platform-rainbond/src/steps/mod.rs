@@ -59,9 +59,9 @@ fn install(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, plan: &mut Pla
             storage::prepare(cluster, node, plan);
         }
     }
-    backup::plan(cluster, kubernetes, plan);
     let closed = ports::plan(cluster, &facts.access, plan);
     let folders = folders(by_name(cluster.named(kubernetes.names)), plan);
+    backup::plan(cluster, kubernetes, &folders, plan);
     let (leader, folder) = &folders[0];
     let mut before = closed.steps.clone();
     before.push(policy::plan(
@@ -120,12 +120,13 @@ fn adopt(cluster: &Cluster<Config>, kubernetes: Kubernetes<'_>, plan: &mut Plan)
     for node in layout::all(cluster) {
         names::plan(cluster, node, facts.hosts.of(node), plan);
     }
-    backup::plan(cluster, kubernetes, plan);
     let closed = ports::plan(cluster, &facts.access, plan);
     ports::builds(&closed, &facts.access, None, plan);
-    let folder = plan.directory("folder", kubernetes.leader, paths::FOLDER, 0o700);
-    policy::plan(cluster, kubernetes, &facts.access, &folder, plan);
-    if let Some(pointed) = existing::plan(cluster, kubernetes, &facts, &folder, plan) {
+    let folders = folders(by_name(cluster.named(kubernetes.names)), plan);
+    backup::plan(cluster, kubernetes, &folders, plan);
+    let (_, folder) = &folders[0];
+    policy::plan(cluster, kubernetes, &facts.access, folder, plan);
+    if let Some(pointed) = existing::plan(cluster, kubernetes, &facts, folder, plan) {
         let mut last = vec![pointed];
         last.extend(placement::move_gateway(
             cluster,

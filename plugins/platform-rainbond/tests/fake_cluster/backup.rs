@@ -130,6 +130,10 @@ fn the_leader_lists_helm_and_the_chart_and_each_control_plane_can_dump() {
     assert!(list.unwrap().starts_with("helm\nrainbond-chart.tgz\n"));
     let can_dump = ["k1", "k2", "w1"].map(|node| world.read(node, SAVE).is_some());
     assert_eq!(can_dump, [true, true, false]);
+    for node in ["k1", "k2"] {
+        let labels = world.text(node, "/var/lib/arcus-rainbond/namespaces");
+        assert!(labels.unwrap().contains("metadata.name=rbd-system\n"));
+    }
 }
 
 #[test]

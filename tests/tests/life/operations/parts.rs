@@ -123,7 +123,15 @@ pub fn namespace(cluster: &Cluster<'_>) -> Result<()> {
 
 /// None of them changes anything.
 fn refusals(cluster: &Cluster<'_>, id: &str) -> Result<()> {
+    let labels = "mkdir -p /var/lib/arcus-paas && echo kubernetes.io/metadata.name=team >/var/lib/arcus-paas/namespaces";
+    for plane in cluster.planes()? {
+        plane.machine.sh(labels)?;
+    }
     for (line, reason) in [
+        (
+            "restore --yes --namespace blog --into team",
+            "the namespace team belongs to paas",
+        ),
         ("backup --claim blog/other", "there is no PVC blog/other"),
         ("restore --yes --namespace other", "backup.no-namespace"),
         (
@@ -144,6 +152,9 @@ fn refusals(cluster: &Cluster<'_>, id: &str) -> Result<()> {
         ),
     ] {
         cluster.try_arcus(line)?.code(3)?.says(reason)?;
+    }
+    for plane in cluster.planes()? {
+        plane.machine.sh("rm -r /var/lib/arcus-paas")?;
     }
     Ok(())
 }

@@ -242,21 +242,26 @@ pub fn make_idle(object: &mut Value) {
     }
 }
 
-/// Why Arcus neither restores nor fills this namespace.
-pub fn protected(name: &str, namespace: Option<&Value>) -> Option<&'static str> {
-    let manager = namespace.map(|it| text(it, "/metadata/labels/app.kubernetes.io~1managed-by"));
-    if name == "rbd-system" || manager == Some("rainbond") {
-        Some("belongs to Rainbond, which deletes what its database does not know")
-    } else {
-        let own = [
-            "kube-system",
-            "kube-public",
-            "kube-node-lease",
-            "arcus-system",
-        ];
-        own.contains(&name)
-            .then_some("belongs to the cluster itself")
-    }
+/// The plugin or the cluster that this namespace belongs to: Arcus neither restores nor fills it.
+/// `labels`: each plugin with a `KEY=VALUE` of its namespaces.
+pub fn keeper<'a>(
+    name: &str,
+    namespace: Option<&Value>,
+    labels: &'a [(String, String)],
+) -> Option<&'a str> {
+    let own = [
+        "kube-system",
+        "kube-public",
+        "kube-node-lease",
+        "arcus-system",
+    ];
+    let has = |label: &str| match label.split_once('=') {
+        Some(("kubernetes.io/metadata.name", value)) => value == name,
+        Some((key, value)) => namespace.is_some_and(|it| it["metadata"]["labels"][key] == value),
+        None => false,
+    };
+    let plugin = labels.iter().find(|it| has(&it.1)).map(|it| it.0.as_str());
+    plugin.or(own.contains(&name).then_some("the cluster itself"))
 }
 
 #[cfg(test)]

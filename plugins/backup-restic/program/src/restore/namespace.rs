@@ -16,6 +16,7 @@ use crate::model::objects::{self as model, CLAIM, NAMESPACE};
 use crate::model::snapshot::{Content, Snapshot};
 use crate::model::{DUMPS, date};
 use crate::run::node::Node as _;
+use crate::system::kubernetes;
 use crate::system::machine::Machine;
 use crate::system::objects::{self, VOLUME};
 
@@ -315,11 +316,11 @@ impl<'a> Namespace<'a> {
 }
 
 fn check_namespace(name: &str, object: Option<&Value>, is_target: bool) -> Result<()> {
-    if let Some(why) = model::protected(name, object) {
+    if let Some(keeper) = model::keeper(name, object, &kubernetes::labels_of_plugins()) {
         let help = "restore single PVCs with --claim, or the whole cluster";
         return Err(refusal(
             "backup.protected-namespace",
-            format!("the namespace {name} {why}"),
+            format!("the namespace {name} belongs to {keeper}"),
             help,
         ));
     }

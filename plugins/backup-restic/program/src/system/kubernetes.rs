@@ -101,6 +101,17 @@ fn listed_files() -> (Vec<PathBuf>, Vec<String>) {
     files.filter_map(describe).unzip()
 }
 
+/// Each plugin with a label of the namespaces that return only with the whole cluster.
+pub fn labels_of_plugins() -> Vec<(String, String)> {
+    let mut all = Vec::new();
+    for folder in notes::entries("/var/lib", "arcus-").unwrap_or_default() {
+        let plugin = folder.to_string_lossy().replace("/var/lib/arcus-", "");
+        let labels = notes::lines(folder.join("namespaces"));
+        all.extend(labels.into_iter().map(|it| (plugin.clone(), it)));
+    }
+    all
+}
+
 /// `None`: no plugin has listed a file.
 pub fn are_files_saved() -> Option<bool> {
     let (_, lines) = listed_files();

@@ -125,8 +125,12 @@ fn a_copy_runs_nothing_and_takes_no_address() {
 }
 
 #[test]
-fn the_namespaces_of_rainbond_and_of_the_cluster_are_protected() {
-    let team = json!({ "metadata": { "labels": { "app.kubernetes.io/managed-by": "rainbond" } } });
-    assert!(protected("team", Some(&team)).is_some() && protected("rbd-system", None).is_some());
-    assert!(protected("kube-system", None).is_some() && protected("shop", None).is_none());
+fn the_namespaces_of_plugins_and_of_the_cluster_are_protected() {
+    let labels = ["kubernetes.io/metadata.name=paas", "managed-by=paas"];
+    let labels = labels.map(|it| ("paas".to_owned(), it.to_owned()));
+    let of = |manager| json!({ "metadata": { "labels": { "managed-by": manager } } });
+    assert_eq!(keeper("team", Some(&of("paas")), &labels), Some("paas"));
+    assert_eq!(keeper("paas", None, &labels), Some("paas"));
+    assert_eq!(keeper("kube-system", None, &[]), Some("the cluster itself"));
+    assert_eq!(keeper("shop", Some(&of("Helm")), &labels), None);
 }
