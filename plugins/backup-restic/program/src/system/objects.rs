@@ -70,7 +70,8 @@ pub fn each(
 
 /// Writes the files, and returns the tags. The snapshot of etcd has all objects, so a failure of the API is no error.
 pub fn save(settings: &Settings, folder: &Path) -> Result<Vec<String>> {
-    let Ok(applications) = kubectl::applications(settings) else {
+    let has_login = Path::new(&settings.kubeconfig).exists();
+    let (true, Ok(applications)) = (has_login, kubectl::applications(settings)) else {
         return Ok(Vec::new());
     };
     fs::create_dir_all(folder)?;
