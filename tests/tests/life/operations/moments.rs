@@ -167,8 +167,8 @@ fn fetch(cluster: &Cluster<'_>, claim: &str, path: &str) -> Result<PathBuf> {
 /// Saves both disks, and compares them with a power loss. `way`: the end of the tag `run`.
 fn is_in_step(cluster: &Cluster<'_>, way: &str) -> Result<()> {
     let before: u64 = cluster.kubectl("exec steps -- cat /first/8/n")?.parse()?;
-    backup(cluster, " --claim steps-first")?;
-    is_unmarked(cluster, "steps-second")?;
+    let said = cluster.arcus("backup --claim steps-first")?.stderr;
+    is_unmarked(cluster, "steps-second").context(said)?;
     // A disk is a tree of files, or one archive.
     let saved = (cluster.users()?.node).sh(&format!(
         r#"set -e; rm -rf /root/saved; mkdir /root/saved; cd /root/saved
@@ -218,6 +218,9 @@ pub fn beside_healing(cluster: &Cluster<'_>) -> Result<()> {
     ensure!(outdated.contains("\"outdated\":[\""), "{outdated}");
     is_in_step(cluster, "clone")?;
     saver.machine.sh("systemctl start arcus-bricks")?;
+    // While it heals, the lab's storage can be too slow for a freeze.
+    let bricks = planes.each_ref().map(|it| it.machine);
+    cluster.users()?.heals(&bricks)?;
     on_planes(cluster, &format!("mv {CLONE} /root/clone"))?;
     is_in_step(cluster, "copy")?;
     on_planes(cluster, &format!("mv /root/clone {CLONE}"))?;

@@ -72,24 +72,27 @@ pub struct LocalCopy {
     pub folder: PathBuf,
     /// The volume, below that folder.
     top: PathBuf,
+    /// Other nodes can change a file without a new mtime, so its cached pages can be old.
+    is_shared: bool,
     /// By their paths below the top, so each folder precedes its entries.
     copied: BTreeMap<PathBuf, Copied>,
 }
 
 impl LocalCopy {
     /// `path`: that of the volume in the shared directory.
-    pub fn new(path: &str) -> Result<Self> {
+    pub fn new(path: &str, is_disk: bool) -> Result<Self> {
         folders::private(&home())?;
-        Self::below(
-            home().join(Timestamp::now().as_nanosecond().to_string()),
-            path,
-        )
+        let folder = home().join(Timestamp::now().as_nanosecond().to_string());
+        let mut own = Self::below(folder, path)?;
+        own.is_shared = !is_disk;
+        Ok(own)
     }
 
     fn below(folder: PathBuf, path: &str) -> Result<Self> {
         let own = Self {
             top: folder.join(path),
             folder,
+            is_shared: true,
             copied: BTreeMap::new(),
         };
         own.top.parent().map(fs::create_dir_all).transpose()?;
@@ -239,6 +242,9 @@ impl LocalCopy {
             return Ok(fs::hard_link(first, target).map(|()| None)?);
         } else if found.is_file() {
             let file = open()?;
+            if self.is_shared {
+                let _ = rustix::fs::fadvise(&file, 0, None, Advice::DontNeed);
+            }
             copy_content(&file, &File::create_new(&target)?, may_go_on)?;
             own = attributes(&file)?;
         } else if found.is_symlink() {
@@ -283,8 +289,6 @@ fn remove(path: &Path) -> Result<()> {
 
 /// Zeros become holes.
 fn copy_content(from: &File, to: &File, may_go_on: &mut dyn FnMut() -> Result<()>) -> Result<()> {
-    // The kernel can have old pages of a file that another node has changed without a new mtime.
-    let _ = rustix::fs::fadvise(from, 0, None, Advice::DontNeed);
     let (found, mut offset) = (from.metadata()?, 0);
     let is_sparse = found.len().saturating_sub(found.blocks() * 512) > 64 << 20;
     let mut chunk = vec![0; usize::try_from(found.len()).map_or(CHUNK, |it| it.min(CHUNK))];

@@ -258,7 +258,7 @@ impl Session<'_> {
                 }
                 self.catch_up(time(limit_ms))?;
             }
-            Order::Update { limit_ms } => self.update(Some(Instant::now() + time(limit_ms)))?,
+            Order::Update { limit_ms } => _ = self.update(Some(Instant::now() + time(limit_ms)))?,
             Order::Finish => {
                 for (source, copy) in &mut self.copies {
                     copy.finish(match source {
@@ -325,8 +325,9 @@ impl Session<'_> {
             parts.all(|it| matches!(it, Component::Normal(_))),
             "this is no volume"
         );
+        let copy = LocalCopy::new(volume, is_disk)?;
         if is_disk {
-            return Ok((Source::Disk(volume.into()), LocalCopy::new(volume)?));
+            return Ok((Source::Disk(volume.into()), copy));
         }
         // With a client of its own, the pods of this node do not fill its cache.
         let target = device::note(&format!(".{:?}", std::thread::current().id()))?;
@@ -335,15 +336,13 @@ impl Session<'_> {
             .and_then(|()| Ok(File::open(&target)?));
         let _ = unmount(&target, UnmountFlags::DETACH);
         fs::remove_dir(target)?;
-        Ok((Source::Folder(opened?), LocalCopy::new(volume)?))
+        Ok((Source::Folder(opened?), copy))
     }
 
     /// The pause has one more round, and a comparison.
     fn catch_up(&mut self, limit: Duration) -> Result<()> {
         for _ in 0..5 {
-            let begun = Instant::now();
-            self.update(None)?;
-            if begun.elapsed() < limit * 2 / 3 {
+            if self.update(None)? < limit * 2 / 3 {
                 let has_cache = self
                     .copies
                     .iter()
@@ -359,8 +358,9 @@ impl Session<'_> {
         bail!(Obstacle::TooBusy.because(message))
     }
 
-    /// `end`: that of the pause.
-    fn update(&mut self, end: Option<Instant>) -> Result<()> {
+    /// `end`: that of the pause. Returns the time without the syncs, which a frozen disk does not need.
+    fn update(&mut self, end: Option<Instant>) -> Result<Duration> {
+        let mut time = Duration::ZERO;
         ensure!(
             !self.has_dropped,
             Obstacle::TooLarge.because("the disk has become too full for the copy")
@@ -376,7 +376,7 @@ impl Session<'_> {
                     (Some(disk), root)
                 }
             };
-            let mut watcher = disk.as_ref().map(MountedDisk::watcher);
+            let (begun, mut watcher) = (Instant::now(), disk.as_ref().map(MountedDisk::watcher));
             copy.update(&root, &mut || {
                 let is_late = end.is_some_and(|it| Instant::now() > it);
                 ensure!(
@@ -386,6 +386,7 @@ impl Session<'_> {
                 ensure!(watcher.as_mut().is_none_or(|it| it()), "the pod has ended");
                 copy::require_room(0)
             })?;
+            time += begun.elapsed();
             match &disk {
                 Some(disk) => ensure!(!disk.device.has_errors(), "the disk has failed"),
                 None => ensure!(
@@ -394,7 +395,7 @@ impl Session<'_> {
                 ),
             }
         }
-        Ok(())
+        Ok(time)
     }
 }
 
