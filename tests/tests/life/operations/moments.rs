@@ -169,11 +169,11 @@ fn is_in_step(cluster: &Cluster<'_>, way: &str) -> Result<()> {
     let before: u64 = cluster.kubectl("exec steps -- cat /first/8/n")?.parse()?;
     let said = cluster.arcus("backup --claim steps-first")?.stderr;
     is_unmarked(cluster, "steps-second").context(said)?;
-    // A disk is a tree of files, or one archive.
+    // A disk is a tree of files, or one archive. A copy has the same time as the snapshot that it replaces.
     let saved = (cluster.users()?.node).sh(&format!(
         r#"set -e; rm -rf /root/saved; mkdir /root/saved; cd /root/saved
         for disk in first second; do
-          id=$(arcus-backup restic snapshots --tag disk --json | grep -o "steps-$disk[^}}]*" | tail -n 1 | grep -e '-{way}"' | sed 's/.*"short_id":"//; s/".*//')
+          id=$(arcus-backup restic snapshots --tag disk --json | grep -o "steps-$disk[^}}]*" | grep -e '-{way}"' | tail -n 1 | sed 's/.*"short_id":"//; s/".*//')
           arcus-backup restic restore --quiet "$id" --target $PWD/$disk >/dev/null
           if [ -e $disk/files.tar ]; then tar -xf $disk/files.tar -C $disk; else mv $disk/claims/*/* $disk; fi
         done
