@@ -4,6 +4,7 @@
 #   addon state   ADDON MODE REVISION              the same for that revision, and what the files would make of it
 #   addon install ADDON MODE REVISION WAIT MINUTES [OBJECT]...
 #                                                  REVISION must be the last one. Deletes each /KIND/NAMESPACE/NAME first.
+#   addon undo    ADDON REVISION                   gives edited fields the values of that revision, which must be the last one
 # ADDON is NAME NAMESPACE FILE KUBECONFIG COUNT. The folder NAME has FILE, and COUNT files of values. MODE: install or upgrade;
 # for `state` also first, if there is no release.
 # Every query must use `state`: a node can still have the script of release 4, which installs for any other word.
@@ -68,10 +69,9 @@ describe() {
     {{- with .metadata.name}},"name":{{printf "%q" (print .)}}{{end}}{{with .metadata.namespace}},"namespace":"{{.}}"{{end}}
     {{- with .metadata.annotations}},"policy":{{printf "%q" (print (index . "helm.sh/resource-policy"))}}
       {{- ""}},"owner":{{printf "%q" (print (index . "meta.helm.sh/release-namespace") "/" (index . "meta.helm.sh/release-name"))}}{{end}}
-    {{- if eq .apiVersion "apps/v1"}},"images":"{{range .spec.template.spec.containers}}{{.image}} {{end}}"
+    {{- if eq .apiVersion "apps/v1"}}
       {{- with .spec.volumeClaimTemplates}},"templates":"{{range .}}{{urlquery .metadata.name}} {{end}}"{{end}}
       {{- if eq (printf "%T" .spec.replicas) "float64" "int64"}},"pods":{{.spec.replicas}}{{end}}
-      {{- with .metadata.managedFields}},"scalers":"{{range .}}{{if eq (print .subresource) "scale"}}{{urlquery .manager}} {{end}}{{end}}"{{end}}
       {{- with .status}}{{with .desiredNumberScheduled}},"pods":{{.}}{{end}},"ready":{{or .readyReplicas .numberReady 0}}{{end}}{{end}}
     {{- printf "\t%q\n" (print .)}}{{end}}{{if eq .kind "List"}}{{range .items}}{{template "one" .}}{{end}}{{else}}{{template "one" .}}{{end}}'
 }
@@ -146,6 +146,8 @@ differing() {
   printf '%s\n' "$found" | sed -n 's|.*/[^A-Z/]*\([A-Z][^./]*\)\.[^./]*\.\([^/]*\) differ$|{"applied":"\1 \2"}|p'
 }
 
+# <drift.sh>
+
 state() {
   describe_chart installed get metadata "$name"
   manifest=$(ask_helm get manifest "$name" --revision "$revision")
@@ -162,6 +164,7 @@ state() {
   fi
   live=$(describe live "$(printf '%s\n---\n%s' "$manifest" "$secrets")" get) || status=$?
   hide_content "$released" "$wanted" "$live"
+  edits "$manifest" "$secrets"
   [ -n "$mode" ] || exit "$status"
 }
 
@@ -200,10 +203,14 @@ print_hook_logs() {
   done
 }
 
-install() {
+expect_revision() {
   last=$(kubectl --namespace "$namespace" get secrets --selector "owner=helm,name=$name" --output 'jsonpath={.items[*].metadata.labels.version}')
   last=$(echo "0 $last" | tr ' ' '\n' | sort -n | tail -n 1)
   [ "$last" = "$revision" ] || { echo "Error: the plan was made for revision $revision, but the release now has $last" >&2 && exit 1; }
+}
+
+install() {
+  expect_revision
   find_chart
   find_definitions
   # With these marks, the add-on can have the namespace among its own objects.
@@ -247,6 +254,13 @@ case $task in
     echo "$digest"
     write_context
     if [ "$mode" = first ]; then mode=install && first_state; else state; fi
+    ;;
+  undo)
+    revision=$7
+    write_context
+    expect_revision
+    manifest=$(ask_helm get manifest "$name" --revision "$revision")
+    edits "$manifest" "$secrets" undo
     ;;
   install)
     wait=$9 minutes=${10}

@@ -1,4 +1,4 @@
-//! The check `addon`: each release is current, and its workloads run as its chart says.
+//! The check `addon`: each release is current, nobody has edited its objects, and its workloads run.
 
 use crate::config::{Config, PROGRAM};
 use crate::facts::{self, history::History, objects::Object};
@@ -21,7 +21,7 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Prob
     checks
         .of_cluster("addon")
         .evaluate(&facts.revisions, |revisions| {
-            let [mut broken, mut waiting, mut edited, mut good]: [Vec<String>; 4] =
+            let [mut broken, mut waiting, mut doubts, mut good]: [Vec<String>; 4] =
                 Default::default();
             let mut first_namespace = None;
             for (entry, state) in cluster.config.iter().zip(&facts.states) {
@@ -34,12 +34,14 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Prob
                         Err(why) => broken.push(say(why)),
                         Ok(state) => {
                             for workload in state.unready() {
- let namespace = state.namespace_of(workload);
- first_namespace.get_or_insert_with(|| namespace.to_owned());
- let listed = cluster.ask_node(addon.leader, probe::list::<Pod>().namespace(namespace));
- waiting.push(say(unready(workload, listed.or_problem().unwrap_or_default())));
-}
-                            edited.extend(state.edited().map(say));
+                                let namespace = state.namespace_of(workload);
+                                first_namespace.get_or_insert_with(|| namespace.to_owned());
+                                let listed = cluster.ask_node(addon.leader, probe::list::<Pod>().namespace(namespace));
+                                waiting.push(say(unready(workload, listed.or_problem().unwrap_or_default())));
+                            }
+                            broken.extend(state.edited.iter().map(|it| say(it.to_string())));
+                            doubts.extend(state.stopped().map(|it| say(format!("{it} is scaled to 0, and its chart sets no number"))));
+                            doubts.extend(state.refused.iter().map(|it| say(format!("Kubernetes refuses the release's definition of {it}"))));
                             good.push(say(format!("revision {}", history.last.number())));
                         }
                     },
@@ -47,10 +49,10 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Prob
             }
             match first_namespace {
                 _ if !broken.is_empty() => failed([broken, waiting].concat().join("; ")),
-                Some(namespace) => pending(pods::START_S, [waiting, edited].concat().join("; "))
+                Some(namespace) => pending(pods::START_S, [waiting, doubts].concat().join("; "))
                     .help(format!("correct the cause that `kubectl --namespace {namespace} describe pods` shows")),
-                None if !edited.is_empty() => warned(edited.join("; ") + "; undo the edit, or write it into the values")
-                    .help("undo the edit with `kubectl`; or write it into the values, then run `arcus apply`"),
+                None if !doubts.is_empty() => warned(doubts.join("; "))
+                    .help("start a workload with `kubectl scale`; for a refusal, `helm get manifest NAME | kubectl apply --server-side --force-conflicts --dry-run=server -f -` shows the reason"),
                 None if good.is_empty() => passed("none"),
                 None => passed(good.join("; ")),
             }

@@ -24,6 +24,7 @@ impl Plugin for Addons {
             .on("helm-version", helm::is_supported)
             .on("compare", steps::install::is_compared)
             .on("install", steps::install::is_installed)
+            .on("undo", steps::edits::are_undone)
     }
 
     fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<Problem>> {

@@ -100,6 +100,10 @@ fn world() -> World {
             world.memory.insert("wait".into(), rest[2..4].join(" "));
             world.memory.remove("state");
         }
+        if task == "undo" {
+            world.memory.remove("state");
+            return Some(run.prints(""));
+        }
         let more = |key: &str| world.memory.get(key).cloned().unwrap_or_default();
         let (state, new) = (more("state"), self::chart("new", "1.2.3"));
         Some(match rest {
@@ -413,25 +417,33 @@ fn a_file_of_values_reaches_the_node_unchanged() {
 }
 
 #[test]
-fn a_workload_that_was_scaled_to_0_by_hand_starts_again() {
-    let scale = |world: &mut World, other: (&str, &str)| {
-        let kind = ("apps/v1", "Deployment");
-        let live = json!({ "namespace": "default", "pods": 0 });
-        let lines = object("released", kind, json!({ "pods": 2 })) + &object("live", kind, live);
-        world.memory.insert(
-            "state".into(),
-            lines + &object("released", other, json!({})),
-        );
+fn an_edit_is_named_and_undone_without_helm() {
+    let edit = |world: &mut World| {
+        let edit = json!({ "edited": { "object": "Ingress a", "fields": ["spec.rules[0].host"] } });
+        world.memory.insert("state".into(), edit.to_string());
     };
     let mut lab = Lab::<Addons>::new(with(TWO, installed()));
-    let says = "Deployment a is scaled to 0 instead of 2";
-    let stop = |world: &mut World| scale(world, ("v1", "Service"));
-    lab.advice("addon", says, stop).follow();
-    finds(&lab, ("addon", None), says, stop);
-    scale(&mut lab.world(), ("keda.sh/v1alpha1", "ScaledObject"));
+    let says = "db: Ingress a was edited: spec.rules[0].host";
+    lab.advice("addon", says, edit).follow();
+    edit(&mut lab.world());
+    assert!(changes(&lab).contains(says));
+    assert_eq!(lab.apply().performed(), ["undo:db"]);
+}
+
+#[test]
+fn a_stopped_workload_without_a_number_is_named_unless_keda_may_stop_it() {
+    let stop = |world: &mut World, other: (&str, &str)| {
+        let kind = ("apps/v1", "Deployment");
+        let lines = object("released", kind, json!({}))
+            + &object("live", kind, json!({ "namespace": "default", "pods": 0 }))
+            + &object("released", other, json!({}));
+        world.memory.insert("state".into(), lines);
+    };
+    let mut lab = Lab::<Addons>::new(with(TWO, installed()));
+    stop(&mut lab.world(), ("v1", "Service"));
+    assert!(format!("{:?}", lab.bad_checks()).contains("Deployment a is scaled to 0"));
+    stop(&mut lab.world(), ("keda.sh/v1alpha1", "ScaledObject"));
     assert!(lab.apply().performed().is_empty() && lab.bad_checks().is_empty());
-    scale(&mut lab.world(), ("v1", "Service"));
-    assert_eq!(lab.apply().performed(), ["install:db"]);
 }
 
 #[test]

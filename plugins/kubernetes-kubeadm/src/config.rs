@@ -10,6 +10,7 @@ pub mod paths;
 pub mod requirements;
 pub mod version;
 
+use crate::config::arguments::Program;
 use crate::config::version::Version;
 use arcus_kubernetes::objects::Volumes;
 use arcus_kubernetes::registry::{Access, Registries};
@@ -51,7 +52,28 @@ impl Config {
         let authority =
             (self.has_serving_certificates()).then_some((arguments::KUBELET_AUTHORITY, paths::CA));
         let own = (hardened.chain(authority)).map(|(name, value)| (name.into(), value.into()));
-        own.chain(self.api_server.clone()).collect()
+        let files = self.api_files().map(|(name, path)| (name.clone(), path));
+        own.chain(files).chain(self.api_server.clone()).collect()
+    }
+
+    /// Each argument of `api-server-files` with its path on the nodes. Another content has another path, so the API
+    /// server restarts with it, and can return to the old one.
+    pub(crate) fn api_files(&self) -> impl Iterator<Item = (&String, String)> {
+        self.api_server_files.iter().map(|(name, digest)| {
+            let short =
+                String::from_iter(digest.chars().filter(char::is_ascii_alphanumeric).take(16));
+            (name, format!("{}/{name}.{short}", arguments::API_FILES))
+        })
+    }
+
+    /// The operator's arguments for the other programs of a control plane.
+    pub(crate) fn programs(&self) -> [(&'static Program, &BTreeMap<String, String>); 3] {
+        let [etcd, manager, scheduler] = &arguments::PROGRAMS;
+        [
+            (etcd, &self.etcd),
+            (manager, &self.controller_manager),
+            (scheduler, &self.scheduler),
+        ]
     }
 
     /// Whether a new cluster gets the key of Arcus for its Secrets. The operator's own configuration wins.

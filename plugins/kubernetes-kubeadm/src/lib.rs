@@ -45,6 +45,7 @@ impl Plugin for Kubeadm {
     fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
         let mut found = requirements::mistakes_in_offers(cluster);
         found.extend(requirements::metrics_mistake(&cluster.config));
+        found.extend(config::arguments::mistakes(cluster));
         found
     }
 
@@ -74,6 +75,13 @@ impl Plugin for Kubeadm {
         // etcd, the controller manager and the scheduler; then the kubelet.
         let mut openings = Vec::from([2379, 2380, 10257, 10259].map(|it| internal(&servers, it)));
         openings.push(internal(&all, 10250));
+        // Metrics without a login, which listen at 127.0.0.1 by default.
+        if cluster.config.etcd.contains_key("listen-metrics-urls") {
+            openings.push(internal(&servers, 2381));
+        }
+        if cluster.config.kube_proxy.contains_key("metricsBindAddress") {
+            openings.push(internal(&all, 10249));
+        }
         openings.push(firewall::public(&servers, layout::PORT));
         Ok(openings)
     }

@@ -15,4 +15,9 @@ nsenter --net="$process/ns/net" unshare --mount sh -ec '
   echo "hosts: dns" >/tmp/nsswitch.conf
   mount --bind /tmp/resolv.conf /etc/resolv.conf
   mount --bind /tmp/nsswitch.conf /etc/nsswitch.conf
-  RES_OPTIONS="timeout:1 attempts:2" get kubernetes.default || exit 53'
+  RES_OPTIONS="timeout:1 attempts:2" get kubernetes.default || exit 53
+  # After the three domains of the cluster come those of the node.
+  for domain in $(sed -n "s/^search [^ ]* [^ ]* [^ ]* //p" /etc/resolv.conf); do
+    (! RES_OPTIONS="timeout:1 attempts:1" getent ahostsv4 "arcus.no-such-name.${domain%.}." >/dev/null || echo "$domain") &
+  done
+  wait'

@@ -135,7 +135,8 @@ pub fn registries(world: &mut World, run: &Invocation) -> Option<Output> {
 }
 
 /// The queries about pods. In the memory of a machine, `pod network` is why its pods reach nothing, `open storage`
-/// is a server that they reach, `dead mounts` has pods, and `sandbox` is why no pod starts. The world's `policies` are
+/// is a server that they reach, `dead mounts` and `cut-off pods` have pods, `wildcards` has search domains,
+/// and `sandbox` is why no pod starts. The world's `policies` are
 /// network policies that deny everything in `kube-system`.
 pub fn pods(world: &mut World, run: &Invocation) -> Option<Output> {
     let words: Vec<&str> = run.argv.iter().map(String::as_str).collect();
@@ -155,8 +156,9 @@ pub fn pods(world: &mut World, run: &Invocation) -> Option<Output> {
             (Some(why), _) => run.fails(6, why),
             (None, Some(_)) if script.contains("Attempt 1") => run.fails(28, "timed out"),
             (None, Some(_)) => run.fails(53, "Resolving timed out"),
-            (None, None) => run.prints(""),
+            (None, None) => run.prints(own("wildcards").unwrap_or_default()),
         },
+        (_, Some("# cut-off-pods")) => run.prints(own("cut-off pods").unwrap_or_default()),
         (_, Some("# allow-test-pods")) => run.prints(policies.unwrap_or_default()),
         (_, Some("# test-pod-event")) => {
             let node = script

@@ -11,9 +11,8 @@ const NO_NAME: i32 = 53;
 /// The kind of Kubernetes' own network policies. Each of them can only allow more than the others.
 const PLAIN_POLICY: &str = "networkpolicy.networking.k8s.io/";
 
-/// What the test needs to know of a cluster. The manifest needs the checks `test-pod` and `storage-closed`, and the
-/// queries `test-pods`, `in-test-pod`, `storage-from-pod`, `test-pod-log`, `test-pod-event`, `allow-test-pods` and
-/// `end-test-pods`.
+/// What the test needs to know of a cluster. The manifest includes `installer.toml`, and needs the checks `test-pod`,
+/// `cut-off-pods`, `search-domains` and `storage-closed`.
 #[derive(Clone, Copy)]
 pub struct Test<'a> {
     /// The control plane that runs `kubectl`.
@@ -49,6 +48,7 @@ impl<'a> Started<'a> {
 survey! {
     struct Attempt(leader: &Node, pods: &[(&Node, &str)], has_names: bool) {
         reached: PerNode<Observed<Output>> = inside(pods, has_names, "1"),
+        cut_off: PerNode<Observed<Output>> = survey::each(pods.iter().map(|it| it.0), probe::query("cut-off-pods", [])),
         logs: Vec<Observed<Output>> = survey::one(leader, Vec::from_iter(pods.iter().map(|(_, pod)| probe::query("test-pod-log", [*pod])))),
     }
 }
@@ -142,10 +142,13 @@ impl Test<'_> {
         }
     }
 
-    /// Adds the check `test-pod` for these nodes with their pods.
+    /// Adds the checks for these nodes with their pods.
     fn verify_running<C>(self, cluster: &Cluster<C>, pods: &[(&Node, &str)], checks: &mut Checks) {
-        let Attempt { mut reached, logs } =
-            cluster.survey(Attempt::ask(self.leader, pods, self.has_names));
+        let Attempt {
+            mut reached,
+            cut_off,
+            logs,
+        } = cluster.survey(Attempt::ask(self.leader, pods, self.has_names));
         let mut policies = String::new();
         if reached.known().any(|(_, output)| !output.is_ok()) {
             let allowed = cluster.ask_one(self.leader, probe::query("allow-test-pods", []));
@@ -158,6 +161,10 @@ impl Test<'_> {
             let both: Observed<Vec<Output>> = [reached.of(node).clone(), log].into_iter().collect();
             let check = checks.on(node, "test-pod");
             check.evaluate(&both, |both| finding(&both[0], &both[1], &policies));
+            (checks.on(node, "cut-off-pods")).evaluate(cut_off.of(node), without_network);
+            if self.has_names && reached.of(node).is_known_and(OutputText::is_ok) {
+                (checks.on(node, "search-domains")).evaluate(reached.of(node), wildcards);
+            }
         }
     }
 }
@@ -184,6 +191,25 @@ fn finding(inside: &Output, log: &Output, policies: &str) -> arcus_sdk::Finding 
             "it starts, but {service}; {policy} can be the cause"
         )),
         (true, _) => passed("it starts, reaches a Service, and `kubectl logs` reaches it"),
+    }
+}
+
+/// Such a pod stays Ready unless its probe uses the network.
+fn without_network(found: &Output) -> arcus_sdk::Finding {
+    match Vec::from_iter(found.text().lines()).join(", ") {
+        _ if !found.is_ok() => unknown(api::reason(found)),
+        pods if pods.is_empty() => passed("no pod has lost its network"),
+        pods => failed(format!("these pods have lost their network: {pods}")),
+    }
+}
+
+/// Pods try each search domain first, for all names with fewer than five dots.
+fn wildcards(found: &Output) -> arcus_sdk::Finding {
+    match Vec::from_iter(found.text().lines()).join(", ") {
+        domains if domains.is_empty() => passed("none has a wildcard"),
+        domains => failed(format!(
+            "every name below {domains} has an address, so pods get that one for outside names, and for full names of Services"
+        )),
     }
 }
 

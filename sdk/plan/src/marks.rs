@@ -39,6 +39,8 @@ pub struct FileMark {
     content: FileContent,
     /// With this setting beside it, the text is no path.
     unless: Option<String>,
+    #[serde(default)]
+    digest: bool,
 }
 
 /// What a marked file must contain.
@@ -188,6 +190,7 @@ impl<'a> Setting<'a> {
             path: self.value.as_str()?.to_owned(),
             pointer: self.pointer.clone(),
             content: mark.content,
+            digest: mark.digest,
         })
     }
 
@@ -229,6 +232,8 @@ pub struct MarkedFile {
     /// JSON Pointer from the plugin's section.
     pub pointer: String,
     pub content: FileContent,
+    /// The plugin gets the SHA-256 of the content as the value of the setting.
+    pub digest: bool,
 }
 
 /// The marked values in a plugin's settings.

@@ -80,7 +80,7 @@ pub const KEYWORDS: [(&str, &str); 40] = [
     ),
     (
         "x-file",
-        "The text is the path of a file in the folder of the cluster file, and the plugin gets it as an artifact: `{ artifact = 'authority-<*>' }`. In that name, `<*>` is the nearest key of a map or index of a list, and `<KEY>` is a setting beside it. Optional: `content` is `text`, `certificates`, `chart`, `values` or `objects`, which can also be a folder; `unless` names a setting beside it that turns the mark off. Needs `files` in `permissions.from-settings`.",
+        "The text is the path of a file in the folder of the cluster file, and the plugin gets it as an artifact: `{ artifact = 'authority-<*>' }`. In that name, `<*>` is the nearest key of a map or index of a list, and `<KEY>` is a setting beside it. Optional: `content` is `text`, `certificates`, `chart`, `values` or `objects`, which can also be a folder; `unless` names a setting beside it that turns the mark off; with `digest = true`, the plugin gets the SHA-256 of the file instead of its path. Needs `files` in `permissions.from-settings`.",
     ),
     (
         "x-download",

@@ -1,5 +1,6 @@
 //! Charts and manifests of the operator, with the real Helm, on a node that gets everything from a bundle.
 
+mod edits;
 mod public;
 mod surprises;
 
@@ -94,6 +95,9 @@ fn addons_are_installed_from_a_bundle_upgraded_and_repaired() -> Result<()> {
     });
     scenes.play("`verify` finds damage, and `apply` repairs it", || {
         site.repairs()
+    });
+    scenes.play("edits are undone, and an autoscaler's stay", || {
+        edits::are_undone(&site)
     });
     scenes.play("a release of others needs consent", || site.adopts());
     surprises::scenes(&site, &mut scenes);
@@ -237,7 +241,7 @@ impl Site<'_> {
         for (damage, says) in [
             (
                 format!("{KUBECTL} -n shop scale deployment shop --replicas 0"),
-                "scaled to 0 instead of 1",
+                "Deployment shop was edited: spec.replicas",
             ),
             (
                 format!("{KUBECTL} -n shop delete deployment shop"),

@@ -7,6 +7,8 @@ use arcus_cluster::File;
 use arcus_plan::marks::{FileContent, MarkedFile};
 use cap_std::fs::Dir;
 use libyaml_safer::{EventData, Parser};
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
 
 use crate::cluster::plugins::PluginSet;
 use crate::model::error::Error;
@@ -55,6 +57,21 @@ pub fn read_all(
     match mistakes.is_empty() {
         true => Ok(files),
         false => Err(Error::file(mistakes)),
+    }
+}
+
+/// Replaces the path of this artifact with the digest of its content, in the settings that ask for that.
+pub fn give_digest(plugins: &mut PluginSet, artifact: &str, content: &[u8]) {
+    for instance in &mut plugins.instances {
+        let files = instance.plugin.manifest().files.iter();
+        for marked in files.filter(|it| it.digest && it.artifact == artifact) {
+            let mut config: Value =
+                serde_json::from_str(&instance.input.config).unwrap_or_default();
+            if let Some(setting) = config.pointer_mut(&marked.pointer) {
+                *setting = hex::encode(Sha256::digest(content)).into();
+                instance.input.config = config.to_string();
+            }
+        }
     }
 }
 
@@ -216,6 +233,7 @@ mod tests {
             path: "app".into(),
             pointer: String::new(),
             content: FileContent::Objects,
+            digest: false,
         };
         let folder = Dir::open_ambient_dir(top.path(), cap_std::ambient_authority()).unwrap();
         match read(&folder, &file) {

@@ -154,6 +154,7 @@ impl Site {
         let downloads = Downloads::new(setup.bindings.internet.clone());
         let store = Arc::new(SecretStore::new(setup.bindings, folder));
         for (name, content) in super::marked_files::read_all(&plugins, &file, &setup.folder)? {
+            super::marked_files::give_digest(&mut plugins, &name, &content);
             store.artifacts.add(&name, content);
         }
         for instance in &plugins.instances {

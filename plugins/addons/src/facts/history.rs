@@ -89,7 +89,6 @@ impl<'a> History<'a> {
         if self.last.label(MARK) != format!("{}-{}", state.digest, self.last.number()) {
             return Err("its release has another chart or other values".into());
         }
-        let damage = state.error.clone().or_else(|| state.stopped());
-        damage.map_or(Ok(state), Err)
+        state.error.clone().map_or(Ok(state), Err)
     }
 }

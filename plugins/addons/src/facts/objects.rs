@@ -19,11 +19,8 @@ pub struct Object {
     /// Equal for objects with equal content.
     pub content: u32,
     /// The remaining fields are those of a workload.
-    pub images: String,
     pub pods: Option<u32>,
     pub ready: u32,
-    /// The programs that have scaled it.
-    pub scalers: String,
     /// The names of its templates for claims, with blanks.
     pub templates: String,
 }
@@ -55,12 +52,6 @@ impl Object {
             || self.templates.split_whitespace().any(is_of)
     }
 
-    pub fn is_autoscaled(&self) -> bool {
-        ["kube-controller-manager", "keda"]
-            .iter()
-            .any(|it| self.scalers.contains(it))
-    }
-
     /// The same object in another list. `default`: the namespace of the release.
     pub fn find_in<'a>(&self, all: &'a [Self], default: &str) -> Option<&'a Self> {
         let is_default = |it: &Self| it.namespace.is_empty() || it.namespace == default;
@@ -74,6 +65,25 @@ impl Object {
 impl fmt::Display for Object {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "{} {}", self.kind, self.name)
+    }
+}
+
+/// The fields of an object that somebody has changed or removed.
+#[derive(Debug, Deserialize)]
+pub struct Edit {
+    /// As an [`Object`] is shown.
+    pub object: String,
+    fields: Vec<String>,
+}
+
+impl fmt::Display for Edit {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            out,
+            "{} was edited: {}",
+            self.object,
+            self.fields.join(", ")
+        )
     }
 }
 

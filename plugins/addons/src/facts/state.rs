@@ -1,6 +1,6 @@
-//! Reads the output of `addon.sh state`, and compares the workloads of a release with those that run.
+//! Reads the output of `addon.sh state`.
 
-use super::objects::{Chart, Object};
+use super::objects::{Chart, Edit, Object};
 use crate::config::Entry;
 use arcus_kubernetes::api;
 use arcus_sdk::prelude::*;
@@ -16,6 +16,9 @@ pub struct State {
     pub released: Vec<Object>,
     /// Those that Kubernetes has of them.
     pub live: Vec<Object>,
+    pub edited: Vec<Edit>,
+    /// The objects whose stored definition Kubernetes refuses in a dry run, so that their edits are not known.
+    pub refused: Vec<String>,
     /// Why it is incomplete, such as a missing object.
     pub error: Option<String>,
     /// In a preview: the chart on the node.
@@ -32,6 +35,8 @@ enum Line {
     Installed(Chart),
     Released(Object),
     Live(Object),
+    Edited(Edit),
+    Refused(String),
     New(Chart),
     Wanted(Object),
     Applied(String),
@@ -55,6 +60,8 @@ impl State {
                 Line::Installed(chart) => state.installed.push(chart),
                 Line::Released(object) => state.released.push(object),
                 Line::Live(object) => state.live.push(object),
+                Line::Edited(edit) => state.edited.push(edit),
+                Line::Refused(name) => state.refused.push(name),
                 Line::New(chart) => state.new = Some(chart),
                 Line::Wanted(object) => state.wanted.push(object),
                 Line::Applied(name) => state.applied.push(name),
@@ -73,25 +80,14 @@ impl State {
         Err(format!("the dry run of Helm fails: {reason}"))
     }
 
-    /// Each object of the release, with the one in Kubernetes.
-    fn pairs(&self) -> impl Iterator<Item = (&Object, &Object)> {
-        let all = self.released.iter();
-        let pairs = all.filter_map(|it| Some((it, it.find_in(&self.live, &self.namespace)?)));
-        // KEDA stops idle workloads, and Kubernetes does not record who has scaled one to 0.
+    /// The workloads that are scaled to 0, although their chart leaves the number to others.
+    pub fn stopped(&self) -> impl Iterator<Item = &Object> {
+        // KEDA stops idle workloads.
         let may_idle = self.released.iter().any(|it| it.group() == "keda.sh");
-        pairs.filter(move |(_, live)| !may_idle || live.pods != Some(0))
-    }
-
-    /// A workload that somebody has scaled to 0, and that Helm would start again.
-    pub fn stopped(&self) -> Option<String> {
-        let mut pairs = self.pairs();
-        let (own, live) = pairs.find(|(own, live)| own.pods > Some(0) && live.pods == Some(0))?;
-        edit(own, live)
-    }
-
-    /// The workloads that somebody has scaled, or given other images.
-    pub fn edited(&self) -> impl Iterator<Item = String> {
-        self.pairs().filter_map(|(own, live)| edit(own, live))
+        self.released.iter().filter(move |own| {
+            let live = own.find_in(&self.live, &self.namespace);
+            !may_idle && own.pods.is_none() && live.is_some_and(|it| it.pods == Some(0))
+        })
     }
 
     /// The workloads that lack ready pods.
@@ -105,22 +101,6 @@ impl State {
             "" => &self.namespace,
             own => own,
         }
-    }
-}
-
-/// How a running workload differs from that of the chart.
-pub fn edit(own: &Object, live: &Object) -> Option<String> {
-    match (own.pods, live.pods.filter(|_| !live.is_autoscaled())) {
-        (Some(wanted), Some(pods)) if wanted != pods => {
-            Some(format!("{own} is scaled to {pods} instead of {wanted}"))
-        }
-        (None, Some(0)) => Some(format!(
-            "{own} is scaled to 0; its chart sets no number, so use `kubectl scale`"
-        )),
-        _ if own.images != live.images => {
-            Some(format!("{own} has other images: {}", live.images.trim()))
-        }
-        _ => None,
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::config::Entry;
 use crate::facts::history::{History, Mode};
 use crate::facts::objects::{Chart, Object};
-use crate::facts::state::{self, State};
+use crate::facts::state::State;
 use arcus_sdk::prelude::*;
 
 /// So many objects share a line of the plan. The host cuts long lines.
@@ -59,16 +59,14 @@ impl Change {
         let namespace = &entry.namespace;
         let (mut created, mut changed) = (Vec::new(), preview.applied.clone());
         for object in &preview.wanted {
+            let name = object.to_string();
+            let is_edited = preview.edited.iter().any(|it| it.object == name);
             match (
                 object.find_in(&preview.released, namespace),
                 object.find_in(&preview.live, namespace),
             ) {
-                (None, _) | (_, None) => created.push(object.to_string()),
-                (Some(old), Some(live))
-                    if old.content != object.content || state::edit(old, live).is_some() =>
-                {
-                    changed.push(object.to_string())
-                }
+                (None, _) | (_, None) => created.push(name),
+                (Some(old), _) if old.content != object.content || is_edited => changed.push(name),
                 (Some(_), Some(_)) => {}
             }
         }

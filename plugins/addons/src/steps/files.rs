@@ -15,9 +15,8 @@ pub struct Copied {
 }
 
 pub fn script() -> FileSpec {
-    file(PROGRAM)
-        .content(include_str!("../addon.sh"))
-        .mode(0o700)
+    let text = include_str!("../addon.sh").replace("# <drift.sh>\n", include_str!("../drift.sh"));
+    file(PROGRAM).content(text).mode(0o700)
 }
 
 /// `charts` and the result have an item for each add-on. `secrets`: by their names.

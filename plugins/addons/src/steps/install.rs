@@ -1,9 +1,8 @@
 //! Runs Helm for each add-on. An existing release changes only after the plan has shown a dry run.
 
 use super::change::Change;
-use super::copies;
 use super::files::{self, Copied};
-use super::unlisted;
+use super::{copies, edits, unlisted};
 use crate::config::{Config, Entry, EntryWait, PROGRAM};
 use crate::facts::history::{History, Mode};
 use crate::facts::{self, objects::Object, state::State};
@@ -87,6 +86,13 @@ pub fn plan(
             step = step.needs(milestone::AGENT_RUNNING, nodes.clone());
         }
         before.push(step);
+        let history = revisions.and_then(|it| History::of(entry, it));
+        if let Some(history) = history
+            && let Some(state) = current(entry, &history, &facts)
+            && let Some(step) = edits::plan(addon, entry, (history.last.number(), &state), plan)
+        {
+            before.push(step.after(&before));
+        }
     }
 }
 
@@ -139,6 +145,12 @@ fn dry_run(
     }
 }
 
+/// The state of a release for which Helm need not run.
+fn current(entry: &Entry, history: &History<'_>, facts: &Facts) -> Option<State> {
+    let state = history.is_current(entry, facts.state.known()?).ok();
+    state.filter(|_| facts.files.iter().all(|it| *it == SAME))
+}
+
 fn decide<'a>(
     cluster: &Cluster<Config>,
     addon: Addon<'_>,
@@ -152,11 +164,7 @@ fn decide<'a>(
         last: history.last.number(),
     };
     let has_files = facts.files.iter().all(|it| *it == SAME);
-    if has_files
-        && facts
-            .state
-            .is_known_and(|it| history.is_current(entry, it).is_ok())
-    {
+    if current(entry, history, facts).is_some() {
         return (run, Change::none(entry));
     }
     let state = facts
@@ -264,7 +272,7 @@ fn install(
         .fold(step, |step, risk| step.disrupts(*risk))
 }
 
-fn entry<'a>(cluster: &'a Cluster<Config>, case: &Case<'_>) -> Result<&'a Entry, String> {
+pub fn entry<'a>(cluster: &'a Cluster<Config>, case: &Case<'_>) -> Result<&'a Entry, String> {
     let found = cluster.config.iter().find(|it| it.name == case.subject());
     found.ok_or_else(|| "no such add-on".into())
 }

@@ -2,6 +2,7 @@
 
 mod change;
 mod copies;
+pub mod edits;
 mod files;
 pub mod install;
 mod secrets;

@@ -14,6 +14,9 @@ pub fn wanted(config: &Config, node: &Node) -> Value {
         if config.is_hardened() {
             all["hardening"] = json!("cis");
         }
+        for (program, arguments) in config.programs() {
+            all[program.key] = json!(arguments);
+        }
         all["kube-proxy"] = json!(config.kube_proxy);
         all["skip-phases"] = json!(config.skip_phases);
     }

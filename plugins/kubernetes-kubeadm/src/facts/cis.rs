@@ -58,8 +58,15 @@ impl CisCheck {
 
     /// Whether the cluster file overrides it. Then no apply changes the result.
     pub fn is_overridden(&self, config: &Config) -> bool {
-        matches!(self.argument(), Some(("kube-apiserver", name)) if config.api_server.contains_key(name)
-            || name == arguments::KUBELET_AUTHORITY && !config.has_serving_certificates())
+        match self.argument() {
+            Some(("kube-apiserver", name)) => {
+                config.api_server.contains_key(name)
+                    || name == arguments::KUBELET_AUTHORITY && !config.has_serving_certificates()
+            }
+            Some(("kube-controller-manager", name)) => config.controller_manager.contains_key(name),
+            Some(("kube-scheduler", name)) => config.scheduler.contains_key(name),
+            _ => false,
+        }
     }
 }
 #[rustfmt::skip]

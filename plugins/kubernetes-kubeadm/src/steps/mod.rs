@@ -16,7 +16,7 @@ use crate::facts::releases;
 use crate::facts::state::State;
 use crate::steps::addons::{coredns, metrics, system_pods};
 use crate::steps::components::change_endpoint::{self, Change};
-use crate::steps::components::{component_repair, failover, hardening, settings};
+use crate::steps::components::{api_files, component_repair, failover, hardening, settings};
 use crate::steps::keys::{authorities, certificates, encryption, late_encryption, serving};
 use crate::steps::machine::programs::Programs;
 use crate::steps::nodes::upgrade_scope::Upgrade;
@@ -126,6 +126,7 @@ impl<'a> Phases<'a> {
         encryption::plan(state, &mut self.prepared, plan);
         backup::plan(cluster, &mut self.prepared, plan);
         hardening::prepare(cluster, &mut self.prepared, plan);
+        api_files::prepare(cluster, &mut self.prepared, plan);
         serving::prepare(cluster, &mut self.prepared, plan);
     }
 

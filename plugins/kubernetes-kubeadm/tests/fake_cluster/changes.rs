@@ -149,6 +149,17 @@ fn each_change_is_applied_asks_or_is_refused() {
                 "https://two.example",
                 Applied,
             ),
+            each("/api-server-files/oidc-ca-file", "first", "second", Applied)
+                .seen_as("first", "oidc-ca-file.first\n")
+                .seen_as("second", "oidc-ca-file.second\n"),
+            each(
+                "/controller-manager/cluster-name",
+                "first",
+                "second",
+                Applied,
+            ),
+            each("/scheduler/bind-address", "0.0.0.0", "127.0.0.2", Applied),
+            each("/etcd/snapshot-count", "4321", "5432", Applied),
             each("/api-server/etcd-prefix", "/first", "/second", LOSES_DATA),
             add(
                 "/api-server/etcd-servers",

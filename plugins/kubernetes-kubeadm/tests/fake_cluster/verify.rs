@@ -138,3 +138,26 @@ fn a_version_whose_etcd_cannot_restore_is_a_warning() {
         "{version:?}"
     );
 }
+
+#[test]
+fn a_pod_without_a_network_and_a_search_domain_with_a_wildcard_are_named() {
+    for (check, key, found, advice) in [
+        (
+            "cut-off-pods@w1",
+            "cut-off pods",
+            "shop/web",
+            "delete these pods",
+        ),
+        (
+            "search-domains@w1",
+            "wildcards",
+            "corp.example",
+            "remove that domain",
+        ),
+    ] {
+        let cause = |world: &mut World| set(world, "w1", key, found);
+        only(&mut installed(), check, found, cause)
+            .by_hand(advice, unset("w1", key))
+            .follow();
+    }
+}

@@ -229,8 +229,23 @@ pub fn change_name_server(cluster: &Cluster<'_>) -> Result<()> {
         let words = "exec disk-0 -- nslookup -type=a outside.example.";
         cluster
             .users()?
-            .until(words, |it| it.contains("192.0.2.7"))
-            .map(drop)
+            .until(words, |it| it.contains("192.0.2.7"))?;
+        let search = |domains: &str| {
+            on_planes(
+                cluster,
+                &format!("{line}; echo search {domains} >>/etc/resolv.conf"),
+            )
+        };
+        search("plain.example wild.example")?;
+        until(
+            cluster,
+            VERIFY,
+            "every name below wild.example has an address",
+        )?
+        .code(6)?;
+        search("plain.example")?;
+        cluster.arcus("verify")?;
+        on_planes(cluster, &line)
     };
     std::thread::scope(|scope| {
         let worker = scope.spawn(work);
@@ -241,13 +256,38 @@ pub fn change_name_server(cluster: &Cluster<'_>) -> Result<()> {
     })
 }
 
-/// Answers a question for an IPv4 address with 192.0.2.7, and any other with no record.
+pub fn cut_off_pods(cluster: &Cluster<'_>) -> Result<()> {
+    let [node, ..] = cluster.planes()?;
+    let place = format!(
+        r#"--overrides '{{"spec":{{"nodeName":"{}","terminationGracePeriodSeconds":0}}}}'"#,
+        node.name
+    );
+    for (name, damage) in [
+        ("loose", "set $link nomaster"),
+        ("unplugged", "delete $link"),
+    ] {
+        cluster.kubectl(&format!("run {name} --image busybox {place} -- sleep 3600"))?;
+        let index = cluster.kubectl(&format!("exec {name} -- cat /sys/class/net/eth0/iflink"))?;
+        let find = format!(
+            "ip -oneline link | sed -n 's/^{}: \\([^@]*\\).*/\\1/p'",
+            index.trim()
+        );
+        node.machine
+            .sh(&format!("link=$({find}) && ip link {damage}"))?;
+    }
+    let verified = is_short(cluster, "have lost their network")?;
+    verified.says("default/loose")?.says("default/unplugged")?;
+    cluster.kubectl("delete pod loose unplugged").map(drop)
+}
+
+/// Answers a question for the IPv4 address of a known name with 192.0.2.7, and any other with no record.
 fn answer(socket: &UdpSocket) -> Option<usize> {
     let mut query = [0; 1500];
     let (_, client) = socket.recv_from(&mut query).ok()?;
     let end = 12 + query[12..].iter().position(|it| *it == 0)? + 5;
-    let is_wanted =
-        query.get(end - 4..end - 2)? == [0, 1] && query[12..].starts_with(b"\x07outside");
+    let name = query.get(12..end - 4)?;
+    let is_known = name.starts_with(b"\x07outside") || name.ends_with(b"\x04wild\x07example\0");
+    let is_wanted = is_known && query.get(end - 4..end - 2)? == [0, 1];
     let header = [0x81, 0x80, 0, 1, 0, is_wanted.into(), 0, 0, 0, 0];
     let record = [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 5, 0, 4, 192, 0, 2, 7];
     let record = if is_wanted { &record[..] } else { &[] };

@@ -4,6 +4,7 @@ mod addons;
 mod addresses;
 mod away;
 mod broken_part;
+mod control_plane;
 mod deleted;
 mod diagnosis;
 mod dumps;
@@ -59,6 +60,7 @@ pub const ALL: &[Operation] = &[
     new("add-worker", &[no_worker, spare], maintenance::add_worker),
     new("remove-worker", &[worker], maintenance::remove_worker),
     new("change-vip", &[], maintenance::change_vip),
+    new("change-control-plane", &[spare], control_plane::change),
     new("serve-paths", &[], ingress::serve),
     new("install-late-hook", &[], addons::with_late_hook),
     new("install-real-crds", &[], addons::with_real_definitions),
@@ -113,6 +115,7 @@ pub const ALL: &[Operation] = &[
     new("use-up-inodes", &[], diagnosis::use_up_inodes),
     new("stop-schedulers", &[], diagnosis::stop_schedulers),
     new("change-name-server", &[], diagnosis::change_name_server),
+    new("cut-off-pods", &[], diagnosis::cut_off_pods),
     new(
         "crowd-name-servers",
         &[no_worker],

@@ -74,14 +74,18 @@ pub fn of(old: &Value, new: &Value) -> Vec<(Disruption, Problem)> {
             if old == new || (entry == ENCRYPTION && old.is_null()) {
                 continue;
             }
-            let [old, new] = [old, new].map(|value| match value {
-                Value::Null => "its default".into(),
-                _ => value.to_string(),
-            });
+            let [old, new] = [old, new].map(shown);
             let message = format!("`{entry}` changes from {old} to {new}: {effect}");
             let warning = problem("kubernetes.risky-setting", message);
             all.push((risk.disrupts, warning.at(format!("/{setting}"))));
         }
     }
     all
+}
+
+pub fn shown(value: &Value) -> String {
+    match value {
+        Value::Null => "its default".into(),
+        _ => value.to_string(),
+    }
 }

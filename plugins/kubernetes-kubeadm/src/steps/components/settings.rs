@@ -1,5 +1,4 @@
-//! Gives a running cluster the settings that kubeadm reads only once: `names`, `api-server`, `kubelet`, `kube-proxy`,
-//! `hardening`.
+//! Gives a running cluster the settings that kubeadm reads only once; see [`KEYS`].
 
 use crate::config::{Config, ENCRYPTION, arguments, layout, paths};
 use crate::facts::applied;
@@ -10,15 +9,22 @@ use crate::steps::keys::serving;
 use crate::steps::shared::{self, Prepared, membership, obstacles, reconfigure};
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
-/// The keys of a note.
-const KEYS: [&str; 6] = [
-    "names",
-    "api-server",
-    "hardening",
-    "kubelet",
-    "kube-proxy",
-    "skip-phases",
+/// The keys of a note, each with what its change restarts.
+const KEYS: [(&str, &str); 9] = [
+    ("names", "nothing"),
+    ("api-server", "the API server"),
+    (
+        "hardening",
+        "the API server, the controller manager and the scheduler",
+    ),
+    ("controller-manager", "the controller manager"),
+    ("scheduler", "the scheduler"),
+    ("etcd", "etcd"),
+    ("kubelet", "the kubelet, but no pod"),
+    ("kube-proxy", "kube-proxy"),
+    ("skip-phases", "nothing"),
 ];
 /// Fields of the kubelet whose value comes from kubeadm. The kubelet's own default would break the node.
 const OF_KUBEADM: [&str; 8] = [
@@ -146,12 +152,20 @@ pub fn plan(
             requests.extend(membership::member_probes(node, node));
         }
         let expect = format!("{} works with the new settings", node.name);
-        let names = Vec::from_iter(KEYS.into_iter().filter(|key| old[key] != new[key]));
+        let keys = KEYS.into_iter().filter(|it| old[it.0] != new[it.0]);
+        let names = Vec::from_iter(keys.clone().map(|it| it.0));
         let mut changed = each(job.until(requests, expect, 120))
             .title(format!("change {}", names.join(", ")))
             .timeout_s(900)
             .after(&written);
-        let (disrupts, own): (Vec<_>, Vec<_>) = risks::of(&old, &new).into_iter().unzip();
+        let (disrupts, mut own): (Vec<_>, Vec<_>) = risks::of(&old, &new).into_iter().unzip();
+        own.extend(keys.map(|(key, restarts)| {
+            let values = differences(key, &old[key], &new[key]).join("; ");
+            problem(
+                "kubernetes.changes",
+                format!("{values}. This restarts {restarts}"),
+            )
+        }));
         for risk in [Disruption::Data, Disruption::Outage] {
             if disrupts.contains(&risk) {
                 changed = changed.disrupts(risk);
@@ -166,6 +180,22 @@ pub fn plan(
     }
     warnings.into_iter().for_each(|it| plan.warn(it));
     done
+}
+
+/// Each entry that changes, with its old and its new value.
+fn differences(path: &str, old: &Value, new: &Value) -> Vec<String> {
+    let maps = [old, new].into_iter().filter_map(Value::as_object);
+    let mut keys = BTreeSet::from_iter(maps.flat_map(|it| it.keys()));
+    if keys.is_empty() {
+        return vec![format!(
+            "`{path}` changes from {} to {}",
+            risks::shown(old),
+            risks::shown(new)
+        )];
+    }
+    keys.retain(|key| old[key] != new[key]);
+    let below = |key: &String| differences(&format!("{path}.{key}"), &old[key], &new[key]);
+    keys.into_iter().flat_map(below).collect()
 }
 
 /// Evaluates `settings`.
@@ -251,6 +281,7 @@ fn refusal(
                 .help("take the change back, run `arcus apply`, and make it again"),
         );
     }
-    (old["api-server"] != new["api-server"])
+    let programs = ["api-server", "controller-manager", "scheduler"];
+    (programs.iter().any(|key| old[key] != new[key]))
         .then(|| obstacles::manual_edits(cluster, state, &[node], &PARTS).pop())?
 }

@@ -9,6 +9,17 @@ use arcus_kubernetes::yaml;
 use arcus_sdk::prelude::*;
 use serde_json::{Value, json};
 
+/// The key of each further program, with the files of its settings and of the note after its restart.
+const PROGRAM_FILES: [(&str, &str, &str); 3] = [
+    (
+        "controller-manager",
+        "cluster-controller-manager",
+        "note-after-controller-manager",
+    ),
+    ("scheduler", "cluster-scheduler", "note-after-scheduler"),
+    ("etcd", "cluster-etcd", "note-after-etcd"),
+];
+
 /// The files for `reconfigure settings`.
 pub fn input(
     cluster: &Cluster<Config>,
@@ -29,20 +40,27 @@ pub fn input(
     if !layout::is_control_plane(node) {
         return Ok(input);
     }
+    let settings =
+        |note: &Value| kubeadm_config::stored(installed, node, &of_cluster(installed, old, note));
+    let mut note = partly(old, new, &["kubelet", "names", "api-server", "hardening"]);
     input.extend([
         (
             "note-after-kubelet",
             partly(old, new, &["kubelet"]).to_string(),
         ),
-        (
-            "note-after-api",
-            partly(old, new, &["kubelet", "names", "api-server", "hardening"]).to_string(),
-        ),
+        ("note-after-api", note.to_string()),
+        ("cluster", settings(&note)),
     ]);
-    input.push((
-        "cluster",
-        kubeadm_config::stored(installed, node, &of_cluster(installed, old, new)),
-    ));
+    // Each program gets the settings of those before it, so a failure leaves a note that is true.
+    for (key, settings_file, note_file) in PROGRAM_FILES {
+        if changes(key) {
+            note = partly(&note, new, &[key]);
+            input.extend([
+                (settings_file, settings(&note)),
+                (note_file, note.to_string()),
+            ]);
+        }
+    }
     input.extend(
         ["names", "api-server", "hardening"]
             .into_iter()
@@ -121,24 +139,44 @@ fn of_cluster(installed: &Installed, old: &Value, new: &Value) -> String {
     let is_list = installed.format().ends_with("v1beta4");
     change_arguments(server, &old["api-server"], &new["api-server"], is_list);
     if old["hardening"] != new["hardening"] {
-        let own = arguments::audit_volumes();
-        let mut volumes = server["extraVolumes"]
-            .as_array()
-            .cloned()
-            .unwrap_or_default();
-        volumes.retain(|it| own.iter().all(|own| own["name"] != it["name"]));
-        volumes.extend(own.into_iter().filter(|_| !new["hardening"].is_null()));
-        server["extraVolumes"] = volumes.into();
-        let (name, value) = arguments::PROFILING;
-        let [old, new] = [old, new].map(|note| match note["hardening"] {
-            Value::Null => Value::Null,
-            _ => json!({ name: value }),
+        set_volumes(
+            server,
+            &arguments::audit_volumes(),
+            !new["hardening"].is_null(),
+        );
+    }
+    let has_files = |note: &Value| {
+        note["api-server"]
+            .to_string()
+            .contains(arguments::API_FILES)
+    };
+    if has_files(old) != has_files(new) {
+        set_volumes(server, &[arguments::files_volume()], has_files(new));
+    }
+    for program in &arguments::PROGRAMS {
+        let [old, new] = [old, new].map(|note| {
+            let (mut own, (name, value)) = (note[program.key].clone(), arguments::PROFILING);
+            if program.is_component() && !note["hardening"].is_null() && own[name].is_null() {
+                own[name] = json!(value);
+            }
+            own
         });
-        for component in arguments::COMPONENTS {
-            change_arguments(&mut all[component], &old, &new, is_list);
+        if old != new {
+            change_arguments(program.section(&mut all), &old, &new, is_list);
         }
     }
     yaml::document(&all)
+}
+
+/// Adds these volumes to the section of the API server, or removes them.
+fn set_volumes(server: &mut Value, own: &[Value], are_wanted: bool) {
+    let mut volumes = server["extraVolumes"]
+        .as_array()
+        .cloned()
+        .unwrap_or_default();
+    volumes.retain(|it| own.iter().all(|own| own["name"] != it["name"]));
+    volumes.extend(own.iter().filter(|_| are_wanted).cloned());
+    server["extraVolumes"] = volumes.into();
 }
 
 /// Removes the arguments `old` from the section of a program, and adds those of `new`.

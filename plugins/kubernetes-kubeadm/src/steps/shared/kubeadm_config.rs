@@ -242,15 +242,25 @@ fn cluster_configuration(
         "extraArgs".into(),
         arguments(version, key.into_iter().chain(config.api_arguments())),
     );
-    if config.is_hardened() {
-        server.insert("extraVolumes".into(), json!(arguments::audit_volumes()));
+    let audit = arguments::audit_volumes()
+        .into_iter()
+        .filter(|_| config.is_hardened());
+    let files = config.api_files().next().map(|_| arguments::files_volume());
+    let volumes = Vec::from_iter(audit.chain(files));
+    if !volumes.is_empty() {
+        server.insert("extraVolumes".into(), volumes.into());
     }
     value["apiServer"] = Value::Object(server);
     let election = (arguments::ELECTION.into_iter()).filter(|_| cluster.fast_failover);
     let own = election.chain(config.is_hardened().then_some(arguments::PROFILING));
     let own = Vec::from_iter(own.map(|(name, value)| (name.to_owned(), value.to_owned())));
-    for component in arguments::COMPONENTS.iter().filter(|_| !own.is_empty()) {
-        value[component] = json!({ "extraArgs": arguments(version, own.clone()) });
+    for (program, given) in config.programs() {
+        let mut all = Vec::from_iter(own.iter().filter(|_| program.is_component()).cloned());
+        all.retain(|it| !given.contains_key(&it.0));
+        all.extend(given.clone());
+        if !all.is_empty() {
+            program.section(&mut value)["extraArgs"] = arguments(version, all);
+        }
     }
     let is_official = config.image_repository() == "registry.k8s.io";
     if let Some(repository) = version.coredns().filter(|_| is_official) {

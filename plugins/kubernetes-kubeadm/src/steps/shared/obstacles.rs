@@ -169,6 +169,8 @@ pub fn manual_edits(
             cluster.config.api_arguments().contains_key(name)
                 || argument.ends_with(paths::READING_KEY)
                 || !had["api-server"][name].is_null()
+                || (cluster.config.programs().iter())
+                    .any(|(it, own)| own.contains_key(name) || !had[it.key][name].is_null())
                 || parts.programs().any(|(name, state)| {
                     programs.contains(&name)
                         && state.evidence().is_some_and(|log| log.ends_with(&unknown))
@@ -181,7 +183,7 @@ pub fn manual_edits(
             node.name,
             lost.join(" --")
         );
-        let help = "write arguments of the API server below `api-server`; add others, and the files that they need, with `kubectl -n kube-system edit configmap kubeadm-config`";
+        let help = "write them below `api-server`, `controller-manager`, `scheduler` or `etcd`; add the volumes that they need with `kubectl -n kube-system edit configmap kubeadm-config`";
         (!lost.is_empty()).then(|| problem("kubernetes.manual-edit", message).help(help))
     };
     nodes.iter().filter_map(of).collect()

@@ -15,6 +15,13 @@ export KUBECONFIG=/etc/kubernetes/admin.conf
 system() { kubectl --namespace kube-system "$@"; }
 component() { replace "kube-$1" kubeadm init phase control-plane "$1" --config cluster; }
 
+# After an interruption, this member may be the one that is down.
+member() {
+  [ -e $folder/etcd.old ] || system wait pod --selector component=etcd --for condition=Ready --timeout=120s ||
+    fail "etcd needs all its members for a restart; \`arcus verify\` names the one that is down"
+  replace etcd kubeadm init phase etcd local --config cluster
+}
+
 certificate() {
   mkdir new
   ln -s /etc/kubernetes/pki/ca.crt /etc/kubernetes/pki/ca.key new
@@ -63,6 +70,14 @@ settings() {
   wait_for_api
   if [ -e api-server ] || [ -e hardening ] || [ -e names ]; then kubeadm init phase upload-config kubeadm --config cluster; fi
   if [ -e note-after-api ]; then put note-after-api "$folder/settings.json"; fi
+  for part in controller-manager scheduler etcd; do
+    [ -e cluster-$part ] || continue
+    mv cluster-$part cluster
+    if [ $part = etcd ]; then member; else component $part; fi
+    wait_for_api
+    kubeadm init phase upload-config kubeadm --config cluster
+    put note-after-$part "$folder/settings.json"
+  done
   if [ -e kube-proxy ]; then kube_proxy; fi
   put note "$folder/settings.json"
   rm "$input"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Replaces the settings of a program, waits until it works, and otherwise puts the old settings back.
-# NAME is kube-apiserver, kube-controller-manager, kube-scheduler or kubelet.
+# NAME is kube-apiserver, kube-controller-manager, kube-scheduler, etcd or kubelet.
 
 fail() {
   echo "error: $1" >&2
@@ -25,6 +25,7 @@ put() {
 processes() {
   case $name in
     kubelet) systemctl show --property MainPID kubelet ;;
+    etcd) pgrep --ns 1 --nslist net -f ' --listen-peer-urls=.* --peer-cert-file=/etc/kubernetes/' || : ;;
     *) pgrep --ns 1 --nslist net -f "^[^ ]*$name " || : ;;
   esac
 }
@@ -39,6 +40,7 @@ is_healthy() {
       ;;
     kube-controller-manager) answers 10257 ;;
     kube-scheduler) answers 10259 ;;
+    etcd) curl -fs --noproxy '*' --max-time 5 --output /dev/null http://127.0.0.1:2381/health ;;
     kubelet) first=$(processes) && sleep 8 && systemctl --quiet is-active kubelet && [ "$first" = "$(processes)" ] ;;
   esac
 }
@@ -59,7 +61,7 @@ last_error() {
   case $name in
     kubelet) journalctl --quiet --lines=20 --output=cat _SYSTEMD_UNIT=kubelet.service ;;
     *) cat /var/log/containers/"$name"-*.log 2>/dev/null | sort | cut -d ' ' -f 4- ;;
-  esac | grep -E '^(Error|E[0-9])' | tail -n 1
+  esac | grep -E '^(Error|E[0-9]|flag provided|invalid value)|"level":"fatal"' | tail -n 1
 }
 
 # replace NAME COMMAND...: the command writes the new settings to $file.
@@ -93,7 +95,7 @@ replace() {
   rm "$old" "$before"
   case $name in
     kubelet) restart ;;
-    kube-apiserver) within 120 is_healthy || : ;;
+    kube-apiserver | etcd) within 120 is_healthy || : ;;
   esac
   fail "$name did not start, and has its old settings again: ${why:-see its log}"
 }

@@ -24,6 +24,11 @@ pub fn start(world: &mut World, node: &str, settings: &str) {
             lines += &format!("{name} --{key} {value}\n");
         }
     }
+    let files = lines.split_whitespace();
+    for path in files.filter(|it| it.starts_with("/var/lib/arcus-kubernetes/api-server/")) {
+        assert!(world.read(node, path).is_some(), "no {path} on {node}");
+        assert!(settings.contains("arcus-files"), "{settings}");
+    }
     if lines.contains("--audit-policy-file") {
         let policy = "/var/lib/arcus-kubernetes/audit-policy.yaml";
         assert!(world.read(node, policy).is_some(), "no policy on {node}");

@@ -285,15 +285,15 @@ fn reconfigure(
             "error: the API server did not start, and has its old settings again\n",
         );
     }
-    if let Some((_, settings)) = files
-        .get("cluster")
-        .filter(|_| {
-            ["names", "api-server", "hardening"]
-                .iter()
-                .any(|it| files.contains_key(it))
-        })
-        .and_then(|text| text.split_once("---\n"))
-    {
+    let restarts = ["names", "api-server", "hardening"].map(|it| files.contains_key(it));
+    let of_api = files.get("cluster").filter(|_| restarts.contains(&true));
+    let last = [
+        "cluster-etcd",
+        "cluster-scheduler",
+        "cluster-controller-manager",
+    ];
+    let last = last.iter().find_map(|it| files.get(it)).or(of_api);
+    if let Some((_, settings)) = last.and_then(|text| text.split_once("---\n")) {
         world
             .machine(node)
             .memory
