@@ -12,7 +12,7 @@ pub mod goals;
 mod kubectl;
 pub mod lock;
 pub mod maintenance;
-mod marked_files;
+pub(crate) mod marked_files;
 pub mod migration;
 pub mod nodes;
 mod objects;

@@ -12,6 +12,7 @@ pub mod change;
 mod downloads;
 pub mod evaluated;
 pub(crate) mod explain;
+mod manifests;
 pub mod missing_secrets;
 mod new_defaults;
 pub mod prefetch;

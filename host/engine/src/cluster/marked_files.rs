@@ -14,7 +14,7 @@ use crate::cluster::plugins::PluginSet;
 use crate::model::error::Error;
 
 /// Largest file, in MiB.
-const MAX_FILE: u64 = 16;
+pub const MAX_FILE: u64 = 16;
 
 /// The contents of all files, by the names of their artifacts.
 pub fn read_all(

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 
 use arcus_contract::actions::{Action, Step};
 use arcus_contract::facts::Fact;
+use arcus_contract::files::File;
 use arcus_contract::types::Problem;
 use arcus_plan::envelope::Envelope;
 use arcus_plan::loss::lost;
+use arcus_plan::manifest::Manifest;
 use arcus_plan::sequence::{Item, State};
 use arcus_plan::status::StepStatus;
 use arcus_plan::{file_match, replace, vet};
@@ -117,6 +119,7 @@ impl Planner<'_> {
             .map(|(plugin, warning)| ErrorDetail::of(Some(plugin), warning.clone()))
             .collect();
         warnings.extend(outside);
+        warnings.extend(self.compare_manifests(evaluated, &mut steps).await);
         warnings.extend(evaluated.away.warnings());
         let new_defaults = match steps.is_empty() && later.is_empty() {
             true => Vec::new(),
@@ -284,18 +287,11 @@ impl Planner<'_> {
             })
         };
         let manifest = self.site.plugins.by_name(&item.plugin)?.manifest();
-        let secret = file_match::is_secret(file)
-            || vet::is_private(&file.path)
-            || manifest
-                .permissions
-                .secret
-                .iter()
-                .any(|prefix| file.path.starts_with(prefix));
         let current = match evaluated.seen[index].first() {
             Some(Ok(Fact::File(fact))) => fact.as_ref(),
             _ => return None,
         };
-        if secret {
+        if is_secret(manifest, file) {
             return hidden("its content is secret");
         }
         if let arcus_contract::files::Content::Artifact(name) = &file.content {
@@ -329,6 +325,14 @@ impl Planner<'_> {
             note: None,
         })
     }
+}
+
+/// Whether no plan may show the content of this file.
+pub fn is_secret(manifest: &Manifest, file: &File) -> bool {
+    let mut folders = manifest.permissions.secret.iter();
+    file_match::is_secret(file)
+        || vet::is_private(&file.path)
+        || folders.any(|it| file.path.starts_with(it))
 }
 
 fn reason(item: &Item, past: &Past) -> String {

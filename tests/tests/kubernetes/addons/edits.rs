@@ -73,6 +73,13 @@ pub fn are_undone(site: &Site<'_>) -> Result<()> {
     ensure!(fields == "2 A B ; web.test ; one injected;", "{fields}");
     let password = "-n shop get secret login -o 'go-template={{base64decode .data.password}}'";
     ensure!(node.kubectl(password)? == PASSWORD && revisions()? == before);
+    fs::write(
+        &manifest,
+        format!("{NOTES}{MANIFEST}").replace("title: one", "title: new"),
+    )?;
+    (checkout.run(&["plan", "--diff"], LIMIT)?)
+        .says("notes.yaml: changes ConfigMap web")?
+        .says("+ data.title: new")?;
     fs::write(&manifest, NOTES)?;
     checkout.applied(&[], LIMIT).map(drop)
 }
