@@ -4,7 +4,7 @@
 mod changes;
 
 use arcus_addons::Addons;
-use arcus_kubernetes::fake::{FEW, finds, machines, pod, running, waiting};
+use arcus_kubernetes::fake::{FEW, machines, pod, running, waiting};
 use arcus_sdk::contract::actions::Disruption;
 use arcus_sdk::fake::{Fixture, Lab, Trouble, World};
 use serde_json::{Value, json};

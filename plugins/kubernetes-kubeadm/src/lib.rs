@@ -45,7 +45,6 @@ impl Plugin for Kubeadm {
     fn check_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
         let mut found = requirements::mistakes_in_offers(cluster);
         found.extend(requirements::metrics_mistake(&cluster.config));
-        found.extend(config::arguments::mistakes(cluster));
         found
     }
 

@@ -75,7 +75,7 @@ impl Planner<'_> {
             return None;
         };
         let new = self.site.store.artifacts.content(&marked.artifact)?;
-        Some((marked.path.clone(), Changes::of(&old.bytes, &new)?))
+        Some((marked.path.clone(), Changes::of(old.bytes.reveal(), &new)?))
     }
 }
 

@@ -81,6 +81,7 @@ fn mistakes(cluster: &Cluster<Config>) -> Vec<Problem> {
         .err()
         .into_iter()
         .collect();
+    found.extend(arguments::mistakes(cluster));
     if let Some(packages) = &config.package_version
         && !is_package_of(packages, &config.version)
     {

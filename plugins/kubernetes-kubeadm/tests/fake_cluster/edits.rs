@@ -163,17 +163,3 @@ fn the_plan_shows_the_old_and_the_new_value_and_what_restarts() {
     let line = "`kubelet.maxPods` changes from 110 to 200. This restarts the kubelet, but no pod";
     assert_eq!(said, [line]);
 }
-
-#[test]
-fn arguments_on_which_arcus_relies_are_refused() {
-    for line in [
-        r#""etcd": {"data-dir": "/srv"}"#,
-        r#""scheduler": {"secure-port": "1"}"#,
-        r#""api-server-files": {"encryption-provider-config": "a"}"#,
-        r#""api-server-files": {"oidc-ca-file": "a"}, "api-server": {"oidc-ca-file": "/a"}"#,
-    ] {
-        let config = format!(r#"{{"version": "1.34.3", {line}}}"#);
-        let found = Lab::<Kubeadm>::new(with(&config, world(&FEW))).refusal();
-        assert_eq!(found[0].code, "kubernetes.argument", "{line}");
-    }
-}

@@ -572,6 +572,21 @@ fn mistakes_in_the_cluster_file_are_reported_with_their_place() {
     for (config, code, pointer) in [
         (r#"{"version": "1.19.4"}"#, "kubernetes.version", "/version"),
         (
+            r#"{"version": "1.34.3", "etcd": {"data-dir": "/srv"}}"#,
+            "kubernetes.argument",
+            "/etcd/data-dir",
+        ),
+        (
+            r#"{"version": "1.34.3", "api-server-files": {"encryption-provider-config": "a"}}"#,
+            "kubernetes.argument",
+            "/api-server-files/encryption-provider-config",
+        ),
+        (
+            r#"{"version": "1.34.3", "api-server-files": {"oidc-ca-file": "a"}, "api-server": {"oidc-ca-file": "/a"}}"#,
+            "kubernetes.argument",
+            "/api-server-files/oidc-ca-file",
+        ),
+        (
             r#"{"version": "1.34.3", "services": "10.96.1.0/16"}"#,
             "net.cidr",
             "/services",

@@ -22,7 +22,7 @@ fn every_edit_is_applied_or_refused() {
             machines.directory(name, "/srv/shared");
             machines.directory(name, "/srv/other");
         }
-        let config = r#"{"version": "1.34.3", "volumes": {"uploads": "10Gi"}}"#;
+        let config = r#"{"version": "1.34.3", "volumes": {"uploads": "10Gi"}, "api-server-files": {"oidc-ca-file": "first.pem"}}"#;
         with(config, machines)
             .secret("registry-login", "dXNlcjpwYXNz")
             .given(|given| {
@@ -68,6 +68,10 @@ fn every_edit_is_applied_or_refused() {
         ("/hardening", r#""cis""#),
         ("/metrics", "true"),
         ("/api-server/audit-log-maxage", r#""7""#),
+        ("/api-server-files/oidc-ca-file", r#""sso.pem""#),
+        ("/controller-manager/bind-address", r#""0.0.0.0""#),
+        ("/scheduler/bind-address", r#""0.0.0.0""#),
+        ("/etcd/snapshot-count", r#""4321""#),
         ("/kubelet/maxPods", "200"),
         ("/kube-proxy/mode", r#""nftables""#),
         ("/nodes/w1/address", r#""10.99.0.29""#),
@@ -85,6 +89,8 @@ fn every_edit_is_applied_or_refused() {
         "/audit-policy.yaml",
         "/approve-certificates",
         "protected files",
+        // Earlier versions of `api-server-files`.
+        "/arcus-kubernetes/api-server",
     ];
     arcus_sdk::fake::every_edit_is_applied_or_refused::<Kubeadm>(fixture, &edits, &history);
 }
