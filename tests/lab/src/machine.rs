@@ -18,6 +18,7 @@ const FOR_LAB: &[&str] = &[
     "zstd",              // compresses it
     "fping",             // measures outages every 10 ms
     "e2fsprogs",         // creates their disks
+    "xfsprogs",          // and those that can clone files
     "iproute2",
     "openssh-client",
     "openssh-server",  // a real server for tests of logins
@@ -38,7 +39,6 @@ const FOR_TESTS: &[&str] = &[
     "user-mode-linux", // runs nodes with their own kernel, for NFS
     "minisign",        // signs plugins
     "restic",          // tests of the backup
-    "xfsprogs",        // data disks that can clone files
     "strace",          // makes reads of e2fsck fail
     "acl",             // tests that a restore keeps ACLs
     "sudo",            // tests of logins

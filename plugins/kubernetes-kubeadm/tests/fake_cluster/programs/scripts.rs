@@ -66,13 +66,21 @@ pub fn installed(world: &mut World, node: &str, is_plane: bool) {
 /// Settings as `kubeadm init` gets them.
 fn without_defaults(settings: &str) -> String {
     let mut all = yaml::read(settings).unwrap();
-    let sections = all.as_object_mut().unwrap().values_mut();
-    for section in sections.filter_map(Value::as_object_mut) {
-        section.retain(|_, list| *list != json!([]));
-    }
-    let fields = all.as_object_mut().unwrap();
-    fields.retain(|key, value| key != "certificatesDir" && *value != json!({}) && !value.is_null());
+    all["certificatesDir"] = Value::Null;
+    normalize(&mut all);
     yaml::document(&all)
+}
+
+/// Removes empty fields, and sorts the lists of volumes, whose order has no effect.
+fn normalize(value: &mut Value) {
+    let Some(fields) = value.as_object_mut() else {
+        return;
+    };
+    if let Some(Value::Array(volumes)) = fields.get_mut("extraVolumes") {
+        volumes.sort_by_key(Value::to_string);
+    }
+    fields.values_mut().for_each(normalize);
+    fields.retain(|_, it| ![json!([]), json!({}), Value::Null].contains(it));
 }
 
 /// The names and arguments of the API server in these settings.
