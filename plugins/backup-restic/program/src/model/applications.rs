@@ -174,13 +174,15 @@ impl Applications {
     /// This volume, and the disks that must be from the same moment: a running pod has them with it, or with one of those.
     pub fn together<'a>(&'a self, path: &'a str, is_disk: impl Fn(&str) -> bool) -> Vec<&'a str> {
         let (mut all, mut next) = (vec![path], 0);
+        if !is_disk(path) {
+            return all;
+        }
+        // Each question is a request to the storage.
+        let mut asked = BTreeSet::from([path]);
         while let Some(&known) = all.get(next) {
             let running = self.pods_of(known).filter(|it| it.is_running);
-            for other in running.flat_map(|it| &it.volumes) {
-                if !all.contains(&&**other) && is_disk(known) && is_disk(other) {
-                    all.push(other);
-                }
-            }
+            let others = running.flat_map(|it| &it.volumes).map(String::as_str);
+            all.extend(others.filter(|it| asked.insert(it) && is_disk(it)));
             next += 1;
         }
         all
@@ -226,5 +228,42 @@ impl Applications {
             _ => !dump.claims.is_empty() && dump.claims.iter().all(|it| pod.claims.contains(it)),
         };
         name == pod.name || (is_successor && !self.pods_of(&dump.path).any(|it| it.is_running))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    #[test]
+    fn the_storage_is_asked_once_for_each_volume_of_a_group() {
+        let pod = |volumes: &[&str]| Pod {
+            is_running: true,
+            volumes: volumes.iter().map(|it| (*it).into()).collect(),
+            ..Pod::default()
+        };
+        let all = Applications {
+            pods: vec![
+                pod(&["a", "folder", "b"]),
+                pod(&["b", "c"]),
+                pod(&["folder", "d"]),
+            ],
+            claims: Vec::new(),
+        };
+        let asked = Cell::new(0);
+        let is_disk = |path: &str| {
+            asked.set(asked.get() + 1);
+            path != "folder"
+        };
+        assert_eq!(
+            (all.together("a", is_disk), asked.take()),
+            (vec!["a", "b", "c"], 4)
+        );
+        assert_eq!(
+            (all.together("folder", is_disk), asked.take()),
+            (vec!["folder"], 1)
+        );
     }
 }

@@ -403,7 +403,9 @@ fn kubeadm(world: &mut World, run: &Invocation, words: &[&str]) -> Option<Output
             let is_cluster = |text: &&str| text.contains("ClusterConfiguration");
             let own = settings.split("---\n").find(is_cluster);
             let own = own.expect("settings of the cluster").to_owned();
-            world.memory.insert("settings".into(), own);
+            world
+                .memory
+                .insert("settings".into(), scripts::without_defaults(&own));
             scripts::store_components(world, &settings);
             install(world, &node, true);
             run.prints("Your Kubernetes control-plane has initialized successfully!\n")

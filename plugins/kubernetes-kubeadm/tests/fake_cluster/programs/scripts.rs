@@ -64,7 +64,7 @@ pub fn installed(world: &mut World, node: &str, is_plane: bool) {
 }
 
 /// Settings as `kubeadm init` gets them.
-fn without_defaults(settings: &str) -> String {
+pub fn without_defaults(settings: &str) -> String {
     let mut all = yaml::read(settings).unwrap();
     all["certificatesDir"] = Value::Null;
     normalize(&mut all);

@@ -22,11 +22,12 @@ const PROGRAM: &str = "received() { awk '/lo:|eth0:/ { sum += $2 } END { printf 
     done; wait $! && echo $peak $(($(received) - before))";
 /// After this time without a change, a volume can keep its snapshot.
 const SETTLED: Duration = Duration::from_secs(65);
+/// Only every twentieth has content: the lab takes fewer than 1,000 such files a second, and a second backup reads none.
 const SMALL_FILES: &str = "import os, sys
 for folder in range(int(sys.argv[1]), int(sys.argv[2])):
     os.mkdir(str(folder))
     for name in range(1000):
-        with open(f'{folder}/{name}', 'wb') as file: file.write(os.urandom(100))";
+        with open(f'{folder}/{name}', 'wb') as file: file.write(os.urandom(0 if name % 20 else 100))";
 
 pub fn print(root: &Path, file: &Path, repeat: u16) -> Result<()> {
     let mut nodes = nodes_of(file)?;
