@@ -14,8 +14,9 @@ pub fn plan(
     plan: &mut Plan,
 ) -> Option<Planned> {
     state.edited.first()?;
-    for edit in &state.edited {
-        plan.warn(problem("addons.edited", format!("{}: {edit}", entry.name)).help(KEEP));
+    let edits = state.edited.iter().map(ToString::to_string);
+    for line in edits.chain([KEEP.into()]) {
+        plan.warn(problem("addons.changes", format!("{}: {line}", entry.name)));
     }
     let mut argv = vec![PROGRAM.to_owned(), "undo".into()];
     argv.extend(facts::arguments(addon, entry));

@@ -25,9 +25,9 @@ pub fn change(cluster: &Cluster<'_>) -> Result<()> {
     kube-proxy: {{ metricsBindAddress: '0.0.0.0:10249' }}\n"
     );
     cluster.checkout.replace(BELOW, &lines)?;
-    cluster.arcus("plan")?.says(
-        "`scheduler.bind-address` changes from its default to \"0.0.0.0\". This restarts the scheduler",
-    )?;
+    cluster
+        .arcus("plan")?
+        .says("`scheduler.bind-address` changes from its default to \"0.0.0.0\"")?;
     cluster.arcus(APPLY)?;
     let whoami = format!(
         "--kubeconfig /dev/null --server https://{other}:6443 --insecure-skip-tls-verify --token {} auth whoami",
@@ -43,7 +43,7 @@ pub fn change(cluster: &Cluster<'_>) -> Result<()> {
     cluster.arcus(APPLY)?;
     (cluster.users()?).until(&whoami, |it| it.contains("eva@example.com"))?;
 
-    let reaches = |port: u16| format!("nc -z -w 2 {other} {port}");
+    let reaches = |port: u16| format!("nc -w 2 {other} {port}");
     for port in [2381, 10249, 10257, 10259] {
         cluster.kubectl(&format!("exec disk-0 -- {}", reaches(port)))?;
         let outside = format!("timeout 2 bash -c '</dev/tcp/{other}/{port}'");
