@@ -11,11 +11,11 @@ for path in /run/netns/cni-*; do
     *" $space "*) ;;
     *) if ip -netns "$space" route 2>/dev/null | grep -qv linkdown; then continue; fi ;;
   esac
-  # A pod that starts or ends has no process.
-  for process in $(ip netns pids "$space" 2>/dev/null | head -n 1); do
-    uid=$(sed -n 's/.*pod\([0-9a-f_-]\{36\}\).*/\1/p' "/proc/$process/cgroup" | head -n 1 | tr _ -)
-    for folder in /var/log/pods/*_"$uid"; do
-      [ ! -e "$folder" ] || echo "${folder##*/}" | cut -d _ -f 1,2 | tr _ /
+  # A pod that starts or ends has no container. Each container has its id in its control group, and in the name of its log.
+  for process in $(ip netns pids "$space" 2>/dev/null); do
+    id=$(grep -soE '[0-9a-f]{64}' "/proc/$process/cgroup" | head -n 1)
+    for log in /var/log/containers/*-"$id".log; do
+      [ ! -L "$log" ] || echo "${log##*/}" | awk -F _ '{ print $2 "/" $1 }'
     done
   done
-done
+done | sort -u

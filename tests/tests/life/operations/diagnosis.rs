@@ -266,7 +266,9 @@ pub fn cut_off_pods(cluster: &Cluster<'_>) -> Result<()> {
         ("loose", "set $link nomaster"),
         ("unplugged", "delete $link"),
     ] {
-        cluster.kubectl(&format!("run {name} --image busybox {place} -- sleep 3600"))?;
+        cluster.kubectl(&format!(
+            "run {name} --image busybox {place} --command -- sleep 3600"
+        ))?;
         let index = cluster.kubectl(&format!("exec {name} -- cat /sys/class/net/eth0/iflink"))?;
         let find = format!(
             "ip -oneline link | sed -n 's/^{}: \\([^@]*\\).*/\\1/p'",
