@@ -8,7 +8,6 @@ use arcus_plan::marks::{FileContent, MarkedFile};
 use cap_std::fs::Dir;
 use libyaml_safer::{EventData, Parser};
 use serde_json::Value;
-use sha2::{Digest as _, Sha256};
 
 use crate::cluster::plugins::PluginSet;
 use crate::model::error::Error;
@@ -68,7 +67,7 @@ pub fn give_digest(plugins: &mut PluginSet, artifact: &str, content: &[u8]) {
             let mut config: Value =
                 serde_json::from_str(&instance.input.config).unwrap_or_default();
             if let Some(setting) = config.pointer_mut(&marked.pointer) {
-                *setting = hex::encode(Sha256::digest(content)).into();
+                *setting = arcus_plan::file_match::digest(content).into();
                 instance.input.config = config.to_string();
             }
         }
