@@ -24,6 +24,10 @@ use crate::run::record::Recorder;
 use crate::run::secrets::distribute_secrets;
 use crate::run::unfinished::settle_open_steps;
 
+/// See [`Run::plan_again`].
+const CHANCES: usize = 3;
+const PAUSE: std::time::Duration = std::time::Duration::from_secs(2);
+
 impl Run<'_> {
     /// Runs the approved steps and plans again, until nothing is left or something prevents progress. The first round uses
     /// `cached`, if it is still valid.
@@ -46,7 +50,7 @@ impl Run<'_> {
             number += 1;
             let mut evaluated = match reusable.take() {
                 Some(evaluated) => evaluated,
-                None => planner.evaluate_plan(&approved.mode).await?,
+                None => self.plan_again(planner, approved, &consent).await?,
             };
             // Only an apply plan contains the steps that an earlier apply left without an outcome.
             if number == 1 && matches!(approved.mode, PlanMode::Plan | PlanMode::Rebuild) {
@@ -107,6 +111,28 @@ impl Run<'_> {
                     .help("another program may change them back, or a plugin's desired state is impossible; `arcus plan` shows the steps"));
             }
         }
+    }
+
+    /// If a node misses one round trip, plugins move its steps to another node, which nobody has approved. So such a
+    /// node gets a few more chances.
+    async fn plan_again(
+        &self,
+        planner: Planner<'_>,
+        approved: &PlanPreview,
+        consent: &Consent<'_>,
+    ) -> Result<EvaluatedPlan, Error> {
+        for _ in 0..CHANCES {
+            let evaluated = planner.evaluate_plan(&approved.mode).await?;
+            let mut silent = evaluated.unanswered.keys();
+            if silent.all(|node| approved.unanswered.contains_key(node))
+                || check_approved_scope(planner, approved, consent, &evaluated).is_ok()
+            {
+                return Ok(evaluated);
+            }
+            tokio::time::sleep(PAUSE).await;
+            self.site.fleet.retry().await;
+        }
+        planner.evaluate_plan(&approved.mode).await
     }
 
     fn check_round_end(&self, end: &RoundEnd) -> Result<(), Error> {
