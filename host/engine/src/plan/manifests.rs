@@ -1,14 +1,14 @@
 //! Compares a manifest of Kubernetes with its copy on a node, object by object and field by field.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use arcus_contract::actions::Action;
 use arcus_contract::files::Content;
 use arcus_node::{NodeRequest, NodeResponse};
 use arcus_plan::marks::FileContent;
 use libyaml_safer::{EventData, Parser};
-use similar::{ChangeTag, TextDiff};
+use similar::{Algorithm, ChangeTag, capture_diff_slices_deadline};
 
 use crate::cluster::marked_files::MAX_FILE;
 use crate::model::error::ErrorDetail;
@@ -127,26 +127,15 @@ fn difference(old: &Fields, new: &Fields) -> String {
         value == "Secret"
             && (path == "kind" || path.starts_with("items[") && path.ends_with("].kind"))
     });
-    let lines = |all: &Fields| {
-        String::from_iter(all.iter().map(|(path, value)| format!("{path}: {value}\n")))
-    };
-    let texts = (lines(old), lines(new));
-    let diff = TextDiff::configure()
-        .timeout(Duration::from_secs(1))
-        .diff_lines(&texts.0, &texts.1);
+    let deadline = Instant::now() + Duration::from_secs(1);
+    let edits = capture_diff_slices_deadline(Algorithm::Myers, old, new, Some(deadline));
     let mut shown = Vec::new();
-    for change in diff.iter_all_changes() {
-        let (sign, field) = match change.tag() {
-            ChangeTag::Equal => continue,
-            ChangeTag::Delete => ('-', change.old_index().and_then(|it| old.get(it))),
-            ChangeTag::Insert => ('+', change.new_index().and_then(|it| new.get(it))),
-        };
-        shown.extend(field.map(|(path, value)| {
-            format!(
-                "{sign} {path}: {}\n",
-                if is_secret { "(secret)" } else { value }
-            )
-        }));
+    for change in edits.iter().flat_map(|it| it.iter_changes(old, new)) {
+        let (path, value) = change.value_ref();
+        let value = if is_secret { "(secret)" } else { value };
+        if change.tag() != ChangeTag::Equal {
+            shown.push(format!("{} {path}: {value}\n", change.tag()));
+        }
     }
     shown.dedup();
     shown.concat()

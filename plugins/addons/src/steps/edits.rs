@@ -6,28 +6,34 @@ use crate::facts::{self, state::State};
 use arcus_kubernetes::addon::Addon;
 use arcus_sdk::prelude::*;
 
-/// `state`: that of a release that is current in this revision.
+/// `current`: the revision and the state, unless Helm must run first. Every plan has the step, because a later round
+/// can be the first to see an edit.
 pub fn plan(
     addon: Addon<'_>,
     entry: &Entry,
-    (revision, state): (u32, &State),
+    current: Option<&(u32, State)>,
     plan: &mut Plan,
-) -> Option<Planned> {
-    state.edited.first()?;
-    let edits = state.edited.iter().map(ToString::to_string);
-    for line in edits.chain([KEEP.into()]) {
-        plan.warn(problem("addons.changes", format!("{}: {line}", entry.name)));
-    }
-    let mut argv = vec![PROGRAM.to_owned(), "undo".into()];
-    argv.extend(facts::arguments(addon, entry));
-    argv.push(revision.to_string());
-    let seen = [facts::ask_state(addon, entry).on(addon.leader)];
-    let step = plan.job("undo", addon.leader, argv);
-    let step = step.until(seen, "its objects have the fields of the release", 30);
-    Some(
-        step.of(&entry.name)
-            .title(format!("undo the edits of the add-on {}", entry.name)),
-    )
+) -> Planned {
+    let step = match current {
+        None => plan.deferred("undo", addon.leader, "the release is current", &["job"]),
+        Some((revision, state)) => {
+            let edits = state.edited.iter().map(ToString::to_string);
+            for line in edits.chain(state.edited.first().map(|_| KEEP.into())) {
+                plan.warn(problem("addons.changes", format!("{}: {line}", entry.name)));
+            }
+            let mut argv = vec![PROGRAM.to_owned(), "undo".into()];
+            argv.extend(facts::arguments(addon, entry));
+            argv.push(revision.to_string());
+            let seen = [facts::ask_state(addon, entry).on(addon.leader)];
+            (plan.job("undo", addon.leader, argv)).until(
+                seen,
+                "its objects have the fields of the release",
+                30,
+            )
+        }
+    };
+    step.of(&entry.name)
+        .title(format!("undo edits of the add-on {}", entry.name))
 }
 
 const KEEP: &str = "to keep an edit, first write it into the add-on's values or manifest";

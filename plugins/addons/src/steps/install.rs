@@ -59,7 +59,13 @@ pub fn plan(
             .as_deref()
     };
     for ((entry, copied), facts) in all.zip(facts) {
-        let (next, change) = match revisions.map(|it| History::of(entry, it)) {
+        let history = revisions.map(|it| History::of(entry, it));
+        let current = (history.iter().flatten()).find_map(|it| current(entry, it, &facts));
+        let (next, change) = match history {
+            _ if let Some((last, _)) = current => {
+                let mode = Mode::Upgrade;
+                (Next::Run { mode, last }, Change::none(entry))
+            }
             None => (Next::Later, Change::none(entry)),
             Some(None) => {
                 let all = revisions.unwrap_or_default();
@@ -86,13 +92,8 @@ pub fn plan(
             step = step.needs(milestone::AGENT_RUNNING, nodes.clone());
         }
         before.push(step);
-        let history = revisions.and_then(|it| History::of(entry, it));
-        if let Some(history) = history
-            && let Some(state) = current(entry, &history, &facts)
-            && let Some(step) = edits::plan(addon, entry, (history.last.number(), &state), plan)
-        {
-            before.push(step.after(&before));
-        }
+        let undone = edits::plan(addon, entry, current.as_ref(), plan).after(&before);
+        before.extend(current.map(|_| undone));
     }
 }
 
@@ -145,10 +146,10 @@ fn dry_run(
     }
 }
 
-/// The state of a release for which Helm need not run.
-fn current(entry: &Entry, history: &History<'_>, facts: &Facts) -> Option<State> {
-    let state = history.is_current(entry, facts.state.known()?).ok();
-    state.filter(|_| facts.files.iter().all(|it| *it == SAME))
+/// The revision and the state of a release for which Helm need not run.
+fn current(entry: &Entry, history: &History<'_>, facts: &Facts) -> Option<(u32, State)> {
+    let state = history.is_current(entry, facts.state.known()?).ok()?;
+    (facts.files.iter().all(|it| *it == SAME)).then(|| (history.last.number(), state))
 }
 
 fn decide<'a>(
@@ -164,9 +165,6 @@ fn decide<'a>(
         last: history.last.number(),
     };
     let has_files = facts.files.iter().all(|it| *it == SAME);
-    if current(entry, history, facts).is_some() {
-        return (run, Change::none(entry));
-    }
     let state = facts
         .state
         .known()
