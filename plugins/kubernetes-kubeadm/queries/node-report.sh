@@ -51,6 +51,24 @@ old_name_servers() {
       "$file" "$copy" || [ ! -e "$copy" ] || return
   done
 }
+# The search domains below which every name has an address. Pods stay without one, also if its server is down.
+wildcards() {
+  resolver || return
+  {
+    sed -n 's/^# Without //p' /etc/systemd/system/kubelet.service.d/40-arcus-resolver.conf
+    awk '$1 == "search" || $1 == "domain" { for (at = 2; NF >= at && $at !~ /^[#;]/; at++) if ($at != ".") print $at }' "$file" | {
+      while read -r domain; do
+        (! timeout 2 getent ahostsv4 "arcus.no-such-name.${domain%.}." >/dev/null || echo "$domain") &
+      done
+      wait
+    }
+  } 2>/dev/null | sort -u
+}
+# The last `ExecStart` that is not from that file.
+kubelet_command() {
+  systemctl cat kubelet 2>/dev/null | sed -e :a -e '/\\$/N; s/\\\n/ /; ta' |
+    awk '/^ExecStart=./ && !/--resolv-conf=\/var\/lib\/arcus/ { last = $0 } END { if (last) print last }'
+}
 # When a Service changes, kube-proxy fills its chain again, but does not add the jumps to its chains.
 flushed() {
   rules=$(iptables -w 2 -t nat -S) && printf '%s\n' "$rules" | awk '
@@ -97,6 +115,12 @@ of trusted /etc/kubernetes/kubelet.conf sed -n 's/^ *certificate-authority-data:
 of encryption /etc/kubernetes/manifests/kube-apiserver.yaml sed -n 's/^ *- --encryption-provider-config=//p'
 of reading-key /etc/kubernetes/pki/arcus-reading.yaml echo
 fact loopback loopback
+found=$(wildcards)
+if [ -n "$found" ]; then
+  fact wildcard echo "$found"
+  fact kubelet-command kubelet_command
+  resolver && fact resolver search grep -E '^(nameserver|search|domain|options)[[:space:]]' "$file"
+fi
 of swap /etc/fstab fstab_swap
 # systemd also turns on what fstab does not have: partitions of the type for swap, and zram.
 fact swap swap_units

@@ -39,6 +39,11 @@ report! {
         /// A name server of the node that has a loopback address.
         pub loopback = "loopback",
         old_name_server = "old-name-server",
+        /// The search domains that pods must not get, and then the lines of the node's `resolv.conf`.
+        pub wildcards = "wildcard",
+        pub resolver = "resolver",
+        /// With such a domain: the line `ExecStart` of the kubelet's unit.
+        pub kubelet_command = "kubelet-command",
         /// What the next boot turns on.
         pub swap = "swap",
         manifests = "manifest",

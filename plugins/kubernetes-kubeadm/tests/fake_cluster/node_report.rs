@@ -101,3 +101,29 @@ fn the_plugin_knows_each_key_of_the_query_and_no_other() {
     }
     assert!(!is_known("flused"));
 }
+
+#[test]
+fn pods_get_no_search_domain_with_a_wildcard_also_when_its_server_is_down() {
+    const DROP_IN: &str = "/etc/systemd/system/kubelet.service.d/40-arcus-resolver.conf";
+    let node = "printf 'search plain.example wild.example # wild\\nnameserver 10.0.0.2\\n' >etc/resolv.conf
+        systemctl() { [ $1 != cat ] || printf 'ExecStart=/bin/old\\nExecStart=\\nExecStart=/bin/kubelet \\\\\\n$ARGS\\n'; }";
+    let answers = r#"timeout() { case $4 in *.wild.example.) ;; *) return 2 ;; esac }"#;
+    let mut lab = installed();
+    let found = report(&format!("{node}; {answers}"));
+    set(&mut lab.world(), "w1", "signs", &found);
+    assert!(lab.apply().performed().contains(&"run-kubelet:w1"));
+    let text = |path: &str| lab.world().text("w1", path).unwrap();
+    assert_eq!(
+        text("/var/lib/arcus-kubernetes/resolv.conf"),
+        "search plain.example # wild\nnameserver 10.0.0.2\n"
+    );
+    assert!(text(DROP_IN).contains("\nExecStart=/bin/kubelet  $ARGS --resolv-conf=/var/lib/"));
+    let stored = format!(
+        "mkdir -p $(dirname .{DROP_IN}); echo '{}' >.{DROP_IN}",
+        text(DROP_IN)
+    );
+    assert_eq!(
+        report(&format!("{node}; {stored}; timeout() {{ false; }}")),
+        found
+    );
+}

@@ -152,7 +152,7 @@ fn a_pod_without_a_network_and_a_search_domain_with_a_wildcard_are_named() {
             "search-domains@w1",
             "wildcards",
             "corp.example",
-            "remove that domain",
+            "keeps that domain from new pods",
         ),
     ] {
         let cause = |world: &mut World| set(world, "w1", key, found);

@@ -28,6 +28,21 @@ pub fn change(cluster: &Cluster<'_>) -> Result<()> {
     cluster
         .arcus("plan")?
         .says("`scheduler.bind-address` changes from its default to \"0.0.0.0\"")?;
+    let edit = |how: &str| {
+        let line = format!("sed -i '{how}' /etc/kubernetes/manifests/etcd.yaml");
+        first.machine.sh(&line)?;
+        let has_it =
+            |it: &str| it.contains("max-txn-ops") == how.contains("=256") && it.ends_with("true");
+        let fields = "{.spec.containers[0].command} {.status.containerStatuses[0].ready}";
+        let words = format!(
+            "-n kube-system get pod etcd-{} -o jsonpath='{fields}'",
+            first.name
+        );
+        cluster.users()?.until(&words, has_it)
+    };
+    edit("s/^    - etcd$/&\\n    - --max-txn-ops=256/")?;
+    (cluster.try_arcus(APPLY)?).says("kubeadm would remove --max-txn-ops=256;")?;
+    edit("/max-txn-ops/d")?;
     cluster.arcus(APPLY)?;
     let whoami = format!(
         "--kubeconfig /dev/null --server https://{other}:6443 --insecure-skip-tls-verify --token {} auth whoami",

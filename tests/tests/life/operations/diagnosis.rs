@@ -243,9 +243,13 @@ pub fn change_name_server(cluster: &Cluster<'_>) -> Result<()> {
             "every name below wild.example has an address",
         )?
         .code(6)?;
-        search("plain.example")?;
-        cluster.arcus("verify")?;
-        on_planes(cluster, &line)
+        cluster.arcus(APPLY)?;
+        let pod = "run resolver --rm -i --restart Never --image busybox --command -- cat /etc/resolv.conf";
+        let found = cluster.kubectl(pod)?;
+        let is_right = found.contains("plain.example") && !found.contains("wild.example");
+        ensure!(is_right, "{found}");
+        on_planes(cluster, &line)?;
+        cluster.arcus(APPLY).map(drop)
     };
     std::thread::scope(|scope| {
         let worker = scope.spawn(work);

@@ -61,6 +61,13 @@ pub fn input(
             ]);
         }
     }
+    if changes("etcd") {
+        let all = [old, new]
+            .into_iter()
+            .filter_map(|it| it["etcd"].as_object());
+        let own = all.flatten().map(|(name, _)| format!("--{name}=\n"));
+        input.push(("own-etcd", String::from_iter(own) + "--initial-cluster"));
+    }
     input.extend(
         ["names", "api-server", "hardening"]
             .into_iter()

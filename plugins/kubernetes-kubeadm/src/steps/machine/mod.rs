@@ -6,6 +6,7 @@ pub mod kernel;
 pub mod node_name;
 pub mod programs;
 pub mod repository;
+pub mod resolver;
 pub mod shutdown;
 pub mod timeouts;
 
@@ -38,6 +39,7 @@ pub fn plan(
     }
 
     let folder = plan.directory("folder", node, paths::FOLDER, 0o700);
+    done.extend(resolver::plan(node, report, &folder, plan));
     let (source, installed) =
         programs::plan(cluster, version, state, node, programs, &folder, plan);
     done.extend(source);

@@ -4,7 +4,7 @@ use crate::config::{arguments, names};
 use arcus_sdk::Unit;
 use arcus_sdk::prelude::*;
 
-const DROP_INS: &str = "/etc/systemd/system/kubelet.service.d";
+pub const DROP_INS: &str = "/etc/systemd/system/kubelet.service.d";
 pub const DROP_IN: &str = "/etc/systemd/system/kubelet.service.d/30-arcus-failover.conf";
 
 /// Prepares one machine. `has_conntrack`: the kernel has the module built in, so nothing can load it.

@@ -5,7 +5,7 @@ use crate::config::{Config, layout, paths};
 use crate::facts::api_objects;
 use crate::facts::state::{Standing, State};
 use crate::steps::components::change_endpoint::Change;
-use crate::steps::machine::programs;
+use crate::steps::machine::{programs, resolver};
 use crate::steps::nodes::join;
 use crate::steps::shared::Prepared;
 use arcus_sdk::prelude::*;
@@ -76,6 +76,7 @@ fn run(
     let runs = plan
         .service("run-kubelet", node, KUBELET_UNIT)
         .newer_than(programs::kubelet_files(cluster))
+        .newer_than(resolver::drop_in(state.report(node)))
         .newer_than(moves.then_some(paths::KUBELET))
         .after(after);
     plan.absent("forget", node, paths::CONFIG)

@@ -15,8 +15,14 @@ export KUBECONFIG=/etc/kubernetes/admin.conf
 system() { kubectl --namespace kube-system "$@"; }
 component() { replace "kube-$1" kubeadm init phase control-plane "$1" --config cluster; }
 
-# After an interruption, this member may be the one that is down.
 member() {
+  # `kubeadm upgrade diff` leaves etcd out. Only a member without data reads `initial-cluster`.
+  mkdir dry
+  KUBEADM_INIT_DRYRUN_DIR=$PWD/dry kubeadm init phase etcd local --config cluster --dry-run >/dev/null
+  grep -rhe '- --' dry >arguments
+  lost=$(grep -e '- --' $manifests/etcd.yaml | grep -vxFf arguments | grep -vFf own-etcd | sed 's/^ *- //' | paste -sd ' ')
+  [ -z "$lost" ] || fail "the manifest of etcd was edited by hand, and kubeadm would remove $lost; write these arguments below \`etcd\`, or remove them"
+  # After an interruption, this member may be the one that is down.
   [ -e $folder/etcd.old ] || system wait pod --selector component=etcd --for condition=Ready --timeout=120s ||
     fail "etcd needs all its members for a restart; \`arcus verify\` names the one that is down"
   replace etcd kubeadm init phase etcd local --config cluster
