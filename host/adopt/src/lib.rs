@@ -8,6 +8,7 @@
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
 mod file;
+mod inventory;
 mod kubernetes;
 mod missing;
 mod rainbond;
@@ -18,7 +19,7 @@ mod yaml;
 pub use file::{Wishes, is_folder, is_virtual_address};
 pub use rainbond::{PLUGIN, Roles};
 pub use running::{RunningCluster, read};
-pub use source::{Machine, machine, machines, unusable_logins};
+pub use source::{Machine, machines};
 
 #[cfg(test)]
 mod tests {
@@ -183,7 +184,7 @@ mod tests {
 
     fn written(cluster: &RunningCluster, source: &str, wishes: &Wishes) -> String {
         let id = "4f1c2f0e-7d57-4c9e-9c5e-3b1d6c1e9a01".parse().unwrap();
-        let asked = machine(source).unwrap();
+        let asked = machines(source).unwrap().0.remove(0);
         let text = cluster.file("demo", id, &asked, std::slice::from_ref(&asked), wishes);
         let file = arcus_cluster::File::parse("cluster.yaml", &text).unwrap();
         file.cluster()

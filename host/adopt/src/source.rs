@@ -1,24 +1,18 @@
 //! Recognises what the operator names as the source of a cluster: a node, or a file that lists its nodes.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::path::Path;
 
-use arcus_cluster::File;
 use arcus_contract::text::quoted;
-use serde_json::Value;
-
 use arcus_engine::{Error, Kind};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use serde_saphyr::DuplicateKeyPolicy;
 
-/// Groups of control planes in Ansible inventories, with `-` written as `_`.
-const CONTROL_PLANES: [&str; 7] = [
-    "control_plane",
-    "kube_control_plane",
-    "kube_master",
-    "master",
-    "masters",
-    "server",
-    "servers",
-];
+use crate::inventory::{self, Inventory};
+
+/// Largest file that is read, in bytes.
+const MAX_BYTES: u64 = 1 << 20;
 /// Endings of file names that cannot be host names.
 const FILES: [&str; 6] = [".cfg", ".conf", ".ini", ".json", ".yaml", ".yml"];
 
@@ -42,7 +36,7 @@ pub struct Machine {
 ///
 /// # Errors
 /// If the text cannot be an address.
-pub fn machine(text: &str) -> Result<Machine, Error> {
+fn machine(text: &str) -> Result<Machine, Error> {
     let (user, host) = match text.rsplit_once('@') {
         Some((user, host)) => (Some(user), host),
         None => (None, text),
@@ -64,7 +58,7 @@ pub fn machine(text: &str) -> Result<Machine, Error> {
     })
 }
 
-fn is_host(text: &str) -> bool {
+pub fn is_host(text: &str) -> bool {
     text.parse::<IpAddr>().is_ok()
         || text.starts_with(|first: char| first.is_ascii_alphanumeric())
             && text
@@ -73,7 +67,7 @@ fn is_host(text: &str) -> bool {
 }
 
 /// As the cluster file allows it.
-fn is_user(text: &str) -> bool {
+pub fn is_user(text: &str) -> bool {
     text.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
         && text.len() <= 32
         && text
@@ -98,62 +92,135 @@ pub fn split_port(host: &str) -> (&str, Option<u16>) {
     }
 }
 
-/// Reads a file: the installer file of Rainbond's vendor, an Ansible inventory, or a kubeconfig. If the file does not
-/// say which machines are control planes, each can be one.
+/// What a file lists.
+#[derive(Default)]
+pub struct Listed {
+    /// Each with the place and the reason if its login cannot be used.
+    pub machines: Vec<(Machine, Option<String>)>,
+    pub left_out: Vec<String>,
+}
+
+/// The machines that an operator names: one by its address, or those in an Ansible inventory, in the file of KubeKey
+/// or of Rainbond's installer, or in a kubeconfig. Also what is left out, each on one line with the reason.
 ///
 /// # Errors
-/// If the file is none of these, or lists no machine.
-pub fn machines(name: &str, text: &str) -> Result<Vec<Machine>, Error> {
-    let mut found: Vec<Machine> = listed(name, text)?.into_iter().filter(is_usable).collect();
-    if found.iter().all(|one| !one.is_control_plane) {
-        found.iter_mut().for_each(|one| one.is_control_plane = true);
+/// If the source is none of these, or has no control plane with a usable login.
+pub fn machines(source: &str) -> Result<(Vec<Machine>, Vec<String>), Error> {
+    if !Path::new(source).exists() {
+        return Ok((vec![machine(source)?], Vec::new()));
     }
-    if !found.is_empty() {
-        return Ok(found);
-    }
-    let message = format!("{name} lists no machines that Arcus can read");
-    Err(Error::new(Kind::Input, "adopt.unknown-file", message).help(
-        "name a kubeconfig, an Ansible inventory or Rainbond's installer file; or a control plane, such as root@10.0.0.11",
-    ))
+    of_text(source, &read_text(Path::new(source)).map_err(unreadable)?)
 }
 
-/// The logins in a file that [`machines`] leaves out, each on one line with the reason.
-pub fn unusable_logins(name: &str, text: &str) -> Vec<String> {
-    let all = listed(name, text).unwrap_or_default();
-    let describe = |one: &Machine| {
-        format!(
-            "the login of {}: its address or user has characters that Arcus cannot use; add `ssh` to this node",
-            quoted(&one.name)
-        )
+fn unreadable(message: String) -> Error {
+    Error::new(Kind::Input, "adopt.unreadable", message)
+        .help("correct the file, or name a control plane instead, such as root@10.0.0.11")
+}
+
+pub fn read_text(path: &Path) -> Result<String, String> {
+    let wrong = |why: &dyn std::fmt::Display| format!("cannot read {}: {why}", path.display());
+    let metadata = std::fs::metadata(path).map_err(|it| wrong(&it))?;
+    if !metadata.is_file() || metadata.len() > MAX_BYTES {
+        return Err(wrong(&"it is no file of up to 1 MiB"));
+    }
+    std::fs::read(path)
+        .map(arcus_plan::text::decode)
+        .map_err(|it| wrong(&it))
+}
+
+/// The first document. The error has only the place, because a value can be a password.
+pub fn read_yaml<T: DeserializeOwned + Default>(name: &str, text: &str) -> Result<T, String> {
+    let options = serde_saphyr::options! { duplicate_keys: DuplicateKeyPolicy::LastWins, strict_booleans: true };
+    let documents = serde_saphyr::from_multiple_with_options(text, options).map_err(|error| {
+        let line = error.location().map_or(1, |it| it.line());
+        format!("{name}:{line}: this is no valid YAML, or not what belongs here; check the indentation, and use no tabs")
+    })?;
+    Ok(documents.into_iter().next().unwrap_or_default())
+}
+
+fn of_text(name: &str, text: &str) -> Result<(Vec<Machine>, Vec<String>), Error> {
+    let Listed {
+        mut machines,
+        mut left_out,
+    } = listed(name, text)?;
+    if machines.is_empty() {
+        let message = format!("{name} lists no machines");
+        return Err(Error::new(Kind::Input, "adopt.unknown-file", message).help(
+            "name a kubeconfig, an Ansible inventory, or the file of KubeKey or of Rainbond's installer; or a control plane, such as root@10.0.0.11",
+        ));
+    }
+    // If the file does not say which machines are control planes, each can be one.
+    if machines.iter().all(|it| !it.0.is_control_plane) {
+        machines
+            .iter_mut()
+            .for_each(|it| it.0.is_control_plane = true);
+    }
+    let mut planes = machines
+        .iter()
+        .filter(|it| it.0.is_control_plane)
+        .map(|it| it.1.as_ref());
+    if let Some(first) = planes
+        .next()
+        .flatten()
+        .filter(|_| planes.all(|it| it.is_some()))
+    {
+        return Err(unreadable(format!(
+            "{first}, so it cannot log in to a control plane"
+        )));
+    }
+    left_out.extend(machines.iter().filter_map(|(it, why)| {
+        Some(format!(
+            "the login of {}: {}; add `ssh` to this node",
+            quoted(&it.name),
+            why.as_ref()?
+        ))
+    }));
+    let usable = machines.into_iter().filter(|it| it.1.is_none());
+    Ok((usable.map(|it| it.0).collect(), left_out))
+}
+
+/// Whether the first line with content is a key, or begins a document.
+fn is_yaml(text: &str) -> bool {
+    let mut lines = text.lines().map(str::trim);
+    let first = lines.find(|it| !it.is_empty() && !it.starts_with(['#', ';']));
+    let word = first.and_then(|it| it.split_whitespace().next());
+    word.is_some_and(|it| it == "---" || it.starts_with('{') || it.ends_with(':'))
+}
+
+fn listed(name: &str, text: &str) -> Result<Listed, Error> {
+    let is_yaml = is_yaml(text);
+    let file: Value = match is_yaml {
+        true => read_yaml(name, text).map_err(unreadable)?,
+        false => Value::Null,
     };
-    all.iter()
-        .filter(|one| !is_usable(one))
-        .map(describe)
-        .collect()
-}
-
-fn is_usable(one: &Machine) -> bool {
-    is_host(&one.address) && one.user.as_deref().is_none_or(is_user)
-}
-
-/// All machines in a file.
-fn listed(name: &str, text: &str) -> Result<Vec<Machine>, Error> {
-    let found = match &File::plain_yaml(text) {
-        Some(Value::Object(keys)) if keys.contains_key("clusters") => kubeconfig(keys)?,
-        Some(Value::Object(keys)) if keys.contains_key("roleGroups") => rainbond(keys),
-        Some(Value::Object(keys)) if keys.contains_key("cluster") && keys.contains_key("nodes") => {
+    let has = |pointer| file.pointer(pointer).is_some();
+    let machines = match &file {
+        Value::Object(keys) if has("/clusters") => kubeconfig(keys)?,
+        _ if has("/roleGroups") => of_installer(&file),
+        _ if has("/kind") && has("/spec/roleGroups") => of_installer(&file["spec"]),
+        _ if has("/cluster") && has("/nodes") => {
             let message = format!("{name} is a cluster file of Arcus already");
             return Err(Error::new(Kind::Input, "adopt.cluster-file", message)
                 .help(format!("arcus plan -f {name}")));
         }
-        Some(Value::Object(groups)) => Inventory::of_yaml(groups).machines(),
-        _ => Inventory::of_ini(text).machines(),
+        _ => return Inventory::read(name, text, is_yaml).map_err(unreadable),
     };
-    Ok(found)
+    let checked = |it: Machine| {
+        let is_usable = is_host(&it.address) && it.user.as_deref().is_none_or(is_user);
+        let why = format!(
+            "{name}: Arcus cannot use the address or user of {}",
+            quoted(&it.name)
+        );
+        (it, (!is_usable).then_some(why))
+    };
+    Ok(Listed {
+        machines: machines.into_iter().map(checked).collect(),
+        left_out: Vec::new(),
+    })
 }
 
-fn text(value: &Value, key: &str) -> Option<String> {
-    match value.get(key)? {
+pub fn scalar(value: &Value) -> Option<String> {
+    match value {
         Value::String(text) => Some(text.clone()),
         Value::Number(number) => Some(number.to_string()),
         _ => None,
@@ -196,172 +263,38 @@ fn kubeconfig(keys: &serde_json::Map<String, Value>) -> Result<Vec<Machine>, Err
     }])
 }
 
-/// `cluster.yaml` of Rainbond's installer. The machine on which the installer runs comes first.
-fn rainbond(keys: &serde_json::Map<String, Value>) -> Vec<Machine> {
-    let masters = keys
-        .get("roleGroups")
-        .and_then(|groups| groups.get("master")?.as_array());
-    let hosts = keys.get("hosts").and_then(Value::as_array);
-    let mut hosts: Vec<&Value> = hosts.into_iter().flatten().collect();
+/// The file of KubeKey, or that of Rainbond's installer, in which the machine that runs it comes first.
+fn of_installer(file: &Value) -> Vec<Machine> {
+    let text = |host: &Value, key: &str| scalar(&host[key]);
+    let groups = ["control-plane", "master"].map(|it| file["roleGroups"][it].as_array());
+    let patterns = groups
+        .into_iter()
+        .flatten()
+        .flatten()
+        .filter_map(Value::as_str);
+    let planes = patterns
+        .filter_map(|it| inventory::expand(it).ok())
+        .flat_map(|it| it.0);
+    let planes = std::collections::BTreeSet::from_iter(planes.take(100_000));
+    let mut hosts = Vec::from_iter(file["hosts"].as_array().into_iter().flatten());
     hosts.sort_by_key(|host| host["bootstrap"] != true);
     let machine = |host: &Value| {
-        let internal = text(host, "internalAddress");
+        // With two families, it has an address of each.
+        let internal =
+            text(host, "internalAddress").and_then(|it| it.split(',').next().map(str::to_owned));
         let address = text(host, "address").or_else(|| internal.clone())?;
+        let name = text(host, "name").unwrap_or_else(|| address.clone());
         Some(Machine {
-            name: text(host, "name").unwrap_or_else(|| address.clone()),
+            is_control_plane: planes.contains(&name),
+            name,
             address,
             internal,
             port: text(host, "port").and_then(|port| port.parse().ok()),
             user: text(host, "user"),
-            is_control_plane: masters.is_some_and(|masters| masters.contains(&host["name"])),
             moves: false,
         })
     };
     hosts.into_iter().filter_map(machine).collect()
-}
-
-/// Variables of a host or group.
-type Variables = BTreeMap<String, String>;
-
-/// The parts of an Ansible inventory that say how to log in.
-#[derive(Default)]
-struct Inventory {
-    /// In the order of the file.
-    hosts: Vec<(String, Variables)>,
-    groups: BTreeMap<String, Group>,
-}
-
-#[derive(Default)]
-struct Group {
-    hosts: BTreeSet<String>,
-    children: BTreeSet<String>,
-    variables: Variables,
-}
-
-impl Inventory {
-    fn of_ini(text: &str) -> Self {
-        let mut inventory = Self::default();
-        let (mut group, mut part) = ("ungrouped".to_owned(), "hosts".to_owned());
-        for line in text.lines().map(str::trim) {
-            if line.is_empty() || line.starts_with(['#', ';']) {
-                continue;
-            }
-            if let Some(head) = line.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
-                let (name, kind) = head.0.split_once(':').unwrap_or((head.0, "hosts"));
-                (group, part) = (name.to_owned(), kind.to_owned());
-                continue;
-            }
-            let entry = inventory.groups.entry(group.clone()).or_default();
-            let mut words = line.split_whitespace();
-            match part.as_str() {
-                "children" => entry.children.extend(words.next().map(str::to_owned)),
-                "vars" => entry.variables.extend(variable(line)),
-                _ => {
-                    let host = words.next().unwrap_or_default().to_owned();
-                    entry.hosts.insert(host.clone());
-                    inventory.add(host, words.filter_map(variable).collect());
-                }
-            }
-        }
-        inventory
-    }
-
-    fn of_yaml(groups: &serde_json::Map<String, Value>) -> Self {
-        let mut inventory = Self::default();
-        for (name, group) in groups {
-            inventory.add_group(name, group);
-        }
-        inventory
-    }
-
-    fn add_group(&mut self, name: &str, value: &Value) {
-        let part = |key: &str| {
-            value
-                .get(key)
-                .and_then(Value::as_object)
-                .into_iter()
-                .flatten()
-        };
-        let variables = |value: &Value| -> Variables {
-            let keys = value.as_object().into_iter().flatten();
-            keys.filter_map(|(key, _)| Some((key.clone(), text(value, key)?)))
-                .collect()
-        };
-        let group = self.groups.entry(name.to_owned()).or_default();
-        group
-            .hosts
-            .extend(part("hosts").map(|(host, _)| host.clone()));
-        group
-            .children
-            .extend(part("children").map(|(child, _)| child.clone()));
-        group
-            .variables
-            .extend(value.get("vars").map(variables).unwrap_or_default());
-        for (host, own) in part("hosts") {
-            self.add(host.clone(), variables(own));
-        }
-        for (child, own) in part("children") {
-            self.add_group(child, own);
-        }
-    }
-
-    /// A host can be in several groups, and have variables in each.
-    fn add(&mut self, host: String, variables: Variables) {
-        match self.hosts.iter_mut().find(|(name, _)| *name == host) {
-            Some((_, known)) => known.extend(variables),
-            None => self.hosts.push((host, variables)),
-        }
-    }
-
-    /// The hosts of a group and of the groups in it.
-    fn members(&self, group: &str, seen: &mut BTreeSet<String>) -> BTreeSet<String> {
-        let Some(found) = self.groups.get(group) else {
-            return BTreeSet::new();
-        };
-        if !seen.insert(group.to_owned()) {
-            return BTreeSet::new();
-        }
-        let mut hosts = found.hosts.clone();
-        for child in &found.children {
-            hosts.extend(self.members(child, seen));
-        }
-        hosts
-    }
-
-    fn machines(&self) -> Vec<Machine> {
-        let is_control = |name: &&String| CONTROL_PLANES.contains(&name.replace('-', "_").as_str());
-        let mut seen = BTreeSet::new();
-        let groups = self.groups.keys().filter(is_control);
-        let control: BTreeSet<String> = groups
-            .flat_map(|group| self.members(group, &mut seen))
-            .collect();
-        let common = self.groups.get("all").map(|all| &all.variables);
-        let machine = |(name, own): &(String, Variables)| {
-            let value = |keys: [&str; 2]| {
-                let find = |all: &Variables| keys.iter().find_map(|key| all.get(*key).cloned());
-                find(own).or_else(|| common.and_then(find))
-            };
-            Machine {
-                name: name.clone(),
-                address: value(["ansible_host", "ansible_ssh_host"])
-                    .unwrap_or_else(|| name.clone()),
-                internal: value(["access_ip", "ip"]),
-                port: value(["ansible_port", "ansible_ssh_port"])
-                    .and_then(|port| port.parse().ok()),
-                user: value(["ansible_user", "ansible_ssh_user"]),
-                is_control_plane: control.contains(name),
-                moves: false,
-            }
-        };
-        self.hosts.iter().map(machine).collect()
-    }
-}
-
-/// `key=value`, with or without quotes.
-fn variable(word: &str) -> Option<(String, String)> {
-    let (key, value) = word.split_once('=')?;
-    let value = value.trim().trim_matches(['"', '\'']);
-    Some((key.trim().to_owned(), value.to_owned()))
 }
 
 #[cfg(test)]
@@ -379,15 +312,53 @@ mod tests {
         planes.map(show).collect()
     }
 
+    fn machines(name: &str, text: &str) -> Result<Vec<Machine>, Error> {
+        of_text(name, text).map(|it| it.0)
+    }
+
     #[test]
     fn logins_that_cannot_be_used_are_reported() {
         let text = "k1 ansible_user=ops\nk2 ansible_user={{admin}}\n";
-        assert_eq!(shown(&machines("hosts", text).unwrap()), ["k1 ops@k1:-"]);
-        let left_out = unusable_logins("hosts", text);
-        assert!(
-            left_out.len() == 1 && left_out[0].contains("k2"),
-            "{left_out:?}"
-        );
+        let (usable, left_out) = of_text("hosts", text).unwrap();
+        assert_eq!(shown(&usable), ["k1 ops@k1:-"]);
+        let is_named = matches!(&left_out[..], [it] if it.contains("k2") && it.contains("hosts:2"));
+        assert!(is_named, "{left_out:?}");
+    }
+
+    #[test]
+    fn what_cannot_be_read_is_named_with_its_line_and_without_its_text() {
+        for (text, line) in [
+            ("k1\n[all:vars]\nansible_user=ops # secret", 3),
+            (
+                "[node]\nk2\n[master]\nk1 ansible_user=secret@corp.example",
+                4,
+            ),
+            ("k1\nk2 ansible_port=ssh secret", 2),
+            ("k1 ansible_port=70000", 1),
+            ("k1\nk2 ansible_password='secret", 2),
+            ("k1\n[master:vars]\nansible_user=ops", 2),
+            ("[master:children]\nfirst\n", 2),
+            ("k1\n[master:var]", 2),
+            ("k1\nk[9:1]", 2),
+            ("k1\nk[01:100]", 2),
+            ("k1\nk[1:999][1:999]", 2),
+            ("k1\nk[1:4000000000]", 2),
+            ("all:\n  hosts:\n    k1:\n   k2: secret", 4),
+            ("all:\n  hosts:\n\tk1:", 3),
+            ("all:\n  hosts: [secret]", 2),
+            (
+                "all:\n  hosts:\n    k1:\n      ansible_user: '{{ secret }}'",
+                4,
+            ),
+        ] {
+            let message = machines("hosts", text)
+                .unwrap_err()
+                .troubles
+                .remove(0)
+                .message;
+            let is_named = message.starts_with(&format!("hosts:{line}: "));
+            assert!(is_named && !message.contains("secret"), "{text}: {message}");
+        }
     }
 
     #[test]
@@ -458,6 +429,21 @@ all:
     kube-master: { hosts: { node1: } }
     kube_node: { hosts: { node2: } }
 ";
+    const KUBEKEY: &str = "\
+apiVersion: kubekey.kubesphere.io/v1alpha2
+kind: Cluster
+spec:
+  hosts:
+  - {name: node1, address: 203.0.113.1, internalAddress: '10.0.0.1,fd00::1', user: ubuntu, port: 8022}
+  - {name: node2, address: 203.0.113.2}
+  - {name: node3, address: 203.0.113.3}
+  roleGroups:
+    control-plane:
+    - node[1:2]
+    worker: [node3]
+---
+kind: ClusterConfiguration
+";
     const KUBECONFIG: &str = "\
 apiVersion: v1
 kind: Config
@@ -473,7 +459,11 @@ users:
 
     #[test]
     fn files_are_recognised_by_their_content() {
-        let cases: [(&str, &[&str]); 6] = [
+        let cases: [(&str, &[&str]); 7] = [
+            (
+                KUBEKEY,
+                &["node1 ubuntu@203.0.113.1:8022", "node2 -@203.0.113.2:-"],
+            ),
             (
                 INSTALLER,
                 &["n2 root@203.0.113.2:2222", "n1 root@203.0.113.1:22"],
@@ -508,8 +498,8 @@ users:
         let deep = "[".repeat(100_000);
         for (text, code) in [
             ("", "adopt.unknown-file"),
-            ("\0\u{1b}[2J", "adopt.unknown-file"),
-            ("a: [", "adopt.unknown-file"),
+            ("\0\u{1b}[2J", "adopt.unreadable"),
+            ("a: [", "adopt.unreadable"),
             ("clusters: 7", "adopt.unknown-file"),
             (
                 "roleGroups: { master: 7 }\nhosts: [7, {}]",
@@ -517,11 +507,11 @@ users:
             ),
             (
                 "all: { children: { master: { hosts: 7 } } }",
-                "adopt.unknown-file",
+                "adopt.unreadable",
             ),
-            (&deep, "adopt.unknown-file"),
-            (circle, "adopt.unknown-file"),
-            (hostile, "adopt.unknown-file"),
+            (&deep, "adopt.unreadable"),
+            (circle, "adopt.unreadable"),
+            (hostile, "adopt.unreadable"),
             (&local, "adopt.local-server"),
             ("cluster: { name: demo }\nnodes: []", "adopt.cluster-file"),
         ] {

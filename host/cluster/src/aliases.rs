@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::ops::Range;
 
-use saphyr_parser::{Event, Span};
+use granit_parser::{Event, Span};
 
 /// Most bytes that all aliases together can add. A few lines of aliases can stand for gigabytes.
 const MAX_BYTES: usize = 1 << 20;
@@ -47,7 +47,7 @@ impl<'a> Aliases<'a> {
                 self.events.extend_from_within(range);
                 return Ok(&self.events[next..]);
             }
-            Event::MappingStart(anchor, _) | Event::SequenceStart(anchor, _) => {
+            Event::MappingStart(_, anchor, _) | Event::SequenceStart(_, anchor, _) => {
                 self.open.push((anchor, next));
                 None
             }

@@ -14,13 +14,19 @@ use crate::yaml::MAX_MISTAKES;
 const MAX_RELATED: usize = 20;
 
 /// Positions of each character that is not allowed.
-#[derive(Default)]
-struct Found(BTreeMap<char, Vec<Range<usize>>>);
+struct Found {
+    places: BTreeMap<char, Vec<Range<usize>>>,
+    /// Whether each byte belongs to the values of a chart.
+    is_free: Vec<bool>,
+}
 
 impl Found {
     fn add(&mut self, c: char, at: usize) {
+        if self.is_free[at] && !c.is_control() {
+            return;
+        }
         let end = at + c.len_utf8();
-        let places = self.0.entry(c).or_default();
+        let places = self.places.entry(c).or_default();
         let count = places.len();
         match places.last_mut() {
             Some(last) if last.end == at => last.end = end,
@@ -30,10 +36,16 @@ impl Found {
     }
 }
 
-/// All characters that the file may not have. Each is reported once, at its first position.
-pub fn check(source: &Source) -> Vec<Diagnostic> {
-    let mut found = Found::default();
+/// All characters that the file may not have. Each is reported once, at its first position. In the `free` bytes, only
+/// control characters count.
+pub fn check(source: &Source, free: &[Range<usize>]) -> Vec<Diagnostic> {
     let text = source.text();
+    let mut is_free = vec![false; text.len()];
+    free.iter().for_each(|it| is_free[it.clone()].fill(true));
+    let tabs = tabs(source, &is_free);
+    let places = BTreeMap::new();
+    let mut found = Found { places, is_free };
+    Scanner::default().scan(text, &mut found);
     let mut is_undecoded = false;
     for (at, c) in text.char_indices() {
         if at == 0 || text.as_bytes()[at - 1] == b'\n' {
@@ -50,8 +62,7 @@ pub fn check(source: &Source) -> Vec<Diagnostic> {
             found.add(c, at);
         }
     }
-    Scanner::default().scan(text, &mut found);
-    let characters = found.0.into_iter().filter_map(|(c, places)| {
+    let characters = found.places.into_iter().filter_map(|(c, places)| {
         let mut places = places.into_iter();
         let first = places.next()?;
         let finding = if hidden(c) {
@@ -70,11 +81,11 @@ pub fn check(source: &Source) -> Vec<Diagnostic> {
             finding.related(source.span(place), "also here")
         }))
     });
-    characters.chain(tabs(source)).collect()
+    characters.chain(tabs).collect()
 }
 
 /// Tabs that indent a line. They are allowed in empty lines and before comments.
-fn tabs(source: &Source) -> Vec<Diagnostic> {
+fn tabs(source: &Source, is_free: &[bool]) -> Vec<Diagnostic> {
     let mut start = 0;
     let mut found = Vec::new();
     for line in source.text().split('\n') {
@@ -83,6 +94,7 @@ fn tabs(source: &Source) -> Vec<Diagnostic> {
         if let Some(tab) = indentation.find('\t')
             && !content.trim_end().is_empty()
             && !content.starts_with('#')
+            && !is_free[start + indentation.len()]
             && found.len() < MAX_MISTAKES
         {
             found.push(
@@ -250,7 +262,12 @@ impl Scanner {
                 self.column = at;
             }
             match c {
-                '#' if is_space(before) => return,
+                '#' if is_space(before) => {
+                    // They join the parts of an emoji, and separate words.
+                    let joiners =
+                        line[at..].match_indices(|c| matches!(c, '\u{200b}'..='\u{200d}'));
+                    return joiners.for_each(|it| found.is_free[start + at + it.0] = true);
+                }
                 '"' | '\'' if self.at_start => {
                     self.at_start = false;
                     let is_closed = chars.clone().any(|(_, end)| end == c);

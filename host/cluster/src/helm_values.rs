@@ -36,7 +36,12 @@ pub fn differences(text: &PositionedText, section: &str, setting: &Setting<'_>) 
                     format!(
                         "Arcus reads `{word}` in line {line} as {own}, but in a file of values, Helm reads {helms}"
                     ),
-                    format!("write `{helms}`, or `{own}` to keep the present value"),
+                    match own.is_string() {
+                        true => format!("write `{helms}`, or `{own}` to keep the present value"),
+                        false => format!(
+                            "write `\"{word}\"` for a text, `{helms}`, or `{own}` to keep the present value"
+                        ),
+                    },
                 ),
             };
             found.push(

@@ -1,12 +1,13 @@
 //! Reads YAML 1.2 (core schema) into a JSON value, with the position of every key and value.
 //!
 //! Refuses what can hide the meaning of a file: tags, duplicate keys, several documents,
-//! tabs as indentation, control characters and characters that change the text direction.
+//! tabs as indentation, control characters and characters that change the text direction. The values of a chart
+//! are the texts of an application, so they can have what YAML allows.
 
 use std::collections::HashMap;
 use std::ops::Range;
 
-use saphyr_parser::{Event, Parser, ScalarStyle, Span as Marks};
+use granit_parser::{Event, Parser, ScalarStyle, Span as Marks};
 use serde_json::{Map, Number, Value};
 
 use crate::aliases::Aliases;
@@ -68,10 +69,23 @@ impl Tree {
 
 /// Reads the whole source. Fails if it cannot be read at all.
 pub fn read(source: &Source) -> Result<Tree, Vec<Diagnostic>> {
-    let forbidden = characters::check(source);
-    if !forbidden.is_empty() {
-        return Err(forbidden);
+    let mut free = Vec::new();
+    let parsed = parse(source, &mut free);
+    let forbidden = characters::check(source, &free);
+    match forbidden.is_empty() {
+        true => parsed,
+        false => Err(forbidden),
     }
+}
+
+/// Whether this JSON Pointer is that of the values of a chart, or is below them.
+fn is_in_values(pointer: &str) -> bool {
+    let keys = Vec::from_iter(pointer.splitn(5, '/').skip(1));
+    matches!(keys[..], ["addons", _, "values", ..])
+}
+
+/// `free` gets the bytes of each key and value below the `values` of a chart, as far as it can read.
+fn parse(source: &Source, free: &mut Vec<Range<usize>>) -> Result<Tree, Vec<Diagnostic>> {
     let skipped = if source.text().starts_with('\u{feff}') {
         '\u{feff}'.len_utf8()
     } else {
@@ -86,6 +100,7 @@ pub fn read(source: &Source) -> Result<Tree, Vec<Diagnostic>> {
         at: String::new(),
         muted: 0,
         root: None,
+        free,
     };
     let mut parser = Parser::new_from_str(&source.text()[skipped..]);
     let mut documents = 0;
@@ -98,11 +113,11 @@ pub fn read(source: &Source) -> Result<Tree, Vec<Diagnostic>> {
                 reader
                     .tree
                     .mistakes
-                    .push(not_yaml(source, at, error.info()));
+                    .push(not_yaml(source, at, &error.info()));
                 return Err(reader.tree.mistakes);
             }
         };
-        if let Event::DocumentStart(_) = event {
+        if let Event::DocumentStart(..) = event {
             documents += 1;
             if documents == 2 {
                 let at = reader.offsets.byte(marks.start.index());
@@ -188,16 +203,21 @@ fn not_yaml(source: &Source, at: usize, info: &str) -> Diagnostic {
             format!("invalid YAML: {info}"),
             "put a value that starts with `&` or `*` in quotes",
         ),
-        _ if info.contains("quoted scalar") => (
+        _ if info.contains("quote") => (
             "yaml.syntax",
             format!("invalid YAML: {info}"),
             "a quote is not closed",
         ),
-        _ if info.contains("flow") || info.contains("only valid inside a block") => (
-            "yaml.syntax",
-            format!("invalid YAML: {info}"),
-            "a `[` or `{` is not closed, or a comma is missing",
-        ),
+        _ if ["flow", "bracket", "only valid inside a block"]
+            .iter()
+            .any(|it| info.contains(it)) =>
+        {
+            (
+                "yaml.syntax",
+                format!("invalid YAML: {info}"),
+                "a `[` or `{` is not closed, or a comma is missing",
+            )
+        }
         _ => (
             "yaml.syntax",
             format!("invalid YAML: {info}"),
@@ -298,15 +318,20 @@ struct Reader<'a> {
     /// Number of open lists and mappings that are ignored.
     muted: usize,
     root: Option<Value>,
+    free: &'a mut Vec<Range<usize>>,
 }
 
 impl Reader<'_> {
     fn take(&mut self, event: Event<'_>, marks: Marks) -> Result<(), Stopped> {
         let start = self.offsets.byte(marks.start.index());
         let bytes = start..self.offsets.byte(marks.end.index()).max(start);
+        if let Some(tag) = marks.tag_start() {
+            let place = line_at(self.source, self.offsets.byte(tag.index()));
+            let help = "remove it, and put the value in quotes if it is text";
+            self.refuse("yaml.tag", "a tag (`!`)", help, place);
+        }
         match event {
-            Event::MappingStart(_, tag) => {
-                self.refuse_tag(tag.is_some(), &bytes);
+            Event::MappingStart(..) => {
                 self.start(
                     Kind::Mapping {
                         map: Map::new(),
@@ -316,22 +341,15 @@ impl Reader<'_> {
                     bytes,
                 )?;
             }
-            Event::SequenceStart(_, tag) => {
-                self.refuse_tag(tag.is_some(), &bytes);
+            Event::SequenceStart(..) => {
                 self.start(Kind::List(Vec::new()), bytes)?;
             }
             Event::MappingEnd | Event::SequenceEnd => self.end(bytes),
-            Event::Scalar(text, style, _, tag) => {
-                self.refuse_tag(tag.is_some(), &bytes);
+            Event::Scalar(text, style, ..) => {
                 self.scalar(&text, style, bytes);
             }
             // `Aliases` has replaced the aliases.
-            Event::Alias(_)
-            | Event::Nothing
-            | Event::StreamStart
-            | Event::StreamEnd
-            | Event::DocumentStart(_)
-            | Event::DocumentEnd => {}
+            _ => {}
         }
         Ok(())
     }
@@ -343,18 +361,6 @@ impl Reader<'_> {
                 .help(help)
                 .at(bytes),
         );
-    }
-
-    fn refuse_tag(&mut self, tag: bool, bytes: &Range<usize>) {
-        if tag {
-            let place = line_at(self.source, bytes.start);
-            self.refuse(
-                "yaml.tag",
-                "a tag (`!`)",
-                "remove it, and put the value in quotes if it is text",
-                place,
-            );
-        }
     }
 
     fn start(&mut self, kind: Kind, bytes: Range<usize>) -> Result<(), Stopped> {
@@ -473,6 +479,9 @@ impl Reader<'_> {
 
     fn scalar(&mut self, text: &str, style: ScalarStyle, bytes: Range<usize>) {
         let plain = style == ScalarStyle::Plain;
+        if is_in_values(&self.at) {
+            self.free.push(self.own_bytes(text, style, bytes.clone()));
+        }
         let bytes = self.own_bytes(text, style, bytes);
         if self.expects_key() {
             return self.key(text, bytes);
@@ -497,11 +506,16 @@ impl Reader<'_> {
         } else {
             Value::String(text.to_owned())
         };
-        if let Some(c) = text.chars().find(|&c| hidden(c)) {
+        let is_free = is_in_values(&self.at);
+        let is_refused = |c: &char| hidden(*c) && (!is_free || *c == '\0');
+        if let Some(c) = text.chars().find(is_refused) {
             self.refuse(
                 "yaml.hidden-character",
                 format!("a hidden character in this value ({})", describe_hidden(c)),
-                "remove it: Arcus does not support values with this character",
+                match is_free {
+                    true => "remove it, or move this value into a file of `values-files`",
+                    false => "remove it: Arcus does not support values with this character",
+                },
                 bytes.clone(),
             );
             broken = true;
@@ -882,6 +896,31 @@ mod tests {
     }
 
     #[test]
+    fn the_values_of_a_chart_can_have_what_yaml_allows() {
+        for (written, expected) in [
+            ("|\n    a {\n    \tb;\n", json!("a {\n\tb;\n")),
+            ("[\n    \"a\",\n    \"b\"\n  ]", json!(["a", "b"])),
+            ("{ \"a\": \"b\"\n  }", json!({ "a": "b" })),
+            ("\tb # 👩‍🎨\u{200b}", json!("b")),
+            ("【告警】服务异常", json!("【告警】服务异常")),
+            ("\n    - 注意：不要删除", json!(["注意：不要删除"])),
+            ("\n    标题（中文）: “a”", json!({ "标题（中文）": "“a”" })),
+            ("[👩‍💻, می\u{200c}خواهم]", json!(["👩‍💻", "می\u{200c}خواهم"])),
+            (r#""OK\r\n\e[32m""#, json!("OK\r\n\u{1b}[32m")),
+        ] {
+            let written = format!("  key: {written}").replace("\n", "\n    ");
+            let tree = tree(&format!("addons:\n  - values:\n    {written}\n"));
+            assert_eq!(tree.value["addons"][0]["values"]["key"], expected);
+            assert!(tree.mistakes.is_empty(), "{}", messages(&tree.mistakes));
+        }
+        let with = |own: &str| codes(&format!("addons:\n  - values: {{ a: 【b】 }}\n    {own}\n"));
+        assert_eq!(with("name：a")[0], "yaml.look-alike 3:9");
+        assert_eq!(with("name: a\u{200b}"), ["yaml.hidden-character 3:12"]);
+        assert_eq!(with("name: a # \u{202e}"), ["yaml.hidden-character 3:15"]);
+        assert_eq!(with("name: a: b"), ["yaml.syntax 3:12"]);
+    }
+
+    #[test]
     fn reading_stops_at_syntax_errors() {
         assert_eq!(codes("a: 1\n---\nb: 1\n"), ["yaml.documents 2:1"]);
         assert_eq!(codes(""), ["yaml.empty "]);
@@ -893,7 +932,7 @@ mod tests {
         );
         assert_eq!(codes("a: 1\nb: \0 2\n"), ["yaml.hidden-character 2:4"]);
         assert_eq!(codes("a: \u{202e}x\n"), ["yaml.hidden-character 1:4"]);
-        assert_eq!(codes("a: [1\n"), ["yaml.syntax 1:5"]);
+        assert_eq!(codes("a: [1\n"), ["yaml.syntax 1:4"]);
         assert_eq!(codes("a: b: c\n"), ["yaml.syntax 1:5"]);
         assert_eq!(codes(&"[".repeat(40)), ["yaml.too-deep 1:33"]);
         // The parser searches for a key first, and stops earlier.

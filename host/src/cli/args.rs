@@ -381,7 +381,7 @@ pub struct Init {
 
 #[derive(Debug, Args)]
 pub struct Adopt {
-    /// A control plane; or a kubeconfig, an Ansible inventory, or the file of Rainbond's installer
+    /// A control plane; or a kubeconfig, an Ansible inventory, or the file of KubeKey or of Rainbond's installer
     #[arg(value_name = "NODE|FILE", value_hint = ValueHint::AnyPath)]
     pub source: String,
     /// File to write. Default: the value of `--file`

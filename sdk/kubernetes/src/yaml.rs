@@ -2,7 +2,7 @@
 
 use arcus_sdk::contract::files::{EncodedSecret, Encoding, Piece};
 use arcus_sdk::quoted;
-use saphyr_parser::{Event, Parser, ScalarStyle};
+use granit_parser::{Event, Parser, ScalarStyle};
 use serde_json::{Value, json};
 
 /// Key of the object that stands for a secret. A cluster file cannot have this character.

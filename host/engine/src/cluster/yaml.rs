@@ -1,6 +1,6 @@
 //! Reads the texts in YAML files of other programs.
 
-use saphyr_parser::{Event, Parser};
+use granit_parser::{Event, Parser};
 
 /// An open mapping or list, with the key or the number of the value that comes next.
 enum Open {

@@ -1,7 +1,5 @@
 //! `arcus adopt`: writes a cluster file that describes a running cluster.
 
-use std::path::Path;
-
 use arcus_adopt::{self as adopt, Machine, RunningCluster, Wishes};
 use arcus_cluster::{Cluster, File, Member, Ssh};
 use arcus_contract::types::Node;
@@ -17,12 +15,9 @@ use crate::cli::untrusted::Untrusted;
 use crate::cli::{Context, prompts, ssh, write};
 use crate::safe;
 
-/// Largest file that is read as a source, in bytes.
-const MAX_BYTES: u64 = 1 << 20;
-
 /// Asks a control plane about its cluster, and the operator about the rest. Changes nothing on the nodes.
 pub async fn run(context: &Context, args: &Adopt) -> Result<(), Error> {
-    let (machines, unusable) = machines(&args.source)?;
+    let (machines, unusable) = adopt::machines(&args.source)?;
     let path = args.out.as_ref().unwrap_or(&context.global.file);
     let folder = Folder::open(path)?;
     let shown = path.display().to_string();
@@ -60,32 +55,6 @@ pub async fn run(context: &Context, args: &Adopt) -> Result<(), Error> {
     console.note("  arcus plan                   show what apply would change");
     console.note("  arcus apply --only gateway   change one section of the file");
     Ok(())
-}
-
-/// The machines that the source names: a file, or the address of one. Also the logins that are left out.
-fn machines(source: &str) -> Result<(Vec<Machine>, Vec<String>), Error> {
-    let path = Path::new(source);
-    if !path.exists() {
-        return Ok((vec![adopt::machine(source)?], vec![]));
-    }
-    let unreadable = |reason: String| {
-        Error::new(
-            Kind::Input,
-            "adopt.unreadable",
-            format!("cannot read {source}: {reason}"),
-        )
-        .help("name a text file, or a control plane, such as root@10.0.0.11")
-    };
-    let metadata = std::fs::metadata(path).map_err(|error| unreadable(error.to_string()))?;
-    if !metadata.is_file() || metadata.len() > MAX_BYTES {
-        return Err(unreadable("it is no file of up to 1 MiB".into()));
-    }
-    let bytes = std::fs::read(path).map_err(|error| unreadable(error.to_string()))?;
-    let text = arcus_plan::text::decode(bytes);
-    Ok((
-        adopt::machines(source, &text)?,
-        adopt::unusable_logins(source, &text),
-    ))
 }
 
 /// Asks before a file is replaced.

@@ -1,0 +1,3 @@
+---
+ansible_user: ubuntu
+ansible_port: 2200
