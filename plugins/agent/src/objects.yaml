@@ -19,6 +19,8 @@ rules:
   - { apiGroups: [""], resources: [persistentvolumeclaims, services], verbs: [list, watch] }
   - { apiGroups: [""], resources: [persistentvolumes], verbs: [get, list, watch, create, patch, delete] }
   - { apiGroups: [""], resources: [events], verbs: [create] }
+  - { apiGroups: [networking.k8s.io], resources: [ingressclasses], verbs: [list, watch] }
+  - { apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [list, watch, patch] }
   - { apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [list, watch] }
   - { apiGroups: [storage.k8s.io], resources: [volumeattachments], verbs: [list, watch, patch] }
   - { apiGroups: [storage.k8s.io], resources: [volumeattachments/status], verbs: [patch] }
@@ -41,11 +43,14 @@ kind: ValidatingAdmissionPolicy
 metadata: { name: arcus-controller, labels: { arcus: agent } }
 spec:
   matchConstraints:
-    resourceRules: [{ apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [pods], scope: "*" }]
+    resourceRules: [{ apiGroups: ["", networking.k8s.io], apiVersions: [v1], operations: [UPDATE], resources: [pods, ingresses], scope: "*" }]
   matchConditions:
     - { name: controller, expression: "request.userInfo.username == 'system:serviceaccount:arcus-system:controller'" }
   validations:
+    - expression: object.kind == 'Pod' || object.spec == oldObject.spec
+      message: the controller may change only the annotations of an Ingress
     - expression: >-
+        object.kind != 'Pod' ||
         object.spec.containers.map(it, it.image) == oldObject.spec.containers.map(it, it.image) &&
         object.spec.?initContainers.orValue([]).map(it, it.image) == oldObject.spec.?initContainers.orValue([]).map(it, it.image) &&
         object.metadata.?annotations.orValue({}) == oldObject.metadata.?annotations.orValue({})

@@ -1,8 +1,8 @@
 //! Checks the certificate that a client gets for each host name of an Ingress with `tls`.
 
 use crate::Config;
-use crate::facts::{Ingress, Tls};
-use crate::ingresses::{self, Objects};
+use crate::facts::{self, Ingress, Tls, covers};
+use crate::ingresses::Objects;
 use arcus_kubernetes::api::{self, Name};
 use arcus_kubernetes::checks::of_applications;
 use arcus_sdk::prelude::*;
@@ -33,14 +33,6 @@ struct Site<'a> {
     ingress: &'a Ingress,
     secret: &'a str,
     host: &'a str,
-}
-
-/// Whether a name such as `*.example.com` is valid for this host.
-fn covers(name: &str, host: &str) -> bool {
-    match (name.strip_prefix("*."), host.split_once('.')) {
-        (Some(domain), Some((_, parent))) => domain.eq_ignore_ascii_case(parent),
-        _ => name.eq_ignore_ascii_case(host),
-    }
 }
 
 /// The hosts of the rules that this entry is for. Without any, its own hosts.
@@ -92,7 +84,7 @@ impl Site<'_> {
                 None => format!("clients of {host} get a certificate for another name"),
             },
         };
-        format!("{}: {why}", ingresses::name(self.ingress))
+        format!("{}: {why}", self.ingress.full_name())
     }
 }
 
@@ -161,7 +153,7 @@ pub fn check(
         Err(why) => return check.warned(format!("not checked on {}: {why}", gateway.name)),
     };
     // The records of Helm are large, and have no certificates.
-    let list = (probe::list::<Name>().resource("v1/secrets")).labels("owner!=helm");
+    let list = facts::secrets();
     let secrets = (flaws.values().any(|flaw| *flaw == Flaw::OtherName))
         .then(|| cluster.ask_node(leader, list));
     let secrets = secrets.as_ref().and_then(Observed::known);

@@ -1,7 +1,7 @@
 //! The checks of `verify` and of `status`.
 
 use crate::ingresses::Objects;
-use crate::{Config, OBJECTS, PORTS, certificates, conflicts, facts, gateways};
+use crate::{Config, OBJECTS, PORTS, certificates, conflicts, facts, gateways, protection};
 use arcus_kubernetes::addon::{self, Addon};
 use arcus_kubernetes::api;
 use arcus_kubernetes::pods::{self, Pod};
@@ -15,19 +15,32 @@ survey! {
 
     struct Facts(cluster: &Cluster<Config>, writer: Addon<'_>, leader: &Node) {
         gateways: Gateways = Gateways::ask(cluster, survey::one(leader, facts::pods())),
-        difference: Observed<Output> = survey::one(writer.leader, writer.query("difference")),
-        objects: Observed<Result<Objects, String>> = survey::one(leader, Objects::ask()).convert(api::answered),
+        differences: Vec<Observed<Output>> = survey::one(writer.leader, differences(cluster, writer)),
+        objects: Observed<Result<Objects, String>> = survey::one(leader, Objects::ask(&cluster.config)).convert(api::answered),
     }
+}
+
+fn differences(cluster: &Cluster<Config>, writer: Addon<'_>) -> Vec<Ask<Output>> {
+    let strict = cluster
+        .config
+        .strict
+        .then(|| writer.query("strict-difference"));
+    [writer.query("difference")]
+        .into_iter()
+        .chain(strict)
+        .collect()
 }
 
 pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Problem> {
     let (writer, Addon { leader, .. }) = Addon::with_file_and_api(cluster, OBJECTS)?;
     let seen = cluster.survey(Facts::ask(cluster, writer, leader));
-    (checks.of_cluster("objects")).evaluate(&seen.difference, |output| {
-        addon::is_same(output).map_or_else(failed, |()| passed("as Arcus wrote them"))
+    let differences = Observed::<Vec<Output>>::from_iter(seen.differences);
+    (checks.of_cluster("objects")).evaluate(&differences, |all| {
+        (all.iter().try_for_each(addon::is_same))
+            .map_or_else(failed, |()| passed("as Arcus wrote them"))
     });
     (checks.of_cluster("ingresses")).evaluate(&seen.objects, |objects| match objects {
-        Ok(objects) => objects.finding(cluster.config.strict),
+        Ok(objects) => objects.finding(),
         Err(why) => warned(format!("not checked: {why}")),
     });
     seen.gateways.check(cluster, checks);
@@ -48,7 +61,9 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Prob
     }
     // All gateways read the same Secrets.
     let works = |node: &&Node| seen.gateways.state(node).is_known_and(Result::is_ok);
-    if let Some(gateway) = gateways(cluster).into_iter().find(works) {
+    let gateway = gateways(cluster).into_iter().find(works);
+    protection::check(cluster, gateway, leader, objects, checks);
+    if let Some(gateway) = gateway {
         certificates::check(cluster, gateway, leader, objects, checks);
     }
     Ok(())

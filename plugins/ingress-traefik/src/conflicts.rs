@@ -1,10 +1,9 @@
-//! Finds what others already run where Traefik would: on its ports, as an ingress class, or as an Ingress that it
-//! would publish.
+//! Finds what others already run where Traefik would: on its ports, or as an ingress class.
 
-use crate::facts::{self, Class, Ingress, NAMESPACE};
-use crate::ingresses::{NGINX, Objects};
+use crate::facts::{self, Class, NAMESPACE};
+use crate::nginx::NGINX;
 use crate::{Config, PORTS, gateways};
-use arcus_kubernetes::{layout, pods::Pod};
+use arcus_kubernetes::pods::Pod;
 use arcus_sdk::prelude::*;
 
 survey! {
@@ -24,6 +23,15 @@ survey! {
 impl Facts {
     pub fn is_installed(&self) -> bool {
         self.classes.iter().any(is_own)
+    }
+
+    /// Also if the API does not answer.
+    pub fn has_run(&self) -> bool {
+        self.is_installed() || self.logs.known().any(|it| !it.1.text().is_empty())
+    }
+
+    pub fn class(&self, name: &str) -> Option<&Class> {
+        self.classes.iter().find(|it| it.name == name)
     }
 }
 
@@ -66,51 +74,6 @@ pub fn find(cluster: &Cluster<Config>, seen: &Facts, plan: &mut Plan) -> Vec<Pro
 
 pub fn is_own(class: &Class) -> bool {
     class.owner == "ingress"
-}
-
-/// Before `strict` adds its class, no Ingress may rely on nginx for its protection. Later, the policy refuses such ones.
-/// Returns the step that checks this, because the API may not answer yet.
-pub fn check_protection(
-    cluster: &Cluster<Config>,
-    leader: &Node,
-    seen: &Facts,
-    plan: &mut Plan,
-) -> Result<Option<Planned>, Vec<Problem>> {
-    if !cluster.config.strict || seen.classes.iter().any(|it| it.name == NGINX) {
-        return Ok(None);
-    }
-    if let Known(objects) = cluster.ask_node(leader, Objects::ask()) {
-        let help = "delete the Ingress; or protect the page in its application, and remove the annotation; or write `strict: false`";
-        let refuse = |message| {
-            problem("traefik.unprotected", message)
-                .at("/strict")
-                .help(help)
-        };
-        let found = Vec::from_iter(objects.unprotected().map(refuse));
-        if !found.is_empty() {
-            return Err(found);
-        }
-    }
-    let listed = [
-        probe::list::<Ingress>().on(leader),
-        probe::list::<Class>().on(leader),
-    ];
-    let expect = "no Ingress needs the protection of nginx";
-    let checked = plan.wait("protected", leader, listed, expect, 60);
-    Ok(Some(checked.needs(
-        milestone::KUBERNETES_JOINED,
-        layout::answering(cluster),
-    )))
-}
-
-/// Evaluates `protected`.
-pub fn is_protected(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    let objects = Objects {
-        ingresses: case.objects()?,
-        classes: case.objects()?,
-        services: Vec::new(),
-    };
-    objects.unprotected().next().map_or(met(), unmet)
 }
 
 fn nginx_class() -> Problem {

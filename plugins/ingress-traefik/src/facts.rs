@@ -1,5 +1,6 @@
 //! What the plugin reads of Kubernetes.
 
+use arcus_kubernetes::api::Name;
 use arcus_kubernetes::pods::Pod;
 use arcus_sdk::objects::List;
 use arcus_sdk::prelude::*;
@@ -8,6 +9,9 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 pub const NAMESPACE: &str = "arcus-ingress";
+pub const OLD_CLASS: &str = "kubernetes.io/ingress.class";
+/// The beginning of Traefik's own annotations.
+pub const ROUTER: &str = "traefik.ingress.kubernetes.io/router.";
 
 object! {
     pub struct Rollout in "apps/v1/daemonsets" {
@@ -20,6 +24,7 @@ object! {
     pub struct Class in "networking.k8s.io/v1/ingressclasses" {
         pub name: String = "metadata.name",
         pub default: String = "metadata.annotations[ingressclass.kubernetes.io/is-default-class]",
+        pub redirect: String = "metadata.annotations[arcus/https-redirect]",
         pub owner: String = "metadata.labels.arcus",
         pub controller: String = "spec.controller",
     }
@@ -93,4 +98,37 @@ pub struct Tls {
 /// The pods of Traefik.
 pub fn pods() -> List<Pod> {
     probe::list().namespace(NAMESPACE)
+}
+
+impl Ingress {
+    pub fn full_name(&self) -> String {
+        format!("{}/{}", self.namespace, self.name)
+    }
+
+    pub fn annotation(&self, key: &str) -> &str {
+        self.annotations.get(key).map_or("", String::as_str)
+    }
+
+    /// Also that of the old annotation.
+    pub fn class_name(&self) -> &str {
+        self.class.as_deref().unwrap_or(self.annotation(OLD_CLASS))
+    }
+
+    /// Each path, with its host.
+    pub fn paths(&self) -> impl Iterator<Item = (&String, &Path)> {
+        (self.rules.iter()).flat_map(|rule| rule.http.paths.iter().map(|path| (&rule.host, path)))
+    }
+}
+
+/// Whether a name such as `*.example.com` is valid for this host.
+pub fn covers(name: &str, host: &str) -> bool {
+    match (name.strip_prefix("*."), host.split_once('.')) {
+        (Some(domain), Some((_, parent))) => domain.eq_ignore_ascii_case(parent),
+        _ => name.eq_ignore_ascii_case(host),
+    }
+}
+
+/// The names of all Secrets, except those of Helm.
+pub fn secrets() -> List<Name> {
+    (probe::list::<Name>().resource("v1/secrets")).labels("owner!=helm")
 }

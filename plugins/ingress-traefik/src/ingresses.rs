@@ -1,30 +1,24 @@
 //! Finds each Ingress that Traefik does not serve as it is written, and the reason.
 
-use crate::facts::{Backend, Class, Ingress, Path, Port, Service, Target};
+use crate::facts::{Backend, Class, Ingress, OLD_CLASS, Port, ROUTER, Service, Target};
+use crate::nginx::{self, NGINX};
+use crate::routes::Routes;
+use crate::{Config, protection, redirects};
 use arcus_kubernetes::checks;
 use arcus_sdk::Finding;
 use arcus_sdk::prelude::*;
 
-/// An annotation of nginx with one of these words limits who can see a page.
-pub const PROTECTIONS: [&str; 6] = [
-    "auth",
-    "source-range",
-    "snippet",
-    "modsecurity",
-    "owasp",
-    "jwt",
-];
-/// The class that `strict` adds.
-pub const NGINX: &str = "nginx";
-const CONTROLLER: &str = "traefik.io/ingress-controller";
-const OLD_CLASS: &str = "kubernetes.io/ingress.class";
-const ROUTER: &str = "traefik.ingress.kubernetes.io/router.";
+/// That of the classes that Traefik's own provider serves.
+pub const CONTROLLER: &str = "traefik.io/ingress-controller";
 
 /// All Ingresses, their classes and all Services.
 pub struct Objects {
     pub ingresses: Vec<Ingress>,
     pub classes: Vec<Class>,
     pub services: Vec<Service>,
+    pub is_strict: bool,
+    /// See [`Config::reads_nginx`].
+    pub reads_nginx: bool,
 }
 
 probes! {
@@ -36,82 +30,84 @@ probes! {
 }
 
 impl Objects {
-    pub fn ask() -> Asks<Observed<Self>> {
-        Lists::ask().convert(|it| match (it.ingresses, it.classes, it.services) {
+    pub fn ask(config: &Config) -> Asks<Observed<Self>> {
+        let (is_strict, reads_nginx) = (config.strict, config.reads_nginx());
+        Lists::ask().convert(move |it| match (it.ingresses, it.classes, it.services) {
             (Known(ingresses), Known(classes), Known(services)) => Known(Self {
                 ingresses,
                 classes,
                 services,
+                is_strict,
+                reads_nginx,
             }),
             (Unknown(why), ..) | (_, Unknown(why), _) | (.., Unknown(why)) => Unknown(why),
         })
     }
 
-    fn class(&self, name: &str) -> Option<&Class> {
+    pub fn class(&self, name: &str) -> Option<&Class> {
         self.classes.iter().find(|class| class.name == name)
     }
 
+    /// Whether Traefik's provider for nginx serves it.
+    pub fn is_of_nginx(&self, ingress: &Ingress) -> bool {
+        self.reads_nginx && ingress.class_name() == NGINX
+    }
+
+    /// With the settings of the cluster file.
     fn is_served(&self, ingress: &Ingress) -> bool {
-        match &ingress.class {
-            Some(name) => (self.class(name)).is_some_and(|it| it.controller == CONTROLLER),
-            None => ["", "traefik"].contains(&annotation(ingress, OLD_CLASS)),
-        }
+        self.is_of_nginx(ingress)
+            || match ingress.class.as_deref() {
+                Some(NGINX) if self.is_strict => true,
+                Some(name) => (self.class(name)).is_some_and(|it| it.controller == CONTROLLER),
+                None => ["", "traefik"].contains(&ingress.class_name()),
+            }
     }
 
     pub fn served(&self) -> impl Iterator<Item = &Ingress> {
         self.ingresses.iter().filter(|it| self.is_served(it))
     }
 
-    /// A message for each Ingress that `strict` would serve without its protection.
-    pub fn unprotected(&self) -> impl Iterator<Item = String> {
-        self.ingresses
-            .iter()
-            .filter(|it| self.is_served(it) || it.class.as_deref() == Some(NGINX))
-            .filter_map(|it| {
-                let (name, key) = (name(it), protection(it)?);
-                Some(format!(
-                    "Traefik would serve the Ingress {name}, but ignore its {key}"
-                ))
-            })
-    }
-
     /// The check `ingresses`.
-    pub fn finding(&self, is_strict: bool) -> Finding {
-        let troubles = self.ingresses.iter().filter_map(|ingress| {
-            let why = self.trouble(ingress, is_strict)?;
-            Some(format!("{}: {why}", name(ingress)))
-        });
+    pub fn finding(&self) -> Finding {
+        let routes = Routes::of(self);
+        let all = self.ingresses.iter();
+        let troubles = Vec::from_iter(all.filter_map(|it| Some((it, self.trouble(it, &routes)?))));
+        let lines = troubles
+            .iter()
+            .map(|(it, why)| format!("{}: {why}", it.full_name()));
         let served = format!("Traefik serves {}", self.served().count());
-        let finding = checks::of_applications(troubles.collect(), served);
-        match (self.ingresses.iter()).find(|it| self.trouble(it, is_strict).is_some()) {
-            Some(Ingress { namespace, name, .. }) => finding.help(format!(
+        let finding = checks::of_applications(lines.collect(), served);
+        match troubles.first() {
+            Some((Ingress { namespace, name, .. }, _)) => finding.help(format!(
                 "correct or delete each one, beginning with `kubectl --namespace {namespace} edit ingress {name}`"
             )),
             None => finding,
         }
     }
 
-    fn trouble(&self, ingress: &Ingress, is_strict: bool) -> Option<String> {
+    fn trouble(&self, ingress: &Ingress, routes: &Routes<'_>) -> Option<String> {
         if !self.is_served(ingress) {
             return self.lacks_controller(ingress);
         }
-        if let Some(key) = protection(ingress) {
-            return Some(format!("Traefik ignores {key}, so the page is public"));
+        let is_of_nginx = self.is_of_nginx(ingress);
+        if let Some(why) = protection::refusal(ingress, is_of_nginx) {
+            return Some(why);
         }
-        if annotation(ingress, &format!("{ROUTER}middlewares")).contains("@kubernetescrd") {
+        if (ingress.annotation(&format!("{ROUTER}middlewares"))).contains("@kubernetescrd") {
             return Some("this Traefik reads no Middleware objects".into());
         }
-        let backends = paths(ingress).map(|(_, path)| &path.backend);
+        let backends = ingress.paths().map(|(_, path)| &path.backend);
+        let mut ignored = nginx::keys(ingress).filter(|it| !(is_of_nginx && nginx::is_read(it)));
         (backends.chain(&ingress.default_backend))
             .find_map(|backend| self.lacks_backend(ingress, backend))
-            .or_else(|| self.hidden_path(ingress, is_strict))
-            .or_else(|| Some(format!("Traefik ignores {}", of_nginx(ingress).next()?)))
+            .or_else(|| routes.hidden_path(ingress))
+            .or_else(|| redirects::trouble(self, ingress))
+            .or_else(|| Some(format!("Traefik ignores {}", ignored.next()?)))
     }
 
     /// For an Ingress that Traefik does not serve. Another controller has a class, or has given it an address.
     fn lacks_controller(&self, ingress: &Ingress) -> Option<String> {
-        let class = ingress.class.as_deref();
-        let name = class.unwrap_or(annotation(ingress, OLD_CLASS));
+        let (class, name) = (ingress.class.as_deref(), ingress.class_name());
         match self.class(name) {
             _ if ingress.addresses.is_some() && class.is_none() => None,
             Some(found) if found.controller == CONTROLLER => Some(format!(
@@ -138,68 +134,4 @@ impl Objects {
         };
         Some(format!("the Service `{name}` {why}"))
     }
-
-    /// Traefik prefers the rule with the longest text, so a prefix can win against an exact path.
-    fn hidden_path(&self, ingress: &Ingress, is_strict: bool) -> Option<String> {
-        let has_priority = |it: &Ingress| !annotation(it, &format!("{ROUTER}priority")).is_empty();
-        let mut exact = paths(ingress).filter(|(_, path)| path.path_type == "Exact");
-        exact.find_map(|(host, exact)| {
-            let path = (!has_priority(ingress)).then_some(&exact.path)?;
-            let others = self.served().filter(|it| !has_priority(it)).flat_map(paths);
-            let prefix = others
-                .filter(|(own, it)| *own == host && it.path_type == "Prefix")
-                .filter(|(_, it)| it.backend != exact.backend)
-                .map(|(_, it)| &it.path)
-                .find(|prefix| hides(prefix, path, is_strict))?;
-            Some(format!(
-                "the prefix {prefix} gets the requests for {path}, which needs an Ingress of its own with {ROUTER}priority"
-            ))
-        })
-    }
-}
-
-/// Whether Traefik's rule for the prefix matches this exact path, and is longer than that of the path.
-fn hides(prefix: &str, path: &str, is_strict: bool) -> bool {
-    let (matches, rule) = match prefix.trim_end_matches('/') {
-        short if is_strict && !short.is_empty() => (
-            format!("{path}/").starts_with(&format!("{short}/")),
-            format!(r#"(Path("{short}") || PathPrefix("{short}/"))"#),
-        ),
-        _ => (
-            path.starts_with(prefix),
-            format!(r#"PathPrefix("{prefix}")"#),
-        ),
-    };
-    matches && rule.len() > format!(r#"Path("{path}")"#).len()
-}
-
-/// Each path, with its host.
-fn paths(ingress: &Ingress) -> impl Iterator<Item = (&String, &Path)> {
-    (ingress.rules.iter()).flat_map(|rule| rule.http.paths.iter().map(|path| (&rule.host, path)))
-}
-
-pub fn name(ingress: &Ingress) -> String {
-    format!("{}/{}", ingress.namespace, ingress.name)
-}
-
-fn annotation<'a>(ingress: &'a Ingress, key: &str) -> &'a str {
-    ingress.annotations.get(key).map_or("", String::as_str)
-}
-
-/// Such a range, which cert-manager writes for Let's Encrypt, has no effect.
-fn allows_everyone(key: &str, value: &str) -> bool {
-    let keys = ["/allowlist-source-range", "/whitelist-source-range"];
-    keys.iter().any(|it| key.ends_with(it)) && value.split(',').any(|it| it.trim() == "0.0.0.0/0")
-}
-
-/// The annotations for nginx that would have an effect.
-fn of_nginx(ingress: &Ingress) -> impl Iterator<Item = &str> {
-    (ingress.annotations.iter())
-        .filter(|(key, value)| !allows_everyone(key, value))
-        .map(|it| it.0.as_str())
-        .filter(|key| key.split_once('/').is_some_and(|it| it.0.contains(NGINX)))
-}
-
-fn protection(ingress: &Ingress) -> Option<&str> {
-    of_nginx(ingress).find(|key| PROTECTIONS.iter().any(|word| key.contains(word)))
 }

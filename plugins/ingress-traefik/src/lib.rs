@@ -5,28 +5,32 @@ mod checks;
 mod conflicts;
 mod facts;
 mod ingresses;
+mod nginx;
 mod objects;
+mod protection;
+mod redirects;
+mod routes;
+mod steps;
 
-use arcus_kubernetes::addon::{self, Addon};
+use arcus_kubernetes::addon;
 use arcus_kubernetes::layout;
 use arcus_sdk::prelude::*;
-use facts::{NAMESPACE, Rollout};
 
 const FOLDER: &str = "/var/lib/arcus-traefik";
 const OBJECTS: &str = "/var/lib/arcus-traefik/objects.yaml";
+/// With `strict`: the class `nginx`, and the policies for Ingresses.
+const STRICT_OBJECTS: &str = "/var/lib/arcus-traefik/strict.yaml";
 const GATEWAY: &str = "gateway";
 const PORTS: [u16; 2] = [80, 443];
 /// Where Traefik reports its health, on 127.0.0.1. `objects.yaml` has it, too.
 const PING_PORT: u16 = 9473;
-/// Time in seconds until it runs on all gateways. They download its image first.
-const READY_S: u32 = 600;
 
 // Defines `Config` from the schema in manifest.toml.
 arcus_sdk::settings!();
 
 impl Config {
     fn image(&self) -> &str {
-        self.image.as_deref().unwrap_or("traefik:v3.7.13")
+        self.image.as_deref().unwrap_or("traefik:v3.7.23")
     }
 }
 
@@ -37,41 +41,15 @@ impl Plugin for Traefik {
     type Config = Config;
 
     fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
-        let addon = Addon::with_file(cluster, OBJECTS)?;
-        let seen = cluster.survey(conflicts::Facts::ask(cluster, addon.leader));
-        let conflicts = conflicts::find(cluster, &seen, plan);
-        if !conflicts.is_empty() {
-            return Err(conflicts);
-        }
-        let (leader, text) = (addon.leader, objects::text(cluster, &addon.offer.api));
-        let folder = plan.directory("folder", leader, FOLDER, 0o700);
-        let checked = conflicts::check_protection(cluster, leader, &seen, plan)?;
-        let applied = addon
-            .apply(cluster, (OBJECTS, text), &[], &folder, plan)
-            .title(match seen.is_installed() {
-                true => "update Traefik (new settings restart it on one gateway at a time)",
-                false => "run Traefik on the gateways",
-            })
-            .after(&checked);
-        for node in gateways(cluster) {
-            let rollout = probe::get::<Rollout>("traefik").namespace(NAMESPACE);
-            let requests = [
-                facts::pods().on(leader),
-                rollout.on(leader),
-                probe::sockets().on(node),
-            ];
-            plan.wait("ready", node, requests, "Traefik is ready", READY_S)
-                .after([&applied])
-                .needs(milestone::KUBERNETES_JOINED, [node]);
-        }
-        Ok(())
+        steps::plan(cluster, plan)
     }
 
     fn goals() -> Goals<Config> {
         Goals::new()
             .on("apply", addon::is_applied)
-            .on("protected", conflicts::is_protected)
-            .on("ready", is_ready)
+            .on("strict", addon::is_applied)
+            .on("protected", protection::is_protected)
+            .on("ready", steps::is_ready)
     }
 
     fn openings(cluster: &Cluster<Config>) -> Result<Vec<Opening>, Vec<Problem>> {
@@ -150,16 +128,6 @@ fn gateways(cluster: &Cluster<Config>) -> Vec<&Node> {
     let mut nodes = layout::by_name(cluster.role(GATEWAY));
     nodes.retain(|node| layout::runs_pods(node));
     nodes
-}
-
-/// Evaluates `ready`.
-fn is_ready(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    checks::serves(case.node()?, &case.objects()?, case.fact(probe::sockets())?)?;
-    match case.objects::<Rollout>()?.first() {
-        Some(it) if it.observed == it.generation && it.updated == it.desired => met(),
-        Some(_) => unmet("some pods still have the old settings"),
-        None => unmet("the DaemonSet of Traefik does not exist"),
-    }
 }
 
 arcus_sdk::export!(ingress + requirements + downloads + firewall + health: Traefik);

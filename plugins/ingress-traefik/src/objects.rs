@@ -1,7 +1,6 @@
 //! Traefik's objects in Kubernetes.
 
-use crate::ingresses::PROTECTIONS;
-use crate::{Config, PING_PORT, gateways};
+use crate::{Config, PING_PORT, gateways, ingresses, nginx, protection, redirects};
 use arcus_kubernetes::layout;
 use arcus_sdk::prelude::*;
 use arcus_sdk::quoted;
@@ -39,9 +38,50 @@ const STRICT_ARGUMENTS: [&str; 3] = [
     "--providers.kubernetesIngress.strictPrefixMatching=true",
 ];
 
-/// In CEL, the keys that `ingresses::of_nginx` returns.
-const OF_NGINX: &str = "object.metadata.?annotations.orValue({}).filter(key, key.matches('^[^/]*nginx[^/]*/') \
-    && !(key.matches('/(allow|white)list-source-range$') && object.metadata.annotations[key].split(',').exists(it, it.trim() == '0.0.0.0/0')))";
+/// Those of `--providers.kubernetesIngressNGINX`, besides the class and the address.
+const NGINX_ARGUMENTS: [&str; 9] = [
+    "httpEntryPoint=web",
+    "httpsEntryPoint=websecure",
+    // Such a Service could lead to the ports at 127.0.0.1 of the gateway.
+    "disableSvcExternalName=true",
+    // It would skip an Ingress that has an expression as its `Prefix`, and another one would get the requests.
+    "strictValidatePathType=false",
+    // As for the other class, but it takes only whole seconds.
+    "proxyConnectTimeout=1",
+    "proxyNextUpstreamTries=30",
+    "upstreamKeepaliveTimeout=1",
+    "proxyReadTimeout=3600",
+    "proxySendTimeout=3600",
+];
+
+/// The file with the class `nginx` and the policies. They come in such an order that no page loses its protection.
+pub fn strict_text(cluster: &Cluster<Config>) -> String {
+    let config = &cluster.config;
+    let policies = include_str!("strict.yaml");
+    let class = include_str!("class.yaml");
+    let (parts, controller) = match config.reads_nginx() {
+        true => (
+            vec![class, policies, include_str!("passwords.yaml")],
+            nginx::CONTROLLER,
+        ),
+        false => (vec![policies, class], ingresses::CONTROLLER),
+    };
+    let text = parts
+        .join("---\n")
+        .replace("<served>", include_str!("served.yaml").trim());
+    // The provider for nginx redirects by itself.
+    let redirect = redirects::of_classes(cluster).filter(|_| !config.reads_nginx());
+    let own = [
+        ("<controller>", controller.to_owned()),
+        ("<redirect>", quoted(&redirect.unwrap_or_default())),
+        ("<reads-nginx>", config.reads_nginx().to_string()),
+    ];
+    let all = own
+        .into_iter()
+        .chain(nginx::in_cel())
+        .chain(protection::in_cel());
+    all.fold(text, |text, (name, value)| text.replace(name, &value))
+}
 
 /// The file for `kubectl apply`.
 pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
@@ -54,13 +94,22 @@ pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
         let option = "--providers.kubernetesIngress.ingressEndpoint";
         arguments.push(format!("{option}.{kind}={}", gateway.address));
     }
-    let mut objects = OBJECTS.to_owned();
     if cluster.config.strict {
         arguments.extend(STRICT_ARGUMENTS.map(str::to_owned));
-        objects += &include_str!("strict.yaml")
-            .replace("<served>", include_str!("served.yaml").trim())
-            .replace("<of-nginx>", OF_NGINX)
-            .replace("<protections>", &PROTECTIONS.join("|"));
+    }
+    let notes =
+        redirects::of_classes(cluster).map(|it| format!(", arcus/https-redirect: {}", quoted(&it)));
+    let mut more = "";
+    if cluster.config.reads_nginx() {
+        let address = (cluster.offers.gateway.iter())
+            .map(|it| format!("publishStatusAddress={}", it.address));
+        let own = NGINX_ARGUMENTS
+            .map(str::to_owned)
+            .into_iter()
+            .chain(address);
+        let own = own.chain([format!("controllerClass={}", nginx::CONTROLLER)]);
+        arguments.extend(own.map(|it| format!("--providers.kubernetesIngressNGINX.{it}")));
+        more = ", configmaps, namespaces";
     }
     // Kubernetes would replace `$(NAME)`.
     let own = cluster.config.arguments.iter();
@@ -72,7 +121,9 @@ pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
     let list = |items: Vec<String>| format!("[{}]", items.join(", "));
     let (host, port) = layout::api_endpoint(api);
     // The operator's arguments come last, so nothing in them is replaced.
-    objects
+    OBJECTS
+        .replace("<notes>", &notes.unwrap_or_default())
+        .replace("<more>", more)
         .replace(
             "<gateways>",
             &list(gateways(cluster).into_iter().map(term).collect()),

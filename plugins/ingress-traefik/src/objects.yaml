@@ -14,7 +14,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: { name: arcus-traefik }
 rules:
-  - { apiGroups: [""], resources: [nodes, secrets, services], verbs: [get, list, watch] }
+  - { apiGroups: [""], resources: [nodes, secrets, services<more>], verbs: [get, list, watch] }
   - { apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch] }
   - { apiGroups: [networking.k8s.io], resources: [ingresses, ingressclasses], verbs: [get, list, watch] }
   - { apiGroups: [networking.k8s.io], resources: [ingresses/status], verbs: [update] }
@@ -30,7 +30,7 @@ kind: IngressClass
 metadata:
   name: traefik
   labels: { arcus: ingress }
-  annotations: { ingressclass.kubernetes.io/is-default-class: "true" }
+  annotations: { ingressclass.kubernetes.io/is-default-class: "true"<notes> }
 spec: { controller: traefik.io/ingress-controller }
 ---
 apiVersion: v1

@@ -5,3 +5,11 @@
       expression: >-
         object.spec.?ingressClassName.orValue(object.metadata.?annotations[?'kubernetes.io/ingress.class'].orValue(''))
         in ['', 'traefik', 'nginx']
+  variables:
+    - name: notes
+      expression: object.metadata.?annotations.orValue({})
+    - name: is_read
+      expression: <reads-nginx> && object.spec.?ingressClassName.orValue(variables.notes[?'kubernetes.io/ingress.class'].orValue('')) == 'nginx'
+    - name: of_nginx
+      expression: >-
+        <of-nginx>

@@ -219,7 +219,9 @@ fn every_edit_is_applied_or_refused() {
         ("/strict", "true"),
         ("/arguments", r#"["--accessLog=true"]"#),
     ];
-    arcus_sdk::fake::every_edit_is_applied_or_refused::<Traefik>(bare, &edits, &[]);
+    // The policies stay until the operator deletes them.
+    let stay = ["objects /var/lib/arcus-traefik/strict.yaml"];
+    arcus_sdk::fake::every_edit_is_applied_or_refused::<Traefik>(bare, &edits, &stay);
 }
 
 const STRICT: &str = r#"{"strict": true}"#;
@@ -285,11 +287,7 @@ fn verify_says_why_an_ingress_cannot_work() {
             "a-b@kubernetescrd",
             "no Middleware objects",
         ),
-        (
-            "kubernetes.io/ingress.class",
-            "nginx",
-            "no ingress class `nginx`",
-        ),
+        ("kubernetes.io/ingress.class", "nginx", "Traefik serves 1"),
     ] {
         let said = says(None, json!({ key: value }), &root);
         assert!(said.ends_with(why), "{said}");
@@ -336,7 +334,7 @@ fn without_strict_the_objects_stay_and_verify_warns() {
     let mut lab = Lab::<Traefik>::new(bare());
     lab.apply();
     let objects = lab.world().memory[APPLIED].clone();
-    assert!(objects.contains("\"traefik:v3.7.13\"") && !objects.contains("nginx"));
+    assert!(objects.contains("\"traefik:v3.7.23\"") && !objects.contains("nginx"));
     only(&mut lab, "strict", "uploads end after 60 s", |world| {
         add(world, None, json!({}), &[web("/", "Prefix")]);
     })
@@ -384,6 +382,104 @@ fn strict_needs_admission_policies() {
     assert!(refused.contains("traefik.kubernetes-version"), "{refused}");
 }
 
+/// The annotations of nginx, such as `a=1;b=2`.
+fn of_nginx(notes: &str) -> Value {
+    let pairs = notes.split(';').filter_map(|it| it.split_once('='));
+    Value::from_iter(pairs.map(|(name, it)| (format!("nginx.ingress.kubernetes.io/{name}"), it)))
+}
+
+#[test]
+fn only_the_provider_for_nginx_and_only_tested_values_protect_a_page() {
+    let refusal = |image: &str, class, notes, kind| {
+        let mut world = world();
+        add(&mut world, Some(class), of_nginx(notes), &[web("/a", kind)]);
+        let config = json!({ "strict": true, "image": image }).to_string();
+        Lab::<Traefik>::new(with(&config, world)).plan().err()
+    };
+    let (new, password) = ("traefik:v3.7.6", "auth-type=basic;auth-secret=a");
+    for image in [new, "a.test:5000/traefik:3.10.0-x", "traefik:v4@sha256:1"] {
+        assert!(refusal(image, "nginx", password, "Prefix").is_none());
+    }
+    for image in ["traefik:v3.7.5", "traefik:v3", "traefik", "a.test:5000/b"] {
+        assert!(refusal(image, "nginx", password, "Prefix").is_some());
+    }
+    assert!(refusal(new, "traefik", password, "Prefix").is_some());
+    assert!(refusal(new, "nginx", password, "Exact").is_some());
+    for (notes, is_admitted) in [
+        ("allowlist-source-range=10.0.0.0/8, fd00::/8,::1", true),
+        ("allowlist-source-range=10.0.0.256", false),
+        ("allowlist-source-range=10.0.0.1,", false),
+        ("auth-url=https://a/b;auth-signin=/c", true),
+        ("auth-url=https://a/b;ssl-passthrough=true", false),
+        ("auth-type=basic;auth-secret=shop/a", true),
+        ("auth-type=basic;auth-secret=other/a", false),
+        ("auth-type=basic", false),
+        ("denylist-source-range=10.0.0.1", false),
+    ] {
+        let refusal = refusal(new, "nginx", notes, "Prefix");
+        assert_eq!(refusal.is_none(), is_admitted, "{notes}: {refusal:?}");
+    }
+}
+
+#[test]
+fn verify_fails_if_a_public_ingress_gets_the_requests_of_a_protected_one() {
+    let mut world = world();
+    world.simulate(|world, run| {
+        (run.argv.last()? == "https://a/admin/arcus-verify").then_some(())?;
+        Some(run.prints(world.memory.get("status").map_or("401", String::as_str)))
+    });
+    let mut lab = Lab::<Traefik>::new(with(STRICT, world));
+    lab.apply();
+    let protect = |world: &mut World| {
+        let notes = of_nginx("auth-type=basic;auth-secret=users");
+        add(world, Some("nginx"), notes, &[web("/admin", "Prefix")]);
+    };
+    only(&mut lab, "protection", "no Secret `users`", protect)
+        .by_hand("create or correct the Secret", |lab| {
+            let secret = json!({ "metadata": { "namespace": "shop", "name": "users" } });
+            lab.world().put_object("v1/secrets", secret);
+        })
+        .follow();
+    let damage = |world: &mut World| drop(world.memory.insert("status".into(), "200".into()));
+    only(&mut lab, "protection", "needs no password", damage)
+        .by_hand("correct the Secret", |lab| {
+            drop(lab.world().memory.remove("status"))
+        })
+        .follow();
+    let public = |world: &mut World, text: &str| {
+        let notes = of_nginx("use-regex=true");
+        let metadata = json!({ "namespace": "shop", "name": "two", "annotations": notes });
+        let rule = json!({ "host": "a", "http": { "paths": [web(text, "Prefix")] } });
+        let spec = json!({ "ingressClassName": "nginx", "rules": [rule] });
+        world.put_object(INGRESSES, json!({ "metadata": metadata, "spec": spec }));
+    };
+    let says = "of shop/two gets the requests for /admin";
+    only(&mut lab, "protection", says, |it| public(it, "/([a-z]+)"))
+        .by_hand("change the path", |lab| public(&mut lab.world(), "/(.*)"))
+        .follow();
+}
+
+#[test]
+fn a_running_traefik_begins_to_redirect_only_with_consent() {
+    let mut lab = Lab::<Traefik>::new(bare());
+    lab.apply();
+    add_class(&mut lab.world(), "traefik", true);
+    for (name, notes) in [("shop", ""), ("plain", "ssl-redirect=false")] {
+        let metadata = json!({ "namespace": "a", "name": name, "annotations": of_nginx(notes) });
+        let spec = json!({ "ingressClassName": "nginx", "rules": [{ "host": name }], "tls": [{}] });
+        let ingress = json!({ "metadata": metadata, "spec": spec });
+        lab.world().put_object(INGRESSES, ingress);
+    }
+    lab.fixture().config = STRICT.into();
+    let warnings = lab.plan().unwrap().warnings;
+    let [host, proxy] = &warnings[..] else {
+        panic!("{warnings:?}");
+    };
+    assert!(host.message.ends_with("redirected to HTTPS for shop"));
+    assert!(proxy.message.contains("a redirect loops"));
+    assert!(!lab.step("strict:k1").disrupts.is_empty());
+}
+
 /// What the query `certificates` prints on 1 January 2027. The first word of a name chooses its certificate.
 fn certificates(names: &str) -> String {
     let lines = names.split('/').skip(1).map(|name| {
@@ -417,7 +513,9 @@ fn verify_names_each_bad_certificate_among_hundreds() {
     let mut lab = Lab::<Traefik>::new(with(STRICT, world));
     lab.apply();
     let metadata = json!({ "namespace": "a", "name": "new" });
-    let spec = json!({ "rules": [{ "host": "new.test" }], "tls": [{ "secretName": "new" }] });
+    let tls = [json!({ "secretName": "new" })];
+    let spec =
+        json!({ "ingressClassName": "nginx", "rules": [{ "host": "new.test" }], "tls": tls });
     let ingress = json!({ "metadata": metadata, "spec": spec });
     only(&mut lab, "certificates", "no Secret `new`", |world| {
         world.put_object(INGRESSES, ingress.clone())
@@ -497,8 +595,8 @@ fn each_change_is_applied_asks_or_is_refused() {
             ),
             each(
                 "/image",
-                "one.example/traefik:v3.7.13",
-                "two.example/traefik:v3.7.13",
+                "one.example/traefik:v3.7.23",
+                "two.example/traefik:v3.7.23",
                 Applied,
             ),
         ]);

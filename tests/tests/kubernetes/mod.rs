@@ -5,6 +5,7 @@ mod addons;
 mod adopted;
 mod applications;
 mod faults;
+mod ingress;
 mod large;
 pub mod new_cluster;
 mod nodes;

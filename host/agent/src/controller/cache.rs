@@ -101,7 +101,7 @@ impl Cache {
 }
 
 /// Starts a watch. `trim` removes large fields that nobody reads.
-fn watch<K>(api: Api<K>, trim: fn(&mut K)) -> Store<K>
+pub fn watch<K>(api: Api<K>, trim: fn(&mut K)) -> Store<K>
 where
     K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
 {

@@ -18,6 +18,7 @@ mod local;
 pub mod nodes;
 mod phases;
 mod pods;
+mod redirects;
 #[cfg(test)]
 mod released;
 mod removed;
@@ -80,6 +81,7 @@ pub async fn run(config: &'static Config) -> Result<()> {
         ended = metrics::serve(config.me().address, PORT, || gauges::page(own), health, drop) => ended.map(drop),
         () = config.follow_nodes() => Ok(()),
         () = own.work(detector::connects) => Ok(()),
+        () = redirects::run(own) => Ok(()),
     }
 }
 

@@ -96,7 +96,7 @@ fn advise(console: &Console, choices: &Choices, has_addresses: bool) {
     };
     untested("Kubernetes 1.36", "1.34.3");
     if !choices.rainbond {
-        untested("Traefik 3.7.13", "3.7.1");
+        untested("Traefik 3.7.23", "3.7.1");
     }
     console.note(safe!(
         "network: {}; the choices are routes, flannel and calico",

@@ -1,4 +1,4 @@
-//! What Traefik answers for a pod that is down or busy, and the two recipes of its README.
+//! What Traefik answers for a pod that is down or busy, its redirect, and its recipe for a proxy.
 
 use anyhow::{Context, Result, ensure};
 use arcus_lab::{backups, wait_until};
@@ -30,9 +30,6 @@ pub fn serve(cluster: &Cluster<'_>) -> Result<()> {
     cluster.kubectl("delete ingress plain secure --ignore-not-found")?;
     cluster.kubectl("create ingress plain --rule 'plain.example/*=paths:8080' --rule 'plain.example/api*=down:8080'")?;
     cluster.kubectl("create ingress secure --rule 'secure.example/*=paths:8080,tls'")?;
-    cluster.kubectl(
-        "annotate ingress secure traefik.ingress.kubernetes.io/router.middlewares=https@file",
-    )?;
     gets("http://secure.example/a", "301 https://secure.example/a")?;
     gets("https://secure.example/", "page\n200")?;
     gets("http://plain.example/", "page\n200")?;

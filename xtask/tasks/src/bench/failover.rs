@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use arcus_lab::users::{Users, get, without_agent};
-use arcus_lab::{Options, World, nodes_of, wait_until};
+use arcus_lab::{Folder, Options, World, nodes_of, wait_until};
 
 use super::kubernetes::{prepare, run};
 use super::report::median;
@@ -21,8 +21,9 @@ use super::report::median;
 mod limits;
 
 /// Each with the limit of `arcus drill app`, in milliseconds.
-const ROWS: [(&str, u32); 6] = [
+const ROWS: [(&str, u32); 7] = [
     ("three replicas behind an Ingress", limits::INGRESS),
+    ("the same, with the class `nginx`", limits::SERVICE),
     ("three replicas behind a Service", limits::SERVICE),
     ("one replica", limits::ONE_REPLICA),
     ("StatefulSet", limits::STATEFUL_SET),
@@ -31,6 +32,7 @@ const ROWS: [(&str, u32); 6] = [
 ];
 /// The host of the Ingress. The other ports ignore it.
 const HOST: &str = "many.example";
+const NGINX_HOST: &str = "nginx.example";
 const EVERY: Duration = Duration::from_millis(100);
 /// An application is back when no request has failed for this time, and not back if that does not begin before the limit.
 const CALM: Duration = Duration::from_secs(30);
@@ -39,25 +41,33 @@ const LIMIT: Duration = Duration::from_secs(420);
 const PING_TIMEOUT: u64 = 42;
 
 /// Runs the benchmark. Fails if a median with fast failover is above its limit.
-pub fn failover(root: &Path, repeat: u16, release: bool) -> Result<()> {
+pub fn failover(root: &Path, repeat: u16, release: bool, nginx: bool) -> Result<()> {
     let file = root.join("examples/kubernetes/cluster.yaml");
     let (nodes, example) = (
         nodes_of(&file)?,
         arcus_lab::fit(&fs::read_to_string(&file)?),
     );
     let (arcus, base, bench) = prepare(root, &nodes, release)?;
-    let mut columns = Vec::new();
-    for (is_fast, text) in [(true, example.clone()), (false, with_defaults(&example))] {
+    let mut options = Options::default();
+    let mut texts = vec![(true, example.clone()), (false, with_defaults(&example))];
+    if nginx {
+        let folder = Folder::from_env()?;
+        folder.require_images(["traefik:v3.7.23"])?;
+        options = options.folder(&folder);
+        texts = vec![(true, example.replace("traefik:v3.7.1", "traefik:v3.7.23"))];
+    }
+    let mut columns = vec![vec![Vec::new(); ROWS.len()]; 2];
+    for ((is_fast, text), column) in texts.into_iter().zip(&mut columns) {
         let mut runs = Vec::new();
         for _ in 0..repeat {
-            let world = World::start(&base, &nodes, &Options::default())?;
+            let world = World::start(&base, &nodes, &options)?;
             fs::write(world.dir().join("cluster.yaml"), &text)?;
             run(&arcus, &bench, &world, &["apply", "--yes"])?;
             let isolation = if is_fast { 25 } else { 2 * PING_TIMEOUT + 5 };
             let writes = writes(&world, Duration::from_secs(isolation))?;
             let is_whole = || Ok(run(&arcus, &bench, &world, &["verify"]).is_ok());
             wait_until("k3 is back", LIMIT, is_whole)?;
-            let mut own = requests(&world, is_fast)?;
+            let mut own = requests(&world, is_fast, nginx)?;
             own.push(Some(writes));
             own.push(None);
             if is_fast {
@@ -72,7 +82,7 @@ pub fn failover(root: &Path, repeat: u16, release: bool) -> Result<()> {
             world.stop()?;
         }
         let seconds = |row| Vec::from_iter(runs.iter().filter_map(|run: &Vec<_>| run[row]));
-        columns.push(Vec::from_iter((0..ROWS.len()).map(seconds)));
+        *column = Vec::from_iter((0..ROWS.len()).map(seconds));
     }
     println!("| Time until no request fails: median and range of {repeat} | Fast | Defaults |");
     println!("|---|--:|--:|");
@@ -96,7 +106,7 @@ fn with_defaults(example: &str) -> String {
 /// `column` has the outages of all runs for each row, in seconds.
 fn check_limits(column: &[Vec<f64>]) -> Result<()> {
     let mut above = Vec::new();
-    for ((name, limit), seconds) in ROWS.iter().zip(column) {
+    for ((name, limit), seconds) in ROWS.iter().zip(column).filter(|it| !it.1.is_empty()) {
         let (median, limit) = (median(seconds.clone()), f64::from(*limit) / 1000.0);
         if median > limit {
             above.push(format!("{name}: {median:.1} s, with a limit of {limit} s"));
@@ -145,14 +155,27 @@ fn writes(world: &World, isolation: Duration) -> Result<f64> {
     Ok(times.windows(2).map(|it| it[1] - it[0]).fold(0.0, f64::max))
 }
 
-/// The outages of the first four rows, in seconds. Without the agent there is no ingress, and no claim.
-fn requests(world: &World, is_fast: bool) -> Result<Vec<Option<f64>>> {
+/// The outages of the first five rows, in seconds. Without the agent there is no ingress, and no claim.
+fn requests(world: &World, is_fast: bool, nginx: bool) -> Result<Vec<Option<f64>>> {
     let users = Users::on(world, "k2")?;
     users.apply(include_str!("../../../../tests/cases/failover.yaml"))?;
-    let (ports, stateful) = match is_fast {
-        true => ([Some(80), Some(30001), Some(30002), Some(30004)], "claim"),
-        false => ([None, Some(30001), Some(30002), Some(30003)], "stateful"),
+    let (port, stateful) = match is_fast {
+        true => (30004, "claim"),
+        false => (30003, "stateful"),
     };
+    let ingresses = [
+        is_fast.then_some((80, HOST)),
+        nginx.then_some((80, NGINX_HOST)),
+    ];
+    let ports = [
+        &ingresses[..],
+        &[30001, 30002, port].map(|it| Some((it, HOST))),
+    ]
+    .concat();
+    if nginx {
+        let words = format!("create ingress nginx --class nginx --rule '{NGINX_HOST}/*=many:80'");
+        users.node.kubectl(&words)?;
+    }
     if is_fast {
         users.apply(include_str!("../../../../tests/cases/additions.yaml"))?;
     }
@@ -161,8 +184,8 @@ fn requests(world: &World, is_fast: bool) -> Result<Vec<Option<f64>>> {
         let node = users.runs(&format!("app={application}"), "")?;
         ensure!(node == "k1", "`{application}` runs on {node}");
     }
-    for port in ports.iter().flatten() {
-        users.gets(*port, HOST, "")?;
+    for (port, host) in ports.iter().flatten() {
+        users.gets(*port, host, "")?;
     }
     let leaders = "-n kube-system get lease kube-controller-manager kube-scheduler -o jsonpath='{.items[*].spec.holderIdentity}'";
     eprintln!("bench: leaders: {}", users.node.kubectl(leaders)?);
@@ -170,8 +193,8 @@ fn requests(world: &World, is_fast: bool) -> Result<Vec<Option<f64>>> {
     world.in_network(|| {
         thread::scope(|scope| {
             let fault = Instant::now() + Duration::from_secs(5);
-            let watch = |port| scope.spawn(move || outage(port, fault));
-            let outages = ports.map(|port| port.map(watch));
+            let watch = |(port, host)| scope.spawn(move || outage(port, host, fault));
+            let outages = Vec::from_iter(ports.iter().map(|port| port.map(watch)));
             sleep(fault.saturating_duration_since(Instant::now()));
             victim.power_off()?;
             let end = |it: thread::ScopedJoinHandle<'_, f64>| it.join().expect("no panic");
@@ -198,7 +221,7 @@ fn longest_gap(world: &World, work: impl FnOnce() -> Result<()> + Send) -> Resul
 
 /// Seconds from the fault until the first answer after which no request fails. At least the longest gap between two
 /// answers: a request can also be late without failing.
-fn outage(port: u16, fault: Instant) -> f64 {
+fn outage(port: u16, host: &str, fault: Instant) -> f64 {
     // The start of the last request that has failed. Start and end of the others.
     let seen = Mutex::new((fault, Vec::new()));
     let lock = || seen.lock().expect("no panic while held");
@@ -206,7 +229,7 @@ fn outage(port: u16, fault: Instant) -> f64 {
         while lock().0.elapsed() < CALM && lock().0 < fault + LIMIT {
             scope.spawn(|| {
                 let begun = Instant::now();
-                let (page, mut seen) = (get(port, HOST), lock());
+                let (page, mut seen) = (get(port, host), lock());
                 match page {
                     Some(_) => seen.1.push((begun, Instant::now())),
                     None => seen.0 = seen.0.max(begun),
@@ -242,7 +265,7 @@ mod tests {
         let mut column = vec![vec![1.0, 500.0, 2.0]; ROWS.len()];
         check_limits(&column).unwrap();
         column[0][0] = 4.1;
-        column[3] = vec![f64::INFINITY; 2];
+        column[4] = vec![f64::INFINITY; 2];
         let error = check_limits(&column).unwrap_err().to_string();
         assert_eq!(error.lines().count(), 3, "{error}");
         assert!(

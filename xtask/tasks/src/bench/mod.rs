@@ -50,6 +50,9 @@ pub enum Bench {
         /// Use the debug build
         #[arg(long)]
         debug_build: bool,
+        /// Only fast failover, with Traefik's default image from ARCUS_LAB_FOLDER, and with its class nginx
+        #[arg(long)]
+        nginx: bool,
     },
     /// Write to GlusterFS and read from it, with and without TLS
     Tls {
@@ -101,7 +104,8 @@ pub fn run(root: &Path, bench: &Bench) -> Result<()> {
         Bench::Failover {
             repeat,
             debug_build,
-        } => failover::failover(root, *repeat, !debug_build),
+            nginx,
+        } => failover::failover(root, *repeat, !debug_build, *nginx),
         Bench::Tls { repeat } => tls::tls(root, *repeat),
         Bench::Volumes(options) => volumes::volumes(root, options),
         Bench::Workers(options) => workers::workers(root, options),

@@ -47,6 +47,7 @@ const PARTS: &[(&str, &str)] = &[
     ("rainbond-5", "5.0, scaling, adoption, flannel, CentOS 7"),
     ("rainbond-6", "its administrator and registry; restores from its backup; the loss of a machine"),
     ("real-charts", "three public charts, compared with plain Helm; large CRDs; local-path-provisioner"),
+    ("real-ingress", "Traefik's default image: annotations of nginx, protections, redirects; cert-manager and Pebble"),
     ("real-networks", "the real Calico, a reset, and the real flannel with kube-router"),
     ("real-policies", "the real kube-router against a model"),
     ("real-rainbond", "the real Rainbond and etcd 3.6: closed, an application, restores, three power losses"),

@@ -1,0 +1,8 @@
+# Many charts name this class.
+apiVersion: networking.k8s.io/v1
+kind: IngressClass
+metadata:
+  name: nginx
+  labels: { arcus: ingress }
+  annotations: { arcus/https-redirect: <redirect> }
+spec: { controller: <controller> }
