@@ -42,8 +42,6 @@ fn init_names_the_versions_that_have_not_run() {
         }
     }
     assert_eq!(said.matches("not been tested").count(), untested, "{said}");
-    let rainbond = Folder::new().run(&["init", "--platform", "rainbond"]);
-    assert!(!rainbond.err.contains("Traefik"), "{rainbond:?}");
 }
 
 #[test]

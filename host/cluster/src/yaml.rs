@@ -934,7 +934,10 @@ mod tests {
         assert_eq!(codes("a: \u{202e}x\n"), ["yaml.hidden-character 1:4"]);
         assert_eq!(codes("a: [1\n"), ["yaml.syntax 1:4"]);
         assert_eq!(codes("a: b: c\n"), ["yaml.syntax 1:5"]);
-        assert_eq!(codes(&"[".repeat(40)), ["yaml.too-deep 1:33"]);
+        assert_eq!(
+            codes(&("[".repeat(40) + &"]".repeat(40))),
+            ["yaml.too-deep 1:33"]
+        );
         // The parser searches for a key first, and stops earlier.
         assert_eq!(codes(&"[".repeat(100_000)), ["yaml.too-deep 1:256"]);
         assert_eq!(codes(&"- ".repeat(100_000)), ["yaml.too-deep 1:65"]);

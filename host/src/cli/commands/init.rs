@@ -87,17 +87,7 @@ pub fn run(context: &Context, args: &Init) -> Result<(), Error> {
 /// Explains the choices in the new file, and lists the next commands.
 fn advise(console: &Console, choices: &Choices, has_addresses: bool) {
     // A test compares these versions with the support matrix.
-    let untested = |selected: &'static str, tested: &'static str| {
-        console.note(safe!(
-            "this file selects {}, with which Arcus has not been tested; the tests use {}. See docs/reference/support-matrix.md",
-            selected,
-            tested
-        ));
-    };
-    untested("Kubernetes 1.36", "1.34.3");
-    if !choices.rainbond {
-        untested("Traefik 3.7.23", "3.7.1");
-    }
+    console.note("this file selects Kubernetes 1.36, with which Arcus has not been tested; the tests use 1.34.3. See docs/reference/support-matrix.md");
     console.note(safe!(
         "network: {}; the choices are routes, flannel and calico",
         Untrusted::word(&choices.network)
