@@ -22,7 +22,7 @@ mounted() { mountpoint -q -- "$1" || fail "$1 is not mounted; run the command of
 note() {
   sync -f -- "$new"
   echo "disks: $2" >>"$notes/$1"
-  sync -- "$notes/$1"
+  sync -f -- "$notes/$1"
 }
 
 # each FUNCTION FOLDER TEST...: calls the function with the relative path of each entry that passes these tests of find.

@@ -8,5 +8,5 @@ fields=$fields'{.metadata.ownerReferences[0].kind},{.spec.volumes[*].persistentV
 pods=$("$1" --kubeconfig "$2" --request-timeout=20s get pods --all-namespaces --field-selector "spec.nodeName=$3" \
   --output "jsonpath={range .items[*]}$fields{\"\\n\"}{end}")
 printf '%s\n' "$pods" >$note.new
-sync $note.new
+sync -f $note.new
 mv $note.new $note

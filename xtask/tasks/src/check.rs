@@ -7,6 +7,7 @@ mod links;
 mod messages;
 mod plugin_names;
 mod programs;
+mod syncs;
 mod venv;
 mod words;
 
@@ -24,7 +25,7 @@ use crate::test;
 type Check = (&'static str, fn(&Path) -> Result<()>);
 
 /// Fast checks first, and the lints last.
-const CHECKS: [Check; 13] = [
+const CHECKS: [Check; 14] = [
     ("format", format),
     ("links", |root| none(&links::check(root)?)),
     ("words", |root| none(&words::check(root)?)),
@@ -34,6 +35,7 @@ const CHECKS: [Check; 13] = [
     ("test programs", |root| none(&programs::check(root)?)),
     ("planted bugs", crate::simulation::check),
     ("scripts", scripts),
+    ("syncs", |root| none(&syncs::check(root)?)),
     ("Python", python),
     ("dependencies", dependencies::check),
     ("generated files", |root| crate::build::contract(root, true)),

@@ -92,7 +92,7 @@ write_receipt() {
       printf 'entries: %s\n' "$ENTRIES"
       printf 'sha256 of the list of all entries, which is the same on both sides: %s\n' "$DIGEST"
     fi
-  } >"$WORK/receipt" && sync "$WORK/receipt" 2>/dev/null
+  } >"$WORK/receipt" && dd if=/dev/null of="$WORK/receipt" conv=notrunc,fsync 2>/dev/null
   # mv fails if the receipt is on another file system that does not keep all attributes.
   mv -fT -- "$WORK/receipt" "$1" 2>/dev/null || { cp -- "$WORK/receipt" "$1.new" && mv -fT -- "$1.new" "$1"; } ||
     stop "$1 cannot be written"

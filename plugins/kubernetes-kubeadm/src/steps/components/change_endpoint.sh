@@ -15,7 +15,7 @@ certificate() {
   ln -s "$pki/ca.crt" "$pki/ca.key" "$new"
   sed "s#^certificatesDir:.*#certificatesDir: $new#" "$file" >"$new/kubeadm.yaml"
   kubeadm init phase certs apiserver --config "$new/kubeadm.yaml"
-  sync
+  sync -f "$new"
   mv "$new/apiserver.key" "$new/apiserver.crt" "$pki"
   rm -r "$new"
 }

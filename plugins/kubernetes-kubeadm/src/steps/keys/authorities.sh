@@ -15,7 +15,7 @@ for name; do
     sed '1,/END CERTIFICATE/d' "$name.crt" >>"$name.new"
   fi
   chmod --reference="$name.crt" "$name.new"
-  sync "$name.new"
+  sync -f "$name.new"
   mv "$name.new" "$name.crt"
 done
 data=$(base64 -w 0 ca.crt)

@@ -50,7 +50,7 @@ sign() {
     --kubernetes-version "$(kubeadm version --output short)"
   file=$PWD/kubelet-client-$(date +%F-%H-%M-%S).pem
   for part in certificate key; do sed -n "s/^ *client-$part-data: //p" new/kubelet.conf | base64 -d; done >"$file"
-  sync "$file"
+  sync -f "$file"
   ln -sf "$file" kubelet-client-current.pem
   rm -r new
   systemctl restart kubelet
@@ -58,7 +58,7 @@ sign() {
 
 name() {
   sed -i "/--hostname-override=/!s/^KUBELET_KUBEADM_ARGS=\"/&--hostname-override=$1 /" /var/lib/kubelet/kubeadm-flags.env
-  sync /var/lib/kubelet/kubeadm-flags.env
+  sync -f /var/lib/kubelet/kubeadm-flags.env
   [ "$(uname -n)" = "$1" ] || systemctl try-restart kubelet
 }
 
@@ -69,7 +69,7 @@ runtime() {
   root=$(containerd config dump | sed -n "s/^root = [\"']\(.*\).$/\1/p")
   cd "${root:?cannot read the settings of containerd}"
   touch /var/lib/arcus-kubernetes/runtime-unfinished
-  sync /var/lib/arcus-kubernetes
+  sync -f /var/lib/arcus-kubernetes
   systemctl stop containerd
   end_containers '*'
   pkill -KILL -f '^[^ ]*containerd-shim' || :

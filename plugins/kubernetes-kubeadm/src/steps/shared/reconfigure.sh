@@ -33,7 +33,7 @@ certificate() {
   ln -s /etc/kubernetes/pki/ca.crt /etc/kubernetes/pki/ca.key new
   sed "s#^certificatesDir:.*#certificatesDir: $PWD/new#" cluster >new/kubeadm.yaml
   kubeadm init phase certs apiserver --config new/kubeadm.yaml
-  sync
+  sync -f new
   mv new/apiserver.key new/apiserver.crt /etc/kubernetes/pki
 }
 
@@ -45,7 +45,7 @@ kube_proxy() {
   old=$folder/kube-proxy.old
   if [ ! -e "$old" ]; then
     put old-kube-proxy "$old"
-    sync
+    sync -f "$old"
     case $(system patch configmap kube-proxy --patch "$(cat kube-proxy)") in *'no change'*) rm "$old" && return ;; esac
   fi
   system patch configmap kube-proxy --patch "$(cat kube-proxy)"

@@ -18,7 +18,7 @@ within() {
 # put FILE PLACE: the kubelet must never read half of a file, or a second one.
 put() {
   cp -p "$1" "${2%/*}/.arcus-new"
-  sync
+  sync -f "${2%/*}"
   mv "${2%/*}/.arcus-new" "$2"
 }
 
@@ -78,20 +78,20 @@ replace() {
   # After an interrupted run, the file can already have new settings that do not work.
   if [ ! -e "$old" ] || works; then
     put "$file" "$old"
-    sync
+    sync -f "$old"
   fi
   running=$(processes) content=$(cat "$file")
   "$@"
   [ "$content" = "$(cat "$file")" ] || echo "$running" >"$before"
   restart
   if within "$seconds" works; then
-    sync
+    sync -f "$file"
     rm "$old" "$before"
     return
   fi
   why=$(last_error)
   put "$old" "$file"
-  sync
+  sync -f "$file"
   rm "$old" "$before"
   case $name in
     kubelet) restart ;;

@@ -31,7 +31,7 @@ drop() {
 
 pack() {
   tar -czf arcus-new vols/*/*info vols/*/bricks
-  sync arcus-new
+  sync -f arcus-new
   mv arcus-new $archive
 }
 

@@ -12,7 +12,7 @@ store_ports() {
     tr / - | while read -r volume brick port; do
     file=/var/lib/glusterd/vols/$volume/bricks/$brick
     if [ ! -f "$file" ] || grep -qx "listen-port=$port" "$file"; then continue; fi
-    sed "s/^listen-port=.*/listen-port=$port/" "$file" >$new && sync $new && mv $new "$file"
+    sed "s/^listen-port=.*/listen-port=$port/" "$file" >$new && dd if=/dev/null of=$new conv=notrunc,fsync status=none && mv $new "$file"
   done
 }
 
