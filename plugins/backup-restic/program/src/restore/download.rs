@@ -150,7 +150,7 @@ impl<'a> Download<'a> {
             .arg("--target")
             .arg(work);
         let private = umask(Mode::from_raw_mode(0o022));
-        let restored = restic.run(&mut command);
+        let restored = restic.restore(&mut command);
         umask(private);
         restored?;
         if !has_holes {

@@ -27,7 +27,7 @@ pub fn download(machine: &Machine, ids: &[&str]) -> Result<()> {
     let get = |id: &str, target: &Path| {
         locks::download(machine, access, |access| {
             notes::remove(target)?;
-            restic.run(
+            restic.restore(
                 restic
                     .reading(&["restore", id], access)
                     .arg("--target")

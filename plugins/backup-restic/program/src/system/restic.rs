@@ -153,6 +153,15 @@ impl Restic {
         check(&self.start(command)?.wait()?)
     }
 
+    /// Runs `restic restore`.
+    pub fn restore(&self, command: &mut Command) -> Result<()> {
+        let ended = self.start(command)?.wait()?;
+        match ended.end == End::Status(1) && has_only_kept_attributes(ended.messages()) {
+            true => Ok(()),
+            false => check(&ended),
+        }
+    }
+
     /// Gives its output to `read`. Of two errors, that of restic is the cause, unless `read` has stopped early.
     pub fn read<T>(
         &self,
@@ -281,6 +290,19 @@ fn check(ended: &Ended) -> Result<()> {
             .or_else(|| ended.messages().find(is_full)),
     };
     cause.map_or_else(|| ended.check(), |it| Err(Outage(it).into()))
+}
+
+/// Since 0.17.1, a restore fails if it cannot remove an attribute that SELinux or NFS 4 gives each new file. The files are
+/// whole then.
+fn has_only_kept_attributes(messages: impl Iterator<Item = String>) -> bool {
+    let (mut kept, mut last) = (0, String::new());
+    for line in messages {
+        let cause = line.rsplit_once(": ").map_or("", |it| it.0);
+        let is_kept = cause.ends_with(" security.selinux") || cause.ends_with(" system.nfs4_acl");
+        kept += usize::from(is_kept && cause.contains(": xattr.LRemove "));
+        last = line;
+    }
+    last == format!("Fatal: There were {kept} errors")
 }
 
 /// restic gives ssh no time limit. The schema allows no blank and no quote in these settings.
@@ -454,4 +476,24 @@ pub fn pattern(path: &str) -> String {
             .chain([it])
     });
     ['/'].into_iter().chain(escaped).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    /// The lines are those of restic 0.18.1.
+    #[test]
+    fn a_restore_succeeds_if_only_the_attributes_of_the_target_stay() {
+        let passes = |causes: &[&str], end: &str| {
+            let lines = causes
+                .iter()
+                .map(|it| format!("ignoring error for /a: {it}: permission denied"));
+            super::has_only_kept_attributes(lines.chain([format!("Fatal: {end}")]))
+        };
+        let (label, two) = ("xattr.LRemove /t/a security.selinux", "There were 2 errors");
+        assert!(passes(&[label, "xattr.LRemove /t/a system.nfs4_acl"], two));
+        assert!(!passes(&[label, "xattr.LSet /t/a system.nfs4_acl"], two));
+        assert!(!passes(&[label, "xattr.LRemove /t/a user.note"], two));
+        assert!(!passes(&[label, "write /t/a"], two));
+        assert!(!passes(&[label], "context canceled"));
+    }
 }
