@@ -388,9 +388,10 @@ fn names(
             .filter(|net| !net.starts_with("127."))
             .collect();
         let help = format!(
-            "choose an address in a network that all gateways share; {} is in {}",
+            "choose an address in a network that all gateways share; {} is in {}; {}",
             node.name,
-            networks.join(", ")
+            networks.join(", "),
+            crate::steps::holder::IN_A_CLOUD
         );
         problem("vip.outside-subnet", message)
             .on(node)

@@ -38,6 +38,18 @@ pub fn probes(instance: &VrrpInstance) -> Vec<Request> {
     requests
 }
 
+/// For a network that cannot have a virtual address.
+pub const IN_A_CLOUD: &str = "in a cloud, use your load balancer: write `gateway: { use: existing, existing: { address: ADDRESS } }`, \
+    and delete `load-balancer` below `agent`";
+/// A refusal also shows that packets arrive. sshd would block a client that often connects without a login.
+const TEST_PORT: u16 = 1;
+
+/// Further probes for [`is_on_best_gateway`]: another gateway connects to the address, and to its holder. The election also
+/// succeeds in a network that delivers nothing to it.
+pub fn delivery(instance: &VrrpInstance, holder: &Node, other: &Node) -> [Request; 2] {
+    [instance.address(), holder.address.clone()].map(|it| probe::reach(it, TEST_PORT).on(other))
+}
+
 /// Longest time in seconds until the address is on the best gateway: its health check must pass often enough first.
 pub fn settle_time(config: &Config) -> u32 {
     30 + config.health.interval * (config.health.rise + 1)
@@ -50,6 +62,7 @@ pub fn is_on_best_gateway(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalRes
     let address = instance.address();
     // A drill does not probe the node that it isolates.
     let (mut holders, mut running, mut failures) = (Vec::new(), Vec::new(), Vec::new());
+    let mut reached = Vec::new();
     for place in 0..case.len() {
         let Some((request, _)) = case.raw(place) else {
             continue;
@@ -73,6 +86,10 @@ pub fn is_on_best_gateway(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalRes
                 running.push(node)
             }
             Probe::Query(_) => failures.push((node, case.get::<Output>(place)?.status != 0)),
+            Probe::Reach(_) => {
+                let answer = case.get::<Reachability>(place).ok();
+                reached.push((node, answer.map(|it| *it != Reachability::Silent)));
+            }
             _ => {}
         }
     }
@@ -86,7 +103,12 @@ pub fn is_on_best_gateway(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalRes
         Vec::from_iter(own.map(|(_, has_failed)| has_failed))
     });
     match (holders.as_slice(), best) {
-        ([holder], Some(best)) if holder == best => met(),
+        ([holder], Some(best)) if holder == best => match reached[..] {
+            [(node, Some(false)), (_, Some(true))] => unmet(format!(
+                "{holder} has {address}, but the network does not deliver the packets of {node} to it; allow this address for all gateways, or, {IN_A_CLOUD}"
+            )),
+            _ => met(),
+        },
         ([holder], Some(best)) => {
             unmet(format!("{holder} has {address}, but {best} should have it"))
         }

@@ -58,11 +58,27 @@ fn plan_instance(
         .collect();
     let running = run(config, instance, gateways, prepared, plan);
     if let Some(first) = instance.nodes().next() {
+        let answering = || {
+            instance
+                .nodes()
+                .filter(|it| gateways.at(it).interfaces.known().is_some())
+        };
+        let holder = answering()
+            .find(|it| gateways.at(it).serves(&instance.address()))
+            .unwrap_or(first);
+        // With an interface of its own, the others may have no route to the address.
+        let other = answering().find(|it| it.name != holder.name && config.interface.is_none());
+        let mut probes = holder::probes(instance);
+        probes.extend(
+            other
+                .into_iter()
+                .flat_map(|it| holder::delivery(instance, holder, it)),
+        );
         // Wait until the address is on the best gateway. Before that, it may still move, and clients may not reach it.
         plan.wait(
             "answering",
             first,
-            holder::probes(instance),
+            probes,
             &format!(
                 "only the best {} has {}",
                 instance.member(),

@@ -118,11 +118,10 @@ fn check_first_start(
     let first =
         (seen.iter()).find_map(|(node, it)| taken(gateways, node, &address, it.owner.as_ref()?));
     if let Some(problem) = first {
-        plan.problem(
-            problem
-                .at(instance.kind.pointer())
-                .help("choose a free address"),
-        );
+        plan.problem(problem.at(instance.kind.pointer()).help(format!(
+            "choose a free address; {}",
+            super::holder::IN_A_CLOUD
+        )));
     }
 }
 

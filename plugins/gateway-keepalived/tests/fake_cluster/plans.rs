@@ -823,3 +823,22 @@ fn second_address_needs_managers_that_are_not_gateways() {
         ("vip.is-a-node".into(), "/control-plane".into())
     );
 }
+
+#[test]
+fn the_address_is_not_offered_in_a_network_that_does_not_deliver_it() {
+    let mut lab = converged(ha());
+    // The fake network gives packets to the first machine with their address.
+    lab.world().machine("compute01").reachable = false;
+    let addresses = |lab: &mut Lab<Keepalived>, own: &[&str]| {
+        lab.world().machine("compute01").interfaces[1].addresses =
+            own.iter().map(|it| (*it).into()).collect();
+    };
+    addresses(&mut lab, &["10.99.0.21/24", "10.99.0.100/24"]);
+    let (step, why) = lab.failure();
+    assert!(
+        step.starts_with("answering") && why.contains("use: existing"),
+        "{step}: {why}"
+    );
+    addresses(&mut lab, &["10.99.0.21/24"]);
+    lab.apply();
+}
