@@ -97,6 +97,8 @@ fn init_with_wrong_addresses_writes_nothing() {
             "10.0.0.100",
             "cannot connect",
         ),
+        (three, "10.0.0.255/24", "vip.not-a-host"),
+        (three, "192.168.5.100/24", "not in the network"),
         (three, "10.0.0.12", "the address of a machine"),
         (three, "10.0.0.100/24\nx: y", "prefix length"),
     ] {
@@ -105,6 +107,60 @@ fn init_with_wrong_addresses_writes_nothing() {
         assert!(!folder.path().join("cluster.yaml").exists());
     }
     assert_eq!(folder.run(&["init", "--nodes", three]).code, 3);
+}
+
+#[test]
+fn init_writes_a_valid_file_for_any_addresses() {
+    let networks = [
+        "10.0.1",
+        "10.0.2",
+        "10.96.0",
+        "10.244.7",
+        "10.245.0",
+        "192.168.0",
+    ];
+    for seed in 0..12 {
+        let count = [1, 3, 5][seed % 3];
+        let address = |at: usize| {
+            format!(
+                "{}.{}",
+                networks[(seed + at * (seed / 3)) % 6],
+                11 + at / 2 + at % 2 * (seed % 2) * 9
+            )
+        };
+        let nodes = std::collections::BTreeSet::from_iter((0..count).map(address));
+        let list = Vec::from_iter(nodes.iter().cloned()).join(",");
+        let vip = format!("{}.100", networks[seed % 6]);
+        let mut words = vec!["init", "--user", "ubuntu", "--nodes", &list];
+        words.extend(["--vip", &vip].into_iter().filter(|_| nodes.len() > 1));
+        let folder = Folder::new();
+        let ran = folder.run(&words);
+        assert_eq!(ran.code == 0, nodes.len() != 2, "{words:?}: {ran:?}");
+        assert_eq!(folder.run(&["validate"]).code, ran.code, "{words:?}");
+    }
+    let ran = Folder::new().run(&["init", "--user", "a\nb: c"]);
+    assert!(
+        ran.code == 3 && ran.err.contains("nothing was written"),
+        "{ran:?}"
+    );
+}
+
+#[test]
+fn the_words_of_other_programs_get_the_right_tip() {
+    for (words, right, wrong) in [
+        ("destroy", "arcus reset", "restore"),
+        ("upgrade", "arcus apply", "migrate"),
+        ("up", "arcus apply", "support-bundle"),
+        ("version", "--version", "verify"),
+        ("node add", "arcus trust", "similar"),
+        ("plan --config a", "-f FILE", "similar"),
+    ] {
+        let ran = Folder::new().run(&Vec::from_iter(words.split(' ')));
+        assert!(
+            ran.code == 3 && ran.err.contains(right) && !ran.err.contains(wrong),
+            "{ran:?}"
+        );
+    }
 }
 
 #[test]

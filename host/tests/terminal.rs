@@ -97,8 +97,8 @@ fn init_asks_for_addresses_until_they_are_valid() {
     let folder = Folder::new();
     let mut terminal = folder.on_terminal(&["init"], &[]);
     for (question, answer) in [
-        ("Addresses of three", "10.0.0.11\n"),
-        ("needs 3 machines, not 1", "10.0.0.11 10.0.0.12 10.0.0.13\n"),
+        ("Addresses of three", "10.0.0.11 10.0.0.12\n"),
+        ("needs 3 machines, not 2", "10.0.0.11 10.0.0.12 10.0.0.13\n"),
         ("as virtual address", "10.0.0.11\n"),
         ("the address of a machine", "10.0.0.100/24\n"),
     ] {

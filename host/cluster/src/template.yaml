@@ -4,7 +4,7 @@ cluster:
   name: {name}
   id: {id} # never change it, and never copy it to another cluster
 
-# With every role on three machines, the cluster survives the loss of one. Further machines are usually workers only.
+{ssh}# With every role on three machines, the cluster survives the loss of one. Further machines are usually workers only.
 nodes:
 {nodes}
 
@@ -35,13 +35,13 @@ kubernetes:
     version: "1.36"
     metrics: true
     kubelet: { systemReserved: { memory: 1Gi } }
-    # region: china # to download from mirrors there
+{services}    # region: china # to download from mirrors there
 
 # routes, flannel or calico. Only a reset can change the network. Nothing else may use the range of the pods.
 network:
   use: {network}
   {network}:
-    pods: 10.244.0.0/16
+    pods: {pods}
 
 {applications}
 

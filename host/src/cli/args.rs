@@ -365,12 +365,15 @@ pub struct Init {
     /// Name of the cluster. Default: the name of the folder
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
-    /// Addresses of three or more machines. The first three get every role, the others are workers
-    #[arg(long, value_name = "ADDRESSES", requires = "vip")]
+    /// Addresses of three or more machines, or of one for a trial. The first three get every role, the others are workers
+    #[arg(long, value_name = "ADDRESSES")]
     pub nodes: Option<String>,
     /// An unused address in their network, for applications and the API
     #[arg(long, value_name = "ADDRESS", requires = "nodes")]
     pub vip: Option<String>,
+    /// User for SSH, with sudo. Default: that of ~/.ssh/config, else root
+    #[arg(long, value_name = "NAME")]
+    pub user: Option<String>,
     /// Network of the pods
     #[arg(long, value_name = "NAME", value_parser = ["routes", "flannel", "calico"], default_value = "routes")]
     pub network: String,

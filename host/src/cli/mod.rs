@@ -30,6 +30,7 @@ mod safe;
 mod saved;
 mod session;
 mod ssh;
+mod tips;
 mod trust;
 mod untrusted;
 mod write;
@@ -87,7 +88,7 @@ pub fn main() -> ExitCode {
     let matches = args::command().try_get_matches();
     let mut cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
-        Err(error) => return misuse(&error, &environment),
+        Err(error) => return misuse(&tips::improve(error), &environment),
     };
     if cli.global.json {
         cli.global.output = Format::Json;

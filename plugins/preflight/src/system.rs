@@ -69,7 +69,7 @@ fn system(observed: &Observations<'_>, os: &Os) -> arcus_sdk::Finding {
         ));
     }
     match (os.id.as_str(), os.version.split('.').next(), Family::of(os)) {
-        ("debian", Some("12"), _) => passed(name),
+        ("debian", Some("12" | "13"), _) => passed(name),
         (_, _, Some(_)) => warned(format!("{name}: Arcus was not tested on it")),
         (_, _, None) => failed(format!(
             "{name}: package names are unknown; use a system of Debian's or Red Hat's family"

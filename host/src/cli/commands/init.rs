@@ -14,6 +14,7 @@ use crate::cli::Context;
 use crate::cli::args::Init;
 use crate::cli::console::Console;
 use crate::cli::folder::Folder;
+use crate::cli::session::{block_on, open_offline};
 use crate::cli::untrusted::Untrusted;
 use crate::safe;
 
@@ -48,6 +49,7 @@ pub fn run(context: &Context, args: &Init) -> Result<(), Error> {
     let addresses = addresses::read(&context.console, args)?;
     let mut choices = Choices {
         network: args.network.clone(),
+        user: args.user.clone(),
         rainbond: args.platform.is_some(),
         ..Choices::default()
     };
@@ -55,10 +57,8 @@ pub fn run(context: &Context, args: &Init) -> Result<(), Error> {
         (choices.nodes, choices.vip) = addresses.clone();
     }
     let text = arcus_cluster::template_for(&name, id, &choices);
-    if addresses.is_some() {
-        let parsed =
-            arcus_cluster::File::parse(&folder.name, &text).and_then(|file| file.cluster());
-        parsed.map_err(Error::file)?;
+    if addresses.is_some() || args.user.is_some() {
+        validate(context, &folder.name, &text)?;
     }
     let write = || {
         let mut options = OpenOptions::new();
@@ -82,6 +82,24 @@ pub fn run(context: &Context, args: &Init) -> Result<(), Error> {
     console.data(safe!("{}", Untrusted::line(&file)));
     advise(console, &choices, addresses.is_some());
     Ok(())
+}
+
+/// The checks of `arcus validate`, on a copy.
+fn validate(context: &Context, name: &str, text: &str) -> Result<(), Error> {
+    let unwritable = |error: std::io::Error| {
+        let message = format!("cannot write a temporary file: {error}");
+        Error::new(Kind::Input, "init.unwritable", message).help("set TMPDIR to a writable folder")
+    };
+    let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
+    let copy = tempfile::Builder::new()
+        .permissions(private)
+        .tempdir()
+        .map_err(unwritable)?;
+    let path = copy.path().join(name);
+    crate::cli::write::replace(&path, 0o600, text.as_bytes()).map_err(unwritable)?;
+    block_on(open_offline(context, Folder::open(&path)?)).map(drop).inspect_err(|_| {
+        context.console.note("nothing was written; change the options, or run `arcus init` without them and edit its file");
+    })
 }
 
 /// Explains the choices in the new file, and lists the next commands.

@@ -10,26 +10,38 @@ use crate::cli::console::Console;
 use crate::cli::untrusted::Untrusted;
 use crate::safe;
 
-const NODES_HELP: &str =
-    "write three or more IPv4 addresses, such as 10.0.0.11,10.0.0.12,10.0.0.13";
+const NODES_HELP: &str = "write three or more IPv4 addresses, such as 10.0.0.11,10.0.0.12,10.0.0.13; or one, for a trial";
 const VIP_HELP: &str =
     "write an unused IPv4 address in the network of the machines, such as 10.0.0.100";
 
-/// The machines and the virtual address. `None`: the operator writes them into the file.
-pub fn read(console: &Console, args: &Init) -> Result<Option<(Vec<Ipv4Addr>, String)>, Error> {
-    if let (Some(nodes), Some(vip)) = (&args.nodes, &args.vip) {
+/// The machines, and the virtual address unless it is a trial.
+type Addresses = (Vec<Ipv4Addr>, Option<String>);
+
+/// `None`: the operator writes them into the file.
+pub fn read(console: &Console, args: &Init) -> Result<Option<Addresses>, Error> {
+    if let Some(nodes) = &args.nodes {
         let nodes = parse_nodes(nodes).map_err(|why| {
             Error::new(Kind::Input, "init.nodes", format!("--nodes: {why}")).help(NODES_HELP)
         })?;
-        let vip = parse_vip(vip, &nodes).map_err(|why| {
+        let vip = match (&args.vip, nodes.len()) {
+            (None, 1) => Ok(None),
+            (Some(_), 1) => Err("one machine needs none".into()),
+            (None, _) => Err("it is missing".into()),
+            (Some(vip), _) => parse_vip(vip, &nodes).map(Some),
+        };
+        let vip = vip.map_err(|why| {
             Error::new(Kind::Input, "init.vip", format!("--vip: {why}")).help(VIP_HELP)
         })?;
         return Ok(Some((nodes, vip)));
     }
-    let question = "Addresses of three or more machines (empty: I will edit the file):";
+    let question =
+        "Addresses of three or more machines, or of one for a trial (empty: I will edit the file):";
     let Some(nodes) = ask(console, question, parse_nodes) else {
         return Ok(None);
     };
+    if nodes.len() == 1 {
+        return Ok(Some((nodes, None)));
+    }
     let question = "An unused address in their network, as virtual address:";
     loop {
         let Some(answer) = console.ask(question) else {
@@ -37,7 +49,7 @@ pub fn read(console: &Console, args: &Init) -> Result<Option<(Vec<Ipv4Addr>, Str
             return Err(Error::new(Kind::Input, "init.vip", message).help(VIP_HELP));
         };
         match parse_vip(&answer, &nodes) {
-            Ok(vip) => return Ok(Some((nodes, vip))),
+            Ok(vip) => return Ok(Some((nodes, Some(vip)))),
             Err(why) => console.say(safe!("{}", Untrusted::line(&why))),
         }
     }
@@ -83,7 +95,7 @@ fn parse_nodes(text: &str) -> Result<Vec<Ipv4Addr>, String> {
         nodes.push(address);
     }
     match nodes.len() {
-        FIRST_NODES.. => Ok(nodes),
+        1 | FIRST_NODES.. => Ok(nodes),
         count => Err(format!(
             "high availability needs {FIRST_NODES} machines, not {count}"
         )),
@@ -102,7 +114,17 @@ fn parse_vip(text: &str, nodes: &[Ipv4Addr]) -> Result<String, String> {
     }
     match length.map(str::parse::<u8>) {
         None => Ok(address.to_string()),
-        Some(Ok(length @ 1..=32)) => Ok(format!("{address}/{length}")),
+        Some(Ok(length @ 1..=32)) => {
+            let is_outside =
+                |it: &&Ipv4Addr| (it.to_bits() ^ address.to_bits()) >> (32 - length) != 0;
+            let outside = nodes.iter().take(FIRST_NODES).find(is_outside);
+            match outside.filter(|_| length < 32) {
+                Some(node) => Err(format!(
+                    "the machine {node} is not in the network of {text}"
+                )),
+                None => Ok(format!("{address}/{length}")),
+            }
+        }
         Some(_) => Err(format!(
             "the prefix length of `{text}` is not between 1 and 32"
         )),
