@@ -123,6 +123,8 @@ pub enum Change {
         stdin: Hidden,
         /// Start the job again if an earlier one ended or the machine restarted. Otherwise the earlier result counts.
         again: bool,
+        /// Addresses, ranges and names for which it uses no proxy of the node.
+        direct: Vec<String>,
     },
     /// Copies a directory tree to another place on the same node, as a job, and then writes a receipt.
     CopyTree {

@@ -163,6 +163,23 @@ mod tests {
     }
 
     #[test]
+    fn no_proxy_is_asked_for_an_address_of_the_cluster() {
+        for (file, expected) in [
+            ("", "|\n"),
+            ("https_proxy=http://a:1", "10.0.0.1|10.0.0.1\n"),
+            (
+                "HTTP_PROXY=http://a:1\nNO_PROXY=b",
+                "b,10.0.0.1|b,10.0.0.1\n",
+            ),
+            ("http_proxy=http://a:1\nno_proxy=*", "*|\n"),
+        ] {
+            let script = r#"unset http_proxy https_proxy no_proxy HTTP_PROXY HTTPS_PROXY NO_PROXY
+                use_proxies "$1"; bypass_proxies 10.0.0.1; sh -c 'echo "$no_proxy|$NO_PROXY"'"#;
+            prints(include_str!("sh/proxies.sh"), script, file, expected);
+        }
+    }
+
+    #[test]
     fn proxies_of_the_node_are_exported() {
         prints(
             include_str!("sh/proxies.sh"),

@@ -305,6 +305,7 @@ impl ConnectError {
             Self::Login { .. } => "read the log of sshd on the node: `journalctl -u ssh -u sshd`".into(),
             Self::Setup { .. } => "correct this on the local machine".into(),
             Self::Sudo { code: "node.sudo-refused", .. } => "enter the correct sudo password".into(),
+            Self::Sudo { code: crate::shell::OTHER_USER, .. } => crate::shell::OTHER_USER_HELP.into(),
             Self::Sudo { code: "node.no-shell", .. } => "log in by hand with the same user: `ssh NODE true` must succeed and print nothing".into(),
             Self::Sudo { user, .. } => format!("allow {user} to run all commands with sudo (`{user} ALL=(ALL) NOPASSWD: ALL`), enter its sudo password, or log in as root"),
             Self::Bastion { cause, .. } => cause.help(),
@@ -344,6 +345,7 @@ impl Lost {
             "node.timeout" => {
                 "the node is busy, or a program or mount hangs: check its load and its mounts, then run the command again"
             }
+            crate::shell::OTHER_USER => crate::shell::OTHER_USER_HELP,
             "node.no-shell" => "log in as the same user and check what `ssh NODE sh` prints",
             "node.no-state" => {
                 "free disk space for /var/lib/arcus on the node, and check that root can write there"
@@ -365,8 +367,13 @@ impl Lost {
     pub fn to_problem(&self) -> Problem {
         Problem {
             // A login shell that ends does so every time, and stored state stays as it is.
-            retryable: !["node.no-shell", crate::NEWER_STATE, crate::UNREADABLE_STATE]
-                .contains(&self.code),
+            retryable: ![
+                "node.no-shell",
+                crate::shell::OTHER_USER,
+                crate::NEWER_STATE,
+                crate::UNREADABLE_STATE,
+            ]
+            .contains(&self.code),
             ..Problem::new(self.code, self.to_string())
                 .help(self.help())
                 .on(&self.node)

@@ -68,15 +68,28 @@ pub fn last_line(output: &[u8]) -> Option<String> {
     lines.find(|line| !line.is_empty()).map(str::to_owned)
 }
 
-/// The message for a login shell that ended before it ran a command. `files` are its start-up files.
-pub fn shell_ended(status: &str, output: &[u8], files: &str) -> String {
+pub const OTHER_USER: &str = "node.other-user";
+pub const OTHER_USER_HELP: &str =
+    "write that user into the cluster file: `ssh: { user: NAME }`; Arcus then uses sudo";
+
+/// Code and message for a login shell that ended before it ran a command. `files` are its start-up files.
+pub fn shell_ended(status: &str, output: &[u8], files: &str) -> (&'static str, String) {
+    // cloud-init gives the key of root this as its only command.
+    if let Some(line) = last_line(output).filter(|it| it.starts_with("Please login as the user ")) {
+        let reason = format!(
+            "the machine allows no such login: {}",
+            crate::shortened(&line, 200)
+        );
+        return (OTHER_USER, reason);
+    }
     let output = match last_line(output) {
         Some(line) => format!("last output: {}", crate::shortened(&line, 200)),
         None => "no output".to_owned(),
     };
-    format!(
+    let reason = format!(
         "the login shell ended ({status}, {output}) instead of running a command; see its start-up files, such as {files}"
-    )
+    );
+    ("node.no-shell", reason)
 }
 
 /// A piece of a shell's output.
@@ -457,8 +470,7 @@ impl Noise {
                 } else {
                     stderr.as_bytes()
                 };
-                let reason = shell_ended(&status, output, "/root/.bashrc");
-                ("node.no-shell", reason)
+                shell_ended(&status, output, "/root/.bashrc")
             }
             End::Closed(None) if !stderr.is_empty() => (
                 "node.no-shell",

@@ -387,7 +387,14 @@ impl Rendered {
                 argv,
                 stdin,
                 again,
-            } => self.job(layout, id, &programs::job(argv)?, stdin.reveal(), *again),
+                direct,
+            } => self.job(
+                layout,
+                id,
+                &programs::job(argv, direct)?,
+                stdin.reveal(),
+                *again,
+            ),
             Change::CopyTree {
                 id,
                 source,

@@ -449,6 +449,19 @@ async fn a_login_shell_that_ends_is_reported_as_such() {
         );
         assert!(!lost.to_problem().retryable && !link.is_lost());
     }
+    let of_cloud_init =
+        r#"echo 'Please login as the user "ubuntu" rather than the user "root".'; echo; exit 142"#;
+    fs::write(sshd.at("home/.bashrc"), of_cloud_init).unwrap();
+    let link = connect(&ssh, &sshd.endpoint("root")).await.unwrap();
+    let lost = link
+        .look(vec![arcus_node::NodeRequest::Lock])
+        .await
+        .unwrap_err();
+    assert!(
+        lost.reason.contains("ubuntu") && !lost.reason.contains(".bashrc"),
+        "{lost}"
+    );
+    assert!(lost.help().contains("ssh: { user: NAME }") && !lost.to_problem().retryable);
 }
 
 /// Before the handshake, a server can only write lines of text.

@@ -597,6 +597,7 @@ fn packages_on_red_hat_systems() {
 fn jobs_of_release_1_are_found_and_not_started_twice() {
     with_lab(async |lab| {
         let job = |id: &str, script: &str| Change::Job {
+            direct: Vec::new(),
             id: id.into(),
             argv: ["sh", "-c", script].map(Into::into).into(),
             stdin: Hidden::from(""),
@@ -633,6 +634,7 @@ fn jobs_of_release_1_are_found_and_not_started_twice() {
 fn jobs_continue_without_a_connection_and_run_once() {
     with_lab(async |lab| {
         let job = |again| Change::Job {
+            direct: Vec::new(),
             id: "init:manage01".into(),
             argv: [
                 "sh",
@@ -697,6 +699,7 @@ fn jobs_continue_without_a_connection_and_run_once() {
         assert!(!fact.running && fact.status.is_none(), "{fact:?}");
         assert_eq!(lab.sh("cat /root/runs"), "run\nrun\n");
         let secret = Change::Job {
+            direct: Vec::new(),
             id: "quiet".into(),
             argv: vec!["true".into()],
             stdin: "hush".into(),
@@ -706,6 +709,7 @@ fn jobs_continue_without_a_connection_and_run_once() {
         assert_eq!(
             code(
                 &lab.change(Change::Job {
+                    direct: Vec::new(),
                     id: "x".into(),
                     argv: vec!["a\0".into()],
                     stdin: "".into(),

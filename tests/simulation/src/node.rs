@@ -268,6 +268,7 @@ impl State {
                 argv,
                 stdin,
                 again,
+                ..
             } => {
                 if again || !self.world.at(node).jobs.contains_key(&id) {
                     self.start_job(id, invocation(node, &argv, stdin.reveal()));

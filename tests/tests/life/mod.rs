@@ -28,7 +28,7 @@ const AWAY: &str = "maintain-node,work-after-loss,restore-beside-writer,break-ap
     revert-one,revert-running,lose-all-power,revert-all";
 const REAL: &str = "install-real-crds,use-real-provisioner";
 const HEALTH: &str = "stay-healthy,hide-bricks,stop-brick,split-file,use-up-inodes,stop-schedulers,\
-    change-name-server,cut-off-pods,change-control-plane,crowd-name-servers,leave-objects,fill-root-disk";
+    add-proxy,change-name-server,cut-off-pods,change-control-plane,crowd-name-servers,leave-objects,fill-root-disk";
 
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long life"]

@@ -60,7 +60,7 @@ pub fn of(manifest: &Manifest, input: &Input) -> Preparation {
 }
 
 /// Addresses and names in the cluster, which no proxy can reach.
-fn own_addresses(input: &Input) -> Vec<String> {
+pub fn own_addresses(input: &Input) -> Vec<String> {
     let (requirements, offers) = (&input.requirements, &input.offers);
     let mut all = ["localhost", "127.0.0.1", ".svc", ".cluster.local"]
         .map(str::to_owned)

@@ -6,7 +6,7 @@ use std::time::Duration;
 use arcus_contract::actions::{Action, MayReplace, Service, Step, Sysctl};
 use arcus_contract::facts::{Answer, Fact};
 use arcus_contract::files::{Content, Part};
-use arcus_contract::inputs::SharedDirectory;
+use arcus_contract::inputs::Input;
 use arcus_contract::types::Problem;
 use arcus_node::{Change, Expect, Hidden, ServiceAction, Source, Task};
 use arcus_plan::boot_file::BootFile;
@@ -28,9 +28,13 @@ pub fn task(
     seen: &[Answer],
     contents: &PluginContents<'_>,
     touched: &HashSet<String>,
-    shared: Option<&SharedDirectory>,
+    input: Option<&Input>,
 ) -> Result<Task, Problem> {
     let mut change = change(plugin, step, seen, contents, touched)?;
+    if let (Change::Job { direct, .. }, Some(input)) = (&mut change, input) {
+        *direct = crate::cluster::preparation::own_addresses(input);
+    }
+    let shared = input.and_then(|it| it.requirements.shared.as_ref());
     // Applications write to the shared directory, so it often has mode 0777.
     if let Change::Directory {
         path,
@@ -163,6 +167,7 @@ fn change(
             stdin: Hidden::new(file_match::pieces_body(&command.stdin, contents).map_err(missing)?),
             // If it ends before this change arrives, its result counts.
             again: !matches!(seen.first(), Some(Ok(Fact::Job(Some(job)))) if job.running),
+            direct: Vec::new(),
         },
         Action::Wait => Change::Nothing,
         Action::CopyTree(copy) => Change::CopyTree {

@@ -20,3 +20,11 @@ use_proxies() {
     export "${line%%=*}=$value"
   done <"$1"
 }
+# bypass_proxies LIST: adds to the exceptions, if there is a proxy. Programs differ in which spelling they prefer.
+bypass_proxies() {
+  [ -n "$1" ] && [ -n "${http_proxy-}${https_proxy-}${HTTP_PROXY-}${HTTPS_PROXY-}" ] || return 0
+  set -- "${no_proxy:-${NO_PROXY-}}" "${NO_PROXY:-${no_proxy-}}" "$1"
+  # `*` stands for all hosts only if it is alone.
+  [ "$1" = '*' ] || export no_proxy="${1:+$1,}$3"
+  [ "$2" = '*' ] || export NO_PROXY="${2:+$2,}$3"
+}

@@ -499,10 +499,8 @@ async fn await_ready(
                 };
                 if !began {
                     let output = if err.is_empty() { &out } else { &err };
-                    return Err(broken(
-                        "node.no-shell",
-                        shell_ended(&status, output, &format!("~{user}/.bashrc")),
-                    ));
+                    let (code, reason) = shell_ended(&status, output, &format!("~{user}/.bashrc"));
+                    return Err(broken(code, reason));
                 }
                 return Err(Refusal::Ended {
                     status,

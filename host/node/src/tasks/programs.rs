@@ -7,8 +7,14 @@ use crate::quote;
 use crate::watch::{Watch, WatchBeat};
 
 /// A job that runs one command.
-pub fn job(argv: &[String]) -> Result<String, Problem> {
-    Ok(wrapped(&format!("launch {}", command(argv)?)))
+pub fn job(argv: &[String], direct: &[String]) -> Result<String, Problem> {
+    let mut bypass = Call::default();
+    bypass.plain("bypass_proxies").word(&direct.join(","));
+    Ok(wrapped(&format!(
+        "{}\nlaunch {}",
+        bypass.as_str(),
+        command(argv)?
+    )))
 }
 
 /// A job that copies a directory tree.

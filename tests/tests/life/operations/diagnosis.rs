@@ -260,6 +260,16 @@ pub fn change_name_server(cluster: &Cluster<'_>) -> Result<()> {
     })
 }
 
+pub fn add_proxy(cluster: &Cluster<'_>) -> Result<()> {
+    let [.., last] = cluster.planes()?;
+    on_planes(
+        cluster,
+        "echo https_proxy=http://10.99.0.1:1 >>/etc/environment",
+    )?;
+    cluster.arcus(&format!("node reboot {} --yes", last.name))?;
+    on_planes(cluster, "sed -i /^https_proxy=/d /etc/environment")
+}
+
 pub fn cut_off_pods(cluster: &Cluster<'_>) -> Result<()> {
     let [node, ..] = cluster.planes()?;
     let place = format!(

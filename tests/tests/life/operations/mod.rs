@@ -114,6 +114,7 @@ pub const ALL: &[Operation] = &[
     new("split-file", &[], diagnosis::split_file),
     new("use-up-inodes", &[], diagnosis::use_up_inodes),
     new("stop-schedulers", &[], diagnosis::stop_schedulers),
+    new("add-proxy", &[], diagnosis::add_proxy),
     new("change-name-server", &[], diagnosis::change_name_server),
     new("cut-off-pods", &[], diagnosis::cut_off_pods),
     new(

@@ -126,14 +126,13 @@ impl Drills<'_> {
             StepStatus::Deferred(why) => return Err(error(why)),
         }
         let first = self.site.plugins.instances.first();
-        let shared = first.and_then(|instance| instance.input.requirements.shared.as_ref());
         let task = change::task(
             &manifest.name,
             step,
             &seen,
             &contents,
             &HashSet::new(),
-            shared,
+            first.map(|it| &it.input),
         )
         .map_err(|problem| error(problem.message))?;
         let batch = Batch {

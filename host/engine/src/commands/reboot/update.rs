@@ -42,6 +42,7 @@ impl Reboot<'_> {
             argv: ["sh", "-s", verb].map(str::to_owned).to_vec(),
             stdin: Hidden::from(include_str!("update.sh")),
             again: true,
+            direct: Vec::new(),
         };
         (self.site).emit(Event::Note(format!("{node} {verb}s its updates")));
         let said = match self.change(run, node, change).await {

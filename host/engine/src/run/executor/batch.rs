@@ -150,14 +150,13 @@ impl Executor<'_> {
                 continue;
             }
             let contents = self.store.contents(instance.plugin.manifest(), node_files);
-            let shared = instance.input.requirements.shared.as_ref();
             match change::task(
                 instance.plugin.name(),
                 step,
                 &seen,
                 &contents,
                 &touched,
-                shared,
+                Some(&instance.input),
             ) {
                 Ok(task) => {
                     touched.extend(change::touches(step).map(str::to_owned));
