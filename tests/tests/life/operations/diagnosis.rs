@@ -248,8 +248,8 @@ pub fn change_name_server(cluster: &Cluster<'_>) -> Result<()> {
         let found = cluster.kubectl(pod)?;
         let is_right = found.contains("plain.example") && !found.contains("wild.example");
         ensure!(is_right, "{found}");
-        on_planes(cluster, &line)?;
-        cluster.arcus(APPLY).map(drop)
+        let undo = "rm /etc/systemd/system/kubelet.service.d/40-arcus-resolver.conf && systemctl daemon-reload && systemctl restart kubelet";
+        on_planes(cluster, &format!("{line}; {undo}"))
     };
     std::thread::scope(|scope| {
         let worker = scope.spawn(work);
