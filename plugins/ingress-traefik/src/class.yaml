@@ -4,5 +4,5 @@ kind: IngressClass
 metadata:
   name: nginx
   labels: { arcus: ingress }
-  annotations: { arcus/https-redirect: <redirect> }
+  annotations: { <redirect> }
 spec: { controller: <controller> }

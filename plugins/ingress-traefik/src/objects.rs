@@ -70,10 +70,10 @@ pub fn strict_text(cluster: &Cluster<Config>) -> String {
         .join("---\n")
         .replace("<served>", include_str!("served.yaml").trim());
     // The provider for nginx redirects by itself.
-    let redirect = redirects::of_classes(cluster).filter(|_| !config.reads_nginx());
+    let redirect = redirects::for_agent(cluster).filter(|_| !config.reads_nginx());
     let own = [
         ("<controller>", controller.to_owned()),
-        ("<redirect>", quoted(&redirect.unwrap_or_default())),
+        ("<redirect>", redirect.unwrap_or_default()),
         ("<reads-nginx>", config.reads_nginx().to_string()),
     ];
     let all = own
@@ -97,8 +97,7 @@ pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
     if cluster.config.strict {
         arguments.extend(STRICT_ARGUMENTS.map(str::to_owned));
     }
-    let notes =
-        redirects::of_classes(cluster).map(|it| format!(", arcus/https-redirect: {}", quoted(&it)));
+    let notes = redirects::for_agent(cluster);
     let mut more = "";
     if cluster.config.reads_nginx() {
         let address = (cluster.offers.gateway.iter())
@@ -122,7 +121,10 @@ pub fn text(cluster: &Cluster<Config>, api: &str) -> String {
     let (host, port) = layout::api_endpoint(api);
     // The operator's arguments come last, so nothing in them is replaced.
     OBJECTS
-        .replace("<notes>", &notes.unwrap_or_default())
+        .replace(
+            "<notes>",
+            &notes.map(|it| format!(", {it}")).unwrap_or_default(),
+        )
         .replace("<more>", more)
         .replace(
             "<gateways>",

@@ -12,9 +12,14 @@ fn annotation() -> String {
     format!("{ROUTER}middlewares=https@file")
 }
 
-/// What the classes tell the agent to add. Without an agent they say nothing, so that the plan asks when one comes.
-pub fn of_classes(cluster: &Cluster<Config>) -> Option<String> {
-    (cluster.config.strict && cluster.offers.agent.is_some()).then(annotation)
+/// The annotations of a class, in YAML. Without an agent they say nothing, so that the plan asks when one comes.
+pub fn for_agent(cluster: &Cluster<Config>) -> Option<String> {
+    // An Ingress that chooses its ports may have none for HTTPS.
+    let notes = format!(
+        "arcus/https-redirect: {}, arcus/https-redirect-unless: {ROUTER}entrypoints",
+        annotation()
+    );
+    (cluster.config.strict && cluster.offers.agent.is_some()).then_some(notes)
 }
 
 fn has_own(ingress: &Ingress, name: &str) -> bool {

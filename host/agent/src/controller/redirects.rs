@@ -1,5 +1,7 @@
-//! Gives each Ingress with TLS the annotation with which its ingress controller redirects plain HTTP. Traefik has no
-//! setting for that. The ingress class names the annotation.
+//! Gives each Ingress with TLS the annotation with which its ingress controller redirects plain HTTP. The controller
+//! may have no setting for that. The ingress class names the annotation.
+
+use std::collections::BTreeMap;
 
 use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
 use kube::api::{Patch, PatchParams};
@@ -13,8 +15,8 @@ const REDIRECT: &str = "arcus/https-redirect";
 /// Charts say with these what they want, whatever the class is.
 const WANTED: &str = "nginx.ingress.kubernetes.io/ssl-redirect";
 const FORCED: &str = "nginx.ingress.kubernetes.io/force-ssl-redirect";
-/// An Ingress that chooses its ports may have none for HTTPS.
-const PORTS: &str = "traefik.ingress.kubernetes.io/router.entrypoints";
+/// Of a class: the key of an annotation with which an Ingress gets no redirect.
+const UNLESS: &str = "arcus/https-redirect-unless";
 
 pub async fn run(own: &Controller) {
     let classes = cache::watch(Api::<IngressClass>::all(own.client.clone()), |_| {});
@@ -28,10 +30,7 @@ pub async fn run(own: &Controller) {
         let classes = classes.state();
         let patches = ingresses.state().into_iter().filter_map(|ingress| {
             let class = classes.iter().find(|it| is_of(&ingress, it));
-            let annotations = change(
-                &ingress,
-                class.and_then(|it| it.annotations().get(REDIRECT)),
-            )?;
+            let annotations = change(&ingress, class.map(|it| it.annotations()))?;
             let version = ingress.resource_version();
             let patch =
                 json!({ "metadata": { "resourceVersion": version, "annotations": annotations } });
@@ -60,8 +59,8 @@ fn is_of(ingress: &Ingress, class: &IngressClass) -> bool {
     }
 }
 
-/// The annotations to set or remove. `offered`: that of its class. A value of the author stays.
-fn change(ingress: &Ingress, offered: Option<&String>) -> Option<Value> {
+/// The annotations to set or remove. `of_class`: those of its class. A value of the author stays.
+fn change(ingress: &Ingress, of_class: Option<&BTreeMap<String, String>>) -> Option<Value> {
     let notes = ingress.annotations();
     let is_true = |key: &str| notes.get(key).map(|it| it.eq_ignore_ascii_case("true"));
     let has_tls = ingress
@@ -70,7 +69,9 @@ fn change(ingress: &Ingress, offered: Option<&String>) -> Option<Value> {
         .flat_map(|it| &it.tls)
         .any(|it| !it.is_empty());
     let is_wanted = is_true(FORCED) == Some(true) || has_tls && is_true(WANTED) != Some(false);
-    let wanted = offered.filter(|_| is_wanted && !notes.contains_key(PORTS));
+    let get = |key| of_class?.get(key);
+    let is_exempt = get(UNLESS).is_some_and(|it| notes.contains_key(it));
+    let wanted = get(REDIRECT).filter(|_| is_wanted && !is_exempt);
     if let Some(added) = notes.get(REDIRECT) {
         let (key, value) = added.split_once('=').unwrap_or_default();
         return match notes.get(key).is_some_and(|it| it == value) {
@@ -89,6 +90,9 @@ mod tests {
 
     #[test]
     fn the_annotation_follows_the_tls_of_an_ingress_and_leaves_that_of_its_author() {
+        let of_class = [(REDIRECT, "key=https"), (UNLESS, "ports")]
+            .map(|it| (it.0.into(), it.1.into()))
+            .into();
         let added = || json!({ REDIRECT: "key=https", "key": "https" });
         let removed = || json!({ REDIRECT: null, "key": null });
         for (has_tls, notes, expected) in [
@@ -98,7 +102,7 @@ mod tests {
             (false, json!({ FORCED: "true" }), Some(added())),
             (false, added(), Some(removed())),
             (true, json!({ WANTED: "false" }), None),
-            (true, json!({ PORTS: "web" }), None),
+            (true, json!({ "ports": "web" }), None),
             (true, json!({ "key": "own" }), None),
             (false, json!({ "key": "https" }), None),
             (
@@ -110,11 +114,7 @@ mod tests {
             let spec = json!({ "tls": Vec::from_iter(has_tls.then(|| json!({}))) });
             let ingress = json!({ "metadata": { "annotations": notes }, "spec": spec });
             let ingress = serde_json::from_value(ingress).unwrap();
-            assert_eq!(
-                change(&ingress, Some(&"key=https".into())),
-                expected,
-                "{notes}"
-            );
+            assert_eq!(change(&ingress, Some(&of_class)), expected, "{notes}");
             let without_offer = (notes == added()).then(removed);
             assert!(
                 notes["key"] == "own" || change(&ingress, None) == without_offer,

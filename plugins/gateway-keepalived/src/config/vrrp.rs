@@ -7,6 +7,10 @@ use arcus_sdk::net::{self, IpNet, Ipv4Net};
 use arcus_sdk::prelude::*;
 use std::net::{IpAddr, Ipv4Addr};
 
+/// For a network that cannot have a virtual address.
+pub const IN_A_CLOUD: &str = "in a cloud, use your load balancer: write `gateway: { use: existing, existing: { address: ADDRESS } }`, \
+    and delete `load-balancer` below `agent`";
+
 /// Largest difference between two priorities.
 const MAX_PRIORITY_STEP: u8 = 10;
 
@@ -391,7 +395,7 @@ fn names(
             "choose an address in a network that all gateways share; {} is in {}; {}",
             node.name,
             networks.join(", "),
-            crate::steps::holder::IN_A_CLOUD
+            IN_A_CLOUD
         );
         problem("vip.outside-subnet", message)
             .on(node)

@@ -2,7 +2,7 @@
 
 use crate::config::Config;
 use crate::config::paths;
-use crate::config::vrrp::VrrpInstance;
+use crate::config::vrrp::{IN_A_CLOUD, VrrpInstance};
 use arcus_sdk::prelude::*;
 
 /// Nodes that hold the address.
@@ -38,9 +38,6 @@ pub fn probes(instance: &VrrpInstance) -> Vec<Request> {
     requests
 }
 
-/// For a network that cannot have a virtual address.
-pub const IN_A_CLOUD: &str = "in a cloud, use your load balancer: write `gateway: { use: existing, existing: { address: ADDRESS } }`, \
-    and delete `load-balancer` below `agent`";
 /// A refusal also shows that packets arrive. sshd would block a client that often connects without a login.
 const TEST_PORT: u16 = 1;
 

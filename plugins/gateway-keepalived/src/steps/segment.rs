@@ -1,7 +1,7 @@
 //! Looks for other machines in the network segment that use the addresses or the virtual router id.
 
 use crate::config::Config;
-use crate::config::vrrp::{InterfaceNames, VrrpInstance};
+use crate::config::vrrp::{IN_A_CLOUD, InterfaceNames, VrrpInstance};
 use crate::facts::gateways::GatewayStates;
 use crate::facts::vrid::{self, HeardRouters};
 use crate::steps::{conf, further, unlisted};
@@ -118,10 +118,11 @@ fn check_first_start(
     let first =
         (seen.iter()).find_map(|(node, it)| taken(gateways, node, &address, it.owner.as_ref()?));
     if let Some(problem) = first {
-        plan.problem(problem.at(instance.kind.pointer()).help(format!(
-            "choose a free address; {}",
-            super::holder::IN_A_CLOUD
-        )));
+        plan.problem(
+            problem
+                .at(instance.kind.pointer())
+                .help(format!("choose a free address; {IN_A_CLOUD}")),
+        );
     }
 }
 

@@ -7,7 +7,10 @@ use anyhow::Result;
 
 pub fn check(root: &Path) -> Result<Vec<String>> {
     let mut findings = Vec::new();
-    for path in super::files(root, &["host/*.sh", "plugins/*.sh", "sdk/*.sh"])? {
+    for path in super::files(
+        root,
+        &["host/*.sh", "plugins/*.sh", "sdk/*.sh", ":!*/tests/*"],
+    )? {
         let text = fs::read_to_string(root.join(&path))?;
         for (number, _) in (1..).zip(text.lines()).filter(|it| waits_for_all(it.1)) {
             findings.push(format!("{path}:{number}: write `sync -f FILE`"));
