@@ -23,7 +23,7 @@ mod limits;
 /// Each with the limit of `arcus drill app`, in milliseconds.
 const ROWS: [(&str, u32); 7] = [
     ("three replicas behind an Ingress", limits::INGRESS),
-    ("the same, with the class `nginx`", limits::SERVICE),
+    ("the same, with the class `nginx`", limits::INGRESS),
     ("three replicas behind a Service", limits::SERVICE),
     ("one replica", limits::ONE_REPLICA),
     ("StatefulSet", limits::STATEFUL_SET),
