@@ -27,8 +27,8 @@ fn an_application_keeps_its_volume_through_an_upgrade_a_migration_and_a_loss() -
     let moosefs = outside("storage-moosefs")?;
     let world = bare(&nodes_of(&file)?, |options| options)?;
     hardening::remove_user_etcd(&world)?;
-    let hardening = |value: &str| format!("  kubeadm:\n    hardening: {value}\n");
-    let plain = without_agent(&example).replace("  kubeadm:\n", &hardening("none"));
+    let plain =
+        without_agent(&example).replace("  kubeadm:\n", "  kubeadm:\n    hardening: none\n");
     let checkout = Checkout::from_text(&world, &plain)?;
     let users = Users::on(&world, "k2")?;
     stage("build a cluster without the agent", || {
