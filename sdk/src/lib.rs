@@ -104,7 +104,8 @@ pub use check::inodes;
 #[doc(hidden)]
 pub use export::guest;
 pub use parts::{
-    backup, bundle, claims, copies, deleted, files, firewall, kernel, oom, recovery, shared, timer,
+    backup, bundle, claims, copies, deleted, files, firewall, iptables, kernel, oom, recovery,
+    shared, timer,
 };
 pub use plan::milestone;
 

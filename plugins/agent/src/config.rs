@@ -62,13 +62,14 @@ pub fn mistakes_in_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
         let help = "upgrade first, without `failover` and `agent` in the cluster file";
         found.push(problem("agent.kubernetes-version", message).help(help));
     }
-    if cluster.config.load_balancer && layout::has_load_balancer(cluster) {
-        let message = "the agent cannot add the ports of Services to your load balancer";
+    let is_outside = layout::has_load_balancer(cluster);
+    if is_outside && !cluster.config.addresses.is_empty() {
+        let message = "the agent cannot add addresses to your load balancer";
         let help =
             "remove this line, and let the load balancer forward to Services of type NodePort";
         found.push(
             problem("agent.outside-balancer", message)
-                .at("/load-balancer")
+                .at("/addresses")
                 .help(help),
         );
     }
@@ -82,7 +83,7 @@ pub fn mistakes_in_offers(cluster: &Cluster<Config>) -> Vec<Problem> {
                 .help(help),
         );
     }
-    if cluster.config.load_balancer && settings::load_balancer(cluster).is_none() {
+    if cluster.config.load_balancer && !is_outside && settings::load_balancer(cluster).is_none() {
         let message = "Services need a virtual address, and the cluster file has none";
         let help =
             "add `gateway: { use: keepalived, keepalived: { vip: ADDRESS } }` with a free address";

@@ -1,6 +1,7 @@
 //! The check `pending`: Services without an address and claims without a volume, with the reasons from their events.
 
 use crate::config::Config;
+use arcus_kubernetes::layout;
 use arcus_kubernetes::{api, checks};
 use arcus_sdk::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,6 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Reasons of the events that say why waiting does not help.
 const REFUSALS: [&str; 3] = ["NoAddress", "ProvisioningFailed", "FailedBinding"];
 const NO_BALANCER: &str = "nothing gives it an address; write `load-balancer: true` below `agent:`";
+const OUTSIDE: &str =
+    "nothing gives it an address; let your load balancer forward to its node port";
 
 object! {
     /// A Service or a claim.
@@ -67,7 +70,11 @@ fn troubles(
     let mut newest = BTreeMap::new();
     newest.extend(events.iter().map(|it| (&it.of, it.message.as_str())));
     let trouble = |&(kind, it): &(&str, &Candidate)| {
-        let otherwise = (kind == "Service" && !cluster.config.load_balancer).then_some(NO_BALANCER);
+        let otherwise = match kind {
+            "Service" if layout::has_load_balancer(cluster) => Some(OUTSIDE),
+            "Service" if !cluster.config.load_balancer => Some(NO_BALANCER),
+            _ => None,
+        };
         let why = newest.get(&it.uid).copied().or(otherwise)?;
         Some(format!("{kind} {}/{}: {why}", it.namespace, it.name))
     };

@@ -46,7 +46,9 @@ fn is_gateway(cluster: &Cluster<Config>, node: &Node) -> bool {
 /// The address of Services, and the TCP ports that plugins need on the gateways.
 pub fn load_balancer(cluster: &Cluster<Config>) -> Option<(&str, Vec<u16>)> {
     let gateway = cluster.offers.gateway.as_ref();
-    let gateway = gateway.filter(|it| cluster.config.load_balancer && !it.address.is_empty())?;
+    // The agent cannot add ports to the operator's load balancer.
+    let is_on = cluster.config.load_balancer && !layout::has_load_balancer(cluster);
+    let gateway = gateway.filter(|it| is_on && !it.address.is_empty())?;
     let gateways = cluster.named(&gateway.nodes);
     let machines = cluster.requirements.machines.iter();
     let machines = machines.filter(|it| gateways.iter().any(|node| node.has_role(&it.role)));

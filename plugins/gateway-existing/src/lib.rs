@@ -19,7 +19,7 @@ impl Plugin for Existing {
         let api = Api::of(cluster);
         let routed = api
             .iter()
-            .flat_map(|api| api.plan(plan))
+            .flat_map(|api| api.plan(cluster, plan))
             .collect::<Vec<_>>();
         // The first control plane creates the cluster, when no other one can answer it yet.
         let first = api.as_ref().and_then(|api| api.nodes.first().copied());

@@ -3,7 +3,7 @@
 
 use crate::Config;
 use arcus_sdk::prelude::*;
-use arcus_sdk::{FileSpec, Unit};
+use arcus_sdk::{FileSpec, Unit, iptables};
 
 pub const UNIT: &str = "arcus-api-route.service";
 const UNIT_FILE: &str = "/etc/systemd/system/arcus-api-route.service";
@@ -68,12 +68,13 @@ impl<'a> Api<'a> {
     }
 
     /// Returns the last step of each control plane.
-    pub fn plan(&self, plan: &mut Plan) -> Vec<Planned> {
+    pub fn plan(&self, cluster: &Cluster<Config>, plan: &mut Plan) -> Vec<Planned> {
+        let packages = cluster.ask_each(self.nodes.iter().copied(), iptables::Package::ask());
         let run = |node: &&Node| {
             let [program, unit] = self.files(node);
             let before = [
                 plan.package("curl", node, "curl"),
-                plan.package("iptables", node, "iptables"),
+                packages.of(node).plan(node, plan),
                 plan.file("program", node, program),
                 plan.file("unit", node, unit),
             ];

@@ -20,6 +20,7 @@ mod verify;
 use arcus_kubernetes::layout::{self, Endpoint};
 use arcus_kubernetes::{admin, checks, drain, local_volumes, objects, pending};
 use arcus_sdk::prelude::*;
+use config::Cni;
 pub use config::Config;
 use release::Release;
 use state::State;
@@ -96,6 +97,16 @@ impl Plugin for Rke2 {
         if !layout::has_load_balancer(cluster) {
             openings.push(internal(&servers, settings::SUPERVISOR));
         }
+        // https://docs.rke2.io/install/requirements#cni-specific-inbound-network-rules
+        let (tunnels, others): (&[u16], &[u16]) = match cluster.config.cni {
+            Cni::Canal => (&[8472], &[9099]),
+            Cni::Calico => (&[4789], &[179, 5473, 9098, 9099]),
+            Cni::Cilium => (&[8472], &[4240]),
+            Cni::Flannel => (&[4789, 8472], &[]),
+        };
+        let tunnel = |port: &u16| firewall::internal(&all, Protocol::Udp, *port..=*port);
+        openings.extend(tunnels.iter().map(tunnel));
+        openings.extend(others.iter().map(|it| internal(&all, *it)));
         openings.push(firewall::public(&servers, layout::PORT));
         Ok(openings)
     }

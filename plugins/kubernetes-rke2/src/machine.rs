@@ -5,7 +5,7 @@ use crate::release::Release;
 use crate::state::State;
 use crate::{paths, programs, settings};
 use arcus_kubernetes::registry::copy_authorities;
-use arcus_kubernetes::{layout, mark};
+use arcus_kubernetes::{inotify, layout, mark};
 use arcus_sdk::prelude::*;
 
 /// Verbs and paths of the folders that RKE2 also uses.
@@ -36,6 +36,7 @@ probes! {
         /// Output of `rke2 --version`.
         release: Observed<Output> = probe::query("release", []),
         pub programs: programs::Facts = programs::Facts::ask(),
+        inotify: inotify::Limits = inotify::Limits::ask(),
         registries_copy: Observed<Option<FileFact>> = probe::file(paths::OWN_REGISTRIES),
         /// Succeeds if the registries are the same as that copy.
         registries_match: Observed<Output> = probe::query("own-registries", []),
@@ -72,6 +73,9 @@ pub fn plan(
     // Nothing else changes on a machine with its own RKE2 before the operator consents.
     let marked = mark::write(cluster, node, state.is_adopted(node), &folder, plan);
     let mut done = vec![marked.clone()];
+    for raised in facts.inotify.plan(node, plan) {
+        raised.after([&marked]);
+    }
     let (settings_folders, image_folders) = FOLDERS.split_at(SETTINGS_FOLDERS);
     let (own, of_images) = facts.folders.split_at(SETTINGS_FOLDERS);
     let parent = folders(node, settings_folders, own, &marked, plan);
@@ -95,6 +99,10 @@ pub fn plan(
             .title("copy the release archive of RKE2 to the node")
             .after([&marked]);
         done.push(archive);
+        if facts.programs.may_lack_tar() {
+            let tar = plan.package("tar", node, "tar").known(&facts.os);
+            done.push(tar.after([&marked]));
+        }
     }
     let is_active = |service: &Option<ServiceFact>| {
         let service = service.as_ref();

@@ -13,9 +13,16 @@ impl Preflight for Rke2 {
         let (config, nodes) = (&cluster.config, layout::all(cluster));
         let release = Release::supported(&config.version)?;
         preflight::inspect(cluster, &nodes, release.minor, checks);
-        let mounts = cluster.ask_each(nodes.iter().copied(), probe::mounts());
+        let probes = (probe::mounts(), probe::service("firewalld.service"));
+        let seen = cluster.ask_each(nodes.iter().copied(), probes);
         for node in &nodes {
-            if let Some(target) = mounts.of(node).known().and_then(|it| without_exec(it)) {
+            let (mounts, firewalld) = seen.of(node);
+            // https://docs.rke2.io/known_issues#firewalld-conflicts-with-default-networking
+            if firewalld.is_known_and(|it| it.as_ref().is_some_and(|it| it.active)) {
+                let why = "firewalld runs, and would block the traffic of pods";
+                checks.on(node, "firewalld").failed(why);
+            }
+            if let Some(target) = mounts.known().and_then(|it| without_exec(it)) {
                 let why = format!("{target} has `noexec`, so RKE2 cannot start its programs");
                 checks.on(node, "noexec").failed(why);
             }

@@ -75,6 +75,14 @@ pub fn read(cluster: &Cluster<Config>) -> Result<Layout<'_>, Vec<Problem>> {
     };
     let members = cluster.pod_nodes();
     let count = 1_u32 << (BLOCK - range.prefix_len());
+    if members.len() > count as usize {
+        let (nodes, bits) = (members.len(), members.len().next_power_of_two().ilog2());
+        let message = format!("{range} has {count} blocks of /{BLOCK}, but {nodes} nodes need one");
+        let length = u32::from(BLOCK) - bits;
+        let help = format!("write a free range of /{length} or larger, such as 10.128.0.0/10");
+        let small = problem("routes.small-range", message).at("/pods");
+        return Err(vec![small.help(help)]);
+    }
     let mut problems = Vec::new();
     for (name, number) in &cluster.config.blocks {
         let pointer = format!("/blocks/{}", name.replace('~', "~0").replace('/', "~1"));

@@ -7,6 +7,7 @@ mod files;
 mod firewall;
 mod kernel;
 mod layout;
+mod mtu;
 mod networkd;
 mod plan;
 mod pods;
@@ -50,6 +51,7 @@ impl Plugin for Routes {
         kube_router::goals(Goals::new())
             .on("mesh", kernel::is_meshed)
             .on("old-bridge", plan::has_no_old_bridge)
+            .on("mtu", mtu::is_set)
             .on("rules", firewall::has_rules)
             .on("connected", drills::reached)
             .on("reconnected", drills::reached)

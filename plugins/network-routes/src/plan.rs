@@ -2,8 +2,9 @@
 
 use crate::files::{self, BRIDGE, CNI, CNI_FOLDER, FOLDER, FORWARDING, PEERS, UNIT, UNIT_FILE};
 use crate::layout::{Endpoint, Layout};
-use crate::{Config, SHARE, changes, firewall, kernel, networkd};
+use crate::{Config, SHARE, changes, firewall, kernel, mtu, networkd};
 use arcus_network::kube_router::{self, Settings as _};
+use arcus_sdk::iptables;
 use arcus_sdk::net::{IpNet, Ipv4Net};
 use arcus_sdk::prelude::*;
 
@@ -18,6 +19,8 @@ probes! {
         routes: Observed<Vec<Route>> = probe::routes(),
         tunnels: Observed<Output> = probe::query("tunnels", []),
         cni: Observed<Output> = probe::query("cni", []),
+        ports: Observed<Output> = mtu::ask_ports(),
+        iptables: iptables::Package = iptables::Package::ask(),
         service: Observed<Option<ServiceFact>> = probe::service(UNIT),
         unit: Observed<Option<FileFact>> = probe::content(UNIT_FILE, 8_192),
         desired: Observed<FileMatch> = probe::file_is(unit),
@@ -42,9 +45,14 @@ pub fn plan(
         if let Some(problem) = conflict {
             plan.problem(problem);
         }
-        let programs = programs(cluster, node, plan);
+        let programs = programs(cluster, node, seen, plan);
         plan_tunnels(cluster, layout, endpoint, &programs, seen, plan);
-        plan_pods(config, endpoint, plan);
+        let written = plan_pods(config, endpoint, plan);
+        if let (Known(interfaces), Known(ports)) = (&seen.interfaces, &seen.ports)
+            && mtu::differs(config, interfaces, ports).is_some()
+        {
+            mtu::plan(config, node, &written, plan);
+        }
         networkd::plan(config, node, &seen.manager, plan);
     }
     if let Some(image) = config.image() {
@@ -126,7 +134,7 @@ pub fn has_no_old_bridge(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResu
 const PACKAGED: [&str; 2] = ["/usr/lib/cni", "/usr/libexec/cni"];
 
 /// Installs the programs that the files here need.
-fn programs(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Vec<Planned> {
+fn programs(cluster: &Cluster<Config>, node: &Node, seen: &Seen, plan: &mut Plan) -> Vec<Planned> {
     let mut installed = Vec::new();
     let pods = cluster.requirements.pods.as_ref();
     if pods.is_some_and(|pods| PACKAGED.contains(&pods.cni_programs.as_str())) {
@@ -134,7 +142,7 @@ fn programs(cluster: &Cluster<Config>, node: &Node, plan: &mut Plan) -> Vec<Plan
         installed.push(programs.provides(milestone::NETWORK_READY));
     }
     if !firewall::rules(cluster).is_empty() {
-        installed.push(plan.package("iptables", node, "iptables"));
+        installed.push(seen.iptables.plan(node, plan));
     }
     installed
 }

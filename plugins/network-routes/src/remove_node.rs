@@ -1,7 +1,7 @@
 //! Removes the tunnels from a node that leaves the cluster. The other nodes remove their routes with the next plan.
 
 use crate::files::{CNI, FORWARDING, PEERS, UNIT, UNIT_FILE};
-use crate::{Config, networkd};
+use crate::{Config, mtu, networkd};
 use arcus_sdk::prelude::*;
 
 /// Plans the steps.
@@ -18,6 +18,7 @@ pub fn plan(config: &Config, node: &Node, plan: &mut Plan) {
         ("forget-unit", UNIT_FILE),
         ("forget-peers", PEERS),
         ("forget-forwarding", FORWARDING),
+        ("forget-mtu", mtu::PROGRAM),
     ] {
         plan.absent(verb, node, path).after([&stopped]);
     }

@@ -4,7 +4,7 @@ use crate::files::{self, BRIDGE, CNI_FOLDER, FORWARDING, PEERS, UNIT};
 use crate::layout::{Endpoint, Layout};
 use crate::plan::OVERHEAD;
 use crate::reach::{SETTLE, full, near};
-use crate::{Config, firewall, kernel, networkd, plan, pods};
+use crate::{Config, firewall, kernel, mtu, networkd, plan, pods};
 use arcus_network::pods::Host;
 use arcus_network::{Underlay, kube_router};
 use arcus_sdk::prelude::*;
@@ -20,6 +20,7 @@ probes! {
         networks: Observed<Output> = probe::query("cni", []),
         interfaces: Observed<Vec<NetworkInterface>> = probe::interfaces(),
         pods: Observed<Output> = probe::query("pods", []),
+        ports: Observed<Output> = mtu::ask_ports(),
         rules: Vec<Observed<Output>> = firewall::asks(firewall::rules(cluster), layout),
         manager: networkd::Manager = networkd::Manager::ask(),
     }
@@ -180,15 +181,13 @@ fn check_node(
     {
         let wanted = endpoint.gateway().to_string();
         let has_address = arcus_network::bridge::has_address(bridge, &wanted);
-        // Without pods, the bridge is down, and the kernel resets its MTU.
-        let fits = !bridge.up || bridge.mtu <= config.mtu;
-        checks.on(node, "bridge").is(match (has_address, fits) {
-            (Err(finding), _) => finding,
-            (Ok(()), false) => failed(format!(
-                "{BRIDGE} allows packets of {} bytes, but tunnels only {}",
-                bridge.mtu, config.mtu
-            )),
-            (Ok(()), true) => passed(format!("{BRIDGE} has {wanted}")),
+        let check = checks.on(node, "bridge");
+        check.evaluate(&seen.ports, |ports| {
+            match (has_address, mtu::differs(config, interfaces, ports)) {
+                (Err(finding), _) => finding,
+                (Ok(()), Some(why)) => failed(why).help("run `arcus apply`"),
+                (Ok(()), None) => passed(format!("{BRIDGE} has {wanted}")),
+            }
         });
     }
 }

@@ -10,6 +10,7 @@ pub mod drain;
 #[cfg(not(target_family = "wasm"))]
 pub mod fake;
 pub mod helm;
+pub mod inotify;
 pub mod job;
 pub mod layout;
 pub mod local_volumes;

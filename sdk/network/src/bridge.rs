@@ -19,7 +19,7 @@ pub fn has_address(bridge: &NetworkInterface, wanted: &str) -> Result<(), Findin
         Err(pending(NEW_S, detail))
     } else {
         Err(failed(format!(
-            "{name} has {}, not {wanted}; move the pods of this node away, then run `ip link delete {name}` there",
+            "{name} has {}, not {wanted}",
             own.join(", ")
         )))
     }

@@ -7,6 +7,7 @@ pub mod copies;
 pub mod deleted;
 pub mod files;
 pub mod firewall;
+pub mod iptables;
 pub mod kernel;
 pub mod oom;
 pub mod recovery;

@@ -8,8 +8,7 @@ use arcus_sdk::prelude::*;
 use std::net::{IpAddr, Ipv4Addr};
 
 /// For a network that cannot have a virtual address.
-pub const IN_A_CLOUD: &str = "in a cloud, use your load balancer: write `gateway: { use: existing, existing: { address: ADDRESS } }`, \
-    and delete `load-balancer` below `agent`";
+pub const IN_A_CLOUD: &str = "in a cloud, use your load balancer: write `gateway: { use: existing, existing: { address: ADDRESS } }`";
 
 /// Largest difference between two priorities.
 const MAX_PRIORITY_STEP: u8 = 10;
@@ -125,7 +124,7 @@ impl<'a> VrrpInstance<'a> {
                 problems.push(
                     problem("vrrp.address", message)
                         .at("/unicast")
-                        .help("give the gateways IPv4 addresses, or set `unicast: false`"),
+                        .help("write the IPv4 address of each gateway"),
                 );
             }
         }

@@ -79,7 +79,10 @@ pub fn check_services(
 ) {
     let images = facts.images.as_ref().map(|it| ("images", IMAGES_UNIT, it));
     (checks.on(node, "containerd")).evaluate(&facts.containerd, |it| {
-        runtime(it.as_ref(), state.report(node))
+        match state.machine(node).system.replaced_configuration() {
+            Some(why) => failed(why).help("run `arcus apply --accept adopt:containerd`"),
+            None => runtime(it.as_ref(), state.report(node)),
+        }
     });
     let kubelet = ("kubelet", KUBELET_UNIT, &facts.kubelet);
     for (id, unit, service) in [kubelet].into_iter().chain(images) {

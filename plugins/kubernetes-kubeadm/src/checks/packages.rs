@@ -13,6 +13,7 @@ probes! {
     pub struct Facts(cluster: &Cluster<Config>) {
         pub system: SystemFacts = SystemFacts::ask(),
         pub report: Observed<Output> = probe::query("node-report", []),
+        apparmor: Observed<Option<FileFact>> = probe::content("/sys/module/apparmor/parameters/enabled", 8),
         offered_containerd: Observed<Output> = probe::query("offered", ["containerd", "any"]),
         offered_kubeadm: Observed<Output> = probe::query("offered", ["kubeadm", cluster.config.version.as_str()]),
     }
@@ -62,11 +63,7 @@ fn public(config: &Config, url: &str, minor: u32, found: &Output, own: &Output) 
 
 /// Adds the preflight check `containerd-version`, on nodes where the version is known.
 pub fn check_containerd(version: Version, node: &Node, facts: &Facts, checks: &mut Checks) {
-    let least = (1, if version.minor < 26 { 3 } else { 6 });
-    let numbers = |text: &str| {
-        let mut parts = text.rsplit(':').next()?.split('.').map(str::parse::<u32>);
-        Some((parts.next()?.ok()?, parts.next()?.ok()?))
-    };
+    let least = (1, if version.minor < 26 { 3 } else { 6 }, 0);
     let (system, offered) = (&facts.system, &facts.offered_containerd);
     let installed = [&system.docker_package, &system.containerd_package]
         .into_iter()
@@ -79,13 +76,39 @@ pub fn check_containerd(version: Version, node: &Node, facts: &Facts, checks: &m
         return;
     };
     let name = format!("containerd {}.{}", found.0, found.1);
+    let is_on = |it: &Option<FileFact>| it.as_ref().is_some_and(|it| it.content.starts_with(b"Y"));
+    let is_new = |os: &Os| numbers(&os.kernel) >= Some((6, 17, 0));
+    if facts.apparmor.is_known_and(is_on) && system.os.is_known_and(is_new) && denies_sockets(found)
+    {
+        checks.on(node, "containerd-apparmor").warned(format!(
+            "on this kernel, the profile of {name}.{} denies Unix sockets to pods, unless your distribution has corrected it",
+            found.2
+        ));
+    }
     checks
         .on(node, "containerd-version")
         .is(match found >= least {
-            true if version.minor >= 36 && found < (2, 2) => warned(format!(
+            true if version.minor >= 36 && found < (2, 2, 0) => warned(format!(
                 "{name}; for this Kubernetes, its makers recommend 2.2 or later"
             )),
             true => passed(name),
             false => failed(format!("{name}, but this Kubernetes needs 1.{}", least.1)),
         });
+}
+
+/// The first three numbers of the version of a package or a kernel.
+fn numbers(text: &str) -> Option<(u32, u32, u32)> {
+    let parts = text.rsplit(':').next()?.split(['.', '-', '+', '~']);
+    let mut parts = parts.map(|it| it.parse().ok());
+    let (major, minor) = (parts.next()??, parts.next()??);
+    Some((major, minor, parts.next().flatten().unwrap_or(0)))
+}
+
+/// See <https://github.com/containerd/containerd/issues/12726>.
+fn denies_sockets(containerd: (u32, u32, u32)) -> bool {
+    match containerd {
+        (1, 7, patch) => patch < 31,
+        (2, 1, patch) => patch < 7,
+        other => other < (2, 2, 2),
+    }
 }

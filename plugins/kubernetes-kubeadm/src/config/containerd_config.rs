@@ -54,6 +54,20 @@ pub fn has_settings_of_others(text: &str) -> bool {
             .any(|key| !OF_PACKAGES.contains(&key))
 }
 
+/// The number and text of the line that disables the plugin for Kubernetes, as in the file of Docker's package.
+pub fn turns_off_kubernetes(text: &str) -> Option<(usize, &str)> {
+    let names_it = |line: &str| {
+        let mut names = line
+            .split('#')
+            .next()
+            .unwrap_or_default()
+            .split(['"', '\'']);
+        names.any(|it| ["cri", "io.containerd.grpc.v1.cri"].contains(&it))
+    };
+    let mut lines = (1..).zip(text.lines().map(str::trim));
+    lines.find(|(_, line)| key(line) == Some("disabled_plugins") && names_it(line))
+}
+
 /// The configuration file. containerd 2 converts this version of the format. The places of data stay as in `found`.
 pub fn text(config: &Config, version: Version, found: &str) -> String {
     let top = found

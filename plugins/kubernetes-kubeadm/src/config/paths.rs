@@ -76,6 +76,7 @@ pub const KEY_COPY: &str = "/var/lib/arcus-kubernetes/encryption-key.yaml";
 pub const SNAPSHOT: &str = "/var/lib/etcd/snapshot.db";
 
 pub const CONTAINERD: &str = "/etc/containerd/config.toml";
+pub const CONTAINERD_LIMITS: &str = "/etc/systemd/system/containerd.service.d/30-arcus-limits.conf";
 /// Folder of containerd's settings, and of the authorities of registries.
 pub const CONTAINERD_FOLDER: &str = "/etc/containerd";
 /// The settings of containerd with the logins of registries.

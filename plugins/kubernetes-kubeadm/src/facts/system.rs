@@ -5,6 +5,8 @@ use crate::config::names::{self, CONTAINERD_IO, CONTAINERD_UNIT};
 use crate::config::paths::{self, KUBELET_FILE};
 use crate::config::version::Version;
 use crate::facts::node_report::NodeReport;
+use arcus_kubernetes::inotify;
+use arcus_sdk::iptables;
 use arcus_sdk::prelude::*;
 
 /// Configuration files are read up to this size in bytes.
@@ -21,10 +23,14 @@ probes! {
         pub swaps: Observed<Output> = probe::query("swaps", []),
         pub bridges: KernelModule = KernelModule::ask("br_netfilter", names::FILTERS_BRIDGES),
         pub conntrack: KernelModule = KernelModule::ask("nf_conntrack", names::UNANSWERED),
+        pub inotify: inotify::Limits = inotify::Limits::ask(),
+        pub iptables: iptables::Package = iptables::Package::ask(),
         pub docker_package: Observed<Option<String>> = probe::package(CONTAINERD_IO),
         pub containerd_package: Observed<Option<String>> = probe::package("containerd"),
         pub containerd_unit: Observed<Option<ServiceFact>> = probe::service(CONTAINERD_UNIT),
         containerd_config: Observed<Option<FileFact>> = probe::content(paths::CONTAINERD, CONFIG_LIMIT),
+        /// Arcus writes it only together with the configuration.
+        containerd_limits: Observed<Option<FileFact>> = probe::file(paths::CONTAINERD_LIMITS),
         pub logins: Observed<Option<FileFact>> = probe::file(paths::LOGINS),
         pub kubelet_package: Observed<Option<String>> = probe::package("kubelet"),
         /// It exists once the node has joined.
@@ -110,6 +116,25 @@ impl SystemFacts {
 
     /// The configuration of containerd, if others have written it and pods run with it. Arcus does not change it.
     pub fn own_configuration(&self) -> Option<String> {
+        self.others_text()
+            .filter(|_| self.replaced_configuration().is_none())
+    }
+
+    /// What is wrong with the configuration of containerd on a member, after a package has replaced it.
+    pub fn replaced_configuration(&self) -> Option<String> {
+        let (text, path) = (self.others_text()?, paths::CONTAINERD);
+        if let Some((number, line)) = containerd_config::turns_off_kubernetes(&text) {
+            return Some(format!(
+                "line {number} of {path} turns Kubernetes off: `{line}`"
+            ));
+        }
+        let was_ours = self.containerd_limits.is_known_and(Option::is_some);
+        (was_ours && !containerd_config::has_settings_of_others(&text))
+            .then(|| format!("{path} has the defaults of a package, and none for Kubernetes"))
+    }
+
+    /// The configuration of containerd on a member, unless Arcus has written it.
+    fn others_text(&self) -> Option<String> {
         let text = self.containerd_text()?;
         let is_member = self.has_joined() || self.node_marks.is_known_and(Option::is_some);
         (is_member && !text.starts_with(containerd_config::HEADER)).then_some(text)

@@ -1,10 +1,11 @@
 //! Tests where packages come from, reboots and resets.
 
-use crate::common::{FEW, KUBELET, installed, with, world};
+use crate::common::{CONFIG, FEW, KUBELET, installed, with, world};
 use arcus_kubernetes_kubeadm::Kubeadm;
 use arcus_sdk::contract::checks::Outcome;
 use arcus_sdk::contract::inputs::Proxy;
 use arcus_sdk::fake::{Lab, inspect};
+use arcus_sdk::prelude::Disruption;
 
 #[test]
 fn a_repository_is_added_only_where_the_version_is_missing() {
@@ -150,4 +151,101 @@ fn a_reset_leaves_an_adopted_cluster_alone() {
     lab.world().machine("k1").jobs.insert("init:k1".into(), job);
     lab.apply();
     assert!(lab.world().read("w1", KUBELET).is_none());
+}
+
+#[test]
+fn the_limits_of_inotify_are_raised_and_never_lowered() {
+    let [instances, watches] =
+        ["instances", "watches"].map(|it| format!("fs.inotify.max_user_{it}"));
+    let mut world = world(&FEW);
+    let sysctls = &mut world.machine("k1").sysctls;
+    sysctls.insert(instances.clone(), "128".into());
+    sysctls.insert(watches.clone(), "1048576".into());
+    let mut lab = Lab::<Kubeadm>::new(with(CONFIG, world));
+    lab.apply();
+    let sysctls = lab.world().at("k1").sysctls.clone();
+    assert_eq!(
+        [&sysctls[&instances], &sysctls[&watches]],
+        ["8192", "1048576"]
+    );
+}
+
+#[test]
+fn settings_of_containerd_that_a_package_has_replaced_return_with_consent() {
+    const PATH: &str = "/etc/containerd/config.toml";
+    for (text, says) in [
+        (
+            "# Docker\n\ndisabled_plugins = [\"cri\"]\n#root = \"/x\"\n",
+            "line 3 of /etc/containerd/config.toml",
+        ),
+        (
+            "version = 2\n[plugins.cni]\n  bin_dir = \"/usr/lib/cni\"\n",
+            "the defaults of a package",
+        ),
+    ] {
+        let mut lab = installed();
+        let ours = lab.world().text("w1", PATH);
+        lab.world().write("w1", PATH, text);
+        let checks = lab.verify().unwrap().checks;
+        let check = checks
+            .iter()
+            .find(|it| it.id == "containerd" && it.outcome == Outcome::Failed);
+        assert!(check.unwrap().detail.contains(says), "{checks:?}");
+        let steps = lab.plan().unwrap().steps;
+        let asks = steps.iter().filter(|it| it.disrupts == [Disruption::Adopt]);
+        assert_eq!(
+            Vec::from_iter(asks.map(|it| it.title.contains(says))),
+            [true]
+        );
+        lab.apply();
+        assert_eq!(lab.world().text("w1", PATH), ours);
+    }
+    // The operator has taken the file over.
+    let (mut lab, own) = (installed(), "version = 2\nSystemdCgroup = true\n");
+    lab.world().write("w1", PATH, own);
+    lab.apply();
+    assert_eq!(lab.world().text("w1", PATH).as_deref(), Some(own));
+}
+
+#[test]
+fn preflight_warns_where_apparmor_denies_unix_sockets() {
+    for (kernel, containerd, apparmor, warns) in [
+        ("6.17.2-1-pve", "1.7.24~ds1-6+deb13u1", "Y\n", true),
+        ("7.0.0-14-generic", "2.2.1-0ubuntu1", "Y\n", true),
+        ("6.17.2-1-pve", "2.1.9+ds1-5", "Y\n", false),
+        ("6.17.2-1-pve", "1.7.24~ds1-6", "N\n", false),
+        ("6.12.57+deb13-amd64", "1.7.24~ds1-6", "Y\n", false),
+    ] {
+        let mut world = world(&FEW);
+        world.write("w1", "/sys/module/apparmor/parameters/enabled", apparmor);
+        let machine = world.machine("w1");
+        machine.os.kernel = kernel.into();
+        (machine.packages).insert("containerd".into(), containerd.into());
+        let checks = inspect::<Kubeadm>(with(CONFIG, world)).unwrap();
+        let found = checks.iter().any(|it| it.id == "containerd-apparmor");
+        assert_eq!(found, warns, "{kernel} {containerd}");
+    }
+}
+
+#[test]
+fn red_hat_9_gets_iptables_for_nftables_unless_it_has_the_legacy_one() {
+    let mut world = world(&FEW);
+    for (name, version) in [("k1", "9.6"), ("k2", "9.6"), ("w1", "8.10")] {
+        let os = &mut world.machine(name).os;
+        (os.id, os.like, os.version) = ("rocky".into(), vec!["rhel".into()], version.into());
+    }
+    (world.machine("k2").packages).insert("iptables-legacy".into(), "1.8.10".into());
+    let steps = Lab::<Kubeadm>::new(with(CONFIG, world))
+        .plan()
+        .unwrap()
+        .steps;
+    let is_nft = |id: &str| {
+        steps
+            .iter()
+            .any(|it| it.id == id && it.title.contains("iptables-nft"))
+    };
+    assert_eq!(
+        ["iptables:k1", "iptables:k2", "iptables:w1"].map(is_nft),
+        [true, false, false]
+    );
 }

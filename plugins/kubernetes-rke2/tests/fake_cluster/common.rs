@@ -44,6 +44,9 @@ pub fn world(nodes: &[(&str, &str, &[&str])]) -> World {
                 install(world, &run.node, &release);
                 Some(run.prints(""))
             }
+            ["tar", "--version"] => (!machine.memory.contains_key("minimal")
+                || machine.packages.contains_key("tar"))
+            .then(|| run.prints("")),
             ["iptables", "--version"] => machine
                 .packages
                 .contains_key("iptables")

@@ -500,6 +500,37 @@ fn the_last_mirror_is_removed_unless_the_operator_has_edited_the_file() {
 }
 
 #[test]
+fn a_minimal_system_gets_tar_before_the_archive_is_unpacked() {
+    let mut lab = Lab::<Rke2>::new(with(CONFIG, world(&FEW)));
+    lab.world()
+        .offers(arcus_sdk::fake::Package::new("tar", "1.34"));
+    arcus_kubernetes::fake::remember(&mut lab.world(), "w1", "minimal", "");
+    let report = lab.apply();
+    let mut done = performed(&report.performed(), &["tar", "unpack"]);
+    done.retain(|it| it.starts_with("tar:") || it.ends_with(":w1"));
+    assert_eq!(done, ["tar:w1", "unpack:w1"]);
+}
+
+#[test]
+fn the_pod_network_gets_its_ports_and_firewalld_is_refused() {
+    for (cni, port) in [("canal", 8472), ("calico", 4789), ("cilium", 8472)] {
+        let config = format!(r#"{{"version": "1.34.3+rke2r1", "cni": "{cni}"}}"#);
+        let input = Lab::<Rke2>::new(with(&config, world(&FEW))).input();
+        let all = arcus_sdk::guest::openings::<Rke2>(input).unwrap();
+        let tunnel = all.iter().find(|it| it.ports == (port, port)).unwrap();
+        assert_eq!((tunnel.nodes.len(), tunnel.public), (FEW.len(), false));
+    }
+    let mut world = world(&FEW);
+    world.machine("w1").unit("firewalld.service").active = true;
+    let checks = arcus_sdk::fake::inspect::<Rke2>(with(CONFIG, world)).unwrap();
+    let found = checks.iter().filter(|it| it.id == "firewalld");
+    assert_eq!(
+        Vec::from_iter(found.map(|it| it.node.as_deref())),
+        [Some("w1")]
+    );
+}
+
+#[test]
 fn new_nodes_get_iptables_and_the_parser_if_they_use_apparmor() {
     let mut lab = Lab::<Rke2>::new(with(CONFIG, world(&FEW)));
     lab.world()

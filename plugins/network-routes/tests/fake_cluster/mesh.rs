@@ -129,7 +129,7 @@ fn mistakes_in_the_cluster_file_are_reported_with_their_place() {
         "11, 21 and 22 differ in their last two bits: {problems:?}"
     );
     let problems = offered(r#"{"pods": "10.244.0.0/23"}"#, bare_world()).unwrap_err();
-    assert_eq!(problems[0].code, "routes.same-block");
+    assert_eq!(problems[0].code, "routes.small-range");
     let mut six = bare_world();
     six.node("far", "fd00::9", &["compute"]);
     assert_eq!(offered("{}", six).unwrap_err()[0].code, "routes.address");
@@ -376,7 +376,7 @@ fn manual_step(id: &str, says: &str) -> Option<(&'static str, Break)> {
         "packets" => ("allow the UDP port", |world| {
             world.machine("compute02").memory.remove("drops");
         }),
-        "bridge" => ("drain compute01, run `ip link delete cni0`", |world| {
+        "bridge" if says.contains(", not ") => ("run `arcus node reboot compute01`", |world| {
             let machine = world.machine("compute01");
             machine.memory.remove("pods");
             machine.interfaces.retain(|it| it.name != "cni0");
@@ -514,6 +514,18 @@ fn a_new_bridge_has_time_to_get_its_address() {
 }
 
 /// The kernel resets the MTU of a bridge when its last pod has ended.
+#[test]
+fn a_pod_with_an_old_mtu_gets_the_new_one() {
+    let mut lab = Lab::<Routes>::new(fixture(converged_world()));
+    let old_pod: Break = |world| {
+        let port = "7: veth1@if2: <UP> mtu 1500 master cni0 \\ link/ether 0e:00:00:00:00:09 link-netns cni-1\n";
+        let memory = &mut world.machine("compute01").memory;
+        memory.insert("ports".into(), port.into());
+    };
+    lab.advice("bridge@compute01", "1 pods have another MTU", old_pod)
+        .follow();
+}
+
 #[test]
 fn a_bridge_without_pods_may_have_any_mtu() {
     let mut world = converged_world();

@@ -36,6 +36,13 @@ pub fn simulate(world: &mut World) {
                 iptables(world, &run.node, &unit, "ExecReload=");
                 Some(run.prints(""))
             }
+            ["/usr/local/sbin/arcus-pod-mtu", mtu] => {
+                let machine = world.machine(&run.node);
+                let bridge = machine.interfaces.iter_mut().find(|it| it.name == "cni0")?;
+                bridge.mtu = mtu.parse().ok()?;
+                machine.memory.remove("ports");
+                Some(run.prints(""))
+            }
             ["iptables", "-w", rule @ ..] if rule[0] != "-S" => {
                 let has = world
                     .at(&run.node)
@@ -71,6 +78,9 @@ pub fn simulate(world: &mut World) {
             )),
             ["ip", "-o", "-4", "addr", "show", "dev", "arcus-vxlan"] => {
                 Some(of_device(kernel("address")))
+            }
+            ["ip", "-o", "link", "show", "master", "cni0"] => {
+                Some(run.prints(kernel("ports").unwrap_or_default()))
             }
             ["ip", "route", "show", "proto", "76"] => {
                 Some(run.prints(kernel("routes").unwrap_or_default()))

@@ -3,6 +3,7 @@
 use crate::config::gate::{self, Gate};
 use crate::config::layout::{self, NAMESPACE};
 use crate::config::{Config, policy, private_ports};
+use arcus_sdk::iptables;
 use arcus_sdk::prelude::*;
 use std::net::Ipv4Addr;
 
@@ -26,6 +27,7 @@ probes! {
     /// The services that close Rainbond on a node.
     pub struct Services() {
         pub os: Observed<Os> = probe::os(),
+        pub iptables: iptables::Package = iptables::Package::ask(),
         pub ports: Observed<Option<ServiceFact>> = private_ports::ask(),
         console: Observed<Option<ServiceFact>> = Gate::Console.ask(),
         builds: Observed<Option<ServiceFact>> = Gate::Builds.ask(),

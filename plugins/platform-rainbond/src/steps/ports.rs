@@ -82,7 +82,7 @@ fn close(cluster: &Cluster<Config>, node: &Node, units: &Services, plan: &mut Pl
     let [program, unit] = private_ports::files(cluster, node);
     let before = [
         plan.package("curl", node, "curl"),
-        plan.package("iptables", node, "iptables"),
+        units.iptables.plan(node, plan),
         plan.file("ports-program", node, program),
         plan.file("ports-unit", node, unit),
     ];

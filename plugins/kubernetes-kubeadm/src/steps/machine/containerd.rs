@@ -11,7 +11,6 @@ use arcus_sdk::prelude::*;
 
 /// Nodes that have joined restart containerd one at a time, so that a wrong setting stops only the first one.
 const RESTARTS: &str = "containerd";
-const LIMITS: &str = "/etc/systemd/system/containerd.service.d/30-arcus-limits.conf";
 
 /// Adds the steps after those that install containerd, and returns the one that runs it.
 pub fn plan(
@@ -28,7 +27,6 @@ pub fn plan(
         .after(installed);
     let mut before = vec![folder.clone()];
     if facts.own_configuration().is_none() {
-        let found = facts.containerd_text().unwrap_or_default();
         // containerd does not start if a file that it imports is missing.
         let logins = config.has_logins().then(|| {
             let logins = file(paths::LOGINS).content(containerd_config::logins(config, version));
@@ -36,7 +34,7 @@ pub fn plan(
                 .after([&folder])
         });
         let first = logins.as_ref().unwrap_or(&folder);
-        before.extend(configure(cluster, version, node, &found, first, plan));
+        before.extend(configure(cluster, version, node, facts, first, plan));
         if logins.is_none() && facts.logins.is_known_and(Option::is_some) {
             plan.absent("old-logins", node, paths::LOGINS)
                 .after(&before);
@@ -56,27 +54,32 @@ pub fn plan(
     }
 }
 
-/// Replaces the configuration that the node has, `found`.
+/// Replaces the configuration that the node has.
 fn configure(
     cluster: &Cluster<Config>,
     version: Version,
     node: &Node,
-    found: &str,
+    facts: &SystemFacts,
     folder: &Planned,
     plan: &mut Plan,
 ) -> [Planned; 2] {
+    let found = &facts.containerd_text().unwrap_or_default();
     let text = containerd_config::text(&cluster.config, version, found);
     let settings = file(paths::CONTAINERD).content(text).keep_original();
     let mut written = plan.file("configure-containerd", node, settings);
-    if containerd_config::has_settings_of_others(found) {
+    let replaced = facts.replaced_configuration();
+    if replaced.is_some() || containerd_config::has_settings_of_others(found) {
+        let why = replaced.map(|it| format!(": {it}")).unwrap_or_default();
         written = written
             .of(format!("containerd@{}", node.name))
-            .title("replace the settings of containerd, except the places of its data")
+            .title(format!(
+                "replace the settings of containerd, except the places of its data{why}"
+            ))
             .disrupts(Disruption::Adopt);
     }
     let drop_ins = "/etc/systemd/system/containerd.service.d";
     let folder = (plan.directory("limits-folder", node, drop_ins, 0o755)).after([folder]);
-    let limits = file(LIMITS).content(containerd_config::drop_in(cluster));
+    let limits = file(paths::CONTAINERD_LIMITS).content(containerd_config::drop_in(cluster));
     [plan.file("limits", node, limits), written].map(|step| step.after([&folder]))
 }
 
@@ -177,7 +180,7 @@ fn reads_no_logins(node: &Node) -> Problem {
 
 /// Files that containerd reads when it starts. The operator decides when it reads a configuration of others.
 pub fn files(config: &Config, facts: &SystemFacts) -> Vec<&'static str> {
-    let mut files = vec![paths::CONTAINERD, LIMITS];
+    let mut files = vec![paths::CONTAINERD, paths::CONTAINERD_LIMITS];
     files.extend(config.has_logins().then_some(paths::LOGINS));
     facts.own_configuration().map_or(files, |_| vec![])
 }

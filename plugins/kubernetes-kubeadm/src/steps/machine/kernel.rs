@@ -21,6 +21,7 @@ pub fn plan(
         let set = plan.sysctl(verb, node, key, "1").after(&done);
         done.push(set);
     }
+    done.extend(facts.inotify.plan(node, plan));
     if facts.may_swap(report) && !allows_swap(config) {
         let masked = plan
             .command("mask-swap", node, ["systemctl", "mask", "swap.target"])

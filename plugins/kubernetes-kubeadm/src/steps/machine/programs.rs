@@ -138,7 +138,7 @@ fn dependencies(
         names.push(("curl", "curl"));
     }
     // The kubelet's package only recommends it, but `hostPort` and a reset need it.
-    names.push(("iptables", "iptables"));
+    installed.push(facts.iptables.plan(node, plan));
     // The packages of 1.31.14 do not bring it: https://github.com/kubernetes/kubernetes/issues/135306.
     if version.needs_crictl_and_conntrack() {
         let conntrack = if is_debian {
