@@ -519,3 +519,53 @@ fn the_log_names_the_changes_of_a_run_that_still_runs() {
     writer.unlock().unwrap();
     assert!(folder.run(&["log"]).out.contains("interrupted"));
 }
+
+/// The file of `init`, after this edit, and what `validate` says.
+fn validate_edited(edit: impl Fn(String) -> String) -> crate::common::Ran {
+    let folder = Folder::new();
+    let nodes = "10.0.0.11,10.0.0.12,10.0.0.13";
+    folder.run(&["init", "--nodes", nodes, "--vip", "10.0.0.100"]);
+    let file = folder.path().join("cluster.yaml");
+    std::fs::write(&file, edit(std::fs::read_to_string(&file).unwrap())).unwrap();
+    folder.run(&["validate"])
+}
+
+#[test]
+fn a_file_that_lacks_something_is_told_what_to_write() {
+    let ran = validate_edited(|it| it.replace("  id: ", "  # id: "));
+    let id = ran.err.split('`').find_map(|it| it.strip_prefix("id:"));
+    let line = format!("  id: {} # ", id.unwrap().trim());
+    assert_eq!(validate_edited(|it| it.replace("  id: ", &line)).code, 0);
+
+    let network = "network:\n  use: routes\n  routes:\n    pods: 10.244.0.0/16\n";
+    let ran = validate_edited(|it| it.replace(network, ""));
+    assert!(ran.err.contains("cluster.no-network"), "{ran:?}");
+    let ran = validate_edited(|it| it.split("failover:").next().unwrap().into());
+    assert!(ran.err.contains("nothing would be installed"), "{ran:?}");
+    assert_eq!(
+        validate_edited(|it| it).err.matches("cluster.no-").count(),
+        0
+    );
+}
+
+#[test]
+fn the_line_for_a_load_balancer_works_with_the_file_of_init() {
+    let keepalived = "gateway:\n  use: keepalived\n  keepalived:\n    vip: 10.0.0.100\n";
+    let line = "gateway: { use: existing, existing: { address: 10.0.0.9 } }\n";
+    let ran = validate_edited(|it| it.replace(keepalived, line));
+    assert!(ran.out.contains("gateway-existing"), "{ran:?}");
+}
+
+#[test]
+fn many_nodes_give_a_short_error() {
+    for (count, says) in [(200, "and 90 more"), (997, "/14 or larger")] {
+        let node = |it| {
+            let address = format!("10.0.{}.{}", 1 + it / 100, 20 + it % 100);
+            format!("  - {{ name: w{it}, address: {address}, roles: [worker] }}\n")
+        };
+        let nodes = String::from_iter((0..count).map(node));
+        let ran = validate_edited(|it| it.replace("nodes:\n", &format!("nodes:\n{nodes}")));
+        assert!(ran.err.contains(says), "{ran:?}");
+        assert!(ran.err.lines().count() < 150, "{ran:?}");
+    }
+}

@@ -470,3 +470,9 @@ fn a_policy_can_refuse_what_is_not_signed() {
         "policy.unreadable",
     );
 }
+
+#[test]
+fn a_mistake_in_the_policy_has_its_file_and_line() {
+    let ran = Desk::signed("[keys]\nacme = abc\"\n").add();
+    assert!(ran.err.contains("arcus/policy.toml: line 2: "), "{ran:?}");
+}

@@ -131,6 +131,7 @@ impl File {
             found.extend(self.count(cluster, count));
         }
         found.extend(self.no_virtual_address(cluster, requirements));
+        found.extend(self.no_pod_network(cluster, requirements));
         for (place, range) in requirements.ranges.iter().enumerate() {
             found.extend(self.overlaps(range, &requirements.ranges[place + 1..]));
             found.extend(self.inside(cluster, range));
@@ -199,6 +200,19 @@ impl File {
         let mut diagnostic = self.diagnose("cluster.node-count", &at, message);
         diagnostic.severity = severity;
         Some(relaxable(diagnostic, relax_count(role), &help))
+    }
+
+    fn no_pod_network(
+        &self,
+        cluster: &Cluster,
+        requirements: &RequirementSet,
+    ) -> Option<Diagnostic> {
+        let has_range = requirements.ranges.iter().any(|it| it.purpose == "pods");
+        (cluster.kubernetes.is_some() && cluster.network.is_none() && !has_range).then(|| {
+            let message = "the file has no pod network, and without one no node becomes ready";
+            let help = "add a section `network`; for a network of your own, write its range as `pods` in the settings of Kubernetes";
+            (self.diagnose("cluster.no-network", "/kubernetes", message).warning()).help(help)
+        })
     }
 
     fn no_virtual_address(

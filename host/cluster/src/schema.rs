@@ -283,9 +283,16 @@ impl<'a, 't> Check<'a, 't> {
         };
         let property = schema.properties.get(key);
         let description = property.and_then(|property| property.description.as_ref());
+        let help = match (at, key) {
+            ("/cluster", "id") => Some(format!(
+                "for a new cluster, write `id: {}`; one that exists needs the id with which it was built",
+                uuid::Uuid::new_v4()
+            )),
+            _ => description.map(|text| format!("{key}: {text}")),
+        };
         self.find(Finding {
             on_key: true,
-            help: description.map(|text| format!("{key}: {text}")),
+            help,
             ..Finding::new("missing-key", at, format!("`{key}` is missing{owner}"))
         });
     }

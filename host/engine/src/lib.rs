@@ -52,7 +52,7 @@ pub use commands::status::{LastRun, NodeStatus, Status};
 pub use commands::verify::VerifyOptions;
 pub use engine::Engine;
 pub use local::applied::last_applied;
-pub use local::folder::{existing_state_folder, state_folder};
+pub use local::folder::{existing_state_folder, open_state};
 pub use local::journal::{Entry, Journal};
 pub use local::migrations::migrate;
 pub use local::stored;

@@ -34,9 +34,13 @@ pub(crate) fn from_toml<T: DeserializeOwned>(
     text: &str,
     upgrade: fn(&mut toml::Table),
 ) -> Result<T, Unreadable> {
-    let invalid = |error: toml::de::Error| Unreadable::Invalid(error.message().to_owned());
-    let mut document: toml::Table = toml::from_str(text).map_err(invalid)?;
+    let mut document: toml::Table = toml::from_str(text).map_err(|error| {
+        let before = error.span().and_then(|it| text.get(..it.start));
+        let line = before.unwrap_or_default().matches('\n').count() + 1;
+        Unreadable::Invalid(format!("line {line}: {}", error.message()))
+    })?;
     check(document.remove(KEY).map(|format| format.as_integer()))?;
     upgrade(&mut document);
-    document.try_into().map_err(invalid)
+    (document.try_into())
+        .map_err(|it: toml::de::Error| Unreadable::Invalid(it.message().to_owned()))
 }

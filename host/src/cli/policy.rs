@@ -14,16 +14,17 @@ pub fn policy(context: &Context) -> Result<Policy, Error> {
     let Some(path) = context.environment.policy() else {
         return Ok(Policy::default());
     };
+    let invalid = |why: String| SignatureError::Policy(format!("{}: {why}", path.display()));
     match std::fs::read(&path).map(arcus_plan::text::decode) {
         Ok(text) => {
             check_private(context, &path)?;
-            Policy::parse(&text).map_err(|error| to_error(&error))
+            Policy::parse(&text).map_err(|error| match error {
+                SignatureError::Policy(why) => to_error(&invalid(why)),
+                other => to_error(&other),
+            })
         }
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Policy::default()),
-        Err(error) => Err(to_error(&SignatureError::Policy(format!(
-            "{}: {error}",
-            path.display()
-        )))),
+        Err(error) => Err(to_error(&invalid(error.to_string()))),
     }
 }
 

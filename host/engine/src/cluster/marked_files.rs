@@ -175,13 +175,18 @@ fn read_one(folder: &Dir, path: &Path, kind: FileContent) -> Result<Vec<u8>, Unu
     let text = arcus_plan::text::decode(content);
     let has = |part: &str| text.contains(part);
     let why = match kind {
-        _ if text.contains(char::REPLACEMENT_CHARACTER) => "it is not UTF-8",
+        _ if text.contains(char::REPLACEMENT_CHARACTER) => {
+            return Err(Unusable {
+                help: Some("save it as UTF-8"),
+                ..unusable(path, "it is not UTF-8")
+            });
+        }
         FileContent::Certificates if has("PRIVATE KEY") => "it has a private key",
         FileContent::Certificates if !has("BEGIN CERTIFICATE") => "it has no certificate",
         FileContent::Objects if !has("kind") => "it has no objects of Kubernetes",
         FileContent::Objects | FileContent::Values if let Err(why) = check_yaml(&text) => {
             return Err(Unusable {
-                help: Some("correct that line; Helm could not read it"),
+                help: Some("correct that line; Helm gets the file as it is"),
                 ..unusable(path, why)
             });
         }
@@ -200,6 +205,14 @@ fn check_yaml(text: &str) -> Result<(), String> {
             Some(mark) => format!("line {}: {}", mark.line + 1, error.problem()),
             None => error.problem().into(),
         })?;
+        if let EventData::Scalar { value, .. } = &event.data
+            && arcus_contract::secret_name(value).is_some()
+        {
+            return Err(format!(
+                "line {}: only `values` and `secrets` in the cluster file can have `<secret:NAME>`",
+                event.start_mark.line + 1
+            ));
+        }
         let is_mapping = match &event.data {
             EventData::Scalar { value, .. } => ["", "~", "null"].contains(&value.as_str()),
             other => !matches!(other, EventData::SequenceStart { .. }),
@@ -280,6 +293,7 @@ mod tests {
             ("a:\n\tb: hunter2", 4),
             ("a: hunter2: b", 3),
             ("---\n- hunter2", 4),
+            ("a: b\npassword: <secret:hunter2>", 4),
             ("---\nword：hunter2", 4),
         ] {
             let said =

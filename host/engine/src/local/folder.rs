@@ -41,7 +41,7 @@ pub fn open_state(folder: &Dir) -> Result<Dir, Error> {
     const IGNORE: &str = ".gitignore";
     let state = state_folder(folder).map_err(|error| {
         Error::new(Kind::Input, "state.unusable", format!(".arcus: {error}"))
-            .help("it must be a folder that you own, with mode 0700")
+            .help("it must be a folder of your own: run as its owner, or `chown` it, and `chmod 700 .arcus`")
     })?;
     if !state.metadata(IGNORE).is_ok_and(|found| found.len() > 0) {
         // If this fails, so does the caller's own file, with a better message.

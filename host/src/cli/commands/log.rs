@@ -1,6 +1,6 @@
 //! `arcus log`: shows earlier runs from the journal.
 
-use arcus_engine::{Entry, Error, Journal, Kind, state_folder};
+use arcus_engine::{Entry, Error, Journal, Kind, open_state};
 
 use crate::cli::Context;
 use crate::cli::args::Log;
@@ -18,9 +18,9 @@ pub fn run(context: &Context, args: &Log) -> Result<(), Error> {
         )
         .help("run as the user who ran `arcus apply`, or change the owner of the folder")
     };
-    // `state_folder` creates the folder, so call it only if the folder exists.
+    // `open_state` creates the folder, so call it only if the folder exists.
     let state = match folder.dir.symlink_metadata(".arcus") {
-        Ok(_) => Some(state_folder(&folder.dir).map_err(|error| unreadable(".arcus", error))?),
+        Ok(_) => Some(open_state(&folder.dir)?),
         Err(_) => None,
     };
     arcus_engine::migrate(&folder.dir)?;

@@ -111,4 +111,9 @@ fn valid(context: &Context, cluster: &Cluster) {
         line.push(&safe!("; relaxed: {}", Safe::join(&relax, ", ")));
     }
     console.data(line);
+    if cluster.uses().all(|it| it.plugin == "machines") {
+        console.note(
+            "it has only nodes, so nothing would be installed; `arcus init` writes a whole cluster",
+        );
+    }
 }

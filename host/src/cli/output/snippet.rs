@@ -1,5 +1,6 @@
 //! Shows mistakes in the cluster file: the lines with the mistake underlined, and what to do.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
 
@@ -20,6 +21,8 @@ const WINDOW: usize = 160;
 const BEFORE: usize = 60;
 /// Lines before and after the one with the mistake.
 const CONTEXT: usize = 1;
+/// So many findings with one code are drawn.
+const SAME_CODE: usize = 10;
 
 pub fn draw(found: &[Diagnostic], paint: Paint, terminal: Terminal) -> Safe {
     let theme = match (terminal.unicode, paint.is_on()) {
@@ -40,13 +43,26 @@ pub fn draw(found: &[Diagnostic], paint: Paint, terminal: Terminal) -> Safe {
         .with_context_lines(CONTEXT)
         .with_links(false);
     let mut text = String::new();
+    let mut counts = BTreeMap::new();
     for one in found {
+        let count = counts.entry(&one.code).or_insert(0);
+        *count += 1;
+        if *count > SAME_CODE {
+            continue;
+        }
         let drawing = Drawing::of(one);
         if handler.render_report(&mut text, &drawing).is_err() {
             // If rendering fails, show at least the message.
             text.push_str(&Untrusted::line(&one.to_string()).shown());
             text.push('\n');
         }
+    }
+    for (code, count) in counts.into_iter().filter(|(_, it)| *it > SAME_CODE) {
+        let (code, more) = (
+            Untrusted::word(code).shown().into_owned(),
+            count - SAME_CODE,
+        );
+        text += &format!("and {more} more with the code {code}; `-o json` lists all\n");
     }
     // Safe: the renderer got only escaped text.
     Safe::vouched(
