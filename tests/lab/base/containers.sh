@@ -45,10 +45,14 @@ cat > "$root/usr/lib/lab/kernel" << 'X'
 #!/bin/sh
 # Kernel settings belong to the machine. The node can write to these files, but that has no effect.
 mkdir /run/lab-kernel
-for name in vm/overcommit_memory vm/panic_on_oom kernel/panic kernel/panic_on_oops kernel/keys/root_maxkeys kernel/keys/root_maxbytes; do
+for name in vm/overcommit_memory vm/panic_on_oom kernel/panic kernel/panic_on_oops kernel/keys/root_maxkeys kernel/keys/root_maxbytes \
+  fs/inotify/max_user_instances fs/inotify/max_user_watches; do
   own=/run/lab-kernel/$(echo $name | tr / .)
   cat /proc/sys/$name > "$own" && mount --bind "$own" /proc/sys/$name
 done
+# The defaults of the kernel. The lab has raised those of the machine.
+echo 128 > /run/lab-kernel/fs.inotify.max_user_instances
+echo 8192 > /run/lab-kernel/fs.inotify.max_user_watches
 # A container's /sys lacks the list of kernel modules, the state of ext4, and a folder that Calico's pods mount.
 mkdir /run/lab-kernel/sys
 mount -t sysfs -o ro sysfs /run/lab-kernel/sys
@@ -63,14 +67,14 @@ mknod /dev/loop-control c 10 237
 for number in $(seq 0 127); do mknod "/dev/loop$number" b 7 "$number"; done
 # On a machine, systemd shares all mounts with containers, and there is a name server. Here nobody answers.
 mount --make-rshared /
-ip route | awk '/^default/ { print "nameserver", $3 }' > /etc/resolv.conf
+[ -L /etc/resolv.conf ] || ip route | awk '/^default/ { print "nameserver", $3 }' > /etc/resolv.conf
 X
 chmod 755 "$root/usr/lib/lab/kernel"
 cat > "$root/etc/systemd/system/lab-kernel.service" << 'X'
 [Unit]
 Description=Replace kernel settings that a container cannot change
 DefaultDependencies=no
-Before=sysinit.target
+Before=sysinit.target systemd-sysctl.service
 [Service]
 Type=oneshot
 RemainAfterExit=yes

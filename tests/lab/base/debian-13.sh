@@ -1,5 +1,5 @@
 #!/bin/bash
-# Lets nodes with Debian 13 install Kubernetes. Runs as a hook of mmdebstrap after prepare.sh; $1 is the new root.
+# Lets nodes with Debian 13 or later install Kubernetes. Runs as a hook of mmdebstrap after prepare.sh; $1 is the new root.
 set -eu
 root=$1
 in_root() { chroot "$root" "$@"; }

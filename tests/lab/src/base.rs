@@ -89,6 +89,17 @@ const REPOSITORY: &[&str] = &[
     "tinyproxy",
 ];
 
+/// What [`System::Cloud`] has in addition.
+const CLOUD_IMAGE: &[&str] = &[
+    "cloud-init",
+    "gawk",
+    "netplan.io",
+    "network-manager",
+    "rust-coreutils",
+    "sudo-rs",
+    "systemd-resolved",
+];
+
 /// Tools to build and install RPM packages. Only nodes like CentOS 7 have them.
 const RPM_TOOLS: &[&str] = &["dnf", "rpm", "createrepo-c"];
 
@@ -96,6 +107,7 @@ const PREPARE: &str = include_str!("../base/prepare.sh");
 const EL7: &str = include_str!("../base/el7.sh");
 const KUBERNETES: &str = include_str!("../base/kubernetes.sh");
 const DEBIAN_13: &str = include_str!("../base/debian-13.sh");
+const CLOUD: &str = include_str!("../base/cloud.sh");
 const VM: &str = include_str!("../base/vm.sh");
 const CONTAINERS: &str = include_str!("../base/containers.sh");
 const KUBE_ROUTER: &str = include_str!("../../standins/lib/kube-router.py");
@@ -105,7 +117,7 @@ const PROVISIONER: &str = include_str!("../../standins/lib/local-path-provisione
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Base {
     root: PathBuf,
-    /// Layers with the differences of other systems. Those of Debian 13 and of virtual machines are whole systems.
+    /// Layers with the differences of other systems. Those of later Debians and of virtual machines are whole systems.
     #[serde(default)]
     layers: BTreeMap<System, PathBuf>,
 }
@@ -118,7 +130,7 @@ impl Base {
 
     /// The overlay's lower folders for this system, with the topmost first.
     pub(crate) fn below(&self, system: System) -> Result<OsString> {
-        if matches!(system, System::Debian13 | System::Vm) {
+        if matches!(system, System::Debian13 | System::Cloud | System::Vm) {
             return Ok(self.layer(system)?.into());
         }
         let mut folders = OsString::new();
@@ -189,12 +201,17 @@ impl Base {
                 self = self.with(System::Kubernetes, say)?;
                 ("debian-13", DEBIAN_13, "the base with Debian 13")
             }
+            System::Cloud => {
+                self = self.with(System::Kubernetes, say)?;
+                ("cloud", &*format!("{DEBIAN_13}{CLOUD}"), "the cloud image")
+            }
         };
         if !self.layers.contains_key(&system) {
             let script = script.replace("\nCONTAINERS\n", &format!("\n{CONTAINERS}"));
             let digest = digest_of(&[&Self::digest(), &script]);
             let build = |archive: &Path| match system {
-                System::Debian13 => self.build_debian_13(&script, archive),
+                System::Debian13 => self.build_later("trixie", &[], &script, archive),
+                System::Cloud => self.build_later("forky", CLOUD_IMAGE, &script, archive),
                 System::Vm => self.build_vm(&script, archive),
                 _ => self.build_layer(&script, archive),
             };
@@ -235,12 +252,17 @@ impl Base {
         prepared(command, SUITE, &[script], archive)
     }
 
-    fn build_debian_13(&self, script: &str, archive: &Path) -> Result<()> {
+    /// A later Debian with these further packages.
+    fn build_later(&self, suite: &str, more: &[&str], script: &str, archive: &Path) -> Result<()> {
         // Libraries have other names there.
         let programs = INSTALLED.iter().filter(|name| !name.starts_with("lib"));
-        let mut command = mmdebstrap(&Vec::from_iter(programs.copied()));
+        let mut command = mmdebstrap(&Vec::from_iter(programs.chain(more).copied()));
+        if suite == "forky" {
+            // Its index expires after a week, and a mirror can be older. The signature is still checked.
+            command.arg("--aptopt=Acquire::Check-Valid-Until \"false\"");
+        }
         command.env("LAB_BASE", &self.root);
-        prepared(command, "trixie", &[PREPARE, script], archive)
+        prepared(command, suite, &[PREPARE, script], archive)
     }
 }
 
@@ -297,8 +319,11 @@ fn prepared(mut command: Command, suite: &str, scripts: &[&str], archive: &Path)
         Command::new("chmod").arg("755").arg(&script).status()?;
         command.arg(format!("--customize-hook={}", script.display()));
     }
+    let mut repository = REPOSITORY.to_vec();
+    // Debian testing lacks it, and the server for backups is never such a node.
+    repository.retain(|name| (suite, *name) != ("forky", "rclone"));
     command
-        .env("LAB_REPO_PACKAGES", REPOSITORY.join(" "))
+        .env("LAB_REPO_PACKAGES", repository.join(" "))
         .env("LAB_RPM_TOOLS", RPM_TOOLS.join(" "));
     bootstrap(command, suite, archive)
 }

@@ -52,6 +52,11 @@ impl NodeSpec {
     pub fn is(&self, role: &str) -> bool {
         self.roles.iter().any(|own| own == role)
     }
+
+    /// The number of network cards, if the node sets their addresses itself. The role `second-card` adds one.
+    pub(crate) fn own_cards(&self) -> Option<&'static str> {
+        (self.system == System::Cloud).then(|| if self.is("second-card") { "2" } else { "1" })
+    }
 }
 
 /// Reads the nodes of a cluster file. They can run Kubernetes if the file has a section for it. The file may break

@@ -171,7 +171,7 @@ impl Node<'_> {
 
     /// As [`Node::reinstall`], but this time with another system. Both must be containers of the same kind.
     pub fn reinstall_as(&self, system: System) -> Result<Duration> {
-        let kind = |it: System| (it == System::Vm, it.runs_containers());
+        let kind = |it: System| (it == System::Vm, it == System::Cloud, it.runs_containers());
         if kind(system) != kind(self.spec.system) {
             bail!("{} cannot run {system:?}", self.name());
         }

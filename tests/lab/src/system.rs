@@ -15,6 +15,8 @@ pub enum System {
     Kubernetes,
     /// Debian 13 on which Kubernetes can be installed and run.
     Debian13,
+    /// Debian testing with what a cloud image of Ubuntu has: cloud-init, netplan, sudo-rs, uutils. Kubernetes can run.
+    Cloud,
     /// A virtual machine with Debian 12 and its own kernel. Kubernetes can be installed if another node is of that system.
     Vm,
 }
@@ -22,6 +24,6 @@ pub enum System {
 impl System {
     /// Whether Kubernetes can run on it.
     pub fn runs_containers(self) -> bool {
-        matches!(self, Self::Kubernetes | Self::Debian13)
+        matches!(self, Self::Kubernetes | Self::Debian13 | Self::Cloud)
     }
 }

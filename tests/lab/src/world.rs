@@ -224,7 +224,15 @@ impl World {
                 options.root_disk.as_ref(),
             ],
             &disks,
-        )
+        )?;
+        let gateway = self.operator_address()?.to_string();
+        for node in nodes {
+            if let Some(cards) = node.own_cards() {
+                let address = node.address.to_string();
+                self.inside("seed", [&*node.name, &address, &gateway, cards], "")?;
+            }
+        }
+        Ok(())
     }
 
     /// Starts the registry with the images of Kubernetes. It ends with the world.
@@ -525,9 +533,10 @@ impl World {
         let mut lines = String::new();
         for name in names {
             lines += &format!(
-                "{name} {} {}/24 {gateway}\n",
+                "{name} {} {}/24 {gateway} {}\n",
                 self.number(name),
-                self.node(name)?.address()
+                self.node(name)?.address(),
+                self.spec(name)?.own_cards().unwrap_or_default()
             );
         }
         self.inside::<&str>("plug", [], &lines)

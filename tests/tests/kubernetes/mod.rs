@@ -4,6 +4,7 @@ mod access;
 mod addons;
 mod adopted;
 mod applications;
+mod existing;
 mod faults;
 mod ingress;
 mod large;

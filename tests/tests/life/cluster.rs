@@ -24,17 +24,45 @@ const ADDON: &str =
     "apiVersion: v1\nkind: ConfigMap\nmetadata: { name: notes }\ndata: { owner: shop }\n";
 
 /// Three machines for the cluster, two spare ones, and one for the backups.
-pub fn machines() -> Vec<NodeSpec> {
+pub fn machines(system: System) -> Vec<NodeSpec> {
     let machine = |number: u8| {
         let bare = NodeSpec::new(
             &format!("node{number}"),
             Ipv4Addr::new(10, 99, 0, 10 + number),
         );
-        bare.like(System::Kubernetes)
-            .role("storage")
-            .role("second-disk")
+        let machine = bare.like(system).role("storage").role("second-disk");
+        match number {
+            2 => machine.role("second-card"),
+            _ => machine,
+        }
     };
     (1..=5).map(machine).chain([backups::machine()]).collect()
+}
+
+/// Runs `arcus init`, and changes only what the lab cannot offer. `kubeadm`: the lines instead of its version.
+pub fn init_for_the_lab(checkout: &Checkout<'_>, kubeadm: &str) -> Result<()> {
+    let init = "init --name life --nodes 10.99.0.11,10.99.0.12,10.99.0.13 --vip 10.99.0.100";
+    checkout
+        .run(&Vec::from_iter(init.split(' ')), SOON)?
+        .code(0)?;
+    let text = checkout.text()?;
+    let newest = text.lines().find(|it| it.starts_with("    version: "));
+    let version = format!("{kubeadm}    mirrors: {{ _default: [\"http://10.99.0.1:5000\"] }}");
+    [
+        (newest.context("no version")?, version.as_str()),
+        ("metrics: true", "metrics: false"),
+        ("  routes:\n", "  routes:\n    policies: false\n"),
+        (
+            "use: traefik\n",
+            "use: traefik\n  traefik: { image: 'traefik:v3.7.1' }\n",
+        ),
+        (
+            "relax: []",
+            "relax: [cpu, memory, disk-size, os, time-sync, cgroups]",
+        ),
+    ]
+    .into_iter()
+    .try_for_each(|(from, to)| checkout.replace(from, to))
 }
 
 pub struct Cluster<'w> {
@@ -88,36 +116,19 @@ impl<'w> Cluster<'w> {
             self.planes()?.iter().try_for_each(Member::set_up)?;
         }
         self.arcus("trust --accept host-keys")?;
-        self.arcus(&format!("apply --yes {}", backups::password(self.world)?))
-            .map(drop)
+        let apply = format!("apply --yes {}", backups::password(self.world)?);
+        let (text, line) = (self.checkout.text()?, "ssh: { user: debian }");
+        if self.world.node("node1")?.spec().system == System::Cloud && !text.contains(line) {
+            self.try_arcus(&apply)?
+                .says("node.other-user")?
+                .says(line)?;
+            self.checkout.write(&format!("{text}{line}\n"))?;
+        }
+        self.arcus(&apply).map(drop)
     }
 
-    /// Changes only what the lab cannot offer.
     fn write_file(&self) -> Result<()> {
-        self.arcus("init --name life --nodes 10.99.0.11,10.99.0.12,10.99.0.13 --vip 10.99.0.100")?;
-        let text = self.checkout.text()?;
-        let newest = text
-            .lines()
-            .find(|it| it.starts_with("    version: "))
-            .context("no version")?;
-        let version = format!(
-            "    version: {OLD_VERSION}\n    mirrors: {{ _default: [\"http://10.99.0.1:5000\"] }}"
-        );
-        for (from, to) in [
-            (newest, version.as_str()),
-            ("metrics: true", "metrics: false"),
-            ("  routes:\n", "  routes:\n    policies: false\n"),
-            (
-                "use: traefik\n",
-                "use: traefik\n  traefik: { image: 'traefik:v3.7.1' }\n",
-            ),
-            (
-                "relax: []",
-                "relax: [cpu, memory, disk-size, os, time-sync, cgroups]",
-            ),
-        ] {
-            self.checkout.replace(from, to)?;
-        }
+        init_for_the_lab(self.checkout, &format!("    version: {OLD_VERSION}\n"))?;
         fs::write(self.checkout.folder().join("notes.yaml"), ADDON)?;
         let addons = "addons: [{ name: notes, manifest: notes.yaml }]\n";
         self.checkout

@@ -7,10 +7,11 @@ mod validation;
 mod workload;
 
 use anyhow::{Context, Result};
-use arcus_lab::{Folder, Options, World, wait_until};
+use arcus_lab::{Folder, Options, System, World, wait_until};
 use arcus_tests::{Checkout, Scenes, bare, target};
 
 use cluster::Cluster;
+pub use cluster::init_for_the_lab;
 use operations::Operation;
 
 const LIFE: &str = "power-loss,replace-machine,upgrade,update-systems,reboot-with-own-data,lose-with-own-data,\
@@ -26,14 +27,22 @@ const EMERGENCIES: &str = "lose-two-snapshot,lose-two,lose-two-elsewhere,add-wor
 const STORAGE: &str = "undelete-pvcs,fill-storage,reject-peer,move-to-debian-13";
 const AWAY: &str = "maintain-node,work-after-loss,restore-beside-writer,break-api-server,\
     revert-one,revert-running,lose-all-power,revert-all";
+const NETWORK: &str = "cloud-restart-network,cloud-apply-netplan";
 const REAL: &str = "install-real-crds,use-real-provisioner";
 const HEALTH: &str = "stay-healthy,hide-bricks,stop-brick,split-file,use-up-inodes,stop-schedulers,\
-    add-proxy,change-name-server,cut-off-pods,change-control-plane,crowd-name-servers,leave-objects,fill-root-disk";
+    add-proxy,shrink-mtu,replace-runtime-settings,\
+    change-name-server,cut-off-pods,change-control-plane,crowd-name-servers,leave-objects,fill-root-disk";
 
 #[test]
 #[ignore = "needs root and time: cargo xtask test --long life"]
 fn no_acknowledged_write_is_lost_in_the_life_of_a_cluster() -> Result<()> {
     live(&std::env::var("ARCUS_OPERATIONS").unwrap_or(LIFE.into()))
+}
+
+#[test]
+#[ignore = "needs root and time: cargo xtask test --long life-cloud"]
+fn the_same_life_works_on_cloud_images() -> Result<()> {
+    live(&format!("{NETWORK},{LIFE}"))
 }
 
 #[test]
@@ -96,6 +105,7 @@ fn each_operation_is_in_a_part_and_in_the_guide() -> Result<()> {
             STORAGE,
             HEALTH,
             AWAY,
+            NETWORK,
             REAL,
         ]
         .join(","),
@@ -133,7 +143,11 @@ pub fn replace_a_dead_machine(world: &World, checkout: &Checkout<'_>) -> Result<
 fn live(names: &str) -> Result<()> {
     let operations = operations::named(names)?;
     let folder = names.contains("-real-").then(Folder::from_env);
-    let world = lab(folder.transpose()?, names.contains("clone-"))?;
+    let system = match names.contains("cloud-") {
+        true => System::Cloud,
+        false => System::Kubernetes,
+    };
+    let world = lab(system, folder.transpose()?, names.contains("clone-"))?;
     let checkout = Checkout::of_lab(&world)?.with_artifact("helm", &world.helm()?);
     let cluster = Cluster::open(&world, &checkout)?;
     let mut scenes = Scenes::default();
@@ -149,13 +163,13 @@ fn live(names: &str) -> Result<()> {
 }
 
 /// With `ARCUS_LAB_KEEP`, the lab of `cargo xtask lab`, which is started if necessary and stays up.
-fn lab(folder: Option<Folder>, has_xfs: bool) -> Result<World> {
+fn lab(system: System, folder: Option<Folder>, has_xfs: bool) -> Result<World> {
     let with_images = |options: Options| {
         let options = if has_xfs { options.xfs("6g") } else { options };
         folder.iter().fold(options, Options::folder)
     };
     if std::env::var_os("ARCUS_LAB_KEEP").is_none() {
-        return bare(&cluster::machines(), with_images);
+        return bare(&cluster::machines(system), with_images);
     }
     let dir = target().join("lab");
     if World::attach(&dir).is_err() {
@@ -165,7 +179,7 @@ fn lab(folder: Option<Folder>, has_xfs: bool) -> Result<World> {
             keep: true,
             ..with_images(options)
         };
-        bare(&cluster::machines(), kept)?.leave();
+        bare(&cluster::machines(system), kept)?.leave();
     }
     World::attach(&dir)
 }

@@ -10,6 +10,9 @@ use arcus_lab::users::Users;
 use arcus_lab::{NodeSpec, System, World, nodes_of, wait_until};
 use arcus_tests::{Checkout, Power, Scenes, bare, firewalls, root};
 
+use crate::kubernetes::new_cluster::hardening::REMOVE_USER_ETCD;
+use crate::life::init_for_the_lab;
+
 /// Longest time for a command that changes the cluster, on a busy machine.
 const APPLY: Duration = Duration::from_secs(1200);
 const SOON: Duration = Duration::from_secs(180);
@@ -104,25 +107,13 @@ fn cluster_behind_firewalls_is_rebooted_reset_and_built_again() -> Result<()> {
     world.stop()
 }
 
-const BEHIND_BALANCER: &str = "\
-cluster: { name: cloud, id: 9d52e7b0-4c18-4a63-b7f9-0e3a6c8d1f25 }
-nodes:
-  - { name: k1, address: 10.99.0.11, roles: [control-plane, worker] }
-  - { name: k2, address: 10.99.0.12, roles: [control-plane, worker] }
-  - { name: k3, address: 10.99.0.13, roles: [control-plane, worker] }
-machines: { proxy: 'http://10.99.0.9:8888' }
-gateway: { use: existing, existing: { address: balancer.example } }
-kubernetes:
-  use: kubeadm
-  kubeadm:
-    version: 1.34.3
-    region: china
-    image-repository: registry.k8s.io
-    mirrors: { _default: ['http://10.99.0.1:5000'] }
-network: { use: routes }
-ingress: { use: traefik, traefik: { image: 'traefik:v3.7.1' } }
-preflight: { relax: [cpu, memory, disk-size, os, time-sync, cgroups] }
-";
+/// The file of `init`, for nodes in China behind a proxy.
+fn behind_a_proxy(checkout: &Checkout<'_>) -> Result<()> {
+    let settings =
+        "    version: 1.34.3\n    region: china\n    image-repository: registry.k8s.io\n";
+    init_for_the_lab(checkout, settings)?;
+    checkout.replace("machines:\n", "machines:\n  proxy: http://10.99.0.9:8888\n")
+}
 
 /// As in a cloud, a connection that the load balancer would send back to its own node gets no answer.
 fn haproxy() -> String {
@@ -160,7 +151,8 @@ fn haproxy() -> String {
 fn cluster_works_behind_a_load_balancer_and_a_proxy() -> Result<()> {
     let nodes = [("k1", 11), ("k2", 12), ("k3", 13), ("edge", 9)];
     let nodes = nodes.map(|(name, last)| {
-        NodeSpec::new(name, Ipv4Addr::new(10, 99, 0, last)).like(System::Kubernetes)
+        let node = NodeSpec::new(name, Ipv4Addr::new(10, 99, 0, last));
+        node.like(System::Kubernetes).role("storage")
     });
     let world = bare(&nodes, |options| options)?;
     let edge = world.node("edge")?;
@@ -176,10 +168,35 @@ fn cluster_works_behind_a_load_balancer_and_a_proxy() -> Result<()> {
         "echo '10.99.0.9 balancer.example' >> /etc/hosts && \
          for port in 443 5000; do ip rule add to 10.99.0.1 ipproto tcp dport $port prohibit; done",
     )?;
-    let checkout = Checkout::from_text(&world, BEHIND_BALANCER)?;
+    // As in a cloud, the network delivers nothing to an address that it has not given out.
+    on_each(
+        &world,
+        &format!(
+            "{REMOVE_USER_ETCD} && apt-get -q update && apt-get -q -y install iptables && \
+         iptables -t raw -A PREROUTING -i eth0 -d 10.99.0.100 -j DROP"
+        ),
+    )?;
+    let checkout = Checkout::empty(&world)?;
+    behind_a_proxy(&checkout)?;
+    checkout.replace("name: node1", "name: k1")?;
+    checkout.replace("name: node2", "name: k2")?;
+    checkout.replace("name: node3", "name: k3")?;
+    checkout
+        .run(&["trust", "--accept", "host-keys"], SOON)?
+        .code(0)?;
     let api = "curl -fsk -m 3 https://127.0.0.1:6443/readyz";
     let mut scenes = Scenes::default();
-    scenes.play("the cluster is built", || {
+    scenes.require(
+        "the apply stops before Kubernetes, and names a line",
+        || {
+            let line = "gateway: { use: existing, existing: { address: ADDRESS } }";
+            checkout.run(&["apply", "--yes"], APPLY)?.says(line)?;
+            on_each(&world, "test ! -e /etc/kubernetes/admin.conf")?;
+            let old = "gateway:\n  use: keepalived\n  keepalived:\n    vip: 10.99.0.100";
+            checkout.replace(old, &line.replace("ADDRESS", "balancer.example"))
+        },
+    );
+    scenes.play("with it, the cluster is built", || {
         checkout.converged(&[], APPLY)?;
         on_each(&world, "grep mirrors.aliyun.com /etc/apt/sources.list.d/* && ! grep -ri _proxy /etc/kubernetes/manifests")?;
         edge.sh(api).map(drop)

@@ -112,3 +112,18 @@ pub fn host_name(cluster: &Cluster<'_>) -> Result<()> {
     );
     cluster.arcus(APPLY).map(drop)
 }
+
+/// As after `apt-get install containerd.io`, if the operator takes the file of the package.
+pub fn runtime_settings(cluster: &Cluster<'_>) -> Result<()> {
+    let [first, ..] = cluster.planes()?;
+    let line = r#"disabled_plugins = ["cri"]"#;
+    first.machine.sh(&format!(
+        "echo '{line}' >/etc/containerd/config.toml && systemctl restart containerd"
+    ))?;
+    let verified = cluster.try_arcus("verify --no-wait")?.code(6)?;
+    let consent = "--accept adopt:containerd";
+    verified.says(line)?.says(consent)?;
+    let refused = cluster.try_arcus("apply --yes")?;
+    refused.says("apply.unaccepted")?.says("line 1 of")?;
+    cluster.arcus(&format!("apply --yes {consent}")).map(drop)
+}

@@ -14,6 +14,7 @@ mod local;
 mod maintenance;
 mod majority;
 mod moments;
+mod network;
 mod parts;
 mod pool;
 mod replace;
@@ -24,6 +25,7 @@ mod staying;
 mod storage;
 
 use anyhow::{Context, Result, ensure};
+use arcus_lab::System;
 
 use super::cluster::{Cluster, OLD_VERSION};
 
@@ -108,6 +110,14 @@ pub const ALL: &[Operation] = &[
     new("undelete-pvcs", &[], deleted::claims).with_outage(),
     new("reject-peer", &[], pool::rejection),
     new("move-to-debian-13", &[], pool::move_to_debian_13),
+    new("cloud-restart-network", &[cloud], network::restart),
+    new("cloud-apply-netplan", &[cloud], network::apply_netplan),
+    new("shrink-mtu", &[], network::shrink_mtu),
+    new(
+        "replace-runtime-settings",
+        &[],
+        broken_part::runtime_settings,
+    ),
     new("stay-healthy", &[], diagnosis::no_false_alarm),
     new("hide-bricks", &[], diagnosis::hide_bricks),
     new("stop-brick", &[], diagnosis::stop_brick),
@@ -180,6 +190,14 @@ fn no_worker(cluster: &Cluster<'_>) -> Result<()> {
     ensure!(
         cluster.worker().is_err(),
         "a cluster without a worker; run `remove-worker` first"
+    );
+    Ok(())
+}
+
+fn cloud(cluster: &Cluster<'_>) -> Result<()> {
+    ensure!(
+        cluster.world.node("node1")?.spec().system == System::Cloud,
+        "cloud images; start a new lab"
     );
     Ok(())
 }
