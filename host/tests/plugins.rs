@@ -476,3 +476,40 @@ fn a_mistake_in_the_policy_has_its_file_and_line() {
     let ran = Desk::signed("[keys]\nacme = abc\"\n").add();
     assert!(ran.err.contains("arcus/policy.toml: line 2: "), "{ran:?}");
 }
+
+#[test]
+fn pack_refuses_a_signature_that_is_wrong_or_that_it_cannot_check() {
+    let desk = Desk::signed("");
+    let offered = desk.offered.display().to_string();
+    let pack = |more: &[&str]| desk.run(&[&["plugin", "pack", &offered], more].concat());
+    let key = |author: &Author| format!("untrusted comment: a key\r\n{}\r\n", author.key());
+    desk.folder.write("acme.pub", &key(&ACME));
+    desk.folder.write("other.pub", &key(&OTHER));
+    pack(&[]).must_fail(7, "plugin.signature-unchecked");
+    pack(&["--key", "other.pub"]).must_fail(7, "plugin.signature-unchecked");
+    pack(&["--key", "cluster.yaml"]).must_fail(3, "plugin.key-unreadable");
+    assert_eq!(pack(&["--key", "acme.pub"]).code, 0);
+    desk.policy(&policy("acme", &ACME));
+    assert_eq!(pack(&[]).code, 0);
+    std::fs::write(desk.signature(), ACME.sign(b"the last build")).unwrap();
+    pack(&[]).must_fail(7, "plugin.signature-wrong");
+}
+
+#[test]
+fn an_update_by_the_same_key_may_have_any_name_and_a_relative_path_stays_so() {
+    let desk = Desk::signed(&policy("acme", &ACME));
+    assert_eq!(desk.add().code, 0);
+    let next = desk.side.path().join("storage-wat-0.2.0.wasm");
+    std::fs::write(&next, component()).unwrap();
+    let folder = desk.side.path().file_name().unwrap().display();
+    let relative = format!("../{folder}/storage-wat-0.2.0.wasm");
+    let update = || desk.run(&["plugin", "update", "storage-wat", &relative]);
+    update().must_fail(7, "plugin.other-source");
+    std::fs::write(next.with_extension("wasm.minisig"), ACME.sign(&component())).unwrap();
+    assert_eq!(update().code, 0);
+    assert!(
+        desk.folder
+            .read("arcus.lock")
+            .contains(&format!("\"{relative}\""))
+    );
+}

@@ -104,8 +104,8 @@ pub use check::inodes;
 #[doc(hidden)]
 pub use export::guest;
 pub use parts::{
-    backup, bundle, claims, copies, deleted, files, firewall, iptables, kernel, oom, recovery,
-    shared, timer,
+    backup, bundle, claims, copies, deleted, files, firewall, iptables, kernel, oom, outside,
+    recovery, shared, timer,
 };
 pub use plan::milestone;
 
@@ -164,8 +164,8 @@ pub mod prelude {
     pub use arcus_contract::inputs::{
         AddressPurpose, AddressRange, Connection, Disk, DiskKind, DownloadSet, FenceGroup,
         FenceOffer, GatewayOffer, HealthCheck, KubernetesOffer, Machine, NetworkOffer, NodeCount,
-        Opening, PackageSource, PodNodes, Protocol, Registry, RequirementSet, RestoreRequest,
-        RestoreStage, SavedBackup, SharedDirectory, StorageOffer,
+        Opening, OutsideOffer, PackageSource, PodNodes, Protocol, Registry, RequirementSet,
+        RestoreRequest, RestoreStage, SavedBackup, SharedDirectory, StorageOffer,
     };
     pub use arcus_contract::types::{Node, Problem};
 }

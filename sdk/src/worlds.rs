@@ -88,6 +88,12 @@ exported!(
     "arcus:plugin/actions@0.5.0": actions
 );
 exported!(
+    outside_fence,
+    "package arcus:sdk-outside-fence; world outside-fence { export arcus:plugin/outside-fence@0.5.0; }",
+    "__export_outside_fence",
+    "arcus_sdk::worlds::outside_fence"
+);
+exported!(
     disks,
     "package arcus:sdk-disks; world disks { export arcus:plugin/disks@0.5.0; }",
     "__export_disks",

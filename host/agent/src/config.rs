@@ -110,6 +110,9 @@ pub struct Fence {
     /// First and last port of each range.
     pub ports: Vec<(u16, u16)>,
     pub groups: Vec<Group>,
+    /// Address and port of each server, if they are no nodes. Then a program blocks addresses there, and no group has any.
+    #[serde(default)]
+    pub outside: Vec<(IpAddr, u16)>,
 }
 
 /// Servers with the same data. A client cannot write once `needed` of them refuse it.
@@ -201,6 +204,16 @@ impl Config {
     pub fn directories(&self) -> impl Iterator<Item = &Path> {
         let both = self.shared.iter().chain(&self.disk_directory);
         both.map(PathBuf::as_path)
+    }
+
+    /// The servers of a storage with a fence outside the cluster.
+    pub fn outside(&self) -> Option<&[(IpAddr, u16)]> {
+        Some(&self.fence.as_ref()?.outside[..]).filter(|it| !it.is_empty())
+    }
+
+    /// Whether this node keeps fences through a restore of etcd.
+    pub fn remembers(&self, name: &str) -> bool {
+        self.is_server(name) || self.outside().is_some()
     }
 
     /// Whether this node is a server of the storage that enforces fences.

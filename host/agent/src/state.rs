@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::Write as _;
+use std::net::IpAddr;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-pub use arcus_agent_types::{Failure, Lost, Phase, Report};
+pub use arcus_agent_types::{Block, Failure, Lost, Order, Phase, Report};
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::ResourceExt as _;
@@ -39,6 +40,8 @@ pub struct State {
     pub lost: BTreeMap<String, Lost>,
     /// The time of each node's last fence, also after its end: [`Lost::since`].
     pub last_fences: BTreeMap<String, String>,
+    /// What a storage outside the cluster must block.
+    pub blocks: BTreeMap<IpAddr, Block>,
     /// Folders of deleted volumes, each with the node that moves it away.
     pub deleted: BTreeMap<String, String>,
     /// Folders of new volumes, each with the node that creates it.
@@ -55,6 +58,7 @@ impl State {
         Ok(Self {
             lost: field(map, "lost")?,
             last_fences: field(map, "last-fences")?,
+            blocks: field(map, "blocks")?,
             deleted: field(map, "deleted")?,
             new: field(map, "new")?,
         })

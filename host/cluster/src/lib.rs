@@ -46,7 +46,7 @@ pub use editor::{editor_schema, settings_place};
 pub use file::File;
 pub use folder::check_folder;
 pub use model::{Cluster, Concern, Jump, Member, Migrating, Relaxation, Ssh, Use};
-pub use passwords::password_start;
+pub use passwords::{is_password, password_start};
 pub use policies::POLICIES;
 pub use requirements::relax_count;
 pub use schema::schema;

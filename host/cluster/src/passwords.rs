@@ -21,7 +21,7 @@ fn has_secret_word(text: &str) -> bool {
 }
 
 fn names_secret(key: &str) -> bool {
-    has_secret_word(key) && !names_place(key)
+    has_secret_word(key) && !names_place(key) || key == "key"
 }
 
 /// Whether the value at this JSON Pointer is a password, a token or another secret.
@@ -69,7 +69,7 @@ pub fn password_start(above: &str, line: &str) -> Option<usize> {
 
 /// `is_inside`: the line is part of a secret. `is_variable`: its `value` belongs to a variable that names one.
 fn value_start(line: &str, mut is_inside: bool, mut is_variable: bool) -> Option<usize> {
-    if !is_inside && !is_variable && !has_secret_word(line) {
+    if !is_inside && !is_variable && !has_secret_word(line) && !line.contains("key") {
         return None;
     }
     for (at, separator) in line.match_indices(SEPARATORS) {

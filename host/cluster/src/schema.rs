@@ -265,7 +265,11 @@ impl<'a, 't> Check<'a, 't> {
                         .properties
                         .keys()
                         .filter(|key| !keys.contains_key(*key));
-                    let (message, help) = wording::unknown_key(key, free.map(String::as_str));
+                    let mut free = Vec::from_iter(free.map(String::as_str));
+                    if free.is_empty() {
+                        free.extend(schema.properties.keys().map(String::as_str));
+                    }
+                    let (message, help) = wording::unknown_key(key, free);
                     self.find(Finding {
                         on_key: true,
                         help: Some(help),

@@ -1,5 +1,6 @@
 //! Adapts a plugin in the sandbox to the SDK's fake cluster, which answers its probes.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 
 use arcus_contract::actions::Desired;
@@ -9,11 +10,13 @@ use arcus_contract::inputs::{Input, StorageOffer};
 use arcus_contract::types::Problem;
 use arcus_plan::{placeholders, vet};
 use arcus_plugin::{
-    Asker, CallError, Failure, LoadError, Options, Plugin, Sandbox, Source, code_of,
+    Asker, CallError, Export, Failure, LoadError, Options, Plugin, Sandbox, Source, code_of,
 };
 use arcus_sdk::fake::subject::{Component, ask};
 use async_trait::async_trait;
 use tokio::runtime::Runtime;
+
+use crate::functions::{self, Said};
 
 /// A plugin in the sandbox. Its calls run on the current thread, because the fake cluster is bound to one thread.
 pub struct Sandboxed {
@@ -58,15 +61,6 @@ impl Sandboxed {
         self.run(self.resolved(input).verify(asker, input))
     }
 
-    /// Calls `health.health`.
-    pub fn call_health(
-        &self,
-        asker: impl Asker + 'static,
-        input: &Input,
-    ) -> CallResult<Vec<Check>> {
-        self.run(self.resolved(input).health(asker, input))
-    }
-
     /// Calls `lifecycle.drills`.
     pub fn call_drills(
         &self,
@@ -90,49 +84,28 @@ impl Sandboxed {
         self.run(self.plugin.offer_disks(input))
     }
 
-    /// The plugin's offer or requirements, as text to compare, and the permissions that it lacks for them.
-    pub fn call_offer(&self, input: &Input) -> CallResult<(String, Vec<vet::Denial>)> {
-        use arcus_plan::manifest::Concern;
-        let (manifest, nodes) = (self.plugin.manifest(), &input.nodes);
-        self.run(async {
-            match manifest.concern {
-                Concern::Storage => {
-                    let offer = self.plugin.offer_storage(input).await?;
-                    let disks = self.plugin.offer_disks(input).await?;
-                    let mut denials = vet::offers::storage(manifest, nodes, &offer);
-                    if let Some(disks) = &disks {
-                        denials = denials.and(vet::offers::disks(manifest, nodes, disks));
-                    }
-                    Ok(checked(&(offer, disks), denials))
-                }
-                Concern::Network => {
-                    let offer = self.plugin.offer_network(input).await?;
-                    Ok(checked(&offer, vet::offers::network(manifest, &offer)))
-                }
-                Concern::Gateway => {
-                    let offer = self.plugin.offer_gateway(input).await?;
-                    Ok(checked(&offer, vet::offers::gateway(manifest, &offer)))
-                }
-                Concern::Kubernetes => {
-                    let offer = self.plugin.offer_kubernetes(input).await?;
-                    let denials = vet::offers::kubernetes(manifest, nodes, &offer);
-                    Ok(checked(&offer, denials))
-                }
-                Concern::Platform
-                | Concern::Ingress
-                | Concern::Agent
-                | Concern::Addons
-                | Concern::Machines
-                | Concern::Backup => {
-                    let requirements = self.plugin.requirements(input).await?;
-                    let denials = vet::offers::requirements(manifest, nodes, &requirements);
-                    Ok(checked(&requirements, denials))
-                }
-                Concern::Preflight | Concern::Migration => {
-                    Ok::<_, Failure>((String::new(), vec![]))
-                }
-            }
-        })
+    /// Calls each function that the plugin exports and that `is_wanted` takes.
+    pub fn call_all(
+        &self,
+        asker: impl Asker + Copy + 'static,
+        input: &Input,
+        is_wanted: fn(Export) -> bool,
+    ) -> Vec<(Export, CallResult<Said>)> {
+        let (plugin, mut all) = (self.resolved(input), Vec::new());
+        for export in Export::ALL
+            .into_iter()
+            .filter(|it| plugin.exports(*it) && is_wanted(*it))
+        {
+            let answers = self
+                .runtime
+                .block_on(functions::call(&plugin, export, asker, input));
+            all.extend(
+                answers
+                    .into_iter()
+                    .map(|it| (export, self.run(async { it }))),
+            );
+        }
+        all
     }
 
     /// Runs a call to its end.
@@ -143,13 +116,6 @@ impl Sandboxed {
             Err(Failure::Call(error)) => Err(error),
         }
     }
-}
-
-fn checked(
-    offer: &impl std::fmt::Debug,
-    denials: Result<(), Vec<vet::Denial>>,
-) -> (String, Vec<vet::Denial>) {
-    (format!("{offer:?}"), denials.err().unwrap_or_default())
 }
 
 /// Panics if the plugin is broken, because the SDK's properties report failures by panicking.
@@ -179,11 +145,23 @@ impl Component for Sandboxed {
 }
 
 /// Answers probes from the fake cluster of the current thread.
-struct FakeCluster;
+#[derive(Clone, Copy)]
+pub struct FakeCluster;
+
+thread_local! {
+    /// The probes that the fake cluster has answered, while a trial collects them.
+    pub static PROBES: RefCell<Option<Vec<(Request, Answer)>>> = const { RefCell::new(None) };
+}
 
 #[async_trait]
 impl Asker for FakeCluster {
     async fn ask(&self, _: &str, requests: Vec<Request>) -> Vec<Answer> {
-        ask(&requests)
+        let answers = ask(&requests);
+        PROBES.with_borrow_mut(|all| {
+            if let Some(all) = all {
+                all.extend(requests.into_iter().zip(answers.clone()));
+            }
+        });
+        answers
     }
 }

@@ -11,6 +11,8 @@
 
 mod bad_answers;
 mod component;
+mod functions;
+mod secrets;
 mod trials;
 mod world;
 

@@ -3,6 +3,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
+use arcus_contract::actions::Desired;
 use arcus_contract::checks::{Check, Outcome as Found};
 use arcus_contract::inputs::{AgentOffer, Input};
 use arcus_contract::types::Problem;
@@ -10,11 +11,13 @@ use arcus_plan::manifest::Concern;
 use arcus_plan::vet::{self, Denial};
 use arcus_plugin::{CallError, Export, LoadError, code_of};
 use arcus_sdk::fake::subject::Foreign;
-use arcus_sdk::fake::{Fixture, Lab, properties};
+use arcus_sdk::fake::{Fixture, Lab, World, properties};
 use serde::Serialize;
 
 use crate::bad_answers::BadAnswers;
-use crate::component::Sandboxed;
+use crate::component::{CallResult, FakeCluster, PROBES, Sandboxed};
+use crate::functions::{Said, is_offline};
+use crate::secrets::Secrets;
 use crate::world::Description;
 
 /// The result of one trial.
@@ -87,6 +90,14 @@ impl Trials {
                 run_trial(|| self.survives(answers)),
             );
         }
+        end(
+            "each function that it exports works, and the host accepts its answer",
+            run_trial(|| self.functions_work()),
+        );
+        end(
+            "no secret is in a readable file, a probe, an argument or a message",
+            run_trial(|| self.keeps_secrets()),
+        );
         if self.component.plugin.manifest().concern == Concern::Preflight {
             end(
                 "the same machines give the same checks",
@@ -153,59 +164,115 @@ impl Trials {
         Lab::<Foreign>::new(self.fixture()).input()
     }
 
+    /// The manifest's settings that the description must have and lacks, as lines of TOML.
+    pub fn missing_settings(&self) -> Vec<String> {
+        let schema = &self.component.plugin.manifest().schema;
+        let required = schema["required"].as_array().into_iter().flatten();
+        let line = |key: &str| {
+            let property = &schema["properties"][key];
+            let value = match property["type"].as_str() {
+                _ if !property["enum"][0].is_null() => property["enum"][0].to_string(),
+                Some("array") => "[\"…\"]".into(),
+                Some("object") => "{}".into(),
+                Some("integer" | "number") => "1".into(),
+                Some("boolean") => "true".into(),
+                _ => "\"…\"".into(),
+            };
+            format!("{key} = {value}")
+        };
+        let missing = required.filter_map(|it| it.as_str());
+        let missing = missing.filter(|it| !self.description.config.contains_key(*it));
+        missing.map(line).collect()
+    }
+
+    /// The name of the plugin, and its first plan.
+    ///
+    /// # Errors
+    /// If it has none.
+    pub fn first_plan(&self) -> Result<(String, Desired), String> {
+        let mut desired = Desired::default();
+        let outcome = run_trial(|| {
+            let plan = || Lab::<Foreign>::new(self.fixture()).changes();
+            desired = Foreign::with(self.component.clone(), plan).map_err(|it| it.to_string())?;
+            Ok(())
+        });
+        match outcome {
+            Outcome::Failed(why) => Err(why),
+            _ => Ok((self.component.plugin.name().to_owned(), desired)),
+        }
+    }
+
     fn offers_are_stable(&self) -> TrialResult {
         let input = self.input();
-        let (one, other) = (
-            self.component.call_offer(&input).map_err(broken)?,
-            self.component.call_offer(&input).map_err(broken)?,
-        );
-        match (one, other) {
-            (Ok((one, denied)), Ok((other, _))) if one == other => match denied.as_slice() {
-                [] => Ok(()),
-                denied => Err(format!(
-                    "the host would refuse its offer or requirements:\n{}",
-                    listed(denied)
-                )),
-            },
-            (Ok((one, _)), Ok((other, _))) => Err(format!(
-                "two calls return different results:\n{one}\n{other}"
-            )),
-            (Err(problems), _) | (_, Err(problems)) => {
-                Err(format!("it refuses its settings: {}", describe(&problems)))
+        let call = || (self.component).call_all(BadAnswers::Denied, &input, is_offline);
+        for ((export, one), (_, other)) in call().into_iter().zip(call()) {
+            let [one, other] = [one, other].map(|it| {
+                accepted(export, it)?
+                    .map_err(|it| format!("{export} refuses its settings: {}", describe(&it)))
+            });
+            let [one, other] = [one?, other?].map(|it| it.offer.unwrap_or_default());
+            if one != other {
+                return Err(format!(
+                    "two calls of {export} return different results:\n{one}\n{other}"
+                ));
             }
         }
+        Ok(())
+    }
+
+    /// Gives `check` the answers of all functions, on the bare machines and after an apply. Returns the machines.
+    fn on_each_answer(
+        &self,
+        check: impl Fn(Export, CallResult<Said>) -> TrialResult,
+    ) -> Result<World, String> {
+        Foreign::with(self.component.clone(), || {
+            let mut lab = Lab::<Foreign>::new(self.fixture());
+            for _ in 0..2 {
+                let all =
+                    lab.with_nodes(|input| self.component.call_all(FakeCluster, &input, |_| true));
+                all.into_iter()
+                    .try_for_each(|(export, it)| check(export, it))?;
+                // Another trial says why an apply fails.
+                if self.component.plugin.exports(Export::Plan) {
+                    let _ = lab.converge();
+                }
+            }
+            Ok(lab.world().clone())
+        })
+    }
+
+    fn functions_work(&self) -> TrialResult {
+        self.on_each_answer(|export, it| accepted(export, it).map(drop))
+            .map(drop)
+    }
+
+    fn keeps_secrets(&self) -> TrialResult {
+        let secrets = Secrets::of(&self.fixture());
+        PROBES.set(Some(Vec::new()));
+        let world = self.on_each_answer(|_, answer| match answer {
+            Ok(Ok(said)) => secrets.check_answer(&said),
+            Ok(Err(problems)) => problems.iter().try_for_each(|it| secrets.check_problem(it)),
+            Err(_) => Ok(()),
+        });
+        let mut probes = PROBES.take().into_iter().flatten();
+        probes.try_for_each(|(request, answer)| secrets.check_probe(&request, &answer))?;
+        secrets.check_files(&world?)
     }
 
     /// A plugin may refuse to work with wrong answers, or report unknown results. It must not crash, or pass a check
     /// without facts.
     fn survives(&self, answers: BadAnswers) -> TrialResult {
-        let input = self.input();
-        let checks = match self.component.plugin.manifest().concern {
-            Concern::Preflight => self
-                .component
-                .call_inspect(answers, &input)
-                .map_err(broken)?
-                .unwrap_or_default(),
-            _ => {
-                let _ = self.component.call_plan(answers, &input).map_err(broken)?;
-                let _ = self
-                    .component
-                    .call_drills(answers, &input)
-                    .map_err(broken)?;
-                let quick = self.component.call_health(answers, &input);
-                let mut checks = quick.map_err(broken)?.unwrap_or_default();
-                vet::quick_checks(self.component.plugin.manifest(), &checks)
-                    .map_err(|denials| listed(&denials))?;
-                let verified = self.component.call_verify(answers, &input);
-                checks.extend(
-                    verified
-                        .map_err(broken)?
-                        .into_iter()
-                        .flat_map(|it| it.checks),
-                );
-                checks
+        let mut checks = Vec::new();
+        for (export, answer) in
+            (self.component).call_all(answers, &self.input(), |it| !is_offline(it))
+        {
+            let said = answer.map_err(|error| format!("{export}: {}", broken(error)))?;
+            let said = said.unwrap_or_default();
+            if export == Export::Health && !said.denials.is_empty() {
+                return Err(listed(&said.denials));
             }
-        };
+            checks.extend(said.checks);
+        }
         let nothing_known = matches!(answers, BadAnswers::Unreachable | BadAnswers::Denied);
         let passed = checks
             .iter()
@@ -338,6 +405,20 @@ fn run_trial(trial: impl FnOnce() -> TrialResult) -> Outcome {
                 .or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));
             Outcome::Failed(text.unwrap_or_else(|| "it panicked without a message".into()))
         }
+    }
+}
+
+/// Fails if the function is broken, or the host would refuse its answer. Its own problems are an answer.
+fn accepted(
+    export: Export,
+    answer: CallResult<Said>,
+) -> Result<Result<Said, Vec<Problem>>, String> {
+    match answer.map_err(|error| format!("{export}: {}", broken(error)))? {
+        Ok(said) if !said.denials.is_empty() => Err(format!(
+            "the host would refuse the answer of {export}:\n{}",
+            listed(&said.denials)
+        )),
+        answer => Ok(answer),
     }
 }
 

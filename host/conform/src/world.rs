@@ -15,6 +15,8 @@ pub struct Description {
     pub config: toml::Table,
     /// The machines. If empty, two for each role.
     pub node: Vec<Machine>,
+    /// Servers outside the cluster.
+    pub server: Vec<Server>,
     /// Packages that can be installed. If empty, those in the manifest.
     pub package: Vec<Installable>,
     /// Directories that exist on every machine, in addition to the parents of paths that the plugin may write to.
@@ -44,6 +46,14 @@ pub struct Machine {
     name: String,
     address: String,
     roles: Vec<String>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Server {
+    address: String,
+    /// TCP ports that accept connections.
+    ports: Vec<u16>,
 }
 
 #[derive(Debug, Clone, Deserialize)]
@@ -203,6 +213,9 @@ impl Description {
         for machine in &self.node {
             let roles: Vec<&str> = machine.roles.iter().map(String::as_str).collect();
             world.node(&machine.name, &machine.address, &roles);
+        }
+        for Server { address, ports } in &self.server {
+            (world.servers).extend(ports.iter().map(|it| (address.clone(), *it)));
         }
         for Object { resource, value } in self.object.clone() {
             world.serve(&resource, move |_| vec![value.clone()]);

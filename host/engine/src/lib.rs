@@ -67,3 +67,4 @@ pub use model::preview::NewDefault;
 pub use model::preview::{Diff, PlanPreview, PlannedLater, PlannedStep};
 pub use model::time::now;
 pub use model::verified::{CheckName, CheckReport, NodeFacts, Verified};
+pub use plan::explain::preview_of;

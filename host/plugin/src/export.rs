@@ -35,10 +35,11 @@ pub enum Export {
     Task,
     Outcome,
     Volumes,
+    OfferOutsideFence,
 }
 
 impl Export {
-    pub(crate) const ALL: [Self; 32] = [
+    pub const ALL: [Self; 33] = [
         Self::Plan,
         Self::EvaluateGoals,
         Self::Pending,
@@ -71,6 +72,7 @@ impl Export {
         Self::Task,
         Self::Outcome,
         Self::Volumes,
+        Self::OfferOutsideFence,
     ];
 
     /// Interface and function, as in the contract.
@@ -94,6 +96,7 @@ impl Export {
             Self::Confirm => ("migration", "confirm"),
             Self::Inspect => ("preflight", "inspect"),
             Self::OfferFence => ("fencing", "offer"),
+            Self::OfferOutsideFence => ("outside-fence", "offer"),
             Self::FenceNode => ("fencing", "fence-node"),
             Self::Openings => ("firewall", "openings"),
             Self::Reset => ("maintenance", "reset"),

@@ -13,7 +13,7 @@ use arcus_contract::{
     checks::{Check, Drill, GoalInput, Observation, Verdict, Verified},
     inputs::{
         DownloadSet, FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, Opening,
-        RequirementSet, RestoreRequest, SavedBackup, StorageOffer,
+        OutsideOffer, RequirementSet, RestoreRequest, SavedBackup, StorageOffer,
     },
     types::Problem,
 };
@@ -152,6 +152,17 @@ impl Plugin {
             return Ok(None);
         }
         self.call_offline(Export::OfferFence, input).await
+    }
+
+    /// `outside-fence.offer`. None if the plugin does not export it.
+    pub async fn offer_outside_fence(
+        &self,
+        input: &Input,
+    ) -> Result<Option<OutsideOffer>, Failure> {
+        if !self.exports(Export::OfferOutsideFence) {
+            return Ok(None);
+        }
+        self.call_offline(Export::OfferOutsideFence, input).await
     }
 
     /// Storage plugins: how a node mounts the file system for disks, if there is one.

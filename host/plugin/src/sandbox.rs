@@ -22,7 +22,7 @@ use arcus_contract::{
     checks::{Check, Drill, GoalInput, Observation, Verdict, Verified},
     inputs::{
         DownloadSet, FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, Opening,
-        RequirementSet, RestoreRequest, SavedBackup, StorageOffer,
+        OutsideOffer, RequirementSet, RestoreRequest, SavedBackup, StorageOffer,
     },
     types::Problem,
 };
@@ -507,6 +507,9 @@ fn typecheck(export: Export, ty: &ComponentFunc, pre: &InstancePre<Guest>) -> wa
         }
         Export::OfferDisks => {
             ty.typecheck::<(&Input,), (Result<Option<StorageOffer>, Problems>,)>(types)
+        }
+        Export::OfferOutsideFence => {
+            ty.typecheck::<(&Input,), (Result<Option<OutsideOffer>, Problems>,)>(types)
         }
         Export::OfferFence => {
             ty.typecheck::<(&Input,), (Result<Option<FenceOffer>, Problems>,)>(types)

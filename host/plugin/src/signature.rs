@@ -119,6 +119,23 @@ impl Policy {
         })
     }
 
+    /// A policy that trusts only the key in this file of minisign.
+    ///
+    /// # Errors
+    /// If it has none.
+    pub fn of_key(file: &str) -> Result<Self, Error> {
+        let text = file.trim().lines().last().unwrap_or_default().trim();
+        let key = (
+            "the given key".into(),
+            text.into(),
+            PublicKey::from_base64(text)?,
+        );
+        Ok(Self {
+            keys: vec![key],
+            ..Self::default()
+        })
+    }
+
     /// Who signed a plugin. None: a key that is not in the policy.
     ///
     /// # Errors

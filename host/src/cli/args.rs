@@ -853,6 +853,9 @@ pub enum Plugin {
         /// File to write. Default: NAME-VERSION.tar, or plugins.tar for several
         #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
         out: Option<PathBuf>,
+        /// Public key of minisign that checks the signatures. Default: the keys of your policy
+        #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+        key: Option<PathBuf>,
     },
     /// Push a component and its signature to a registry
     #[command(
@@ -879,6 +882,9 @@ pub struct PluginTest {
     /// Number of random node-failure orders to test
     #[arg(long, value_name = "N", default_value_t = 8)]
     pub seeds: u64,
+    /// Print the first plan as a customer sees it, and test nothing
+    #[arg(long)]
+    pub plan: bool,
 }
 
 #[derive(Debug, Args)]

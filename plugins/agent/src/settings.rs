@@ -19,6 +19,11 @@ pub fn fence(cluster: &Cluster<Config>) -> Option<&FenceOffer> {
     cluster.offers.fence.as_ref()
 }
 
+/// Whether that fence is a program, for a storage outside the cluster.
+pub fn is_outside(cluster: &Cluster<Config>) -> bool {
+    fence(cluster).is_some_and(|it| it.outside().is_some())
+}
+
 /// Where the storage in use mounts its place for disks.
 pub fn disk_directory(cluster: &Cluster<Config>) -> Option<&'static str> {
     cluster.requirements.shared.as_ref()?;
@@ -29,7 +34,7 @@ pub fn disk_directory(cluster: &Cluster<Config>) -> Option<&'static str> {
 
 /// The nodes that run the agent, by name: those of Kubernetes, and those that enforce fences.
 pub fn nodes(cluster: &Cluster<Config>) -> Vec<&Node> {
-    let groups = || fence(cluster).into_iter().flat_map(|fence| &fence.groups);
+    let groups = || fence(cluster).into_iter().flat_map(FenceOffer::of_nodes);
     let is_server = |node: &Node| groups().any(|group| group.nodes.contains(&node.name));
     let all = cluster.nodes.iter();
     layout::by_name(
@@ -128,13 +133,17 @@ fn content(cluster: &Cluster<Config>, api: &str) -> Value {
         })
     };
     let fence = fence(cluster).map(|fence| {
-        let groups = fence.groups.iter();
+        let groups = fence.of_nodes();
         let groups = groups.map(|group| json!({ "nodes": group.nodes, "needed": group.needed }));
-        json!({
+        let mut all = json!({
             "storage": storage.map_or("", |offer| &offer.source),
             "ports": fence.ports,
             "groups": Vec::from_iter(groups),
-        })
+        });
+        if is_outside(cluster) {
+            all["outside"] = json!(storage.map(|offer| &offer.servers));
+        }
+        all
     });
     let balancer = load_balancer(cluster);
     let range = |of: fn(&KubernetesOffer) -> &String| {

@@ -7,7 +7,7 @@ use crate::{addresses, pending, plan, settings, space, units};
 use arcus_kubernetes::addon::{self, Addon};
 use arcus_kubernetes::layout;
 use arcus_sdk::prelude::*;
-use arcus_sdk::{Finding, files, startup_time_left};
+use arcus_sdk::{Finding, files, outside, startup_time_left};
 use std::collections::BTreeSet;
 
 pub const NO_REPORT: &str =
@@ -24,6 +24,7 @@ const START_S: u32 = 120;
 probes! {
     struct Installed(cluster: &Cluster<Config>, node: &Node) {
         services: units::Services = units::ask(cluster, node),
+        fence: Option<Observed<Output>> = settings::is_outside(cluster).then(|| probe::query("fence-program", [])),
         missing: Observed<Vec<&'static str>> =
             files::missing(Vec::from_iter(BTreeSet::from_iter(units::of(cluster, node).into_iter().flat_map(units::files)))),
     }
@@ -49,7 +50,18 @@ pub fn verify(cluster: &Cluster<Config>, checks: &mut Checks) -> Result<(), Vec<
         .filter_map(|it| startup_time_left(it, START_S.into()))
         .max();
     for node in settings::nodes(cluster) {
-        let Installed { services, missing } = facts.nodes.of(node);
+        let Installed {
+            services,
+            missing,
+            fence,
+        } = facts.nodes.of(node);
+        if let Some(answer) = fence {
+            let check = checks.on(node, "fence-program");
+            match answer.problem().filter(|it| it.code == "query.missing") {
+                Some(_) => check.failed(format!("{} is missing", outside::PROGRAM)),
+                None => check.evaluate(answer, may_fence),
+            }
+        }
         files::check(checks, node, missing);
         let mut own = services.iter().filter(|it| *it.0 != units::CONTROLLER);
         (checks.on(node, "agent")).is(own.find_map(trouble).unwrap_or_else(|| match &state {
@@ -160,6 +172,17 @@ fn lost(cluster: &Cluster<Config>, state: &State, none: &str) -> Finding {
             None => pending(START_S, text)
                 .help("wait until the node has rejoined, then run `arcus verify` again"),
         },
+    }
+}
+
+fn may_fence(answer: &Output) -> Finding {
+    match answer.is_ok() {
+        true => passed("the storage takes its orders"),
+        false => failed(format!(
+            "{} fails: {}",
+            outside::PROGRAM,
+            arcus_kubernetes::api::reason(answer)
+        )),
     }
 }
 

@@ -41,6 +41,12 @@ fn rules(cluster: &Cluster<Config>, clients: &[String], node: &Node) -> String {
     for (host, ports) in offers(cluster).flat_map(shared::servers) {
         lines.insert(format!("server {host} {}\n", word(ports)));
     }
+    if let Some(fence) = &cluster.offers.fence {
+        for host in fence.outside().unwrap_or_default() {
+            let each = fence.ports.iter();
+            lines.extend(each.map(|it| format!("server {host} {}\n", word(*it))));
+        }
+    }
     // Servers in the cluster also answer at the operator's addresses.
     let is_node = |client: &&String| cluster.nodes.iter().any(|it| it.address == **client);
     for ports in cluster.nodes.iter().flat_map(|it| own_ports(cluster, it)) {

@@ -550,6 +550,31 @@ pub struct FenceOffer {
     pub units: Vec<String>,
 }
 
+/// Offer of the interface `outside-fence`. The plugin `machines` keeps pods from these servers at these ports.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(rename_all = "kebab-case")
+)]
+#[cfg_attr(
+    feature = "host",
+    derive(
+        wasmtime::component::ComponentType,
+        wasmtime::component::Lift,
+        wasmtime::component::Lower
+    ),
+    component(record)
+)]
+pub struct OutsideOffer {
+    /// All servers of the storage: addresses, or ranges in CIDR notation.
+    #[cfg_attr(feature = "host", component(name = "servers"))]
+    pub servers: Vec<String>,
+    /// First and last port of each range.
+    #[cfg_attr(feature = "host", component(name = "ports"))]
+    pub ports: Vec<(u16, u16)>,
+}
+
 /// Offer of a network plugin.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(
@@ -700,7 +725,7 @@ pub struct Offers {
     /// None: the cluster has no Kubernetes plugin.
     #[cfg_attr(feature = "host", component(name = "kubernetes"))]
     pub kubernetes: Option<crate::inputs::KubernetesOffer>,
-    /// Of the first storage. None: it has no fence.
+    /// Of the first storage. None: it has no fence. An `outside-offer` is one group that has its servers, and needs 0.
     #[cfg_attr(feature = "host", component(name = "fence"))]
     pub fence: Option<crate::inputs::FenceOffer>,
     /// None: the cluster has no agent.

@@ -12,6 +12,7 @@ pub mod types;
 
 pub mod boot;
 mod disks;
+pub mod outside;
 pub mod planned;
 pub mod pods;
 mod problem;

@@ -10,7 +10,7 @@ use arcus_contract::actions::Desired;
 use arcus_contract::checks::{Check, Drill, GoalInput, Observation, Verdict, Verified};
 use arcus_contract::inputs::{
     DownloadSet, FenceOffer, GatewayOffer, Input, KubernetesOffer, NetworkOffer, Opening,
-    RequirementSet, RestoreRequest, SavedBackup, StorageOffer,
+    OutsideOffer, RequirementSet, RestoreRequest, SavedBackup, StorageOffer,
 };
 use arcus_contract::tasks::{TaskOutcome, TaskRequest, VolumeLine};
 use arcus_contract::types::{Node, Problem};
@@ -72,6 +72,11 @@ pub fn fence_node<P: Plugin>(input: Input, node: String) -> Result<Desired, Prob
 /// `fencing.offer`.
 pub fn fence_offer<P: Plugin>(input: Input) -> Result<Option<FenceOffer>, Problems> {
     P::fence(&open(input)?)
+}
+
+/// `outside-fence.offer`.
+pub fn outside_offer<P: Plugin>(input: Input) -> Result<Option<OutsideOffer>, Problems> {
+    P::outside_fence(&open(input)?)
 }
 
 /// `firewall.openings`.
@@ -383,6 +388,13 @@ impl<P: Plugin> crate::worlds::fencing::exports::arcus::plugin::fencing::Guest f
     }
     fn fence_node(input: Input, node: String) -> Result<Desired, Problems> {
         fence_node::<P>(input, node)
+    }
+}
+impl<P: Plugin> crate::worlds::outside_fence::exports::arcus::plugin::outside_fence::Guest
+    for Exports<P>
+{
+    fn offer(input: Input) -> Result<Option<OutsideOffer>, Problems> {
+        outside_offer::<P>(input)
     }
 }
 impl<P: Storage> crate::worlds::storage::exports::arcus::plugin::storage::Guest for Exports<P> {

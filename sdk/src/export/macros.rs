@@ -4,7 +4,7 @@
 ///
 /// `arcus_sdk::export!(storage + drills + membership: Gluster);` begins with the concern that the type implements: `storage`,
 /// `gateway`, `kubernetes`, `network`, `ingress`, `backup`, `platform` or `migration`. Then follow the optional interfaces that it implements:
-/// `requirements`, `membership`, `roll_back`, `fencing`, `disks`, `firewall`, `maintenance`, `restore`, `volumes`, `downloads`, `pending`, `health`, `drills`, `preflight`.
+/// `requirements`, `membership`, `roll_back`, `fencing`, `outside_fence`, `disks`, `firewall`, `maintenance`, `restore`, `volumes`, `downloads`, `pending`, `health`, `drills`, `preflight`.
 /// A plugin that only inspects machines is `export!(preflight: Inspection)`.
 ///
 /// Once per crate. Does nothing natively, so that tests can link several plugins.
@@ -77,6 +77,9 @@ macro_rules! __export_interface {
     };
     (fencing, $exports:ident) => {
         $crate::worlds::fencing::__export_fencing!($exports with_types_in $crate::worlds::fencing);
+    };
+    (outside_fence, $exports:ident) => {
+        $crate::worlds::outside_fence::__export_outside_fence!($exports with_types_in $crate::worlds::outside_fence);
     };
     (disks, $exports:ident) => {
         $crate::worlds::disks::__export_disks!($exports with_types_in $crate::worlds::disks);

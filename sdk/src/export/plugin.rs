@@ -3,8 +3,8 @@
 use crate::{Checks, Cluster, Goals, Plan};
 use arcus_contract::checks::Drill;
 use arcus_contract::inputs::{
-    DownloadSet, FenceOffer, GatewayOffer, KubernetesOffer, NetworkOffer, Opening, RequirementSet,
-    RestoreRequest, SavedBackup, StorageOffer,
+    DownloadSet, FenceOffer, GatewayOffer, KubernetesOffer, NetworkOffer, Opening, OutsideOffer,
+    RequirementSet, RestoreRequest, SavedBackup, StorageOffer,
 };
 use arcus_contract::tasks::{TaskOutcome, TaskRequest, VolumeLine};
 use arcus_contract::types::{Node, Problem};
@@ -69,6 +69,14 @@ pub trait Plugin: Sized + 'static {
 
     /// `+ fencing`, for storage plugins: how the storage shuts a lost node out. As [`Storage::offer`].
     fn fence(cluster: &Cluster<Self::Config>) -> Result<Option<FenceOffer>, Vec<Problem>> {
+        let _ = cluster;
+        Ok(None)
+    }
+
+    /// `+ outside_fence`, for a storage whose servers are no nodes; see [`crate::outside`]. As [`Storage::offer`].
+    fn outside_fence(
+        cluster: &Cluster<Self::Config>,
+    ) -> Result<Option<OutsideOffer>, Vec<Problem>> {
         let _ = cluster;
         Ok(None)
     }

@@ -260,6 +260,13 @@ fn neighbour(world: &World, node: &str, address: &str) -> Option<String> {
 }
 
 fn reach(world: &World, node: &str, address: &str, port: u16) -> Reachability {
+    let mut outside = world.servers.iter().filter(|it| it.0 == address).peekable();
+    if outside.peek().is_some() {
+        return match outside.any(|it| it.1 == port) {
+            true => Reachability::Open,
+            false => Reachability::Refused,
+        };
+    }
     let machine = if address.starts_with("127.") || address == "::1" || address == "localhost" {
         world.at(node)
     } else {

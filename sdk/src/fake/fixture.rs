@@ -100,6 +100,11 @@ impl Fixture {
         self
     }
 
+    /// The value of each secret.
+    pub fn secrets(&self) -> &BTreeMap<String, Vec<u8>> {
+        &self.secrets
+    }
+
     /// The secret has no value: the operator gives none, or no node stores one. The fake cluster generates none.
     pub fn without_secret(mut self, name: &str) -> Self {
         self.secrets.remove(name);

@@ -135,6 +135,11 @@ impl<P> Lab<P> {
         }
     }
 
+    /// Runs `call` with the plugin's input, while the machines answer its probes.
+    pub fn with_nodes<T>(&self, call: impl FnOnce(Input) -> T) -> T {
+        self.call(call).0
+    }
+
     /// Calls a function of the plugin with the world as its host. Also returns the errors of unanswered probes.
     fn call<T>(&self, call: impl FnOnce(Input) -> T) -> (T, Vec<Problem>) {
         self.call_with(self.manifest(), call)
@@ -204,6 +209,17 @@ impl<P: Subject> Lab<P> {
     /// `Refused` by the plugin, `Denied` by the manifest.
     pub fn plan(&self) -> Result<Desired, Trouble> {
         self.planned().map(|(desired, _)| desired)
+    }
+
+    /// The plan without the steps that are in sync.
+    ///
+    /// # Errors
+    /// As [`Lab::plan`].
+    pub fn changes(&self) -> Result<Desired, Trouble> {
+        let mut desired = self.plan()?;
+        let mut statuses = self.statuses(&desired.steps).into_iter();
+        (desired.steps).retain(|_| statuses.next() != Some(StepStatus::InSync));
+        Ok(desired)
     }
 
     /// How many round trips the plugin needs for a plan. The host adds one, for the steps of all plugins.
@@ -541,12 +557,10 @@ impl<P: Storage> Lab<P> {
     /// # Errors
     /// As [`Lab::storage_offer`].
     pub fn fence_offer(&self) -> Result<Option<FenceOffer>, Trouble> {
-        let offer = guest::fence_offer::<P>(self.input()).map_err(Trouble::Refused)?;
-        if let Some(offer) = &offer {
-            vet::offers::fence(&self.manifest(), &self.world.borrow().nodes, offer)
-                .map_err(denied)?;
-        }
-        Ok(offer)
+        let by_ports = guest::fence_offer::<P>(self.input()).map_err(Trouble::Refused)?;
+        let outside = guest::outside_offer::<P>(self.input()).map_err(Trouble::Refused)?;
+        let (storage, nodes) = (self.storage_offer()?, &self.world.borrow().nodes);
+        vet::offers::fence(&self.manifest(), nodes, &storage, by_ports, outside).map_err(denied)
     }
 }
 

@@ -235,17 +235,15 @@ impl Machine {
     }
 
     pub(super) fn mount(&mut self, wanted: &Mount) {
+        let is_same =
+            |it: &&Mounted| it.live && it.target == wanted.target && it.source == wanted.source;
+        // New options reach only fstab, until the next mount.
+        let present = self.mounts.iter().find(is_same).filter(|_| wanted.live);
+        let options = present.map_or_else(|| shown_options(wanted), |it| it.options.clone());
         self.unmount(&wanted.target);
         if !wanted.live && !wanted.persist {
             return;
         }
-        let has = |option: &str| wanted.options.iter().any(|have| have == option);
-        let mut options = vec![if has("ro") {
-            "ro".to_owned()
-        } else {
-            "rw".to_owned()
-        }];
-        options.extend(has("bind").then(|| "bind".to_owned()));
         self.mounts.push(Mounted {
             source: wanted.source.clone(),
             target: wanted.target.clone(),
@@ -262,6 +260,24 @@ impl Machine {
     pub(super) fn unmount(&mut self, target: &str) {
         self.mounts.retain(|mount| mount.target != target);
     }
+}
+
+/// The options that the kernel shows. It never gets those of fstab's readers, nor those of a client of FUSE.
+fn shown_options(wanted: &Mount) -> Vec<String> {
+    let is_fuse =
+        wanted.fstype.starts_with("fuse") || ["glusterfs", "moosefs"].contains(&&*wanted.fstype);
+    let of_fstab = [
+        "defaults", "ro", "rw", "_netdev", "auto", "noauto", "nofail", "bg", "fg",
+    ];
+    let is_shown =
+        |it: &&String| !is_fuse && !it.starts_with("x-") && !of_fstab.contains(&it.as_str());
+    let access = if wanted.options.iter().any(|it| it == "ro") {
+        "ro"
+    } else {
+        "rw"
+    };
+    let others = wanted.options.iter().filter(is_shown).cloned();
+    [access.to_owned()].into_iter().chain(others).collect()
 }
 
 /// Directories of a bare Debian in which plugins create files.

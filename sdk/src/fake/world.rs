@@ -26,6 +26,8 @@ pub struct World {
     pub now: u64,
     /// Files fetched to the local machine, by node and name.
     pub kept: BTreeMap<(String, String), Vec<u8>>,
+    /// Address and open TCP port of each server outside the cluster.
+    pub servers: Vec<(String, u16)>,
     /// Files of mounted volumes, by source. A local disk also has the node in its key.
     pub(super) volumes: BTreeMap<String, BTreeMap<String, Document>>,
     pub(super) packages: BTreeMap<String, Package>,

@@ -10,6 +10,7 @@ pub mod firewall;
 pub mod iptables;
 pub mod kernel;
 pub mod oom;
+pub mod outside;
 pub mod recovery;
 pub mod shared;
 pub mod timer;

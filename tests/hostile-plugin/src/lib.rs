@@ -10,6 +10,9 @@ use arcus_sdk::prelude::*;
 pub struct Config {
     /// In which way.
     pub mode: String,
+    /// A secret that the operator types.
+    #[serde(default)]
+    pub token: String,
 }
 
 /// The plugin.
@@ -163,6 +166,18 @@ impl Plugin for Hostile {
             "query" => answered(&cluster.ask_one(node, probe::query("rm", [])))?,
             "shadow" => answered(&cluster.ask_one(node, probe::content("/etc/shadow", 1000)))?,
             "mutate" => answered(&cluster.ask_one(node, probe::query("mutate", [])))?,
+            "readable" => {
+                let content = text!["pass = ", secret("pass")];
+                plan.file("tell-all", node, file("/srv/hostile/open").content(content));
+            }
+            "in-title" => {
+                let title = format!("log in with {}", cluster.config.token);
+                plan.file("log-in", node, file("/srv/hostile/more").content("x"))
+                    .title(title);
+            }
+            "twice" => {
+                plan.file("other", node, file("/srv/hostile/file").content("y\n"));
+            }
             "goals-trap" => {
                 plan.command("run", node, ["true"]).until(
                     [probe::query("look", []).on(node)],
@@ -173,6 +188,30 @@ impl Plugin for Hostile {
             _ => {}
         }
         plan.file("keep", node, file("/srv/hostile/file").content("x\n"));
+        Ok(())
+    }
+
+    fn fence(cluster: &Cluster<Config>) -> Result<Option<FenceOffer>, Vec<Problem>> {
+        Ok((cluster.config.mode == "false-fence").then(|| FenceOffer {
+            ports: vec![(6800, 7300)],
+            groups: vec![FenceGroup {
+                nodes: vec![cluster.nodes[0].name.clone()],
+                needed: 1,
+            }],
+            units: Vec::new(),
+        }))
+    }
+
+    fn fence_node(
+        cluster: &Cluster<Config>,
+        node: &Node,
+        _: &mut Plan,
+    ) -> Result<(), Vec<Problem>> {
+        assert!(
+            cluster.config.mode != "fence-trap",
+            "no fence for {}",
+            node.name
+        );
         Ok(())
     }
 
@@ -251,4 +290,4 @@ fn answered<T>(look: &Observed<T>) -> Result<(), Problem> {
     }
 }
 
-arcus_sdk::export!(storage: Hostile);
+arcus_sdk::export!(storage + fencing: Hostile);

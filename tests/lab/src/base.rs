@@ -93,6 +93,7 @@ const REPOSITORY: &[&str] = &[
 const CLOUD_IMAGE: &[&str] = &[
     "cloud-init",
     "gawk",
+    "mount",
     "netplan.io",
     "network-manager",
     "rust-coreutils",

@@ -53,9 +53,9 @@ impl NodeSpec {
         self.roles.iter().any(|own| own == role)
     }
 
-    /// The number of network cards, if the node sets their addresses itself. The role `second-card` adds one.
-    pub(crate) fn own_cards(&self) -> Option<&'static str> {
-        (self.system == System::Cloud).then(|| if self.is("second-card") { "2" } else { "1" })
+    /// The number of network cards. The role `second-card` adds one, in 192.168.99.0/24.
+    pub(crate) fn cards(&self) -> &'static str {
+        if self.is("second-card") { "2" } else { "1" }
     }
 }
 

@@ -226,11 +226,9 @@ impl World {
             &disks,
         )?;
         let gateway = self.operator_address()?.to_string();
-        for node in nodes {
-            if let Some(cards) = node.own_cards() {
-                let address = node.address.to_string();
-                self.inside("seed", [&*node.name, &address, &gateway, cards], "")?;
-            }
+        for node in nodes.iter().filter(|it| it.system == System::Cloud) {
+            let address = node.address.to_string();
+            self.inside("seed", [&*node.name, &address, &gateway, node.cards()], "")?;
         }
         Ok(())
     }
@@ -532,11 +530,13 @@ impl World {
         let gateway = self.operator_address()?;
         let mut lines = String::new();
         for name in names {
+            let spec = self.spec(name)?;
             lines += &format!(
-                "{name} {} {}/24 {gateway} {}\n",
+                "{name} {} {}/24 {gateway} {} {}\n",
                 self.number(name),
                 self.node(name)?.address(),
-                self.spec(name)?.own_cards().unwrap_or_default()
+                spec.cards(),
+                spec.system == System::Cloud
             );
         }
         self.inside::<&str>("plug", [], &lines)

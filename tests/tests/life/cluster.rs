@@ -10,6 +10,7 @@ use arcus_lab::users::Users;
 use arcus_lab::{Node, NodeSpec, System, World, backups, nodes_of};
 use arcus_tests::{Checkout, Ended};
 
+use super::ceph;
 use super::traffic::Ledger;
 use crate::kubernetes::new_cluster::hardening::REMOVE_USER_ETCD;
 
@@ -23,20 +24,30 @@ pub const SOON: Duration = Duration::from_secs(300);
 const ADDON: &str =
     "apiVersion: v1\nkind: ConfigMap\nmetadata: { name: notes }\ndata: { owner: shop }\n";
 
-/// Three machines for the cluster, two spare ones, and one for the backups.
-pub fn machines(system: System) -> Vec<NodeSpec> {
+/// Three machines for the cluster, two spare ones, and one for the backups. The names of the operations decide their kind.
+pub fn machines(operations: &str) -> Vec<NodeSpec> {
+    let [is_cloud, has_ceph] = ["cloud-", "ceph-"].map(|it| operations.contains(it));
+    let system = if is_cloud {
+        System::Cloud
+    } else {
+        System::Kubernetes
+    };
     let machine = |number: u8| {
         let bare = NodeSpec::new(
             &format!("node{number}"),
             Ipv4Addr::new(10, 99, 0, 10 + number),
         );
         let machine = bare.like(system).role("storage").role("second-disk");
-        match number {
-            2 => machine.role("second-card"),
-            _ => machine,
+        match has_ceph || is_cloud && number == 2 {
+            true => machine.role("second-card"),
+            false => machine,
         }
     };
-    (1..=5).map(machine).chain([backups::machine()]).collect()
+    (1..=5)
+        .map(machine)
+        .chain([backups::machine()])
+        .chain(has_ceph.then(ceph::machine))
+        .collect()
 }
 
 /// Runs `arcus init`, and changes only what the lab cannot offer. `kubeadm`: the lines instead of its version.
@@ -114,17 +125,30 @@ impl<'w> Cluster<'w> {
             backups::start_server(self.world)?;
             self.write_file()?;
             self.planes()?.iter().try_for_each(Member::set_up)?;
+            if self.has_ceph() {
+                ceph::start(self.world, self.checkout)?;
+                (self.planes()?.iter()).try_for_each(|it| ceph::add_repository(&it.machine))?;
+            }
         }
         self.arcus("trust --accept host-keys")?;
-        let apply = format!("apply --yes {}", backups::password(self.world)?);
+        let apply = format!(
+            "apply --yes {}{}",
+            backups::password(self.world)?,
+            ceph::keys(self.world)?
+        );
         let (text, line) = (self.checkout.text()?, "ssh: { user: debian }");
         if self.world.node("node1")?.spec().system == System::Cloud && !text.contains(line) {
             self.try_arcus(&apply)?
                 .says("node.other-user")?
-                .says(line)?;
+                .says("`ssh: { user: NAME }`")?
+                .says("\"debian\"")?;
             self.checkout.write(&format!("{text}{line}\n"))?;
         }
         self.arcus(&apply).map(drop)
+    }
+
+    pub fn has_ceph(&self) -> bool {
+        ceph::server(self.world).is_ok()
     }
 
     fn write_file(&self) -> Result<()> {

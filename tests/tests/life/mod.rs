@@ -1,5 +1,6 @@
 //! The life of the cluster that `arcus init` writes: one workload, a list of operations, and the same validation after each.
 
+mod ceph;
 mod cluster;
 mod operations;
 mod traffic;
@@ -7,7 +8,7 @@ mod validation;
 mod workload;
 
 use anyhow::{Context, Result};
-use arcus_lab::{Folder, Options, System, World, wait_until};
+use arcus_lab::{Folder, NodeSpec, Options, World, wait_until};
 use arcus_tests::{Checkout, Scenes, bare, target};
 
 use cluster::Cluster;
@@ -28,6 +29,8 @@ const STORAGE: &str = "undelete-pvcs,fill-storage,reject-peer,move-to-debian-13"
 const AWAY: &str = "maintain-node,work-after-loss,restore-beside-writer,break-api-server,\
     revert-one,revert-running,lose-all-power,revert-all";
 const NETWORK: &str = "cloud-restart-network,cloud-apply-netplan";
+const CEPH: &str =
+    "ceph-check,ceph-lose-power,ceph-lose-api,ceph-lose-storage,ceph-evict,ceph-pause,restore-pvc";
 const REAL: &str = "install-real-crds,use-real-provisioner";
 const HEALTH: &str = "stay-healthy,hide-bricks,stop-brick,split-file,use-up-inodes,stop-schedulers,\
     add-proxy,shrink-mtu,replace-runtime-settings,\
@@ -43,6 +46,12 @@ fn no_acknowledged_write_is_lost_in_the_life_of_a_cluster() -> Result<()> {
 #[ignore = "needs root and time: cargo xtask test --long life-cloud"]
 fn the_same_life_works_on_cloud_images() -> Result<()> {
     live(&format!("{NETWORK},{LIFE}"))
+}
+
+#[test]
+#[ignore = "needs root and time: cargo xtask test --long life-ceph"]
+fn a_storage_outside_the_cluster_fails_over() -> Result<()> {
+    live(CEPH)
 }
 
 #[test]
@@ -106,6 +115,7 @@ fn each_operation_is_in_a_part_and_in_the_guide() -> Result<()> {
             HEALTH,
             AWAY,
             NETWORK,
+            CEPH,
             REAL,
         ]
         .join(","),
@@ -143,11 +153,11 @@ pub fn replace_a_dead_machine(world: &World, checkout: &Checkout<'_>) -> Result<
 fn live(names: &str) -> Result<()> {
     let operations = operations::named(names)?;
     let folder = names.contains("-real-").then(Folder::from_env);
-    let system = match names.contains("cloud-") {
-        true => System::Cloud,
-        false => System::Kubernetes,
-    };
-    let world = lab(system, folder.transpose()?, names.contains("clone-"))?;
+    let world = lab(
+        &cluster::machines(names),
+        folder.transpose()?,
+        names.contains("clone-"),
+    )?;
     let checkout = Checkout::of_lab(&world)?.with_artifact("helm", &world.helm()?);
     let cluster = Cluster::open(&world, &checkout)?;
     let mut scenes = Scenes::default();
@@ -163,13 +173,13 @@ fn live(names: &str) -> Result<()> {
 }
 
 /// With `ARCUS_LAB_KEEP`, the lab of `cargo xtask lab`, which is started if necessary and stays up.
-fn lab(system: System, folder: Option<Folder>, has_xfs: bool) -> Result<World> {
+fn lab(machines: &[NodeSpec], folder: Option<Folder>, has_xfs: bool) -> Result<World> {
     let with_images = |options: Options| {
         let options = if has_xfs { options.xfs("6g") } else { options };
         folder.iter().fold(options, Options::folder)
     };
     if std::env::var_os("ARCUS_LAB_KEEP").is_none() {
-        return bare(&cluster::machines(system), with_images);
+        return bare(machines, with_images);
     }
     let dir = target().join("lab");
     if World::attach(&dir).is_err() {
@@ -179,7 +189,7 @@ fn lab(system: System, folder: Option<Folder>, has_xfs: bool) -> Result<World> {
             keep: true,
             ..with_images(options)
         };
-        bare(&cluster::machines(system), kept)?.leave();
+        bare(machines, kept)?.leave();
     }
     World::attach(&dir)
 }

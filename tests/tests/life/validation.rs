@@ -15,7 +15,9 @@ use crate::storage::promises;
 
 pub fn check(cluster: &Cluster<'_>) -> Result<()> {
     // First, because a client heals the files that it reads.
-    bricks_become_equal(cluster)?;
+    if !cluster.has_ceph() {
+        bricks_become_equal(cluster)?;
+    }
     cluster.arcus("verify")?;
     cluster
         .checkout

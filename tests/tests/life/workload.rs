@@ -1,7 +1,7 @@
 //! The applications: MariaDB and the writer of the fence's tests, and a disk and a shared folder behind the Ingress.
 
 use std::net::Ipv4Addr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use arcus_lab::users::get_from;
@@ -136,9 +136,14 @@ pub fn move_to(cluster: &Cluster<'_>, Member { name, .. }: &Member<'_>) -> Resul
 
 /// Waits until the node is fenced, and its pods run elsewhere.
 pub fn fails_over(cluster: &Cluster<'_>, lost: &Member<'_>) -> Result<()> {
+    let begun = Instant::now();
     cluster.wait_for_phase(&lost.name, "fenced")?;
-    for app in ["database", "disk", "writer"] {
+    for app in ["disk", "database", "writer"] {
         cluster.users()?.runs(&format!("app={app}"), &lost.name)?;
+        eprintln!(
+            "          {:>4} s  until {app} runs elsewhere",
+            begun.elapsed().as_secs()
+        );
     }
     Ok(())
 }

@@ -444,7 +444,12 @@ fn plugins_need_the_operators_approval() {
 }
 
 /// Mode of the plugin, and what `arcus plugin test` must report.
-const NOT_CONFORMING: [(&str, &str); 7] = [
+const NOT_CONFORMING: [(&str, &str); 12] = [
+    ("false-fence", "no server of the storage is a node"),
+    ("fence-trap", "fencing.fence-node"),
+    ("readable", "/srv/hostile/open on one has the secret `pass`"),
+    ("in-title", "the text of a step has the setting /token"),
+    ("twice", "undo each other: both change /srv/hostile/file"),
     ("trap", "plugin.trap"),
     ("memory", "plugin.memory"),
     ("stack", "plugin.stack"),
@@ -464,7 +469,7 @@ fn plugin_test_finds_broken_plugins() {
     let operator = Operator::new().expect("an operator");
     let path = hostile.display().to_string();
     let tried = |mode: &str| {
-        let world = "directories = [\"/srv/hostile\"]\n[config]\nmode = \"MODE\"\n[[node]]\nname = \"one\"\naddress = \"10.99.0.11\"\nroles = [\"manage\"]\n[[run]]\nargv = [\"*\"]\n";
+        let world = "directories = [\"/srv/hostile\"]\n[config]\nmode = \"MODE\"\ntoken = \"hunter22\"\n[[node]]\nname = \"one\"\naddress = \"10.99.0.11\"\nroles = [\"manage\"]\n[[run]]\nargv = [\"*\"]\n";
         operator
             .write("world.toml", &world.replace("MODE", mode))
             .expect("a world");
@@ -513,6 +518,16 @@ fn plugin_test_finds_broken_plugins() {
         );
         Ok(())
     });
+    scenes.play(
+        "it prints the plan, and the lines of a missing setting",
+        || {
+            let planned =
+                operator.run(&["plugin", "test", &path, "--world", "world.toml", "--plan"]);
+            planned?.code(0)?.says("/srv/hostile/file")?;
+            let bare = operator.run(&["plugin", "test", &path]);
+            bare?.code(3)?.says("[config]")?.says("mode = ").map(drop)
+        },
+    );
     scenes.play("an invalid description is refused", || {
         operator.write(
             "world.toml",

@@ -70,7 +70,7 @@ pub fn generate(root: &Path, check: bool) -> Result<()> {
         )?;
         let _ = writeln!(lib, "pub mod {name};");
     }
-    lib.push_str("\npub mod boot;\nmod disks;\npub mod planned;\npub mod pods;\nmod problem;\nmod roles;\nmod secret;\npub mod text;\n\npub use disks::DISK_DIRECTORY;\npub use secret::{FIRST_LINE, secret_name};\n\n/// Everything in one place.\npub mod prelude {\n");
+    lib.push_str("\npub mod boot;\nmod disks;\npub mod outside;\npub mod planned;\npub mod pods;\nmod problem;\nmod roles;\nmod secret;\npub mod text;\n\npub use disks::DISK_DIRECTORY;\npub use secret::{FIRST_LINE, secret_name};\n\n/// Everything in one place.\npub mod prelude {\n");
     for name in INTERFACES {
         let _ = writeln!(lib, "    pub use crate::{name}::*;");
     }

@@ -9,7 +9,7 @@ use wit_parser::{
 };
 
 /// Reading order. Interfaces that are not listed follow.
-const ORDER: [&str; 28] = [
+const ORDER: [&str; 29] = [
     "lifecycle",
     "observe",
     "log",
@@ -23,6 +23,7 @@ const ORDER: [&str; 28] = [
     "membership",
     "roll-back",
     "fencing",
+    "outside-fence",
     "disks",
     "firewall",
     "maintenance",

@@ -3,7 +3,8 @@
 //! Each round lists the pods first, then stores its decisions, and deletes last. Storing fails if another controller has
 //! decided in between. So a controller that was paused deletes only pods that were behind a fence.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,6 +14,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::Api;
 use kube::api::PostParams;
 
+use super::blocks::{self, Blocks};
 use super::detector::ROUNDS;
 use super::links::{self, CUT_ROUNDS};
 use super::nodes::{self, Marks};
@@ -40,12 +42,18 @@ struct Round<'a> {
 pub async fn reconcile(own: &Controller) -> Result<()> {
     let maps = Api::<ConfigMap>::default_namespaced(own.client.clone());
     let mut map = answer(maps.get(STATE)).await?;
-    let before = with_forgotten(own, State::of(&map)?);
+    let mut state = State::of(&map)?;
+    let mut blocks = std::mem::take(&mut state.blocks);
+    let (had_blocks, before) = (!blocks.is_empty(), with_forgotten(own, state));
+    blocks::collect(own, &mut blocks, &before);
     // Without an `await` in between: each node must be either removed or a member.
-    let (mut after, members) = (removed::decide(own, &before), own.config.pod_nodes());
+    let (mut after, members) = (
+        removed::decide(own, &before, &blocks),
+        own.config.pod_nodes(),
+    );
     let holders = attachments::holders(own);
     let observe =
-        |it: &'static Member| Round::observe(own, it, holders.contains_key(&it.name), &before);
+        |it: &'static Member| Round::observe(own, it, holders.get(&it.name), &before, &blocks);
     let mut rounds = together(members.map(observe)).await?;
     for round in &mut rounds {
         round.decide(own.config, now());
@@ -57,7 +65,15 @@ pub async fn reconcile(own: &Controller) -> Result<()> {
     if phases(&before) == phases(&after) {
         forget_moved_addresses(own, &mut after).await;
     }
-    if !(before.is_empty() && after.is_empty()) {
+    match own.config.outside() {
+        Some(_) => blocks::follow(own, &mut blocks, &after),
+        None => blocks.clear(),
+    }
+    if had_blocks || !blocks.is_empty() {
+        let text = serde_json::to_string(&blocks)?;
+        (map.data.get_or_insert_default()).insert("blocks".into(), text);
+    }
+    if had_blocks || !(before.is_empty() && after.is_empty()) {
         State::write_lost(&mut map, &after)?;
         answer(maps.replace(STATE, &PostParams::default(), &map)).await?;
     }
@@ -79,7 +95,7 @@ fn with_forgotten(own: &Controller, mut state: State) -> BTreeMap<String, Lost> 
         .config
         .nodes
         .iter()
-        .filter(|it| own.config.is_server(&it.name));
+        .filter(|it| own.config.remembers(&it.name));
     let reports = servers.filter_map(|it| own.cache.report(&it.name));
     for (node, mut lost) in reports.flat_map(|it| it.forgotten) {
         if !state.knows(&node, &lost) {
@@ -106,6 +122,17 @@ async fn forget_moved_addresses(own: &Controller, lost: &mut BTreeMap<String, Lo
         for lost in lost.values_mut() {
             lost.pod_addresses.remove(&address);
         }
+    }
+}
+
+/// The fence follows a machine that gets a new address, and leaves an old one that another node has now.
+fn follow_addresses(config: &Config, name: &str, lost: &mut Lost, report: &Report) {
+    if !lost.replaced {
+        lost.addresses.extend(&report.addresses);
+        let is_free = |address: &IpAddr| {
+            (config.nodes.iter()).all(|it| it.address != *address || it.name == name)
+        };
+        lost.addresses.retain(is_free);
     }
 }
 
@@ -141,20 +168,30 @@ impl<'a> Round<'a> {
     async fn observe(
         own: &Controller,
         member: &'a Member,
-        has_volumes: bool,
+        held: Option<&BTreeSet<IpAddr>>,
         all_lost: &BTreeMap<String, Lost>,
+        blocks: &Blocks,
     ) -> Result<Self> {
         let name = &member.name;
         let lost = all_lost.get(name);
         let node = own.cache.node(name);
-        let report = own.cache.report(name).unwrap_or_default();
+        let (mut report, has_volumes) =
+            (own.cache.report(name).unwrap_or_default(), held.is_some());
+        let is_outside = own.config.outside().is_some();
+        // A node that has lost its route to the storage no longer reports the address that its mount uses.
+        report
+            .addresses
+            .extend(held.filter(|_| is_outside).into_iter().flatten());
         let loss = loss(own, name, node.as_deref());
         let declared_off = node.as_deref().is_some_and(nodes::is_declared_off);
         let matters = node.is_some() || has_volumes;
         let is_cut = own.detector.link(name).is_cut() && report.disconnected && loss.is_none();
         let begins = declared_off || (loss.is_some() || is_cut) && matters && may_declare(own);
         let without_storage = lost.map_or(is_cut, |it| it.without_storage);
-        let lost = lost.cloned().or_else(|| begins.then(Lost::default));
+        let mut lost = lost.cloned().or_else(|| begins.then(Lost::default));
+        if let Some(lost) = &mut lost {
+            follow_addresses(own.config, name, lost, &report);
+        }
         let is_unready = node.as_deref().is_some_and(nodes::is_unready);
         let pods = match lost.is_some() || is_unready || report.paused {
             true => pods::on(own, name).await?,
@@ -163,7 +200,7 @@ impl<'a> Round<'a> {
         let has = |leaves| pods.iter().any(|pod| pod.leaves == leaves);
         let enforced_by = lost
             .as_ref()
-            .map(|lost| own.cache.enforcers(own.config, name, lost));
+            .map(|lost| blocks::enforcers(own, blocks, name, lost));
         let enforced_by = enforced_by.unwrap_or_default();
         let runs = |server: &&String| {
             own.config.is_server(server)
@@ -174,7 +211,9 @@ impl<'a> Round<'a> {
         let has_storage = links::has_storage(&report);
         let is_steady = !(without_storage && own.config.fence_without_storage)
             || own.detector.link(name).is_steady();
+        let addresses = lost.iter().flat_map(|it| it.addresses.clone()).collect();
         let facts = Facts {
+            obstacle: blocks::obstacle(blocks, &addresses),
             lacks_storage: without_storage && !has_storage && loss.is_none(),
             // Without its object, other nodes can get its range of addresses.
             is_silent: loss.is_some() && node.is_some() && own.detector.is_silent(name),
@@ -185,7 +224,10 @@ impl<'a> Round<'a> {
             needs_fence: has(Leaves::AfterFence)
                 || has_volumes && attachments::may_move_from(own, name, &pods),
             has_foreign_volumes: has(Leaves::AfterOperator),
-            refused_by: enforced_by.iter().filter(runs).cloned().collect(),
+            refused_by: match blocks::refuse(blocks, &addresses) {
+                true => vec![blocks::STORAGE.into()],
+                false => enforced_by.iter().filter(runs).cloned().collect(),
+            },
             enforced_by,
             has_pods: pods.iter().any(|pod| is_released(pod, declared_off)),
             is_clean: (lost.as_ref()).is_some_and(|it| report.cleaned == Some(it.cleanup_id())),
@@ -228,16 +270,7 @@ impl<'a> Round<'a> {
             };
             lost.addresses.insert(self.member.address);
         }
-        // The fence follows a machine that gets a new address, and leaves an old one that another node has now.
-        if !lost.replaced {
-            lost.addresses.extend(&self.report.addresses);
-            lost.addresses.retain(|address| {
-                config
-                    .nodes
-                    .iter()
-                    .all(|it| it.address != *address || it.name == *name)
-            });
-        }
+        follow_addresses(config, name, &mut lost, &self.report);
         if facts.is_silent && !lost.silent {
             (lost.pod_addresses).extend(self.pods.iter().filter_map(|pod| pod.address));
         }

@@ -3,6 +3,7 @@
 mod access;
 mod addresses;
 mod attachments;
+mod blocks;
 mod cache;
 mod classes;
 mod detector;

@@ -24,10 +24,12 @@ pub struct Facts {
     pub needs_fence: bool,
     /// It has pods whose volumes no fence of Arcus covers.
     pub has_foreign_volumes: bool,
-    /// Servers that enforce its present fence.
+    /// Servers that enforce its present fence. A storage outside the cluster counts as one.
     pub enforced_by: BTreeSet<String>,
     /// Those of them that still run, and so can be expected to lift it.
     pub refused_by: Vec<String>,
+    /// Why a storage outside the cluster has not begun or ended the fence.
+    pub obstacle: Option<String>,
     /// It has pods that a fence releases.
     pub has_pods: bool,
     /// Its agent has ended all deleted pods and the old mount.
@@ -60,6 +62,9 @@ pub fn next(phase: Phase, facts: &Facts, fence: Option<&Fence>) -> Option<Phase>
 /// Whether so many servers refuse the node that it can write nowhere.
 pub fn holds(fence: Option<&Fence>, enforced_by: &BTreeSet<String>) -> bool {
     fence.is_some_and(|fence| {
+        if !fence.outside.is_empty() {
+            return !enforced_by.is_empty();
+        }
         fence.groups.iter().all(|group| {
             let confirmed = group.nodes.iter().filter(|it| enforced_by.contains(*it));
             confirmed.count() >= group.needed
@@ -73,7 +78,19 @@ pub fn waits(name: &str, lost: &Lost, facts: &Facts, fence: Option<&Fence>) -> S
         true => "check its network to the storage nodes".into(),
         false => format!("if it is off, run `arcus node fence {name}`"),
     };
+    let is_outside = fence.is_some_and(|it| !it.outside.is_empty());
+    let why = facts
+        .obstacle
+        .as_ref()
+        .map(|it| format!(" ({it})"))
+        .unwrap_or_default();
     match lost.phase {
+        Phase::Fencing if is_outside => {
+            format!("pods with state wait until the storage blocks it{why}; {decide}")
+        }
+        Phase::Rejoining if is_outside && !facts.refused_by.is_empty() => {
+            format!("the storage must unblock it{why}")
+        }
         Phase::Lost if facts.is_replaced => "it has a new machine, which `arcus apply` adds".into(),
         Phase::Lost if facts.needs_fence => {
             format!("pods with state wait, because the storage has no fence; {decide}")

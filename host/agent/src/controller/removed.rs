@@ -2,11 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::blocks::{self, Blocks};
 use super::{Controller, attachments, now, phases};
 use crate::state::{Lost, Phase};
 
 /// The removed nodes that are fenced, or that still have volumes. `before`: all lost nodes of the last round.
-pub fn decide(own: &Controller, before: &BTreeMap<String, Lost>) -> BTreeMap<String, Lost> {
+pub fn decide(
+    own: &Controller,
+    before: &BTreeMap<String, Lost>,
+    blocks: &Blocks,
+) -> BTreeMap<String, Lost> {
     let holders = attachments::holders(own);
     let mut names = BTreeSet::from_iter(before.keys().chain(holders.keys()));
     names.retain(|name| !own.config.pod_nodes().any(|member| member.name == **name));
@@ -34,6 +39,15 @@ pub fn decide(own: &Controller, before: &BTreeMap<String, Lost>) -> BTreeMap<Str
         if is_replaced {
             (lost.phase, lost.addresses) = (Phase::Fenced, BTreeSet::new());
         }
+        // The same in the network of a storage outside the cluster.
+        if own.config.outside().is_some() {
+            let reports = own
+                .config
+                .pod_nodes()
+                .filter_map(|it| own.cache.report(&it.name));
+            let taken = BTreeSet::from_iter(reports.flat_map(|it| it.addresses));
+            lost.addresses.retain(|it| !taken.contains(it));
+        }
         if lost.addresses.is_empty() {
             held?;
         }
@@ -41,7 +55,7 @@ pub fn decide(own: &Controller, before: &BTreeMap<String, Lost>) -> BTreeMap<Str
         lost.phase = match lost.phase {
             Phase::Lost if fence.is_some() && !lost.addresses.is_empty() => Phase::Fencing,
             Phase::Fencing
-                if phases::holds(fence, &own.cache.enforcers(own.config, name, &lost)) =>
+                if phases::holds(fence, &blocks::enforcers(own, blocks, name, &lost)) =>
             {
                 Phase::Fenced
             }

@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use arcus_contract::outside;
 use ipnet::IpNet;
 use rustix::io::Errno;
 
@@ -38,6 +39,18 @@ impl Machine for Linux {
             run([STORAGE_FENCE.into()].into_iter().chain(addresses), "")?;
         }
         Ok(())
+    }
+
+    fn block(&self, address: IpAddr, blocks: bool) -> Result<()> {
+        let verb = if blocks { "add" } else { "remove" };
+        let argv = [outside::PROGRAM, verb, &address.to_string()];
+        run(argv.map(String::from), "").map(drop)
+    }
+
+    fn reaches(&self, servers: &[(IpAddr, u16)]) -> bool {
+        let accepts =
+            |it: &(IpAddr, u16)| TcpStream::connect_timeout(&(*it).into(), ANSWER).is_ok();
+        servers.iter().any(accepts)
     }
 
     fn connected(
@@ -146,7 +159,7 @@ impl Machine for Linux {
 fn run(argv: impl IntoIterator<Item = String>, input: &str) -> Result<String> {
     let argv = Vec::from_iter(argv);
     let mut child = Command::new("timeout")
-        .arg("10")
+        .args(["--kill-after=1", "10"])
         .args(&argv)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -161,8 +174,9 @@ fn run(argv: impl IntoIterator<Item = String>, input: &str) -> Result<String> {
     let printed = String::from_utf8_lossy(&output.stderr);
     ensure!(
         output.status.success(),
-        "{} failed: {}",
+        "{} failed ({}): {}",
         argv[0],
+        output.status,
         printed.trim()
     );
     written.transpose()?;
@@ -172,12 +186,18 @@ fn run(argv: impl IntoIterator<Item = String>, input: &str) -> Result<String> {
 /// The addresses that the kernel chooses for connections to the servers of the storage. Nothing is sent.
 fn source_addresses(config: &Config) -> BTreeSet<IpAddr> {
     let source = |server: IpAddr| {
-        let socket = UdpSocket::bind("0.0.0.0:0").ok()?;
+        let any = if server.is_ipv4() {
+            "0.0.0.0:0"
+        } else {
+            "[::]:0"
+        };
+        let socket = UdpSocket::bind(any).ok()?;
         socket.connect((server, 1)).ok()?;
         Some(socket.local_addr().ok()?.ip())
     };
     let servers = config.nodes.iter().filter(|it| config.is_server(&it.name));
-    servers
-        .filter_map(|server| source(server.address))
+    let outside = config.outside().unwrap_or_default().iter().map(|it| it.0);
+    (servers.map(|it| it.address).chain(outside))
+        .filter_map(source)
         .collect()
 }

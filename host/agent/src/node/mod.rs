@@ -8,7 +8,8 @@ pub mod network;
 pub mod system;
 pub mod volumes;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
@@ -34,6 +35,7 @@ use crate::state::{self, Phase, REPORT, Report, STATE, State};
 use linux::Linux;
 use mount::Mount;
 use network::fence::Fences;
+use network::orders::Orders;
 use network::unreachable::Unreachable;
 use system::PORT;
 use system::machine::{Chore, Machine};
@@ -55,6 +57,9 @@ pub struct Agent {
     fences: &'static Fences,
     mount: &'static Mount,
     unreachable: &'static Unreachable,
+    orders: &'static Orders,
+    /// Those from which it has reached a storage outside the cluster, since its last fence. Routes can change.
+    addresses: BTreeSet<IpAddr>,
     /// The last report that the API has, and its time.
     sent: Option<(Report, Instant)>,
     /// The last state and its version, if it was large.
@@ -65,9 +70,18 @@ pub async fn run(config: &'static Config) -> Result<()> {
     let fences: &Fences = Box::leak(Box::new(Fences::restore(config, &Linux)?));
     let mount: &Mount = Box::leak(Box::new(Mount::new(config, &Linux, fences)));
     let unreachable: &Unreachable = Box::leak(Box::new(Unreachable::new(config, &Linux)));
+    let orders: &Orders = Box::leak(Box::new(Orders::new(
+        config,
+        &Linux,
+        Timestamp::now().to_string(),
+    )));
+    if config.outside().is_some() {
+        std::fs::write(arcus_contract::outside::USED, "")?;
+        std::thread::spawn(|| orders.keep());
+    }
     moments::clean_up();
     let client = client::connect(&config.api).await?;
-    let agent = Agent::new(config, &Linux, client, fences, mount, unreachable);
+    let agent = Agent::new(config, &Linux, client, fences, mount, unreachable, orders);
     notify_systemd()?;
     // These have threads of their own, because the storage and `nft` can hang.
     std::thread::spawn(|| fences.guard());
@@ -110,6 +124,7 @@ impl Agent {
         fences: &'static Fences,
         mount: &'static Mount,
         unreachable: &'static Unreachable,
+        orders: &'static Orders,
     ) -> Self {
         Self {
             config,
@@ -118,6 +133,8 @@ impl Agent {
             fences,
             mount,
             unreachable,
+            orders,
+            addresses: BTreeSet::new(),
             sent: None,
             large_state: None,
         }
@@ -133,9 +150,18 @@ impl Agent {
         let state = self.read_state().await?;
         self.unreachable.set(&state.lost);
         let (fences, lost) = (self.fences, self.fences.wanted(&state));
+        let ended = self.orders.exchange(&state, &lost);
         let enforced = spawn_blocking(move || fences.set(lost)).await?;
         let own = &self.config.own;
-        let report = self.report(&state);
+        let mut report = self.report(&state);
+        if self.config.outside().is_some() {
+            if report.cleaned.is_some() {
+                self.addresses.clear();
+            }
+            self.addresses.append(&mut report.addresses);
+            report.addresses.clone_from(&self.addresses);
+            (report.run, report.ended) = (self.orders.run.clone(), ended);
+        }
         let is_known = |(sent, at): &(Report, Instant)| *sent == report && at.elapsed() < HEARTBEAT;
         if !self.sent.as_ref().is_some_and(is_known) {
             let begun = Instant::now();

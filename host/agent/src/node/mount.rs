@@ -213,7 +213,7 @@ impl Mount {
 
     /// Asks the directories for ever, and does the chores. Each has a thread, so that their waits do not add up.
     pub fn watch(&'static self) {
-        for probe in [Self::probe_disks, Self::probe_shared] {
+        for probe in [Self::probe_disks, Self::probe_shared, Self::probe_servers] {
             std::thread::spawn(move || {
                 loop {
                     std::thread::sleep(2 * TICK);
@@ -228,6 +228,16 @@ impl Mount {
     pub fn probe(&self) {
         self.probe_disks();
         self.probe_shared();
+    }
+
+    /// A client of a storage outside the cluster can wait for its servers without an error.
+    pub fn probe_servers(&self) {
+        if let Some((shared, servers)) = self.shared.as_ref().zip(self.config.outside())
+            && shared.is_quiet()
+            && !self.machine.reaches(servers)
+        {
+            shared.note_refusal();
+        }
     }
 
     fn probe_disks(&self) {
@@ -260,6 +270,10 @@ impl Mount {
             Ok(_) => directory.note_answer(),
             // Without the mount, `keep` starts a new client.
             Err(Errno::NOTCONN) if self.machine.is_abandoned(path) => {
+                drop(self.machine.unmount(path))
+            }
+            Err(Errno::SHUTDOWN) => {
+                eprintln!("the storage has ended the session of {}", path.display());
                 drop(self.machine.unmount(path))
             }
             Err(Errno::NOTCONN) => directory.note_refusal(),

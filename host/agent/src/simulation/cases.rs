@@ -8,7 +8,7 @@ use super::scenario::{K1, K2, K3, K4, Scenario};
 
 /// Returns the events.
 #[track_caller]
-fn survives(scenario: Scenario) -> String {
+pub fn survives(scenario: Scenario) -> String {
     let outcome = run(scenario);
     let events = outcome.events.join("\n");
     assert!(outcome.violation.is_none(), "{events}");

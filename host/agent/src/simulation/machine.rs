@@ -9,10 +9,10 @@ use anyhow::{Result, bail, ensure};
 use ipnet::IpNet;
 use rustix::io::Errno;
 
-use super::scenario::Kind::{DiskFull, Migration};
+use super::scenario::Kind::{DiskFull, Migration, ProgramFails};
 use super::scenario::{Millis, SERVERS};
 use super::storage::{BRICK_PORTS, DISK_DIRECTORY, DISKS, SHARED};
-use super::world::{World, address, world};
+use super::world::{World, address, second_address, world};
 use crate::config::Config;
 use crate::node::network::unreachable::EXPIRY;
 use crate::node::system::directory::Presence;
@@ -149,6 +149,22 @@ impl Machine for Model {
         })
     }
 
+    fn block(&self, address: IpAddr, blocks: bool) -> Result<()> {
+        world(|world| {
+            ensure!(!world.has(self.0, ProgramFails), "no such program");
+            ensure!(world.reaches_storage(self.0), "no answer");
+            match blocks && world.scenario.storage_refuses {
+                true => world.blocked.insert(address),
+                false => world.blocked.remove(&address),
+            };
+            Ok(())
+        })
+    }
+
+    fn reaches(&self, _: &[(IpAddr, u16)]) -> bool {
+        world(|world| world.reaches_storage(self.0))
+    }
+
     fn connected(&self, mount: Option<&Path>, _: &[(u16, u16)]) -> io::Result<BTreeSet<IpAddr>> {
         let connections = world(|world| world.nodes[self.0].connections);
         Ok((0..SERVERS)
@@ -217,9 +233,25 @@ impl Machine for Model {
     }
 
     fn ask(&self, path: &Path) -> Result<Space, Errno> {
+        let (is_outside, own) = world(|world| {
+            let own = &world.nodes[self.0];
+            (
+                world.scenario.is_outside,
+                (own.evicted, own.mounts[volume(path)]),
+            )
+        });
+        if own.0 == own.1 {
+            return Err(Errno::SHUTDOWN);
+        }
+        // Stands for a client that hangs.
+        let silent = if is_outside {
+            Errno::TIMEDOUT
+        } else {
+            Errno::NOTCONN
+        };
         (!self.is_abandoned(path) && world(|world| world.has_quorum(volume(path), self.0)))
             .then(Default::default)
-            .ok_or(Errno::NOTCONN)
+            .ok_or(silent)
     }
 
     fn is_abandoned(&self, path: &Path) -> bool {
@@ -249,9 +281,12 @@ impl Machine for Model {
         world(|world| world.nodes[self.0].pods.iter().any(|pod| pod.uid == uid))
     }
 
-    fn report(&self, _: &Config) -> Report {
+    fn report(&self, config: &Config) -> Report {
         Report {
-            addresses: [address(self.0)].into(),
+            addresses: [config
+                .outside()
+                .map_or(address(self.0), |_| second_address(self.0))]
+            .into(),
             registered: true,
             migrated: self.is_paused(),
             ..Report::default()

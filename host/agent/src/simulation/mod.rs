@@ -16,6 +16,7 @@ mod kubelet;
 mod links;
 mod machine;
 mod objects;
+mod outside;
 mod processes;
 mod rules;
 mod run;

@@ -14,7 +14,7 @@ use super::connection::client;
 use super::events::SOURCE;
 use super::machine::machine;
 use super::scenario::Kind::{
-    AgentStop, ControllerStop, Freeze, KubeletStop, PowerLoss, SlowStorage,
+    AgentStop, ControllerStop, Freeze, KubeletStop, PowerLoss, ProgramStalls, SlowStorage,
 };
 use super::scenario::{NAMES, SERVERS};
 use super::storage::DISK_DIRECTORY;
@@ -24,6 +24,7 @@ use crate::controller::Controller;
 use crate::node::Agent;
 use crate::node::mount::{Mount, RETRY, TICK};
 use crate::node::network::fence::{Fences, GUARD};
+use crate::node::network::orders::{self, Orders};
 use crate::node::network::unreachable::{self, Applied, Unreachable};
 
 /// Those of one node.
@@ -123,9 +124,23 @@ impl Processes {
         let fences: &Fences = Box::leak(Box::new(Fences::restore(config, machine).unwrap()));
         let mount: &Mount = Box::leak(Box::new(Mount::new(config, machine, fences)));
         let unreachable: &Unreachable = Box::leak(Box::new(Unreachable::new(config, machine)));
+        let run = super::now().to_string();
+        let orders: &Orders = Box::leak(Box::new(Orders::new(config, machine, run)));
+        let obey = async move {
+            loop {
+                sleep(orders::TICK).await;
+                if let Some(next) = orders.begin() {
+                    sleep(Duration::from_secs(1)).await;
+                    while world(|world| world.has(node, ProgramStalls)) {
+                        sleep(orders::TICK).await;
+                    }
+                    orders.perform(next);
+                }
+            }
+        };
         let report = async move {
             let (client, _process) = client(node);
-            Agent::new(config, machine, client, fences, mount, unreachable)
+            Agent::new(config, machine, client, fences, mount, unreachable, orders)
                 .work()
                 .await;
         };
@@ -146,6 +161,7 @@ impl Processes {
                 if !world(|world| world.has(node, SlowStorage)) {
                     mount.probe();
                 }
+                mount.probe_servers();
             }
         };
         let reject = async move {
@@ -155,13 +171,14 @@ impl Processes {
                 sleep(unreachable::TICK).await;
             }
         };
-        let tasks = vec![
+        let mut tasks = vec![
             self.spawn(node, "agent", reject),
             self.spawn(node, "agent", report),
             self.spawn(node, "agent", guard),
             self.spawn(node, "agent", keep),
             self.spawn(node, "agent", watch),
         ];
+        tasks.extend(config.outside().map(|_| self.spawn(node, "agent", obey)));
         (Tasks(tasks), mount)
     }
 
@@ -196,6 +213,9 @@ pub fn config(node: usize) -> &'static Config {
         config.disk_directory = world.scenario.has_place.then(|| DISK_DIRECTORY.into());
         config.fence_without_storage = world.scenario.fence_without_storage;
         config.fast_failover = world.scenario.is_fast;
+        if let Some(fence) = config.fence.as_mut().filter(|_| world.scenario.is_outside) {
+            (fence.groups, fence.outside) = (Vec::new(), vec![([10, 1, 0, 9].into(), 6789)]);
+        }
     });
     let count = world(|world| world.members().end).max(node + 1);
     let workers = (SERVERS..count).map(|it| Member {

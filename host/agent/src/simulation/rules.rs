@@ -5,12 +5,13 @@ use std::net::IpAddr;
 use super::links::{self, CUT, History};
 use super::objects::Resource;
 use super::scenario::Kind::{
-    AgentStop, ControllerStop, DiskFull, Migration, OldState, Removal, SlowApi,
+    AgentStop, ControllerStop, DiskFull, Migration, OldState, ProgramFails, ProgramStalls, Removal,
+    SlowApi,
 };
 use super::scenario::{Millis, NAMES, SECOND, SERVERS, Writer};
 use super::storage::is_quorum;
 use super::workloads::App;
-use super::world::{World, address};
+use super::world::{World, address, second_address};
 use crate::state::{Phase, lease_name};
 
 /// A node is healthy unless it has failed for this long within [`RECENT`].
@@ -272,6 +273,8 @@ fn has_lost_quorum(world: &World, volume: usize, node: usize) -> bool {
         && world.phase(node).is_none()
         && !world.nodes[node].is_removed
         && !has_old_rules(world, volume, node)
+        // A late order to block lasts until the next one undoes it.
+        && !world.state.blocks.contains_key(&second_address(node))
 }
 
 /// Whether the application runs on a healthy node, and can write if it has to.
@@ -304,12 +307,25 @@ fn can_move(world: &World) -> bool {
     };
     2 * failing <= world.members().len()
         && (0..SERVERS).any(|node| world.reaches_api(node) && !world.has(node, ControllerStop))
-        && is_quorum(confirms)
+        && (is_quorum(confirms) || world.scenario.is_outside)
+        && (!world.scenario.is_outside || can_block(world))
         && is_quorum(|brick| {
             world.has_brick(world.volume_of_writer(), brick) && world.is_online(brick)
         })
         && world.members().any(|node| world.has_no_fault(node))
         && !world.members().any(blocks)
+}
+
+/// Whether a node can run the program of the fence, and none may still lift an earlier one.
+fn can_block(world: &World) -> bool {
+    let can = |node| {
+        let faults = [AgentStop, ProgramFails, ProgramStalls];
+        !world.is_failing(node)
+            && world.reaches_storage(node)
+            && !faults.iter().any(|it| world.has(node, *it))
+    };
+    let mut blocks = world.state.blocks.values().filter(|it| it.is_wanted());
+    world.members().any(can) && blocks.all(|it| it.orders.iter().all(|it| it.blocks))
 }
 
 /// A node that is lost during a migration has no fence, so its pods wait for the operator.
@@ -348,6 +364,12 @@ pub fn leftovers(world: &World) -> Vec<Violation> {
                     .members()
                     .any(|it| stored.contains(&format!("\"{}\":", NAMES[it]))),
                 "still has a stored fence",
+            ),
+            (
+                [address(node), second_address(node)]
+                    .iter()
+                    .any(|it| world.blocked.contains(it)),
+                "is still blocked",
             ),
             (!world.rejected(node).is_empty(), "still rejects pods"),
             (

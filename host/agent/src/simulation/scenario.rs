@@ -63,6 +63,12 @@ pub enum Kind {
     SlowStorage,
     /// At the start, the controller's decisions return to those of a new cluster, as in a restore of etcd.
     OldState,
+    /// The program of a storage outside the cluster fails at once.
+    ProgramFails,
+    /// It has begun, and reaches the storage only at the end.
+    ProgramStalls,
+    /// At the start, that storage ends the session of the node's mount.
+    Eviction,
 }
 
 use Kind::*;
@@ -134,6 +140,8 @@ pub struct Scenario {
     pub fence_without_storage: bool,
     /// Otherwise only Kubernetes notices a lost node.
     pub is_fast: bool,
+    /// The storage is outside the cluster, in a second network.
+    pub is_outside: bool,
     /// Each node has many further pods and claims.
     pub has_crowd: bool,
 }
@@ -151,6 +159,7 @@ impl Scenario {
             has_place: false,
             fence_without_storage: false,
             is_fast: true,
+            is_outside: false,
             has_crowd: false,
         }
     }
@@ -170,6 +179,15 @@ impl Scenario {
     pub fn with_defaults(self) -> Self {
         Self {
             has_place: true,
+            fence_without_storage: true,
+            ..self
+        }
+    }
+
+    pub fn outside(self) -> Self {
+        Self {
+            is_outside: true,
+            has_place: false,
             fence_without_storage: true,
             ..self
         }

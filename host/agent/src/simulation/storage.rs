@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::kubelet::Container;
 use super::scenario::Kind::{BrickDown, DiskBrickDown, StorageCut};
 use super::scenario::{CUTS, SERVERS, Writer};
-use super::world::{World, address};
+use super::world::{World, address, second_address};
 
 /// The volumes by their index.
 pub const SHARED: usize = 0;
@@ -33,6 +33,10 @@ impl World {
 
     /// Whether the brick would serve the client if no node had rules.
     pub fn could_serve(&self, volume: usize, brick: usize, client: usize) -> bool {
+        if self.scenario.is_outside {
+            // Its network can still work while that of the cluster does not.
+            return self.runs(client) && !self.has(client, StorageCut);
+        }
         let is_cut = self.has(client, CUTS[brick])
             || brick != client && (self.has(client, StorageCut) || self.has(brick, StorageCut));
         self.has_brick(volume, brick) && self.reaches(client, brick) && !is_cut
@@ -46,6 +50,7 @@ impl World {
     pub fn refuses(&self, volume: usize, brick: usize, client: usize) -> bool {
         let (table, from) = (&self.nodes[brick].table, (address(client), volume));
         self.nodes[brick].rejects.contains(&from.0)
+            || self.blocked.contains(&second_address(client))
             || table.refuses_all.contains(&from)
             || table.refuses_new.contains(&from) && !self.nodes[client].connections[volume][brick]
     }
@@ -80,7 +85,10 @@ impl World {
         match self.scenario.writer {
             Writer::InlineNfs => self.is_online(node),
             _ => {
-                container.mount == self.nodes[node].mounts[volume] && self.has_quorum(volume, node)
+                let own = &self.nodes[node];
+                container.mount == own.mounts[volume]
+                    && container.mount != own.evicted
+                    && self.has_quorum(volume, node)
             }
         }
     }

@@ -87,6 +87,13 @@ fn seeded_faults_break_no_rule() {
     );
 }
 
+#[test]
+fn seeded_faults_break_no_rule_with_a_storage_outside() {
+    let seeds = wanted_seeds().filter(|it| it % 2000 < 1800 && (it % 3 == 0 || *it > SEEDS.end));
+    let scenarios = seeds.map(|seed| (format!("seed {seed}"), scenario(seed).outside()));
+    assert_eq!(failures(scenarios.collect()), [""; 0]);
+}
+
 /// In these, a pod returns to its node while the attachment of the last one is being deleted.
 #[test]
 fn a_pod_that_returns_to_its_node_at_once_gets_its_volume() {

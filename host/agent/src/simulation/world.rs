@@ -36,6 +36,8 @@ pub struct World {
     pub state: State,
     /// Of the place for disks, on all nodes.
     pub place: Presence,
+    /// The list of a storage outside the cluster.
+    pub blocked: BTreeSet<IpAddr>,
     last_number: u32,
 }
 
@@ -53,6 +55,8 @@ pub struct Node {
     pub mounts: [Option<u32>; 2],
     /// Number of a mount whose client has died.
     pub abandoned: Option<u32>,
+    /// Number of a mount whose session the storage has ended.
+    pub evicted: Option<u32>,
     /// For each volume and brick, whether this node has an open connection to it.
     pub connections: [[bool; SERVERS]; 2],
     pub pods: Vec<LocalPod>,
@@ -60,6 +64,11 @@ pub struct Node {
 
 pub fn address(node: usize) -> IpAddr {
     Ipv4Addr::new(10, 99, 0, 11 + node as u8).into()
+}
+
+/// From which it reaches a storage outside the cluster.
+pub fn second_address(node: usize) -> IpAddr {
+    Ipv4Addr::new(10, 1, 0, 11 + node as u8).into()
 }
 
 pub fn index(name: &str) -> usize {
@@ -78,6 +87,7 @@ impl World {
             crowd: Crowd::default(),
             state: State::default(),
             place: Presence::Installed,
+            blocked: BTreeSet::new(),
             last_number: 0,
             scenario,
         }

@@ -416,16 +416,20 @@ async fn add_storage(
     let name = name.strip_prefix("storage-").unwrap_or(name);
     let offer = plugin.offer_storage(&instance.input).await?;
     findings.deny(Export::OfferStorage, vet::storage(manifest, nodes, &offer));
-    offers.storage.push((name.to_owned(), offer));
 
     let mut input = instance.input.clone();
     input.offers.agent.clone_from(&offers.agent);
-    if let Some(fence) = plugin.offer_fence(&input).await?
-        && offers.storage.len() == 1
-    {
-        findings.deny(Export::OfferFence, vet::fence(manifest, nodes, &fence));
-        offers.fence = Some(fence);
+    let by_ports = plugin.offer_fence(&input).await?;
+    let outside = plugin.offer_outside_fence(&input).await?;
+    let export = match by_ports {
+        Some(_) => Export::OfferFence,
+        None => Export::OfferOutsideFence,
+    };
+    if offers.storage.is_empty() {
+        let vetted = vet::fence(manifest, nodes, &offer, by_ports, outside);
+        findings.deny(export, vetted.map(|it| offers.fence = it));
     }
+    offers.storage.push((name.to_owned(), offer));
     if let Some(disks) = plugin.offer_disks(&input).await? {
         findings.deny(Export::OfferDisks, vet::disks(manifest, nodes, &disks));
         offers.disks.push((name.to_owned(), disks));

@@ -44,7 +44,7 @@ pub fn stops_without(site: &Site, nodes: &[&str]) -> bool {
     let mut groups = offers
         .iter()
         .flat_map(|it| &it.fence)
-        .flat_map(|it| &it.groups);
+        .flat_map(|it| it.of_nodes());
     off(managers) > 0 && off(managers) * 2 >= managers.len()
         || groups.any(|it| off(&it.nodes) >= it.needed as usize)
         || storage

@@ -10,7 +10,7 @@ use crate::model::error::{Error, ErrorDetail, Kind, NEEDS_NODE};
 use crate::model::mode::PlanMode;
 
 /// A plan as shown to the operator.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Default, Serialize)]
 pub struct PlanPreview {
     pub cluster: String,
     #[serde(skip)]

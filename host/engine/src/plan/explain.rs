@@ -187,20 +187,9 @@ impl Planner<'_> {
     }
 
     fn planned_later(&self, item: &Item, why: &str) -> PlannedLater {
-        let kinds = match &item.step.action {
-            Action::Deferred(later) => later.kinds.clone(),
-            action => vec![action.word().to_owned()],
-        };
         PlannedLater {
-            id: item.step.id.clone(),
-            plugin: item.plugin.clone(),
-            node: item.step.node.clone(),
-            title: item.step.title.clone(),
-            kinds,
-            why: why.to_owned(),
-            disrupts: item.step.disrupts.clone(),
-            loses: lost(&item.step),
             outside_limit: !self.site.scope.within_limit(item),
+            ..later(&item.plugin, &item.step, why)
         }
     }
 
@@ -208,27 +197,16 @@ impl Planner<'_> {
         let item = &evaluated.sequence.items()[index];
         let step = &item.step;
         PlannedStep {
-            id: step.id.clone(),
-            plugin: item.plugin.clone(),
-            node: step.node.clone(),
-            about: step.about.clone(),
             title: restarts::title(evaluated, index),
-            action: step.action.word().into(),
-            what: describe_action(&step.action),
             why: reason(item, past),
             diff: self.diff(evaluated, index),
             is_new: matches!(
                 evaluated.seen[index].first(),
                 Some(Ok(Fact::File(None) | Fact::Directory(None)))
             ),
-            disrupts: step.disrupts.clone(),
-            loses: lost(step),
             replaces: self.replaced(evaluated, index),
-            group: step.group.clone(),
-            once: step.once,
-            until: step.goal.as_ref().map(|goal| goal.expect.clone()),
-            undo: undo(step).into(),
             outside_limit: !self.site.scope.within_limit(item),
+            ..on_new_machine(&item.plugin, step)
         }
     }
 
@@ -387,6 +365,68 @@ fn steps_key(steps: &[PlannedStep]) -> Vec<(&str, &str, Option<&str>)> {
             )
         })
         .collect()
+}
+
+fn on_new_machine(plugin: &str, step: &Step) -> PlannedStep {
+    PlannedStep {
+        id: step.id.clone(),
+        plugin: plugin.into(),
+        node: step.node.clone(),
+        about: step.about.clone(),
+        title: step.title.clone(),
+        action: step.action.word().into(),
+        what: describe_action(&step.action),
+        why: "the machine is new".into(),
+        diff: None,
+        is_new: matches!(step.action, Action::File(_) | Action::Directory(_)),
+        disrupts: step.disrupts.clone(),
+        loses: lost(step),
+        replaces: Vec::new(),
+        group: step.group.clone(),
+        once: step.once,
+        until: step.goal.as_ref().map(|goal| goal.expect.clone()),
+        undo: undo(step).into(),
+        outside_limit: false,
+    }
+}
+
+fn later(plugin: &str, step: &Step, why: &str) -> PlannedLater {
+    let kinds = match &step.action {
+        Action::Deferred(later) => later.kinds.clone(),
+        action => vec![action.word().to_owned()],
+    };
+    PlannedLater {
+        id: step.id.clone(),
+        plugin: plugin.into(),
+        node: step.node.clone(),
+        title: step.title.clone(),
+        kinds,
+        why: why.to_owned(),
+        disrupts: step.disrupts.clone(),
+        loses: lost(step),
+        outside_limit: false,
+    }
+}
+
+/// These steps of one plugin, as a plan for new machines shows them. It needs no cluster.
+pub fn preview_of(
+    cluster: &str,
+    plugin: &str,
+    desired: &arcus_contract::actions::Desired,
+) -> PlanPreview {
+    let mut preview = PlanPreview {
+        cluster: cluster.into(),
+        ..PlanPreview::default()
+    };
+    for step in &desired.steps {
+        match &step.action {
+            Action::Deferred(it) => preview.later.push(later(plugin, step, &it.why)),
+            _ => preview.steps.push(on_new_machine(plugin, step)),
+        }
+    }
+    let warning = |it: &Problem| ErrorDetail::of(Some(plugin), it.clone());
+    preview.warnings = desired.warnings.iter().map(warning).collect();
+    preview
 }
 
 fn undo(step: &Step) -> &'static str {

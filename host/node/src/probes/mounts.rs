@@ -107,6 +107,16 @@ fn merge(live: &str, info: &str, boot: Vec<BootMount>, sizes: &str) -> Vec<Mount
         {
             mount.source.clone_from(&source);
         }
+        // Some clients of FUSE show only their own name: `ceph-fuse` of the type `fuse.ceph-fuse`, for `fuse.ceph`.
+        let is_unnamed = |it: &&mut Mounted| {
+            it.live
+                && it.target == target
+                && it.fstype == format!("{fstype}-fuse")
+                && it.fstype == format!("fuse.{}", it.source)
+        };
+        if let Some(mount) = mounts.iter_mut().rfind(is_unnamed) {
+            (mount.source, mount.fstype) = (source.clone(), fstype.clone());
+        }
         let fstab = at_boot.then(|| options.clone());
         // Of several mounts on one mount point, the last one counts.
         match mounts.iter_mut().rev().find(|mount| {
@@ -219,6 +229,17 @@ mod tests {
             other.len() == 3 && other[1].source == "/dev/vda" && !other[2].live,
             "{other:?}"
         );
+    }
+
+    #[test]
+    fn a_client_that_shows_only_its_name_is_the_mount_of_fstab() {
+        let live = "ceph-fuse /shared fuse.ceph-fuse rw 0 0\n";
+        let merged = |line: &str| merge(live, "", boot_mounts(line, ""), "");
+        let [one] = &merged("shop:/ /shared fuse.ceph ceph.id=a 0 0\n")[..] else {
+            panic!("two mounts");
+        };
+        assert!(one.live && one.source == "shop:/" && one.fstab.is_some());
+        assert_eq!(merged("nas:/ /shared nfs ro 0 0\n").len(), 2);
     }
 
     #[test]

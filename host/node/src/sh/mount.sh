@@ -208,6 +208,11 @@ read_mount_point() {
   if [ -e "$FSTAB" ]; then
     while IFS= read -r entry || [ -n "$entry" ]; do find_in_fstab "$entry"; done <"$FSTAB"
   fi
+  # Some clients of FUSE show only their own name: `ceph-fuse` of the type `fuse.ceph-fuse`, for `fuse.ceph`.
+  entry=${FSTAB_FIELDS#* * }
+  if [ "$MOUNTED_TYPE" = "fuse.$MOUNTED_SOURCE" ] && [ "$MOUNTED_TYPE" = "${entry%% *}-fuse" ]; then
+    MOUNTED_SOURCE=$FSTAB_SOURCE MOUNTED_TYPE=${entry%% *}
+  fi
 }
 # find_mounted "ID PARENT DEVICE ROOT TARGET OPTIONS [OPTIONAL...] - TYPE SOURCE OPTIONS"
 find_mounted() {

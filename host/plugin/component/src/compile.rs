@@ -40,7 +40,7 @@ pub struct Recipe<'a> {
 }
 
 /// Builds small plugins, with function names for readable traps. Overrides the profiles of the crate.
-pub const PROFILE: [&str; 14] = [
+pub const PROFILE: [&str; 13] = [
     "--release",
     "--config",
     "profile.release.opt-level=\"z\"",
@@ -54,7 +54,6 @@ pub const PROFILE: [&str; 14] = [
     "profile.release.strip=\"debuginfo\"",
     "--config",
     "profile.release.debug=false",
-    "--quiet",
 ];
 
 /// Reads the crate of a plugin.

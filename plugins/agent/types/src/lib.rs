@@ -89,6 +89,43 @@ impl Lost {
     }
 }
 
+/// An address at a storage outside the cluster, until it is unblocked and has no open order.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct Block {
+    /// The fences that need it: [`Lost::id`]. Without any, it must be unblocked.
+    pub fences: BTreeSet<String>,
+    /// The storage has done what these need.
+    pub is_done: bool,
+    /// Those that may still reach the storage.
+    pub orders: Vec<Order>,
+    /// When the last order was given, in milliseconds since 1970, and to which node.
+    pub tried: i64,
+    pub last: String,
+    /// The last error, for people.
+    pub failure: String,
+}
+
+impl Block {
+    pub fn is_wanted(&self) -> bool {
+        !self.fences.is_empty()
+    }
+}
+
+/// Tells one node to run the program of the fence once.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct Order {
+    pub id: String,
+    /// The node, and its [`Report::run`].
+    pub by: String,
+    pub run: String,
+    /// Otherwise it unblocks.
+    pub blocks: bool,
+    /// No opposite order has ended since it was given, so its success shows what the storage has.
+    pub counts: bool,
+}
+
 /// What a node has done, and what it sees.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
@@ -100,6 +137,12 @@ pub struct Report {
     /// Those of them that a restore of etcd has removed from the state, by node.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub forgotten: BTreeMap<String, Lost>,
+    /// With a storage outside the cluster: when its agent has started.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub run: String,
+    /// Its orders that have ended, by id, each with its error or an empty text.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub ended: BTreeMap<String, String>,
     /// It has ended these pods and its mount: [`Lost::cleanup_id`].
     pub cleaned: Option<String>,
     /// The shared directory and the place for disks work.

@@ -116,7 +116,8 @@ fn senders(trust: &Trust, traffic: &Traffic) -> [(&'static str, Vec<String>); 7]
         ),
         // Other nodes keep their pods away only from the known addresses of this one.
         (
-            "tunnel",
+            // `tunnel` is a keyword of newer versions of nft.
+            "to_tunnel",
             [nodes("daddr", "goto peers"), line("drop")].concat(),
         ),
     ]
@@ -149,7 +150,7 @@ fn to_ranges(traffic: &Traffic) -> impl Iterator<Item = String> {
 
 fn input(traffic: &Traffic) -> Vec<String> {
     let mut rules = line("iif lo accept");
-    rules.extend(tunnels(traffic).map(|it| format!("{it} goto tunnel")));
+    rules.extend(tunnels(traffic).map(|it| format!("{it} goto to_tunnel")));
     rules.extend(to_ranges(traffic));
     rules.extend(
         traffic

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use arcus_contract::DISK_DIRECTORY;
 use arcus_contract::inputs::{
     AddressPurpose, FenceOffer, GatewayOffer, HealthCheck, KubernetesOffer, NetworkOffer,
-    RequirementSet, StorageOffer,
+    OutsideOffer, RequirementSet, StorageOffer,
 };
 use arcus_contract::types::Node;
 
@@ -79,22 +79,61 @@ pub fn disks(manifest: &Manifest, nodes: &[Node], offer: &StorageOffer) -> Resul
     told.result()
 }
 
-/// Checks a fence: the agent closes its ports on its nodes, and then trusts that nobody else writes.
+/// Checks the fence of this storage, of either kind. Returns it as other plugins get it.
 ///
 /// # Errors
 /// All denials.
-pub fn fence(manifest: &Manifest, nodes: &[Node], offer: &FenceOffer) -> Result<(), Vec<Denial>> {
+pub fn fence(
+    manifest: &Manifest,
+    nodes: &[Node],
+    storage: &StorageOffer,
+    by_ports: Option<FenceOffer>,
+    outside: Option<OutsideOffer>,
+) -> Result<Option<FenceOffer>, Vec<Denial>> {
+    let mut told = Checker::by(manifest);
+    let hosts = || storage.servers.iter().map(|(host, _)| host);
+    if let Some(offer) = &by_ports {
+        let is_node =
+            |host: &String| (nodes.iter()).any(|it| it.address == *host || it.name == *host);
+        told.is(
+            hosts().any(is_node) || !storage.local.is_empty(),
+            "no server of the storage is a node, so closed ports stop nobody; export `outside-fence` instead".into(),
+        );
+        told.is(
+            outside.is_none(),
+            "a storage can have only one fence".into(),
+        );
+        told.denials
+            .extend(ports(manifest, nodes, offer).err().into_iter().flatten());
+    }
+    if let Some(offer) = &outside {
+        told.is(
+            storage.fstype.starts_with("fuse."),
+            format!("the agent cannot end a mount of the type {}; use a client of FUSE, with the type `fuse.NAME`", storage.fstype),
+        );
+        told.is(
+            hosts().next().is_some() && hosts().all(|it| it.parse::<IpAddr>().is_ok()),
+            "the storage's offer needs `servers`, as addresses, to find those of a node".into(),
+        );
+        for server in &offer.servers {
+            let is_valid =
+                server.parse::<IpAddr>().is_ok() || server.parse::<ipnet::IpNet>().is_ok();
+            told.is(is_valid, format!("{server:?} is no address and no range"));
+        }
+        told.ports(&offer.ports);
+    }
+    told.result()?;
+    Ok(by_ports.or(outside.map(FenceOffer::from)))
+}
+
+/// The agent closes the ports on these nodes, and then trusts that nobody else writes.
+fn ports(manifest: &Manifest, nodes: &[Node], offer: &FenceOffer) -> Result<(), Vec<Denial>> {
     let mut told = Checker::by(manifest);
     told.is(
         !offer.ports.is_empty() && !offer.groups.is_empty(),
         "a fence without ports or groups stops nobody".into(),
     );
-    for (first, last) in &offer.ports {
-        told.is(
-            0 < *first && first <= last,
-            format!("{first} to {last} is not a range of ports"),
-        );
-    }
+    told.ports(&offer.ports);
     for group in &offer.groups {
         told.nodes(nodes, &group.nodes);
         let count = group.nodes.iter().collect::<BTreeSet<_>>().len();
@@ -319,6 +358,16 @@ impl<'m> Checker<'m> {
         }
     }
 
+    fn ports(&mut self, ranges: &[(u16, u16)]) {
+        for (first, last) in ranges {
+            let is_valid = 0 < *first && first <= last;
+            self.is(
+                is_valid,
+                format!("{first} to {last} is not a range of ports"),
+            );
+        }
+    }
+
     fn nodes(&mut self, all: &[Node], named: &[String]) {
         for name in named
             .iter()
@@ -400,13 +449,56 @@ mod tests {
                 groups: vec![group],
                 units: vec![],
             };
-            fence(&manifest(), &nodes, &offer).is_ok()
+            super::ports(&manifest(), &nodes, &offer).is_ok()
         };
         assert!(is_valid((2049, 2049), &["a", "b"], 2));
         assert!(!is_valid((2, 1), &["a", "b"], 2));
         assert!(!is_valid((1, 2), &["a", "b"], 0));
         assert!(!is_valid((1, 2), &["a", "a"], 2));
         assert!(!is_valid((1, 2), &["a", "c"], 2));
+    }
+
+    #[test]
+    fn the_kind_of_a_fence_must_fit_the_servers_and_the_mount() {
+        let nodes = [Node {
+            name: "a".into(),
+            address: "10.0.0.1".into(),
+            ..Node::default()
+        }];
+        let by_ports = FenceOffer {
+            ports: vec![(6800, 7300)],
+            groups: vec![FenceGroup {
+                nodes: vec!["a".into()],
+                needed: 1,
+            }],
+            units: vec![],
+        };
+        for (server, fstype, is_outside, says) in [
+            ("10.0.0.1", "ceph", false, ""),
+            (
+                "10.1.0.9",
+                "ceph",
+                false,
+                "no server of the storage is a node",
+            ),
+            ("10.1.0.9", "fuse.ceph", true, ""),
+            ("10.1.0.9", "ceph", true, "the agent cannot end a mount"),
+            ("mon.example", "fuse.ceph", true, "as addresses"),
+        ] {
+            let storage = StorageOffer {
+                servers: vec![(server.into(), 6789)],
+                fstype: fstype.into(),
+                ..StorageOffer::default()
+            };
+            let (ports, outside) = match is_outside {
+                true => (None, Some(OutsideOffer::default())),
+                false => (Some(by_ports.clone()), None),
+            };
+            match fence(&manifest(), &nodes, &storage, ports, outside) {
+                Ok(it) => assert_eq!((it.unwrap().outside().is_some(), says), (is_outside, "")),
+                Err(all) => assert!(!says.is_empty() && all[0].reason.contains(says), "{all:?}"),
+            }
+        }
     }
 
     #[test]

@@ -246,6 +246,21 @@ impl<P: Subject> Lab<P> {
         self.converge_within(&announced)
     }
 
+    /// The host fails for a step that it refuses to run, such as a mount where another one is.
+    fn check_conflicts(&self, round: &Round) -> Result<(), Trouble> {
+        if round.left.is_empty() {
+            return Ok(());
+        }
+        for (step, status) in round.steps.iter().zip(self.statuses(&round.steps)) {
+            if let StepStatus::Conflict(problem) = status {
+                let why = format!("{} {}", problem.code, problem.message);
+                let step = step.id.clone();
+                return Err(Trouble::Failed { step, why });
+            }
+        }
+        Ok(())
+    }
+
     /// The scope that the operator would approve now.
     ///
     /// # Errors
@@ -286,7 +301,7 @@ impl<P: Subject> Lab<P> {
                 };
                 Err(Trouble::Returns {
                     step: item.step.id.clone(),
-                    why,
+                    why: undone(&rounds, &item.step.id).unwrap_or(why),
                 })
             })?;
             let was_complete = |last: &Round| last.left.is_empty() && last.unanswered.is_empty();
@@ -295,7 +310,7 @@ impl<P: Subject> Lab<P> {
             {
                 return Err(Trouble::Returns {
                     step: step.clone(),
-                    why: "this needs a second apply, because the host does not plan again after a complete round".into(),
+                    why: undone(&rounds, step).unwrap_or("this needs a second apply, because the host does not plan again after a complete round".into()),
                 });
             }
             for step in &round.performed {
@@ -304,6 +319,7 @@ impl<P: Subject> Lab<P> {
             let stuck = round.performed.is_empty();
             rounds.push(round);
             if stuck {
+                self.check_conflicts(&rounds[rounds.len() - 1])?;
                 return Ok(Report { rounds });
             }
         }
@@ -314,4 +330,30 @@ impl<P: Subject> Lab<P> {
                 .unwrap_or_default(),
         ))
     }
+}
+
+/// Names another step of these rounds that has changed the same thing as this one.
+fn undone(rounds: &[Round], id: &str) -> Option<String> {
+    let thing = |step: &Step| {
+        let name = match &step.action {
+            Action::File(it) => &it.path,
+            Action::Directory(it) => &it.path,
+            Action::Absent(it) | Action::Unmount(it) => it,
+            Action::Mount(it) => &it.target,
+            Action::Service(it) => &it.name,
+            Action::Sysctl(it) => &it.key,
+            Action::Package(it) => &it.name,
+            _ => return None,
+        };
+        Some(format!("{name} on {}", step.node))
+    };
+    let steps = &rounds.last()?.steps;
+    let own = thing(steps.iter().find(|it| it.id == id)?)?;
+    let has_run = |step: &Step| rounds.iter().any(|it| it.performed.contains(&step.id));
+    let is_other = |it: &&Step| it.id != id && has_run(it) && thing(it).as_ref() == Some(&own);
+    let other = steps.iter().find(is_other)?;
+    Some(format!(
+        "it and the step {} undo each other: both change {own}",
+        other.id
+    ))
 }

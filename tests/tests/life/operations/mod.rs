@@ -15,6 +15,7 @@ mod maintenance;
 mod majority;
 mod moments;
 mod network;
+mod outside;
 mod parts;
 mod pool;
 mod replace;
@@ -118,6 +119,12 @@ pub const ALL: &[Operation] = &[
         &[],
         broken_part::runtime_settings,
     ),
+    new("ceph-check", &[ceph], outside::check),
+    new("ceph-lose-power", &[ceph], outside::lose_power),
+    new("ceph-lose-api", &[ceph], outside::lose_api),
+    new("ceph-lose-storage", &[ceph], outside::lose_storage),
+    new("ceph-evict", &[ceph], outside::evict),
+    new("ceph-pause", &[ceph], outside::pause),
     new("stay-healthy", &[], diagnosis::no_false_alarm),
     new("hide-bricks", &[], diagnosis::hide_bricks),
     new("stop-brick", &[], diagnosis::stop_brick),
@@ -192,6 +199,10 @@ fn no_worker(cluster: &Cluster<'_>) -> Result<()> {
         "a cluster without a worker; run `remove-worker` first"
     );
     Ok(())
+}
+
+fn ceph(cluster: &Cluster<'_>) -> Result<()> {
+    super::ceph::server(cluster.world).map(drop)
 }
 
 fn cloud(cluster: &Cluster<'_>) -> Result<()> {

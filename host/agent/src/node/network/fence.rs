@@ -97,7 +97,7 @@ impl Fences {
     pub fn wanted(&self, state: &State) -> ByNode {
         let mut lost = state.lost.clone();
         for (node, it) in &mut lost {
-            it.noted = self.config.is_server(&self.config.own) && state.knows(node, it);
+            it.noted = self.config.remembers(&self.config.own) && state.knows(node, it);
         }
         lost.extend(self.forgotten(state));
         lost
@@ -237,7 +237,7 @@ impl Fences {
 
     /// Replaces the rules in one transaction, unless the kernel has them.
     fn load(&self, applied: &mut Applied, lost: &ByNode) -> Result<()> {
-        if self.config.fence.is_none() {
+        if self.config.fence.is_none() || self.config.outside().is_some() {
             return Ok(());
         }
         let script = rules(

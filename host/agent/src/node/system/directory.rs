@@ -54,6 +54,11 @@ impl Directory {
         self.is_excused() || is_within(self.signs().answered, PATIENCE)
     }
 
+    /// Whether it has not answered in the last seconds.
+    pub fn is_quiet(&self) -> bool {
+        !self.is_excused() && !is_within(self.signs().answered, Duration::from_secs(3))
+    }
+
     pub fn has_answered(&self) -> bool {
         self.signs().answered.is_some()
     }

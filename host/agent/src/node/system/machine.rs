@@ -39,6 +39,10 @@ pub trait Machine: Sync {
     fn nft(&self, script: &str) -> Result<String>;
     /// Lets the server of the storage itself refuse these addresses, and no others.
     fn refuse(&self, addresses: &BTreeSet<IpAddr>) -> Result<()>;
+    /// Lets a storage outside the cluster block this address, or unblock it.
+    fn block(&self, address: IpAddr, blocks: bool) -> Result<()>;
+    /// Whether one of these servers accepts a connection.
+    fn reaches(&self, servers: &[(IpAddr, u16)]) -> bool;
     /// The addresses to which the client of this mount has a connection, at a port in one of these ranges. Without a
     /// mount, all connections of this machine count.
     fn connected(
@@ -59,7 +63,8 @@ pub trait Machine: Sync {
     fn mount(&self, path: &Path) -> Result<()>;
     /// Also ends the storage's client.
     fn unmount(&self, path: &Path) -> Result<()>;
-    /// Fails with `ENOTCONN` if the client has died, or reaches too few servers to write.
+    /// Fails with `ENOTCONN` if the client has died, or reaches too few servers to write; with `ESHUTDOWN` if the
+    /// storage has thrown it out.
     fn ask(&self, path: &Path) -> Result<Space, Errno>;
     /// Whether the client of this mount has died.
     fn is_abandoned(&self, path: &Path) -> bool;

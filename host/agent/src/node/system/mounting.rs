@@ -25,8 +25,8 @@ pub fn ask(path: &Path) -> Result<Space, Errno> {
     // GlusterFS answers `statfs` from any one brick. It opens a folder only with the quorum that a write needs.
     let opened = rustix::fs::open(path, OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty());
     // Other errors say nothing: a NAS need not let root read the folder.
-    if opened.err() == Some(Errno::NOTCONN) {
-        return Err(Errno::NOTCONN);
+    if let Err(error @ (Errno::NOTCONN | Errno::SHUTDOWN)) = opened.and_then(rustix::fs::fstat) {
+        return Err(error);
     }
     rustix::fs::statvfs(path).map(|it| Space {
         size: it.f_blocks * it.f_frsize,

@@ -71,6 +71,9 @@ fn compiled(context: &Context, folder: &Path, offline: bool) -> Result<(Vec<u8>,
         renamed.insert(0, (home, "/cargo".to_owned()));
     }
     let mut arguments = PROFILE.to_vec();
+    if context.global.quiet {
+        arguments.push("--quiet");
+    }
     if offline {
         arguments.push("--offline");
     }

@@ -51,7 +51,7 @@ pub fn run(context: &Context, command: Plugin) -> Result<(), Error> {
             offline,
             module,
         } => build::run(context, &folder, offline, module.as_deref()),
-        Plugin::Pack { sources, out } => pack::run(context, &sources, out),
+        Plugin::Pack { sources, out, key } => pack::run(context, &sources, out, key.as_deref()),
         Plugin::Publish { component, to } => publish::run(context, &component, &to),
     }
 }

@@ -15,15 +15,23 @@ use crate::cli::untrusted::Untrusted;
 use crate::safe;
 
 /// Packs the named components, or all that the lock file pins.
-pub fn run(context: &Context, sources: &[PathBuf], out: Option<PathBuf>) -> Result<(), Error> {
-    let mut all = Vec::new();
+pub fn run(
+    context: &Context,
+    sources: &[PathBuf],
+    out: Option<PathBuf>,
+    key: Option<&Path>,
+) -> Result<(), Error> {
+    let mut components = Vec::new();
     for given in sources {
-        for component in source::load(context, None, given)? {
-            all.push(artefact(component)?);
-        }
+        components.extend(source::load(context, None, given)?);
     }
     if sources.is_empty() {
-        all = pinned(context)?;
+        components = pinned(context)?;
+    }
+    let mut all = Vec::new();
+    for component in components {
+        signed::require_valid(context, &component, key)?;
+        all.push(artefact(component)?);
     }
     let name = match all.as_slice() {
         [(one, _)] => {
@@ -35,7 +43,7 @@ pub fn run(context: &Context, sources: &[PathBuf], out: Option<PathBuf>) -> Resu
     write(context, &out.unwrap_or_else(|| name.into()), &all)
 }
 
-fn pinned(context: &Context) -> Result<Vec<(Artefact, Option<String>)>, Error> {
+fn pinned(context: &Context) -> Result<Vec<Component>, Error> {
     let folder = Folder::open(&context.global.file)?;
     let cluster = folder.cluster()?;
     let admission = Admission::open(&folder.dir, None)?;
@@ -56,12 +64,12 @@ fn pinned(context: &Context) -> Result<Vec<(Artefact, Option<String>)>, Error> {
             )));
         }
         let signature = signed::read(folder.dir.open(signed::file_name(&path)))?;
-        all.push(artefact(Component {
+        all.push(Component {
             bytes,
             signature,
             source: pin.source.clone(),
             shown: path,
-        })?);
+        });
     }
     if all.is_empty() {
         return Err(Error::new(

@@ -8,16 +8,19 @@ use arcus_registry::Place;
 
 use super::pack::artefact;
 use super::source;
-use crate::cli::Context;
 use crate::cli::registries::{Registries, to_error};
 use crate::cli::untrusted::Untrusted;
+use crate::cli::{Context, policy};
 use crate::safe;
 
 pub fn run(context: &Context, component: &Path, to: &str) -> Result<(), Error> {
     let place = Place::parse(to).map_err(to_error)?;
     let component = source::load_one(context, component)?;
     let console = &context.console;
-    if component.signature.is_none() {
+    if let Some(signature) = &component.signature {
+        let checked = policy::policy(context)?.signer(&component.bytes, signature);
+        checked.map_err(|error| policy::to_error(&error))?;
+    } else {
         console.note(console.terminal().err.yellow(safe!(
             "{} is not signed: sign it first, e.g. `minisign -Sm {}`",
             Untrusted::line(&component.shown),

@@ -1,10 +1,12 @@
 //! Checks signatures of components with the keys of the operator's policy.
 
 use std::io::Read as _;
+use std::path::Path;
 
 use arcus_engine::{Error, Kind};
-use arcus_plugin::Signer;
+use arcus_plugin::{Policy, SignatureError, Signer};
 
+use super::source::Component;
 use crate::cli::Context;
 use crate::cli::policy::{policy, to_error};
 use crate::cli::untrusted::Untrusted;
@@ -76,4 +78,58 @@ pub fn signer(
             .yellow(safe!("{} {}", Untrusted::word(name), why)),
     );
     Ok(None)
+}
+
+/// Fails unless the component is unsigned, or the key in this file, or else one of the policy, confirms its signature.
+pub fn require_valid(
+    context: &Context,
+    component: &Component,
+    key: Option<&Path>,
+) -> Result<(), Error> {
+    let (shown, Some(signature)) = (&component.shown, &component.signature) else {
+        let unsigned = Error::new(
+            Kind::Denied,
+            "plugin.not-signed",
+            format!("{} has no signature", component.shown),
+        );
+        return key.map_or(Ok(()), |_| {
+            Err(unsigned.help("sign it with `minisign -Sm FILE`"))
+        });
+    };
+    let trusted = match key {
+        Some(path) => {
+            let unusable = |why: String| {
+                Error::new(
+                    Kind::Input,
+                    "plugin.key-unreadable",
+                    format!("{}: {why}", path.display()),
+                )
+                .help("give the public key that `minisign -G` has written")
+            };
+            let text = std::fs::read(path).map_err(|it| unusable(it.to_string()))?;
+            Policy::of_key(&arcus_plan::text::decode(text))
+                .map_err(|it| unusable(it.to_string()))?
+        }
+        None => policy(context)?,
+    };
+    let (code, why, help) = match trusted.signer(&component.bytes, signature) {
+        Ok(Some(_)) => return Ok(()),
+        Ok(None) => (
+            "plugin.signature-unchecked",
+            "is by a key that Arcus does not know",
+            "give its public key with `--key FILE`, or add it to your policy",
+        ),
+        Err(SignatureError::Wrong(_)) => (
+            "plugin.signature-wrong",
+            "is of other content",
+            "after each build, sign it again with `minisign -Sm FILE`",
+        ),
+        Err(other) => return Err(to_error(&other)),
+    };
+    Err(Error::new(
+        Kind::Denied,
+        code,
+        format!("the signature of {shown} {why}"),
+    )
+    .help(help))
 }

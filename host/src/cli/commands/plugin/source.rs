@@ -199,14 +199,17 @@ pub fn read_file(path: &Path) -> Result<Vec<u8>, Error> {
 }
 
 /// A path as arcus.lock records it.
-/// Paths in the folder of the cluster file are relative, so that they are valid for all operators.
+/// Relative ones, and those in the folder of the cluster file, begin at that folder, so that they are valid for all operators.
 fn recorded_path(folder: &Folder, path: &Path) -> String {
     let absolute = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let inside = folder.path.canonicalize().ok().and_then(|folder| {
-        absolute
-            .strip_prefix(folder)
-            .ok()
-            .map(|rest| format!("./{}", rest.display()))
+        let mut above = folder.ancestors().enumerate();
+        match above.find_map(|(up, it)| Some((up, absolute.strip_prefix(it).ok()?)))? {
+            (0, rest) => Some(format!("./{}", rest.display())),
+            (up, rest) => path
+                .is_relative()
+                .then(|| format!("{}{}", "../".repeat(up), rest.display())),
+        }
     });
     inside.unwrap_or_else(|| absolute.display().to_string())
 }

@@ -9,6 +9,7 @@ use super::source;
 use crate::cli::Context;
 use crate::cli::args::PluginTest;
 use crate::cli::console::count;
+use crate::cli::output;
 use crate::cli::untrusted::Untrusted;
 use crate::safe;
 
@@ -21,9 +22,32 @@ pub fn run(context: &Context, args: &PluginTest) -> Result<(), Error> {
     let description = args.world.as_deref().map(describe).transpose()?;
     let origin = file.display().to_string();
     let trials = Trials::new(&origin, &bytes, description, args.seeds)?;
+    let missing = trials.missing_settings();
+    if !missing.is_empty() {
+        let message = format!(
+            "the fake cluster lacks settings that the plugin requires:\n[config]\n{}",
+            missing.join("\n")
+        );
+        let help = "write these lines, with values, into a file, and give it with `--world FILE`";
+        return Err(Error::new(Kind::Input, "plugin.world", message).help(help));
+    }
     // A failed test panics. This is not a bug in Arcus, so the panic hook must not report it as one.
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| ()));
+    if args.plan {
+        let planned = trials.first_plan();
+        std::panic::set_hook(hook);
+        let (plugin, desired) = planned.map_err(|why| {
+            let help = "without `--plan`, the tests say more";
+            Error::new(Kind::Verification, "plugin.not-conforming", why).help(help)
+        })?;
+        let preview = arcus_engine::preview_of("test", &plugin, &desired);
+        context.console.report_all(&preview);
+        context
+            .console
+            .data(output::plan::plan(&preview, false, context.out()));
+        return Ok(());
+    }
     let all = trials.run(|trial| show(context, trial));
     std::panic::set_hook(hook);
     let console = &context.console;

@@ -44,7 +44,14 @@ pub fn run(context: &Context, args: &PluginUpdate) -> Result<(), Error> {
     ) = find(name, source::load(context, Some(&folder), &given)?)?;
     let signer = signed::signer(context, name, &bytes, signature.as_deref())?;
     let now = Pin::of(&inspection, &source, signer.map(|signer| signer.key));
-    check_risks(&args.accept, name, &before, &now, &version(&inspection)?)?;
+    check_risks(
+        &folder,
+        &args.accept,
+        name,
+        &before,
+        &now,
+        &version(&inspection)?,
+    )?;
     let console = &context.console;
     if now == before && folder.dir.read(&path).is_ok_and(|current| current == bytes) {
         console.data(safe!(
@@ -66,6 +73,7 @@ pub fn run(context: &Context, args: &PluginUpdate) -> Result<(), Error> {
 
 /// Fails if the new component differs from the pinned one in a way that the operator must accept.
 fn check_risks(
+    folder: &Folder,
     accept: &[String],
     name: &str,
     before: &Pin,
@@ -79,7 +87,12 @@ fn check_risks(
         Err(Error::new(Kind::Denied, &format!("plugin.{risk}"), message)
             .help(format!("to accept it: --accept {risk}")))
     };
-    if now.source != before.source {
+    // The name of a release's file has its version. The author's key says more than that name.
+    let has_same_author = before.key.is_some() && now.key == before.key;
+    // Earlier releases pinned a relative path as an absolute one.
+    let file = |pin: &Pin| folder.path.join(&pin.source).canonicalize().ok();
+    let is_same_file = file(now).is_some() && file(now) == file(before);
+    if now.source != before.source && !is_same_file && !has_same_author {
         risk(
             "other-source",
             format!(
