@@ -185,7 +185,7 @@ fn a_plugin_without_the_sdk_is_one_like_any_other() {
                 .all(|trial| trial["outcome"]["result"] == "passed"),
         "{trials:#?}"
     );
-    // Without permission to write, no apply completes. That is no success, although no test can name the fault.
+    // Without permission to write, the host refuses its plan.
     let manifest = desk.folder.read("manifest.toml");
     desk.folder.write(
         "manifest.toml",
@@ -194,7 +194,8 @@ fn a_plugin_without_the_sdk_is_one_like_any_other() {
     let built = desk.run(&["plugin", "build", "--module", "plugin.wasm"]);
     assert_eq!(built.code, 0, "{built:?}");
     let tried = desk.run(&["plugin", "test", "storage-wat.wasm"]);
-    tried.must_fail(6, "plugin.tests-skipped");
+    tried.must_fail(6, "plugin.not-conforming");
+    assert!(tried.out.contains("/srv/wat"), "{tried:?}");
     assert_eq!(
         tried.json()["trials"].as_array().unwrap().len(),
         trials.len()

@@ -595,7 +595,7 @@ fn manual_step(id: &str, says: &str) -> Option<(&'static str, Break)> {
             let text = world.text("worker02", CNI).unwrap();
             world.write("worker01", CNI, text);
         }),
-        "bridge" => ("`ip link delete cni0`", |world| {
+        "bridge" => ("`arcus node reboot worker01`", |world| {
             let machine = world.machine("worker01");
             machine.memory.remove("pods");
             machine.interfaces.truncate(2);

@@ -191,8 +191,10 @@ fn report_conflicts(
                 let mut help = format!(
                     "Arcus does not remount a directory in use: stop its users, run `umount {path}`, then `arcus apply`"
                 );
-                if differences.iter().any(|words| words.starts_with("locks")) {
-                    help += "; the preset `nas` keeps locks on the node, `nfs` on the server";
+                if (differences.iter())
+                    .any(|it| it.starts_with("locks") || it.starts_with("version"))
+                {
+                    help += "; the preset `nas` means version 3 and locks on the node, `nfs` version 4.1 and locks on the server";
                 }
                 plan.problem(
                     problem("nfs.mounted-otherwise", message)

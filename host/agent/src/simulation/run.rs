@@ -163,11 +163,7 @@ impl World {
                 (node.table, node.mounts) = (Table::default(), [None; 2]);
                 node.pods.iter_mut().for_each(|pod| pod.container = None);
             }
-            (Eviction, true) => {
-                node.evicted = node.mounts[0];
-                // As the recovery of dead mounts, which is not simulated.
-                node.pods.iter_mut().for_each(|pod| pod.container = None);
-            }
+            (Eviction, true) => node.evicted = node.mounts[0],
             (TableFlush, true) if runs => node.table.flush(),
             (FirewallReload, true) if runs => node.table = Table::default(),
             (MissingClaim, true) => self.create_pod(App::Broken, index),

@@ -76,6 +76,13 @@ impl World {
                 self.nodes[client].connections[volume] =
                     std::array::from_fn(|brick| self.serves(volume, brick, client));
             }
+            // Stands for the recovery of dead mounts, which is not simulated.
+            let node = &mut self.nodes[client];
+            if node.evicted.is_some() && node.mounts[0] != node.evicted {
+                for pod in &mut node.pods {
+                    pod.container.take_if(|it| it.mount == node.evicted);
+                }
+            }
         }
     }
 

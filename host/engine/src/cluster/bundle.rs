@@ -34,6 +34,8 @@ async fn collect(plugins: &PluginSet, file: &File, with_optional: bool) -> Resul
             }
             // Nearly all systems have them, so their lack must not keep an offline site from closing its ports.
             "e2fsprogs" | "tar" if plugin.manifest().concern == Concern::Agent => with_optional,
+            // Another name of `iptables`, which is in the same manifest.
+            "iptables-nft" => with_optional,
             // For the connections to public servers, which a bundle replaces.
             "ca-certificates" => instance.outside.is_some(),
             _ => true,

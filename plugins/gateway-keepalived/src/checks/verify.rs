@@ -106,6 +106,7 @@ fn daemon(
         vip: "unknown".into(),
         vrrp: "unknown".into(),
         prefix_len: instance.prefix_len.unwrap_or_default(),
+        is_first_address: true,
     });
     let place = state.place(&instance.address());
     let text = conf::text(cluster, instance, member, &names, vrid, &place);

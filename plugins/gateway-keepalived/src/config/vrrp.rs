@@ -318,6 +318,8 @@ pub struct InterfaceNames {
     pub vrrp: String,
     /// Of the virtual address on this gateway.
     pub prefix_len: u8,
+    /// Whether the node's address is the first of `vrrp`, from which keepalived sends by itself.
+    pub is_first_address: bool,
 }
 
 /// Finds the node's interfaces for the virtual address and for VRRP, and the prefix length.
@@ -328,20 +330,25 @@ pub fn interfaces(
     interfaces: &[NetworkInterface],
 ) -> Result<InterfaceNames, Problem> {
     let (vip, vrrp) = names(config, instance, node, interfaces)?;
+    let own = |name: &str| {
+        let all = interfaces
+            .named(name)
+            .into_iter()
+            .flat_map(|it| &it.addresses);
+        all.filter_map(|cidr| cidr.parse::<Ipv4Net>().ok())
+            .filter(|net| net.addr() != instance.vip)
+    };
+    let is_first_address =
+        (own(&vrrp).next()).is_some_and(|it| it.addr().to_string() == node.address);
     if let Some(prefix_len) = instance.prefix_len {
         return Ok(InterfaceNames {
             vip,
             vrrp,
             prefix_len,
+            is_first_address,
         });
     }
-    let own = interfaces
-        .named(&vip)
-        .into_iter()
-        .flat_map(|it| &it.addresses);
-    let networks = own
-        .filter_map(|cidr| cidr.parse::<Ipv4Net>().ok())
-        .filter(|net| net.addr() != instance.vip && net.contains(&instance.vip));
+    let networks = own(&vip).filter(|net| net.contains(&instance.vip));
     let Some(prefix_len) = networks.map(|net| net.prefix_len()).max() else {
         let message = format!(
             "{} needs a prefix length, because {vip} on {} has no address of its own",
@@ -358,6 +365,7 @@ pub fn interfaces(
         vip,
         vrrp,
         prefix_len,
+        is_first_address,
     })
 }
 

@@ -70,10 +70,12 @@ pub fn text(
         .filter(|node| node.name != member.node.name)
         .collect();
     if config.unicast && !others.is_empty() {
-        out.push_str(&format!(
-            "    unicast_src_ip {}\n    unicast_peer {{\n",
-            member.node.address
-        ));
+        // Only without this line does keepalived wait while the interface has no address, as in `netplan apply`. If it added
+        // the VIP then, NetworkManager would leave the interface alone, and the node would never get its address back.
+        if !interfaces.is_first_address {
+            out.push_str(&format!("    unicast_src_ip {}\n", member.node.address));
+        }
+        out.push_str("    unicast_peer {\n");
         others
             .iter()
             .for_each(|other| out.push_str(&format!("        {}\n", other.address)));

@@ -72,7 +72,6 @@ vrrp_instance vip {{
     virtual_router_id {number}
     priority 130
     advert_int 0.25
-    unicast_src_ip 10.99.0.12
     unicast_peer {{
         10.99.0.11
         10.99.0.13
@@ -841,4 +840,17 @@ fn the_address_is_not_offered_in_a_network_that_does_not_deliver_it() {
     );
     addresses(&mut lab, &["10.99.0.21/24"]);
     lab.apply();
+}
+
+#[test]
+fn a_node_with_an_earlier_address_names_its_own_as_the_source() {
+    let mut fixture = ha();
+    let interfaces = &mut fixture.world.machine("manage02").interfaces;
+    let card = interfaces.iter_mut().find(|it| it.name == "eth0").unwrap();
+    card.addresses.insert(0, "10.98.0.12/24".into());
+    let conf = text(
+        &Lab::<Keepalived>::new(fixture).steps(),
+        "configure:manage02",
+    );
+    assert!(conf.contains("    unicast_src_ip 10.99.0.12\n"), "{conf}");
 }

@@ -9,6 +9,7 @@ use arcus_sdk::contract::actions::Disruption;
 use arcus_sdk::fake::{Lab, Trouble, World};
 
 const CONTAINERD: &str = "/etc/containerd/config.toml";
+const LIMITS: &str = "/etc/systemd/system/containerd.service.d/30-arcus-limits.conf";
 const MARK: &str = "/var/lib/arcus-kubernetes/cluster";
 /// Settings of others, which read no mirrors.
 const OWN: &str = "version = 2\n";
@@ -22,6 +23,7 @@ fn foreign() -> World {
     world.kept.clear();
     for (name, ..) in NODES {
         world.write(name, CONTAINERD, OWN);
+        world.remove(name, LIMITS);
         let machine = world.machine(name);
         machine.jobs.clear();
         machine
@@ -63,6 +65,7 @@ fn a_cluster_is_adopted_with_consent_and_keeps_its_settings() {
             "save-program:",
             "timer-",
             "end-pods-",
+            "inotify-",
         ]
         .iter()
         .any(|verb| id.starts_with(verb))
