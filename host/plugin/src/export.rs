@@ -121,3 +121,26 @@ impl std::fmt::Display for Export {
         write!(f, "{interface}.{function}")
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    /// `arcus plugin test` calls each of `ALL`.
+    #[test]
+    fn each_function_of_the_contract_is_listed() {
+        let mut resolve = wit_parser::Resolve::new();
+        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../wit");
+        resolve.push_dir(folder).unwrap();
+        let mut declared = BTreeSet::new();
+        for (_, interface) in &resolve.interfaces {
+            let name = interface.name.as_deref().unwrap();
+            if !["log", "observe"].contains(&name) {
+                declared.extend(interface.functions.keys().map(|it| (name, it.as_str())));
+            }
+        }
+        assert_eq!(BTreeSet::from(Export::ALL.map(Export::names)), declared);
+    }
+}

@@ -25,7 +25,18 @@ probes! {
         os: Observed<Os> = probe::os(),
         clock: Observed<Clock> = probe::clock(),
         note: Observed<Option<FileFact>> = probe::file(NOTE),
+        version: Observed<Option<String>> = probe::package("chrony"),
         daemons: Vec<Observed<Option<ServiceFact>>> = DAEMONS.map(probe::service).to_vec(),
+    }
+}
+
+impl Facts {
+    /// From 4.7, chrony waits five minutes after its start before it serves its own clock. Earlier ones refuse the option.
+    fn waits(&self) -> bool {
+        let version = self.version.known().and_then(Option::as_deref);
+        let numbers = (version.unwrap_or_default().split(['.', '-', '~', '+']))
+            .map_while(|it| it.parse::<u32>().ok());
+        numbers.ge([4, 7])
     }
 }
 
@@ -89,7 +100,12 @@ impl Setup {
 }
 
 /// Lines that are added to those of the distribution.
-fn settings(cluster: &Cluster<Config>, node: &Node, setup: Setup) -> arcus_sdk::FileSpec {
+fn settings(
+    cluster: &Cluster<Config>,
+    node: &Node,
+    setup: Setup,
+    waits: bool,
+) -> arcus_sdk::FileSpec {
     let sorted = |nodes: Vec<&Node>| {
         let others = nodes.into_iter().filter(|it| it.name != node.name);
         std::collections::BTreeSet::from_iter(others.map(|it| it.address.clone()))
@@ -102,7 +118,8 @@ fn settings(cluster: &Cluster<Config>, node: &Node, setup: Setup) -> arcus_sdk::
         let _ = writeln!(text, "server {server} iburst");
     }
     if cluster.lock_nodes.contains(&node.name) {
-        text += "local stratum 10 orphan\n";
+        let wait = if waits { " waitunsynced 0" } else { "" };
+        let _ = writeln!(text, "local stratum 10 orphan{wait}");
         for client in sorted(cluster.nodes.iter().collect()) {
             let _ = writeln!(text, "allow {client}");
         }
@@ -167,9 +184,15 @@ pub fn plan(
         .package("install-chrony", node, "chrony")
         .after([&noted])
         .after(sources);
+    let has_version = facts.version.is_known_and(Option::is_some);
     let written = plan
-        .file("configure-chrony", node, settings(cluster, node, setup))
+        .file(
+            "configure-chrony",
+            node,
+            settings(cluster, node, setup, facts.waits()),
+        )
         .known(os)
+        .later_unless(has_version, "chrony is installed")
         .after([&installed]);
     plan.service("run-chrony", node, setup.unit())
         .newer_than([path])
@@ -179,7 +202,7 @@ pub fn plan(
 
 probes! {
     struct Chrony(cluster: &Cluster<Config>, node: &Node, setup: Setup) {
-        written: Observed<FileMatch> = probe::file_is(settings(cluster, node, setup)),
+        written: [Observed<FileMatch>; 2] = [false, true].map(|it| probe::file_is(settings(cluster, node, setup, it))),
         unit: Observed<Option<ServiceFact>> = probe::service_with(setup.unit(), [setup.path()]),
     }
 }
@@ -197,6 +220,7 @@ impl Kept {
     pub fn check(&self, node: &Node, checks: &mut Checks) {
         let Facts { clock, note, .. } = &self.facts;
         let Chrony { written, unit } = &self.chrony[Setup::of(&self.facts.os) as usize];
+        let written = &written[usize::from(self.facts.waits())];
         let runs = matches!(unit, Known(Some(it)) if it.active && it.enabled && !it.stale);
         checks.on(node, "time").evaluate(note, |note| match note {
             None if clock.is_known_and(|it| it.synchronised) => {

@@ -164,6 +164,24 @@ fn chrony_of_ubuntu_does_not_wait_for_nts() {
     assert_eq!(findings(&lab), [""; 0]);
 }
 
+#[test]
+fn a_new_chrony_serves_its_clock_as_soon_as_an_old_one() {
+    for (version, line) in [
+        ("4.6.1-3", "orphan\n"),
+        ("4.7-1", "orphan waitunsynced 0\n"),
+        ("4.10", "orphan waitunsynced 0\n"),
+    ] {
+        let mut world = world();
+        let chrony = Package::new("chrony", version).unit("chrony.service");
+        world.offers(chrony.file(CHRONY, "pool pool.ntp.org\n").reads(&[CHRONY]));
+        let mut lab = Lab::<Machines>::new(on(world));
+        lab.apply();
+        let settings = lab.world().text("a", CHRONY).unwrap();
+        assert!(settings.contains(line), "{version}: {settings}");
+        assert_eq!(findings(&lab), [""; 0]);
+    }
+}
+
 /// The checks that do not pass, with their details.
 fn findings(lab: &Lab<Machines>) -> Vec<String> {
     let checks = lab.verify().unwrap().checks.into_iter();
