@@ -401,6 +401,10 @@ fn mistakes_are_reported_with_their_position() {
         }
         table += "\n";
     }
+    // The proposed id is random.
+    let (_, rest) = table.split_once("write `id: ").unwrap();
+    let id: uuid::Uuid = rest[..36].parse().unwrap();
+    let table = table.replace(&id.to_string(), "ID");
     insta::assert_snapshot!(table);
 }
 
