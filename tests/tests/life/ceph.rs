@@ -38,11 +38,10 @@ pub fn add_repository(node: &Node<'_>) -> Result<()> {
 }
 
 fn publish_packages(world: &World) -> Result<()> {
-    let (folder, status) = (
-        world.dir().join("ceph"),
-        server(world)?.path("/var/lib/dpkg/status")?,
-    );
+    let [folder, status] = ["ceph", "ceph-status"].map(|it| world.dir().join(it));
     fs::create_dir_all(folder.join("partial"))?;
+    // apt would resolve the link to the node's root, and read the file of this machine.
+    fs::copy(server(world)?.path("/var/lib/dpkg/status")?, &status)?;
     let line = r#"apt-get -qq -y -o Dir::Cache::archives="$PWD" -o Dir::State::status="$0" -o Debug::NoLocking=1 \
         --no-install-recommends --download-only install ceph-mon ceph-osd ceph-mds ceph-fuse && n=0 &&
         for deb in *.deb; do n=$((n + 1)); mv "$deb" $n; dpkg-deb -f $n;
