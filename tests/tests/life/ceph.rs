@@ -43,7 +43,7 @@ fn publish_packages(world: &World) -> Result<()> {
     // apt would resolve the link to the node's root, and read the file of this machine.
     fs::copy(server(world)?.path("/var/lib/dpkg/status")?, &status)?;
     let line = r#"apt-get -qq -y -o Dir::Cache::archives="$PWD" -o Dir::State::status="$0" -o Debug::NoLocking=1 \
-        --no-install-recommends --download-only install ceph-mon ceph-osd ceph-mds ceph-fuse && n=0 &&
+        --no-install-recommends --download-only install ceph-mon ceph-mgr ceph-osd ceph-mds ceph-fuse && n=0 &&
         for deb in *.deb; do n=$((n + 1)); mv "$deb" $n; dpkg-deb -f $n;
           printf 'Filename: %s\nSize: %s\nSHA256: %s\n\n' $n $(stat -c %s $n) $(sha256sum <$n | cut -c-64); done >Packages"#;
     let mut shell = Command::new("sh");
@@ -64,7 +64,7 @@ pub fn start(world: &World, checkout: &Checkout<'_>) -> Result<()> {
     let server = server(world)?;
     publish_packages(world)?;
     add_repository(&server)?;
-    server.sh("apt-get -q update && apt-get -q -y --no-install-recommends install ceph-mon ceph-osd ceph-mds")?;
+    server.sh("apt-get -q update && apt-get -q -y --no-install-recommends install ceph-mon ceph-mgr ceph-osd ceph-mds")?;
     (server.exec(["sh", "-c", include_str!("ceph.sh"), "ceph", ADDRESS])?).ok()?;
     let leftover = address_of(&world.node("node2")?);
     server.sh(&format!("ceph osd blocklist range add {leftover}/32"))?;

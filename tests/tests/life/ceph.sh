@@ -1,5 +1,5 @@
 #!/bin/sh
-# Starts a Ceph with authentication at the address $1: a monitor, two OSDs in memory, and a server for metadata.
+# Starts a Ceph with authentication at the address $1: a monitor, a manager, two OSDs in memory, and a server for metadata.
 set -eu
 id=5f1c0d2e-8a47-4b39-9c61-2e7d3a90b4f8
 cat > /etc/ceph/ceph.conf << X
@@ -25,6 +25,10 @@ ceph-authtool $keyring --gen-key -n mon. --cap mon 'allow *'
 monmaptool --create --addv a "[v2:$1:3300,v1:$1:6789]" --fsid $id /tmp/monitors
 ceph-mon --mkfs --id a --monmap /tmp/monitors --keyring $keyring
 start mon a
+# Without it, the file system has no size.
+mkdir -p /var/lib/ceph/mgr/ceph-a
+ceph auth get-or-create mgr.a mon 'allow profile mgr' osd 'allow *' mds 'allow *' > /var/lib/ceph/mgr/ceph-a/keyring
+start mgr a
 for number in 0 1; do
   mkdir "/var/lib/ceph/osd/ceph-$number"
   uuid=$(cat /proc/sys/kernel/random/uuid)
